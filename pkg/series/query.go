@@ -32,7 +32,7 @@ const (
 // Instant prepares a query at one time. lookback is for how long the last sample of a series holds; 0 for five minutes.
 // The caller runs and closes it. An error is the query's fault.
 func (s *Store) Instant(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback, nil), query, at)
+	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
 }
 
 // Range is steps of time, both ends included.
@@ -43,7 +43,7 @@ type Range struct {
 
 // Range prepares a query over a range, as Instant does.
 func (s *Store) Range(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback, nil), query, r.Start, r.End, r.Step)
+	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
 // Parse reads an expression.

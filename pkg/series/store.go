@@ -21,7 +21,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
-	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
 	"github.com/prometheus/prometheus/tsdb"
 	"github.com/prometheus/prometheus/tsdb/chunks"
 	"github.com/prometheus/prometheus/util/compression"
@@ -55,16 +54,15 @@ type Store struct {
 	parser parser.Parser
 	bound  bound
 
-	mu        sync.Mutex // guards converter and totals: batches are written one after the other
-	converter *prometheusremotewrite.PrometheusConverter
-	totals    totals
+	mu     sync.Mutex // guards totals: batches are written one after the other
+	totals totals
 
 	about families
 }
 
 // Open reads what is in the folder and starts the database's own upkeep, which ends with Close.
 func Open(o Options) (*Store, error) {
-	s := &Store{opts: o, parser: parser.NewParser(parser.Options{}), converter: prometheusremotewrite.NewPrometheusConverter(nil)}
+	s := &Store{opts: o, parser: parser.NewParser(parser.Options{})}
 	s.bound.max = uint64(o.MaxSeries)
 	settings := tsdb.DefaultOptions()
 	settings.RetentionDuration = o.Retention.Milliseconds()

@@ -48,9 +48,7 @@ func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received tim
 		AppenderV2: s.db.AppenderV2(ctx), store: s,
 		earliest: received.Add(-s.opts.Retention).UnixMilli(), latest: received.Add(ahead).UnixMilli(),
 	}
-	s.converter.Reset(w)
-	defer s.converter.Reset(nil)
-	_, faults := s.converter.FromMetrics(ctx, metrics, prometheusremotewrite.Settings{
+	_, faults := prometheusremotewrite.NewPrometheusConverter(w).FromMetrics(ctx, metrics, prometheusremotewrite.Settings{
 		AddMetricSuffixes: true, AllowDeltaTemporality: true, LookbackDelta: lookback,
 		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 	})
