@@ -88,7 +88,7 @@ KILLS ?= 200
 SEEDS ?= 500
 .PHONY: soak
 soak: ## Overload ingestion for SOAK=10m, kill it and cut its power KILLS=200 times, flip every bit of a log
-	TRIFLOW_WAL_TEST_EVERY_BIT=1 TRIFLOW_WAL_TEST_KILLS=$(KILLS) go test -count=1 -timeout 60m ./pkg/wal
+	TRIFLOW_WAL_TEST_EVERY_BIT=1 TRIFLOW_WAL_TEST_KILLS=$(KILLS) go test -count=1 -timeout 60m ./pkg/storage/wal
 	cd test && TRIFLOW_TEST_SOAK=$(SOAK) TRIFLOW_TEST_KILLS=$(KILLS) go test -count=1 -v -timeout 120m ./soak
 	cd test && TRIFLOW_TEST_SEEDS=$(SEEDS) go test -count=1 -v -timeout 120m ./consensus
 
@@ -128,7 +128,7 @@ lint-web: $(WEB)/node_modules/.package-lock.json
 # that takes minutes.
 .PHONY: check-release
 check-release:
-	GOOS=darwin GOARCH=arm64 $(GO) build ./pkg/wal
+	GOOS=darwin GOARCH=arm64 $(GO) build ./pkg/storage/wal
 
 # A contract may grow and not break: what the last commit promised still holds. A shallow clone has no last commit.
 .PHONY: check-breaking

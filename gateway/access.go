@@ -18,26 +18,26 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
-	"github.com/triflow/triflow/pkg/access"
+	"github.com/triflow/triflow/pkg/security/auth"
 )
 
 // gate decides at the call of a method who may do what, behind all that leads there: REST, Connect, gRPC, gRPC-Web and the APIs of
 // other tools. However a path is written, it comes to a method, and the method needs a role.
 type gate struct {
-	control *access.Control
-	needed  map[string]access.Role // by procedure; nobody may call one that is not here
+	control *auth.Control
+	needed  map[string]auth.Role // by procedure; nobody may call one that is not here
 }
 
 // methodRoles follows the contracts: what is bound to GET changes nothing (RFC 9110 §9.2.1).
-func methodRoles() map[string]access.Role {
-	roles := make(map[string]access.Role)
+func methodRoles() map[string]auth.Role {
+	roles := make(map[string]auth.Role)
 	for _, s := range services() {
 		for i := range s.descriptor.Methods().Len() {
 			m := s.descriptor.Methods().Get(i)
 			if proto.HasExtension(m.Options(), annotations.E_Http) {
-				roles[procedure(m)] = access.Operate
+				roles[procedure(m)] = auth.Operate
 				if isGet(m) {
-					roles[procedure(m)] = access.Read
+					roles[procedure(m)] = auth.Read
 				}
 			}
 		}
@@ -48,7 +48,7 @@ func methodRoles() map[string]access.Role {
 		anomalyv1.SeriesService_ListLabelValues_FullMethodName, anomalyv1.SeriesService_ListMetadata_FullMethodName,
 		anomalyv1.SeriesService_QueryExemplars_FullMethodName, anomalyv1.SeriesService_FormatQuery_FullMethodName,
 	} {
-		roles[m] = access.Read
+		roles[m] = auth.Read
 	}
 	return roles
 }
@@ -77,7 +77,7 @@ type guarded struct {
 
 // Invoke implements grpc.ClientConnInterface.
 func (g guarded) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if err := g.control.Permit(ctx, access.From(ctx), g.needed[method]); err != nil {
+	if err := g.control.Permit(ctx, auth.From(ctx), g.needed[method]); err != nil {
 		return err
 	}
 	return g.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -85,7 +85,7 @@ func (g guarded) Invoke(ctx context.Context, method string, in, out any, opts ..
 
 // NewStream implements grpc.ClientConnInterface.
 func (g guarded) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if err := g.control.Permit(ctx, access.From(ctx), g.needed[method]); err != nil {
+	if err := g.control.Permit(ctx, auth.From(ctx), g.needed[method]); err != nil {
 		return nil, err
 	}
 	return g.ClientConnInterface.NewStream(ctx, d, method, opts...)
@@ -93,7 +93,7 @@ func (g guarded) NewStream(ctx context.Context, d *grpc.StreamDesc, method strin
 
 // getCaller says who calls.
 func getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
-	caller := access.From(ctx)
+	caller := auth.From(ctx)
 	return &gatewayv1.GetCallerResponse{Name: caller.Name, Role: caller.Role.String()}, nil
 }
 
@@ -103,7 +103,7 @@ func public(pattern string) bool {
 }
 
 // identified serves what is not public to who may read at least.
-func identified(mux *http.ServeMux, control *access.Control) http.Handler {
+func identified(mux *http.ServeMux, control *auth.Control) http.Handler {
 	rpcErrors := connect.NewErrorWriter(connect.WithRequireConnectProtocolHeader())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := mux.Handler(r); public(pattern) {
@@ -112,16 +112,16 @@ func identified(mux *http.ServeMux, control *access.Control) http.Handler {
 		}
 		caller, err := control.Identify(r.Context(), r.Header.Get("Authorization"))
 		if err == nil {
-			err = control.Permit(r.Context(), caller, access.Read)
+			err = control.Permit(r.Context(), caller, auth.Read)
 		}
 		if err == nil {
 			r.Header.Del("Authorization") // what is behind the gateway gets the caller, and the token nowhere to leak
-			mux.ServeHTTP(w, r.WithContext(access.With(r.Context(), caller)))
+			mux.ServeHTTP(w, r.WithContext(auth.With(r.Context(), caller)))
 			return
 		}
 		s := status.Convert(err)
 		if s.Code() == codes.Unauthenticated {
-			w.Header().Set("WWW-Authenticate", access.Challenge)
+			w.Header().Set("WWW-Authenticate", auth.Challenge)
 		}
 		if rpcErrors.IsSupported(r) {
 			_ = rpcErrors.Write(w, r, asConnect(err))

@@ -28,9 +28,9 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/certificate/authority"
-	"github.com/triflow/triflow/pkg/live"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -41,12 +41,12 @@ var tokens = map[string]string{"send": "send-0123456789abcdef", "read": "read-01
 func startGuarded(t *testing.T) (base string) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority.Write(t, path, []byte("tokens: [{name: s, role: send, tenant: a, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
-	control, err := access.New(access.Config{File: path}, access.Deps{
+	control, err := auth.New(auth.Config{File: path}, auth.Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now,
 		LookupEnv: func(role string) (string, bool) { return tokens[role], true },
 	})
 	require.NoError(t, err)
-	base, _ = start(t, &live.Bus{}, func(d *gateway.Deps) {
+	base, _ = start(t, &pubsub.Bus{}, func(d *gateway.Deps) {
 		d.Access = control
 		d.Admin = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 	})
@@ -110,7 +110,7 @@ func ask(t *testing.T, method, url, token string, header map[string]string) int 
 	resp, err := http.DefaultTransport.RoundTrip(r)
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
-	require.Equal(t, resp.StatusCode == http.StatusUnauthorized, resp.Header.Get("WWW-Authenticate") == access.Challenge)
+	require.Equal(t, resp.StatusCode == http.StatusUnauthorized, resp.Header.Get("WWW-Authenticate") == auth.Challenge)
 	return resp.StatusCode
 }
 

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/live"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -21,7 +21,7 @@ func TestAStreamBeyondTheBoundIsRefusedUntilAnotherOneEnds(t *testing.T) {
 	require.NoError(t, err)
 	all := newStreams()
 	defer all.close()
-	client := gatewayv1.NewLiveServiceClient(all.over(newOwn(nil, &live.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
+	client := gatewayv1.NewLiveServiceClient(all.over(newOwn(nil, &pubsub.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
 	first, leave := context.WithCancel(t.Context())
 	for n := range maxStreams {
 		ctx := t.Context()

@@ -13,9 +13,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/live"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -35,7 +35,7 @@ type Deps struct {
 	// "triflow.assembly.v1.AssemblyService".
 	Conn func(service string) grpc.ClientConnInterface
 	// Access says who may call what, and gives the listener; nil is open.
-	Access *access.Control
+	Access *auth.Control
 	// Changes tells what to read again.
 	Changes Watcher
 	// Settings are those in force, secrets masked.
@@ -48,7 +48,7 @@ type Deps struct {
 
 // Watcher tells of changes until ctx ends, and then closes the channel; live.Bus is one.
 type Watcher interface {
-	Watch(ctx context.Context) <-chan live.Change
+	Watch(ctx context.Context) <-chan pubsub.Change
 }
 
 // Gateway serves. Run once.

@@ -25,8 +25,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/live"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
@@ -108,14 +108,14 @@ func (documents) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 }
 
 // start runs a gateway over the fake until the test ends and gives its address.
-func start(t *testing.T, bus *live.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly) {
+func start(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly) {
 	t.Helper()
 	base, backend, _ = startUntil(t, bus, with...)
 	return base, backend
 }
 
 // startUntil is start with what ends the gateway sooner.
-func startUntil(t *testing.T, bus *live.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
+func startUntil(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
 	t.Helper()
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
@@ -163,7 +163,7 @@ func get(t *testing.T, url string) (code int, header http.Header, body string) {
 }
 
 func TestATraceComesOverRESTWithHexIDs(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	code, header, body := get(t, base+"/api/v1/traces/"+traceID)
 	require.Equal(t, http.StatusOK, code, body)
 	require.Equal(t, "application/json", header.Get("Content-Type"))
@@ -187,7 +187,7 @@ func TestATraceComesOverRESTWithHexIDs(t *testing.T) {
 }
 
 func TestAFlameGraphOverRESTIsJSONOrTheFile(t *testing.T) {
-	base, backend := start(t, &live.Bus{})
+	base, backend := start(t, &pubsub.Bus{})
 	code, header, body := get(t, base+"/api/v1/flame-graph?traces.service=cart&format=FLAME_FORMAT_SVG")
 	require.Equal(t, []any{200, "image/svg+xml", "<svg/>"}, []any{code, header.Get("Content-Type"), body})
 	require.Equal(t, "cart", backend.searched.GetService())
@@ -197,7 +197,7 @@ func TestAFlameGraphOverRESTIsJSONOrTheFile(t *testing.T) {
 }
 
 func TestBadRequestsOverRESTNameTheField(t *testing.T) {
-	base, backend := start(t, &live.Bus{})
+	base, backend := start(t, &pubsub.Bus{})
 	for name, c := range map[string]struct {
 		path, field, message string
 		code                 int
@@ -244,7 +244,7 @@ func TestBadRequestsOverRESTNameTheField(t *testing.T) {
 }
 
 func TestADocumentIsReplacedOverRESTByWhoNamesItsEtag(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	for etag, want := range map[string]struct {
 		code int
 		text string
@@ -261,7 +261,7 @@ func TestADocumentIsReplacedOverRESTByWhoNamesItsEtag(t *testing.T) {
 }
 
 func TestConnectAndGRPCClientsCallTheSamePort(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	ctx := context.Background()
 	for name, options := range map[string][]connect.ClientOption{
 		"connect": nil, "connect with JSON": {connect.WithProtoJSON()}, "gRPC-Web": {connect.WithGRPCWeb()},
@@ -290,7 +290,7 @@ func TestConnectAndGRPCClientsCallTheSamePort(t *testing.T) {
 }
 
 func TestAnAnswerSaysWhoseDataItLacksInEveryProtocol(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	lacks := lacking.Get(rpc.PartialHeader)
 	for _, path := range []string{"/api/v1/services", "/jaeger/api/dependencies"} {
 		_, header, _ := get(t, base+path)
@@ -305,7 +305,7 @@ func TestAnAnswerSaysWhoseDataItLacksInEveryProtocol(t *testing.T) {
 }
 
 func TestAClientOfJaegerReadsATraceOverGRPC(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -327,7 +327,7 @@ func TestAClientOfJaegerReadsATraceOverGRPC(t *testing.T) {
 }
 
 func TestASearchOfJaegersIsAnsweredWithoutItsPrefix(t *testing.T) {
-	base, backend := start(t, &live.Bus{})
+	base, backend := start(t, &pubsub.Bus{})
 	code, _, body := get(t, base+"/api/traces?service=cart&limit=20")
 	require.Equal(t, http.StatusOK, code, body)
 	require.JSONEq(t, `{"data":[],"total":0,"limit":0,"offset":0,"errors":null}`, body)
@@ -337,7 +337,7 @@ func TestASearchOfJaegersIsAnsweredWithoutItsPrefix(t *testing.T) {
 }
 
 func TestAWatcherHearsAResyncThenEveryChange(t *testing.T) {
-	bus := &live.Bus{}
+	bus := &pubsub.Bus{}
 	base, _ := start(t, bus)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -346,21 +346,21 @@ func TestAWatcherHearsAResyncThenEveryChange(t *testing.T) {
 	defer stream.Close()
 	require.True(t, stream.Receive(), "%v", stream.Err())
 	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_RESYNC, stream.Msg().GetKind())
-	bus.Publish(ctx, live.Change{Kind: gateway.ChangedIncident, ID: "i1"})
+	bus.Publish(ctx, pubsub.Change{Kind: gateway.ChangedIncident, ID: "i1"})
 	require.True(t, stream.Receive(), "%v", stream.Err())
 	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT, stream.Msg().GetKind())
 	require.Equal(t, "i1", stream.Msg().GetId())
 }
 
 func TestTheSettingsInForceAreServed(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	code, _, body := get(t, base+"/api/v1/config")
 	require.Equal(t, 200, code)
 	require.Contains(t, body, `"/data"`)
 }
 
 func TestEveryViewOfThePageSurvivesAReload(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	for _, path := range []string{"/", "/incidents/20261125T0", "/traces/" + traceID} {
 		code, header, body := get(t, base+path)
 		require.Equal(t, 200, code)
@@ -380,7 +380,7 @@ func TestEveryViewOfThePageSurvivesAReload(t *testing.T) {
 }
 
 func TestAnotherSiteCannotActThroughABrowser(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
+	base, _ := start(t, &pubsub.Bus{})
 	r, err := http.NewRequest(http.MethodPost, base+"/api/v1/remediations/x:approve", strings.NewReader("{}"))
 	require.NoError(t, err)
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
@@ -391,8 +391,8 @@ func TestAnotherSiteCannotActThroughABrowser(t *testing.T) {
 }
 
 func TestAPortThatIsTakenIsSaidAtOnce(t *testing.T) {
-	base, _ := start(t, &live.Bus{})
-	_, err := gateway.New(gateway.Config{Listen: strings.TrimPrefix(base, "http://")}, gateway.Deps{Changes: &live.Bus{}})
+	base, _ := start(t, &pubsub.Bus{})
+	_, err := gateway.New(gateway.Config{Listen: strings.TrimPrefix(base, "http://")}, gateway.Deps{Changes: &pubsub.Bus{}})
 	require.ErrorContains(t, err, "gateway.listen: ")
 	_, err = gateway.New(gateway.Config{Listen: "8080"}, gateway.Deps{})
 	require.EqualError(t, err, `gateway.listen: "8080", want host:port`)

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/live"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -23,7 +23,7 @@ const (
 )
 
 // kind gives a change of the bus the contract's name.
-func kind(c live.Change) gatewayv1.ChangeKind {
+func kind(c pubsub.Change) gatewayv1.ChangeKind {
 	switch c.Kind {
 	case ChangedIncident:
 		return gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT

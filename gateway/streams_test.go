@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/live"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
@@ -71,7 +71,7 @@ func TestDocumentsAreWatchedOverEveryProtocolUntilTheGatewayEnds(t *testing.T) {
 		"Connect": overConnect(), "gRPC-Web": overConnect(connect.WithGRPCWeb()), "gRPC": overGRPC, "REST": overREST,
 	} {
 		t.Run(name, func(t *testing.T) {
-			base, _, end := startUntil(t, &live.Bus{})
+			base, _, end := startUntil(t, &pubsub.Bus{})
 			first, last := begin(t, base)
 			require.Equal(t, "agent.edge", first)
 			end()

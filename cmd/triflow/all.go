@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/access"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/services/anomaly"
 	"github.com/triflow/triflow/services/assembly"
 	"github.com/triflow/triflow/services/diagnosis"
@@ -57,9 +57,9 @@ type allCmd struct {
 	settings
 	demo
 	everything
-	Access        access.Config `embed:"" group:"access"`
-	Admin         string        `name:"admin" default:"127.0.0.1:7508" help:"Address of /healthz, /readyz and /metrics; the gateway serves them too."`
-	WitnessListen string        `name:"witness-listen" default:"127.0.0.1:7401" help:"Address where other collectors show their receipts, if ingestion-witness-peers is set."`
+	Access        auth.Config `embed:"" group:"access"`
+	Admin         string      `name:"admin" default:"127.0.0.1:7508" help:"Address of /healthz, /readyz and /metrics; the gateway serves them too."`
+	WitnessListen string      `name:"witness-listen" default:"127.0.0.1:7401" help:"Address where other collectors show their receipts, if ingestion-witness-peers is set."`
 }
 
 // Run serves until ctx ends.

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/gateway/collectors"
-	"github.com/triflow/triflow/pkg/handoff"
+	values "github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/rpc"
-	values "github.com/triflow/triflow/pkg/settings"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion"
 )

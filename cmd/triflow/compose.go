@@ -7,8 +7,8 @@ import (
 
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/gateway/web"
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/security/auth"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -28,8 +28,8 @@ import (
 // clients over p.conn, which leads to the same process or to another.
 
 // control says who may come in where telemetry does, and at the gateway.
-func (p *process) control(cfg access.Config) (err error) {
-	p.access, err = access.New(cfg, access.Deps{Log: p.log, Meter: p.meter("access"), Now: now, LookupEnv: os.LookupEnv})
+func (p *process) control(cfg auth.Config) (err error) {
+	p.access, err = auth.New(cfg, auth.Deps{Log: p.log, Meter: p.meter("access"), Now: now, LookupEnv: os.LookupEnv})
 	return err
 }
 

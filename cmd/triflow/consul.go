@@ -8,7 +8,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/consul/api"
 
-	"github.com/triflow/triflow/pkg/discover"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
 
 const (
@@ -19,14 +19,14 @@ const (
 )
 
 // registered keeps a role known to Consul until ctx ends. While the agent is away the role serves on.
-func registered(ctx context.Context, agent *api.Client, at discover.Registration, log *slog.Logger) error {
+func registered(ctx context.Context, agent *api.Client, at discovery.Registration, log *slog.Logger) error {
 	pause := backoff.NewExponentialBackOff()
 	pause.MaxInterval = registerAgain
 	leave := func(context.Context) error { return nil }
 	for ctx.Err() == nil {
 		wait := registerAgain
 		trying, cancel := context.WithTimeout(ctx, registerTimeout)
-		deregister, err := discover.Register(trying, agent, at)
+		deregister, err := discovery.Register(trying, agent, at)
 		cancel()
 		if err != nil {
 			wait = pause.NextBackOff()

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/resolver"
 
 	"github.com/triflow/triflow/gateway/collectors"
-	"github.com/triflow/triflow/pkg/discover"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
 
 // roles are those that serve RPC to others, in the order of their default ports.
@@ -61,9 +61,9 @@ func consulName(role string) string { return "triflow-" + role }
 
 // connect opens a connection to every role, which is made when it is first used, and gives p.conn and p.members.
 func (p *process) connect(n neighbours, agent *api.Client) error {
-	resolvers := []resolver.Builder{discover.NewStatic()}
+	resolvers := []resolver.Builder{discovery.NewStatic()}
 	if agent != nil {
-		resolvers = append(resolvers, discover.NewBuilder(agent, p.log))
+		resolvers = append(resolvers, discovery.NewBuilder(agent, p.log))
 	}
 	options := append(p.secured(), grpc.WithResolvers(resolvers...))
 	conns := make(map[string]*grpc.ClientConn)
@@ -76,7 +76,7 @@ func (p *process) connect(n neighbours, agent *api.Client) error {
 		conns[role] = conn
 	}
 	p.conn = func(role string) grpc.ClientConnInterface { return conns[role] }
-	p.members = func(role string) (*discover.Members, error) { return discover.Follow(n.target(role), resolvers...) }
+	p.members = func(role string) (*discovery.Members, error) { return discovery.Follow(n.target(role), resolvers...) }
 	return nil
 }
 

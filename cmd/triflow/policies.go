@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/triflow/triflow/pkg/policy"
-	"github.com/triflow/triflow/pkg/policy/foreign"
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -30,9 +30,9 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("import policies: %w", err)
 	}
-	translate := foreign.Collector
+	translate := importer.Collector
 	if c.From == "refinery" {
-		translate = foreign.Refinery
+		translate = importer.Refinery
 	}
 	set, report, err := translate(b)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/policy"
+	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
 const guide = "../../docs/how-to/sample.md"

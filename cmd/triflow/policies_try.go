@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/triflow/triflow/pkg/policy"
+	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
 // tryPoliciesCmd judges what was recorded.

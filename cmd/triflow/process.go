@@ -18,12 +18,12 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/certificate"
-	"github.com/triflow/triflow/pkg/discover"
-	"github.com/triflow/triflow/pkg/live"
+	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/telemetry"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
+	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
 // callLimit is the deadline of a call between services that has none.
@@ -44,8 +44,8 @@ type settings struct {
 
 // bus spreads word of changes; live.Bus within a process, live.Redis between several.
 type bus interface {
-	Publish(ctx context.Context, c live.Change)
-	Watch(ctx context.Context) <-chan live.Change
+	Publish(ctx context.Context, c pubsub.Change)
+	Watch(ctx context.Context) <-chan pubsub.Change
 }
 
 // process is what the parts of one process share.
@@ -57,9 +57,9 @@ type process struct {
 	bus      bus
 	redis    *redis.Client // nil without one
 	conn     func(role string) grpc.ClientConnInterface
-	members  func(role string) (*discover.Members, error) // who calls it closes them; nil in one process
-	access   *access.Control                              // nil is open
-	peers    *certificate.Peers                           // nil is plain text
+	members  func(role string) (*discovery.Members, error) // who calls it closes them; nil in one process
+	access   *auth.Control                                 // nil is open
+	peers    *certificate.Peers                            // nil is plain text
 	parts    []part
 	closers  []func() error
 }
@@ -70,7 +70,7 @@ func newProcess(role string, s settings, stderr io.Writer) (_ *process, err erro
 	if err := level.UnmarshalText([]byte(s.LogLevel)); err != nil {
 		return nil, fmt.Errorf("log-level: %w", err)
 	}
-	p := &process{settings: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &live.Bus{}}
+	p := &process{settings: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
@@ -108,7 +108,7 @@ func newProcess(role string, s settings, stderr io.Writer) (_ *process, err erro
 		redis.SetLogger(redisLog{p.log})
 		p.redis = redis.NewClient(options)
 		p.closers = append(p.closers, p.redis.Close)
-		shared := live.NewRedis(p.redis, p.log)
+		shared := pubsub.NewRedis(p.redis, p.log)
 		p.bus = shared
 		p.add(last, "live updates", shared.Run, nil)
 	}
@@ -150,7 +150,7 @@ func random() uint32                               { return rand.Uint32() }
 
 // changed tells the pages of a change.
 func (p *process) changed(kind, id string) {
-	p.bus.Publish(context.Background(), live.Change{Kind: kind, ID: id})
+	p.bus.Publish(context.Background(), pubsub.Change{Kind: kind, ID: id})
 }
 
 // ready is nil when every part is.

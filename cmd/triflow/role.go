@@ -16,11 +16,11 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/triflow/triflow/gateway"
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/discover"
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/partition"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/spread"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
+	"github.com/triflow/triflow/pkg/security/auth"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly"
 	"github.com/triflow/triflow/services/assembly"
@@ -43,13 +43,13 @@ type alone struct {
 type ingestionCmd struct {
 	alone
 	Ingestion ingestion.Config `embed:"" prefix:"ingestion-"`
-	Access    access.Config    `embed:""`
+	Access    auth.Config      `embed:""`
 }
 
 type samplingCmd struct {
 	alone
 	Sampling sampling.Config `embed:"" prefix:"sampling-"`
-	Access   access.Config   `embed:""`
+	Access   auth.Config     `embed:""`
 }
 
 type assemblyCmd struct {
@@ -82,7 +82,7 @@ type gatewayCmd struct {
 	settings
 	neighbours
 	Gateway gateway.Config `embed:"" prefix:"gateway-"`
-	Access  access.Config  `embed:""`
+	Access  auth.Config    `embed:""`
 	Admin   string         `name:"admin" default:"127.0.0.1:7508" help:"Address of /healthz, /readyz and /metrics."`
 }
 
@@ -166,7 +166,7 @@ func (p *process) stream(role string, signal handoffv1.Signal) (handoff.Receiver
 		return nil, fmt.Errorf("peer %s: %w", role, err)
 	}
 	p.closers = append(p.closers, members.Close)
-	r := spread.New(spread.Config{Signal: signal, Members: members, Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", role)})
+	r := partition.New(partition.Config{Signal: signal, Members: members, Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", role)})
 	p.add(workers, "stream to "+role, r.Run, nil) // it ends after ingestion, whose pumps push into it
 	return r, nil
 }
@@ -242,7 +242,7 @@ func (a *alone) serve(ctx context.Context, role string, build func(*process) (rp
 		if err != nil {
 			return err
 		}
-		at := discover.Registration{
+		at := discovery.Registration{
 			ID: consulName(role) + "@" + net.JoinHostPort(host, strconv.Itoa(port)), Name: consulName(role), Address: host, Port: port,
 			Meta: map[string]string{"version": version}, TLS: p.peers != nil,
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/triflow/triflow/pkg/access"
+	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -21,7 +21,7 @@ type settingsCmd struct {
 	settings
 	neighbours
 	everything
-	Access access.Config `embed:""`
+	Access auth.Config `embed:""`
 }
 
 // Validate names every setting that is out of its range.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/triflow/triflow/pkg/telemetry"
+	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
 	"github.com/triflow/triflow/tilt/shop"
 )
 

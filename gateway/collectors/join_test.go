@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/triflow/triflow/pkg/page"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
@@ -208,7 +208,7 @@ func TestWhoPagesSeesEachRowOnceThoughAllMove(t *testing.T) {
 func TestATokenOfOneCollectorIsNoneOfAll(t *testing.T) {
 	q := &ingestionv1.ListSendersRequest{}
 	for _, cursor := range []string{"3.100", "1234", sight + "abc"} {
-		q.PageToken = page.Encode(q, cursor)
+		q.PageToken = pagination.Encode(q, cursor)
 		_, err := readerOf(q)
 		require.ErrorContains(t, err, "want the first page again", cursor)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 )
 
 // Rows of a page, as the contract has it.
@@ -51,9 +51,9 @@ type reader struct {
 
 func readerOf(q question) (reader, error) {
 	var faults rpc.Violations
-	size, err := page.Size(q.GetPageSize(), usualRows, mostRows)
+	size, err := pagination.Size(q.GetPageSize(), usualRows, mostRows)
 	faults.Check("page_size", err)
-	cursor, err := page.Decode(q, q.GetPageToken())
+	cursor, err := pagination.Decode(q, q.GetPageToken())
 	seen, ours := bytes.CutPrefix([]byte(cursor), []byte(sight))
 	if err == nil && cursor != "" && (!ours || len(seen)%len(mark{}) != 0) {
 		err = errForeign
@@ -75,7 +75,7 @@ func next[R any, K comparable](r reader, rows []R, key func(R) K) (shown []R, to
 			continue
 		}
 		if len(shown) == r.size {
-			return shown, page.Encode(r.question, string(seen))
+			return shown, pagination.Encode(r.question, string(seen))
 		}
 		shown, seen = append(shown, row), append(seen, m[:]...)
 	}

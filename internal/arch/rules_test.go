@@ -34,7 +34,7 @@ var impure = []string{
 	"net", "os", "log", "syscall", "database/sql",
 	"google.golang.org/grpc", "connectrpc.com/connect", "go.opentelemetry.io/otel",
 	"github.com/cockroachdb/pebble", "github.com/hashicorp", "github.com/redis", "github.com/ClickHouse",
-	module + "pkg/rpc", module + "pkg/live", module + "pkg/table", module + "pkg/telemetry", module + "pkg/wal",
+	module + "pkg/rpc", module + "pkg/rpc/pubsub", module + "pkg/storage/table", module + "cmd/triflow/internal/telemetry", module + "pkg/storage/wal",
 }
 
 // clock and global are functions whose answer is not in their arguments. A *rand.Rand that was given is welcome.

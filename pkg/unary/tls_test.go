@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/certificate/authority"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 // halves sends what is written in two parts when it is slow, with a pause in which a beat ends the server's read.

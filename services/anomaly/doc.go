@@ -1,7 +1,7 @@
 // Package anomaly keeps short series and finds what leaves its own past; how is in internal/detect. OTLP metrics are kept
 // as streams, as they were read, and become series; how is in internal/meter, internal/delta and internal/histogram.
 //
-// All of it is also kept for PromQL, for as long as the settings say; how is in pkg/series.
+// All of it is also kept for PromQL, for as long as the settings say; how is in pkg/storage/metricstore.
 //
 // Promises:
 //   - A point at or before the last one of its series does not change that, and a point of OTLP is taken once, so

@@ -11,7 +11,7 @@ import (
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/storage/wal"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 

@@ -10,16 +10,16 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/series"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // record keeps metrics for PromQL. After an error they have to come again, which changes nothing of those that are kept.
-func (s *Service) record(ctx context.Context, m pmetric.Metrics, received time.Time) (series.Tally, error) {
+func (s *Service) record(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.Tally, error) {
 	s.reads.RLock()
 	defer s.reads.RUnlock()
 	if err := s.Ready(); err != nil {
-		return series.Tally{}, err
+		return metricstore.Tally{}, err
 	}
 	tally, err := s.store.Write(ctx, m, received)
 	for outcome, n := range map[string]int{"stored": tally.Stored, "late": tally.Late, "over": tally.Over, "invalid": tally.Invalid} {

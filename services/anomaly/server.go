@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
@@ -82,9 +82,9 @@ func checkPoint(at string, p *anomalyv1.Point) error {
 
 func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(in.GetPageSize(), defaultPage, maxPage)
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	before, err := page.Decode(in, in.GetPageToken())
+	before, err := pagination.Decode(in, in.GetPageToken())
 	faults.Check("page_token", err)
 	from, to := span(&faults, in.GetStartTime(), in.GetEndTime())
 	if err := faults.Err(); err != nil {
@@ -104,7 +104,7 @@ func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesReq
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: page.Encode(in, next)}, nil
+	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest) (*anomalyv1.QuerySeriesResponse, error) {
@@ -143,9 +143,9 @@ func (v *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsReque
 	q := metricQuery{name: in.GetName(), service: in.GetService()}
 	q.from, q.to = span(&faults, in.GetStartTime(), in.GetEndTime())
 	var err error
-	q.limit, err = page.Size(in.GetPageSize(), defaultPage, maxPage)
+	q.limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	cursor, err := page.Decode(in, in.GetPageToken())
+	cursor, err := pagination.Decode(in, in.GetPageToken())
 	if err == nil {
 		q.after, err = parsePlace(cursor)
 	}
@@ -154,7 +154,7 @@ func (v *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsReque
 		return nil, err
 	}
 	rows, next := v.s.metricStreams(q)
-	return &anomalyv1.QueryMetricsResponse{Streams: rows, NextPageToken: page.Encode(in, next)}, nil
+	return &anomalyv1.QueryMetricsResponse{Streams: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 // span reads [start, end); zero times are open.

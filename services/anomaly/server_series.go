@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/series"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -54,7 +54,7 @@ func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeR
 	o := v.options(&faults, in)
 	faults.Check("start_time", in.GetStartTime().CheckValid())
 	faults.Check("end_time", in.GetEndTime().CheckValid())
-	r := series.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}
+	r := metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}
 	switch {
 	case r.End.Before(r.Start):
 		faults.Add("end_time", "before start_time")
@@ -88,9 +88,9 @@ func (v *seriesServer) options(faults *rpc.Violations, in interface {
 	if n := len(in.GetQuery()); n == 0 || n > maxQueryLength {
 		faults.Add("query", fmt.Sprintf("%d bytes, want 1 to %d", n, maxQueryLength))
 	}
-	o := queryOptions{timeout: series.MaxTimeout, limit: limit(faults, "limit", in.GetLimit())}
+	o := queryOptions{timeout: metricstore.MaxTimeout, limit: limit(faults, "limit", in.GetLimit())}
 	if in.GetTimeout() != nil {
-		o.timeout = min(in.GetTimeout().AsDuration(), series.MaxTimeout)
+		o.timeout = min(in.GetTimeout().AsDuration(), metricstore.MaxTimeout)
 		if o.timeout <= 0 {
 			faults.Add("timeout", fmt.Sprintf("%v, want more than 0s", o.timeout))
 		}
@@ -168,9 +168,9 @@ func codeOf(err error) codes.Code {
 }
 
 // selected are the parameters of the lists, read.
-func (v *seriesServer) selected(in *anomalyv1.Selection, least int) (series.Selection, error) {
+func (v *seriesServer) selected(in *anomalyv1.Selection, least int) (metricstore.Selection, error) {
 	var faults rpc.Violations
-	out := series.Selection{Limit: limit(&faults, "selection.limit", in.GetLimit())}
+	out := metricstore.Selection{Limit: limit(&faults, "selection.limit", in.GetLimit())}
 	if n := len(in.GetSelectors()); n < least || n > maxSelectors {
 		faults.Add("selection.selectors", fmt.Sprintf("%d, want %d to %d", n, least, maxSelectors))
 	}

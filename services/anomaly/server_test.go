@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/page"
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -61,7 +61,7 @@ func TestBadInputNamesTheFieldAndTheLimit(t *testing.T) {
 		"series end time": {query(&anomalyv1.QuerySeriesRequest{EndTime: outside}), "end_time"},
 		"metrics start":   {metrics(&anomalyv1.QueryMetricsRequest{StartTime: outside}), "start_time"},
 		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: -1"},
-		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: page.Encode(&anomalyv1.QueryMetricsRequest{}, "no place")}), "page_token"},
+		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "no place")}), "page_token"},
 		"many labels": {observe(func(p *anomalyv1.Point) {
 			for i := range 33 {
 				p.Series.Labels[strings.Repeat("x", i+1)] = ""

@@ -13,8 +13,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/series"
-	"github.com/triflow/triflow/pkg/table"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
@@ -50,7 +50,7 @@ type Service struct {
 	deps    Deps
 	table   rows
 	journal *journal
-	store   *series.Store
+	store   *metricstore.Store
 	metrics *metrics
 	stopped atomic.Bool // set under turn and reads
 
@@ -82,7 +82,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if s.journal, err = openJournal(filepath.Join(deps.Dir, "journal"), cfg, deps.Log); err != nil {
 		return nil, errors.Join(err, s.table.Close())
 	}
-	s.store, err = series.Open(series.Options{
+	s.store, err = metricstore.Open(metricstore.Options{
 		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log,
 		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive,
 	})

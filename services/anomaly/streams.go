@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/page"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
@@ -44,7 +44,7 @@ func parsePlace(cursor string) (place, error) {
 	order, name, found := strings.Cut(cursor, " ")
 	n, err := strconv.ParseUint(order, 10, 64)
 	if err != nil || !found {
-		return place{}, page.ErrToken
+		return place{}, pagination.ErrToken
 	}
 	return place{name, n}, nil
 }

@@ -12,7 +12,7 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/breaker"
+	"github.com/triflow/triflow/pkg/delivery/breaker"
 )
 
 // patience is how long a peer may take longer than this process to answer the same question, and deletePatience the same for deleting.

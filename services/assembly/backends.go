@@ -12,7 +12,7 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 
-	"github.com/triflow/triflow/pkg/export"
+	"github.com/triflow/triflow/pkg/delivery/export"
 )
 
 // forwardName is the destination that the flags alone describe.

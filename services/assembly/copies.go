@@ -8,7 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
 // spanName tells a span from all others of its trace. A client and a server span may share an id, so that the kind is part

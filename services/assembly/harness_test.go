@@ -30,10 +30,10 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/series"
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -174,7 +174,7 @@ type watcher struct {
 	points []*anomalyv1.Point
 	down   bool
 	// store has the metrics, if it is there.
-	store   *series.Store
+	store   *metricstore.Store
 	now     func() time.Time
 	refused int
 }

@@ -12,13 +12,13 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
 // aggregate is Store.Aggregate over all processes. A trace counts at each process that has spans of it.
-func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *tally.Table, err error) {
+func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *groupby.Table, err error) {
 	others, err := ask(ctx, s.peers, patience, func() (err error) {
 		table, err = s.store.Aggregate(ctx, q, by)
 		return err
@@ -50,20 +50,20 @@ func (g *Grouping) request(q *Query) *assemblyv1.AggregateTracesRequest {
 // tallied is the table of a peer.
 type tallied struct {
 	node string
-	*tally.Table
+	*groupby.Table
 }
 
 // GetNode implements answer.
 func (t *tallied) GetNode() string { return t.node }
 
 func parseTable(resp *assemblyv1.TallyTracesResponse) (*tallied, error) {
-	t := &tallied{resp.GetNode(), tally.New(maxTallied)}
+	t := &tallied{resp.GetNode(), groupby.New(maxTallied)}
 	for _, m := range resp.GetGroups() {
 		g, err := parseGroup(m)
 		if err != nil {
 			return nil, err
 		}
-		t.Join(tally.Row{Key: string(m.GetKey()), Group: g})
+		t.Join(groupby.Row{Key: string(m.GetKey()), Group: g})
 	}
 	other, err := parseGroup(resp.GetOther())
 	if err != nil {
@@ -73,8 +73,8 @@ func parseTable(resp *assemblyv1.TallyTracesResponse) (*tallied, error) {
 	return t, nil
 }
 
-func parseGroup(m *assemblyv1.TallyGroup) (*tally.Group, error) {
-	g := &tally.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
+func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
+	g := &groupby.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
 	at := 0
 	for i, more := range m.GetBuckets() {
 		if at += int(more); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
@@ -84,7 +84,7 @@ func parseGroup(m *assemblyv1.TallyGroup) (*tally.Group, error) {
 	return g, nil
 }
 
-func tallyGroup(key string, g *tally.Group) *assemblyv1.TallyGroup {
+func tallyGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
 	m := &assemblyv1.TallyGroup{Key: []byte(key), Kept: g.Kept, Count: g.Count, Failed: g.Failed, Max: g.Max}
 	before := 0
 	for at, weight := range g.Durations() {

@@ -12,8 +12,8 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // searchStored is Store.Search over all processes. A trace that lies at several is found if one of them has what is asked for and the whole
@@ -120,7 +120,7 @@ func mergePages(pages []Page, limit int) Page {
 // searchOpen gives the first undecided traces that a page may list, at most limit, and whether there may be more than were looked at. A trace that
 // lies at several processes stands where the latest of the parts that fit is, so that no page passes over it.
 func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open []placed, more bool, err error) {
-	var found []archive.Position
+	var found []blockstore.Position
 	others, err := ask(ctx, s.peers, patience, func() error {
 		found, more = s.openHere(&q, from)
 		return nil
@@ -133,7 +133,7 @@ func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open 
 	for _, o := range others {
 		for _, p := range o.GetPlaces() {
 			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
-				found = append(found, archive.Position{Start: p.GetStart(), ID: id.Trace(t)})
+				found = append(found, blockstore.Position{Start: p.GetStart(), ID: id.Trace(t)})
 			}
 		}
 		more = more || o.GetMore()
@@ -141,7 +141,7 @@ func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open 
 	read := s.openRows
 	if len(others) > 0 {
 		found = newestFirst(found)
-		read = func(found []archive.Position, limit int) ([]placed, error) {
+		read = func(found []blockstore.Position, limit int) ([]placed, error) {
 			return s.openWholes(ctx, &q, found, limit)
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open 
 }
 
 // openWholes is openRows for traces of which others have parts. What fits in part has to fit as a whole too.
-func (s *Service) openWholes(ctx context.Context, q *Query, found []archive.Position, limit int) (rows []placed, err error) {
+func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []placed, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
@@ -254,7 +254,7 @@ func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64
 // fits tells whether a trace that was put together matches q.
 func (r *reading) fits(q *Query) (bool, error) {
 	look := looking{query: q}
-	stored, err := appendStored(nil, &stored{row: r.row, places: make([]archive.Place, 1)})
+	stored, err := appendStored(nil, &stored{row: r.row, places: make([]blockstore.Place, 1)})
 	if err == nil {
 		err = look.row.read(r.row.start().UnixNano(), stored)
 	}

@@ -12,8 +12,8 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
 func TestAServiceOnARealDiskGoesOnWhereItEnded(t *testing.T) {

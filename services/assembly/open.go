@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // There is no index of open traces: it would cost each span something. A search goes through the slots for those that were opened last,
@@ -83,16 +83,16 @@ type glimpse struct {
 	query *Query
 	seen  evidence
 	// at is where the trace begins, as far as it was looked at, and end its last time, in Unix ns.
-	at   archive.Position
+	at   blockstore.Position
 	end  uint64
 	next int // span to look at
 	room trace
 	// found are the traces that fit.
-	found []archive.Position
+	found []blockstore.Position
 }
 
 func (g *glimpse) begin() {
-	g.seen, g.at, g.end, g.next = g.query.evidence(), archive.Position{Start: math.MaxInt64}, 0, 0
+	g.seen, g.at, g.end, g.next = g.query.evidence(), blockstore.Position{Start: math.MaxInt64}, 0, 0
 }
 
 // look looks at some more spans of a trace, and tells whether there are others.
@@ -121,7 +121,7 @@ func (g *glimpse) finish(t id.Trace, opened int64) {
 	q := g.query
 	switch {
 	case !g.seen.fits(), duration < int64(q.MinDuration), q.MaxDuration > 0 && duration > int64(q.MaxDuration):
-	case !q.From.IsZero() && g.at.Start < archive.UnixNano(q.From), !q.Until.IsZero() && g.at.Start >= archive.UnixNano(q.Until):
+	case !q.From.IsZero() && g.at.Start < blockstore.UnixNano(q.From), !q.Until.IsZero() && g.at.Start >= blockstore.UnixNano(q.Until):
 	default:
 		g.found = append(g.found, g.at)
 	}
@@ -172,7 +172,7 @@ func (s *Service) glimpseWaiting(g *glimpse) (more bool) {
 
 // findOpen gives the undecided traces that fit a query, each once, the newest start first, and whether there were too many to look at
 // all.
-func (s *Service) findOpen(q *Query) (found []archive.Position, more bool) {
+func (s *Service) findOpen(q *Query) (found []blockstore.Position, more bool) {
 	g := glimpse{query: q}
 	last := s.latest()
 	for _, o := range last.all {
@@ -183,12 +183,12 @@ func (s *Service) findOpen(q *Query) (found []archive.Position, more bool) {
 }
 
 // newestFirst sorts places by start, and leaves each trace once, with its latest.
-func newestFirst(found []archive.Position) []archive.Position {
-	slices.SortFunc(found, func(a, b archive.Position) int {
+func newestFirst(found []blockstore.Position) []blockstore.Position {
+	slices.SortFunc(found, func(a, b blockstore.Position) int {
 		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
 	})
 	seen := make(map[id.Trace]bool, len(found))
-	return slices.DeleteFunc(found, func(at archive.Position) bool {
+	return slices.DeleteFunc(found, func(at blockstore.Position) bool {
 		was := seen[at.ID]
 		seen[at.ID] = true
 		return was
@@ -197,7 +197,7 @@ func newestFirst(found []archive.Position) []archive.Position {
 
 // placed is a row with its place in a search.
 type placed struct {
-	archive.Position
+	blockstore.Position
 	row *Row
 }
 
@@ -213,8 +213,8 @@ func (p placed) compare(o placed) int {
 
 func (r *Row) placed() placed {
 	at := r.at
-	if at == (archive.Position{}) {
-		at = archive.Position{Start: r.start().UnixNano(), ID: r.trace()}
+	if at == (blockstore.Position{}) {
+		at = blockstore.Position{Start: r.start().UnixNano(), ID: r.trace()}
 	}
 	return placed{at, r}
 }
@@ -224,13 +224,13 @@ const openAtOnce = 20
 
 // openRows gives the rows of undecided traces, in their order, until there are so many. Those of which something is stored are found
 // there.
-func (s *Service) openRows(found []archive.Position, limit int) (rows []placed, err error) {
+func (s *Service) openRows(found []blockstore.Position, limit int) (rows []placed, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
 		}
 		var fresh []id.Trace
-		var places []archive.Position
+		var places []blockstore.Position
 		for _, at := range some {
 			if _, err := s.store.Row(at.ID); errors.Is(err, ErrNotFound) {
 				fresh, places = append(fresh, at.ID), append(places, at)

@@ -16,7 +16,7 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/breaker"
+	"github.com/triflow/triflow/pkg/delivery/breaker"
 )
 
 // Members are the processes of a service. Its method may be called by many goroutines.

@@ -23,7 +23,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
 // estate is some processes of assembly that know each other. Each has an address that is its node.
@@ -182,7 +182,7 @@ func (s spread) Search(q Query) (Page, error) {
 }
 
 // Aggregate implements Store.
-func (s spread) Aggregate(ctx context.Context, q Query, by Grouping) (*tally.Table, error) {
+func (s spread) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
 	return s.nodes[0].aggregate(ctx, q, by)
 }
 

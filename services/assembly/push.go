@@ -9,7 +9,7 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/tree"

@@ -13,7 +13,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
 const hour = 3_600_000 // ms

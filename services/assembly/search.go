@@ -10,8 +10,8 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // openListed is how many open traces all pages of a search together list: each goes into the cursor with 8 bytes.
@@ -58,10 +58,10 @@ func (l *listing) cursor() string {
 func (l *listing) has(t id.Trace) bool { return slices.Contains(l.listed, xxhash.Sum64(t[:])) }
 
 // behind tells that a place is not before the one where the search goes on.
-func (l *listing) behind(at archive.Position) bool { return placeOf(at) > l.place }
+func (l *listing) behind(at blockstore.Position) bool { return placeOf(at) > l.place }
 
 // placeOf gives the cursor of the store that goes on behind a place.
-func placeOf(at archive.Position) string { return string(rowKey(at.Start, at.ID)[1:]) }
+func placeOf(at blockstore.Position) string { return string(rowKey(at.Start, at.ID)[1:]) }
 
 // searchSettled gives a page of stored traces.
 func (s *Service) searchSettled(ctx context.Context, q Query) (Page, bool, error) {
@@ -91,9 +91,9 @@ func (s *Service) search(ctx context.Context, q Query) (Page, bool, error) {
 }
 
 // openHere gives the undecided traces of this process that the next pages may list, the newest start first, and whether there may be more.
-func (s *Service) openHere(q *Query, from *listing) (found []archive.Position, more bool) {
+func (s *Service) openHere(q *Query, from *listing) (found []blockstore.Position, more bool) {
 	found, more = s.findOpen(q)
-	return slices.DeleteFunc(found, func(at archive.Position) bool { return !from.behind(at) || from.has(at.ID) }), more
+	return slices.DeleteFunc(found, func(at blockstore.Position) bool { return !from.behind(at) || from.has(at.ID) }), more
 }
 
 // merge puts undecided traces among the stored ones of a page.

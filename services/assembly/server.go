@@ -16,8 +16,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 )
 
 // Register adds AssemblyService and StoreService to r, and PeerService if there are other processes.
@@ -52,7 +52,7 @@ func (v *server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesR
 	if err != nil {
 		return nil, failure(err)
 	}
-	resp := &assemblyv1.SearchTracesResponse{NextPageToken: page.Encode(req, found.Cursor), MoreOpen: more}
+	resp := &assemblyv1.SearchTracesResponse{NextPageToken: pagination.Encode(req, found.Cursor), MoreOpen: more}
 	for _, row := range found.Rows {
 		resp.Traces = append(resp.Traces, row.Summary)
 	}
@@ -66,9 +66,9 @@ func query(req *assemblyv1.SearchTracesRequest) (q Query, faults rpc.Violations)
 		MinDuration: req.GetMinDuration().AsDuration(), MaxDuration: req.GetMaxDuration().AsDuration(),
 	}
 	var err error
-	q.Limit, err = page.Size(req.GetPageSize(), 20, 200)
+	q.Limit, err = pagination.Size(req.GetPageSize(), 20, 200)
 	faults.Check("page_size", err)
-	q.Cursor, err = page.Decode(req, req.GetPageToken())
+	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
 	faults.Check("page_token", err)
 	q.From, q.Until = interval(&faults, req.GetStartTime(), req.GetEndTime())
 	if q.MinDuration < 0 {

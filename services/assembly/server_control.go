@@ -9,8 +9,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
@@ -18,9 +18,9 @@ func (v *server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCont
 	q := control.Query{Pattern: req.GetPattern(), Service: req.GetService()}
 	var faults rpc.Violations
 	var err error
-	q.Limit, err = page.Size(req.GetPageSize(), 50, 200)
+	q.Limit, err = pagination.Size(req.GetPageSize(), 50, 200)
 	faults.Check("page_size", err)
-	q.Cursor, err = page.Decode(req, req.GetPageToken())
+	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
 	faults.Check("page_token", err)
 	q.From, q.Until = interval(&faults, req.GetStartTime(), req.GetEndTime())
 	if _, ok := assemblyv1.ControlPattern_name[int32(q.Pattern)]; !ok {
@@ -36,7 +36,7 @@ func (v *server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCont
 	if err != nil {
 		return nil, failure(err)
 	}
-	return &assemblyv1.ListControlFaultsResponse{Faults: found, NextPageToken: page.Encode(req, next)}, nil
+	return &assemblyv1.ListControlFaultsResponse{Faults: found, NextPageToken: pagination.Encode(req, next)}, nil
 }
 
 func (v *server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlFlowRequest) (*assemblyv1.GetControlFlowResponse, error) {

@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -62,7 +62,7 @@ func grouping(req *assemblyv1.AggregateTracesRequest) (q Query, by Grouping, gro
 	for _, f := range found {
 		faults.Add("traces."+f.GetField(), f.GetDescription())
 	}
-	groups, err = page.Size(req.GetMaxGroups(), 100, maxTallied)
+	groups, err = pagination.Size(req.GetMaxGroups(), 100, maxTallied)
 	faults.Check("max_groups", err)
 	by = Grouping{Traces: req.GetUnit() == assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Step: time.Minute}
 	if _, known := assemblyv1.AggregateUnit_name[int32(req.GetUnit())]; !known {
@@ -87,7 +87,7 @@ func grouping(req *assemblyv1.AggregateTracesRequest) (q Query, by Grouping, gro
 	return q, by, groups, faults.Err()
 }
 
-func summed(g *tally.Group, values []string) *assemblyv1.AggregateGroup {
+func summed(g *groupby.Group, values []string) *assemblyv1.AggregateGroup {
 	quantile := func(q float64) *durationpb.Duration { return durationpb.New(time.Duration(g.Quantile(q))) }
 	return &assemblyv1.AggregateGroup{
 		Values: values, Count: g.Count, ErrorRatio: g.Failed / g.Count, Kept: g.Kept,

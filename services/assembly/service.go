@@ -18,8 +18,8 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
@@ -122,7 +122,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := openDisk(vfs.Default, filepath.Join(deps.Dir, "traces"), diskOptions{SegmentBytes: archive.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log})
+	store, err := openDisk(vfs.Default, filepath.Join(deps.Dir, "traces"), diskOptions{SegmentBytes: blockstore.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log})
 	if err != nil {
 		return nil, err
 	}

@@ -7,9 +7,9 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
@@ -38,7 +38,7 @@ type Store interface {
 	Search(q Query) (Page, error)
 	// Aggregate counts the traces that match q, or their spans, by groups; Limit and Cursor do not count. Spans are those of the service
 	// and operation of q, if it has them. It uses all processors, one call after the other, until ctx ends.
-	Aggregate(ctx context.Context, q Query, by Grouping) (*tally.Table, error)
+	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
 	// Retain deletes the traces that started before the given time, and while there are more than maxBytes of spans on disk
 	// also those that were stored first, many at once. It tells how many traces went; a call has a limit, and the error is
 	// errMore when the next one is to go on soon.
@@ -167,7 +167,7 @@ type Row struct {
 	// Damaged tells that some of its spans cannot be read. It is found out where it is read, and not stored.
 	Damaged bool
 	// at is where a search found it, if not at its own start.
-	at archive.Position
+	at blockstore.Position
 }
 
 // Group is the spans of one service with one name.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 )
 
 // Aggregate implements Store. What outlines say is counted in the rows alone; else the spans are read, block by block.
-func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*tally.Table, error) {
+func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
 	db, done, err := s.use()
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*tally
 		parts = len(keys) - 1
 		count = func(c *counting, part int) error { return c.rowsIn(ctx, keys[part], keys[part+1]) }
 	}
-	table, err := tally.Share(ctx, parts, maxTallied, func(t *tally.Table) func(part int) error {
+	table, err := groupby.Share(ctx, parts, maxTallied, func(t *groupby.Table) func(part int) error {
 		c := &counting{looking: newLooking(s, snapshot, &q), by: &by, table: t}
 		return func(part int) error { return count(c, part) }
 	})
@@ -66,7 +66,7 @@ func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*tally
 }
 
 // ranges cuts the rows that may be within the bounds of a query: part i is from key i up to key i+1.
-func (s *diskStore) ranges(q *archive.Query) [][]byte {
+func (s *diskStore) ranges(q *blockstore.Query) [][]byte {
 	first, end := []byte{prefixRow}, []byte{prefixRow + 1}
 	if q.MinStart > 0 { // what is before 1970 sorts as if it were late
 		first, end = rowKey(q.MaxStart, id.Trace{}), rowKey(q.MinStart-1, id.Trace{})
@@ -84,7 +84,7 @@ func (s *diskStore) ranges(q *archive.Query) [][]byte {
 type counting struct {
 	looking
 	by    *Grouping
-	table *tally.Table
+	table *groupby.Table
 	// Used again.
 	key    []byte
 	values [][]byte
@@ -142,7 +142,7 @@ func (c *counting) countRow(key, value []byte) error {
 }
 
 // piece counts the trace that a piece is the newest of.
-func (c *counting) piece(h *archive.Hit) error {
+func (c *counting) piece(h *blockstore.Hit) error {
 	fits, look, err := c.find(h)
 	if !fits || err != nil {
 		return err
@@ -234,5 +234,5 @@ func (c *counting) add(service, operation []byte, o *outlined) {
 			c.key = appendText(c.key, short(c.values[i]))
 		}
 	}
-	c.table.Add(c.key, &tally.Seen{Weight: c.row.weight, Duration: o.duration, Failed: o.status == otlp.StatusError})
+	c.table.Add(c.key, &groupby.Seen{Weight: c.row.weight, Duration: o.duration, Failed: o.status == otlp.StatusError})
 }

@@ -5,13 +5,13 @@ import (
 	"math"
 	"time"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // brief is a stored row as it lies in Pebble: what it is searched and counted by, without a copy. It is used again.
 type brief struct {
-	places   []archive.Place
+	places   []blockstore.Place
 	start    int64 // Unix ns
 	duration int64 // ns
 	errors   uint64

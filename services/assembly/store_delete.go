@@ -9,10 +9,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -25,7 +25,7 @@ func (s *diskStore) Delete(ctx context.Context, now time.Time, tenant string) (t
 	}
 	defer done()
 	theirs := everything()
-	theirs.Terms = []uint64{archive.Term(termTenant, []byte(tenant), nil)}
+	theirs.Terms = []uint64{blockstore.Term(termTenant, []byte(tenant), nil)}
 	for _, at := range s.spans.Choose(theirs) {
 		n := 0
 		if err = ctx.Err(); err == nil {
@@ -42,14 +42,14 @@ func (s *diskStore) Delete(ctx context.Context, now time.Time, tenant string) (t
 }
 
 // deleteIn deletes what the tenant has of the traces with spans in a block, and tells how many these are.
-func (s *diskStore) deleteIn(db *pebble.DB, now time.Time, tenant string, at archive.Place) (int, error) {
+func (s *diskStore) deleteIn(db *pebble.DB, now time.Time, tenant string, at blockstore.Place) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	w := writer{batch: db.NewBatch()}
 	defer w.batch.Close()
 	others, seen := Commit{Time: now, Totals: s.totals}, make(map[id.Trace]struct{})
 	all := everything()
-	err := s.spans.Look(&all, at, func(h *archive.Hit) error {
+	err := s.spans.Look(&all, at, func(h *blockstore.Hit) error {
 		found, err := storedAt(db, h.Start, h.ID)
 		if errors.Is(err, ErrNotFound) { // it starts earlier by now, or is gone
 			found, err = s.lookUp(db, h.ID)

@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/triflow/triflow/pkg/archive"
-	"github.com/triflow/triflow/pkg/pebblelog"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/pebblelog"
 )
 
 // errClosed says that the store was used after Close.
@@ -35,7 +35,7 @@ const (
 type diskStore struct {
 	closing sync.RWMutex // held for reading while the store is in use, so that Close waits
 	db      *pebble.DB   // nil once closed
-	spans   *archive.Archive
+	spans   *blockstore.Archive
 
 	// moving is held by Commit from when a row changes until the archive has the piece that leads to it.
 	moving sync.RWMutex
@@ -74,7 +74,7 @@ func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 	}
 	s := &diskStore{db: db, counting: make(chan struct{}, 1)}
 	end, err := s.readTotals()
-	var loose []archive.Piece
+	var loose []blockstore.Piece
 	if err == nil {
 		loose, err = s.readLoose()
 	}
@@ -82,9 +82,9 @@ func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 		err = s.drops.read(db)
 	}
 	if err == nil {
-		s.spans, err = archive.Open(archive.Options{
+		s.spans, err = blockstore.Open(blockstore.Options{
 			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-			Damaged: func(d *archive.Damage) { o.Log.Error("stored spans cannot be read", "error", d) },
+			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans cannot be read", "error", d) },
 		}, end, loose)
 	}
 	if err == nil {
@@ -174,7 +174,7 @@ func (s *diskStore) commit(db *pebble.DB, c *Commit) error {
 }
 
 // putFragments writes the spans of a commit to disk, and the rows that lead to them to w.
-func (s *diskStore) putFragments(db *pebble.DB, w *writer, c *Commit) (*archive.Draft, error) {
+func (s *diskStore) putFragments(db *pebble.DB, w *writer, c *Commit) (*blockstore.Draft, error) {
 	// By start, so that a search has to read few blocks, and so that Pebble gets its keys in order.
 	fragments := slices.Clone(c.Fragments)
 	slices.SortFunc(fragments, func(a, b Fragment) int { return cmp.Compare(b.start(), a.start()) })
@@ -243,12 +243,12 @@ func (s *diskStore) putRemark(db *pebble.DB, w *writer, r *Remark) error {
 func (f *Fragment) start() int64 { return f.Row.start().UnixNano() }
 
 // readTotals fills totals, and tells where the archive ends.
-func (s *diskStore) readTotals() (end archive.End, err error) {
+func (s *diskStore) readTotals() (end blockstore.End, err error) {
 	s.totals.Dropped = make(map[string]uint64)
 	err = get(s.db, []byte{prefixTotals}, func(v []byte) error {
 		r, t := reader{b: v}, &s.totals
 		t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped = r.uvarint(), r.uvarint(), r.uvarint(), r.uvarint()
-		end = archive.End{Segment: r.uvarint(), Offset: r.uvarint()}
+		end = blockstore.End{Segment: r.uvarint(), Offset: r.uvarint()}
 		for len(r.b) > 0 {
 			reason := string(r.text())
 			t.Dropped[reason] = r.uvarint()
@@ -261,7 +261,7 @@ func (s *diskStore) readTotals() (end archive.End, err error) {
 	return end, err
 }
 
-func appendTotals(dst []byte, t Totals, end archive.End) []byte {
+func appendTotals(dst []byte, t Totals, end blockstore.End) []byte {
 	for _, v := range []uint64{t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped, end.Segment, end.Offset} {
 		dst = binary.AppendUvarint(dst, v)
 	}

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // Keys in Pebble. Numbers are big-endian, so that keys sort by them; ^start sorts the newest first.
@@ -96,7 +96,7 @@ func after(prefix []byte) []byte {
 type stored struct {
 	row *Row
 	// places of its pieces, in the order in which they came.
-	places []archive.Place
+	places []blockstore.Place
 }
 
 func appendStored(dst []byte, s *stored) ([]byte, error) {

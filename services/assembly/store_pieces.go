@@ -8,13 +8,13 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // pieces makes what the archive stores of fragments, in memory that is used again.
 type pieces struct {
-	all   []archive.Piece
+	all   []blockstore.Piece
 	bytes []byte
 	terms []uint64
 	view  otlp.Traces
@@ -43,7 +43,7 @@ func (p *pieces) add(f *Fragment, earlier []Spans) error {
 	if known {
 		p.groups(f.Row.Groups)
 		for _, t := range f.Row.Tenants {
-			p.terms = append(p.terms, archive.Term(termTenant, []byte(t), nil))
+			p.terms = append(p.terms, blockstore.Term(termTenant, []byte(t), nil))
 		}
 		for _, spans := range append(earlier, f.Spans) {
 			if err := p.attributes(&spans); err != nil {
@@ -51,7 +51,7 @@ func (p *pieces) add(f *Fragment, earlier []Spans) error {
 			}
 		}
 	}
-	piece := archive.Piece{
+	piece := blockstore.Piece{
 		ID: f.Trace, Start: f.start(), Duration: int64(f.Row.Summary.GetDuration().AsDuration()),
 		Data: p.bytes[from:len(p.bytes):len(p.bytes)],
 	}
@@ -125,9 +125,9 @@ func parseSpans(b []byte) (spans Spans, to standing, err error) {
 func isWhole(b []byte) bool { return len(b) > 1 && b[0] > 2 && standing(b[1]) == startsAnew }
 
 // readLoose gives the pieces that do not fill a block.
-func (s *diskStore) readLoose() (all []archive.Piece, err error) {
+func (s *diskStore) readLoose() (all []blockstore.Piece, err error) {
 	err = each(s.db, []byte{prefixLoose}, func(_, value []byte) error {
-		p, err := archive.ParsePiece(value)
+		p, err := blockstore.ParsePiece(value)
 		all, s.loose = append(all, p), true
 		return err
 	})
@@ -147,9 +147,9 @@ const (
 func (p *pieces) groups(groups []Group) {
 	for _, g := range groups {
 		service, operation := []byte(g.Service), []byte(g.Operation)
-		p.terms = append(p.terms, archive.Term(termService, service, nil), archive.Term(termOperation, nil, operation), archive.Term(termBoth, service, operation))
+		p.terms = append(p.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termBoth, service, operation))
 		if g.Failed {
-			p.terms = append(p.terms, archive.Term(termFailed, service, nil), archive.Term(termFailed, nil, nil))
+			p.terms = append(p.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (p *pieces) attribute(key []byte, v otlp.Value) {
 		p.text = v.AppendText(p.text[:0])
 		text = p.text
 	}
-	p.terms = append(p.terms, archive.Term(termAttribute, key, text))
+	p.terms = append(p.terms, blockstore.Term(termAttribute, key, text))
 }
 
 // terms that a trace has if it matches.
@@ -215,17 +215,17 @@ func (q *Query) terms() []uint64 {
 	var all []uint64
 	switch {
 	case q.Service != "" && q.Operation != "":
-		all = append(all, archive.Term(termBoth, service, operation))
+		all = append(all, blockstore.Term(termBoth, service, operation))
 	case q.Service != "":
-		all = append(all, archive.Term(termService, service, nil))
+		all = append(all, blockstore.Term(termService, service, nil))
 	case q.Operation != "":
-		all = append(all, archive.Term(termOperation, nil, operation))
+		all = append(all, blockstore.Term(termOperation, nil, operation))
 	}
 	if q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
-		all = append(all, archive.Term(termFailed, service, nil))
+		all = append(all, blockstore.Term(termFailed, service, nil))
 	}
 	for _, a := range q.Attributes {
-		all = append(all, archive.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
+		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
 	}
 	return all
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
@@ -124,11 +124,11 @@ func storedAt(r pebble.Reader, start int64, t id.Trace) (found *stored, err erro
 }
 
 // read gives the spans of a trace at some places, each once. What is damaged or just being deleted is left out; the archive reports it.
-func (s *diskStore) read(places []archive.Place) (all []Spans, damaged bool, err error) {
+func (s *diskStore) read(places []blockstore.Place) (all []Spans, damaged bool, err error) {
 	renewed := false
 	for _, p := range places {
 		data, err := s.spans.Read(p)
-		if archive.Lost(err) {
+		if blockstore.Lost(err) {
 			damaged = true
 			continue
 		}
@@ -152,13 +152,13 @@ const checkedPieces = 16
 
 // check notes in rows which traces have spans that cannot be read. Neighbours share blocks, so that few are read.
 func (s *diskStore) check(found []*stored) {
-	sound := make(map[archive.Place]bool)
+	sound := make(map[blockstore.Place]bool)
 	for _, f := range found {
 		for _, p := range f.places[:min(checkedPieces, len(f.places))] {
 			p.Index = 0
 			is, known := sound[p]
 			if !known {
-				is = !archive.Lost(s.spans.Check(p))
+				is = !blockstore.Lost(s.spans.Check(p))
 				sound[p] = is
 			}
 			if !is {

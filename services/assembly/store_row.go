@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -145,9 +145,9 @@ func (r *reader) flags() uint8 {
 }
 
 // places appends those of the pieces of a trace.
-func (r *reader) places(to []archive.Place) []archive.Place {
+func (r *reader) places(to []blockstore.Place) []blockstore.Place {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
-		to = append(to, archive.Place{Segment: r.uvarint(), Offset: r.uvarint(), Index: uint32(r.uvarint())})
+		to = append(to, blockstore.Place{Segment: r.uvarint(), Offset: r.uvarint(), Index: uint32(r.uvarint())})
 	}
 	return to
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // searchEffort is how many traces, and blocks of them, a search looks at in one call.
@@ -52,30 +52,30 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 }
 
 // everything is a query without bounds.
-func everything() archive.Query {
-	q := archive.All()
+func everything() blockstore.Query {
+	q := blockstore.All()
 	q.Effort = searchEffort
 	return q
 }
 
 // within gives what the archive has to look for.
-func (q *Query) within() (archive.Query, error) {
+func (q *Query) within() (blockstore.Query, error) {
 	in := everything()
 	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), q.terms(), q.Limit
 	if q.MaxDuration > 0 {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
 	if !q.From.IsZero() {
-		in.MinStart = archive.UnixNano(q.From)
+		in.MinStart = blockstore.UnixNano(q.From)
 	}
 	if !q.Until.IsZero() {
-		in.MaxStart = archive.UnixNano(q.Until.Add(-1))
+		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
 	}
 	if q.Cursor != "" {
 		if len(q.Cursor) != cursorPlace {
 			return in, fmt.Errorf("search: cursor has %d bytes, want %d", len(q.Cursor), cursorPlace)
 		}
-		in.After = &archive.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: id.Trace([]byte(q.Cursor[8:]))}
+		in.After = &blockstore.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: id.Trace([]byte(q.Cursor[8:]))}
 	}
 	return in, nil
 }
@@ -103,7 +103,7 @@ func newLooking(s *diskStore, rows pebble.Reader, q *Query) looking {
 }
 
 // lacks tells that a piece has all of a trace, and not all attributes. That takes a twentieth of what it takes to look at row and spans.
-func (l *looking) lacks(h *archive.Hit) (bool, error) {
+func (l *looking) lacks(h *blockstore.Hit) (bool, error) {
 	if len(l.literals) == 0 {
 		return false, nil
 	}
@@ -117,7 +117,7 @@ func (l *looking) lacks(h *archive.Hit) (bool, error) {
 }
 
 // accept tells whether a piece is the newest of a trace that fits the query.
-func (l *looking) accept(h *archive.Hit) (bool, error) {
+func (l *looking) accept(h *blockstore.Hit) (bool, error) {
 	fits, look, err := l.find(h)
 	if !fits || !look {
 		return fits, err
@@ -131,7 +131,7 @@ func (l *looking) accept(h *archive.Hit) (bool, error) {
 
 // find reads the row of a piece, if that is the newest of its trace, and tells whether it fits, and whether its spans must be looked at
 // to be sure. Of the row only what own says is good afterwards.
-func (l *looking) find(h *archive.Hit) (fits, look bool, err error) {
+func (l *looking) find(h *blockstore.Hit) (fits, look bool, err error) {
 	if lacks, err := l.lacks(h); lacks || err != nil {
 		return false, false, err
 	}
@@ -152,7 +152,7 @@ func (l *looking) find(h *archive.Hit) (fits, look bool, err error) {
 }
 
 // spans reads those of the trace that a piece was found to be the newest of.
-func (l *looking) spans(h *archive.Hit) ([]Spans, error) {
+func (l *looking) spans(h *blockstore.Hit) ([]Spans, error) {
 	data, err := h.Data()
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 
-	"github.com/triflow/triflow/pkg/series"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
 // WriteMetrics keeps metrics as anomaly does, if there is a store.
@@ -52,7 +52,7 @@ func (b *bench) ask(query string) []string {
 
 func newAskedBench(t *testing.T) *bench {
 	b := newBench(t)
-	store, err := series.Open(series.Options{
+	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 10_000,
 	})
 	require.NoError(t, err)

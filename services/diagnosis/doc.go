@@ -12,6 +12,6 @@
 //     answer there is less evidence.
 //
 // A change of state or of members is stored at once; causes are weighed again when members change, and every few
-// seconds while the incident is open. State on disk: incidents/ and graphs/ (pkg/table), by the id of the incident.
+// seconds while the incident is open. State on disk: incidents/ and graphs/ (pkg/storage/table), by the id of the incident.
 // One goroutine, Run's, changes all of it.
 package diagnosis

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/table"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -30,9 +30,9 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 
 func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(in.GetPageSize(), defaultPage, maxPage)
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	before, err := page.Decode(in, in.GetPageToken())
+	before, err := pagination.Decode(in, in.GetPageToken())
 	faults.Check("page_token", err)
 	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
 		faults.Add("state", fmt.Sprintf("%d, want an IncidentState", in.GetState()))
@@ -53,7 +53,7 @@ func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsR
 			c.Evidence = nil
 		}
 	}
-	return &diagnosisv1.ListIncidentsResponse{Incidents: rows, NextPageToken: page.Encode(in, next)}, nil
+	return &diagnosisv1.ListIncidentsResponse{Incidents: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 func (v *server) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {

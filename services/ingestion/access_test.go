@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/certificate/authority"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 const (
@@ -40,9 +40,9 @@ func secured(t *testing.T, to *sink) (*running, *tls.Config) {
 		return hex.EncodeToString(sum[:])
 	}
 	authority.Write(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sending)+"}, {name: b, role: read, sha256: "+hashed(reading)+"}]"))
-	control, err := access.New(access.Config{
+	control, err := auth.New(auth.Config{
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), File: filepath.Join(dir, "access.yaml"),
-	}, access.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
+	}, auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AddCert(a.Cert)
@@ -80,7 +80,7 @@ func TestOverTLSATokenSaysWhoSends(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, resp.Body.Close())
 			require.Equal(t, protocol, resp.Proto)
-			require.Equal(t, resp.StatusCode == http.StatusUnauthorized, resp.Header.Get("WWW-Authenticate") == access.Challenge)
+			require.Equal(t, resp.StatusCode == http.StatusUnauthorized, resp.Header.Get("WWW-Authenticate") == auth.Challenge)
 			return map[int]codes.Code{http.StatusOK: codes.OK, http.StatusUnauthorized: codes.Unauthenticated, http.StatusForbidden: codes.PermissionDenied}[resp.StatusCode]
 		}
 	}

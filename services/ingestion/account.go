@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/wal"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )

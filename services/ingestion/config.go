@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
 // Config says where the service listens and how much it takes.

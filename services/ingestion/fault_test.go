@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/spread"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/partition"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -82,8 +82,8 @@ func TestWhatGoesWrongBetweenProcessesIsToldAndCounted(t *testing.T) {
 }
 
 // Known implements several.
-func (f *far) Known() []spread.Member {
-	return []spread.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Shares: 3, Open: 2}}
+func (f *far) Known() []partition.Member {
+	return []partition.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Shares: 3, Open: 2}}
 }
 
 func TestTheProcessesOfAServiceAreShownWithWhatGoesThere(t *testing.T) {
@@ -97,7 +97,7 @@ func TestTheProcessesOfAServiceAreShownWithWhatGoesThere(t *testing.T) {
 	got := list.GetDestinations()[0].GetEndpoints()
 	require.Len(t, got, 1)
 	require.True(t, proto.Equal(&ingestionv1.Endpoint{
-		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Shares: 3, AllShares: spread.Shares,
+		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Shares: 3, AllShares: partition.Shares,
 	}, got[0]), "%v", got[0])
 }
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/zipkin"
+	"github.com/triflow/triflow/pkg/translator/zipkin"
 )
 
 // format is how a request is written.

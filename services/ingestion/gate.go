@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/storage/wal"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 

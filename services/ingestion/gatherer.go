@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/services/ingestion/internal/gather"
 )
 

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/access"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/security/auth"
 )
 
 // httpServer serves HTTP/1.1 and HTTP/2, each with and without TLS.
@@ -167,7 +167,7 @@ func fail(w http.ResponseWriter, f format, r *refusal) {
 	case http.StatusMethodNotAllowed:
 		w.Header().Set("Allow", http.MethodPost)
 	case http.StatusUnauthorized:
-		w.Header().Set("WWW-Authenticate", access.Challenge)
+		w.Header().Set("WWW-Authenticate", auth.Challenge)
 	}
 	answer(w, f, r.http, r.GRPCStatus())
 }

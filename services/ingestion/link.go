@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/breaker"
-	"github.com/triflow/triflow/pkg/export"
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/delivery/breaker"
+	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/wal"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )

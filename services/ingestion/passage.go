@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )

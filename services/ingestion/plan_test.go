@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
 func TestARequestGoesByOneEditionWhoeverAsksAndWhenever(t *testing.T) {

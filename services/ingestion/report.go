@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/handoff"
-	"github.com/triflow/triflow/pkg/spread"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/partition"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )
@@ -80,7 +80,7 @@ func (s *stream) destination() *ingestionv1.Destination {
 		for _, m := range apart.Known() {
 			e := &ingestionv1.Endpoint{
 				Address: m.Address, Healthy: m.Healthy, InFlight: uint32(m.Open), LastError: m.LastError,
-				Shares: uint32(m.Shares), AllShares: spread.Shares,
+				Shares: uint32(m.Shares), AllShares: partition.Shares,
 			}
 			if !m.Changed.IsZero() {
 				e.ChangedTime = timestamppb.New(m.Changed)
@@ -92,4 +92,4 @@ func (s *stream) destination() *ingestionv1.Destination {
 }
 
 // several is a receiver that leads to all processes of a role.
-type several interface{ Known() []spread.Member }
+type several interface{ Known() []partition.Member }

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/wal"
+	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
 // change is what a signal is about to go by: all that can fail is made before anything changes.

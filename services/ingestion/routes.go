@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/triflow/triflow/pkg/export"
+	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )

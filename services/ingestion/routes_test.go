@@ -19,7 +19,7 @@ import (
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 
-	"github.com/triflow/triflow/pkg/loopback"
+	"github.com/triflow/triflow/internal/loopback"
 )
 
 // backend is an OTLP backend that gives on the spans that it gets.

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 	"github.com/triflow/triflow/services/ingestion/internal/arrival"
@@ -36,9 +36,9 @@ func (v *server) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ing
 
 func (v *server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(req.GetPageSize(), 100, 1000)
+	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
 	faults.Check("page_size", err)
-	cursor, err := page.Decode(req, req.GetPageToken())
+	cursor, err := pagination.Decode(req, req.GetPageToken())
 	faults.Check("page_token", err)
 	if err := faults.Err(); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (v *server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequ
 	for _, from := range found {
 		v.s.neighbours.complete(from.GetSignal(), from.GetService(), from.GetQuality())
 	}
-	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: page.Encode(req, next), Forgotten: v.s.senders.Forgotten()}, nil
+	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Forgotten: v.s.senders.Forgotten()}, nil
 }
 
 func (v *server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequest) (*ingestionv1.ListQualityResponse, error) {
@@ -115,9 +115,9 @@ func (v *server) ListLiveSettings(context.Context, *ingestionv1.ListLiveSettings
 
 func (v *server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(req.GetPageSize(), 100, 1000)
+	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
 	faults.Check("page_size", err)
-	cursor, err := page.Decode(req, req.GetPageToken())
+	cursor, err := pagination.Decode(req, req.GetPageToken())
 	faults.Check("page_token", err)
 	if err := faults.Err(); err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (v *server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsReques
 	if err != nil {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
-	out := &ingestionv1.ListFaultsResponse{NextPageToken: page.Encode(req, next)}
+	out := &ingestionv1.ListFaultsResponse{NextPageToken: pagination.Encode(req, next)}
 	for _, f := range found {
 		out.Faults = append(out.Faults, &ingestionv1.Fault{
 			Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Count: f.Count, Items: f.Items, Text: f.Text,

@@ -17,9 +17,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -37,7 +37,7 @@ type Deps struct {
 	// LookupEnv gives the variables that the file of routes names; without it none is set.
 	LookupEnv func(name string) (value string, ok bool)
 	// Access says who may send, as which tenant, and gives the listeners; nil is open.
-	Access *access.Control
+	Access *auth.Control
 	// Traces, Logs and Metrics own the signals.
 	Traces, Logs, Metrics handoff.Receiver
 	// Assembly tells what became of spans and how good traces are, Sampling whom it configures; without them less is known.

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/triflow/triflow/pkg/quota"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
 
 // sharer keeps the gate at its share of what tenants may send to all ingestions together. One goroutine uses it.

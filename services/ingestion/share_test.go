@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"github.com/triflow/triflow/pkg/loopback"
+	"github.com/triflow/triflow/internal/loopback"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )

@@ -15,8 +15,8 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/settings"
 )
 
 // BenchmarkApply stores groups of eight batches of 512 records on the real disk, decoding included.

@@ -9,8 +9,8 @@ import (
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/settings"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 

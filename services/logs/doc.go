@@ -14,7 +14,7 @@
 //
 // A record is kept as it came, as bytes, with its resource and scope; what is doubtful in it is told beside it (internal/filing,
 // internal/body). The records of a tenant that came together and are of the same minute are a piece of the archive, whose blocks list what
-// is in them: so a search reads few (store.go, pkg/archive).
+// is in them: so a search reads few (store.go, pkg/storage/blockstore).
 // Records leave by age, with their tenant, or when the store is full, oldest first; templates and their counts stay (bounded by
 // internal/drain). The mining is Drain: He et al., ICWS 2017; see internal/drain for where it differs.
 package logs

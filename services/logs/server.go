@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
@@ -48,12 +48,12 @@ func (v *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*l
 	if err != nil {
 		return nil, failure(err)
 	}
-	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: page.Encode(in, found.Cursor)}, nil
+	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
 // failure gives the status for an error of the store.
 func failure(err error) error {
-	var damage *archive.Damage
+	var damage *blockstore.Damage
 	switch {
 	case errors.Is(err, errClosed):
 		return rpc.Unavailable(time.Second, "logs is stopping")
@@ -121,11 +121,11 @@ func (v *server) parse(in *logsv1.SearchLogsRequest) (q Query, faults rpc.Violat
 	if !q.From.IsZero() && !q.Until.IsZero() && !q.From.Before(q.Until) {
 		faults.Add("end_time", fmt.Sprintf("%s, want later than start_time", q.Until.Format(time.RFC3339Nano)))
 	}
-	q.Limit, err = page.Size(in.GetPageSize(), defaultPage, maxPage)
+	q.Limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	q.Cursor, err = page.Decode(in, in.GetPageToken())
+	q.Cursor, err = pagination.Decode(in, in.GetPageToken())
 	if err == nil && q.Cursor != "" && len(q.Cursor) != cursorSize {
-		err = page.ErrToken
+		err = pagination.ErrToken
 	}
 	faults.Check("page_token", err)
 	return q, faults
@@ -137,9 +137,9 @@ func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesReques
 	faults.Check("min_severity_number", severityRange(in.GetMinSeverityNumber()))
 	after, err := instant(in.GetFirstSeenAfter())
 	faults.Check("first_seen_after", err)
-	size, err := page.Size(in.GetPageSize(), defaultPage, maxPage)
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	token, err := page.Decode(in, in.GetPageToken())
+	token, err := pagination.Decode(in, in.GetPageToken())
 	faults.Check("page_token", err)
 	last, err := parseCursor(token)
 	faults.Check("page_token", err)
@@ -159,7 +159,7 @@ func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesReques
 		rows = rows[:size]
 		next = makeCursor(rows[size-1])
 	}
-	return &logsv1.ListTemplatesResponse{Templates: rows, NextPageToken: page.Encode(in, next)}, nil
+	return &logsv1.ListTemplatesResponse{Templates: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 // cursor is the last row of a page of templates. Counts grow between pages: a template that overtakes the cursor
@@ -181,7 +181,7 @@ func parseCursor(s string) (cursor, error) {
 	count, id, _ := strings.Cut(s, " ")
 	n, err := strconv.ParseUint(count, 10, 64)
 	if _, e := hex.DecodeString(id); err != nil || e != nil || id == "" {
-		return cursor{}, page.ErrToken
+		return cursor{}, pagination.ErrToken
 	}
 	return cursor{set: true, count: n, id: id}, nil
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
@@ -63,7 +63,7 @@ func (v *server) grouping(in *logsv1.AggregateLogsRequest) (q Query, by Grouping
 	for _, f := range found {
 		faults.Add("logs."+f.GetField(), f.GetDescription())
 	}
-	groups, err = page.Size(in.GetMaxGroups(), 100, maxTallied)
+	groups, err = pagination.Size(in.GetMaxGroups(), 100, maxTallied)
 	faults.Check("max_groups", err)
 	if n := len(in.GetGroupBy()); n > 4 {
 		faults.Add("group_by", fmt.Sprintf("%d of them, want at most 4", n))

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 

@@ -13,8 +13,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/archive"
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
@@ -75,7 +75,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	st, err := openDisk(vfs.Default, deps.Dir, diskOptions{SegmentBytes: archive.SegmentFor(cfg.MaxBytes), Log: deps.Log})
+	st, err := openDisk(vfs.Default, deps.Dir, diskOptions{SegmentBytes: blockstore.SegmentFor(cfg.MaxBytes), Log: deps.Log})
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
@@ -29,7 +29,7 @@ type Store interface {
 	Search(q Query) (Page, error)
 	// Aggregate counts the records that match q by groups; Limit, Scan and Cursor do not count. It uses all processors, one call after
 	// the other, until ctx ends.
-	Aggregate(ctx context.Context, q Query, by Grouping) (*tally.Table, error)
+	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
 	// Retain deletes the records from before the given time, and while there are more than maxBytes on disk also those that were stored
 	// first, many at once. It tells of how many the room is free.
 	Retain(before time.Time, maxBytes int64) (records int, err error)

@@ -5,20 +5,20 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/tally"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
 // maxTallied is how many groups are told apart.
 const maxTallied = 10_000
 
 // Aggregate implements Store. It reads the blocks that may have what q asks for.
-func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*tally.Table, error) {
+func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
 	return s.tally(ctx, q, by, s.deleted.Load())
 }
 
-func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *deleted) (*tally.Table, error) {
+func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *deleted) (*groupby.Table, error) {
 	q.Cursor = ""
 	_, done, err := s.use()
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *de
 		return nil, err
 	}
 	blocks := s.records.Choose(look.within)
-	table, err := tally.Share(ctx, len(blocks), maxTallied, func(t *tally.Table) func(part int) error {
+	table, err := groupby.Share(ctx, len(blocks), maxTallied, func(t *groupby.Table) func(part int) error {
 		own := *look
 		c := &counting{looking: &own, by: &by, table: t}
 		return func(part int) error { return s.records.Look(&look.within, blocks[part], c.count) }
@@ -51,12 +51,12 @@ func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *de
 type counting struct {
 	*looking
 	by    *Grouping
-	table *tally.Table
+	table *groupby.Table
 	key   []byte // used again
 }
 
 // count counts the records of a piece.
-func (c *counting) count(h *archive.Hit) error {
+func (c *counting) count(h *blockstore.Hit) error {
 	_, may, err := c.open(h)
 	if !may || err != nil {
 		return err
@@ -64,7 +64,7 @@ func (c *counting) count(h *archive.Hit) error {
 	for i := range c.piece.logs.Records {
 		if at := c.piece.position(i); c.within.Has(at) && c.matches(i) {
 			c.key = c.by.appendKey(c.key[:0], &c.piece, i, at.Start)
-			c.table.Add(c.key, &tally.Seen{Weight: 1})
+			c.table.Add(c.key, &groupby.Seen{Weight: 1})
 		}
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // TestADamagedBlockLosesItsRecordsAloneAndIsTold turns bits around in the middle of a segment.
@@ -51,7 +51,7 @@ func TestADamagedBlockLosesItsRecordsAloneAndIsTold(t *testing.T) {
 		r, err := id.ParseTrace(l.GetId())
 		require.NoError(t, err)
 		if _, err = s.Record(r); err != nil {
-			require.True(t, archive.Lost(err) || errors.Is(err, ErrNotFound), err)
+			require.True(t, blockstore.Lost(err) || errors.Is(err, ErrNotFound), err)
 			lost++
 		}
 	}

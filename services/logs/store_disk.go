@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/triflow/triflow/pkg/archive"
-	"github.com/triflow/triflow/pkg/pebblelog"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/pebblelog"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
@@ -26,7 +26,7 @@ var errClosed = errors.New("store is closed")
 type diskStore struct {
 	closing sync.RWMutex // held for reading while the store is in use, so that Close waits
 	db      *pebble.DB   // nil once closed
-	records *archive.Archive
+	records *blockstore.Archive
 
 	// deleted is what readers pass over. It is never changed, but for another.
 	deleted atomic.Pointer[deleted]
@@ -68,9 +68,9 @@ func (s *diskStore) open(fs vfs.FS, dir string, o diskOptions) error {
 	if err := s.readMeta(); err != nil {
 		return err
 	}
-	var loose []archive.Piece
+	var loose []blockstore.Piece
 	err := each(s.db, kindLoose, func(_, value []byte) error {
-		p, err := archive.ParsePiece(value)
+		p, err := blockstore.ParsePiece(value)
 		loose = append(loose, p)
 		return err
 	})
@@ -78,9 +78,9 @@ func (s *diskStore) open(fs vfs.FS, dir string, o diskOptions) error {
 		return err
 	}
 	s.loose = len(loose) > 0
-	s.records, err = archive.Open(archive.Options{
+	s.records, err = blockstore.Open(blockstore.Options{
 		FS: fs, Dir: dir, SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-		Damaged: func(d *archive.Damage) { o.Log.Error("stored log records cannot be read", "error", d) },
+		Damaged: func(d *blockstore.Damage) { o.Log.Error("stored log records cannot be read", "error", d) },
 	}, s.meta.end, loose)
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
@@ -35,7 +35,7 @@ const (
 type meta struct {
 	// stored counts the records that ever were. They are numbered in their order from 0.
 	stored uint64
-	end    archive.End
+	end    blockstore.End
 	// before is the time in Unix ns up to which all is deleted.
 	before int64
 }
@@ -54,7 +54,7 @@ func (m *meta) parse(b []byte) error {
 	switch string(b[:len(b)-len(numbers)]) {
 	case magic:
 		if len(numbers) == 4*8 {
-			m.end = archive.End{Segment: binary.BigEndian.Uint64(numbers[8:]), Offset: binary.BigEndian.Uint64(numbers[16:])}
+			m.end = blockstore.End{Segment: binary.BigEndian.Uint64(numbers[8:]), Offset: binary.BigEndian.Uint64(numbers[16:])}
 			m.before = int64(binary.BigEndian.Uint64(numbers[24:]))
 			m.stored = binary.BigEndian.Uint64(numbers)
 			return nil

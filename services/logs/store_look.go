@@ -8,8 +8,8 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/body"
 	"github.com/triflow/triflow/services/logs/internal/fold"
 )
@@ -17,7 +17,7 @@ import (
 // looking looks for records that match a query. One goroutine uses it.
 type looking struct {
 	query   *Query
-	within  archive.Query
+	within  blockstore.Query
 	deleted *deleted
 	// literals are the forms of each attribute's value, of which one is in the bytes of a record that has it.
 	literals [][][]byte
@@ -46,7 +46,7 @@ func (s *diskStore) looking(q *Query, without *deleted) (*looking, error) {
 }
 
 // open reads a piece, unless its bytes or its tenant tell that no record in it matches.
-func (l *looking) open(h *archive.Hit) (data []byte, may bool, err error) {
+func (l *looking) open(h *blockstore.Hit) (data []byte, may bool, err error) {
 	number, _ := numberAndIndex(h.ID)
 	if l.query.stored != 0 && number >= l.query.stored {
 		return nil, false, nil

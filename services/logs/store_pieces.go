@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
@@ -23,7 +23,7 @@ const (
 
 // pieces makes what the archive stores of batches, in memory that is used again.
 type pieces struct {
-	all    []archive.Piece
+	all    []blockstore.Piece
 	refs   []ref
 	bytes  []byte
 	out    otlp.Writer
@@ -72,7 +72,7 @@ func (p *pieces) fill(batches []Batch, next uint64) uint64 {
 
 // add makes the piece of some records, which are in the order of their time.
 func (p *pieces) add(batches []Batch, refs []ref, first uint64) {
-	piece := archive.Piece{ID: recordID(first, 0), Start: refs[0].time, Duration: refs[len(refs)-1].time - refs[0].time}
+	piece := blockstore.Piece{ID: recordID(first, 0), Start: refs[0].time, Duration: refs[len(refs)-1].time - refs[0].time}
 	// As they came, so that neighbours have the same source.
 	slices.SortFunc(refs, func(a, b ref) int { return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record)) })
 	p.terms.begin(refs[0].tenant)
@@ -179,8 +179,8 @@ func (o *opened) read(piece id.Trace, b []byte) error {
 func isStructured(b []byte) bool { return len(b) < 2 || b[1] != 0 }
 
 // position gives that of a record.
-func (o *opened) position(i int) archive.Position {
-	return archive.Position{Start: filedAt(&o.logs.Records[i], o.received[i]), ID: recordID(o.first, i)}
+func (o *opened) position(i int) blockstore.Position {
+	return blockstore.Position{Start: filedAt(&o.logs.Records[i], o.received[i]), ID: recordID(o.first, i)}
 }
 
 // recordID names the record with an index in the piece whose first has a number. Of the same time, the latest is first. The piece

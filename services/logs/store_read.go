@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
@@ -22,7 +22,7 @@ func (s *diskStore) Record(r RecordID) (*logsv1.LogRecord, error) {
 		return nil, ErrNotFound
 	}
 	data, err := s.records.Read(piece.Place)
-	if errors.Is(err, archive.ErrGone) {
+	if errors.Is(err, blockstore.ErrGone) {
 		return nil, ErrNotFound
 	}
 	var o opened

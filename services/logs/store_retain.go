@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // deleted is what readers pass over. The room is free when all that was stored at the same time is deleted.
@@ -29,7 +29,7 @@ func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
 	defer done()
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	first, limit := s.first.Load(), archive.UnixNano(before)
+	first, limit := s.first.Load(), blockstore.UnixNano(before)
 	err = s.expire(db, limit)
 	for err == nil {
 		oldest, ok := s.records.Oldest()
@@ -46,7 +46,7 @@ func (s *diskStore) expire(db *pebble.DB, before int64) error {
 	if before <= s.meta.before {
 		return nil
 	}
-	older, now := archive.All(), s.meta
+	older, now := blockstore.All(), s.meta
 	older.Parts, older.MinStart, older.MaxStart = true, s.meta.before, before-1
 	now.before = before
 	if len(s.records.Choose(older)) > 0 {
@@ -60,7 +60,7 @@ func (s *diskStore) expire(db *pebble.DB, before int64) error {
 }
 
 // drop makes the room of the oldest segment free.
-func (s *diskStore) drop(db *pebble.DB, oldest archive.Segment) error {
+func (s *diskStore) drop(db *pebble.DB, oldest blockstore.Segment) error {
 	if s.loose && len(s.records.Pieces(oldest.Number, oldest.Blocks)) > 0 { // they go with it
 		if err := db.DeleteRange([]byte{kindLoose}, []byte{kindLoose + 1}, pebble.Sync); err != nil {
 			return err

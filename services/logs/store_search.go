@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
@@ -23,8 +23,8 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 	if err != nil {
 		return Page{}, err
 	}
-	found := make(map[archive.Place]*source)
-	hits, next, err := s.records.SearchParts(look.within, func(h *archive.Hit, take func(archive.Position)) (int, error) {
+	found := make(map[blockstore.Place]*source)
+	hits, next, err := s.records.SearchParts(look.within, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
 		data, may, err := look.open(h)
 		if !may || err != nil {
 			return len(data)/recordBytes + 1, err
@@ -77,20 +77,20 @@ func (s *source) log(r RecordID) (*logsv1.LogRecord, error) {
 }
 
 // within gives what the archive has to look for.
-func (q *Query) within() (archive.Query, error) {
-	in := archive.All()
+func (q *Query) within() (blockstore.Query, error) {
+	in := blockstore.All()
 	in.Parts, in.Terms, in.Limit, in.Effort = true, q.terms(), q.Limit, q.Scan
 	if !q.From.IsZero() {
-		in.MinStart = archive.UnixNano(q.From)
+		in.MinStart = blockstore.UnixNano(q.From)
 	}
 	if !q.Until.IsZero() {
-		in.MaxStart = archive.UnixNano(q.Until.Add(-1))
+		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
 	}
 	if q.Cursor != "" {
 		if len(q.Cursor) != cursorSize {
 			return in, fmt.Errorf("search logs: cursor of %d bytes, want %d", len(q.Cursor), cursorSize)
 		}
-		in.After = &archive.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: RecordID([]byte(q.Cursor[8:]))}
+		in.After = &blockstore.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: RecordID([]byte(q.Cursor[8:]))}
 	}
 	return in, nil
 }

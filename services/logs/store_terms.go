@@ -3,8 +3,8 @@ package logs
 import (
 	"slices"
 
-	"github.com/triflow/triflow/pkg/archive"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
@@ -45,7 +45,7 @@ func (t *terms) reset() {
 func (t *terms) begin(tenant string) {
 	clear(t.seen[:])
 	t.from, t.logs, t.severity = len(t.all), nil, 0
-	t.add(archive.Term(termTenant, []byte(tenant), nil))
+	t.add(blockstore.Term(termTenant, []byte(tenant), nil))
 }
 
 // end gives those of the piece.
@@ -61,7 +61,7 @@ func (t *terms) add(term uint64) {
 func (t *terms) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 	if t.logs != v || t.scope != r.Scope {
 		t.logs, t.scope = v, r.Scope
-		t.add(archive.Term(termService, []byte(serviceOf(v, r.Resource)), nil))
+		t.add(blockstore.Term(termService, []byte(serviceOf(v, r.Resource)), nil))
 		for key, value := range v.ResourceAttrs(r.Resource) {
 			t.attribute(key, value)
 		}
@@ -69,17 +69,17 @@ func (t *terms) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 			t.attribute(key, value)
 		}
 	}
-	t.add(archive.Term(termTemplate, template[:], nil))
+	t.add(blockstore.Term(termTemplate, template[:], nil))
 	if !r.Trace.IsZero() {
-		t.add(archive.Term(termTrace, r.Trace[:], nil))
+		t.add(blockstore.Term(termTrace, r.Trace[:], nil))
 	}
 	if !r.Span.IsZero() {
-		t.add(archive.Term(termSpan, r.Span[:], nil))
+		t.add(blockstore.Term(termSpan, r.Span[:], nil))
 	}
 	if severity := rankOf(v, r); severity > t.severity {
 		for _, level := range levels {
 			if t.severity < level && level <= severity {
-				t.add(archive.Term(termSeverity, []byte{byte(level)}, nil))
+				t.add(blockstore.Term(termSeverity, []byte{byte(level)}, nil))
 			}
 		}
 		t.severity = severity
@@ -95,34 +95,34 @@ func (t *terms) attribute(key []byte, v otlp.Value) {
 		t.text = v.AppendText(t.text[:0])
 		text = t.text
 	}
-	t.add(archive.Term(termAttribute, key, text))
+	t.add(blockstore.Term(termAttribute, key, text))
 }
 
 // terms that the piece of a record has if that matches.
 func (q *Query) terms() (all []uint64) {
 	if q.Tenant != "" {
-		all = append(all, archive.Term(termTenant, []byte(q.Tenant), nil))
+		all = append(all, blockstore.Term(termTenant, []byte(q.Tenant), nil))
 	}
 	if q.Service != "" {
-		all = append(all, archive.Term(termService, []byte(q.Service), nil))
+		all = append(all, blockstore.Term(termService, []byte(q.Service), nil))
 	}
 	if len(q.Templates) == 1 {
-		all = append(all, archive.Term(termTemplate, q.Templates[0][:], nil))
+		all = append(all, blockstore.Term(termTemplate, q.Templates[0][:], nil))
 	}
 	if !q.Trace.IsZero() {
-		all = append(all, archive.Term(termTrace, q.Trace[:], nil))
+		all = append(all, blockstore.Term(termTrace, q.Trace[:], nil))
 	}
 	if !q.Span.IsZero() {
-		all = append(all, archive.Term(termSpan, q.Span[:], nil))
+		all = append(all, blockstore.Term(termSpan, q.Span[:], nil))
 	}
 	for _, level := range slices.Backward(levels[:]) {
 		if level <= q.MinSeverity {
-			all = append(all, archive.Term(termSeverity, []byte{byte(level)}, nil))
+			all = append(all, blockstore.Term(termSeverity, []byte{byte(level)}, nil))
 			break
 		}
 	}
 	for _, a := range q.Attributes {
-		all = append(all, archive.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
+		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
 	}
 	return all
 }

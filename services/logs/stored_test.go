@@ -22,9 +22,9 @@ import (
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/archive"
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
 // What BenchmarkStored searches: so many records, and a folder to keep them in for the next time.
@@ -211,7 +211,7 @@ func BenchmarkStored(b *testing.B) {
 			b.ReportMetric(float64(found)/float64(len(took)), "found")
 		})
 	}
-	b.Logf("%d blocks", len(s.records.Choose(archive.All())))
+	b.Logf("%d blocks", len(s.records.Choose(blockstore.All())))
 }
 
 // processorTime is what the process has used: on a busy machine it says more than the clock.

@@ -17,5 +17,5 @@
 // policy with a name of its own (plan and step), which is left alone if it is there. A new kind of action must
 // have such a key too, or must be made to fail on the way back.
 //
-// State on disk: plans/ (pkg/table) and audit.log (audit.go). The lock order is mu, then the audit's own.
+// State on disk: plans/ (pkg/storage/table) and audit.log (audit.go). The lock order is mu, then the audit's own.
 package remediation

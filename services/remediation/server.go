@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -35,9 +35,9 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 
 func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(in.GetPageSize(), defaultPage, maxPage)
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	faults.Check("page_size", err)
-	before, err := page.Decode(in, in.GetPageToken())
+	before, err := pagination.Decode(in, in.GetPageToken())
 	faults.Check("page_token", err)
 	if _, known := remediationv1.RemediationState_name[int32(in.GetState())]; !known {
 		faults.Add("state", fmt.Sprintf("%d, want a RemediationState", in.GetState()))
@@ -52,7 +52,7 @@ func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemed
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &remediationv1.ListRemediationsResponse{Remediations: rows, NextPageToken: page.Encode(in, next)}, nil
+	return &remediationv1.ListRemediationsResponse{Remediations: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 func (v *server) GetRemediation(_ context.Context, in *remediationv1.GetRemediationRequest) (*remediationv1.GetRemediationResponse, error) {

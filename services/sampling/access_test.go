@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/certificate/authority"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 // TestTheDoorsOfSDKsAndAgentsAreSecuredAsThoseOfTelemetry has TLS at all of them, and agents need a token.
@@ -31,8 +31,8 @@ func TestTheDoorsOfSDKsAndAgentsAreSecuredAsThoseOfTelemetry(t *testing.T) {
 	authority.Write(t, in("token"), []byte("a-long-random-text-of-a-collector"))
 	authority.Write(t, in("reader"), []byte("a-long-random-text-of-somebody-else"))
 	authority.Write(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
-	control, err := access.New(access.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
-		access.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
+	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
+		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
 	cfg := defaults()
 	cfg.RemoteGRPC, cfg.RemoteHTTP = "127.0.0.1:0", "127.0.0.1:0"

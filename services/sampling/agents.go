@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/pkg/access"
+	"github.com/triflow/triflow/pkg/security/auth"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/fleet"
 )
@@ -35,7 +35,7 @@ const (
 type agents struct {
 	log      *slog.Logger
 	now      func() time.Time
-	access   *access.Control
+	access   *auth.Control
 	listener *callers
 
 	mu    sync.Mutex // guards all below
@@ -142,7 +142,7 @@ func (a *agents) offer(ctx context.Context, documents []*samplingv1.Document) {
 func (a *agents) accept(r *http.Request) types.ConnectionResponse {
 	if _, err := a.access.Sender(r.Context(), r.Header.Get("Authorization"), ""); err != nil {
 		return types.ConnectionResponse{
-			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": access.Challenge},
+			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": auth.Challenge},
 		}
 	}
 	held, greeted := r.Header.Get("Content-Type") != "application/x-protobuf", false

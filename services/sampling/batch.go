@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/policy"
+	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 func TestTheDefaultsAreValid(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package sampling gives one binding decision per trace, agreed in Raft logs by one, three or five voters.
 //
-//	facts ──► judge (pkg/policy) ───────┐
-//	proposals, judged by the asker ─────┴─► ask ──► committers ──► Raft log (pkg/raftlog)
+//	facts ──► judge (pkg/sampling/policy) ───────┐
+//	proposals, judged by the asker ─────┴─► ask ──► committers ──► Raft log (services/sampling/internal/raftlog)
 //	documents and leases ──────────────────────────────────────────────▲ │ committed
 //	answer, watchers ◄── machine: decisions (internal/decide),          ◄┘ applied, the same on every voter
 //	                     documents and leases (internal/document)

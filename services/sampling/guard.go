@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/triflow/triflow/pkg/raftlog"
+	"github.com/triflow/triflow/services/sampling/internal/raftlog"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/triflow/triflow/pkg/certificate"
+	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
 // host is the machine that a voter runs on. A test may be one.

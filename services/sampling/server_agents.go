@@ -10,8 +10,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/triflow/triflow/pkg/page"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -29,9 +29,9 @@ type agentServer struct {
 // ListAgents joins what the voters know. An agent that has moved from one to another is told of by the later one.
 func (v *agentServer) ListAgents(ctx context.Context, in *samplingv1.ListAgentsRequest) (*samplingv1.ListAgentsResponse, error) {
 	var faults rpc.Violations
-	size, err := page.Size(in.GetPageSize(), defaultAgents, maxAgentsPage)
+	size, err := pagination.Size(in.GetPageSize(), defaultAgents, maxAgentsPage)
 	faults.Check("page_size", err)
-	after, err := page.Decode(in, in.GetPageToken())
+	after, err := pagination.Decode(in, in.GetPageToken())
 	faults.Check("page_token", err)
 	if err := faults.Err(); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (v *agentServer) ListAgents(ctx context.Context, in *samplingv1.ListAgentsR
 	out.Agents = slices.CompactFunc(out.Agents, func(a, b *samplingv1.Agent) bool { return a.GetInstanceId() == b.GetInstanceId() })
 	if len(out.Agents) > size || more {
 		out.Agents = out.Agents[:min(size, len(out.Agents))]
-		out.NextPageToken = page.Encode(in, out.Agents[len(out.Agents)-1].GetInstanceId())
+		out.NextPageToken = pagination.Encode(in, out.Agents[len(out.Agents)-1].GetInstanceId())
 	}
 	return out, nil
 }

@@ -13,8 +13,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/access"
-	"github.com/triflow/triflow/pkg/certificate"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
 // retryPart is how long a voter that has left waits before it tries to take part again.
@@ -28,7 +28,7 @@ type Deps struct {
 	// Dir is the service's own folder; it exists.
 	Dir string
 	// Access says how SDKs and agents come in; nil lets everybody in, in plain text.
-	Access *access.Control
+	Access *auth.Control
 	// Peers is TLS among voters; nil is plain text.
 	Peers *certificate.Peers
 	// Dial makes the connection to the gRPC address of another voter, and what closes it. nil will do for a single voter.

@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/policy/foreign"
+	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	"github.com/triflow/triflow/test/export"
 	"github.com/triflow/triflow/test/program"
 )
@@ -80,7 +80,7 @@ func rivalIngestion(ctx context.Context, binary, dir string) (rival, error) {
 
 // rivalWhole judges by the policies that the Collector's configuration has.
 func rivalWhole(ctx context.Context, binary, dir string) (rival, error) {
-	set, _, err := foreign.Collector(collectorTail)
+	set, _, err := importer.Collector(collectorTail)
 	if err != nil {
 		return rival{}, fmt.Errorf("import policies: %w", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/triflow/triflow/pkg/loopback"
-	"github.com/triflow/triflow/pkg/policy/foreign"
+	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/program"
@@ -170,13 +170,13 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 	}
 	set := &samplingv1.PolicySet{}
 	if len(list) > 0 {
-		var report []foreign.Line
+		var report []importer.Line
 		var err error
-		if set, report, err = foreign.Collector([]byte(show(map[string]any{"policies": list}))); err != nil {
+		if set, report, err = importer.Collector([]byte(show(map[string]any{"policies": list}))); err != nil {
 			return nil, err
 		}
 		for _, line := range report {
-			if line.Fate == foreign.LeftOut {
+			if line.Fate == importer.LeftOut {
 				return nil, unknown("policy " + line.String())
 			}
 		}

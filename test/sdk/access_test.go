@@ -21,7 +21,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/triflow/triflow/pkg/certificate/authority"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	"github.com/triflow/triflow/test/program"
 )
 

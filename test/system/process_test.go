@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/loopback"
+	"github.com/triflow/triflow/internal/loopback"
 )
 
 // program is where TestMain puts the program, built once with the page if the page has been built.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/certificate"
-	"github.com/triflow/triflow/pkg/certificate/authority"
+	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
 // roles are those that listen for RPC.

@@ -22,7 +22,7 @@ import (
 
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
-	"github.com/triflow/triflow/pkg/jaeger"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 // Two traces in Jaeger's JSON, with START for a time in µs. In the first, cart fails; in the second, all is well.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 func TestTheDefaultConfigurationIsValid(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	resource "go.opentelemetry.io/proto/otlp/resource/v1"
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 
-	"github.com/triflow/triflow/pkg/settings"
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

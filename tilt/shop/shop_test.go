@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/loopback"
+	"github.com/triflow/triflow/internal/loopback"
 
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 )

@@ -12,18 +12,20 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/gateway/internal/shelf"
+	"github.com/triflow/triflow/gateway/internal/assemblytest"
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
 
 // serve gives an API over two traces and what asks it: the answer is its code and its body.
-func serve(t *testing.T) (*shelf.Shelf, func(path string) (int, string)) { return serveWith(t, nil) }
+func serve(t *testing.T) (*assemblytest.Shelf, func(path string) (int, string)) {
+	return serveWith(t, nil)
+}
 
 // now is a little later than the traces.
 var now = time.Unix(1767225700, 0).UTC()
 
-func serveWith(t *testing.T, series Series) (*shelf.Shelf, func(path string) (int, string)) {
-	s, err := shelf.Two()
+func serveWith(t *testing.T, series Series) (*assemblytest.Shelf, func(path string) (int, string)) {
+	s, err := assemblytest.Two()
 	require.NoError(t, err)
 	s.Traces[1].Findings = []*assemblyv1.Finding{{SpanId: "00000000000000b3", Detail: "its parent never came"}}
 	s.Edges = []*assemblyv1.Edge{{Client: "web", Server: "cart", Red: &assemblyv1.Red{Requests: 7}}, {Client: "cart", Server: "db", Red: &assemblyv1.Red{Requests: 5}}}
@@ -89,7 +91,7 @@ func TestATraceIsReadByAnIDWithFewerDigitsAndEachSpanHasItsOwn(t *testing.T) {
 
 // found tells which of the two traces an answer has.
 func found(body string) (all []string) {
-	for name, id := range map[string]string{"new": shelf.NewID, "old": "00000000000000b1"} {
+	for name, id := range map[string]string{"new": assemblytest.NewID, "old": "00000000000000b1"} {
 		if strings.Contains(body, id) {
 			all = append(all, name)
 		}
@@ -147,7 +149,7 @@ func TestVersion3AnswersWithOTLP(t *testing.T) {
 	// As Jaeger's page asks for a list.
 	code, body = ask("/api/v3/trace-summaries?query.serviceName=cart&query.startTimeMin=2025-12-31T23:00:00.000Z&query.startTimeMax=2026-01-02T00:00:00.000Z&query.searchDepth=20&query.attributes=" + url.QueryEscape(`{"span.kind":"client"}`))
 	require.Equal(t, http.StatusOK, code, body)
-	require.JSONEq(t, `{"summaries":[{"traceId":"`+shelf.OldID+`","rootServiceName":"web","rootOperationName":"GET /",
+	require.JSONEq(t, `{"summaries":[{"traceId":"`+assemblytest.OldID+`","rootServiceName":"web","rootOperationName":"GET /",
 		"minStartTimeUnixNano":"1767225500000001000","maxEndTimeUnixNano":"1767225500009001000","spanCount":3,"errorSpanCount":0,"orphanSpanCount":1,
 		"services":[{"name":"cart","spanCount":2,"errorSpanCount":0},{"name":"web","spanCount":1,"errorSpanCount":0}]}]}`, body)
 

@@ -17,14 +17,14 @@ import (
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 
-	"github.com/triflow/triflow/pkg/series"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
 // database answers PromQL from series, as anomaly does.
-type database struct{ *series.Store }
+type database struct{ *metricstore.Store }
 
 func (d database) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest, _ ...grpc.CallOption) (*anomalyv1.QueryRangeResponse, error) {
-	q, err := d.Range(ctx, in.GetQuery(), series.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}, 0)
+	q, err := d.Range(ctx, in.GetQuery(), metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func streamOf(s promql.Series) *anomalyv1.SampleStream {
 // counted keeps 20 minutes of what assembly counts of three operations: each second add is called twice, once in vain, get
 // once, and the client of a database once. Every call takes between 0.5 and 1 s.
 func counted(t *testing.T, until time.Time) database {
-	store, err := series.Open(series.Options{
+	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 100,
 	})
 	require.NoError(t, err)

@@ -13,8 +13,8 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
-	"github.com/triflow/triflow/pkg/jaeger"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 // defaultLimit is how many traces a search gives that says nothing.

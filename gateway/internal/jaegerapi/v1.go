@@ -19,7 +19,7 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
 	"github.com/triflow/triflow/gateway/internal/params"
-	"github.com/triflow/triflow/pkg/jaeger"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
 	"github.com/triflow/triflow/gateway/internal/traceql"
-	"github.com/triflow/triflow/pkg/jaeger"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 const (

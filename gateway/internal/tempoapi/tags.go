@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
 	"github.com/triflow/triflow/gateway/internal/traceql"
-	"github.com/triflow/triflow/pkg/jaeger"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
 // sampled is from how many traces names and values are taken.

@@ -17,12 +17,12 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
-	"github.com/triflow/triflow/gateway/internal/shelf"
+	"github.com/triflow/triflow/gateway/internal/assemblytest"
 )
 
 // serve gives an API over two traces and what asks it, with a header Accept.
-func serve(t *testing.T) (*shelf.Shelf, func(path, accept string) (int, string)) {
-	s, err := shelf.Two()
+func serve(t *testing.T) (*assemblytest.Shelf, func(path, accept string) (int, string)) {
+	s, err := assemblytest.Two()
 	require.NoError(t, err)
 	s.Traces[1].Summary.State, s.Traces[1].Summary.IncompleteReason = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, "1 parent is missing"
 	mux := http.NewServeMux()
@@ -86,7 +86,7 @@ func TestATraceIsGivenInBothVersionsAndForms(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(body), &v2))
 	require.NoError(t, protojson.Unmarshal(v2.Trace, data))
 	require.Equal(t, []any{3, "PARTIAL", "1 parent is missing"}, []any{spans(data), v2.Status, v2.Message})
-	_, body = ask("/api/v2/traces/"+shelf.NewID, "")
+	_, body = ask("/api/v2/traces/"+assemblytest.NewID, "")
 	require.NotContains(t, body, "PARTIAL")
 }
 
@@ -97,7 +97,7 @@ func TestATraceHasAllThatGrafanaReads(t *testing.T) {
 	resources[0].Resource = nil
 	resources[0].ScopeSpans[0].Scope = nil
 	resources[0].ScopeSpans[0].Spans[0].Status = nil
-	_, body := ask("/api/traces/"+shelf.NewID, "application/protobuf")
+	_, body := ask("/api/traces/"+assemblytest.NewID, "application/protobuf")
 	data := new(tracev1.TracesData)
 	require.NoError(t, proto.Unmarshal([]byte(body), data))
 	got := data.GetResourceSpans()
@@ -118,7 +118,7 @@ func TestASearchByTraceQLShowsTheSpansThatMatch(t *testing.T) {
 	// As Grafana's query builder asks.
 	code, body := ask(search(`{resource.service.name="cart" && duration>0.5ms && status=error}`)+"&limit=20&spss=3&start=1767222000&end=1767226000", "")
 	require.Equal(t, http.StatusOK, code, body)
-	require.JSONEq(t, `{"traces":[{"traceID":"`+shelf.NewID+`","rootServiceName":"web","rootTraceName":"GET /","startTimeUnixNano":"1767225600000001000","durationMs":4,
+	require.JSONEq(t, `{"traces":[{"traceID":"`+assemblytest.NewID+`","rootServiceName":"web","rootTraceName":"GET /","startTimeUnixNano":"1767225600000001000","durationMs":4,
 		"spanSets":[{"matched":1,"spans":[{"spanID":"00000000000000a2","name":"add","startTimeUnixNano":"1767225600000002000","durationNanos":"1000000",
 			"attributes":[{"key":"service.name","value":{"stringValue":"cart"}},{"key":"status","value":{"stringValue":"error"}}]}]}]}],
 		"metrics":{"inspectedTraces":1,"completedJobs":1,"totalJobs":1}}`, body)
@@ -154,13 +154,13 @@ func TestEachGroupOfSpansIsASetWithItsMeasure(t *testing.T) {
 
 func TestATraceThatIsSearchedByItsIDIsNotLookedForAmongAll(t *testing.T) {
 	s, ask := serve(t)
-	_, body := ask(search(`{trace:id="`+shelf.OldID+`" && name="get"}`), "")
-	require.Contains(t, body, `{"traces":[{"traceID":"`+shelf.OldID)
+	_, body := ask(search(`{trace:id="`+assemblytest.OldID+`" && name="get"}`), "")
+	require.Contains(t, body, `{"traces":[{"traceID":"`+assemblytest.OldID)
 	_, body = ask(search(`{trace:id="00000000000000000000000000000077"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 	require.Nil(t, s.Asked)
-	_, body = ask(search(`{trace:id="`+shelf.OldID+`" || name="add"}`), "")
-	require.Contains(t, body, shelf.NewID)
+	_, body = ask(search(`{trace:id="`+assemblytest.OldID+`" || name="add"}`), "")
+	require.Contains(t, body, assemblytest.NewID)
 	_, body = ask(search(`{trace:id="none"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 }
@@ -178,7 +178,7 @@ func TestASearchByTagsIsAssemblys(t *testing.T) {
 	s, ask := serve(t)
 	code, body := ask("/api/search?minDuration=1ms&maxDuration=1s&tags="+url.QueryEscape(`service.name=cart name="GET /" http.method=GET error=true root.service.name=web`), "")
 	require.Equal(t, http.StatusOK, code, body)
-	require.Contains(t, body, shelf.NewID)
+	require.Contains(t, body, assemblytest.NewID)
 	require.NotContains(t, body, "spanSets")
 	got, err := protojson.Marshal(s.Asked)
 	require.NoError(t, err)

@@ -20,9 +20,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/jaeger"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/zipkin"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
+	"github.com/triflow/triflow/pkg/translator/zipkin"
 )
 
 const (

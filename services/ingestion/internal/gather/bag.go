@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/handoff"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
 // Limits bound a bag. Both are more than 0.

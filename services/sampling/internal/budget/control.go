@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
 const (

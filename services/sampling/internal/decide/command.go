@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
 const (

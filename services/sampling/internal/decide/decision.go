@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
 // TraceBytes is the size of a trace id in Proposals.

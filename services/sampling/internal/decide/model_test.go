@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 

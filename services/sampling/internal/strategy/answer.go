@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/threshold"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
 	"github.com/triflow/triflow/services/sampling/internal/budget"
 )
 

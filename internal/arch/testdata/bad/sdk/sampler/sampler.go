@@ -1,6 +1,6 @@
 // Package sampler breaks the rule of the SDK.
 package sampler
 
-import "github.com/triflow/triflow/pkg/page" // want: sdk/sampler imports pkg/page
+import "github.com/triflow/triflow/pkg/rpc/pagination" // want: sdk/sampler imports pkg/rpc/pagination
 
 var _ = page.X

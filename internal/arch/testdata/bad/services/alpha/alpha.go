@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/gateway" // want: services/alpha imports gateway
-	"github.com/triflow/triflow/pkg/page"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/services/alpha/internal/core"
 	"github.com/triflow/triflow/services/alphabet" // want: services/alpha imports services/alphabet
 	"github.com/triflow/triflow/services/beta"     // want: services/alpha imports services/beta

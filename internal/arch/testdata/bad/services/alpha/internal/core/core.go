@@ -17,10 +17,10 @@ func X(r *rand.Rand, now time.Time) {
 	_ = now.Add(time.Second)
 	_ = r.IntN(3)
 	_ = rand.New(rand.NewPCG(1, 2))
-	_ = time.Now()         // want: reads the clock by time.Now
-	<-time.After(1)        // want: reads the clock by time.After
-	_ = rand.IntN(3)       // want: takes chance from rand.IntN
-	go X(r, now)           // want: starts a goroutine
-	_ = crypto.Reader      // want: takes chance from crypto/rand
+	_ = time.Now()    // want: reads the clock by time.Now
+	<-time.After(1)   // want: reads the clock by time.After
+	_ = rand.IntN(3)  // want: takes chance from rand.IntN
+	go X(r, now)      // want: starts a goroutine
+	_ = crypto.Reader // want: takes chance from crypto/rand
 	_ = []any{slog.Info, http.Get, os.Exit, codes.OK}
 }

@@ -1,0 +1,142 @@
+// Package assemblytest is an assembly for tests: it keeps a few traces, and finds them all whatever is asked, one on a page.
+package assemblytest
+
+import (
+	"context"
+	"encoding/hex"
+	"strconv"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/translator/jaeger"
+)
+
+// Shelf keeps traces, the newest first. It answers as the client of assembly does.
+type Shelf struct {
+	Traces []*assemblyv1.GetTraceResponse
+	Edges  []*assemblyv1.Edge
+	// Asked is the last search.
+	Asked *assemblyv1.SearchTracesRequest
+}
+
+// of keeps traces in Jaeger's JSON, each with a root as its first span.
+func of(traces ...string) (*Shelf, error) {
+	s := new(Shelf)
+	for _, text := range traces {
+		data, err := jaeger.Read([]byte("[" + text + "]"))
+		if err != nil {
+			return nil, err
+		}
+		s.Traces = append(s.Traces, trace(data.GetResourceSpans()))
+	}
+	return s, nil
+}
+
+// The ids of the traces of Two, the second with few digits.
+const (
+	NewID = "5b8efff798038103d269b633813fc60c"
+	OldID = "00000000000000000000000000000abc"
+)
+
+const (
+	processes = `"processes":{"p1":{"serviceName":"web","tags":[{"key":"host.name","type":"string","value":"a"}]},"p2":{"serviceName":"cart","tags":[]}}`
+
+	newTrace = `{"traceID":"` + NewID + `","spans":[
+{"traceID":"` + NewID + `","spanID":"a1","operationName":"GET /","references":[],"startTime":1767225600000001,"duration":4000,"processID":"p1",
+ "tags":[{"key":"span.kind","type":"string","value":"server"},{"key":"http.response.status_code","type":"int64","value":500}]},
+{"traceID":"` + NewID + `","spanID":"a2","operationName":"add","references":[{"refType":"CHILD_OF","traceID":"` + NewID + `","spanID":"a1"}],
+ "startTime":1767225600000002,"duration":1000,"processID":"p2","tags":[{"key":"span.kind","type":"string","value":"server"},{"key":"error","type":"bool","value":true}]}],` + processes + `}`
+
+	oldTrace = `{"traceID":"abc","spans":[
+{"traceID":"abc","spanID":"b1","operationName":"GET /","references":[],"startTime":1767225500000001,"duration":9000,"processID":"p1",
+ "tags":[{"key":"span.kind","type":"string","value":"server"}]},
+{"traceID":"abc","spanID":"b1","operationName":"get","references":[{"refType":"CHILD_OF","traceID":"abc","spanID":"b1"}],
+ "startTime":1767225500000002,"duration":2000,"processID":"p2","tags":[{"key":"span.kind","type":"string","value":"client"}]},
+{"traceID":"abc","spanID":"b3","operationName":"lost","references":[{"refType":"CHILD_OF","traceID":"abc","spanID":"dead"}],
+ "startTime":1767225500000003,"duration":1,"processID":"p2","tags":[]}],` + processes + `}`
+)
+
+// Two keeps two traces of a shop. In the newer a call of cart's failed; in the older a call shares the id of its caller, and a span
+// has lost its parent.
+func Two() (*Shelf, error) { return of(newTrace, oldTrace) }
+
+// trace tells of spans what assembly does.
+func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
+	t := &assemblyv1.GetTraceResponse{ResourceSpans: resources, Summary: new(assemblyv1.TraceSummary)}
+	at := make(map[string]uint32)
+	for _, r := range resources {
+		service := jaeger.ProcessOf(r.GetResource()).ServiceName
+		t.Summary.Services = append(t.Summary.Services, service)
+		for _, scope := range r.GetScopeSpans() {
+			for _, s := range scope.GetSpans() {
+				took := durationpb.New(time.Duration(s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()))
+				note := &assemblyv1.SpanNote{Service: service, Duration: took, Place: assemblyv1.SpanPlace_SPAN_PLACE_CHILD}
+				if up, known := at[string(s.GetParentSpanId())]; known {
+					note.Parent = &up
+				} else if note.Place = assemblyv1.SpanPlace_SPAN_PLACE_ROOT; len(s.GetParentSpanId()) > 0 {
+					note.Place = assemblyv1.SpanPlace_SPAN_PLACE_ORPHAN
+				}
+				if len(t.GetSpanNotes()) == 0 {
+					t.Summary.TraceId, t.Summary.Duration = hex.EncodeToString(s.GetTraceId()), took
+					t.Summary.RootService, t.Summary.RootOperation = service, s.GetName()
+					t.Summary.StartTime = timestamppb.New(time.Unix(0, int64(s.GetStartTimeUnixNano())))
+				}
+				at[string(s.GetSpanId())] = uint32(len(t.GetSpanNotes()))
+				t.SpanNotes = append(t.SpanNotes, note)
+				t.Summary.SpanCount++
+			}
+		}
+	}
+	return t
+}
+
+// SearchTraces gives all, one on a page.
+func (s *Shelf) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
+	s.Asked = in
+	at, _ := strconv.Atoi(in.GetPageToken())
+	if at >= len(s.Traces) {
+		return new(assemblyv1.SearchTracesResponse), nil
+	}
+	return &assemblyv1.SearchTracesResponse{
+		Traces: []*assemblyv1.TraceSummary{s.Traces[at].GetSummary()}, NextPageToken: strconv.Itoa(at + 1),
+	}, nil
+}
+
+// GetTrace gives one, which belongs to the caller.
+func (s *Shelf) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error) {
+	for _, t := range s.Traces {
+		if t.GetSummary().GetTraceId() == in.GetTraceId() {
+			return proto.CloneOf(t), nil
+		}
+	}
+	return nil, rpc.NotFound("trace", in.GetTraceId())
+}
+
+// ListServices gives a service that has no trace here, and a database.
+func (s *Shelf) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
+	return &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{
+		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE}, {Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
+	}}, nil
+}
+
+// GetService knows one operation that is in no trace.
+func (s *Shelf) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
+	if in.GetService() != "cart" {
+		return nil, rpc.NotFound("service", in.GetService())
+	}
+	return &assemblyv1.GetServiceResponse{Operations: []*assemblyv1.Operation{{Name: "add"}, {Name: "rare"}}}, nil
+}
+
+// GetGraph gives the edges.
+func (s *Shelf) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
+	return &assemblyv1.GetGraphResponse{Edges: s.Edges}, nil
+}

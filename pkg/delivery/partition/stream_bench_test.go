@@ -1,0 +1,84 @@
+package partition_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/partition"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+)
+
+// taker takes everything.
+type taker struct{}
+
+func (taker) Push(_ context.Context, b handoff.Batch) error {
+	b.Done()
+	return nil
+}
+
+// BenchmarkHandOn hands requests of 512 spans on to processes that take everything, and waits until all are acknowledged. What
+// the receiving sides spend on the streams is in it.
+func BenchmarkHandOn(b *testing.B) {
+	payload := partition.Typical(b)
+	for n := 1; n <= 3; n++ {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			var addresses []string
+			var served sync.WaitGroup
+			for range n {
+				service, err := handoff.NewServer(taker{}, traces, noop.Meter{})
+				require.NoError(b, err)
+				at, err := net.Listen("tcp", "127.0.0.1:0")
+				require.NoError(b, err)
+				server := grpc.NewServer()
+				handoffv1.RegisterHandoffServiceServer(server, service)
+				served.Go(func() { _ = server.Serve(at) })
+				defer server.Stop()
+				addresses = append(addresses, at.Addr().String())
+			}
+			members, err := discovery.Follow("static:///"+strings.Join(addresses, ","), discovery.NewStatic())
+			require.NoError(b, err)
+			defer members.Close()
+			r := partition.New(partition.Config{Signal: traces, Members: members, Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
+				conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+				return conn, conn.Close, err
+			}})
+			ctx, cancel := context.WithCancel(b.Context())
+			var running sync.WaitGroup
+			running.Go(func() { _ = r.Run(ctx) })
+			defer running.Wait()
+			defer cancel()
+			before := processTime(b)
+			b.ReportAllocs()
+			b.ResetTimer()
+			var open sync.WaitGroup
+			open.Add(b.N)
+			for i := range b.N {
+				require.NoError(b, r.Push(ctx, handoff.Batch{
+					Sender: "log", Position: uint64(i + 1), Items: 512, Signal: traces, Payload: payload, Done: open.Done,
+					Read: func(context.Context) ([]byte, error) { return payload, nil },
+				}))
+			}
+			open.Wait()
+			b.ReportMetric(float64(processTime(b)-before)/float64(b.N*512), "CPU-ns/span")
+		})
+	}
+}
+
+// processTime is what the process has spent on cores, in ns.
+func processTime(tb testing.TB) int64 {
+	var u syscall.Rusage
+	require.NoError(tb, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	return u.Utime.Nano() + u.Stime.Nano()
+}

@@ -1,0 +1,72 @@
+package discovery_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
+
+	"github.com/triflow/triflow/pkg/rpc/discovery"
+)
+
+func TestMembersAreFollowed(t *testing.T) {
+	r := manual.NewBuilderWithScheme("shops")
+	r.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}, {Addr: "b:1"}}})
+	m, err := discovery.Follow("shops:///any", r)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, m.Close()) }()
+
+	addresses, changed := m.Addresses()
+	require.Equal(t, []string{"a:1", "b:1"}, addresses)
+
+	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}}})
+	select {
+	case <-changed:
+		require.Fail(t, "the same members are told as others")
+	default:
+	}
+	r.UpdateState(resolver.State{Endpoints: []resolver.Endpoint{{Addresses: []resolver.Address{{Addr: "c:1"}}}}})
+	select {
+	case <-changed:
+	case <-time.After(10 * time.Second):
+		require.Fail(t, "a change is not told")
+	}
+	addresses, _ = m.Addresses()
+	require.Equal(t, []string{"c:1"}, addresses)
+
+	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "[::1]:1"}, {Addr: "127.0.0.1:1"}}})
+	addresses, _ = m.Addresses()
+	require.Equal(t, []string{"127.0.0.1:1"}, addresses, "a host with two addresses is one")
+	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "[::1]:1"}}})
+	addresses, _ = m.Addresses()
+	require.Equal(t, []string{"[::1]:1"}, addresses)
+	require.ErrorIs(t, r.CC().UpdateState(resolver.State{}), balancer.ErrBadResolverState, "so that the resolver asks again soon")
+}
+
+func TestMembersComeFromEveryKindOfTarget(t *testing.T) {
+	for target, want := range map[string][]string{
+		"static:///127.0.0.1:2,127.0.0.1:1": {"127.0.0.1:1", "127.0.0.1:2"},
+		"passthrough:///127.0.0.1:3":        {"127.0.0.1:3"},
+		"dns:///127.0.0.1:4":                {"127.0.0.1:4"},
+		"127.0.0.1:5":                       {"127.0.0.1:5"},
+	} {
+		t.Run(target, func(t *testing.T) {
+			m, err := discovery.Follow(target, discovery.NewStatic())
+			require.NoError(t, err)
+			defer func() { require.NoError(t, m.Close()) }()
+			addresses, changed := m.Addresses()
+			for len(addresses) == 0 {
+				<-changed
+				addresses, changed = m.Addresses()
+			}
+			require.Equal(t, want, addresses)
+		})
+	}
+	_, err := discovery.Follow("nowhere:///x")
+	require.ErrorContains(t, err, `"nowhere:///x": no way to resolve it`)
+	_, err = discovery.Follow("static:///x", discovery.NewStatic())
+	require.ErrorContains(t, err, `address "x", want host:port`)
+}

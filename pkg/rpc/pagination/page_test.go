@@ -1,0 +1,46 @@
+package pagination_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+func TestSizeHasADefaultAndALimit(t *testing.T) {
+	n, err := pagination.Size(0, 20, 200)
+	require.NoError(t, err)
+	require.Equal(t, 20, n)
+	n, err = pagination.Size(200, 20, 200)
+	require.NoError(t, err)
+	require.Equal(t, 200, n)
+	_, err = pagination.Size(201, 20, 200)
+	require.EqualError(t, err, "201, want 1 to 200")
+	_, err = pagination.Size(-1, 20, 200)
+	require.EqualError(t, err, "-1, want 1 to 200")
+}
+
+func TestATokenGoesOnInTheSameQuestionOnly(t *testing.T) {
+	first := &logsv1.SearchLogsRequest{Service: "cart", PageSize: 10}
+	token := pagination.Encode(first, "k\x00y")
+
+	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{Service: "cart", PageSize: 50, PageToken: token}, token)
+	require.NoError(t, err, "the page fields are not part of the question")
+	require.Equal(t, "k\x00y", cursor)
+
+	_, err = pagination.Decode(&logsv1.SearchLogsRequest{Service: "stock"}, token)
+	require.ErrorIs(t, err, pagination.ErrToken)
+	for _, bad := range []string{"x", "!", token[:8], token + "="} {
+		_, err = pagination.Decode(first, bad)
+		require.ErrorIs(t, err, pagination.ErrToken, bad)
+	}
+}
+
+func TestTheLastPageHasNoToken(t *testing.T) {
+	require.Empty(t, pagination.Encode(&logsv1.SearchLogsRequest{}, ""))
+	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{}, "")
+	require.NoError(t, err)
+	require.Empty(t, cursor)
+}

@@ -1,0 +1,95 @@
+package importer_test
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/sampling/policy/importer"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+)
+
+var update = flag.Bool("update", false, "write the golden files")
+
+func TestConfigurationsBecomePoliciesWithAReport(t *testing.T) {
+	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, []importer.Line, error){
+		"collector.yaml": importer.Collector, "refinery.yaml": importer.Refinery, "refinery.toml": importer.Refinery,
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join("testdata", name)
+			b, err := os.ReadFile(path)
+			require.NoError(t, err)
+			set, lines, err := translate(b)
+			require.NoError(t, err)
+			require.Empty(t, policy.Validate(set))
+			text, err := policy.Write(set)
+			require.NoError(t, err)
+			again, err := policy.Read(text)
+			require.NoError(t, err)
+			require.True(t, proto.Equal(set, again))
+			var got strings.Builder
+			for _, l := range lines {
+				got.WriteString("# " + l.String() + "\n")
+			}
+			got.Write(text)
+			if *update {
+				require.NoError(t, os.WriteFile(path+".golden", []byte(got.String()), 0o644))
+			}
+			want, err := os.ReadFile(path + ".golden")
+			require.NoError(t, err)
+			require.Equal(t, string(want), got.String())
+		})
+	}
+}
+
+func TestWhatIsNoConfigurationIsRefused(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                        "no settings by name",
+		"- a":                     "no settings by name",
+		"processors: {batch: {}}": "no processor tail_sampling",
+		"a: &a [*a]":              "contains itself",
+		"a: [":                    "did not find",
+	} {
+		_, _, err := importer.Collector([]byte(text))
+		require.ErrorContains(t, err, want, text)
+	}
+	_, _, err := importer.Refinery([]byte("Samplers: {prod: {DeterministicSampler: {SampleRate: 1}}}"))
+	require.ErrorContains(t, err, "no sampler for __default__")
+	_, _, err = importer.Refinery([]byte("= ["))
+	require.Error(t, err)
+}
+
+func TestAFaultyBudgetCostsOnlyItsOwnPolicies(t *testing.T) {
+	set, lines, err := importer.Collector([]byte(`policies:
+- {name: a, type: rate_limiting, rate_limiting: {spans_per_second: -1}}
+- {name: b, type: rate_limiting, rate_limiting: {spans_per_second: 5}}
+- {name: b, type: rate_limiting, rate_limiting: {spans_per_second: 6}}
+`))
+	require.NoError(t, err)
+	require.Empty(t, policy.Validate(set))
+	require.Equal(t, []string{"b", "b-2"}, []string{set.GetPolicies()[0].GetName(), set.GetPolicies()[1].GetName()})
+	require.Len(t, set.GetBudgets(), 2)
+	require.Contains(t, lines[0].String(), "a: left out: budgets[0].spans_per_second: -1, want more than 0")
+}
+
+func FuzzWhateverIsTranslatedIsValid(f *testing.F) {
+	for _, name := range []string{"collector.yaml", "refinery.yaml", "refinery.toml"} {
+		b, err := os.ReadFile(filepath.Join("testdata", name))
+		require.NoError(f, err)
+		f.Add(b)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for _, translate := range []func([]byte) (*samplingv1.PolicySet, []importer.Line, error){importer.Collector, importer.Refinery} {
+			if set, _, err := translate(b); err == nil {
+				require.Empty(t, policy.Validate(set))
+			}
+		}
+	})
+}

@@ -1,0 +1,298 @@
+package policy_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+)
+
+func TestTheSmallestThresholdOfThoseThatMatchDecides(t *testing.T) {
+	set := compile(t, setOf(share("tenth", 0.1), share("half", 0.5), share("other-half", 0.5), errors("errors")))
+	for name, c := range map[string]struct {
+		facts                     *samplingv1.TraceFacts
+		keep                      bool
+		policy, threshold, reason string
+	}{
+		"the first of equals": {
+			&samplingv1.TraceFacts{}, true, "half", "8", "policy half keeps 50 % of all traces",
+		},
+		"just outside the share": {
+			&samplingv1.TraceFacts{Randomness: "7fffffffffffff"}, false, "half", "8",
+			"policy half keeps 50 % of all traces, and this one is outside",
+		},
+		"a later policy with a smaller one": {
+			&samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR, Randomness: "00000000000000"},
+			true, "errors", "0", "policy errors keeps traces with status ERROR",
+		},
+		"a higher incoming one": {
+			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "c0000000000000"}, true, "half", "c",
+			"policy half keeps 50 % of all traces, of those that earlier sampling kept",
+		},
+		"a lower incoming one": {
+			&samplingv1.TraceFacts{IncomingThreshold: "4"}, true, "half", "8", "policy half keeps 50 % of all traces",
+		},
+		"an incoming one that it has not passed": {
+			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "b0000000000000"}, false, "half", "c",
+			"policy half keeps 50 % of all traces, and earlier sampling would not have kept this one",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := judge(set, facts(t, c.facts))
+			require.True(t, got.Matched)
+			require.Equal(t, c.keep, got.Keep)
+			require.Equal(t, c.policy, got.Policy)
+			require.Equal(t, c.threshold, got.Threshold.String())
+			require.Equal(t, c.reason, got.Reason)
+		})
+	}
+}
+
+func TestATraceThatNoPolicyMatchesIsDropped(t *testing.T) {
+	for _, set := range []*policy.Set{{}, compile(t, setOf(errors("errors")))} {
+		require.Equal(t, policy.Outcome{Reason: "no policy matches"}, judge(set, facts(t, &samplingv1.TraceFacts{})))
+	}
+}
+
+func TestAPolicyThatDropsWinsOverAllOthers(t *testing.T) {
+	noise := attribute(&samplingv1.AttributeRule{Key: "http.route", Values: []string{"/healthz"}})
+	noise.Name, noise.Share = "noise", &samplingv1.Policy_Drop{Drop: true}
+	budget := []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1}}}
+	set := compile(t, &samplingv1.PolicySet{Budgets: budget, Policies: []*samplingv1.Policy{budgeted(always("all"), "b"), errors("errors"), noise}})
+	health := span{attributes: map[string]any{"http.route": "/healthz"}, status: tracev1.Status_STATUS_CODE_ERROR}
+	var m policy.Memory
+	got := set.Judge(&m, noon, []policy.Trace{trace(t, health)})
+	require.Equal(t, policy.Outcome{Policy: "noise", Reason: "policy noise drops traces with http.route /healthz"}, got[0])
+	require.Empty(t, m.Traffic(), "what is dropped takes nothing from a budget")
+	require.True(t, judge(set, trace(t, span{status: tracev1.Status_STATUS_CODE_ERROR})).Keep)
+}
+
+func TestAPolicyForTheRestMatchesWhatNoneBeforeItDoes(t *testing.T) {
+	rest, last := share("rest", 0.5), always("never-reached")
+	rest.Otherwise, last.Otherwise = true, true
+	small := latency(&samplingv1.LatencyRule{Min: seconds(1)})
+	small.Share = &samplingv1.Policy_Ratio{Ratio: 0.1}
+	set := compile(t, setOf(small, rest, last))
+	got := judge(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(2)}))
+	require.Equal(t, []any{"slow", "e666"}, []any{got.Policy, got.Threshold.String()})
+	got = judge(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(0.5)}))
+	require.Equal(t, []any{"rest", "8"}, []any{got.Policy, got.Threshold.String()})
+}
+
+// kinds makes traces of services, each trace with a randomness that is spread evenly.
+func kinds(t *testing.T, n int, services ...string) []policy.Trace {
+	traces := make([]policy.Trace, 0, n*len(services))
+	for _, service := range services {
+		one := trace(t, span{service: service, name: "GET"}, span{service: "db", parent: 1})
+		for i := range n {
+			one.Randomness = threshold.Randomness((2*i + 1) * (1 << 55 / n))
+			traces = append(traces, one)
+		}
+	}
+	return traces
+}
+
+func TestABudgetCutsABurstWithinABatch(t *testing.T) {
+	for name, c := range map[string]struct {
+		target *samplingv1.Budget
+		kept   int
+	}{
+		"traces": {&samplingv1.Budget{Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 10}}, 100},
+		"spans":  {&samplingv1.Budget{Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: 10}}, 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.target.Name = "b"
+			set := compile(t, &samplingv1.PolicySet{
+				Budgets: []*samplingv1.Budget{c.target}, Policies: []*samplingv1.Policy{budgeted(always("all"), "b")},
+			})
+			var m policy.Memory
+			kept, estimate := 0, 0.0
+			for _, o := range set.Judge(&m, noon, kinds(t, 1000, "shop")) {
+				if o.Keep {
+					kept, estimate = kept+1, estimate+o.Threshold.AdjustedCount()
+				}
+			}
+			require.Equal(t, c.kept, kept, "ten seconds' worth")
+			require.InEpsilon(t, 1000, estimate, 0.02)
+			kept = 0
+			for i := range 100 {
+				for _, o := range set.Judge(&m, noon.Add(time.Duration(i)*time.Second), kinds(t, 1000, "shop")) {
+					if o.Keep {
+						kept++
+					}
+				}
+			}
+			require.InEpsilon(t, 99*c.kept/10, kept, 0.1, "the rate from then on")
+		})
+	}
+}
+
+func TestThresholdsOfTheSetGoByKey(t *testing.T) {
+	m := &samplingv1.PolicySet{
+		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1e6}}},
+		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service", "operation", "status", "span.tier", "resource.zone")},
+	}
+	var memory policy.Memory
+	known := trace(t, span{service: "shop", name: "GET", attributes: map[string]any{"tier": 3}, resource: map[string]any{"zone": "a"}})
+	other := trace(t, span{service: "cart"})
+	rootless := trace(t, span{service: "cart", parent: 7})
+	traces := []policy.Trace{known, other, rootless, known}
+	traces[3].Incoming = 1 << 55
+	require.Equal(t, "0", compile(t, m).Judge(&memory, noon, traces)[0].Threshold.String(), "not known yet")
+
+	traffic := map[string]float64{}
+	for _, k := range memory.Traffic() {
+		require.Equal(t, "all", k.GetPolicy())
+		require.Equal(t, k.GetTraces(), k.GetSpans())
+		traffic[k.GetKey()] = k.GetTraces()
+	}
+	const key = "shop\x1fGET\x1funset\x1f3\x1fa"
+	// The one that was sampled before stands for two, but a key that keeps everything drops neither.
+	require.Equal(t, map[string]float64{key: 2, "cart\x1f\x1funset\x1f\x1f": 1, "\x1f\x1f\x1f\x1f": 1}, traffic)
+
+	m.Thresholds = []*samplingv1.KeyThreshold{{Policy: "all", Key: key, Threshold: "c"}, {Policy: "all", Threshold: "?"}}
+	out := compile(t, m).Judge(&memory, noon, traces)
+	require.Equal(t, "c", out[0].Threshold.String())
+	require.False(t, out[0].Keep)
+	require.Equal(t, "0", out[1].Threshold.String())
+}
+
+func TestTheFirstPolicyOfABudgetThatMatchesTakesTheTrace(t *testing.T) {
+	set := compile(t, &samplingv1.PolicySet{
+		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1e6}}},
+		Policies: []*samplingv1.Policy{budgeted(errors("errors"), "b"), budgeted(always("all"), "b")},
+		Thresholds: []*samplingv1.KeyThreshold{
+			{Policy: "errors", Threshold: "8"},
+			{Policy: "all", Threshold: "4"},
+		},
+	})
+	var m policy.Memory
+	out := set.Judge(&m, noon, []policy.Trace{facts(t, &samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR}), facts(t, &samplingv1.TraceFacts{})})
+	require.Equal(t, []string{"errors", "all"}, []string{out[0].Policy, out[1].Policy})
+	require.Len(t, m.Traffic(), 2)
+}
+
+func TestTheKeysOfAPolicyAreBounded(t *testing.T) {
+	set := compile(t, &samplingv1.PolicySet{
+		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_Ratio{Ratio: 0.5}}},
+		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service")},
+	})
+	var m policy.Memory
+	one := []policy.Trace{{}}
+	for i := range 700 {
+		one[0] = trace(t, span{service: fmt.Sprint("service-", i)})
+		set.Judge(&m, noon, one)
+	}
+	all := m.Traffic()
+	require.Len(t, all, 501)
+	for _, k := range all {
+		if k.GetKey() == policy.OtherKeys {
+			require.Equal(t, 200.0, k.GetTraces())
+		}
+	}
+	require.Empty(t, m.Traffic())
+	set.Judge(&m, noon, one)
+	require.Equal(t, "service-699", m.Traffic()[0].GetKey(), "keys without traffic make room")
+}
+
+func TestJudgingDoesNotAllocate(t *testing.T) {
+	tr := trace(t, order...)
+	traces := []policy.Trace{tr, tr}
+	text := attribute(&samplingv1.AttributeRule{Key: "card", Values: []string{"amex", "diners"}, Patterns: []string{"^x"}})
+	number := attribute(&samplingv1.AttributeRule{Key: "retries", Values: []string{"4"}, Min: new(float64)})
+	number.Name = "numbered"
+	set := compile(t, &samplingv1.PolicySet{
+		Budgets: []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: 1}}},
+		Policies: []*samplingv1.Policy{
+			latency(&samplingv1.LatencyRule{Min: durationpb.New(time.Minute)}), text, allOf(samplingv1.Scope_SCOPE_SPAN, hasValue("code", "1"), failed()),
+			budgeted(number, "b", "service", "span.tier"),
+		},
+	})
+	var m policy.Memory
+	set.Judge(&m, noon, traces)
+	require.Zero(t, testing.AllocsPerRun(100, func() { set.Judge(&m, noon, traces) }))
+}
+
+func TestFactsTellEveryFieldThatIsWrong(t *testing.T) {
+	_, faults := policy.FromFacts(&samplingv1.TraceFacts{TraceId: "00", Randomness: "x", IncomingThreshold: "0123456789abcdef"})
+	require.Equal(t, []policy.Fault{
+		{Path: "trace_id", Text: "2 characters, want 32 hex digits"},
+		{Path: "randomness", Text: "1 characters, want 14 hex digits"},
+		{Path: "incoming_threshold", Text: "16 characters, want 1 to 14 hex digits"},
+	}, faults)
+}
+
+func TestFactsAreJudgedByTheSameRules(t *testing.T) {
+	tr := facts(t, &samplingv1.TraceFacts{
+		RootDuration: seconds(2), RangeDuration: seconds(10), CriticalPathDuration: seconds(3), SpanCount: 9,
+		Status: samplingv1.StatusCode_STATUS_CODE_ERROR, RootService: "shop", RootOperation: "POST /order", Services: []string{"cart", "shop"},
+		Attributes: []*samplingv1.AttributeFact{{Key: "tier", Values: []string{"bronze", "gold", "silver"}}, {Key: "code", Values: []string{"500"}}},
+	})
+	ofCart := always("of")
+	ofCart.Service = "cart"
+	lowest := 499.5
+	for want, policies := range map[bool][]*samplingv1.Policy{
+		true: {
+			errors("e"), ofCart, attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver"}}),
+			attribute(&samplingv1.AttributeRule{Key: "code", Min: &lowest, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE}),
+			expression(`trace.span_count == 9 && root.service == "shop" && root.duration == duration("2s") && trace.critical_path == duration("3s")`),
+			{Name: "s", Rule: &samplingv1.Policy_Span{Span: &samplingv1.SpanRule{Service: "shop", Operation: "POST /order"}}},
+		},
+		false: {
+			attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"iron"}}), attribute(&samplingv1.AttributeRule{Key: "text"}),
+			{Name: "s", Rule: &samplingv1.Policy_Span{Span: &samplingv1.SpanRule{Service: "cart", Operation: "POST /order"}}},
+		},
+	} {
+		for _, p := range policies {
+			require.Equal(t, want, judge(compile(t, setOf(p)), tr).Keep, p)
+		}
+	}
+}
+
+func TestAttributeKeysAreSortedAndNamedOnce(t *testing.T) {
+	require.Empty(t, policy.AttributeKeys(setOf(always("all"))))
+	require.Equal(t, []string{"a", "b", "c", "d"}, policy.AttributeKeys(setOf(
+		attribute(&samplingv1.AttributeRule{Key: "b"}), budgeted(always("all"), "x", "service", "span.d"),
+		attribute(&samplingv1.AttributeRule{Key: "a"}), allOf(0, hasValue("c"), hasValue("b")))))
+}
+
+func BenchmarkJudge(b *testing.B) {
+	spans := make([]span, 8)
+	for i := range spans {
+		spans[i] = span{service: "shop", name: "GET /cart", parent: i, end: time.Millisecond, attributes: map[string]any{
+			"http.request.method": "GET", "http.route": "/cart", "http.response.status_code": 200, "server.address": "cart.example", "tier": "bronze",
+		}}
+	}
+	traces := make([]policy.Trace, 512)
+	for i := range traces {
+		traces[i] = trace(b, spans...)
+	}
+	slow := latency(&samplingv1.LatencyRule{Min: seconds(1)})
+	tier := attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"gold"}, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN})
+	rest := budgeted(always("rest"), "b", "service", "operation")
+	for name, set := range map[string]*samplingv1.PolicySet{
+		"summary":             setOf(errors("errors"), slow, share("base", 0.1)),
+		"summary, attribute":  setOf(errors("errors"), slow, tier, share("base", 0.1)),
+		"summary, and budget": {Policies: []*samplingv1.Policy{errors("errors"), slow, rest}, Budgets: []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 100}}}},
+	} {
+		b.Run(name, func(b *testing.B) {
+			ready := compile(b, set)
+			var m policy.Memory
+			b.ReportAllocs()
+			now := noon
+			for b.Loop() {
+				now = now.Add(time.Second)
+				ready.Judge(&m, now, traces)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(traces)), "ns/trace")
+		})
+	}
+}

@@ -1,0 +1,289 @@
+package auth_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"go.uber.org/goleak"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// Tokens of the tests.
+const (
+	shopToken    = "shop-0123456789abcdef"
+	grafanaToken = "grafana-0123456789abcdef"
+	adminToken   = "admin-0123456789abcdef"
+)
+
+// told counts what is logged.
+type told struct {
+	slog.Handler
+	n atomic.Int32
+}
+
+func (l *told) Enabled(context.Context, slog.Level) bool { return true }
+
+func (l *told) Handle(context.Context, slog.Record) error {
+	l.n.Add(1)
+	return nil
+}
+
+func deps(log slog.Handler) auth.Deps {
+	return auth.Deps{Log: slog.New(log), Meter: noop.Meter{}, Now: time.Now, LookupEnv: func(name string) (string, bool) {
+		return adminToken + "\n", name == "ADMIN"
+	}}
+}
+
+func hashed(token string) string {
+	sum := sha256.Sum256([]byte(token))
+	return hex.EncodeToString(sum[:])
+}
+
+// guarded has a token for each role, each given in another way.
+func guarded(t *testing.T) *auth.Control {
+	dir := t.TempDir()
+	authority.Write(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
+	return opened(t, `
+tokens:
+  - {name: shop, role: send, tenant: acme, sha256: `+hashed(shopToken)+`}
+  - {name: grafana, role: read, file: `+filepath.Join(dir, "grafana")+`}
+  - {name: ann, role: operate, env: ADMIN}
+`)
+}
+
+func opened(t *testing.T, file string) *auth.Control {
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	authority.Write(t, path, []byte(file))
+	c, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
+	require.NoError(t, err)
+	return c
+}
+
+func TestATokenSaysWhoCalls(t *testing.T) {
+	c := guarded(t)
+	for token, want := range map[string]auth.Caller{
+		shopToken:    {Name: "shop", Role: auth.Send, Tenant: "acme"},
+		grafanaToken: {Name: "grafana", Role: auth.Read},
+		adminToken:   {Name: "ann", Role: auth.Operate},
+	} {
+		for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
+			got, err := c.Identify(t.Context(), scheme+token)
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	}
+}
+
+func TestWhatIsNoKnownTokenIsUnauthenticatedAndNotRepeated(t *testing.T) {
+	c := guarded(t)
+	for _, header := range []string{
+		"", "Bearer", "Bearer ", "Bearer  ", shopToken, "Basic " + shopToken, "Bearer\t" + shopToken, "Bearer " + shopToken + "x", "Bearer " + shopToken[1:],
+		"Bearer " + hashed(shopToken), "Bearer " + shopToken + "," + shopToken, "Bearer \x00\xff", "Bearer ..", "Bearer a.b.c", "Bearer a.e30.c", "Bearer a.eyJpc3MiOjF9.c",
+		"Bearer a.bnVsbA.c", "Bearer " + strings.Repeat("a.", 1<<16),
+	} {
+		_, err := c.Identify(t.Context(), header)
+		require.Equal(t, codes.Unauthenticated, status.Code(err), "%.100q", header)
+		require.NotContains(t, err.Error(), "0123456789")
+	}
+}
+
+func TestARoleAllowsWhatItSays(t *testing.T) {
+	for role, may := range map[auth.Role][]auth.Role{
+		0: nil, auth.Send: {auth.Send}, auth.Read: {auth.Read}, auth.Operate: {auth.Read, auth.Operate},
+		auth.Send | auth.Read: {auth.Send, auth.Read},
+	} {
+		for _, need := range []auth.Role{0, auth.Send, auth.Read, auth.Operate} {
+			err := guarded(t).Permit(t.Context(), auth.Caller{Name: "x", Role: role}, need)
+			if slices.Contains(may, need) {
+				require.NoError(t, err)
+			} else {
+				require.Equal(t, codes.PermissionDenied, status.Code(err), "%q wants %q", role, need)
+			}
+		}
+	}
+	require.Equal(t, "operate, send", (auth.Operate | auth.Send).String())
+}
+
+func TestATokenFixesTheTenant(t *testing.T) {
+	c := guarded(t)
+	for _, said := range []string{"", "acme"} {
+		tenant, err := c.Sender(t.Context(), "Bearer "+shopToken, said)
+		require.NoError(t, err)
+		require.Equal(t, "acme", tenant)
+	}
+	for _, said := range []string{"other", "ACME", "acme ", "default"} {
+		_, err := c.Sender(t.Context(), "Bearer "+shopToken, said)
+		require.Equal(t, codes.PermissionDenied, status.Code(err), said)
+	}
+	for _, token := range []string{grafanaToken, adminToken} {
+		_, err := c.Sender(t.Context(), "Bearer "+token, "")
+		require.Equal(t, codes.PermissionDenied, status.Code(err))
+	}
+	var open *auth.Control
+	tenant, err := open.Sender(t.Context(), "", "other")
+	require.NoError(t, err)
+	require.Equal(t, "other", tenant)
+}
+
+func TestAFaultyFileIsRefusedByTheNameOfTheField(t *testing.T) {
+	sum := hashed(shopToken)
+	for file, want := range map[string]string{
+		"":                                 "neither tokens nor issuers",
+		"tokens: []":                       "neither tokens nor issuers",
+		"token: []":                        "field token not found",
+		"tokens: [{role: read}]":           "tokens[0].name: empty",
+		"tokens: [{name: a}]":              `tokens[0].role: "", want send, read or operate`,
+		"tokens: [{name: a, role: admin}]": `tokens[0].role: "admin"`,
+		"tokens: [{name: a, role: send, sha256: " + sum + "}]":                                                  "tokens[0].tenant: empty",
+		"tokens: [{name: a, role: read, tenant: b, sha256: " + sum + "}]":                                       "which is of all tenants",
+		"tokens: [{name: a, role: read}]":                                                                       "sha256, env, file: want one of them",
+		"tokens: [{name: a, role: read, env: ADMIN, sha256: " + sum + "}]":                                      "want one of them",
+		"tokens: [{name: a, role: read, sha256: abc}]":                                                          "tokens[0].sha256: 3 characters",
+		"tokens: [{name: a, role: read, env: NONE}]":                                                            "NONE is not set",
+		"tokens: [{name: a, role: read, file: /none}]":                                                          "tokens[0].file: stat /none",
+		"tokens: [{name: a, role: read, sha256: " + sum + "}, {name: b, role: operate, sha256: " + sum + "}]":   "b has the token of another",
+		"issuers: [{url: http://login.example, audience: a, role_claim: r, roles: {a: read}}]":                  "issuers[0].url",
+		"issuers: [{url: https://login.example, role_claim: r, roles: {a: read}}]":                              "issuers[0].audience",
+		"issuers: [{url: https://login.example, audience: a}]":                                                  "role_claim, roles",
+		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: root}}]":                 `roles["a"]: "root"`,
+		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: send}}]":                 "tenant_claim: empty",
+		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: read}, ca_file: /none}]": "ca_file: stat /none",
+	} {
+		path := filepath.Join(t.TempDir(), "access.yaml")
+		authority.Write(t, path, []byte(file))
+		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestAFileThatChangesIsInForceASecondLaterAndABadOneNever(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "access.yaml")
+	with := func(token string) []byte {
+		return []byte("tokens: [{name: a, role: read, sha256: " + hashed(token) + "}]")
+	}
+	authority.Write(t, path, with(shopToken))
+	synctest.Test(t, func(t *testing.T) {
+		log := new(told)
+		c, err := auth.New(auth.Config{File: path}, deps(log))
+		require.NoError(t, err)
+		knows := func(token string) bool {
+			_, err := c.Identify(t.Context(), "Bearer "+token)
+			return err == nil
+		}
+		require.True(t, knows(shopToken))
+		authority.Write(t, path, with(adminToken))
+		time.Sleep(time.Second) // of the bubble's clock
+		require.False(t, knows(shopToken))
+		require.True(t, knows(adminToken))
+		authority.Write(t, path, []byte("tokens: [{"))
+		time.Sleep(time.Second)
+		require.True(t, knows(adminToken))
+		time.Sleep(time.Second)
+		require.True(t, knows(adminToken))
+		require.EqualValues(t, 1, log.n.Load(), "told once")
+	})
+}
+
+func TestHalfACertificateIsRefused(t *testing.T) {
+	for _, c := range []auth.Config{{CertFile: "a"}, {KeyFile: "a"}, {ClientCAFile: "a"}} {
+		_, err := auth.New(c, deps(slog.DiscardHandler))
+		require.ErrorContains(t, err, "want both")
+	}
+}
+
+// dial makes one handshake with who listens, and gives the certificate and the protocol that was agreed on.
+func dial(t *testing.T, c *auth.Control, cfg *tls.Config) (*tls.ConnectionState, error) {
+	l, err := c.Listen("127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	done := make(chan error, 1)
+	go func() {
+		conn, err := l.Accept()
+		if err == nil {
+			_, err = io.Copy(io.Discard, conn) // makes the handshake
+			_ = conn.Close()
+		}
+		done <- err
+	}()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	require.NoError(t, err)
+	secured := tls.Client(conn, cfg)
+	state := new(tls.ConnectionState)
+	if err = secured.HandshakeContext(t.Context()); err == nil {
+		*state = secured.ConnectionState()
+	}
+	_ = secured.Close()
+	if served := <-done; served != nil {
+		return nil, served
+	}
+	return state, err
+}
+
+func TestListenersUseTheCertificatesAsTheyAreNow(t *testing.T) {
+	dir := t.TempDir()
+	a := authority.New(t, "acme")
+	a.Issue(dir, "first")
+	log := new(told)
+	c, err := auth.New(auth.Config{CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}, deps(log))
+	require.NoError(t, err)
+	trust := x509.NewCertPool()
+	trust.AddCert(a.Cert)
+	shown := func() string {
+		state, err := dial(t, c, &tls.Config{RootCAs: trust, ServerName: "127.0.0.1", NextProtos: []string{"http/1.1", "h2"}})
+		require.NoError(t, err)
+		require.Equal(t, "h2", state.NegotiatedProtocol)
+		return state.PeerCertificates[0].Subject.CommonName
+	}
+	require.Equal(t, "first", shown())
+	a.Issue(dir, "second")
+	require.Equal(t, "second", shown())
+	authority.Write(t, filepath.Join(dir, "key.pem"), []byte("no key"))
+	require.Equal(t, "second", shown())
+	require.Equal(t, "second", shown())
+	require.EqualValues(t, 1, log.n.Load(), "told once")
+	_, err = dial(t, c, &tls.Config{RootCAs: trust, ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS11})
+	require.Error(t, err)
+}
+
+func TestWithAnAuthorityOfClientsTheyHaveToShowACertificateOfIt(t *testing.T) {
+	dir := t.TempDir()
+	a, other := authority.New(t, "acme"), authority.New(t, "other")
+	a.Issue(dir, "server")
+	c, err := auth.New(auth.Config{
+		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), ClientCAFile: filepath.Join(dir, "ca.pem"),
+	}, deps(slog.DiscardHandler))
+	require.NoError(t, err)
+	trust := x509.NewCertPool()
+	trust.AddCert(a.Cert)
+	for name, by := range map[string]*authority.Authority{"none": nil, "of another": other, "ours": a} {
+		cfg := &tls.Config{RootCAs: trust, ServerName: "127.0.0.1"}
+		if by != nil {
+			pair, err := tls.X509KeyPair(by.Sign("client"))
+			require.NoError(t, err)
+			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		}
+		_, err := dial(t, c, cfg)
+		require.Equal(t, by == a, err == nil, "%s: %v", name, err)
+	}
+}

@@ -1,0 +1,94 @@
+package blockstore
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// block is one that is being read.
+type block struct {
+	segment *segment
+	head    head
+	found   []Found
+	data    [][]byte // of each piece, once it is unpacked
+}
+
+// open gives the block at a place, nil if it was dropped or cannot be read, which is reported.
+func (a *Archive) open(p Place) *block {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	b, err := a.block(p)
+	if err != nil {
+		a.report(err)
+		return nil
+	}
+	return b
+}
+
+// block reads the entries of the block at a place. It is called under mu.
+func (a *Archive) block(p Place) (*block, error) {
+	if a.tail.holds(p) {
+		return a.tail.block(nil), nil
+	}
+	s, offset := a.segment(p.Segment), p.Offset
+	if next := a.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
+		s, offset = next, headerSize
+	}
+	if s == nil {
+		return nil, ErrGone
+	}
+	h, err := s.block(offset)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.entries(h)
+	return &block{segment: s, head: *h, found: found}, err
+}
+
+// segment gives the one with a number, nil without one. It is called under mu.
+func (a *Archive) segment(number uint64) *segment {
+	i, ok := slices.BinarySearchFunc(a.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
+	if !ok {
+		return nil
+	}
+	return a.segments[i]
+}
+
+// unpack reads the pieces. It is called under mu.
+func (b *block) unpack() error {
+	if b.data != nil {
+		return nil
+	}
+	raw, err := b.segment.body(&b.head)
+	if err != nil {
+		return err
+	}
+	data, wrong := make([][]byte, len(b.found)), b.segment.damage(b.head.Offset, "its pieces have other lengths than it says")
+	for i := range b.found {
+		n := int(b.found[i].length)
+		if n > len(raw) {
+			return wrong
+		}
+		data[i], raw = raw[:n:n], raw[n:]
+	}
+	if len(raw) > 0 {
+		return wrong
+	}
+	b.data = data
+	return nil
+}
+
+// syncDir makes the names in a folder durable.
+func syncDir(fs vfs.FS, dir string) error {
+	d, err := fs.OpenDir(dir)
+	if err != nil {
+		return err
+	}
+	if err := d.Sync(); err != nil {
+		d.Close()
+		return err
+	}
+	return d.Close()
+}

@@ -1,0 +1,117 @@
+package blockstore_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+)
+
+func TestReadersGoOnWhilePiecesAreWrittenAndDropped(t *testing.T) {
+	a, err := blockstore.Open(blockstore.Options{FS: vfs.Default, Dir: t.TempDir(), SegmentBytes: 1000, BlockBytes: 10}, blockstore.End{}, nil)
+	require.NoError(t, err)
+	done := make(chan struct{})
+	var readers sync.WaitGroup
+	for range 3 {
+		readers.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				_, _, err := a.Search(blockstore.Query{MaxStart: 999, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
+					data, err := h.Data()
+					return string(data) == "data", err
+				})
+				if err == nil {
+					if f, ok := a.Find(idOf(7)); ok {
+						_, err = a.Read(f.Place)
+					}
+				}
+				if err != nil && !blockstore.Lost(err) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for i := range 300 {
+		d, err := a.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
+		require.NoError(t, err)
+		a.Keep(d)
+		if i%20 == 19 {
+			require.NoError(t, a.Drop())
+		}
+	}
+	close(done)
+	readers.Wait()
+	require.NoError(t, a.Close())
+}
+
+func TestASearchFindsAllThatWasKeptBeforeOnceWhileBlocksFill(t *testing.T) {
+	a, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1500, BlockBytes: 100}, blockstore.End{}, nil)
+	require.NoError(t, err)
+	var kept atomic.Int64
+	var readers sync.WaitGroup
+	const pieces = 5000
+	for range 2 {
+		readers.Go(func() {
+			for before := kept.Load(); before < pieces; before = kept.Load() {
+				seen := make(map[int64]bool)
+				_, _, err := a.Search(blockstore.Query{MinStart: max(before-200, 0), MaxStart: pieces, Limit: pieces, Effort: pieces}, func(h *blockstore.Hit) (bool, error) {
+					if seen[h.Start] {
+						t.Error("seen twice", h.Start)
+					}
+					seen[h.Start] = true
+					return true, nil
+				})
+				for start := max(before-200, 0); start < before; start++ {
+					if !seen[start] {
+						t.Error("missed", start, "of", before)
+					}
+				}
+				if err != nil || t.Failed() {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for i := range int64(pieces) {
+		d, err := a.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
+		require.NoError(t, err)
+		a.Keep(d)
+		kept.Store(i + 1)
+	}
+	readers.Wait()
+	require.NoError(t, a.Close())
+}
+
+// FuzzOpen gives the archive files of anything.
+func FuzzOpen(f *testing.F) {
+	f.Add(blockstore.HeaderOfVersion(1, 1), []byte("index"), uint64(500))
+	f.Fuzz(func(t *testing.T, segment, index []byte, end uint64) {
+		fs := vfs.NewMem()
+		require.NoError(t, fs.MkdirAll("a", 0o755))
+		for name, content := range map[string][]byte{"a/0000000000000001.segment": segment, "a/0000000000000001.index": index} {
+			file, err := fs.Create(name, vfs.WriteCategoryUnspecified)
+			require.NoError(t, err)
+			_, err = file.Write(content)
+			require.NoError(t, err)
+			require.NoError(t, file.Close())
+		}
+		for _, last := range []uint64{1, 2} {
+			a, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, blockstore.End{Segment: last, Offset: end % 10_000}, nil)
+			if err == nil {
+				a.Find(idOf(1))
+				require.NoError(t, a.Close())
+			}
+		}
+	})
+}

@@ -1,0 +1,84 @@
+package groupby_test
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/storage/groupby"
+)
+
+type thing struct {
+	key string
+	groupby.Seen
+}
+
+var things = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) thing {
+	return thing{rapid.SampledFrom([]string{"a", "b", "c", ""}).Draw(t, "key"), groupby.Seen{
+		Weight: float64(rapid.IntRange(1, 9).Draw(t, "weight")), Duration: rapid.Uint64().Draw(t, "duration") >> rapid.IntRange(0, 63).Draw(t, "shift"),
+		Failed: rapid.Bool().Draw(t, "failed"),
+	}}
+}), 1, 40)
+
+// quantile counts every thing as often as its weight says.
+func quantile(all []thing, q float64) float64 {
+	slices.SortFunc(all, func(a, b thing) int { return cmp.Compare(a.Duration, b.Duration) })
+	total := 0.0
+	for _, s := range all {
+		total += s.Weight
+	}
+	left := q * total
+	for _, s := range all {
+		if left -= s.Weight; left <= 0 {
+			return float64(s.Duration)
+		}
+	}
+	return math.NaN()
+}
+
+func TestGroupsAreWhatTheirThingsStandFor(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		all, parts := things.Draw(t, "things"), []*groupby.Table{groupby.New(4), groupby.New(4)}
+		want := make(map[string][]thing)
+		for i, s := range all {
+			parts[i%2].Add([]byte(s.key), &s.Seen)
+			want[s.key] = append(want[s.key], s)
+		}
+		parts[0].Merge(parts[1])
+		rows, other := parts[0].Top(9)
+		require.Len(t, rows, len(want))
+		require.Zero(t, other.Kept)
+		for i, r := range rows {
+			require.True(t, i == 0 || rows[i-1].Count >= r.Count)
+			count, failed := 0.0, 0.0
+			for _, s := range want[r.Key] {
+				count += s.Weight
+				if s.Failed {
+					failed += s.Weight
+				}
+			}
+			require.Equal(t, []float64{count, failed, float64(len(want[r.Key]))}, []float64{r.Count, r.Failed, float64(r.Kept)})
+			for _, q := range []float64{0.01, 0.5, 0.9, 1} {
+				exact := quantile(want[r.Key], q)
+				require.InDelta(t, exact, r.Quantile(q), exact/65+1e-9)
+			}
+		}
+	})
+}
+
+func TestWhatIsBeyondTheLimitsIsOther(t *testing.T) {
+	table := groupby.New(2)
+	for _, key := range []string{"a", "b", "c", "a", "d"} {
+		table.Add([]byte(key), &groupby.Seen{Weight: 2, Duration: 5})
+	}
+	more := groupby.New(2)
+	more.Add([]byte("e"), &groupby.Seen{Weight: 3, Duration: 7, Failed: true})
+	table.Merge(more)
+	rows, other := table.Top(1)
+	require.Equal(t, "a", rows[0].Key)
+	require.Equal(t, []float64{9, 3, 4, 7}, []float64{other.Count, other.Failed, float64(other.Kept), float64(other.Max)})
+}

@@ -1,0 +1,223 @@
+package metricstore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/prometheus/prometheus/model/exemplar"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+	"github.com/prometheus/prometheus/util/annotations"
+)
+
+const (
+	// MaxTimeout is how long a query may take.
+	MaxTimeout = time.Minute
+	// lookback is for how long the last sample of a series holds.
+	lookback = 5 * time.Minute
+	// maxSamples a query may hold in memory, and maxQueries that run at once; further ones wait.
+	maxSamples, maxQueries = 10_000_000, 8
+	// recallFor is how far back the total of a series is looked for.
+	recallFor = 2 * time.Hour
+)
+
+// Instant prepares a query at one time. lookback is for how long the last sample of a series holds; 0 for five minutes.
+// The caller runs and closes it. An error is the query's fault.
+func (s *Store) Instant(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
+	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
+}
+
+// Range is steps of time, both ends included.
+type Range struct {
+	Start, End time.Time
+	Step       time.Duration
+}
+
+// Range prepares a query over a range, as Instant does.
+func (s *Store) Range(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
+	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
+}
+
+// Parse reads an expression.
+func (s *Store) Parse(query string) (parser.Expr, error) { return s.parser.ParseExpr(query) }
+
+// Selection of series: those that match one of the sets, with samples between two times; zero times are open.
+type Selection struct {
+	Matchers   [][]*labels.Matcher
+	Start, End time.Time
+	// Limit of answers, at least 1. A warning tells of more.
+	Limit int
+}
+
+// Select reads selectors such as up{job="cart"}; none select all series.
+func (s *Store) Select(selectors []string) ([][]*labels.Matcher, error) {
+	return s.parser.ParseMetricSelectors(selectors)
+}
+
+// Series gives the labels of the series selected, each once.
+func (s *Store) Series(ctx context.Context, of Selection) (found []labels.Labels, warnings []string, err error) {
+	start, end := span(of.Start, of.End)
+	q, err := s.db.Querier(start, end)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read series: %w", err)
+	}
+	defer q.Close()
+	var sets []storage.SeriesSet
+	for _, m := range of.Matchers {
+		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: of.Limit + 1}
+		sets = append(sets, q.Select(ctx, true, hints, m...))
+	}
+	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
+	for set.Next() && len(found) <= of.Limit {
+		found = append(found, set.At().Labels())
+	}
+	if err := set.Err(); err != nil {
+		return nil, nil, fmt.Errorf("read series: %w", err)
+	}
+	found, warnings = cut(found, of.Limit, set.Warnings())
+	return found, warnings, nil
+}
+
+// LabelNames gives the names of the labels of the series selected, in order.
+func (s *Store) LabelNames(ctx context.Context, of Selection) ([]string, []string, error) {
+	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+		return q.LabelNames(ctx, h, m...)
+	})
+}
+
+// LabelValues gives the values of a label of the series selected, in order.
+func (s *Store) LabelValues(ctx context.Context, label string, of Selection) ([]string, []string, error) {
+	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+		return q.LabelValues(ctx, label, h, m...)
+	})
+}
+
+// list joins what read gives for each set of matchers.
+func (s *Store) list(of Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
+	q, err := s.db.Querier(span(of.Start, of.End))
+	if err != nil {
+		return nil, nil, fmt.Errorf("read labels: %w", err)
+	}
+	defer q.Close()
+	if len(of.Matchers) == 0 {
+		of.Matchers = [][]*labels.Matcher{nil}
+	}
+	all, notes := make(map[string]struct{}), annotations.New()
+	for _, m := range of.Matchers {
+		found, more, err := read(q, &storage.LabelHints{Limit: of.Limit + 1}, m)
+		if err != nil {
+			return nil, nil, fmt.Errorf("read labels: %w", err)
+		}
+		notes.Merge(more)
+		for _, text := range found {
+			all[text] = struct{}{}
+		}
+	}
+	sorted, warnings := cut(slices.Sorted(maps.Keys(all)), of.Limit, *notes)
+	return sorted, warnings, nil
+}
+
+// cut keeps the first of all, and makes text of what else there is to know.
+func cut[T any](all []T, limit int, notes annotations.Annotations) (kept []T, warnings []string) {
+	warnings, _ = notes.AsStrings("", 0, 0)
+	if len(all) > limit {
+		return all[:limit], append(warnings, "results truncated due to limit")
+	}
+	return all, warnings
+}
+
+// Exemplars gives the exemplars of the series that an expression reads, by series.
+func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.Time) ([]exemplar.QueryResult, error) {
+	selectors := parser.ExtractSelectors(query)
+	if len(selectors) == 0 {
+		return nil, nil
+	}
+	q, err := s.db.ExemplarQuerier(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read exemplars: %w", err)
+	}
+	start, end := span(from, to)
+	return q.Select(start, end, selectors...)
+}
+
+// Families gives what is known of metrics by name, or of one.
+func (s *Store) Families(name string, limit int) []Family {
+	s.about.mu.RLock()
+	defer s.about.mu.RUnlock()
+	names := []string{name}
+	if name == "" {
+		names = slices.Sorted(maps.Keys(s.about.all))
+	}
+	var found []Family
+	for _, n := range names {
+		if m, known := s.about.all[n]; known && len(found) < limit {
+			found = append(found, Family{n, m})
+		}
+	}
+	return found
+}
+
+// last reads the last sample of a series that is no gap; zero if there is none. What cannot be read is as if it were not
+// there: the total begins again.
+func (s *Store) last(ls labels.Labels) (t total) {
+	var matchers []*labels.Matcher
+	ls.Range(func(l labels.Label) {
+		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
+	})
+	q, err := s.db.Querier(s.db.Head().MaxTime()-recallFor.Milliseconds(), math.MaxInt64)
+	if err != nil {
+		return total{}
+	}
+	defer q.Close()
+	set := q.Select(context.Background(), false, nil, matchers...)
+	for set.Next() {
+		if !labels.Equal(set.At().Labels(), ls) {
+			continue // one with more labels
+		}
+		for it := set.At().Iterator(nil); ; {
+			switch it.Next() {
+			case chunkenc.ValNone:
+				return t
+			case chunkenc.ValFloat:
+				if at, v := it.At(); !value.IsStaleNaN(v) {
+					t = total{at: at, value: v}
+				}
+			default:
+				if at, h := it.AtFloatHistogram(nil); !value.IsStaleNaN(h.Sum) {
+					t = total{at: at, distribution: h}
+				}
+			}
+		}
+	}
+	return t
+}
+
+// slots let a bounded number of queries run; others wait. It is a promql.QueryTracker.
+type slots chan struct{}
+
+// GetMaxConcurrent implements promql.QueryTracker.
+func (s slots) GetMaxConcurrent() int { return cap(s) }
+
+// Insert implements promql.QueryTracker.
+func (s slots) Insert(ctx context.Context, _ string) (int, error) {
+	select {
+	case s <- struct{}{}:
+		return 0, nil
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+// Delete implements promql.QueryTracker.
+func (s slots) Delete(int) { <-s }
+
+// Close implements promql.QueryTracker.
+func (slots) Close() error { return nil }

@@ -1,0 +1,272 @@
+package metricstore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.uber.org/goleak"
+	"pgregory.net/rapid"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func open(t testing.TB, dir string, maxSeries int) *Store {
+	s, err := Open(Options{Dir: dir, Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: maxSeries})
+	require.NoError(t, err)
+	return s
+}
+
+// batch is metrics of a service cart, instance c1.
+type batch struct {
+	pmetric.Metrics
+	metrics pmetric.MetricSlice
+}
+
+func newBatch() batch {
+	m := pmetric.NewMetrics()
+	r := m.ResourceMetrics().AppendEmpty()
+	r.Resource().Attributes().PutStr("service.name", "cart")
+	r.Resource().Attributes().PutStr("service.instance.id", "c1")
+	r.Resource().Attributes().PutStr("host.name", "h1")
+	return batch{m, r.ScopeMetrics().AppendEmpty().Metrics()}
+}
+
+func (b batch) sum(name, unit string, of pmetric.AggregationTemporality, at time.Duration, value float64) {
+	m := b.metrics.AppendEmpty()
+	m.SetName(name)
+	m.SetUnit(unit)
+	m.SetDescription("about " + name)
+	m.SetEmptySum().SetIsMonotonic(true)
+	m.Sum().SetAggregationTemporality(of)
+	p := m.Sum().DataPoints().AppendEmpty()
+	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetDoubleValue(value)
+	p.Attributes().PutStr("http.route", "/cart")
+}
+
+// spread is an exponential histogram with one observation in each of n buckets of scale 0, from 1 on.
+func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Duration, n int) {
+	m := b.metrics.AppendEmpty()
+	m.SetName(name)
+	m.SetUnit("s")
+	m.SetEmptyExponentialHistogram().SetAggregationTemporality(of)
+	p := m.ExponentialHistogram().DataPoints().AppendEmpty()
+	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetCount(uint64(n))
+	p.SetSum(float64(n))
+	for range n {
+		p.Positive().BucketCounts().Append(1)
+	}
+	e := p.Exemplars().AppendEmpty()
+	e.SetTimestamp(p.Timestamp())
+	e.SetDoubleValue(1.5)
+	e.SetTraceID(pcommon.TraceID{1})
+}
+
+func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
+	tally, err := s.Write(context.Background(), b.Metrics, begin.Add(at))
+	require.NoError(t, err)
+	return tally
+}
+
+// ask gives the value of an expression as the library writes it.
+func ask(t testing.TB, s *Store, query string, at time.Duration) string {
+	q, err := s.Instant(context.Background(), query, begin.Add(at), 0)
+	require.NoError(t, err)
+	defer q.Close()
+	result := q.Exec(context.Background())
+	require.NoError(t, result.Err)
+	return result.String()
+}
+
+func TestMetricsAreNamedAsPrometheusNamesThem(t *testing.T) {
+	s := open(t, t.TempDir(), 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	b := newBatch()
+	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
+	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
+	b.spread("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
+	require.Equal(t, Tally{Stored: 4}, write(t, s, b, 0))
+	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, ask(t, s, "http_server_requests_total", 0))
+	require.Contains(t, ask(t, s, "io_bytes_total", 0), "=> 8")
+	require.Contains(t, ask(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
+	require.Contains(t, ask(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
+	families := s.Families("", 10)
+	require.Equal(t, "counter", string(s.Families("io_bytes_total", 10)[0].Type))
+	require.Equal(t, "about io", s.Families("io_bytes_total", 10)[0].Help)
+	require.Len(t, families, 4)
+
+	expr, err := s.Parse("rate(http_server_duration_seconds[1m])")
+	require.NoError(t, err)
+	exemplars, err := s.Exemplars(context.Background(), expr, time.Time{}, time.Time{})
+	require.NoError(t, err)
+	require.Equal(t, "01000000000000000000000000000000", exemplars[0].Exemplars[0].Labels.Get("trace_id"))
+}
+
+// However deltas come, again and after restarts, the total is the sum of what was added, each once.
+func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
+	rapid.Check(t, func(r *rapid.T) {
+		dir := t.TempDir()
+		s := open(t, dir, 100)
+		defer func() { require.NoError(t, s.Close()) }()
+		var want float64
+		var sent []batch
+		for i := range rapid.IntRange(1, 12).Draw(r, "points") {
+			b, n := newBatch(), rapid.IntRange(1, 9).Draw(r, "added")
+			want += float64(n)
+			at := time.Duration(i+1) * time.Minute
+			b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, float64(n))
+			b.spread("duration", pmetric.AggregationTemporalityDelta, at, n)
+			sent = append(sent, b)
+			write(t, s, b, at)
+			if rapid.Bool().Draw(r, "restart") {
+				require.NoError(t, s.Close())
+				s = open(t, dir, 100)
+			}
+			write(t, s, sent[rapid.IntRange(0, i).Draw(r, "again")], at)
+			require.Contains(r, ask(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
+			require.Contains(r, ask(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
+		}
+	})
+}
+
+// The folder is copied while it is in use, which is what is left of it when the process is killed.
+func TestWhatWasWrittenSurvivesAKill(t *testing.T) {
+	dir, left := t.TempDir(), t.TempDir()
+	s := open(t, dir, 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	for i := range 10 {
+		b, at := newBatch(), time.Duration(i)*time.Minute
+		b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, 1)
+		b.spread("duration", pmetric.AggregationTemporalityDelta, at, 1)
+		write(t, s, b, at)
+	}
+	require.NoError(t, os.CopyFS(left, os.DirFS(dir)))
+	after := open(t, left, 100)
+	defer func() { require.NoError(t, after.Close()) }()
+	for _, query := range []string{"requests_total[10m]", "duration_seconds[10m]", "target_info"} {
+		require.NotEmpty(t, ask(t, s, query, 9*time.Minute))
+		require.Equal(t, ask(t, s, query, 9*time.Minute), ask(t, after, query, 9*time.Minute))
+	}
+}
+
+func TestSeriesBeyondTheBoundAreRefusedAndCounted(t *testing.T) {
+	s := open(t, t.TempDir(), 5)
+	defer func() { require.NoError(t, s.Close()) }()
+	b := newBatch()
+	for i := range 10 {
+		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
+	}
+	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "target_info is one")
+	require.EqualValues(t, 5, s.Len())
+	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "those that are there go on")
+}
+
+func TestWhatCannotBeASampleIsCountedAndHoldsNothingUp(t *testing.T) {
+	s := open(t, t.TempDir(), 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	b := newBatch()
+	b.sum("unspecified", "", pmetric.AggregationTemporalityUnspecified, 0, 1)
+	b.sum("labels", "", pmetric.AggregationTemporalityCumulative, 0, 1)
+	for i := range maxLabels {
+		b.metrics.At(1).Sum().DataPoints().At(0).Attributes().PutStr(fmt.Sprint("l", i), "v")
+	}
+	b.sum("future", "", pmetric.AggregationTemporalityCumulative, time.Hour, 1)
+	b.sum("past", "", pmetric.AggregationTemporalityCumulative, -25*time.Hour, 1)
+	b.sum("good", "", pmetric.AggregationTemporalityCumulative, 0, 1)
+	tally := write(t, s, b, 0)
+	require.Equal(t, 2, tally.Invalid)
+	require.GreaterOrEqual(t, tally.Late, 2)
+	require.Contains(t, ask(t, s, "good_total", 0), "=> 1")
+}
+
+func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
+	s := open(t, t.TempDir(), 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	b := newBatch()
+	for i := range 4 {
+		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
+	}
+	write(t, s, b, 0)
+	matchers, err := s.Select([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
+	require.NoError(t, err)
+	found, warnings, err := s.Series(t.Context(), Selection{Matchers: matchers, Limit: 10})
+	require.NoError(t, err)
+	require.Empty(t, warnings)
+	require.Len(t, found, 4)
+	found, warnings, err = s.Series(t.Context(), Selection{Matchers: matchers, Limit: 3})
+	require.NoError(t, err)
+	require.Equal(t, []string{"results truncated due to limit"}, warnings)
+	require.Len(t, found, 3)
+	names, _, err := s.LabelNames(t.Context(), Selection{Matchers: matchers, Limit: 10})
+	require.NoError(t, err)
+	require.Equal(t, []string{"__name__", "http_route", "instance", "job"}, names)
+	values, _, err := s.LabelValues(t.Context(), "__name__", Selection{Limit: 2})
+	require.NoError(t, err)
+	require.Equal(t, []string{"m0_total", "m1_total"}, values)
+	none, _, err := s.LabelNames(t.Context(), Selection{Start: begin.Add(5 * time.Hour), Limit: 10})
+	require.NoError(t, err)
+	require.Empty(t, none)
+}
+
+func TestAQueryThatNobodyWaitsForEnds(t *testing.T) {
+	s := open(t, t.TempDir(), 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	q, err := s.Instant(ctx, "vector(1)", begin, 0)
+	if err == nil { // it had found a free place first
+		defer q.Close()
+		err = q.Exec(ctx).Err
+	}
+	require.ErrorContains(t, err, "cancel")
+}
+
+func BenchmarkWrite(b *testing.B) {
+	s := open(b, b.TempDir(), 100_000)
+	defer func() { require.NoError(b, s.Close()) }()
+	const metrics = 1000
+	var at time.Duration
+	for b.Loop() {
+		b.StopTimer()
+		at += time.Second
+		batch := newBatch()
+		for i := range metrics {
+			batch.sum(fmt.Sprint("http.server.m", i), "s", pmetric.AggregationTemporalityCumulative, at, float64(i))
+		}
+		b.StartTimer()
+		write(b, s, batch, at)
+	}
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*metrics), "ns/point")
+}
+
+// An error that never happened before is a new series, which begins with more than zero.
+func TestRatesKnowWhatASeriesBeginsWith(t *testing.T) {
+	s := open(t, t.TempDir(), 100)
+	defer func() { require.NoError(t, s.Close()) }()
+	for i, value := range []float64{25, 30} {
+		b := newBatch()
+		b.sum("sent", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
+		b.sum("added", "", pmetric.AggregationTemporalityDelta, time.Duration(i+1)*time.Minute, value-25*float64(i))
+		b.sum("queued", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
+		b.metrics.At(2).Sum().SetIsMonotonic(false)
+		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
+			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(begin.Add(start)))
+		}
+		require.Equal(t, Tally{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
+	}
+	for query, want := range map[string]string{
+		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",
+	} {
+		require.Contains(t, ask(t, s, "round("+query+")", 2*time.Minute), want, query)
+	}
+}

@@ -1,0 +1,160 @@
+package quota_test
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/services/ingestion/internal/quota"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// startRedis runs a server until the test ends.
+func startRedis(t *testing.T) *redis.Client {
+	t.Helper()
+	path, err := exec.LookPath("redis-server")
+	if err != nil {
+		t.Skip("NOT TESTED: redis-server is not installed (apt-get install redis-server)")
+	}
+	ports, err := loopback.Ports(1)
+	require.NoError(t, err)
+	server := exec.Command(path, "--port", ports[0], "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
+	require.NoError(t, server.Start())
+	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort("127.0.0.1", ports[0])})
+	t.Cleanup(func() {
+		require.NoError(t, rdb.Close())
+		require.NoError(t, server.Process.Kill())
+		_ = server.Wait() // it was killed
+	})
+	require.Eventually(t, func() bool { return rdb.Ping(t.Context()).Err() == nil }, 20*time.Second, 5*time.Millisecond)
+	return rdb
+}
+
+// claim gives the share of a process in one rate.
+func claim(t *testing.T, rdb *redis.Client, process string, c quota.Claim) float64 {
+	t.Helper()
+	shares, _, err := quota.New(rdb, process).Divide(t.Context(), []quota.Claim{c})
+	require.NoError(t, err)
+	require.Len(t, shares, 1)
+	return shares[0]
+}
+
+func TestSharesFollowWhatIsAskedFor(t *testing.T) {
+	rdb := startRedis(t)
+	for name, c := range map[string]struct{ asked, want []float64 }{
+		"nobody asks":                          {[]float64{0, 0}, []float64{50, 50}},
+		"there is enough for all":              {[]float64{10, 50}, []float64{30, 70}},
+		"one asks for all":                     {[]float64{0, 500}, []float64{0, 100}},
+		"all ask for more than there is":       {[]float64{500, 900, 500, 500}, []float64{25, 25, 25, 25}},
+		"who wants little has it, others even": {[]float64{10, 500, 60}, []float64{10, 45, 45}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			shares := make([]float64, len(c.asked))
+			for range 3 { // turns: who is new takes part, who has too much gives back, and it is taken
+				for i, asked := range c.asked {
+					shares[i] = claim(t, rdb, string(rune('a'+i)), quota.Claim{Name: t.Name(), Rate: 100, Asked: asked})
+				}
+			}
+			require.InDeltaSlice(t, c.want, shares, 1e-9)
+		})
+	}
+}
+
+func TestTogetherTheyHaveTheRateAtMostOnceNobodyIsNew(t *testing.T) {
+	const rate, rounding = 1000.0, 1e-9
+	rdb, run := startRedis(t), 0
+	rapid.Check(t, func(rt *rapid.T) {
+		run++
+		shares := map[string]float64{}
+		turn := func(process string) (others float64) {
+			asked := rapid.Float64Range(0, 3*rate).Draw(rt, "asked")
+			shares[process] = claim(t, rdb, process, quota.Claim{Name: fmt.Sprint(t.Name(), run), Rate: rate, Asked: asked})
+			for name, s := range shares {
+				if name != process {
+					others += s
+				}
+			}
+			return others
+		}
+		for _, process := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d"}), 1, 30).Draw(rt, "turns") {
+			_, known := shares[process]
+			most := max(0, rate-turn(process))
+			if !known {
+				most = max(most, rate/float64(len(shares)))
+			}
+			require.LessOrEqual(rt, shares[process], most+rounding)
+		}
+		for process := range maps.Clone(shares) {
+			turn(process)
+		}
+		for process := range maps.Clone(shares) {
+			require.LessOrEqual(rt, turn(process)+shares[process], rate+rounding)
+		}
+	})
+}
+
+func TestWhoDoesNotClaimAnyMoreLosesHisShare(t *testing.T) {
+	rdb := startRedis(t)
+	c := quota.Claim{Name: "acme/items", Rate: 100, Asked: 200}
+	claim(t, rdb, "gone", c)
+	require.InDelta(t, 50, claim(t, rdb, "here", c), 0)
+	require.Eventually(t, func() bool {
+		shares, processes, err := quota.New(rdb, "here").Divide(t.Context(), []quota.Claim{c})
+		return err == nil && shares[0] == 100 && processes == 1
+	}, 20*time.Second, 50*time.Millisecond)
+	ttl, err := rdb.TTL(t.Context(), "triflow:quota:acme/items").Result()
+	require.NoError(t, err)
+	require.Positive(t, ttl, "what nobody claims goes")
+}
+
+func TestProcessesAreCountedThoughTheyClaimNothing(t *testing.T) {
+	rdb := startRedis(t)
+	for i, process := range []string{"a", "b", "c"} {
+		shares, processes, err := quota.New(rdb, process).Divide(t.Context(), nil)
+		require.NoError(t, err)
+		require.Empty(t, shares)
+		require.Equal(t, i+1, processes)
+	}
+}
+
+func TestThousandsOfRatesAreDividedInOneTurn(t *testing.T) {
+	rdb := startRedis(t)
+	var claims []quota.Claim
+	var want []float64
+	for i := range 1234 {
+		claims = append(claims, quota.Claim{Name: fmt.Sprint(i), Rate: float64(i + 1)})
+		want = append(want, float64(i+1))
+	}
+	shares, _, err := quota.New(rdb, "a").Divide(t.Context(), claims)
+	require.NoError(t, err)
+	require.Equal(t, want, shares)
+}
+
+func TestWithoutRedisThereIsAnError(t *testing.T) {
+	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, DialerRetries: 1})
+	defer func() { require.NoError(t, rdb.Close()) }()
+	_, _, err := quota.New(rdb, "a").Divide(t.Context(), []quota.Claim{{Name: "acme/items", Rate: 1}})
+	require.ErrorContains(t, err, "divide 1 rates: ")
+}
+
+func TestARedisThatHangsIsAnError(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections wait to be accepted
+	require.NoError(t, err)
+	rdb := redis.NewClient(&redis.Options{Addr: silent.Addr().String(), MaxRetries: -1})
+	defer func() {
+		require.NoError(t, rdb.Close())
+		require.NoError(t, silent.Close())
+	}()
+	_, _, err = quota.New(rdb, "a").Divide(t.Context(), nil)
+	require.Error(t, err)
+}
