@@ -1,5 +1,5 @@
 version: v2
-# make generate clears the folders first: openapi shares its own with a hand-written file.
+# "make generate" cleans the output directories itself: gateway/openapi also holds a hand-written file.
 clean: false
 inputs:
   - directory: .

@@ -10,7 +10,7 @@ modules:
 lint:
   use: [STANDARD, COMMENTS]
   except:
-    # Fields and messages that share one comment with the line above are told together.
+    # Self-explanatory fields need no comment, and related fields may share one.
     - COMMENT_FIELD
     - COMMENT_ENUM_VALUE
     - COMMENT_ONEOF
