@@ -5,15 +5,15 @@ import (
 	"net"
 )
 
-// Config says where the gateway listens.
+// Config configures the gateway.
 type Config struct {
-	Listen string `name:"listen" default:"127.0.0.1:8080" help:"Address of REST, Connect, gRPC and the page, host:port."`
+	Listen string `name:"listen" default:"127.0.0.1:8080" help:"Listen address (host:port) for REST, Connect, gRPC and the web UI."`
 }
 
-// Validate gives every fault of c at once; nil without one.
+// Validate returns an error if c is invalid.
 func (c Config) Validate() error {
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
-		return fmt.Errorf("gateway.listen: %q, want host:port", c.Listen)
+		return fmt.Errorf("gateway.listen must be host:port, got %q", c.Listen)
 	}
 	return nil
 }

@@ -16,10 +16,10 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// message is one that is known by its descriptor alone: the gateway passes calls on and reads none.
+// message is a dynamic message. The gateway proxies calls without inspecting them.
 type message = dynamicpb.Message
 
-// mountConnect serves every open method in the Connect, gRPC and gRPC-Web protocols.
+// mountConnect serves every method that has an HTTP binding over Connect, gRPC and gRPC-Web.
 func mountConnect(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) {
 	for _, s := range services() {
 		methods := s.descriptor.Methods()
@@ -28,26 +28,26 @@ func mountConnect(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface
 			if !proto.HasExtension(m.Options(), annotations.E_Http) {
 				continue
 			}
-			call := forward{method: m, procedure: "/" + s.name + "/" + string(m.Name()), conn: conn(s.name)}
+			call := methodProxy{method: m, procedure: "/" + s.name + "/" + string(m.Name()), conn: conn(s.name)}
 			mux.Handle("POST "+call.procedure, call.handler())
 		}
 	}
 }
 
-// forward passes the calls of one method on.
-type forward struct {
+// methodProxy forwards the calls of one method to its backend.
+type methodProxy struct {
 	method    protoreflect.MethodDescriptor
 	procedure string
 	conn      grpc.ClientConnInterface
 }
 
-func (f forward) handler() http.Handler {
+func (f methodProxy) handler() http.Handler {
 	options := []connect.HandlerOption{
 		connect.WithSchema(f.method),
 		connect.WithReadMaxBytes(maxBodyBytes),
 		connect.WithRequestInitializer(func(_ connect.Spec, m any) error {
-			in, is := m.(*message)
-			if !is {
+			in, ok := m.(*message)
+			if !ok {
 				return fmt.Errorf("request is a %T, want a dynamic message", m)
 			}
 			*in = *dynamicpb.NewMessage(f.method.Input())
@@ -60,29 +60,29 @@ func (f forward) handler() http.Handler {
 	return connect.NewUnaryHandler(f.procedure, f.unary, options...)
 }
 
-func (f forward) unary(ctx context.Context, req *connect.Request[message]) (*connect.Response[message], error) {
+func (f methodProxy) unary(ctx context.Context, req *connect.Request[message]) (*connect.Response[message], error) {
 	out := dynamicpb.NewMessage(f.method.Output())
 	if err := f.conn.Invoke(ctx, f.procedure, req.Msg, out); err != nil {
-		return nil, asConnect(err)
+		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(out), nil
 }
 
-func (f forward) stream(ctx context.Context, req *connect.Request[message], to *connect.ServerStream[message]) error {
+func (f methodProxy) stream(ctx context.Context, req *connect.Request[message], to *connect.ServerStream[message]) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	from, err := f.conn.NewStream(ctx, &grpc.StreamDesc{StreamName: string(f.method.Name()), ServerStreams: true}, f.procedure)
 	if err != nil {
-		return asConnect(err)
+		return toConnectError(err)
 	}
 	if err := from.SendMsg(req.Msg); err != nil && !errors.Is(err, io.EOF) {
-		return asConnect(err)
+		return toConnectError(err)
 	}
 	if err := from.CloseSend(); err != nil {
-		return asConnect(err)
+		return toConnectError(err)
 	}
-	if _, err := from.Header(); err == nil { // else the first message tells why
-		if err := to.Send(nil); err != nil { // the header: nothing is missed from now on
+	if _, err := from.Header(); err == nil { // on failure, RecvMsg returns the error
+		if err := to.Send(nil); err != nil { // flush headers to signal that the watch is active
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (f forward) stream(ctx context.Context, req *connect.Request[message], to *
 		if err := from.RecvMsg(out); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return asConnect(err)
+			return toConnectError(err)
 		}
 		if err := to.Send(out); err != nil {
 			return err
@@ -99,8 +99,8 @@ func (f forward) stream(ctx context.Context, req *connect.Request[message], to *
 	}
 }
 
-// asConnect gives the error of a gRPC call as Connect has it: codes are the same, details go along.
-func asConnect(err error) error {
+// toConnectError converts a gRPC error, preserving its code and details.
+func toConnectError(err error) error {
 	s := status.Convert(err)
 	out := connect.NewError(connect.Code(s.Code()), errors.New(s.Message()))
 	for _, detail := range s.Proto().GetDetails() {

@@ -22,45 +22,46 @@ import (
 const (
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
-	drainTime     = 3 * time.Second
+	drainTimeout  = 3 * time.Second
 	maxBodyBytes  = 4 << 20
 )
 
-// Deps is what the gateway needs from outside.
+// Deps holds the gateway's dependencies.
 type Deps struct {
 	Log *slog.Logger
-	// Watch watches over the calls that the gateway itself answers.
+	// Interceptors instrument the services that the gateway implements itself.
 	Watch *rpc.Interceptors
-	// Conn gives the connection to the service of a contract, by the full name of its package's service:
+	// Conn returns the connection to a service given its full name, such as
 	// "triflow.assembly.v1.AssemblyService".
 	Conn func(service string) grpc.ClientConnInterface
-	// Access says who may call what, and gives the listener; nil is open.
+	// Access provides TLS and authentication. Nil disables both.
 	Access *auth.Control
-	// Changes tells what to read again.
+	// Changes is the source of change notifications.
 	Changes Watcher
-	// Settings are those in force, secrets masked.
+	// Settings is the active configuration with secrets masked.
 	Settings []*gatewayv1.Setting
-	// Page holds the built page; nil when the binary was built without it.
+	// UI holds the built web UI, or nil if the binary does not include it.
 	Page fs.FS
-	// Admin answers /healthz, /readyz and /metrics.
+	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
 }
 
-// Watcher tells of changes until ctx ends, and then closes the channel; live.Bus is one.
+// Watcher delivers change notifications and closes the channel when ctx is done. pubsub.Bus
+// implements it.
 type Watcher interface {
 	Watch(ctx context.Context) <-chan pubsub.Change
 }
 
-// Gateway serves. Run once.
+// Gateway is the public HTTP server.
 type Gateway struct {
 	log      *slog.Logger
 	listener net.Listener
 	server   *http.Server
-	streams  *streams
+	streams  *streamLimiter
 	running  atomic.Bool
 }
 
-// New binds the address, so that a port that is taken shows at once; nothing is served before Run.
+// New binds the listen address so that port conflicts are reported early. Run starts serving.
 func New(cfg Config, deps Deps) (*Gateway, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway.listen: %w", err)
 	}
-	streams := newStreams()
+	streams := newStreamLimiter()
 	handler, err := newHandler(deps, streams)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
@@ -88,10 +89,10 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	}, nil
 }
 
-// Addr is where the gateway listens.
+// Addr returns the listen address.
 func (g *Gateway) Addr() net.Addr { return g.listener.Addr() }
 
-// Ready is nil while the gateway serves.
+// Ready returns nil while the gateway is serving.
 func (g *Gateway) Ready() error {
 	if !g.running.Load() {
 		return errors.New("gateway is not running")
@@ -99,7 +100,8 @@ func (g *Gateway) Ready() error {
 	return nil
 }
 
-// Run serves until ctx ends; then streams are let go and other calls have 3 s to finish.
+// Run serves until ctx is done, then cancels streams and gives other requests 3 s to finish. It
+// must be called at most once.
 func (g *Gateway) Run(ctx context.Context) error {
 	served := make(chan error, 1)
 	go func() { served <- g.server.Serve(g.listener) }()
@@ -111,10 +113,10 @@ func (g *Gateway) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	g.streams.close()
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	if err := g.server.Shutdown(drain); err != nil {
-		g.log.Warn("calls cut off at the end", "error", err)
+		g.log.Warn("shutdown timed out, closing active connections", "error", err)
 		_ = g.server.Close()
 	}
 	if err := <-served; !errors.Is(err, http.ErrServerClosed) {
@@ -123,44 +125,43 @@ func (g *Gateway) Run(ctx context.Context) error {
 	return nil
 }
 
-// newHandler puts the parts on their paths.
-func newHandler(deps Deps, streams *streams) (http.Handler, error) {
-	own := newOwn(deps.Settings, deps.Changes, deps.Watch)
+func newHandler(deps Deps, streams *streamLimiter) (http.Handler, error) {
+	local := newLocalConns(deps.Settings, deps.Changes, deps.Watch)
 	conn := func(service string) grpc.ClientConnInterface {
-		if c, is := own[service]; is {
-			return streams.over(c)
+		if c, ok := local[service]; ok {
+			return streams.wrap(c)
 		}
-		return streams.over(telling{deps.Conn(service)})
+		return streams.wrap(partialHeaderConn{deps.Conn(service)})
 	}
 	if deps.Access.Guards() {
-		open, g := conn, gate{deps.Access, methodRoles()}
-		conn = func(service string) grpc.ClientConnInterface { return guarded{open(service), g} }
+		open, g := conn, authorizer{deps.Access, methodRoles()}
+		conn = func(service string) grpc.ClientConnInterface { return authorizedConn{open(service), g} }
 	}
 	mux := http.NewServeMux()
 	if err := mountREST(mux, conn); err != nil {
 		return nil, err
 	}
 	mountConnect(mux, conn)
-	mountForeign(mux, conn)
-	answer(mux, gatewayv1.CallerService_GetCaller_FullMethodName, getCaller)
+	mountCompat(mux, conn)
+	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, getCaller)
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
-	mountPage(mux, deps.Page)
-	var ours http.Handler = mux
+	mountUI(mux, deps.Page)
+	var handler http.Handler = mux
 	if deps.Access.Guards() {
-		ours = identified(mux, deps.Access)
+		handler = authenticate(mux, deps.Access)
 	}
-	ours = http.NewCrossOriginProtection().Handler(ours)
+	handler = http.NewCrossOriginProtection().Handler(handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		protect(w.Header())
+		setSecurityHeaders(w.Header())
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
-		ours.ServeHTTP(w, withHeader(r, w.Header()))
+		handler.ServeHTTP(w, withHeader(r, w.Header()))
 	}), nil
 }
 
-// protect sets what keeps a browser from running what the page did not bring, or showing it inside another site.
-func protect(h http.Header) {
+// setSecurityHeaders blocks third-party content, framing and MIME sniffing.
+func setSecurityHeaders(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "+
 		"font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")

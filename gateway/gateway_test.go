@@ -39,7 +39,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const traceID = "0102030405060708090a0b0c0d0e0fff"
 
-// assembly knows one trace.
+// assembly is a fake with one trace.
 type assembly struct {
 	assemblyv1.UnimplementedAssemblyServiceServer
 	searched *assemblyv1.SearchTracesRequest
@@ -67,15 +67,15 @@ func (a *assembly) SearchTraces(_ context.Context, r *assemblyv1.SearchTracesReq
 	return &assemblyv1.SearchTracesResponse{}, nil
 }
 
-// lacking is what the answers of assembly say that they lack.
-var lacking = metadata.Pairs(rpc.PartialHeader, "10.0.0.2:7403", rpc.PartialHeader, "10.0.0.3:7403")
+// partialHeader lists the replicas that the fake reports as unreachable.
+var partialHeader = metadata.Pairs(rpc.PartialHeader, "10.0.0.2:7403", rpc.PartialHeader, "10.0.0.3:7403")
 
 func (a *assembly) ListServices(ctx context.Context, _ *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
-	return &assemblyv1.ListServicesResponse{}, grpc.SetHeader(ctx, lacking)
+	return &assemblyv1.ListServicesResponse{}, grpc.SetHeader(ctx, partialHeader)
 }
 
 func (a *assembly) GetGraph(ctx context.Context, _ *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {
-	return &assemblyv1.GetGraphResponse{}, grpc.SetHeader(ctx, lacking)
+	return &assemblyv1.GetGraphResponse{}, grpc.SetHeader(ctx, partialHeader)
 }
 
 func (a *assembly) GetFlameGraph(_ context.Context, r *assemblyv1.GetFlameGraphRequest) (*assemblyv1.GetFlameGraphResponse, error) {
@@ -86,19 +86,19 @@ func (a *assembly) GetFlameGraph(_ context.Context, r *assemblyv1.GetFlameGraphR
 	return &assemblyv1.GetFlameGraphResponse{Traces: 1}, nil
 }
 
-// documents knows one document, by its etag.
+// documents is a fake with one document.
 type documents struct {
 	samplingv1.UnimplementedDocumentServiceServer
 }
 
 func (documents) UpdateDocument(_ context.Context, in *samplingv1.UpdateDocumentRequest) (*samplingv1.UpdateDocumentResponse, error) {
 	if in.GetEtag() != "e1" {
-		return nil, status.Error(codes.Aborted, "another etag")
+		return nil, status.Error(codes.Aborted, "etag mismatch")
 	}
 	return &samplingv1.UpdateDocumentResponse{Document: &samplingv1.Document{Name: in.GetName(), Content: in.GetContent()}}, nil
 }
 
-// WatchDocuments sends the one document, and waits for changes that never come.
+// WatchDocuments sends one document and blocks until the call is canceled.
 func (documents) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
 	if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: &samplingv1.Document{Name: in.GetPrefix() + "edge"}}); err != nil {
 		return err
@@ -107,15 +107,15 @@ func (documents) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 	return status.FromContextError(to.Context().Err()).Err()
 }
 
-// start runs a gateway over the fake until the test ends and gives its address.
+// start runs a gateway with fake backends until the test ends and returns its URL.
 func start(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly) {
 	t.Helper()
-	base, backend, _ = startUntil(t, bus, with...)
+	base, backend, _ = startStoppable(t, bus, with...)
 	return base, backend
 }
 
-// startUntil is start with what ends the gateway sooner.
-func startUntil(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
+// startStoppable is like start but also returns a function that stops the gateway.
+func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) (base string, backend *assembly, end func()) {
 	t.Helper()
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
@@ -162,7 +162,7 @@ func get(t *testing.T, url string) (code int, header http.Header, body string) {
 	return resp.StatusCode, resp.Header, string(b)
 }
 
-func TestATraceComesOverRESTWithHexIDs(t *testing.T) {
+func TestRESTTraceHasHexIDs(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	code, header, body := get(t, base+"/api/v1/traces/"+traceID)
 	require.Equal(t, http.StatusOK, code, body)
@@ -186,7 +186,7 @@ func TestATraceComesOverRESTWithHexIDs(t *testing.T) {
 	require.Equal(t, strings.Repeat("bb", 8), span.Links[0].SpanID)
 }
 
-func TestAFlameGraphOverRESTIsJSONOrTheFile(t *testing.T) {
+func TestRESTFlameGraphFormats(t *testing.T) {
 	base, backend := start(t, &pubsub.Bus{})
 	code, header, body := get(t, base+"/api/v1/flame-graph?traces.service=cart&format=FLAME_FORMAT_SVG")
 	require.Equal(t, []any{200, "image/svg+xml", "<svg/>"}, []any{code, header.Get("Content-Type"), body})
@@ -196,7 +196,7 @@ func TestAFlameGraphOverRESTIsJSONOrTheFile(t *testing.T) {
 	require.Contains(t, body, `"traces":1`)
 }
 
-func TestBadRequestsOverRESTNameTheField(t *testing.T) {
+func TestRESTErrorsNameField(t *testing.T) {
 	base, backend := start(t, &pubsub.Bus{})
 	for name, c := range map[string]struct {
 		path, field, message string
@@ -205,12 +205,12 @@ func TestBadRequestsOverRESTNameTheField(t *testing.T) {
 		"by the service":      {"/api/v1/traces?page_size=500", "page_size", "500, want 1 to 200", 400},
 		"not a number":        {"/api/v1/traces?page_size=many", "page_size", `"many"`, 400},
 		"not a time":          {"/api/v1/traces?start_time=yesterday", "start_time", `"yesterday", want a time such as`, 400},
-		"not one of a few":    {"/api/v1/traces?status=bad", "status", `"bad", want one of STATUS_FILTER_`, 400},
+		"invalid enum":        {"/api/v1/traces?status=bad", "status", `"bad", want one of STATUS_FILTER_`, 400},
 		"not a duration":      {"/api/v1/traces?min_duration=long", "min_duration", `want seconds such as 0.25s`, 400},
-		"not a parameter":     {"/api/v1/traces?colour=red", "colour", "not a parameter", 400},
+		"unknown parameter":   {"/api/v1/traces?colour=red", "colour", "unknown parameter", 400},
 		"an unknown trace":    {"/api/v1/traces/00", "", `trace "00" is not known`, 404},
-		"an unknown path":     {"/api/v1/rockets", "", "nothing is served at /api/v1/rockets", 404},
-		"outside the version": {"/api/v2/traces", "", "nothing is served", 404},
+		"an unknown path":     {"/api/v1/rockets", "", "no route for /api/v1/rockets", 404},
+		"unknown API version": {"/api/v2/traces", "", "no route", 404},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, _, body := get(t, base+c.path)
@@ -243,12 +243,12 @@ func TestBadRequestsOverRESTNameTheField(t *testing.T) {
 	require.Equal(t, http.StatusMethodNotAllowed, resp.StatusCode)
 }
 
-func TestADocumentIsReplacedOverRESTByWhoNamesItsEtag(t *testing.T) {
+func TestRESTUpdateDocumentChecksEtag(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	for etag, want := range map[string]struct {
 		code int
 		text string
-	}{"e1": {http.StatusOK, `"name":"agent.edge","content":"a: 1"`}, "e0": {http.StatusConflict, "another etag"}} {
+	}{"e1": {http.StatusOK, `"name":"agent.edge","content":"a: 1"`}, "e0": {http.StatusConflict, "etag mismatch"}} {
 		r, err := http.NewRequest(http.MethodPut, base+"/api/v1/documents/agent.edge", strings.NewReader(`{"content": "a: 1", "etag": "`+etag+`"}`))
 		require.NoError(t, err)
 		resp, err := http.DefaultClient.Do(r)
@@ -260,7 +260,7 @@ func TestADocumentIsReplacedOverRESTByWhoNamesItsEtag(t *testing.T) {
 	}
 }
 
-func TestConnectAndGRPCClientsCallTheSamePort(t *testing.T) {
+func TestConnectAndGRPCSharePort(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	ctx := context.Background()
 	for name, options := range map[string][]connect.ClientOption{
@@ -286,25 +286,25 @@ func TestConnectAndGRPCClientsCallTheSamePort(t *testing.T) {
 	_, err = assemblyv1.NewAssemblyServiceClient(conn).GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: "00"})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	_, err = samplingv1.NewSamplingServiceClient(conn).Decide(ctx, &samplingv1.DecideRequest{})
-	require.Equal(t, codes.Unimplemented, status.Code(err), "what services say among themselves is not open to the outside")
+	require.Equal(t, codes.Unimplemented, status.Code(err), "internal methods must not be exposed")
 }
 
-func TestAnAnswerSaysWhoseDataItLacksInEveryProtocol(t *testing.T) {
+func TestPartialHeaderIsForwarded(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
-	lacks := lacking.Get(rpc.PartialHeader)
+	unreachable := partialHeader.Get(rpc.PartialHeader)
 	for _, path := range []string{"/api/v1/services", "/jaeger/api/dependencies"} {
 		_, header, _ := get(t, base+path)
-		require.Equal(t, lacks, header.Values(rpc.PartialHeader), path)
+		require.Equal(t, unreachable, header.Values(rpc.PartialHeader), path)
 	}
 	for _, options := range [][]connect.ClientOption{nil, {connect.WithGRPCWeb()}} {
 		client := assemblyv1connect.NewAssemblyServiceClient(http.DefaultClient, base, options...)
 		got, err := client.ListServices(t.Context(), connect.NewRequest(&assemblyv1.ListServicesRequest{}))
 		require.NoError(t, err)
-		require.Equal(t, lacks, got.Header().Values(rpc.PartialHeader))
+		require.Equal(t, unreachable, got.Header().Values(rpc.PartialHeader))
 	}
 }
 
-func TestAClientOfJaegerReadsATraceOverGRPC(t *testing.T) {
+func TestJaegerGetTraceOverGRPC(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
@@ -326,7 +326,7 @@ func TestAClientOfJaegerReadsATraceOverGRPC(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestASearchOfJaegersIsAnsweredWithoutItsPrefix(t *testing.T) {
+func TestJaegerSearchWithoutPrefix(t *testing.T) {
 	base, backend := start(t, &pubsub.Bus{})
 	code, _, body := get(t, base+"/api/traces?service=cart&limit=20")
 	require.Equal(t, http.StatusOK, code, body)
@@ -336,7 +336,7 @@ func TestASearchOfJaegersIsAnsweredWithoutItsPrefix(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, code)
 }
 
-func TestAWatcherHearsAResyncThenEveryChange(t *testing.T) {
+func TestWatchSendsResyncThenChanges(t *testing.T) {
 	bus := &pubsub.Bus{}
 	base, _ := start(t, bus)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -352,14 +352,14 @@ func TestAWatcherHearsAResyncThenEveryChange(t *testing.T) {
 	require.Equal(t, "i1", stream.Msg().GetId())
 }
 
-func TestTheSettingsInForceAreServed(t *testing.T) {
+func TestGetConfig(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	code, _, body := get(t, base+"/api/v1/config")
 	require.Equal(t, 200, code)
 	require.Contains(t, body, `"/data"`)
 }
 
-func TestEveryViewOfThePageSurvivesAReload(t *testing.T) {
+func TestUIRoutesServeIndex(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	for _, path := range []string{"/", "/incidents/20261125T0", "/traces/" + traceID} {
 		code, header, body := get(t, base+path)
@@ -373,13 +373,13 @@ func TestEveryViewOfThePageSurvivesAReload(t *testing.T) {
 	require.Equal(t, "let a", body)
 	require.Contains(t, header.Get("Cache-Control"), "immutable")
 	code, _, _ = get(t, base+"/assets/app-0.js")
-	require.Equal(t, 404, code, "an asset of another build is not a view")
+	require.Equal(t, 404, code, "a missing asset must not fall back to index.html")
 	code, _, body = get(t, base+"/openapi.json")
 	require.Equal(t, 200, code)
 	require.True(t, json.Valid([]byte(body)))
 }
 
-func TestAnotherSiteCannotActThroughABrowser(t *testing.T) {
+func TestRejectsCrossSiteRequests(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	r, err := http.NewRequest(http.MethodPost, base+"/api/v1/remediations/x:approve", strings.NewReader("{}"))
 	require.NoError(t, err)
@@ -390,10 +390,10 @@ func TestAnotherSiteCannotActThroughABrowser(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, resp.StatusCode)
 }
 
-func TestAPortThatIsTakenIsSaidAtOnce(t *testing.T) {
+func TestNewReportsListenErrors(t *testing.T) {
 	base, _ := start(t, &pubsub.Bus{})
 	_, err := gateway.New(gateway.Config{Listen: strings.TrimPrefix(base, "http://")}, gateway.Deps{Changes: &pubsub.Bus{}})
 	require.ErrorContains(t, err, "gateway.listen: ")
 	_, err = gateway.New(gateway.Config{Listen: "8080"}, gateway.Deps{})
-	require.EqualError(t, err, `gateway.listen: "8080", want host:port`)
+	require.EqualError(t, err, `gateway.listen must be host:port, got "8080"`)
 }

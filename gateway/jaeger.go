@@ -15,32 +15,32 @@ import (
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
 )
 
-// mountQueryService serves jaeger.api_v3.QueryService in the protocols of mountConnect.
+// mountQueryService serves jaeger.api_v3.QueryService over Connect, gRPC and gRPC-Web.
 func mountQueryService(mux *http.ServeMux, api *jaegerapi.API) {
 	const service = "/jaeger.api_v3.QueryService/"
-	answer(mux, service+"GetServices", api.Services)
-	answer(mux, service+"GetOperations", api.Operations)
-	answer(mux, service+"GetDependencies", api.Dependencies)
-	streamAll(mux, service+"GetTrace", func(ctx context.Context, req *gatewayv1.JaegerGetTraceRequest) iter.Seq2[*tracev1.TracesData, error] {
+	handleUnary(mux, service+"GetServices", api.Services)
+	handleUnary(mux, service+"GetOperations", api.Operations)
+	handleUnary(mux, service+"GetDependencies", api.Dependencies)
+	handleStream(mux, service+"GetTrace", func(ctx context.Context, req *gatewayv1.JaegerGetTraceRequest) iter.Seq2[*tracev1.TracesData, error] {
 		return func(yield func(*tracev1.TracesData, error) bool) {
 			trace, err := api.Trace(ctx, req)
 			yield(&tracev1.TracesData{ResourceSpans: trace.GetResourceSpans()}, err)
 		}
 	})
-	streamAll(mux, service+"FindTraces", found(api, func(t *assemblyv1.GetTraceResponse) *tracev1.TracesData {
+	handleStream(mux, service+"FindTraces", findTraces(api, func(t *assemblyv1.GetTraceResponse) *tracev1.TracesData {
 		return &tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}
 	}))
-	streamAll(mux, service+"FindTraceSummaries", found(api, func(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerFindTraceSummariesResponse {
+	handleStream(mux, service+"FindTraceSummaries", findTraces(api, func(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerFindTraceSummariesResponse {
 		return &gatewayv1.JaegerFindTraceSummariesResponse{Summaries: []*gatewayv1.JaegerTraceSummary{jaegerapi.Summary(t)}}
 	}))
 }
 
-// found gives what a search finds in a form of choice.
-func found[Out any](api *jaegerapi.API, form func(*assemblyv1.GetTraceResponse) *Out) func(context.Context, *gatewayv1.JaegerFindTracesRequest) iter.Seq2[*Out, error] {
+// findTraces returns a search handler that converts each result.
+func findTraces[Out any](api *jaegerapi.API, convert func(*assemblyv1.GetTraceResponse) *Out) func(context.Context, *gatewayv1.JaegerFindTracesRequest) iter.Seq2[*Out, error] {
 	return func(ctx context.Context, req *gatewayv1.JaegerFindTracesRequest) iter.Seq2[*Out, error] {
 		return func(yield func(*Out, error) bool) {
 			for trace, err := range api.Find(ctx, req.GetQuery()) {
-				if !yield(form(trace), err) {
+				if !yield(convert(trace), err) {
 					return
 				}
 			}
@@ -48,23 +48,23 @@ func found[Out any](api *jaegerapi.API, form func(*assemblyv1.GetTraceResponse) 
 	}
 }
 
-// answer serves a call that the gateway answers itself.
-func answer[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) (*Out, error)) {
+// handleUnary registers a unary method implemented by the gateway.
+func handleUnary[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) (*Out, error)) {
 	mux.Handle("POST "+procedure, connect.NewUnaryHandler(procedure, func(ctx context.Context, req *connect.Request[In]) (*connect.Response[Out], error) {
 		out, err := call(ctx, req.Msg)
 		if err != nil {
-			return nil, asConnect(err)
+			return nil, toConnectError(err)
 		}
 		return connect.NewResponse(out), nil
 	}, connect.WithReadMaxBytes(maxBodyBytes)))
 }
 
-// streamAll is answer for a call with many answers. It ends with the first error.
-func streamAll[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) iter.Seq2[*Out, error]) {
+// handleStream registers a server-streaming method. The stream ends at the first error.
+func handleStream[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) iter.Seq2[*Out, error]) {
 	mux.Handle("POST "+procedure, connect.NewServerStreamHandler(procedure, func(ctx context.Context, req *connect.Request[In], to *connect.ServerStream[Out]) error {
 		for out, err := range call(ctx, req.Msg) {
 			if err != nil {
-				return asConnect(err)
+				return toConnectError(err)
 			}
 			if err := to.Send(out); err != nil {
 				return err

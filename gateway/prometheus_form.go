@@ -15,14 +15,15 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// selection reads match[], start, end and limit.
-func selection(values url.Values) (*anomalyv1.Selection, error) {
+// parseSelection parses match[], start, end and limit.
+func parseSelection(values url.Values) (*anomalyv1.Selection, error) {
 	f := form{values: values}
-	of := &anomalyv1.Selection{Selectors: values["match[]"], StartTime: f.time("start"), EndTime: f.time("end"), Limit: f.count("limit")}
-	return of, f.err
+	sel := &anomalyv1.Selection{Selectors: values["match[]"], StartTime: f.time("start"), EndTime: f.time("end"), Limit: f.count("limit")}
+	return sel, f.err
 }
 
-// form reads parameters as Prometheus writes them, and keeps the first error. One that is missing is nil or 0.
+// form parses Prometheus API parameters and records the first error. Missing parameters yield zero
+// values.
 type form struct {
 	values url.Values
 	err    error
@@ -34,8 +35,8 @@ func (f *form) fail(name, want string) {
 	}
 }
 
-// time is Unix seconds with a fraction, or RFC 3339. Grafana asks in milliseconds whether there are exemplars: a number that
-// would lie thousands of years ahead is read so.
+// time parses fractional Unix seconds or RFC 3339. Numbers above 1e11 are treated as milliseconds,
+// which Grafana sends when probing for exemplar support.
 func (f *form) time(name string) *timestamppb.Timestamp {
 	text := f.values.Get(name)
 	if text == "" {
@@ -55,7 +56,7 @@ func (f *form) time(name string) *timestamppb.Timestamp {
 	return timestamppb.New(t)
 }
 
-// duration is seconds with a fraction, or such as 1h30m.
+// duration parses fractional seconds or a duration such as 1h30m.
 func (f *form) duration(name string) *durationpb.Duration {
 	text := f.values.Get(name)
 	if text == "" {
@@ -72,7 +73,7 @@ func (f *form) duration(name string) *durationpb.Duration {
 	return durationpb.New(time.Duration(d))
 }
 
-// count is a whole number; 0 is for the most there may be.
+// count parses a non-negative integer. Zero selects the maximum.
 func (f *form) count(name string) int32 {
 	text := f.values.Get(name)
 	if text == "" {
@@ -80,7 +81,7 @@ func (f *form) count(name string) int32 {
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 0 {
-		f.fail(name, "a whole number that is not negative")
+		f.fail(name, "a non-negative integer")
 	}
 	return int32(n)
 }

@@ -6,13 +6,12 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// result is the data of a query.
 type result struct {
 	Type   string `json:"resultType"`
 	Result any    `json:"result"`
 }
 
-// queryData gives the value of a query the types whose JSON is Prometheus's.
+// queryData converts a query result to types that marshal as Prometheus JSON.
 func queryData(in *anomalyv1.QueryResult) result {
 	switch in.GetType() {
 	case anomalyv1.ResultType_RESULT_TYPE_SCALAR:
@@ -66,7 +65,7 @@ func histogramOf(h *anomalyv1.HistogramSample) *model.SampleHistogram {
 	return out
 }
 
-// boundaries says which bounds belong to a bucket: 0 the upper, 1 the lower, 2 none, 3 both.
+// boundaries encodes which bounds are inclusive: 0 upper, 1 lower, 2 neither, 3 both.
 func boundaries(b *anomalyv1.HistogramBucket) int32 {
 	switch {
 	case b.GetLowerInclusive() && b.GetUpperInclusive():

@@ -21,10 +21,10 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// series answers each query with the result of that name, and keeps what it was asked.
+// series is a fake that returns the canned result named by the query and records the request.
 type series struct {
 	anomalyv1.UnimplementedSeriesServiceServer
-	asked proto.Message
+	lastRequest proto.Message
 }
 
 const second = 1_767_225_600_000 // Unix ms
@@ -49,7 +49,7 @@ func results() map[string]*anomalyv1.QueryResult {
 }
 
 func (s *series) Query(_ context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	for _, c := range []codes.Code{
 		codes.InvalidArgument, codes.FailedPrecondition, codes.ResourceExhausted, codes.DeadlineExceeded, codes.Unavailable, codes.Canceled, codes.Internal,
 	} {
@@ -61,32 +61,32 @@ func (s *series) Query(_ context.Context, in *anomalyv1.QueryRequest) (*anomalyv
 }
 
 func (s *series) QueryRange(_ context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.QueryRangeResponse{Result: results()[in.GetQuery()]}, nil
 }
 
 func (s *series) ListSeries(_ context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.ListSeriesResponse{Series: []*anomalyv1.LabelSet{{Labels: cart}}, Warnings: []string{"cut"}}, nil
 }
 
 func (s *series) ListLabelNames(_ context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.ListLabelNamesResponse{Names: []string{"__name__", "job"}}, nil
 }
 
 func (s *series) ListLabelValues(_ context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.ListLabelValuesResponse{}, nil
 }
 
 func (s *series) ListMetadata(_ context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.ListMetadataResponse{Metrics: []*anomalyv1.MetricMetadata{{Name: "up", Type: "gauge", Unit: "1", Help: "whether"}}}, nil
 }
 
 func (s *series) QueryExemplars(_ context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
-	s.asked = in
+	s.lastRequest = in
 	return &anomalyv1.QueryExemplarsResponse{Series: []*anomalyv1.SeriesExemplars{
 		{SeriesLabels: cart, Exemplars: []*anomalyv1.Exemplar{{Labels: map[string]string{"trace_id": "01"}, Value: 0.5, Time: in.GetEndTime().AsTime().UnixMilli()}}},
 	}}, nil
@@ -96,8 +96,7 @@ func (s *series) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryRequest
 	return &anomalyv1.FormatQueryResponse{Query: strings.TrimSpace(in.GetQuery())}, nil
 }
 
-// The client is that of Prometheus's own project, which sends forms by POST.
-func TestPrometheusOwnClientGetsWhatItAsksFor(t *testing.T) {
+func TestPrometheusClient(t *testing.T) {
 	base, _ := start(t, nil)
 	client, err := api.NewClient(api.Config{Address: base + "/prometheus"})
 	require.NoError(t, err)
@@ -131,9 +130,9 @@ func TestPrometheusOwnClientGetsWhatItAsksFor(t *testing.T) {
 	values, _, _, err := p.LabelValues(ctx, "job", []string{"up"}, at, at)
 	require.NoError(t, err)
 	require.Empty(t, values)
-	about, err := p.Metadata(ctx, "up", "5")
+	metadata, err := p.Metadata(ctx, "up", "5")
 	require.NoError(t, err)
-	require.Equal(t, map[string][]prom.Metadata{"up": {{Type: prom.MetricTypeGauge, Unit: "1", Help: "whether"}}}, about)
+	require.Equal(t, map[string][]prom.Metadata{"up": {{Type: prom.MetricTypeGauge, Unit: "1", Help: "whether"}}}, metadata)
 	exemplars, err := p.QueryExemplars(ctx, "up", at, at)
 	require.NoError(t, err)
 	require.Equal(t, model.LabelSet{"trace_id": "01"}, exemplars[0].Exemplars[0].Labels)
@@ -143,8 +142,8 @@ func TestPrometheusOwnClientGetsWhatItAsksFor(t *testing.T) {
 	require.NotEmpty(t, info.Version)
 }
 
-// Each request is one that Grafana's Prometheus data source sends, by its documentation and source.
-func TestGrafanasRequestsAreAnswered(t *testing.T) {
+// The requests match those sent by Grafana's Prometheus data source.
+func TestPrometheusGrafanaRequests(t *testing.T) {
 	base, _ := start(t, nil)
 	for _, c := range []struct{ method, path, form, want string }{
 		{"POST", "query", "query=scalar&time=1767225600", `"data":{"resultType":"scalar","result":[1767225600,"0.1"]}`},
@@ -156,7 +155,7 @@ func TestGrafanasRequestsAreAnswered(t *testing.T) {
 		{"POST", "series", "match[]=up&start=1767222000&end=1767225600", `"data":[{"__name__":"up","job":"cart"}]`},
 		{"GET", "metadata", "limit=40000", `"up":[{"type":"gauge","unit":"1","help":"whether"}]`},
 		{"GET", "query_exemplars", "query=up&start=1767222000&end=1767225600", `"exemplars":[{"labels":{"trace_id":"01"},"value":"0.5","timestamp":1767225600}]`},
-		{"GET", "query_exemplars", "query=test&start=1767222000000&end=1767225600000", `"timestamp":1767225600}`}, // whether there are any
+		{"GET", "query_exemplars", "query=test&start=1767222000000&end=1767225600000", `"timestamp":1767225600}`}, // exemplar support probe
 		{"GET", "rules", "", `"data":{"groups":[]}`},
 		{"GET", "format_query", "query=+up+", `"data":"up"`},
 	} {
@@ -168,7 +167,7 @@ func TestGrafanasRequestsAreAnswered(t *testing.T) {
 	}
 }
 
-func TestErrorsHaveTheTypesAndCodesOfPrometheus(t *testing.T) {
+func TestPrometheusErrorTypes(t *testing.T) {
 	base, _ := start(t, nil)
 	for form, want := range map[string]struct {
 		code int
@@ -199,7 +198,7 @@ func TestErrorsHaveTheTypesAndCodesOfPrometheus(t *testing.T) {
 	require.Contains(t, body, `"errorType":"not_found"`)
 }
 
-// call sends parameters in the path or as a form.
+// call sends form as the query string (GET) or as the body.
 func call(t *testing.T, method, address, form string) (code int, body string) {
 	t.Helper()
 	var content io.Reader

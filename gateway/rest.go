@@ -24,20 +24,20 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// mountREST serves the contracts' google.api.http bindings under /api/, and their OpenAPI description.
+// mountREST serves the google.api.http bindings under /api/, and the OpenAPI description.
 func mountREST(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) error {
 	rest := runtime.NewServeMux(
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, &marshaler{runtime.JSONPb{
 			MarshalOptions: protojson.MarshalOptions{EmitDefaultValues: true},
 		}}),
 		runtime.SetQueryParameterParser(strictQuery{}),
-		runtime.WithErrorHandler(answerError),
-		runtime.WithRoutingErrorHandler(answerRoutingError),
-		runtime.WithOutgoingHeaderMatcher(func(string) (string, bool) { return "", false }), // telling has passed on what is for others
+		runtime.WithErrorHandler(writeError),
+		runtime.WithRoutingErrorHandler(writeRoutingError),
+		runtime.WithOutgoingHeaderMatcher(func(string) (string, bool) { return "", false }), // partialHeaderConn forwards the only public header
 	)
 	for _, s := range services() {
 		if err := s.rest(context.Background(), rest, conn(s.name)); err != nil {
-			return fmt.Errorf("serve REST of %s: %w", s.name, err)
+			return fmt.Errorf("register REST handlers for %s: %w", s.name, err)
 		}
 	}
 	mux.Handle("/api/", rest)
@@ -48,8 +48,8 @@ func mountREST(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) e
 	return nil
 }
 
-// marshaler writes JSON as protobuf has it, except that the ids of a trace's spans are hex, as OTLP has them, and that a
-// flame graph that was asked for as a file is that file.
+// marshaler writes protobuf JSON, except that span and trace IDs are hex as in OTLP/JSON and flame
+// graph files are written verbatim.
 type marshaler struct{ runtime.JSONPb }
 
 // Marshal implements runtime.Marshaler.
@@ -67,14 +67,14 @@ func (m *marshaler) Marshal(v any) ([]byte, error) {
 
 // ContentType implements runtime.Marshaler.
 func (m *marshaler) ContentType(v any) string {
-	if t, is := v.(*assemblyv1.GetFlameGraphResponse); is && t.GetMediaType() != "" {
+	if t, ok := v.(*assemblyv1.GetFlameGraphResponse); ok && t.GetMediaType() != "" {
 		return t.GetMediaType()
 	}
 	return m.JSONPb.ContentType(v)
 }
 
-// hexIDs gives a copy of t whose ids come out as hex from an encoder that writes bytes in base64: 32 or 16 hex digits
-// are themselves base64 text, and the bytes that this text decodes to are put in place of the id.
+// hexIDs returns a copy of t whose IDs appear as hex when base64-encoded. This works because a
+// string of 16 or 32 hex digits is also valid base64.
 func hexIDs(t *assemblyv1.GetTraceResponse) *assemblyv1.GetTraceResponse {
 	t = proto.CloneOf(t)
 	for _, resource := range t.GetResourceSpans() {
@@ -90,7 +90,7 @@ func hexIDs(t *assemblyv1.GetTraceResponse) *assemblyv1.GetTraceResponse {
 	return t
 }
 
-// asHex gives the bytes whose base64 is the hex of id. An id of any length but those of OTLP is left as it is.
+// asHex returns the bytes whose base64 encoding is the hex form of id, or id if there are none.
 func asHex(id []byte) []byte {
 	if out, err := base64.StdEncoding.DecodeString(hex.EncodeToString(id)); err == nil {
 		return out
@@ -98,7 +98,7 @@ func asHex(id []byte) []byte {
 	return id
 }
 
-// strictQuery refuses a parameter that the request does not have, where grpc-gateway would pass over it.
+// strictQuery rejects unknown query parameters, which grpc-gateway ignores by default.
 type strictQuery struct{ lenient runtime.DefaultQueryParser }
 
 // Parse implements runtime.QueryParameterParser.
@@ -106,16 +106,16 @@ func (q strictQuery) Parse(m proto.Message, values url.Values, filter *utilities
 	for name, texts := range values {
 		field := fieldAt(m.ProtoReflect().Descriptor(), strings.Split(name, "."))
 		if field == nil {
-			return fmt.Errorf("%s: not a parameter of this call, see /openapi.json", name)
+			return fmt.Errorf("%s: unknown parameter, see /openapi.json", name)
 		}
 		if err := q.lenient.Parse(m, url.Values{name: texts}, filter); err != nil {
-			return fmt.Errorf("%s: %q, want %s", name, strings.Join(texts, ","), wanted(field, err))
+			return fmt.Errorf("%s: %q, want %s", name, strings.Join(texts, ","), expectedValue(field, err))
 		}
 	}
 	return nil
 }
 
-// fieldAt finds the field that a dotted name leads to, nil without one.
+// fieldAt returns the field at path, or nil.
 func fieldAt(d protoreflect.MessageDescriptor, path []string) protoreflect.FieldDescriptor {
 	f := d.Fields().ByTextName(path[0])
 	if f == nil {
@@ -130,8 +130,8 @@ func fieldAt(d protoreflect.MessageDescriptor, path []string) protoreflect.Field
 	return fieldAt(f.Message(), path[1:])
 }
 
-// wanted says what a field takes, and for one whose type does not tell, why what came was not taken.
-func wanted(f protoreflect.FieldDescriptor, err error) string {
+// expectedValue describes the values that f accepts.
+func expectedValue(f protoreflect.FieldDescriptor, err error) string {
 	switch {
 	case f.Enum() != nil:
 		var names []string
@@ -150,28 +150,28 @@ func wanted(f protoreflect.FieldDescriptor, err error) string {
 	}
 }
 
-// fault is how strictQuery begins the text of its errors.
-var fault = regexp.MustCompile(`^([A-Za-z0-9_.]+): (.+)$`)
+// fieldErrorPattern matches the errors returned by strictQuery.
+var fieldErrorPattern = regexp.MustCompile(`^([A-Za-z0-9_.]+): (.+)$`)
 
-// answerError writes a google.rpc.Status. grpc-gateway makes text of what is wrong with a parameter; the field is
-// taken out of it again.
-func answerError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
+// writeError writes a google.rpc.Status. grpc-gateway flattens query parsing errors to text, so the
+// field violation is reconstructed from the message.
+func writeError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
 	if s := status.Convert(err); s.Code() == codes.InvalidArgument && len(s.Details()) == 0 {
-		if part := fault.FindStringSubmatch(s.Message()); part != nil {
+		if part := fieldErrorPattern.FindStringSubmatch(s.Message()); part != nil {
 			err = rpc.InvalidArgument(part[1], part[2])
 		}
 	}
 	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
 }
 
-// answerRoutingError says which path or method is not served.
-func answerRoutingError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, code int) {
+// writeRoutingError reports an unknown path or method.
+func writeRoutingError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, code int) {
 	err := error(&runtime.HTTPStatusError{HTTPStatus: code, Err: status.Error(codes.InvalidArgument, "the path is malformed")})
 	switch code {
 	case http.StatusNotFound:
-		err = status.Errorf(codes.NotFound, "nothing is served at %s, see /openapi.json", r.URL.Path)
+		err = status.Errorf(codes.NotFound, "no route for %s, see /openapi.json", r.URL.Path)
 	case http.StatusMethodNotAllowed:
-		err = &runtime.HTTPStatusError{HTTPStatus: code, Err: status.Errorf(codes.Unimplemented, "%s is not served at %s, see /openapi.json", r.Method, r.URL.Path)}
+		err = &runtime.HTTPStatusError{HTTPStatus: code, Err: status.Errorf(codes.Unimplemented, "method %s is not allowed for %s, see /openapi.json", r.Method, r.URL.Path)}
 	}
 	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
 }

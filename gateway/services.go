@@ -17,34 +17,33 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// service is a contract that the gateway opens to the outside.
+// service is a gRPC service exposed by the gateway.
 type service struct {
 	name       string
 	descriptor protoreflect.ServiceDescriptor
 	rest       func(context.Context, *runtime.ServeMux, grpc.ClientConnInterface) error
 }
 
-// services lists them all.
 func services() []service {
 	return []service{
-		open(ingestionv1.File_triflow_ingestion_v1_ingestion_proto, "IngestionService", ingestionv1.RegisterIngestionServiceHandlerClient, ingestionv1.NewIngestionServiceClient),
-		open(samplingv1.File_triflow_sampling_v1_sampling_proto, "SamplingService", samplingv1.RegisterSamplingServiceHandlerClient, samplingv1.NewSamplingServiceClient),
-		open(samplingv1.File_triflow_sampling_v1_document_proto, "DocumentService", samplingv1.RegisterDocumentServiceHandlerClient, samplingv1.NewDocumentServiceClient),
-		open(samplingv1.File_triflow_sampling_v1_document_proto, "LeaseService", samplingv1.RegisterLeaseServiceHandlerClient, samplingv1.NewLeaseServiceClient),
-		open(samplingv1.File_triflow_sampling_v1_agent_proto, "AgentService", samplingv1.RegisterAgentServiceHandlerClient, samplingv1.NewAgentServiceClient),
-		open(assemblyv1.File_triflow_assembly_v1_assembly_proto, "AssemblyService", assemblyv1.RegisterAssemblyServiceHandlerClient, assemblyv1.NewAssemblyServiceClient),
-		open(assemblyv1.File_triflow_assembly_v1_store_proto, "StoreService", assemblyv1.RegisterStoreServiceHandlerClient, assemblyv1.NewStoreServiceClient),
-		open(logsv1.File_triflow_logs_v1_logs_proto, "LogsService", logsv1.RegisterLogsServiceHandlerClient, logsv1.NewLogsServiceClient),
-		open(anomalyv1.File_triflow_anomaly_v1_anomaly_proto, "AnomalyService", anomalyv1.RegisterAnomalyServiceHandlerClient, anomalyv1.NewAnomalyServiceClient),
-		open(diagnosisv1.File_triflow_diagnosis_v1_diagnosis_proto, "DiagnosisService", diagnosisv1.RegisterDiagnosisServiceHandlerClient, diagnosisv1.NewDiagnosisServiceClient),
-		open(remediationv1.File_triflow_remediation_v1_remediation_proto, "RemediationService", remediationv1.RegisterRemediationServiceHandlerClient, remediationv1.NewRemediationServiceClient),
-		open(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
-		open(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),
+		newService(ingestionv1.File_triflow_ingestion_v1_ingestion_proto, "IngestionService", ingestionv1.RegisterIngestionServiceHandlerClient, ingestionv1.NewIngestionServiceClient),
+		newService(samplingv1.File_triflow_sampling_v1_sampling_proto, "SamplingService", samplingv1.RegisterSamplingServiceHandlerClient, samplingv1.NewSamplingServiceClient),
+		newService(samplingv1.File_triflow_sampling_v1_document_proto, "DocumentService", samplingv1.RegisterDocumentServiceHandlerClient, samplingv1.NewDocumentServiceClient),
+		newService(samplingv1.File_triflow_sampling_v1_document_proto, "LeaseService", samplingv1.RegisterLeaseServiceHandlerClient, samplingv1.NewLeaseServiceClient),
+		newService(samplingv1.File_triflow_sampling_v1_agent_proto, "AgentService", samplingv1.RegisterAgentServiceHandlerClient, samplingv1.NewAgentServiceClient),
+		newService(assemblyv1.File_triflow_assembly_v1_assembly_proto, "AssemblyService", assemblyv1.RegisterAssemblyServiceHandlerClient, assemblyv1.NewAssemblyServiceClient),
+		newService(assemblyv1.File_triflow_assembly_v1_store_proto, "StoreService", assemblyv1.RegisterStoreServiceHandlerClient, assemblyv1.NewStoreServiceClient),
+		newService(logsv1.File_triflow_logs_v1_logs_proto, "LogsService", logsv1.RegisterLogsServiceHandlerClient, logsv1.NewLogsServiceClient),
+		newService(anomalyv1.File_triflow_anomaly_v1_anomaly_proto, "AnomalyService", anomalyv1.RegisterAnomalyServiceHandlerClient, anomalyv1.NewAnomalyServiceClient),
+		newService(diagnosisv1.File_triflow_diagnosis_v1_diagnosis_proto, "DiagnosisService", diagnosisv1.RegisterDiagnosisServiceHandlerClient, diagnosisv1.NewDiagnosisServiceClient),
+		newService(remediationv1.File_triflow_remediation_v1_remediation_proto, "RemediationService", remediationv1.RegisterRemediationServiceHandlerClient, remediationv1.NewRemediationServiceClient),
+		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
+		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),
 	}
 }
 
-// open joins the descriptor of a service with the generated code that serves its REST paths.
-func open[C any](file protoreflect.FileDescriptor, name protoreflect.Name,
+// newService pairs a service descriptor with its generated REST handlers.
+func newService[C any](file protoreflect.FileDescriptor, name protoreflect.Name,
 	register func(context.Context, *runtime.ServeMux, C) error, client func(grpc.ClientConnInterface) C,
 ) service {
 	d := file.Services().ByName(name)

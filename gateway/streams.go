@@ -8,60 +8,62 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxStreams is how many may be open at a time. Most have no end of their own, such as that of each open page.
+// maxStreams limits concurrent streams. Most are long-lived, such as one per open browser tab.
 const maxStreams = 1024
 
-// streams are the calls with many answers that the gateway passes on. None outlives it, or the request that it answers.
-type streams struct {
-	ending context.Context
-	close  context.CancelFunc
-	open   chan struct{} // has room for the open ones
+// streamLimiter bounds the number of proxied streams and cancels them on shutdown.
+type streamLimiter struct {
+	shutdown context.Context
+	close    context.CancelFunc
+	open     chan struct{} // semaphore
 }
 
-func newStreams() *streams {
-	s := &streams{open: make(chan struct{}, maxStreams)}
-	s.ending, s.close = context.WithCancel(context.Background())
+func newStreamLimiter() *streamLimiter {
+	s := &streamLimiter{open: make(chan struct{}, maxStreams)}
+	s.shutdown, s.close = context.WithCancel(context.Background())
 	return s
 }
 
-// over gives the connection with those streams alone.
-func (s *streams) over(c grpc.ClientConnInterface) grpc.ClientConnInterface { return streaming{c, s} }
+// wrap returns a connection whose streams are subject to the limit.
+func (s *streamLimiter) wrap(c grpc.ClientConnInterface) grpc.ClientConnInterface {
+	return limitedConn{c, s}
+}
 
-type streaming struct {
+type limitedConn struct {
 	grpc.ClientConnInterface
-	of *streams
+	limiter *streamLimiter
 }
 
 // NewStream implements grpc.ClientConnInterface. The stream counts as open until ctx ends.
-func (c streaming) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c limitedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	select {
-	case c.of.open <- struct{}{}:
+	case c.limiter.open <- struct{}{}:
 	default:
-		return nil, status.Errorf(codes.ResourceExhausted, "%d streams are open, no more than that can be", maxStreams)
+		return nil, status.Errorf(codes.ResourceExhausted, "too many open streams (limit %d)", maxStreams)
 	}
-	context.AfterFunc(ctx, func() { <-c.of.open })
+	context.AfterFunc(ctx, func() { <-c.limiter.open })
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(c.of.ending, cancel)
+	stop := context.AfterFunc(c.limiter.shutdown, cancel)
 	context.AfterFunc(ctx, func() { stop() })
 	s, err := c.ClientConnInterface.NewStream(ctx, desc, method, opts...)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
-	return ended{s, c.of.ending}, nil
+	return limitedStream{s, c.limiter.shutdown}, nil
 }
 
-// ended is a stream that says so when the gateway ends it.
-type ended struct {
+// limitedStream reports cancellation by shutdown as UNAVAILABLE.
+type limitedStream struct {
 	grpc.ClientStream
-	ending context.Context
+	shutdown context.Context
 }
 
 // RecvMsg implements grpc.ClientStream.
-func (e ended) RecvMsg(m any) error {
+func (e limitedStream) RecvMsg(m any) error {
 	err := e.ClientStream.RecvMsg(m)
-	if status.Code(err) == codes.Canceled && e.ending.Err() != nil {
-		return status.Error(codes.Unavailable, "the server is going down")
+	if status.Code(err) == codes.Canceled && e.shutdown.Err() != nil {
+		return status.Error(codes.Unavailable, "server is shutting down")
 	}
 	return err
 }

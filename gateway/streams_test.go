@@ -19,7 +19,8 @@ import (
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
 
-// watch reads the name of the first document; last reads on to the end of the stream and gives its code.
+// watch returns the name of the first document and a function that waits for the stream's final
+// status code.
 type watch func(t *testing.T, base string) (first string, last func() codes.Code)
 
 var watched = &samplingv1.WatchDocumentsRequest{Prefix: "agent."}
@@ -66,12 +67,12 @@ func overREST(t *testing.T, base string) (string, func() codes.Code) {
 	}
 }
 
-func TestDocumentsAreWatchedOverEveryProtocolUntilTheGatewayEnds(t *testing.T) {
+func TestWatchDocumentsEndsOnShutdown(t *testing.T) {
 	for name, begin := range map[string]watch{
 		"Connect": overConnect(), "gRPC-Web": overConnect(connect.WithGRPCWeb()), "gRPC": overGRPC, "REST": overREST,
 	} {
 		t.Run(name, func(t *testing.T) {
-			base, _, end := startUntil(t, &pubsub.Bus{})
+			base, _, end := startStoppable(t, &pubsub.Bus{})
 			first, last := begin(t, base)
 			require.Equal(t, "agent.edge", first)
 			end()

@@ -13,17 +13,17 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// Dial makes the connection to an address, and what closes it.
+// Dial connects to an address and returns a function that closes the connection.
 type Dial func(address string) (grpc.ClientConnInterface, func() error, error)
 
-// Conn is the connection to all collectors. Many goroutines may use it.
+// Conn is a connection to all ingestion instances. It is safe for concurrent use.
 type Conn struct {
-	grpc.ClientConnInterface // to any one of them
+	grpc.ClientConnInterface // reaches any one instance
 	addresses                func() []string
 	dial                     Dial
 
 	mu      sync.Mutex // guards members
-	members []member   // by address
+	members []member   // sorted by address
 }
 
 type member struct {
@@ -32,45 +32,45 @@ type member struct {
 	close   func() error
 }
 
-// New makes a connection to who is at the addresses, which are asked for at each call and sorted. anyone leads to any one of
-// them and stays the caller's. The Conn must be closed.
-func New(anyone grpc.ClientConnInterface, addresses func() []string, dial Dial) *Conn {
-	return &Conn{ClientConnInterface: anyone, addresses: addresses, dial: dial}
+// New returns a Conn that must be closed after use. addresses is called on every RPC and must
+// return a sorted list. The caller retains ownership of fallback, a connection to any one instance.
+func New(fallback grpc.ClientConnInterface, addresses func() []string, dial Dial) *Conn {
+	return &Conn{ClientConnInterface: fallback, addresses: addresses, dial: dial}
 }
 
-// Close closes the connections to the members. It is called once, after the last call.
+// Close closes the member connections. Call it once, after all RPCs have returned.
 func (c *Conn) Close() error {
-	_, err := c.follow(nil)
+	_, err := c.syncMembers(nil)
 	return err
 }
 
 // Invoke implements grpc.ClientConnInterface.
 func (c *Conn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	answer, gathered := methods[method]
-	question, isMessage := in.(proto.Message)
+	call, fansOut := methods[method]
+	req, isMessage := in.(proto.Message)
 	addresses := c.addresses()
-	if !gathered || !isMessage || len(addresses) < 2 {
+	if !fansOut || !isMessage || len(addresses) < 2 {
 		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 	}
-	members, err := c.follow(addresses)
+	members, err := c.syncMembers(addresses)
 	if err != nil {
 		return err
 	}
-	got, err := answer(ctx, members, question)
+	got, err := call(ctx, members, req)
 	if err != nil {
 		return err
 	}
 	to, isMessage := out.(proto.Message)
 	if !isMessage {
-		return fmt.Errorf("answer of %s to a %T, want a message", method, out)
+		return fmt.Errorf("response of %s is a %T, want a proto.Message", method, out)
 	}
 	proto.Reset(to)
 	proto.Merge(to, got)
 	return nil
 }
 
-// follow connects to who is new at the addresses and lets go of who is gone; a call to him that is under way ends.
-func (c *Conn) follow(addresses []string) ([]member, error) {
+// syncMembers connects to new addresses and closes removed ones, canceling their pending calls.
+func (c *Conn) syncMembers(addresses []string) ([]member, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var errs []error
@@ -89,7 +89,7 @@ func (c *Conn) follow(addresses []string) ([]member, error) {
 	}
 	for _, m := range c.members {
 		if !slices.Contains(addresses, m.address) {
-			_ = m.close() // nobody is asked there any more
+			_ = m.close()
 		}
 	}
 	c.members = next

@@ -21,32 +21,32 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// collector has taken some spans, or gives an error.
-type collector struct {
+// fakeInstance reports a fixed span count or an error.
+type fakeInstance struct {
 	ingestionv1.UnimplementedIngestionServiceServer
 	accepted uint64
-	fault    error
+	err      error
 	closed   int
 }
 
-func (c *collector) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
-	return &ingestionv1.GetLedgerResponse{Signals: []*ingestionv1.SignalLedger{{Signal: 1, Accepted: c.accepted}}}, c.fault
+func (c *fakeInstance) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
+	return &ingestionv1.GetLedgerResponse{Signals: []*ingestionv1.SignalLedger{{Signal: 1, Accepted: c.accepted}}}, c.err
 }
 
-func (c *collector) ListFaults(_ context.Context, q *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
-	return &ingestionv1.ListFaultsResponse{NextPageToken: q.GetPageToken()}, c.fault
+func (c *fakeInstance) ListFaults(_ context.Context, q *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
+	return &ingestionv1.ListFaultsResponse{NextPageToken: q.GetPageToken()}, c.err
 }
 
-// site is a gateway's view of collectors, of which the first one answers what is asked of any.
-type site struct {
+// cluster is a Conn over fake instances. Instance "a" is the fallback.
+type cluster struct {
 	ingestionv1.IngestionServiceClient
-	members map[string]*collector
-	at      []string
+	members   map[string]*fakeInstance
+	addresses []string
 }
 
-func newSite(t *testing.T, members map[string]*collector, at ...string) *site {
+func newCluster(t *testing.T, members map[string]*fakeInstance, at ...string) *cluster {
 	t.Helper()
-	s := &site{members: members, at: at}
+	s := &cluster{members: members, addresses: at}
 	watch, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
 	dial := func(address string) (grpc.ClientConnInterface, func() error, error) {
@@ -54,15 +54,15 @@ func newSite(t *testing.T, members map[string]*collector, at ...string) *site {
 		ingestionv1.RegisterIngestionServiceServer(local, members[address])
 		return local.Conn(), func() error { members[address].closed++; return nil }, nil
 	}
-	one, _, err := dial("a")
+	merge, _, err := dial("a")
 	require.NoError(t, err)
-	conn := collectors.New(one, func() []string { return s.at }, dial)
+	conn := collectors.New(merge, func() []string { return s.addresses }, dial)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
 	s.IngestionServiceClient = ingestionv1.NewIngestionServiceClient(conn)
 	return s
 }
 
-func (s *site) ledger(t *testing.T) (accepted uint64, coverage *ingestionv1.Coverage) {
+func (s *cluster) ledger(t *testing.T) (accepted uint64, coverage *ingestionv1.Coverage) {
 	t.Helper()
 	got, err := s.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 	require.NoError(t, err)
@@ -70,42 +70,42 @@ func (s *site) ledger(t *testing.T) (accepted uint64, coverage *ingestionv1.Cove
 	return got.GetSignals()[0].GetAccepted(), got.GetCoverage()
 }
 
-func TestWhoDoesNotAnswerIsToldAndTheOthersAreGiven(t *testing.T) {
+func TestReportsUnreachableInstances(t *testing.T) {
 	down := status.Error(codes.Unavailable, "connection refused")
-	all := map[string]*collector{"a": {accepted: 1}, "b": {accepted: 20}, "c": {accepted: 300}}
-	s := newSite(t, all, "a", "b", "c")
+	all := map[string]*fakeInstance{"a": {accepted: 1}, "b": {accepted: 20}, "c": {accepted: 300}}
+	s := newCluster(t, all, "a", "b", "c")
 	accepted, coverage := s.ledger(t)
 	require.EqualValues(t, 321, accepted)
 	require.EqualValues(t, 3, coverage.GetCollectors())
 	require.Empty(t, coverage.GetSilent())
 
-	all["b"].fault = down
+	all["b"].err = down
 	accepted, coverage = s.ledger(t)
 	require.EqualValues(t, 301, accepted)
 	require.EqualValues(t, 3, coverage.GetCollectors())
 	require.Equal(t, []string{"b"}, coverage.GetSilent())
 
-	all["a"].fault, all["c"].fault = down, errors.New("out of order")
+	all["a"].err, all["c"].err = down, errors.New("out of order")
 	_, err := s.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.ErrorContains(t, err, "connection refused")
 }
 
-func TestMembersComeAndGo(t *testing.T) {
-	all := map[string]*collector{"a": {accepted: 1}, "b": {accepted: 20}, "c": {accepted: 300}}
-	s := newSite(t, all, "a", "b")
+func TestMembershipChanges(t *testing.T) {
+	all := map[string]*fakeInstance{"a": {accepted: 1}, "b": {accepted: 20}, "c": {accepted: 300}}
+	s := newCluster(t, all, "a", "b")
 	accepted, _ := s.ledger(t)
 	require.EqualValues(t, 21, accepted)
-	s.at = []string{"b", "c"}
+	s.addresses = []string{"b", "c"}
 	accepted, _ = s.ledger(t)
 	require.EqualValues(t, 320, accepted)
 	require.Equal(t, []int{1, 0, 0}, []int{all["a"].closed, all["b"].closed, all["c"].closed})
 }
 
-func TestASingleCollectorAnswersItself(t *testing.T) {
+func TestSingleInstanceBypassesMerge(t *testing.T) {
 	for name, at := range map[string][]string{"one address": {"b"}, "none known yet": nil} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, map[string]*collector{"a": {accepted: 1}}, at...)
+			s := newCluster(t, map[string]*fakeInstance{"a": {accepted: 1}}, at...)
 			accepted, coverage := s.ledger(t)
 			require.EqualValues(t, 1, accepted)
 			require.Nil(t, coverage)
@@ -116,9 +116,9 @@ func TestASingleCollectorAnswersItself(t *testing.T) {
 	}
 }
 
-func TestAWrongQuestionIsTheCallersFault(t *testing.T) {
-	all := map[string]*collector{"a": {}, "b": {fault: rpc.InvalidArgument("class", "7, want 0 to 5")}}
-	s := newSite(t, all, "a", "b")
+func TestInvalidArgumentIsReturned(t *testing.T) {
+	all := map[string]*fakeInstance{"a": {}, "b": {err: rpc.InvalidArgument("class", "7, want 0 to 5")}}
+	s := newCluster(t, all, "a", "b")
 	_, err := s.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	require.ErrorContains(t, err, "class: 7")

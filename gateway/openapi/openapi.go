@@ -1,4 +1,4 @@
-// Package openapi holds the description of the REST API, generated from the contracts.
+// Package openapi embeds the REST API description generated from the protobuf API.
 package openapi
 
 import _ "embed"

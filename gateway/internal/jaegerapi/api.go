@@ -1,13 +1,8 @@
-// Package jaegerapi answers what Jaeger's page, Grafana's Jaeger data source and clients of jaeger.api_v3.QueryService ask,
-// from the traces that assembly keeps.
+// Package jaegerapi implements the Jaeger query APIs used by Jaeger UI, Grafana's Jaeger data
+// source and jaeger.api_v3.QueryService clients.
 //
-//	api.go      what is asked, in the messages of api_v3
-//	v1.go       the JSON of Jaeger's page: /api/services, /api/traces, …
-//	monitor.go  its tab Monitor: /api/metrics/…
-//	upload.go   the files that it opens: /api/transform
-//	v3.go       api_v3 over HTTP: /api/v3/services, …
-//
-// api_v3 over gRPC is these methods, too; the gateway serves it at its port.
+// The methods of API use api_v3 messages. Mount exposes them over HTTP, and the gateway exposes
+// them over gRPC.
 package jaegerapi
 
 import (
@@ -32,17 +27,17 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
-// sampled is in how many traces of a service its operations are looked for.
-const sampled = 50
+// sampleSize is the number of traces scanned for a service's operations.
+const sampleSize = 50
 
-// Assembly is what is used of the contract.
+// Assembly is the subset of the assembly client used by this package.
 type Assembly interface {
 	lookup.Assembly
 	GetService(context.Context, *assemblyv1.GetServiceRequest, ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error)
 	GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error)
 }
 
-// API answers. Many goroutines may call it; its errors are those of gRPC, with the faulty field.
+// API serves Jaeger queries. It is safe for concurrent use and returns gRPC status errors.
 type API struct {
 	Assembly Assembly
 	Series   Series
@@ -55,16 +50,16 @@ func (a *API) Services(ctx context.Context, _ *gatewayv1.JaegerGetServicesReques
 	return &gatewayv1.JaegerGetServicesResponse{Services: names}, err
 }
 
-// Operations lists the span names in the newest traces of a service, and the requests to it that were counted in the last
-// hour. Those have no kind, so that who asks for one does not get them.
+// Operations lists the span names in a service's newest traces and the operations in the last hour
+// of span metrics. The latter have no kind and are omitted when filtering by kind.
 func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperationsRequest) (*gatewayv1.JaegerGetOperationsResponse, error) {
 	if req.GetService() == "" {
-		return nil, rpc.InvalidArgument("service", "none, want the name of one")
+		return nil, rpc.InvalidArgument("service", "required")
 	}
 	type operation struct{ name, kind string }
 	known, named := make(map[operation]bool), make(map[string]bool)
 	query := lookup.Query{
-		Narrow: &assemblyv1.SearchTracesRequest{Service: req.GetService()}, Limit: sampled,
+		Prefilter: &assemblyv1.SearchTracesRequest{Service: req.GetService()}, Limit: sampleSize,
 		Find: lookup.Each(func(s *lookup.Span) bool { return s.Note.GetService() == req.GetService() }),
 	}
 	for hit, err := range lookup.Search(ctx, a.Assembly, query) {
@@ -78,7 +73,7 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 			}
 		}
 	}
-	counted, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: req.GetService(), Window: durationpb.New(lookup.Counted)})
+	counted, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: req.GetService(), Window: durationpb.New(lookup.StatsRetention)})
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
@@ -96,17 +91,17 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 	return resp, nil
 }
 
-// Dependencies lists who calls whom. Calls are counted for an hour and up to now: of a longer range it is the last hour, and one
-// that ended before is refused.
+// Dependencies returns the service graph from the start time until now, truncated to one hour. It
+// rejects ranges that ended more than an hour ago.
 func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependenciesRequest) (*gatewayv1.JaegerGetDependenciesResponse, error) {
 	now, start, end := a.Now(), req.GetStartTime().AsTime(), req.GetEndTime().AsTime()
 	switch {
 	case !start.Before(end):
 		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want after the start", end.Format(time.RFC3339)))
-	case now.Sub(end) >= lookup.Counted:
-		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want within the last hour: calls are not counted longer", end.Format(time.RFC3339)))
+	case now.Sub(end) >= lookup.StatsRetention:
+		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want within the last hour (the service graph retention)", end.Format(time.RFC3339)))
 	}
-	window := min(max(now.Sub(start), time.Second), lookup.Counted)
+	window := min(max(now.Sub(start), time.Second), lookup.StatsRetention)
 	graph, err := a.Assembly.GetGraph(ctx, &assemblyv1.GetGraphRequest{Window: durationpb.New(window)})
 	if err != nil {
 		return nil, err
@@ -120,7 +115,7 @@ func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependen
 	return resp, nil
 }
 
-// Trace reads one trace.
+// Trace returns one trace.
 func (a *API) Trace(ctx context.Context, req *gatewayv1.JaegerGetTraceRequest) (*assemblyv1.GetTraceResponse, error) {
 	id, err := lookup.TraceID("trace_id", req.GetTraceId())
 	if err != nil {
@@ -128,13 +123,13 @@ func (a *API) Trace(ctx context.Context, req *gatewayv1.JaegerGetTraceRequest) (
 	}
 	trace, err := a.Assembly.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: id})
 	if err == nil && !req.GetRawTraces() {
-		lookup.Untangle(trace)
+		lookup.NormalizeSpanIDs(trace)
 	}
 	return trace, err
 }
 
-// Find gives the traces with a span that fits, the newest first. Its last error is a *lookup.TooManyError if it found some and
-// did not look at all.
+// Find yields traces with a matching span, newest first. It ends with a *lookup.TooManyError if the
+// scan limit is reached.
 func (a *API) Find(ctx context.Context, q *gatewayv1.JaegerQuery) iter.Seq2[*assemblyv1.GetTraceResponse, error] {
 	return func(yield func(*assemblyv1.GetTraceResponse, error) bool) {
 		query, err := translate(q)
@@ -148,7 +143,7 @@ func (a *API) Find(ctx context.Context, q *gatewayv1.JaegerQuery) iter.Seq2[*ass
 				return
 			}
 			if !q.GetRawTraces() {
-				lookup.Untangle(hit.GetTraceResponse)
+				lookup.NormalizeSpanIDs(hit.GetTraceResponse)
 			}
 			if !yield(hit.GetTraceResponse, nil) {
 				return
@@ -157,13 +152,13 @@ func (a *API) Find(ctx context.Context, q *gatewayv1.JaegerQuery) iter.Seq2[*ass
 	}
 }
 
-// Mount serves the API over HTTP below prefix.
+// Mount registers the HTTP handlers under prefix.
 func (a *API) Mount(mux *http.ServeMux, prefix string) {
 	a.mountV1(mux, prefix)
 	a.mountMonitor(mux, prefix)
 	mux.HandleFunc("POST "+prefix+"/api/transform", transform)
 	a.mountV3(mux, prefix)
 	mux.HandleFunc(prefix+"/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, status.Errorf(codes.NotFound, "%s %s is not served, see docs/how-to/grafana.md", r.Method, r.URL.Path))
+		writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/grafana.md", r.Method, r.URL.Path))
 	})
 }

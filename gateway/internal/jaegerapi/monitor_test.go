@@ -20,7 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
-// database answers PromQL from series, as anomaly does.
+// database implements Series on a real metric store.
 type database struct{ *metricstore.Store }
 
 func (d database) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest, _ ...grpc.CallOption) (*anomalyv1.QueryRangeResponse, error) {
@@ -46,9 +46,9 @@ func streamOf(s promql.Series) *anomalyv1.SampleStream {
 	return out
 }
 
-// counted keeps 20 minutes of what assembly counts of three operations: each second add is called twice, once in vain, get
-// once, and the client of a database once. Every call takes between 0.5 and 1 s.
-func counted(t *testing.T, until time.Time) database {
+// spanMetrics stores 20 minutes of span metrics. Every second there are two calls of add (one
+// fails), one of get and one database query, each taking 0.5 to 1 s.
+func spanMetrics(t *testing.T, until time.Time) database {
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 100,
 	})
@@ -66,7 +66,7 @@ func counted(t *testing.T, until time.Time) database {
 		durations.SetUnit("s")
 		durations.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 		n := uint64(at.Sub(since) / time.Second)
-		for _, of := range [][4]string{
+		for _, labels := range [][4]string{
 			{"cart", "add", "SPAN_KIND_SERVER", "STATUS_CODE_UNSET"},
 			{"cart", "add", "SPAN_KIND_SERVER", "STATUS_CODE_ERROR"},
 			{"cart", "get", "SPAN_KIND_SERVER", "STATUS_CODE_UNSET"},
@@ -79,8 +79,8 @@ func counted(t *testing.T, until time.Time) database {
 			d.Positive().SetOffset(-1)
 			d.Positive().BucketCounts().FromRaw([]uint64{n})
 			for i, name := range []string{"service.name", "span.name", "span.kind", "status.code"} {
-				c.Attributes().PutStr(name, of[i])
-				d.Attributes().PutStr(name, of[i])
+				c.Attributes().PutStr(name, labels[i])
+				d.Attributes().PutStr(name, labels[i])
 			}
 			c.SetTimestamp(pcommon.NewTimestampFromTime(at))
 			d.SetTimestamp(c.Timestamp())
@@ -91,11 +91,11 @@ func counted(t *testing.T, until time.Time) database {
 	return database{store}
 }
 
-// The parameters are those of Jaeger's page.
-func TestTheTabMonitorShowsFiguresOfAllSpans(t *testing.T) {
-	_, ask := serveWith(t, counted(t, now))
+// The parameters match those sent by Jaeger UI.
+func TestMonitorMetrics(t *testing.T) {
+	_, get := serveWith(t, spanMetrics(t, now))
 	page := "service=cart&endTs=1767225700000&lookback=120000&ratePer=600000&spanKind=server&step=60000"
-	type values map[string][]float64 // by operation, or by the service alone
+	type values map[string][]float64 // by operation or service
 	for path, want := range map[string]struct {
 		name string
 		values
@@ -109,12 +109,12 @@ func TestTheTabMonitorShowsFiguresOfAllSpans(t *testing.T) {
 		"calls?service=.*&lookback=0":                       {"service_call_rate", values{}},
 		"calls?service=none&service=cart&lookback=0&step=1": {"service_call_rate", values{"cart": {3}}},
 	} {
-		code, body := ask("/api/metrics/" + path)
+		code, body := get("/api/metrics/" + path)
 		require.Equal(t, http.StatusOK, code, body)
 		var got family
 		require.NoError(t, json.Unmarshal([]byte(body), &got))
 		require.Equal(t, []string{want.name, "GAUGE"}, []string{got.Name, got.Type}, path)
-		require.NotNil(t, got.Metrics, "the page reads a list")
+		require.NotNil(t, got.Metrics, "Jaeger UI requires a non-null list")
 		require.Len(t, got.Metrics, len(want.values), path)
 		for _, m := range got.Metrics {
 			require.Equal(t, label{"service_name", "cart"}, m.Labels[0])
@@ -128,11 +128,11 @@ func TestTheTabMonitorShowsFiguresOfAllSpans(t *testing.T) {
 			require.Equal(t, now, m.Points[len(m.Points)-1].Time)
 		}
 	}
-	_, body := ask("/api/metrics/minstep")
+	_, body := get("/api/metrics/minstep")
 	require.Contains(t, body, `"data":1,`)
 }
 
-func TestAFigureThatIsNoNumberIsAText(t *testing.T) {
+func TestNaNIsEncodedAsString(t *testing.T) {
 	text, err := json.Marshal(familyOf("service_error_rate", "errors", []*anomalyv1.SampleStream{
 		{Labels: map[string]string{"service_name": "cart"}, Times: []int64{1767225700000, 1767225700500}, Values: []float64{math.NaN(), 0.5}},
 	}))

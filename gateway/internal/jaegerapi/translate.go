@@ -17,56 +17,56 @@ import (
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
-// defaultLimit is how many traces a search gives that says nothing.
+// defaultLimit is the default number of search results.
 const defaultLimit = 100
 
-// translate gives what assembly can look for, and a test of the spans for the rest.
+// translate converts q to an assembly prefilter and an exact span predicate.
 func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
-	var faults rpc.Violations
+	var errs rpc.Violations
 	start, end := q.GetStartTimeMin(), q.GetStartTimeMax()
 	if start == nil || end == nil {
-		faults.Add("query.start_time_min", "both it and query.start_time_max are required")
+		errs.Add("query.start_time_min", "required, together with query.start_time_max")
 	} else if !start.AsTime().Before(end.AsTime()) {
-		faults.Add("query.start_time_max", fmt.Sprintf("%s, want after query.start_time_min", end.AsTime().Format(time.RFC3339Nano)))
+		errs.Add("query.start_time_max", fmt.Sprintf("%s, want after query.start_time_min", end.AsTime().Format(time.RFC3339Nano)))
 	}
 	shortest, longest := q.GetDurationMin().AsDuration(), q.GetDurationMax().AsDuration()
 	if longest != 0 && longest < shortest {
-		faults.Add("query.duration_max", fmt.Sprintf("%v, want at least query.duration_min", longest))
+		errs.Add("query.duration_max", fmt.Sprintf("%v, want at least query.duration_min", longest))
 	}
 	if len(q.GetFilter()) > 0 {
-		faults.Add("query.filter", "structured filters are experimental in Jaeger and not served here, use the other fields")
+		errs.Add("query.filter", "structured filters are not supported, use the other query fields")
 	}
-	narrow := &assemblyv1.SearchTracesRequest{
+	prefilter := &assemblyv1.SearchTracesRequest{
 		Service: q.GetServiceName(), Operation: q.GetOperationName(), MinDuration: q.GetDurationMin(), StartTime: start, EndTime: end,
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.GetAttributes())) {
 		switch value := q.GetAttributes()[key]; {
 		case key == "error" && value == "true", key == "otel.status_code" && value == "ERROR":
-			narrow.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
-		case !made[key]:
-			narrow.Attribute = append(narrow.Attribute, key+"="+value)
+			prefilter.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
+		case !syntheticTags[key]:
+			prefilter.Attribute = append(prefilter.Attribute, key+"="+value)
 		}
 	}
 	limit := defaultLimit
 	if q.GetSearchDepth() > 0 {
 		limit = int(q.GetSearchDepth())
 	}
-	return lookup.Query{Narrow: narrow, Limit: limit, Find: lookup.Each(func(s *lookup.Span) bool {
-		took := s.Note.GetDuration().AsDuration()
-		return (narrow.GetService() == "" || s.Note.GetService() == narrow.GetService()) &&
-			(narrow.GetOperation() == "" || s.GetName() == narrow.GetOperation()) &&
-			took >= shortest && (longest == 0 || took <= longest) && tagged(s, q.GetAttributes())
-	})}, faults.Err()
+	return lookup.Query{Prefilter: prefilter, Limit: limit, Find: lookup.Each(func(s *lookup.Span) bool {
+		duration := s.Note.GetDuration().AsDuration()
+		return (prefilter.GetService() == "" || s.Note.GetService() == prefilter.GetService()) &&
+			(prefilter.GetOperation() == "" || s.GetName() == prefilter.GetOperation()) &&
+			duration >= shortest && (longest == 0 || duration <= longest) && hasTags(s, q.GetAttributes())
+	})}, errs.Err()
 }
 
-// made are the tags that a span is shown with and that are no attributes of it.
-var made = map[string]bool{
+// syntheticTags are Jaeger tags derived from span fields rather than attributes.
+var syntheticTags = map[string]bool{
 	"error": true, "span.kind": true, "otel.status_code": true, "otel.status_description": true, "w3c.tracestate": true,
 	"otel.scope.name": true, "otel.scope.version": true,
 }
 
-// tagged tells whether a span has all tags, as it is shown, or its process.
-func tagged(s *lookup.Span, want map[string]string) bool {
+// hasTags reports whether each wanted tag is on the span or its process.
+func hasTags(s *lookup.Span, want map[string]string) bool {
 	if len(want) == 0 {
 		return true
 	}
@@ -82,7 +82,7 @@ func tagged(s *lookup.Span, want map[string]string) bool {
 	return true
 }
 
-// Summary gives the row of a trace.
+// Summary converts a trace to a Jaeger search result.
 func Summary(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerTraceSummary {
 	row := t.GetSummary()
 	start := row.GetStartTime().AsTime()
@@ -111,7 +111,7 @@ func Summary(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerTraceSummary {
 	return out
 }
 
-// kindOf gives the kind of a span as Jaeger says it.
+// kindOf returns Jaeger's name for the span's kind.
 func kindOf(s *tracev1.Span) string {
 	if s.GetKind() == tracev1.Span_SPAN_KIND_UNSPECIFIED {
 		return "internal"

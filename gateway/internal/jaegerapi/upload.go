@@ -17,20 +17,20 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// MaxUpload is how many bytes a file may have that is transformed, as JSON and as protobuf.
+// MaxUpload is the maximum size in bytes of an uploaded file, both as JSON and as protobuf.
 const MaxUpload = 16 << 20
 
-// transform gives traces in OTLP/JSON back in Jaeger's, for files that its page opens. Nothing is kept. Spans that are not valid
-// are left out, and the answer tells it.
+// transform converts an OTLP/JSON upload to Jaeger JSON without storing it. Invalid spans are
+// omitted and reported in the response.
 func transform(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		refuseWith(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the file has more than %d bytes", tooLarge.Limit))
+		writeErrorStatus(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the file has more than %d bytes", tooLarge.Limit))
 		return
 	case err != nil:
-		refuse(w, status.Errorf(codes.InvalidArgument, "read the file: %v", err))
+		writeError(w, status.Errorf(codes.InvalidArgument, "read the file: %v", err))
 		return
 	}
 	request, err := decode(body)
@@ -39,7 +39,7 @@ func transform(w http.ResponseWriter, r *http.Request) {
 		err = proto.Unmarshal(request.Kept(), data)
 	}
 	if err != nil {
-		refuse(w, status.Errorf(codes.InvalidArgument, "no traces in OTLP/JSON: %v", err))
+		writeError(w, status.Errorf(codes.InvalidArgument, "invalid OTLP/JSON traces: %v", err))
 		return
 	}
 	writeTraces(w, func(yield func(*assemblyv1.GetTraceResponse, error) bool) {
@@ -49,7 +49,7 @@ func transform(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 		if request.Refused > 0 {
-			yield(nil, status.Errorf(codes.InvalidArgument, "%d of %d spans are left out: %s", request.Refused, request.Items, request.Message(true)))
+			yield(nil, status.Errorf(codes.InvalidArgument, "%d of %d spans were rejected: %s", request.Refused, request.Items, request.Message(true)))
 		}
 	})
 }
@@ -63,16 +63,16 @@ func decode(text []byte) (*otlp.Request, error) {
 	return request, request.Scan(otlp.SignalTraces, b, marks)
 }
 
-// byTrace parts spans by the traces that they are of, in the order of those.
+// byTrace groups spans by trace, in order of first occurrence.
 func byTrace(all []*tracev1.ResourceSpans) [][]*tracev1.ResourceSpans {
 	var traces [][]*tracev1.ResourceSpans
-	var from []*tracev1.ResourceSpans // what the latest span of each came from
+	var from []*tracev1.ResourceSpans // source of each trace's last span
 	known := make(map[string]int)
 	for _, r := range all {
 		for _, scope := range r.GetScopeSpans() {
 			for _, s := range scope.GetSpans() {
-				at, is := known[string(s.GetTraceId())]
-				if !is {
+				at, ok := known[string(s.GetTraceId())]
+				if !ok {
 					at = len(traces)
 					known[string(s.GetTraceId())], traces, from = at, append(traces, nil), append(from, nil)
 				}

@@ -19,7 +19,7 @@ func upload(text string) (int, string) {
 	return w.Code, w.Body.String()
 }
 
-func TestAFileInOTLPBecomesTracesOfJaeger(t *testing.T) {
+func TestTransformOTLP(t *testing.T) {
 	const (
 		one = `"traceId":"5b8efff798038103d269b633813fc60c"`
 		two = `"traceId":"00000000000000000000000000000abc"`
@@ -40,15 +40,15 @@ func TestAFileInOTLPBecomesTracesOfJaeger(t *testing.T) {
 	require.Len(t, traces[1].Spans, 2)
 	require.Equal(t, traces[1].Spans[0].ID, traces[1].Spans[1].Parent)
 	require.Contains(t, body, `{"p1":{"serviceName":"web","tags":[]},"p2":{"serviceName":"cart","tags":[]}}`)
-	require.Contains(t, body, `"msg":"1 of 4 spans are left out: resourceSpans[1].scopeSpans[0].spans[1].spanId: `)
+	require.Contains(t, body, `"msg":"1 of 4 spans were rejected: resourceSpans[1].scopeSpans[0].spans[1].spanId: `)
 }
 
-func TestAFileWithoutSpansOfOTLPIsRefused(t *testing.T) {
+func TestTransformRejectsInvalidInput(t *testing.T) {
 	for text, want := range map[string]string{
-		``:               "no traces in OTLP/JSON: ",
-		`{"resourceSpan`: "no traces in OTLP/JSON: ",
+		``:               "invalid OTLP/JSON traces: ",
+		`{"resourceSpan`: "invalid OTLP/JSON traces: ",
 		`{"data":[]}`:    `want \"resourceSpans\"`,
-		`{"resourceSpans":[{"scopeSpans":[{"spans":[{"name":"a"}]}]}]}`: "1 of 1 spans are left out",
+		`{"resourceSpans":[{"scopeSpans":[{"spans":[{"name":"a"}]}]}]}`: "1 of 1 spans were rejected",
 	} {
 		code, body := upload(text)
 		require.Equal(t, http.StatusBadRequest, code, text)

@@ -23,28 +23,28 @@ import (
 )
 
 const (
-	// lookback is how far a search goes back that does not say it.
+	// lookback is the default search range.
 	lookback = 48 * time.Hour
-	// dependencyLookback is the same for dependencies.
+	// dependencyLookback is the default range of dependency queries.
 	dependencyLookback = 24 * time.Hour
 )
 
-// envelope is around every answer.
+// envelope wraps every response.
 type envelope struct {
-	Data   any     `json:"data"`
-	Total  int     `json:"total"`
-	Limit  int     `json:"limit"`
-	Offset int     `json:"offset"`
-	Errors []fault `json:"errors"`
+	Data   any        `json:"data"`
+	Total  int        `json:"total"`
+	Limit  int        `json:"limit"`
+	Offset int        `json:"offset"`
+	Errors []apiError `json:"errors"`
 }
 
-type fault struct {
+type apiError struct {
 	Code    int    `json:"code,omitempty"`
 	Message string `json:"msg"`
 	TraceID string `json:"traceID,omitempty"`
 }
 
-// mountV1 serves the JSON of Jaeger's page.
+// mountV1 serves the JSON API used by Jaeger UI.
 func (a *API) mountV1(mux *http.ServeMux, prefix string) {
 	mux.HandleFunc("GET "+prefix+"/api/services", a.v1Services)
 	mux.HandleFunc("GET "+prefix+"/api/services/{service}/operations", a.v1OperationNames)
@@ -56,7 +56,7 @@ func (a *API) mountV1(mux *http.ServeMux, prefix string) {
 
 func (a *API) v1Services(w http.ResponseWriter, r *http.Request) {
 	resp, err := a.Services(r.Context(), nil)
-	list(w, resp.GetServices(), err)
+	writeList(w, resp.GetServices(), err)
 }
 
 func (a *API) v1OperationNames(w http.ResponseWriter, r *http.Request) {
@@ -67,7 +67,7 @@ func (a *API) v1OperationNames(w http.ResponseWriter, r *http.Request) {
 			names = append(names, o.GetName())
 		}
 	}
-	list(w, names, err)
+	writeList(w, names, err)
 }
 
 func (a *API) v1Operations(w http.ResponseWriter, r *http.Request) {
@@ -81,7 +81,7 @@ func (a *API) v1Operations(w http.ResponseWriter, r *http.Request) {
 	for _, o := range resp.GetOperations() {
 		all = append(all, operation{o.GetName(), o.GetSpanKind()})
 	}
-	list(w, all, err)
+	writeList(w, all, err)
 }
 
 func (a *API) v1Dependencies(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +89,7 @@ func (a *API) v1Dependencies(w http.ResponseWriter, r *http.Request) {
 	end := q.Unix("endTs", time.Millisecond, a.Now())
 	back := q.Units("lookback", time.Millisecond, dependencyLookback)
 	if err := q.Err(); err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	resp, err := a.Dependencies(r.Context(), &gatewayv1.JaegerGetDependenciesRequest{StartTime: timestamppb.New(end.Add(-back)), EndTime: timestamppb.New(end)})
@@ -104,13 +104,13 @@ func (a *API) v1Dependencies(w http.ResponseWriter, r *http.Request) {
 			all = append(all, dependency{d.GetParent(), d.GetChild(), d.GetCallCount()})
 		}
 	}
-	list(w, all, err)
+	writeList(w, all, err)
 }
 
-// list answers with all, or the error.
-func list[T any](w http.ResponseWriter, all []T, err error) {
+// writeList writes all, or err if it is not nil.
+func writeList[T any](w http.ResponseWriter, all []T, err error) {
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	if all == nil {
@@ -120,23 +120,22 @@ func list[T any](w http.ResponseWriter, all []T, err error) {
 	_ = json.NewEncoder(w).Encode(envelope{Data: all, Total: len(all)})
 }
 
-// refuse answers with an error.
-func refuse(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	s := status.Convert(err)
-	refuseWith(w, runtime.HTTPStatusFromCode(s.Code()), s.Message())
+	writeErrorStatus(w, runtime.HTTPStatusFromCode(s.Code()), s.Message())
 }
 
-func refuseWith(w http.ResponseWriter, code int, message string) {
+func writeErrorStatus(w http.ResponseWriter, code int, message string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(envelope{Errors: []fault{{Code: code, Message: message}}})
+	_ = json.NewEncoder(w).Encode(envelope{Errors: []apiError{{Code: code, Message: message}}})
 }
 
 func (a *API) v1Trace(w http.ResponseWriter, r *http.Request) {
 	q := params.Values{Values: r.URL.Query()}
 	raw := q.Bool("raw")
 	if err := q.Err(); err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	trace, err := a.Trace(r.Context(), &gatewayv1.JaegerGetTraceRequest{TraceId: r.PathValue("id"), RawTraces: raw})
@@ -147,7 +146,7 @@ func (a *API) v1Traces(w http.ResponseWriter, r *http.Request) {
 	q := params.Values{Values: r.URL.Query()}
 	query := a.v1Query(&q)
 	if err := q.Err(); err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	if ids := q.Values["traceID"]; len(ids) > 0 {
@@ -157,11 +156,11 @@ func (a *API) v1Traces(w http.ResponseWriter, r *http.Request) {
 	writeTraces(w, a.Find(r.Context(), query))
 }
 
-// v1Query reads a search.
+// v1Query parses search parameters.
 func (a *API) v1Query(q *params.Values) *gatewayv1.JaegerQuery {
 	end := q.Unix("end", time.Microsecond, a.Now())
 	start := q.Unix("start", time.Microsecond, end.Add(-lookback))
-	if q.Get("lookback") != "" && q.Get("start") == "" { // Jaeger's page sends both, and not always a duration
+	if q.Get("lookback") != "" && q.Get("start") == "" { // Jaeger UI sends both, and lookback may not be a duration
 		start = end.Add(-q.Duration("lookback"))
 	}
 	out := &gatewayv1.JaegerQuery{
@@ -171,15 +170,15 @@ func (a *API) v1Query(q *params.Values) *gatewayv1.JaegerQuery {
 		SearchDepth: int32(q.Number("limit", defaultLimit)), RawTraces: q.Bool("raw"),
 	}
 	if longest := out.GetDurationMax().AsDuration(); longest != 0 && longest < out.GetDurationMin().AsDuration() {
-		q.Refuse("maxDuration", "%v, want at least minDuration", longest)
+		q.Reject("maxDuration", "%v, want at least minDuration", longest)
 	}
 	if !out.GetStartTimeMin().AsTime().Before(out.GetStartTimeMax().AsTime()) {
-		q.Refuse("end", "want a time after start")
+		q.Reject("end", "want a time after start")
 	}
 	for _, tag := range q.Values["tag"] {
 		key, value, ok := strings.Cut(tag, ":")
 		if !ok {
-			q.Refuse("tag", "%q, want key:value", tag)
+			q.Reject("tag", "%q, want key:value", tag)
 		}
 		out.Attributes[key] = value
 	}
@@ -188,14 +187,14 @@ func (a *API) v1Query(q *params.Values) *gatewayv1.JaegerQuery {
 			continue
 		}
 		if err := json.Unmarshal([]byte(text), &out.Attributes); err != nil {
-			q.Refuse("tags", `%q, want a JSON object of texts such as {"http.method":"GET"}`, text)
+			q.Reject("tags", `%q, want a JSON object of strings such as {"http.method":"GET"}`, text)
 		}
 	}
 	return out
 }
 
-// absentError tells of a trace that was asked for among others.
-type absentError struct {
+// missingTraceError reports an unknown trace in a multi-trace request.
+type missingTraceError struct {
 	id string
 	error
 }
@@ -205,7 +204,7 @@ func (a *API) byID(r *http.Request, ids []string, raw bool) iter.Seq2[*assemblyv
 		for _, id := range ids {
 			trace, err := a.Trace(r.Context(), &gatewayv1.JaegerGetTraceRequest{TraceId: id, RawTraces: raw})
 			if status.Code(err) == codes.NotFound {
-				err = &absentError{id, err}
+				err = &missingTraceError{id, err}
 			}
 			if !yield(trace, err) {
 				return
@@ -214,43 +213,43 @@ func (a *API) byID(r *http.Request, ids []string, raw bool) iter.Seq2[*assemblyv
 	}
 }
 
-// writeTraces writes traces as they come. An error before the first is an answer of its own; later ones stand in the envelope,
-// and so does it if a trace was not found among others.
+// writeTraces streams traces. An error before the first trace becomes an error response. Later
+// errors and missing traces are listed in the envelope.
 func writeTraces(w http.ResponseWriter, all iter.Seq2[*assemblyv1.GetTraceResponse, error]) {
 	w.Header().Set("Content-Type", "application/json")
 	const begin = `{"data":[`
 	next := begin
-	var faults []fault
+	var errs []apiError
 	for trace, err := range all {
-		var absent *absentError
+		var absent *missingTraceError
 		switch {
 		case errors.As(err, &absent):
-			faults = append(faults, fault{Message: status.Convert(absent.error).Message(), TraceID: absent.id})
+			errs = append(errs, apiError{Message: status.Convert(absent.error).Message(), TraceID: absent.id})
 			continue
 		case err != nil && next == begin:
-			refuse(w, err)
+			writeError(w, err)
 			return
 		case err != nil:
-			faults = append(faults, fault{Message: status.Convert(err).Message()})
+			errs = append(errs, apiError{Message: status.Convert(err).Message()})
 			continue
 		}
 		_, _ = io.WriteString(w, next)
 		if next = ","; jaeger.Write(w, trace.GetResourceSpans(), warnings(trace)) != nil {
-			return // the client has left
+			return // the client disconnected
 		}
 	}
 	if next == begin {
 		_, _ = io.WriteString(w, begin)
 	}
-	text, _ := json.Marshal(faults) // texts and numbers
+	text, _ := json.Marshal(errs) // cannot fail
 	_, _ = io.WriteString(w, `],"total":0,"limit":0,"offset":0,"errors":`+string(text)+"}\n")
 }
 
-// warnings gives what is wrong with the spans of a trace, and by the empty id what it lacks.
+// warnings returns findings by span ID. Trace-level warnings use the empty key.
 func warnings(t *assemblyv1.GetTraceResponse) map[string][]string {
 	all := make(map[string][]string)
-	if lacks := t.GetSummary().GetIncompleteReason(); lacks != "" {
-		all[""] = []string{"incomplete: " + lacks}
+	if reason := t.GetSummary().GetIncompleteReason(); reason != "" {
+		all[""] = []string{"incomplete: " + reason}
 	}
 	for _, f := range t.GetFindings() {
 		all[f.GetSpanId()] = append(all[f.GetSpanId()], f.GetDetail())

@@ -30,14 +30,14 @@ import (
 
 // mountV3 serves api_v3 over HTTP.
 func (a *API) mountV3(mux *http.ServeMux, prefix string) {
-	handle := func(path string, answer func(context.Context, *params.Values) (proto.Message, error)) {
+	handle := func(path string, handler func(context.Context, *params.Values) (proto.Message, error)) {
 		mux.HandleFunc("GET "+prefix+"/api/v3/"+path, func(w http.ResponseWriter, r *http.Request) {
-			resp, err := answer(r.Context(), v3Params(r))
+			resp, err := handler(r.Context(), v3Params(r))
 			if err != nil {
-				refuseV3(w, err)
+				writeV3Error(w, err)
 				return
 			}
-			text, _ := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(resp) // texts, numbers and times
+			text, _ := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(resp) // cannot fail
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write(text)
 		})
@@ -60,7 +60,7 @@ func (a *API) mountV3(mux *http.ServeMux, prefix string) {
 		}
 		resp := new(gatewayv1.JaegerFindTraceSummariesResponse)
 		for trace, err := range a.Find(ctx, query) {
-			if err != nil && !partly(err) {
+			if err != nil && !isPartial(err) {
 				return nil, err
 			}
 			if err == nil {
@@ -73,10 +73,10 @@ func (a *API) mountV3(mux *http.ServeMux, prefix string) {
 	mux.HandleFunc("GET "+prefix+"/api/v3/traces/{id}", a.v3Trace)
 }
 
-// snake finds where a name with underscores has a capital in JSON.
+// snake matches word boundaries in snake_case names.
 var snake = regexp.MustCompile(`_[a-z]`)
 
-// v3Params gives the parameters under their JSON names, which clients write with underscores, too.
+// v3Params returns the query parameters with snake_case names also available in camelCase.
 func v3Params(r *http.Request) *params.Values {
 	q := params.Values{Values: r.URL.Query()}
 	for name, texts := range q.Values {
@@ -87,7 +87,7 @@ func v3Params(r *http.Request) *params.Values {
 	return &q
 }
 
-// v3Query reads a search.
+// v3Query parses search parameters.
 func v3Query(q *params.Values) *gatewayv1.JaegerQuery {
 	out := &gatewayv1.JaegerQuery{
 		ServiceName: q.Get("query.serviceName"), OperationName: q.Get("query.operationName"),
@@ -103,7 +103,7 @@ func v3Query(q *params.Values) *gatewayv1.JaegerQuery {
 	}
 	if text := q.Get("query.attributes"); text != "" {
 		if err := json.Unmarshal([]byte(text), &out.Attributes); err != nil {
-			q.Refuse("query.attributes", `%q, want a JSON object of texts such as {"http.method":"GET"}`, text)
+			q.Reject("query.attributes", `%q, want a JSON object of strings such as {"http.method":"GET"}`, text)
 		}
 	}
 	return out
@@ -113,12 +113,12 @@ func (a *API) v3Trace(w http.ResponseWriter, r *http.Request) {
 	q := v3Params(r)
 	raw := q.Bool("rawTraces")
 	if err := q.Err(); err != nil {
-		refuseV3(w, err)
+		writeV3Error(w, err)
 		return
 	}
 	trace, err := a.Trace(r.Context(), &gatewayv1.JaegerGetTraceRequest{TraceId: r.PathValue("id"), RawTraces: raw})
 	if err != nil {
-		refuseV3(w, err)
+		writeV3Error(w, err)
 		return
 	}
 	out := v3Writer{w: w}
@@ -130,7 +130,7 @@ func (a *API) v3Traces(w http.ResponseWriter, r *http.Request) {
 	q := v3Params(r)
 	query := v3Query(q)
 	if err := q.Err(); err != nil {
-		refuseV3(w, err)
+		writeV3Error(w, err)
 		return
 	}
 	out := v3Writer{w: w}
@@ -138,34 +138,34 @@ func (a *API) v3Traces(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case err == nil:
 			out.trace(trace)
-		case !out.begun:
-			refuseV3(w, err)
+		case !out.started:
+			writeV3Error(w, err)
 			return
-		case !partly(err):
-			panic(http.ErrAbortHandler) // half an answer must not look whole
+		case !isPartial(err):
+			panic(http.ErrAbortHandler) // a truncated response must not appear complete
 		}
 	}
-	if !out.begun {
-		refuseV3(w, status.Error(codes.NotFound, "No traces found"))
+	if !out.started {
+		writeV3Error(w, status.Error(codes.NotFound, "No traces found"))
 		return
 	}
 	out.end()
 }
 
-// v3Writer writes the spans of traces into one list, as they come.
+// v3Writer streams the spans of several traces as one list.
 type v3Writer struct {
-	w     http.ResponseWriter
-	begun bool
-	text  []byte
+	w       http.ResponseWriter
+	started bool
+	text    []byte
 }
 
 func (o *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
-	b, _ := proto.Marshal(&tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}) // it was decoded from bytes
+	b, _ := proto.Marshal(&tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}) // cannot fail for a decoded message
 	o.text, _ = otlp.AppendJSON(o.text[:0], otlp.SignalTraces, b)
 	before := ","
-	if !o.begun {
+	if !o.started {
 		o.w.Header().Set("Content-Type", "application/json")
-		before, o.begun = `{"result":{"resourceSpans":[`, true
+		before, o.started = `{"result":{"resourceSpans":[`, true
 	}
 	_, _ = io.WriteString(o.w, before)
 	_, _ = o.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(o.text, []byte(`{"resourceSpans":[`)), []byte("]}")))
@@ -173,8 +173,7 @@ func (o *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
 
 func (o *v3Writer) end() { _, _ = io.WriteString(o.w, "]}}") }
 
-// refuseV3 answers with an error.
-func refuseV3(w http.ResponseWriter, err error) {
+func writeV3Error(w http.ResponseWriter, err error) {
 	s := status.Convert(err)
 	code := runtime.HTTPStatusFromCode(s.Code())
 	w.Header().Set("Content-Type", "application/json")
@@ -182,8 +181,8 @@ func refuseV3(w http.ResponseWriter, err error) {
 	_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]any{"grpcCode": s.Code(), "httpCode": code, "message": s.Message()}})
 }
 
-// partly tells that a search found traces and did not look at all.
-func partly(err error) bool {
+// isPartial reports whether a search found traces before reaching the scan limit.
+func isPartial(err error) bool {
 	var tooMany *lookup.TooManyError
 	return errors.As(err, &tooMany) && tooMany.Found > 0
 }

@@ -1,7 +1,8 @@
-// Package lookup reads open and kept traces from assembly for the APIs of other tools.
+// Package lookup searches live and stored traces for the Jaeger and Tempo APIs.
 //
-// Those ask for a span that has all of several properties; assembly tells in which traces each of them is. So a search
-// takes from assembly the traces that may match, reads them, and looks at their spans.
+// Those APIs require all conditions to hold on a single span, whereas assembly matches each
+// condition anywhere in the trace. Search therefore fetches candidates from assembly and filters
+// their spans.
 package lookup
 
 import (
@@ -20,71 +21,71 @@ import (
 )
 
 const (
-	// Effort is how many traces a search reads at most.
-	Effort = 2000
-	// maxPage is the largest page that assembly gives.
+	// ScanLimit is the maximum number of traces a search reads.
+	ScanLimit = 2000
+	// maxPage is assembly's maximum page size.
 	maxPage = 200
-	// MaxAttributes is how many attributes assembly looks for at once.
+	// MaxAttributes is the maximum number of attribute filters that assembly accepts.
 	MaxAttributes = 10
 )
 
-// Assembly is what is used of the contract.
+// Assembly is the subset of the assembly client used by this package.
 type Assembly interface {
 	SearchTraces(context.Context, *assemblyv1.SearchTracesRequest, ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error)
 	GetTrace(context.Context, *assemblyv1.GetTraceRequest, ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error)
 	ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error)
 }
 
-// Query asks for traces with spans that match.
+// Query selects traces with matching spans.
 type Query struct {
-	// Narrow says what a trace has if it has such spans. Its page is set here, and attributes beyond what assembly takes
-	// are left to Find.
-	Narrow *assemblyv1.SearchTracesRequest
-	// Trace is the id of the only one that may match; empty if any may. Then Narrow is not looked at.
+	// Prefilter selects candidate traces. Search overwrites its pagination fields and truncates its
+	// attributes to MaxAttributes.
+	Prefilter *assemblyv1.SearchTracesRequest
+	// Trace, if set, is the ID of the only candidate. Prefilter is then ignored.
 	Trace string
-	// Find gives the spans of a trace that match, nothing if none do.
+	// Find returns the matching spans of a trace, or nil.
 	Find func(trace []Span) []Set
-	// Limit is how many traces are wanted, at least 1.
+	// Limit is the maximum number of results. It must be positive.
 	Limit int
 }
 
-// Hit is a trace that was found.
+// Hit is a matching trace.
 type Hit struct {
 	*assemblyv1.GetTraceResponse
-	// All spans of the trace, in its order.
+	// All holds every span of the trace.
 	All []Span
-	// Sets of those that match, at least one.
+	// Sets holds the matching spans and is never empty.
 	Sets []Set
-	// Read counts the traces that were read up to this one.
+	// Read is the number of traces read so far.
 	Read int
 }
 
-// TooManyError tells that there are more traces that may match than a search reads.
+// TooManyError reports that a search reached ScanLimit.
 type TooManyError struct{ Found int }
 
 func (e *TooManyError) Error() string {
-	return fmt.Sprintf("%d traces found among the newest %d that may match, and there are more: narrow the time, or ask for a service, a name or an attribute",
-		e.Found, Effort)
+	return fmt.Sprintf("search limit reached: found %d traces among the newest %d candidates; narrow the time range or filter by service, name or attribute",
+		e.Found, ScanLimit)
 }
 
-// GRPCStatus gives the error its code.
+// GRPCStatus returns an OUT_OF_RANGE status.
 func (e *TooManyError) GRPCStatus() *status.Status { return status.New(codes.OutOfRange, e.Error()) }
 
-// Search gives traces, the newest first. An error is the last that it gives; it is a *TooManyError when older traces were
-// not looked at.
-func Search(ctx context.Context, from Assembly, q Query) iter.Seq2[*Hit, error] {
+// Search yields matching traces, newest first, and stops after an error. The error is a
+// *TooManyError if older candidates were not scanned.
+func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error] {
 	return func(yield func(*Hit, error) bool) {
 		found, read := 0, 0
-		narrow := q.Narrow
-		narrow.Attribute = narrow.Attribute[:min(len(narrow.Attribute), MaxAttributes)]
-		rows := Rows(ctx, from, narrow, q.Limit)
+		prefilter := q.Prefilter
+		prefilter.Attribute = prefilter.Attribute[:min(len(prefilter.Attribute), MaxAttributes)]
+		rows := Summaries(ctx, client, prefilter, q.Limit)
 		if _, err := id.ParseTrace(q.Trace); err == nil {
 			rows = func(yield func(*assemblyv1.TraceSummary, error) bool) {
 				yield(&assemblyv1.TraceSummary{TraceId: q.Trace}, nil)
 			}
 		}
 		for row, err := range rows {
-			if err == nil && read == Effort {
+			if err == nil && read == ScanLimit {
 				err = &TooManyError{Found: found}
 			}
 			if err != nil {
@@ -92,8 +93,8 @@ func Search(ctx context.Context, from Assembly, q Query) iter.Seq2[*Hit, error] 
 				return
 			}
 			read++
-			trace, err := from.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: row.GetTraceId()})
-			if status.Code(err) == codes.NotFound { // it was dropped or deleted since
+			trace, err := client.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: row.GetTraceId()})
+			if status.Code(err) == codes.NotFound { // dropped or deleted since the search
 				continue
 			}
 			if err != nil {
@@ -111,12 +112,12 @@ func Search(ctx context.Context, from Assembly, q Query) iter.Seq2[*Hit, error] 
 	}
 }
 
-// Rows gives the rows of all traces that a search of assembly's finds, the newest first; about so many are wanted.
-func Rows(ctx context.Context, from Assembly, search *assemblyv1.SearchTracesRequest, wanted int) iter.Seq2[*assemblyv1.TraceSummary, error] {
+// Summaries yields all results of search, newest first. wanted is a page size hint.
+func Summaries(ctx context.Context, client Assembly, search *assemblyv1.SearchTracesRequest, wanted int) iter.Seq2[*assemblyv1.TraceSummary, error] {
 	search.PageSize = int32(min(max(wanted, 20), maxPage))
 	return func(yield func(*assemblyv1.TraceSummary, error) bool) {
 		for {
-			page, err := from.SearchTraces(ctx, search)
+			page, err := client.SearchTraces(ctx, search)
 			if err != nil {
 				yield(nil, err)
 				return

@@ -7,15 +7,15 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 )
 
-// Set is spans of a trace that were found together.
+// Set is a TraceQL spanset: a group of spans from one trace.
 type Set struct {
-	// Spans by their place in the trace, from 0, rising; at least one.
+	// Spans holds ascending indexes into the trace and is never empty.
 	Spans []int
-	// Attributes say what the spans have in common, and what was measured of them.
+	// Attributes holds grouping keys and aggregate values.
 	Attributes []*commonv1.KeyValue
 }
 
-// With gives the same set with one more attribute. It stays as it is without a value.
+// With returns s with an added attribute, or s itself if value is nil.
 func (s Set) With(name string, value *commonv1.AnyValue) Set {
 	if value != nil {
 		s.Attributes = slices.Concat(s.Attributes, []*commonv1.KeyValue{{Key: name, Value: value}})
@@ -23,7 +23,7 @@ func (s Set) With(name string, value *commonv1.AnyValue) Set {
 	return s
 }
 
-// Each finds the spans that match one by one, in one set.
+// Each returns a Query.Find function that collects all matching spans into one set.
 func Each(match func(*Span) bool) func([]Span) []Set {
 	return func(trace []Span) []Set {
 		var found Set
@@ -39,7 +39,7 @@ func Each(match func(*Span) bool) func([]Span) []Set {
 	}
 }
 
-// Spans gives those that match.
+// Spans yields the matching spans.
 func (h *Hit) Spans() iter.Seq[*Span] {
 	return func(yield func(*Span) bool) {
 		for _, set := range h.Sets {

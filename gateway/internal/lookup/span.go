@@ -11,7 +11,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// Span is one of a trace, with all that is said of it.
+// Span is a span with its resource, scope and derived metadata.
 type Span struct {
 	*tracev1.Span
 	Resource *resourcev1.Resource
@@ -20,7 +20,7 @@ type Span struct {
 	Trace    *assemblyv1.TraceSummary
 }
 
-// Spans gives the spans of a trace in its order.
+// Spans yields the spans of a trace in order.
 func Spans(t *assemblyv1.GetTraceResponse) iter.Seq[Span] {
 	return func(yield func(Span) bool) {
 		notes := t.GetSpanNotes()
@@ -40,25 +40,25 @@ func Spans(t *assemblyv1.GetTraceResponse) iter.Seq[Span] {
 	}
 }
 
-// Untangle makes t what tools can draw that know spans by their ids alone: each span gets an id of its own, and its parent
-// is the one that assembly found for it. So the two halves of a call of Zipkin, which share an id, are told apart, and spans
-// that are each other's ancestors are cut where assembly cuts them.
-func Untangle(t *assemblyv1.GetTraceResponse) {
-	type place struct {
+// NormalizeSpanIDs rewrites t for tools that identify spans by ID alone. Each span gets a unique ID
+// and the parent resolved by assembly. This separates Zipkin's shared spans and breaks parent
+// cycles.
+func NormalizeSpanIDs(t *assemblyv1.GetTraceResponse) {
+	type entry struct {
 		span *tracev1.Span
 		note *assemblyv1.SpanNote
 	}
-	var all []place
-	used := make(map[uint64]bool) // whether a span has the id already
+	var all []entry
+	used := make(map[uint64]bool) // all referenced IDs; true once assigned to a span
 	for s := range Spans(t) {
-		all = append(all, place{s.Span, s.Note})
-		used[number(s.GetSpanId())], used[number(s.GetParentSpanId())] = false, false
+		all = append(all, entry{s.Span, s.Note})
+		used[idToUint(s.GetSpanId())], used[idToUint(s.GetParentSpanId())] = false, false
 	}
 	ids := make([]uint64, len(all))
 	next := uint64(1)
 	for i, s := range all {
-		ids[i] = number(s.span.GetSpanId())
-		if up := s.note.Parent; used[ids[i]] || up != nil && number(all[*up].span.GetSpanId()) == ids[i] {
+		ids[i] = idToUint(s.span.GetSpanId())
+		if up := s.note.Parent; used[ids[i]] || up != nil && idToUint(all[*up].span.GetSpanId()) == ids[i] {
 			for taken := true; taken; next++ {
 				_, taken = used[next]
 				ids[i] = next
@@ -77,8 +77,8 @@ func Untangle(t *assemblyv1.GetTraceResponse) {
 	}
 }
 
-// number of a span's id, which has 8 bytes in all that is kept; 0 for none.
-func number(id []byte) uint64 {
+// idToUint converts an 8-byte span ID. It returns 0 for any other length.
+func idToUint(id []byte) uint64 {
 	if len(id) != 8 {
 		return 0
 	}

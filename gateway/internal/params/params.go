@@ -1,4 +1,5 @@
-// Package params reads the parameters of a request to a foreign API, and names each that is wrong.
+// Package params parses query parameters of the Jaeger and Tempo APIs and collects validation
+// errors.
 package params
 
 import (
@@ -12,56 +13,56 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
-// Values are the parameters of one request. One that is empty counts as not given.
+// Values holds the parameters of one request. Empty parameters are treated as absent.
 type Values struct {
 	url.Values
-	faults rpc.Violations
+	violations rpc.Violations
 }
 
-// Err tells all that was wrong so far, nil for nothing.
-func (v *Values) Err() error { return v.faults.Err() }
+// Err returns all errors recorded so far, or nil.
+func (v *Values) Err() error { return v.violations.Err() }
 
-// Refuse notes what is wrong with a parameter.
-func (v *Values) Refuse(name, format string, args ...any) {
-	v.faults.Add(name, fmt.Sprintf(format, args...))
+// Reject records a validation error for a parameter.
+func (v *Values) Reject(name, format string, args ...any) {
+	v.violations.Add(name, fmt.Sprintf(format, args...))
 }
 
-// Unix gives a time that is written as a number of units since 1970.
-func (v *Values) Unix(name string, unit time.Duration, otherwise time.Time) time.Time {
+// Unix parses a Unix timestamp in the given unit.
+func (v *Values) Unix(name string, unit time.Duration, fallback time.Time) time.Time {
 	if v.Get(name) == "" {
-		return otherwise
+		return fallback
 	}
 	return time.Unix(0, int64(v.Units(name, unit, 0)))
 }
 
-// Units gives a duration that is written as a number of units.
-func (v *Values) Units(name string, unit, otherwise time.Duration) time.Duration {
+// Units parses a duration expressed as an integer number of units.
+func (v *Values) Units(name string, unit, fallback time.Duration) time.Duration {
 	text := v.Get(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt64/int64(unit) {
-		v.Refuse(name, "%q, want a number of units of %v", text, unit)
-		return otherwise
+		v.Reject(name, "%q, want a non-negative integer in units of %v", text, unit)
+		return fallback
 	}
 	return time.Duration(n) * unit
 }
 
-// Time gives a time such as 2026-01-02T15:04:05Z. It is the zero time if it is not given.
+// Time parses an RFC 3339 timestamp. It returns the zero time if the parameter is absent.
 func (v *Values) Time(name string) time.Time {
 	text := v.Get(name)
 	if text == "" {
 		return time.Time{}
 	}
-	t, err := time.Parse(time.RFC3339Nano, strings.ReplaceAll(text, " ", "+")) // a plus that was not escaped
+	t, err := time.Parse(time.RFC3339Nano, strings.ReplaceAll(text, " ", "+")) // an unescaped plus decodes to a space
 	if err != nil {
-		v.Refuse(name, "%q, want a time such as 2026-01-02T15:04:05Z", text)
+		v.Reject(name, "%q, want a time such as 2026-01-02T15:04:05Z", text)
 	}
 	return t
 }
 
-// Duration gives one such as 1.5s or 20ms, 0 if it is not given.
+// Duration parses a duration such as 1.5s. It returns 0 if the parameter is absent.
 func (v *Values) Duration(name string) time.Duration {
 	text := v.Get(name)
 	if text == "" {
@@ -69,32 +70,32 @@ func (v *Values) Duration(name string) time.Duration {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		v.Refuse(name, "%q, want a duration such as 1.5s or 20ms", text)
+		v.Reject(name, "%q, want a duration such as 1.5s or 20ms", text)
 		return 0
 	}
 	return d
 }
 
-// Number gives a positive one.
-func (v *Values) Number(name string, otherwise int) int {
+// Number parses a positive integer.
+func (v *Values) Number(name string, fallback int) int {
 	text := v.Get(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 1 {
-		v.Refuse(name, "%q, want a number from 1", text)
-		return otherwise
+		v.Reject(name, "%q, want a positive integer", text)
+		return fallback
 	}
 	return int(n)
 }
 
-// Bool gives a yes or no, no if it is not given.
+// Bool parses a boolean. It returns false if the parameter is absent.
 func (v *Values) Bool(name string) bool {
 	text := v.Get(name)
 	b, err := strconv.ParseBool(text)
 	if text != "" && err != nil {
-		v.Refuse(name, "%q, want true or false", text)
+		v.Reject(name, "%q, want true or false", text)
 	}
 	return b
 }

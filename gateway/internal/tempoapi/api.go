@@ -1,10 +1,5 @@
-// Package tempoapi answers what Grafana's Tempo data source asks, from the traces that assembly keeps.
-//
-//	trace.go     a trace by its id, in protobuf or JSON
-//	search.go    by TraceQL, where spans are looked at, and by tags, where assembly finds all itself
-//	tags.go      names and values to choose from, taken from the newest traces
-//
-// An error is a text with the status code, as Tempo has it.
+// Package tempoapi implements the Tempo HTTP API used by Grafana: trace lookup, search by TraceQL
+// or tags, and tag completion. As in Tempo, errors are plain text.
 package tempoapi
 
 import (
@@ -19,15 +14,15 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// version is the last of Tempo without searches that stream over gRPC: Grafana then asks over HTTP.
+// version is the last Tempo release without gRPC streaming search, which makes Grafana use HTTP.
 const version = "2.1.0"
 
-// API answers. Many goroutines may call it.
+// API serves Tempo queries. It is safe for concurrent use.
 type API struct {
 	Assembly lookup.Assembly
 }
 
-// Mount serves the API below prefix.
+// Mount registers the HTTP handlers under prefix.
 func (a *API) Mount(mux *http.ServeMux, prefix string) {
 	for path, handle := range map[string]http.HandlerFunc{
 		"/api/echo":                    echo,
@@ -42,11 +37,11 @@ func (a *API) Mount(mux *http.ServeMux, prefix string) {
 	} {
 		mux.HandleFunc("GET "+prefix+path, handle)
 	}
-	mux.HandleFunc(prefix+"/", notServed)
+	mux.HandleFunc(prefix+"/", notFound)
 }
 
-func notServed(w http.ResponseWriter, r *http.Request) {
-	refuse(w, status.Errorf(codes.NotFound, "%s %s is not served, see docs/how-to/grafana.md", r.Method, r.URL.Path))
+func notFound(w http.ResponseWriter, r *http.Request) {
+	writeError(w, status.Errorf(codes.NotFound, "%s %s is not supported, see docs/how-to/grafana.md", r.Method, r.URL.Path))
 }
 
 func echo(w http.ResponseWriter, _ *http.Request) {
@@ -55,22 +50,21 @@ func echo(w http.ResponseWriter, _ *http.Request) {
 }
 
 func buildInfo(w http.ResponseWriter, _ *http.Request) {
-	answer(w, map[string]string{"version": version, "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""})
+	writeJSON(w, map[string]string{"version": version, "revision": "", "branch": "", "buildUser": "", "buildDate": "", "goVersion": ""})
 }
 
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-// refuse answers with an error.
-func refuse(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	s := status.Convert(err)
 	http.Error(w, s.Message(), runtime.HTTPStatusFromCode(s.Code()))
 }
 
-// partly tells that a search did not look at all there is.
-func partly(err error) (*lookup.TooManyError, bool) {
+// isPartial reports whether a search reached the scan limit.
+func isPartial(err error) (*lookup.TooManyError, bool) {
 	var tooMany *lookup.TooManyError
 	return tooMany, errors.As(err, &tooMany)
 }

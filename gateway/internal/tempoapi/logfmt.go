@@ -9,7 +9,7 @@ import (
 
 type tag struct{ key, value string }
 
-// logfmt reads key=value pairs between spaces; a value with spaces is in quotes.
+// logfmt parses space-separated key=value pairs. Values may be quoted.
 func logfmt(text string) ([]tag, error) {
 	var all []tag
 	for {
@@ -28,9 +28,9 @@ func logfmt(text string) ([]tag, error) {
 		value := rest[:end]
 		if quoted, err := strconv.QuotedPrefix(rest); err == nil {
 			end = len(quoted)
-			value, _ = strconv.Unquote(quoted) // QuotedPrefix has looked
+			value, _ = strconv.Unquote(quoted) // validated by QuotedPrefix
 		} else if strings.HasPrefix(rest, `"`) {
-			return nil, fmt.Errorf("%q, want a quote at its end", rest)
+			return nil, fmt.Errorf("%q, want a closing quote", rest)
 		}
 		all, text = append(all, tag{key, value}), rest[end:]
 	}

@@ -26,12 +26,11 @@ import (
 
 const (
 	defaultLimit = 20
-	// defaultSpans is how many of the spans that match are shown of each trace.
+	// defaultSpans is the default number of spans returned per spanset.
 	defaultSpans = 3
 )
 
-// found is an answer to a search.
-type found struct {
+type searchResponse struct {
 	Traces  []row   `json:"traces"`
 	Metrics metrics `json:"metrics"`
 }
@@ -59,7 +58,7 @@ type span struct {
 	Attributes []json.RawMessage `json:"attributes,omitempty"`
 }
 
-// metrics tell how much was looked at. If fewer jobs are completed than there are, older traces were not.
+// metrics reports search progress. Completed < Total means that older traces were not scanned.
 type metrics struct {
 	Traces    int `json:"inspectedTraces,omitempty"`
 	Completed int `json:"completedJobs"`
@@ -68,45 +67,45 @@ type metrics struct {
 
 func (a *API) search(w http.ResponseWriter, r *http.Request) {
 	q := params.Values{Values: r.URL.Query()}
-	narrow := within(&q)
-	narrow.MinDuration, narrow.MaxDuration = length(&q, "minDuration"), length(&q, "maxDuration")
+	prefilter := parseTimeRange(&q)
+	prefilter.MinDuration, prefilter.MaxDuration = parseDuration(&q, "minDuration"), parseDuration(&q, "maxDuration")
 	limit, spans := q.Number("limit", defaultLimit), q.Number("spss", defaultSpans)
 	text := q.Get("q")
 	if text != "" && q.Get("tags") != "" {
-		q.Refuse("tags", "want either it or q")
+		q.Reject("tags", "cannot be combined with q")
 	}
-	var fits func(*assemblyv1.TraceSummary) bool
+	var matches func(*assemblyv1.TraceSummary) bool
 	query, err := traceql.Parse(text)
 	switch {
 	case text == "":
-		fits = tagged(&q, narrow)
+		matches = parseTags(&q, prefilter)
 	case err != nil:
-		q.Refuse("q", "invalid TraceQL query: %v", err)
+		q.Reject("q", "invalid TraceQL query: %v", err)
 	}
 	if err := q.Err(); err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
-	out := found{Traces: []row{}, Metrics: metrics{Completed: 1, Total: 1}}
+	out := searchResponse{Traces: []row{}, Metrics: metrics{Completed: 1, Total: 1}}
 	if text == "" {
-		err = out.byTags(r.Context(), a.Assembly, narrow, fits, limit)
+		err = out.byTags(r.Context(), a.Assembly, prefilter, matches, limit)
 	} else {
-		query.Narrow(narrow)
-		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Narrow: narrow, Trace: query.Trace(), Find: query.Find, Limit: limit}), query, spans)
+		query.Narrow(prefilter)
+		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Trace: query.Trace(), Find: query.Find, Limit: limit}), query, spans)
 	}
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
-	answer(w, out)
+	writeJSON(w, out)
 }
 
-// within gives the range of time that is asked for, in seconds.
-func within(q *params.Values) *assemblyv1.SearchTracesRequest {
+// parseTimeRange parses start and end, in Unix seconds.
+func parseTimeRange(q *params.Values) *assemblyv1.SearchTracesRequest {
 	start, end := q.Unix("start", time.Second, time.Time{}), q.Unix("end", time.Second, time.Time{})
 	out := new(assemblyv1.SearchTracesRequest)
 	if !start.IsZero() && !end.IsZero() && !start.Before(end) {
-		q.Refuse("end", "want a time after start")
+		q.Reject("end", "want a time after start")
 	}
 	if !start.IsZero() {
 		out.StartTime = timestamppb.New(start)
@@ -117,32 +116,32 @@ func within(q *params.Values) *assemblyv1.SearchTracesRequest {
 	return out
 }
 
-func length(q *params.Values, name string) *durationpb.Duration {
+func parseDuration(q *params.Values, name string) *durationpb.Duration {
 	if d := q.Duration(name); d > 0 {
 		return durationpb.New(d)
 	}
 	return nil
 }
 
-// mostSets is how many sets of one trace are answered: by(…) makes as many as there are spans.
-const mostSets = 1000
+// maxSets limits the spansets per trace, since by() can produce one per span.
+const maxSets = 1000
 
-// bySpans takes traces with the spans that match.
-func (f *found) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, most int) error {
+// bySpans collects the results of a TraceQL search.
+func (f *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
 	for hit, err := range hits {
-		if tooMany, is := partly(err); is && tooMany.Found > 0 {
+		if tooMany, ok := isPartial(err); ok && tooMany.Found > 0 {
 			f.Metrics.Total++
 			break
 		}
 		if err != nil {
 			return err
 		}
-		lookup.Untangle(hit.GetTraceResponse)
+		lookup.NormalizeSpanIDs(hit.GetTraceResponse)
 		one := rowOf(hit.GetSummary())
-		for _, found := range hit.Sets[:min(mostSets, len(hit.Sets))] {
-			set := spanSet{Matched: len(found.Spans), Attributes: texts(found.Attributes)}
-			for _, i := range found.Spans[:min(most, len(found.Spans))] {
-				set.Spans = append(set.Spans, shown(&hit.All[i], query))
+		for _, found := range hit.Sets[:min(maxSets, len(hit.Sets))] {
+			set := spanSet{Matched: len(found.Spans), Attributes: marshalAttributes(found.Attributes)}
+			for _, i := range found.Spans[:min(maxSpans, len(found.Spans))] {
+				set.Spans = append(set.Spans, toSpan(&hit.All[i], query))
 			}
 			one.SpanSets = append(one.SpanSets, set)
 		}
@@ -151,23 +150,22 @@ func (f *found) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query
 	return nil
 }
 
-func shown(s *lookup.Span, query *traceql.Query) span {
+func toSpan(s *lookup.Span, query *traceql.Query) span {
 	return span{
 		SpanID: hex.EncodeToString(s.GetSpanId()), Name: s.GetName(),
 		StartNS:    strconv.FormatUint(s.GetStartTimeUnixNano(), 10),
 		DurationNS: strconv.FormatInt(int64(s.Note.GetDuration().AsDuration()), 10),
-		Attributes: texts(query.Shown(s)),
+		Attributes: marshalAttributes(query.Attributes(s)),
 	}
 }
 
-// texts gives attributes in JSON.
-func texts(all []*commonv1.KeyValue) (out []json.RawMessage) {
+func marshalAttributes(all []*commonv1.KeyValue) (out []json.RawMessage) {
 	for _, a := range all {
-		if valueOf(a.GetValue()) == (tagValue{}) { // Grafana fails on a list
+		if valueOf(a.GetValue()) == (tagValue{}) { // Grafana cannot display array values
 			tag := jaeger.TagOf(a)
 			a.Value = textValue(tag.Text())
 		}
-		text, _ := protojson.Marshal(a) // it was decoded from bytes
+		text, _ := protojson.Marshal(a) // cannot fail for a decoded message
 		out = append(out, text)
 	}
 	return out
@@ -180,13 +178,13 @@ func rowOf(t *assemblyv1.TraceSummary) row {
 	}
 }
 
-// byTags takes traces that assembly finds.
-func (f *found) byTags(ctx context.Context, from lookup.Assembly, search *assemblyv1.SearchTracesRequest, fits func(*assemblyv1.TraceSummary) bool, limit int) error {
-	for t, err := range lookup.Rows(ctx, from, search, limit) {
+// byTags collects the results of a tag search.
+func (f *searchResponse) byTags(ctx context.Context, client lookup.Assembly, search *assemblyv1.SearchTracesRequest, matches func(*assemblyv1.TraceSummary) bool, limit int) error {
+	for t, err := range lookup.Summaries(ctx, client, search, limit) {
 		if err != nil {
 			return err
 		}
-		if f.Metrics.Traces++; !fits(t) {
+		if f.Metrics.Traces++; !matches(t) {
 			continue
 		}
 		if f.Traces = append(f.Traces, rowOf(t)); len(f.Traces) == limit {
@@ -196,13 +194,13 @@ func (f *found) byTags(ctx context.Context, from lookup.Assembly, search *assemb
 	return nil
 }
 
-// tagged reads the parameter tags into a search, and gives a test for what assembly does not look for. A tag may be on any span
-// of a trace, each on another one.
-func tagged(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*assemblyv1.TraceSummary) bool {
+// parseTags adds the tags parameter to search and returns a predicate for the tags that assembly
+// cannot filter by. Each tag may match a different span.
+func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*assemblyv1.TraceSummary) bool {
 	var rootName, rootService string
 	tags, err := logfmt(q.Get("tags"))
 	if err != nil {
-		q.Refuse("tags", "%v", err)
+		q.Reject("tags", "%v", err)
 	}
 	for _, t := range tags {
 		switch t.key {
@@ -214,7 +212,7 @@ func tagged(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*asse
 			rootService = t.value
 		case "error", "status", "status.code":
 			if t.value != "error" && t.value != "true" {
-				q.Refuse("tags", "%s=%s, want error", t.key, t.value)
+				q.Reject("tags", "%s=%s, want error", t.key, t.value)
 			}
 			search.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 		default:
@@ -222,7 +220,7 @@ func tagged(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*asse
 		}
 	}
 	if n := len(search.GetAttribute()); n > lookup.MaxAttributes {
-		q.Refuse("tags", "%d attributes, want at most %d", n, lookup.MaxAttributes)
+		q.Reject("tags", "%d attributes, want at most %d", n, lookup.MaxAttributes)
 	}
 	slices.Sort(search.Attribute)
 	return func(t *assemblyv1.TraceSummary) bool {

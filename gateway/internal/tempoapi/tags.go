@@ -17,13 +17,12 @@ import (
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
-// sampled is from how many traces names and values are taken.
-const sampled = 100
+// sampleSize is the number of traces scanned for tag names and values.
+const sampleSize = 100
 
-// attributeScopes are where attributes may be.
 var attributeScopes = []string{"resource", "span", "event", "link", "instrumentation"}
 
-// scope is names of one kind.
+// scope lists the tag names in one scope.
 type scope struct {
 	Name string   `json:"name"`
 	Tags []string `json:"tags"`
@@ -32,7 +31,7 @@ type scope struct {
 func (a *API) tags(w http.ResponseWriter, r *http.Request) {
 	scopes, err := a.scopes(r)
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	names := []string{}
@@ -42,24 +41,24 @@ func (a *API) tags(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	slices.Sort(names)
-	answer(w, map[string]any{"tagNames": slices.Compact(names), "metrics": struct{}{}})
+	writeJSON(w, map[string]any{"tagNames": slices.Compact(names), "metrics": struct{}{}})
 }
 
 func (a *API) tagsV2(w http.ResponseWriter, r *http.Request) {
 	scopes, err := a.scopes(r)
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
-	answer(w, map[string]any{"scopes": scopes, "metrics": struct{}{}})
+	writeJSON(w, map[string]any{"scopes": scopes, "metrics": struct{}{}})
 }
 
-// scopes gives the names of attributes that the newest traces have, and the fields that every span has.
+// scopes returns the attribute names in the newest traces, and the intrinsics.
 func (a *API) scopes(r *http.Request) ([]scope, error) {
 	q := params.Values{Values: r.URL.Query()}
 	wanted, limit := q.Get("scope"), q.Number("limit", math.MaxInt32)
 	if !slices.Contains(append([]string{"", "none", "all", "intrinsic"}, attributeScopes...), wanted) {
-		q.Refuse("scope", "%q, want %s or intrinsic", wanted, strings.Join(attributeScopes, ", "))
+		q.Reject("scope", "%q, want %s or intrinsic", wanted, strings.Join(attributeScopes, ", "))
 	}
 	names := make(map[string]map[string]bool)
 	for _, name := range attributeScopes {
@@ -97,8 +96,9 @@ func (a *API) scopes(r *http.Request) ([]scope, error) {
 	return all, nil
 }
 
-// written reads the query that is given along. One that cannot be read counts as none, for it is sent while it is written.
-func written(q *params.Values) *traceql.Query {
+// optionalQuery parses the q parameter. It ignores syntax errors because Grafana sends the query
+// while the user is typing.
+func optionalQuery(q *params.Values) *traceql.Query {
 	query, err := traceql.Parse(q.Get("q"))
 	if err != nil {
 		return new(traceql.Query)
@@ -106,18 +106,18 @@ func written(q *params.Values) *traceql.Query {
 	return query
 }
 
-// newest gives the spans of the newest traces, of those that match if a query is given along.
+// newest yields the spans of the newest traces, filtered by the optional query.
 func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, error] {
 	return func(yield func(*lookup.Span, error) bool) {
-		narrow := within(q)
+		prefilter := parseTimeRange(q)
 		if err := q.Err(); err != nil {
 			yield(nil, err)
 			return
 		}
-		query := written(q)
-		query.Narrow(narrow)
-		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Narrow: narrow, Trace: query.Trace(), Find: query.Find, Limit: sampled}) {
-			if _, is := partly(err); is {
+		query := optionalQuery(q)
+		query.Narrow(prefilter)
+		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Trace: query.Trace(), Find: query.Find, Limit: sampleSize}) {
+			if _, ok := isPartial(err); ok {
 				return
 			}
 			if err != nil {
@@ -133,72 +133,73 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 	}
 }
 
-// tagValue is a value with the type that a query needs for it.
+// tagValue is a value with its TraceQL type.
 type tagValue struct {
 	Type  string `json:"type"`
 	Value string `json:"value"`
 }
 
-// older gives the fields that have another name in the first version.
-var older = map[string]string{"status.code": "status", "root.name": "rootName", "root.service.name": "rootServiceName", "name": "name", "status": "status"}
+// v1TagNames maps v1 API tag names to TraceQL intrinsics.
+var v1TagNames = map[string]string{"status.code": "status", "root.name": "rootName", "root.service.name": "rootServiceName", "name": "name", "status": "status"}
 
-// tagOf gives the tag of a path that ends with it and /values, or answers with an error. The tag may have slashes, which
-// Grafana does not escape.
+// tagOf extracts the tag from a path ending in TAG/values, or writes an error. Grafana does not
+// escape slashes in the tag.
 func tagOf(w http.ResponseWriter, r *http.Request) (string, bool) {
-	tag, is := strings.CutSuffix(r.PathValue("rest"), "/values")
-	if !is {
-		notServed(w, r)
+	tag, ok := strings.CutSuffix(r.PathValue("rest"), "/values")
+	if !ok {
+		notFound(w, r)
 	}
-	return tag, is
+	return tag, ok
 }
 
 func (a *API) values(w http.ResponseWriter, r *http.Request) {
-	tag, is := tagOf(w, r)
-	if !is {
+	tag, ok := tagOf(w, r)
+	if !ok {
 		return
 	}
-	values, err := a.valuesOf(r, cmp.Or(older[tag], "."+tag))
+	values, err := a.valuesOf(r, cmp.Or(v1TagNames[tag], "."+tag))
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
 	texts := []string{}
 	for _, v := range values {
 		texts = append(texts, v.Value)
 	}
-	answer(w, map[string]any{"tagValues": texts, "metrics": struct{}{}})
+	writeJSON(w, map[string]any{"tagValues": texts, "metrics": struct{}{}})
 }
 
 func (a *API) valuesV2(w http.ResponseWriter, r *http.Request) {
-	tag, is := tagOf(w, r)
-	if !is {
+	tag, ok := tagOf(w, r)
+	if !ok {
 		return
 	}
 	values, err := a.valuesOf(r, tag)
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
-	answer(w, map[string]any{"tagValues": values, "metrics": struct{}{}})
+	writeJSON(w, map[string]any{"tagValues": values, "metrics": struct{}{}})
 }
 
-// valuesOf gives what a field is in the newest traces. Services are given as far as they are known.
+// valuesOf returns a field's values in the newest traces. For service.name it returns all known
+// services.
 func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
 	q := params.Values{Values: r.URL.Query()}
 	limit := q.Number("limit", math.MaxInt32)
-	of, err := traceql.Field(field)
+	get, err := traceql.Field(field)
 	if err != nil {
-		q.Refuse("tag", "%v", err)
+		q.Reject("tag", "%v", err)
 	}
 	all := []tagValue{}
 	known := make(map[tagValue]bool)
-	switch words := traceql.Words(field); {
+	switch words := traceql.Keywords(field); {
 	case len(words) > 0:
 		for _, word := range words {
 			all = append(all, tagValue{"keyword", word})
 		}
 		return all, nil
-	case strings.TrimPrefix(field, "resource") == ".service.name" && written(&q).All() && q.Err() == nil:
+	case strings.TrimPrefix(field, "resource") == ".service.name" && optionalQuery(&q).All() && q.Err() == nil:
 		names, err := lookup.Services(r.Context(), a.Assembly)
 		if err != nil {
 			return nil, err
@@ -211,7 +212,7 @@ func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
 			if err != nil {
 				return nil, err
 			}
-			for _, v := range of(s) {
+			for _, v := range get(s) {
 				known[valueOf(v)] = true
 			}
 		}
@@ -221,7 +222,7 @@ func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
 	return all[:min(len(all), limit)], nil
 }
 
-// valueOf gives a value with its type, nothing for a list.
+// valueOf converts a scalar value. It returns the zero tagValue for other types.
 func valueOf(v *commonv1.AnyValue) tagValue {
 	var kind string
 	switch v.GetValue().(type) {

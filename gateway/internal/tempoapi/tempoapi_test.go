@@ -20,9 +20,9 @@ import (
 	"github.com/triflow/triflow/gateway/internal/assemblytest"
 )
 
-// serve gives an API over two traces and what asks it, with a header Accept.
-func serve(t *testing.T) (*assemblytest.Shelf, func(path, accept string) (int, string)) {
-	s, err := assemblytest.Two()
+// serve returns a fake backend and a function that sends a GET request with an Accept header.
+func serve(t *testing.T) (*assemblytest.Fake, func(path, accept string) (int, string)) {
+	s, err := assemblytest.New()
 	require.NoError(t, err)
 	s.Traces[1].Summary.State, s.Traces[1].Summary.IncompleteReason = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, "1 parent is missing"
 	mux := http.NewServeMux()
@@ -36,30 +36,30 @@ func serve(t *testing.T) (*assemblytest.Shelf, func(path, accept string) (int, s
 	}
 }
 
-func TestGrafanaFindsThatTheDataSourceWorks(t *testing.T) {
-	_, ask := serve(t)
-	code, body := ask("/api/echo", "")
+func TestGrafanaHealthCheck(t *testing.T) {
+	_, get := serve(t)
+	code, body := get("/api/echo", "")
 	require.Equal(t, []any{200, "echo"}, []any{code, body})
-	_, body = ask("/api/status/buildinfo", "")
+	_, body = get("/api/status/buildinfo", "")
 	require.Contains(t, body, `"version":"2.1.0"`)
 }
 
-func TestATraceIsGivenInBothVersionsAndForms(t *testing.T) {
-	_, ask := serve(t)
+func TestGetTraceVersionsAndEncodings(t *testing.T) {
+	_, get := serve(t)
 	spans := func(d *tracev1.TracesData) (n int) {
 		for _, r := range d.GetResourceSpans() {
 			n += len(r.GetScopeSpans()[0].GetSpans())
 		}
 		return n
 	}
-	// As Grafana's backend asks.
-	code, body := ask("/api/traces/abc?start=1767225000&end=1767226000", "application/protobuf")
+	// The request sent by Grafana's backend.
+	code, body := get("/api/traces/abc?start=1767225000&end=1767226000", "application/protobuf")
 	require.Equal(t, http.StatusOK, code)
 	data := new(tracev1.TracesData)
 	require.NoError(t, proto.Unmarshal([]byte(body), data))
 	require.Equal(t, 3, spans(data))
 
-	code, body = ask("/api/v2/traces/abc", "application/protobuf")
+	code, body = get("/api/v2/traces/abc", "application/protobuf")
 	require.Equal(t, http.StatusOK, code)
 	fields := map[protowire.Number][]byte{}
 	for b := []byte(body); len(b) > 0; {
@@ -74,7 +74,7 @@ func TestATraceIsGivenInBothVersionsAndForms(t *testing.T) {
 	require.Equal(t, "1 parent is missing", string(fields[4][1:]))
 
 	var v1 struct{ Batches json.RawMessage }
-	_, body = ask("/api/traces/abc", "application/json")
+	_, body = get("/api/traces/abc", "application/json")
 	require.NoError(t, json.Unmarshal([]byte(body), &v1))
 	require.NoError(t, protojson.Unmarshal([]byte(`{"resourceSpans":`+string(v1.Batches)+"}"), data))
 	require.Equal(t, 3, spans(data))
@@ -82,22 +82,22 @@ func TestATraceIsGivenInBothVersionsAndForms(t *testing.T) {
 		Trace           json.RawMessage
 		Status, Message string
 	}
-	_, body = ask("/api/v2/traces/abc", "")
+	_, body = get("/api/v2/traces/abc", "")
 	require.NoError(t, json.Unmarshal([]byte(body), &v2))
 	require.NoError(t, protojson.Unmarshal(v2.Trace, data))
 	require.Equal(t, []any{3, "PARTIAL", "1 parent is missing"}, []any{spans(data), v2.Status, v2.Message})
-	_, body = ask("/api/v2/traces/"+assemblytest.NewID, "")
+	_, body = get("/api/v2/traces/"+assemblytest.NewID, "")
 	require.NotContains(t, body, "PARTIAL")
 }
 
-// Grafana reads resources, scopes and statuses without looking whether they are there.
-func TestATraceHasAllThatGrafanaReads(t *testing.T) {
-	s, ask := serve(t)
+// Grafana requires resource, scope and status to be present.
+func TestGetTraceFillsOptionalFields(t *testing.T) {
+	s, get := serve(t)
 	resources := s.Traces[0].GetResourceSpans()
 	resources[0].Resource = nil
 	resources[0].ScopeSpans[0].Scope = nil
 	resources[0].ScopeSpans[0].Spans[0].Status = nil
-	_, body := ask("/api/traces/"+assemblytest.NewID, "application/protobuf")
+	_, body := get("/api/traces/"+assemblytest.NewID, "application/protobuf")
 	data := new(tracev1.TracesData)
 	require.NoError(t, proto.Unmarshal([]byte(body), data))
 	got := data.GetResourceSpans()
@@ -113,32 +113,32 @@ func TestATraceHasAllThatGrafanaReads(t *testing.T) {
 
 func search(q string) string { return "/api/search?q=" + url.QueryEscape(q) }
 
-func TestASearchByTraceQLShowsTheSpansThatMatch(t *testing.T) {
-	s, ask := serve(t)
-	// As Grafana's query builder asks.
-	code, body := ask(search(`{resource.service.name="cart" && duration>0.5ms && status=error}`)+"&limit=20&spss=3&start=1767222000&end=1767226000", "")
+func TestTraceQLSearch(t *testing.T) {
+	s, get := serve(t)
+	// The request sent by Grafana's query builder.
+	code, body := get(search(`{resource.service.name="cart" && duration>0.5ms && status=error}`)+"&limit=20&spss=3&start=1767222000&end=1767226000", "")
 	require.Equal(t, http.StatusOK, code, body)
 	require.JSONEq(t, `{"traces":[{"traceID":"`+assemblytest.NewID+`","rootServiceName":"web","rootTraceName":"GET /","startTimeUnixNano":"1767225600000001000","durationMs":4,
 		"spanSets":[{"matched":1,"spans":[{"spanID":"00000000000000a2","name":"add","startTimeUnixNano":"1767225600000002000","durationNanos":"1000000",
 			"attributes":[{"key":"service.name","value":{"stringValue":"cart"}},{"key":"status","value":{"stringValue":"error"}}]}]}]}],
 		"metrics":{"inspectedTraces":1,"completedJobs":1,"totalJobs":1}}`, body)
-	require.Equal(t, "cart", s.Asked.GetService())
-	require.EqualValues(t, 1767222000, s.Asked.GetStartTime().GetSeconds())
+	require.Equal(t, "cart", s.LastSearch.GetService())
+	require.EqualValues(t, 1767222000, s.LastSearch.GetStartTime().GetSeconds())
 
-	_, body = ask(search(`{}`)+"&spss=1", "")
-	var all found
+	_, body = get(search(`{}`)+"&spss=1", "")
+	var all searchResponse
 	require.NoError(t, json.Unmarshal([]byte(body), &all))
 	require.Len(t, all.Traces, 2)
 	require.Equal(t, 3, all.Traces[1].SpanSets[0].Matched)
 	require.Len(t, all.Traces[1].SpanSets[0].Spans, 1)
-	_, body = ask(search(`{name="none"}`), "")
+	_, body = get(search(`{name="none"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 }
 
-func TestEachGroupOfSpansIsASetWithItsMeasure(t *testing.T) {
-	_, ask := serve(t)
-	_, body := ask(search(`{} >> {resource.service.name="cart"} | by(name) | max(duration) >= 1ms`), "")
-	var got found
+func TestSpansetsIncludeGroupAndAggregate(t *testing.T) {
+	_, get := serve(t)
+	_, body := get(search(`{} >> {resource.service.name="cart"} | by(name) | max(duration) >= 1ms`), "")
+	var got searchResponse
 	require.NoError(t, json.Unmarshal([]byte(body), &got))
 	require.Len(t, got.Traces, 2)
 	for i, want := range []string{
@@ -152,43 +152,43 @@ func TestEachGroupOfSpansIsASetWithItsMeasure(t *testing.T) {
 	}
 }
 
-func TestATraceThatIsSearchedByItsIDIsNotLookedForAmongAll(t *testing.T) {
-	s, ask := serve(t)
-	_, body := ask(search(`{trace:id="`+assemblytest.OldID+`" && name="get"}`), "")
+func TestTraceIDFilterSkipsSearch(t *testing.T) {
+	s, get := serve(t)
+	_, body := get(search(`{trace:id="`+assemblytest.OldID+`" && name="get"}`), "")
 	require.Contains(t, body, `{"traces":[{"traceID":"`+assemblytest.OldID)
-	_, body = ask(search(`{trace:id="00000000000000000000000000000077"}`), "")
+	_, body = get(search(`{trace:id="00000000000000000000000000000077"}`), "")
 	require.Contains(t, body, `"traces":[]`)
-	require.Nil(t, s.Asked)
-	_, body = ask(search(`{trace:id="`+assemblytest.OldID+`" || name="add"}`), "")
+	require.Nil(t, s.LastSearch)
+	_, body = get(search(`{trace:id="`+assemblytest.OldID+`" || name="add"}`), "")
 	require.Contains(t, body, assemblytest.NewID)
-	_, body = ask(search(`{trace:id="none"}`), "")
+	_, body = get(search(`{trace:id="none"}`), "")
 	require.Contains(t, body, `"traces":[]`)
 }
 
-func TestAListIsShownAsText(t *testing.T) {
-	s, ask := serve(t)
+func TestArrayAttributeBecomesString(t *testing.T) {
+	s, get := serve(t)
 	list := &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{textValue("sh"), textValue("-c")}}}}
 	resource := s.Traces[0].GetResourceSpans()[0].GetResource()
 	resource.Attributes = append(resource.Attributes, &commonv1.KeyValue{Key: "process.command_args", Value: list})
-	_, body := ask(search(`{resource.process.command_args != nil}`), "")
+	_, body := get(search(`{resource.process.command_args != nil}`), "")
 	require.Contains(t, body, `"attributes":[{"key":"process.command_args","value":{"stringValue":"[\"sh\",\"-c\"]"}}]`)
 }
 
-func TestASearchByTagsIsAssemblys(t *testing.T) {
-	s, ask := serve(t)
-	code, body := ask("/api/search?minDuration=1ms&maxDuration=1s&tags="+url.QueryEscape(`service.name=cart name="GET /" http.method=GET error=true root.service.name=web`), "")
+func TestTagSearch(t *testing.T) {
+	s, get := serve(t)
+	code, body := get("/api/search?minDuration=1ms&maxDuration=1s&tags="+url.QueryEscape(`service.name=cart name="GET /" http.method=GET error=true root.service.name=web`), "")
 	require.Equal(t, http.StatusOK, code, body)
 	require.Contains(t, body, assemblytest.NewID)
 	require.NotContains(t, body, "spanSets")
-	got, err := protojson.Marshal(s.Asked)
+	got, err := protojson.Marshal(s.LastSearch)
 	require.NoError(t, err)
 	require.JSONEq(t, `{"operation":"GET /","minDuration":"0.001s","maxDuration":"1s","status":"STATUS_FILTER_ERROR","attribute":["http.method=GET","service.name=cart"],"pageSize":20}`, string(got))
-	_, body = ask("/api/search?tags=root.name%3Dnone", "")
+	_, body = get("/api/search?tags=root.name%3Dnone", "")
 	require.Contains(t, body, `"traces":[]`)
 }
 
-func TestNamesAndValuesAreThoseOfTheNewestTraces(t *testing.T) {
-	s, ask := serve(t)
+func TestTagNamesAndValues(t *testing.T) {
+	s, get := serve(t)
 	s.Traces[0].GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].Events = []*tracev1.Span_Event{
 		{Name: "start"}, {Name: "retry", Attributes: []*commonv1.KeyValue{{Key: "try", Value: textValue("2")}}},
 	}
@@ -225,48 +225,48 @@ func TestNamesAndValuesAreThoseOfTheNewestTraces(t *testing.T) {
 		"/api/v2/search/tag/event.try/values":                      texts("string", "2"),
 		"/api/v2/search/tag/instrumentation:name/values":           texts(""),
 	} {
-		code, body := ask(path, "")
+		code, body := get(path, "")
 		require.Equal(t, http.StatusOK, code, body)
 		require.JSONEq(t, want, body, path)
 	}
 }
 
-func TestATagMayHaveSlashes(t *testing.T) {
-	s, ask := serve(t)
+func TestTagWithSlashes(t *testing.T) {
+	s, get := serve(t)
 	resource := s.Traces[0].GetResourceSpans()[0].GetResource()
 	resource.Attributes = append(resource.Attributes, &commonv1.KeyValue{Key: "app.kubernetes.io/name", Value: textValue("shop")})
 	for _, path := range []string{
 		"/api/search/tag/app.kubernetes.io/name/values", "/api/v2/search/tag/resource.app.kubernetes.io/name/values",
 		"/api/v2/search/tag/resource.app.kubernetes.io%2Fname/values",
 	} {
-		code, body := ask(path, "")
+		code, body := get(path, "")
 		require.Equal(t, http.StatusOK, code, body)
 		require.Contains(t, body, `"shop"`, path)
 	}
 }
 
-func TestBadInputIsRefusedWithItsName(t *testing.T) {
-	_, ask := serve(t)
+func TestErrorsNameParameter(t *testing.T) {
+	_, get := serve(t)
 	for path, want := range map[string]string{
-		search(`{name="a"} | rate()`):       `q: invalid TraceQL query: character 14: "rate" is not served`,
+		search(`{name="a"} | rate()`):       `q: invalid TraceQL query: character 14: "rate" is not supported`,
 		"/api/search?start=2&end=1":         "end: want a time after start",
 		"/api/search?limit=0&minDuration=x": `minDuration: "x", want a duration`,
 		"/api/search?tags=a":                `tags: "a", want key=value`,
-		"/api/search?tags=a%3D%22b":         `want a quote at its end`,
+		"/api/search?tags=a%3D%22b":         `want a closing quote`,
 		"/api/search?tags=status.code%3Dok": `tags: status.code=ok, want error`,
-		"/api/search?tags=a%3Db&q=%7B%7D":   "tags: want either it or q",
+		"/api/search?tags=a%3Db&q=%7B%7D":   "tags: cannot be combined with q",
 		"/api/search?tags=a%3D1+b%3D1+c%3D1+d%3D1+e%3D1+f%3D1+g%3D1+h%3D1+i%3D1+j%3D1+k%3D1": "tags: 11 attributes, want at most 10",
 		"/api/search/tags?scope=x":              `scope: "x", want resource`,
-		"/api/v2/search/tag/parent.name/values": `tag: character 1: "parent.name" is not served`,
+		"/api/v2/search/tag/parent.name/values": `tag: character 1: "parent.name" is not supported`,
 		"/api/traces/xyz":                       `traceID: "xyz", want up to 32 hex digits`,
-		"/api/v2/traces/1?q=%7B%7D":             "q: a trace is given as a whole",
+		"/api/v2/traces/1?q=%7B%7D":             "q: filtering is not supported for trace lookup",
 	} {
-		code, body := ask(path, "")
+		code, body := get(path, "")
 		require.Equal(t, http.StatusBadRequest, code, path)
 		require.Contains(t, body, want, path)
 	}
 	for _, path := range []string{"/api/traces/77", "/api/v2/traces/77", "/api/metrics/query_range", "/api/search/tag/name", "/api/v2/search/tag/name/value"} {
-		code, body := ask(path, "")
+		code, body := get(path, "")
 		require.Equal(t, http.StatusNotFound, code)
 		require.NotEmpty(t, body)
 	}

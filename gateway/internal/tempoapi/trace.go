@@ -25,13 +25,14 @@ import (
 
 const protobuf = "application/protobuf"
 
-// read gives a trace, or answers with an error. A range of time narrows nothing: a trace is found by its id alone.
+// read returns the requested trace, or writes an error and returns nil. The time range is validated
+// but otherwise ignored.
 func (a *API) read(w http.ResponseWriter, r *http.Request) *assemblyv1.GetTraceResponse {
 	q := params.Values{Values: r.URL.Query()}
 	q.Unix("start", time.Second, time.Time{})
 	q.Unix("end", time.Second, time.Time{})
 	if q.Get("q") != "" {
-		q.Refuse("q", "a trace is given as a whole")
+		q.Reject("q", "filtering is not supported for trace lookup")
 	}
 	err := q.Err()
 	var id string
@@ -43,17 +44,17 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) *assemblyv1.GetTraceR
 		trace, err = a.Assembly.GetTrace(r.Context(), &assemblyv1.GetTraceRequest{TraceId: id})
 	}
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return nil
 	}
-	lookup.Untangle(trace)
-	complete(trace)
+	lookup.NormalizeSpanIDs(trace)
+	fillDefaults(trace)
 	return trace
 }
 
-// complete sets what OTLP may leave out and Grafana reads all the same: it fails on a trace without it, and shows no span of
-// a resource without attributes.
-func complete(t *assemblyv1.GetTraceResponse) {
+// fillDefaults sets optional OTLP fields that Grafana requires. Grafana also hides spans whose
+// resource has no attributes.
+func fillDefaults(t *assemblyv1.GetTraceResponse) {
 	for _, r := range t.GetResourceSpans() {
 		if r.Resource == nil {
 			r.Resource = new(resourcev1.Resource)
@@ -80,7 +81,7 @@ func textValue(text string) *commonv1.AnyValue {
 
 func wantsProtobuf(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), protobuf) }
 
-// trace serves the spans of a trace: as OTLP in protobuf, and in JSON with their list by its older name.
+// trace serves a trace as OTLP protobuf, or as JSON with the legacy "batches" key.
 func (a *API) trace(w http.ResponseWriter, r *http.Request) {
 	t := a.read(w, r)
 	if t == nil {
@@ -89,7 +90,7 @@ func (a *API) trace(w http.ResponseWriter, r *http.Request) {
 	data := &tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}
 	if wantsProtobuf(r) {
 		w.Header().Set("Content-Type", protobuf)
-		b, _ := proto.Marshal(data) // it was decoded from bytes
+		b, _ := proto.Marshal(data) // cannot fail for a decoded message
 		_, _ = w.Write(b)
 		return
 	}
@@ -98,7 +99,7 @@ func (a *API) trace(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(bytes.Replace(text, []byte(`"resourceSpans"`), []byte(`"batches"`), 1))
 }
 
-// traceV2 serves the same with a status: whether it is all of the trace, and what is missing if it is not.
+// traceV2 is like trace but also reports whether and why the trace is partial.
 func (a *API) traceV2(w http.ResponseWriter, r *http.Request) {
 	t := a.read(w, r)
 	if t == nil {
@@ -106,7 +107,7 @@ func (a *API) traceV2(w http.ResponseWriter, r *http.Request) {
 	}
 	data, missing := &tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}, ""
 	if state := t.GetSummary().GetState(); state == assemblyv1.TraceState_TRACE_STATE_OPEN || state == assemblyv1.TraceState_TRACE_STATE_INCOMPLETE {
-		missing = cmp.Or(t.GetSummary().GetIncompleteReason(), "spans may still come")
+		missing = cmp.Or(t.GetSummary().GetIncompleteReason(), "more spans may arrive")
 	}
 	if wantsProtobuf(r) {
 		w.Header().Set("Content-Type", protobuf)

@@ -14,66 +14,66 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// compare reads the value that a field is compared with.
+// compare parses the right-hand side of a comparison.
 func (p *parser) compare(f field, op string) condition {
-	p.take("")
+	p.accept("")
 	at := p.rest
 	want := p.literal()
 	if p.err != nil {
 		return condition{}
 	}
-	_, fits := order(f.sample(), want)
-	value, isWord := want.(word)
+	_, matches := compareValues(f.sample(), want)
+	value, isWord := want.(keyword)
 	switch {
-	case f.made && want != nil && !fits, isWord && (words[value] != f.key || !f.made):
-		p.fail(at, "%v is not what %s can be", want, f.name)
+	case f.isIntrinsic && want != nil && !matches, isWord && (keywords[value] != f.key || !f.isIntrinsic):
+		p.fail(at, "%v is not a valid value for %s", want, f.name)
 	case op == "=~" || op == "!~":
 		text, isText := want.(string)
-		whole, err := regexp.Compile("^(?:" + text + ")$")
+		anchored, err := regexp.Compile("^(?:" + text + ")$")
 		if !isText || err != nil {
 			p.fail(at, "want a regular expression in quotes")
 		}
-		return condition{match: f.is(func(got any) bool {
+		return condition{match: f.matcher(func(got any) bool {
 			text, isText := got.(string)
-			return isText && whole.MatchString(text) == (op == "=~")
+			return isText && anchored.MatchString(text) == (op == "=~")
 		})}
 	case want == nil && op != "=" && op != "!=":
-		p.fail(at, "nil goes with = and != only")
+		p.fail(at, "nil can only be compared with = or !=")
 	case want == nil:
-		return condition{match: func(s *lookup.Span) bool { return (f.of(s) == nil) == (op == "=") }}
+		return condition{match: func(s *lookup.Span) bool { return (f.get(s) == nil) == (op == "=") }}
 	}
-	c := condition{match: f.is(func(got any) bool {
-		order, comparable := order(got, want)
+	c := condition{match: f.matcher(func(got any) bool {
+		order, comparable := compareValues(got, want)
 		return comparable && holds(op, order)
 	})}
-	if f.made && f.key == "trace:id" && op == "=" {
+	if f.isIntrinsic && f.key == "trace:id" && op == "=" {
 		c.trace, _ = want.(string)
 	}
-	if need := needs(f, op, want); need != nil {
-		c.needs = append(c.needs, need)
+	if need := pushdown(f, op, want); need != nil {
+		c.prefilter = append(c.prefilter, need)
 	}
 	return c
 }
 
-// is tells of a span whether its value passes a test; of the values that events or links have, any.
-func (f field) is(test func(any) bool) func(*lookup.Span) bool {
+// matcher returns a span predicate that applies test to the field. Any event or link may match.
+func (f field) matcher(test func(any) bool) func(*lookup.Span) bool {
 	return func(s *lookup.Span) bool {
-		got := f.of(s)
-		if all, are := got.(several); are {
+		got := f.get(s)
+		if all, ok := got.(multiValue); ok {
 			return slices.ContainsFunc(all, test)
 		}
 		return test(got)
 	}
 }
 
-// order compares two values, if they are of one type; numbers are.
-func order(a, b any) (int, bool) {
+// compareValues compares a and b and reports whether their types are comparable.
+func compareValues(a, b any) (int, bool) {
 	switch a := a.(type) {
 	case string:
 		b, same := b.(string)
 		return cmp.Compare(a, b), same
-	case word:
-		b, same := b.(word)
+	case keyword:
+		b, same := b.(keyword)
 		return cmp.Compare(a, b), same
 	case bool:
 		b, same := b.(bool)
@@ -113,29 +113,29 @@ func holds(op string, order int) bool {
 	return order >= 0
 }
 
-// needs gives what assembly can look for, nil if it cannot. It compares attributes as text, which is the same for a small
-// integer and a float that equals it.
-func needs(f field, op string, want any) func(*assemblyv1.SearchTracesRequest) {
+// pushdown returns the equivalent assembly filter, or nil. Assembly compares attributes as text, so
+// among numbers only small integers qualify: they format like the equal float.
+func pushdown(f field, op string, want any) func(*assemblyv1.SearchTracesRequest) {
 	length, isNumber := want.(int64)
 	text, isText := want.(string)
 	_, isFloat := want.(float64)
 	lower, upper := op == ">" || op == ">=" || op == "=", op == "<" || op == "<=" || op == "="
 	switch {
-	case f.made && (f.key == "duration" || f.key == "traceDuration") && isNumber && length > 0 && lower:
+	case f.isIntrinsic && (f.key == "duration" || f.key == "traceDuration") && isNumber && length > 0 && lower:
 		return func(r *assemblyv1.SearchTracesRequest) {
 			r.MinDuration = durationpb.New(max(r.GetMinDuration().AsDuration(), time.Duration(length)))
 		}
-	case f.made && f.key == "traceDuration" && isNumber && length > 0 && upper:
+	case f.isIntrinsic && f.key == "traceDuration" && isNumber && length > 0 && upper:
 		return func(r *assemblyv1.SearchTracesRequest) { r.MaxDuration = durationpb.New(time.Duration(length)) }
 	case op != "=" || want == "":
 		return nil
 	case f.name == "resource.service.name" && isText:
 		return func(r *assemblyv1.SearchTracesRequest) { r.Service = text }
-	case f.made && f.key == "name":
+	case f.isIntrinsic && f.key == "name":
 		return func(r *assemblyv1.SearchTracesRequest) { r.Operation = text }
-	case want == word("error"):
+	case want == keyword("error"):
 		return func(r *assemblyv1.SearchTracesRequest) { r.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR }
-	case !f.kept, isNumber && (length >= 1e6 || length <= -1e6), isFloat:
+	case !f.indexed, isNumber && (length >= 1e6 || length <= -1e6), isFloat:
 		return nil
 	}
 	return func(r *assemblyv1.SearchTracesRequest) {

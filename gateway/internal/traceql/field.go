@@ -14,25 +14,25 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// field is something that a span has, or its resource or trace, or that its events or links have.
+// field is an attribute or intrinsic referenced by a query.
 type field struct {
-	name string
-	key  string // of an attribute; the name of what is none
-	made bool   // it is no attribute
-	kept bool   // assembly finds traces by its values
-	// of gives a string, word, bool, int64 (of what is no attribute: ns), float64, or an *AnyValue for a list; several of them if there
-	// are several events or links; nil for nothing.
-	of func(*lookup.Span) any
+	name        string
+	key         string // attribute key or canonical intrinsic name
+	isIntrinsic bool
+	indexed     bool // assembly can filter by it
+	// get returns a string, keyword, bool, int64 (nanoseconds for intrinsics), float64, *AnyValue
+	// (arrays), multiValue (events and links), or nil if the field is absent.
+	get func(*lookup.Span) any
 }
 
-// several are the values that the events or links of a span have, at least one.
-type several []any
+// multiValue is a non-empty list of values from a span's events or links.
+type multiValue []any
 
-// valuesOf gives what some events or links have.
-func valuesOf[T any](all []T, of func(T) any) any {
-	var values several
+// valuesOf collects the non-nil values of events or links.
+func valuesOf[T any](all []T, get func(T) any) any {
+	var values multiValue
 	for _, one := range all {
-		if v := of(one); v != nil {
+		if v := get(one); v != nil {
 			values = append(values, v)
 		}
 	}
@@ -42,23 +42,23 @@ func valuesOf[T any](all []T, of func(T) any) any {
 	return values
 }
 
-// first gives one value of a span.
+// first returns the first element of a multiValue, or value itself.
 func first(value any) any {
-	if all, are := value.(several); are {
+	if all, ok := value.(multiValue); ok {
 		return all[0]
 	}
 	return value
 }
 
-// intrinsic are the fields that are no attributes.
+// intrinsic maps intrinsic names to their accessors.
 var intrinsic = map[string]func(*lookup.Span) any{
 	"name":          func(s *lookup.Span) any { return s.GetName() },
 	"statusMessage": func(s *lookup.Span) any { return s.GetStatus().GetMessage() },
 	"status": func(s *lookup.Span) any {
-		return word(strings.ToLower(strings.TrimPrefix(s.GetStatus().GetCode().String(), "STATUS_CODE_")))
+		return keyword(strings.ToLower(strings.TrimPrefix(s.GetStatus().GetCode().String(), "STATUS_CODE_")))
 	},
 	"kind": func(s *lookup.Span) any {
-		return word(strings.ToLower(strings.TrimPrefix(s.GetKind().String(), "SPAN_KIND_")))
+		return keyword(strings.ToLower(strings.TrimPrefix(s.GetKind().String(), "SPAN_KIND_")))
 	},
 	"duration":        func(s *lookup.Span) any { return int64(s.Note.GetDuration().AsDuration()) },
 	"traceDuration":   func(s *lookup.Span) any { return int64(s.Trace.GetDuration().AsDuration()) },
@@ -85,21 +85,21 @@ var intrinsic = map[string]func(*lookup.Span) any{
 
 func nameOf(e *tracev1.Span_Event) any { return e.GetName() }
 
-// ids are the fields of which each span or trace has its own value.
+// ids lists the intrinsics that hold span or trace IDs.
 var ids = []string{"span:id", "span:parentID", "trace:id", "link:spanID", "link:traceID"}
 
-// scoped gives the other names of intrinsic fields.
+// scoped maps scoped intrinsic names to canonical ones.
 var scoped = map[string]string{
 	"span:name": "name", "span:status": "status", "span:statusMessage": "statusMessage", "span:kind": "kind", "span:duration": "duration",
 	"trace:duration": "traceDuration", "trace:rootName": "rootName", "trace:rootService": "rootServiceName",
 }
 
-// scopes say where attributes are.
+// scopes maps attribute scopes to their accessors.
 var scopes = map[string]func(s *lookup.Span, key string) any{
-	"span": ofSpan, "resource": ofResource, "event": ofEvents,
+	"span": spanAttribute, "resource": resourceAttribute, "event": eventAttribute,
 	"": func(s *lookup.Span, key string) any {
-		for _, of := range []func(*lookup.Span, string) any{ofSpan, ofResource, ofEvents} {
-			if v := of(s, key); v != nil {
+		for _, get := range []func(*lookup.Span, string) any{spanAttribute, resourceAttribute, eventAttribute} {
+			if v := get(s, key); v != nil {
 				return v
 			}
 		}
@@ -111,33 +111,35 @@ var scopes = map[string]func(s *lookup.Span, key string) any{
 	"instrumentation": func(s *lookup.Span, key string) any { return attribute(s.Scope.GetAttributes(), key) },
 }
 
-func ofSpan(s *lookup.Span, key string) any { return attribute(s.GetAttributes(), key) }
+func spanAttribute(s *lookup.Span, key string) any { return attribute(s.GetAttributes(), key) }
 
-func ofResource(s *lookup.Span, key string) any { return attribute(s.Resource.GetAttributes(), key) }
+func resourceAttribute(s *lookup.Span, key string) any {
+	return attribute(s.Resource.GetAttributes(), key)
+}
 
-func ofEvents(s *lookup.Span, key string) any {
+func eventAttribute(s *lookup.Span, key string) any {
 	return valuesOf(s.GetEvents(), func(e *tracev1.Span_Event) any { return attribute(e.GetAttributes(), key) })
 }
 
-// field reads one, and notes it.
+// field parses a field and records it in p.fields.
 func (p *parser) field() field {
-	p.take("")
+	p.accept("")
 	at := p.rest
 	f := field{name: p.word()}
 	f.key = cmp.Or(scoped[f.name], f.name)
-	f.of = intrinsic[f.key]
+	f.get = intrinsic[f.key]
 	scope, key, _ := strings.Cut(f.name, ".")
 	switch {
-	case f.of != nil:
-		f.made = true
-	case f.name == "event.name": // what OTLP calls so is no attribute
-		f.key, f.made, f.of = "event:name", true, intrinsic["event:name"]
+	case f.get != nil:
+		f.isIntrinsic = true
+	case f.name == "event.name": // the event's name, not an attribute
+		f.key, f.isIntrinsic, f.get = "event:name", true, intrinsic["event:name"]
 	case key == "" || scopes[scope] == nil:
-		p.fail(at, "%q is not served; fields are span.…, resource.…, event.…, link.…, instrumentation.…, .…, %s", f.name, strings.Join(Intrinsic(), ", "))
-		return field{of: func(*lookup.Span) any { return nil }}
+		p.fail(at, "%q is not supported; fields are span.…, resource.…, event.…, link.…, instrumentation.…, .…, %s", f.name, strings.Join(Intrinsic(), ", "))
+		return field{get: func(*lookup.Span) any { return nil }}
 	default:
-		f.key, f.kept = key, scope != "link" && scope != "instrumentation"
-		f.of = func(s *lookup.Span) any { return scopes[scope](s, key) }
+		f.key, f.indexed = key, scope != "link" && scope != "instrumentation"
+		f.get = func(s *lookup.Span) any { return scopes[scope](s, key) }
 	}
 	for _, known := range p.fields {
 		if known.name == f.name {
@@ -148,12 +150,12 @@ func (p *parser) field() field {
 	return f
 }
 
-// sample gives a value of the type that a field has which is no attribute.
+// sample returns a value of an intrinsic's type.
 func (f field) sample() any {
-	return first(f.of(&lookup.Span{Span: &tracev1.Span{Events: make([]*tracev1.Span_Event, 1), Links: make([]*tracev1.Span_Link, 1)}}))
+	return first(f.get(&lookup.Span{Span: &tracev1.Span{Events: make([]*tracev1.Span_Event, 1), Links: make([]*tracev1.Span_Link, 1)}}))
 }
 
-// attribute gives the value of one, nil without it.
+// attribute returns the value for key, or nil.
 func attribute(all []*commonv1.KeyValue, key string) any {
 	for _, a := range all {
 		if a.GetKey() != key {
@@ -174,10 +176,10 @@ func attribute(all []*commonv1.KeyValue, key string) any {
 	return nil
 }
 
-// numbers gives those that some spans have.
-func (f field) numbers(trace []lookup.Span, some []int) (all []float64) {
-	for _, i := range some {
-		switch n := first(f.of(&trace[i])).(type) {
+// numbers returns the field's numeric values in the selected spans.
+func (f field) numbers(trace []lookup.Span, selected []int) (all []float64) {
+	for _, i := range selected {
+		switch n := first(f.get(&trace[i])).(type) {
 		case int64:
 			all = append(all, float64(n))
 		case float64:
@@ -187,26 +189,26 @@ func (f field) numbers(trace []lookup.Span, some []int) (all []float64) {
 	return all
 }
 
-// number gives one that was made of several as OTLP writes it.
+// number converts an aggregate result to an OTLP value.
 func (f field) number(n float64) *commonv1.AnyValue {
-	if whole := int64(n); f.made || float64(whole) == n {
-		return f.written(whole)
+	if integer := int64(n); f.isIntrinsic || float64(integer) == n {
+		return f.toOTLP(integer)
 	}
-	return f.written(n)
+	return f.toOTLP(n)
 }
 
-// written gives a value as OTLP writes it, nil for nothing. Durations are texts.
-func (f field) written(value any) *commonv1.AnyValue {
+// toOTLP converts a value, formatting durations as strings. It returns nil for nil.
+func (f field) toOTLP(value any) *commonv1.AnyValue {
 	switch v := value.(type) {
 	case string:
 		return &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: v}}
-	case word:
+	case keyword:
 		return &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: string(v)}}
 	case bool:
 		return &commonv1.AnyValue{Value: &commonv1.AnyValue_BoolValue{BoolValue: v}}
 	case int64:
-		if f.made {
-			return f.written(time.Duration(v).String())
+		if f.isIntrinsic {
+			return f.toOTLP(time.Duration(v).String())
 		}
 		return &commonv1.AnyValue{Value: &commonv1.AnyValue_IntValue{IntValue: v}}
 	case float64:
@@ -217,20 +219,20 @@ func (f field) written(value any) *commonv1.AnyValue {
 	return nil
 }
 
-// values gives those that a span has, as OTLP writes them. Of durations there is no choice worth listing: they give none.
+// values returns the field's values in s, omitting durations.
 func (f field) values(s *lookup.Span) (all []*commonv1.AnyValue) {
-	got := f.of(s)
-	of, are := got.(several)
-	if !are {
-		of = several{got}
+	got := f.get(s)
+	values, ok := got.(multiValue)
+	if !ok {
+		values = multiValue{got}
 	}
-	for _, v := range of {
-		if _, isNumber := v.(int64); v != nil && !(isNumber && f.made) {
-			all = append(all, f.written(v))
+	for _, v := range values {
+		if _, isNumber := v.(int64); v != nil && !(isNumber && f.isIntrinsic) {
+			all = append(all, f.toOTLP(v))
 		}
 	}
 	return all
 }
 
-// Intrinsic gives the names of the fields that are no attributes, sorted.
+// Intrinsic returns the sorted names of all intrinsics.
 func Intrinsic() []string { return slices.Sorted(maps.Keys(intrinsic)) }

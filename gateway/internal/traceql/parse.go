@@ -1,21 +1,16 @@
-// Package traceql reads TraceQL that asks for spans:
+// Package traceql parses and evaluates TraceQL span queries:
 //
-//	{ resource.service.name = "cart" && (status = error || span.http.response.status_code >= 500) && duration > 1s } | select(span.user)
-//	{ kind = server } >> { event.exception.type = "Timeout" } | by(resource.service.name) | count() > 2
+//	{ resource.service.name = "cart" && duration > 1s } | select(span.user)
+//	{ kind = server } >> { event.exception.type = "Timeout" } | by(name) | count() > 2
 //
-//	field.go      what a span has
-//	compare.go    conditions on it
-//	sets.go       { … }, alone or joined
-//	relation.go   joined by the place in the trace: > >> < << ~, each also with ! and &
-//	pipeline.go   what comes after |: by, coalesce, select, and aggregates with a comparison
+// It supports attributes in all scopes, the fields listed by Intrinsic, structural operators (> >>
+// < << ~ and their ! and & variants), by, coalesce, select and aggregates. An unscoped attribute is
+// looked up on the span, then its resource, then its events.
 //
-// Fields are span.…, resource.…, event.…, link.…, instrumentation.…, .… (of the span, or else of its resource, or else of its
-// events) and those of Intrinsic, some of which have another name with their scope: span:name, trace:duration. They are compared
-// with texts, numbers, durations, true, false, nil and the words of status and kind, as Tempo does it: what is not there or of
-// another type is neither equal nor unequal, a regular expression has to match a text as a whole, of several events or links
-// any may fit, and && binds no more than ||. Lists are not looked into.
-//
-// All else (metrics, arithmetic) is an error, never another answer.
+// Comparisons follow Tempo: a missing value or one of a different type is neither equal nor
+// unequal, regular expressions are anchored, any event or link may match, and && and || have equal
+// precedence. Array elements are not compared. Unsupported syntax, such as metrics and arithmetic,
+// is an error.
 package traceql
 
 import (
@@ -34,22 +29,22 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// Query is what was read; the zero Query asks for every span. Many goroutines may use it.
+// Query is a parsed query. The zero Query matches every span. It is safe for concurrent use.
 type Query struct {
 	stage
-	fields []field // that are named, each once
+	fields []field // distinct referenced fields
 }
 
-// condition is on a span.
+// condition is a span predicate.
 type condition struct {
 	match func(*lookup.Span) bool
-	// needs sets what a trace has that has such a span.
-	needs []func(*assemblyv1.SearchTracesRequest)
-	// trace is the id of the only one that may have such a span; empty if any may.
+	// prefilter adds the assembly filters implied by the predicate.
+	prefilter []func(*assemblyv1.SearchTracesRequest)
+	// trace, if set, is the only trace ID that can match.
 	trace string
 }
 
-// Find gives the spans of a trace that the query asks for, in the sets that it makes of them; nothing if there are none.
+// Find returns the spansets that the query selects from a trace, or nil.
 func (q *Query) Find(trace []lookup.Span) []lookup.Set {
 	all := make([]int, len(trace))
 	for i := range all {
@@ -58,41 +53,41 @@ func (q *Query) Find(trace []lookup.Span) []lookup.Set {
 	return q.apply(trace, []lookup.Set{{Spans: all}})
 }
 
-// All tells that the query asks for every span.
+// All reports whether the query matches every span.
 func (q *Query) All() bool { return q.run == nil }
 
-// Trace gives the id of the only trace that may have what is asked for, nothing if any may.
+// Trace returns the only trace ID that can match, or "" if the query does not restrict it.
 func (q *Query) Trace() string { return q.trace }
 
-// Narrow sets what else a trace has if it has what is asked for.
-func (q *Query) Narrow(r *assemblyv1.SearchTracesRequest) { narrow(r, q.needs) }
+// Narrow adds the filters implied by the query to r.
+func (q *Query) Narrow(r *assemblyv1.SearchTracesRequest) { narrow(r, q.prefilter) }
 
 // maxLength bounds the text of a query, in bytes.
 const maxLength = 16 << 10
 
-// Parse reads a query. Its error tells where in the text, in characters from 1.
+// Parse parses a query. Errors include a 1-based character position.
 func Parse(text string) (*Query, error) {
 	if len(text) > maxLength {
 		return nil, fmt.Errorf("%d bytes, want at most %d", len(text), maxLength)
 	}
 	p := parser{text: text, rest: text}
 	q := &Query{stage: p.pipeline()}
-	if p.take(""); p.rest != "" && !recent.MatchString(p.rest) {
+	if p.accept(""); p.rest != "" && !mostRecentHint.MatchString(p.rest) {
 		p.fail(p.rest, "want an operator and { … }, or | and a stage")
 	}
 	q.fields = p.fields
 	return q, p.err
 }
 
-// parser goes through the text.
+// parser is a recursive descent parser.
 type parser struct {
 	text, rest string
 	fields     []field
-	err        error // the first; nothing is read after it
-	grouped    bool  // there may be as many sets as spans
+	err        error // first error; parsing stops after it
+	grouped    bool  // after by(), there may be one spanset per span
 }
 
-// fail notes what is wrong at the place where at is left of the text.
+// fail records an error at the position where the remaining input is at.
 func (p *parser) fail(at, format string, args ...any) {
 	if p.err == nil {
 		place := utf8.RuneCountInString(p.text[:len(p.text)-len(at)]) + 1
@@ -101,28 +96,28 @@ func (p *parser) fail(at, format string, args ...any) {
 	p.rest = ""
 }
 
-// take skips a token if it is the next.
-func (p *parser) take(token string) bool {
+// accept skips whitespace and consumes token if it is next.
+func (p *parser) accept(token string) bool {
 	p.rest = strings.TrimLeftFunc(p.rest, unicode.IsSpace)
-	rest, is := strings.CutPrefix(p.rest, token)
-	if is {
+	rest, ok := strings.CutPrefix(p.rest, token)
+	if ok {
 		p.rest = rest
 	}
-	return is
+	return ok
 }
 
-// recent is a hint that says what is done anyway.
-var recent = regexp.MustCompile(`^with\s*\(\s*most_recent\s*=\s*true\s*\)\s*$`)
+// mostRecentHint matches a hint that can be ignored because results are always newest first.
+var mostRecentHint = regexp.MustCompile(`^with\s*\(\s*most_recent\s*=\s*true\s*\)\s*$`)
 
-// conditions reads what is joined by && and ||, which bind alike.
+// conditions parses conditions joined by && and ||, which have equal precedence.
 func (p *parser) conditions() condition {
 	c := p.condition()
 	for {
 		switch {
-		case p.take("&&"):
+		case p.accept("&&"):
 			a, b := c, p.condition()
-			c = condition{func(s *lookup.Span) bool { return a.match(s) && b.match(s) }, slices.Concat(a.needs, b.needs), cmp.Or(a.trace, b.trace)}
-		case p.take("||"):
+			c = condition{func(s *lookup.Span) bool { return a.match(s) && b.match(s) }, slices.Concat(a.prefilter, b.prefilter), cmp.Or(a.trace, b.trace)}
+		case p.accept("||"):
 			a, b := c, p.condition()
 			c = condition{match: func(s *lookup.Span) bool { return a.match(s) || b.match(s) }}
 		default:
@@ -132,9 +127,9 @@ func (p *parser) conditions() condition {
 }
 
 func (p *parser) condition() condition {
-	if p.take("(") {
+	if p.accept("(") {
 		c := p.conditions()
-		if !p.take(")") {
+		if !p.accept(")") {
 			p.fail(p.rest, "want &&, || or )")
 		}
 		return c
@@ -147,22 +142,22 @@ func (p *parser) condition() condition {
 	return condition{}
 }
 
-// operator reads one that compares, if it comes next.
+// operator parses an optional comparison operator.
 func (p *parser) operator() string {
 	for _, op := range []string{"=~", "!~", "!=", "<=", ">=", "=", "<", ">"} {
-		if p.take(op) {
+		if p.accept(op) {
 			return op
 		}
 	}
 	return ""
 }
 
-// ends are the characters that no name has, unless it is in quotes.
-const ends = "{}()=~!<>&|^,"
+// delimiters end an unquoted name.
+const delimiters = "{}()=~!<>&|^,"
 
-// word reads a name, parts of which may be in quotes.
+// word parses a name, parts of which may be quoted.
 func (p *parser) word() string {
-	p.take("")
+	p.accept("")
 	var out strings.Builder
 	for p.rest != "" {
 		r, size := utf8.DecodeRuneInString(p.rest)
@@ -170,7 +165,7 @@ func (p *parser) word() string {
 		case r == '"':
 			out.WriteString(p.quoted())
 			continue
-		case unicode.IsSpace(r) || strings.ContainsRune(ends, r):
+		case unicode.IsSpace(r) || strings.ContainsRune(delimiters, r):
 			return out.String()
 		}
 		out.WriteRune(r)
@@ -179,29 +174,29 @@ func (p *parser) word() string {
 	return out.String()
 }
 
-// quoted reads a text in quotes.
+// quoted parses a string literal.
 func (p *parser) quoted() string {
 	quote, err := strconv.QuotedPrefix(p.rest)
 	if err != nil {
-		p.fail(p.rest, "a text that does not end, or with a wrong escape")
+		p.fail(p.rest, "unterminated string or invalid escape")
 	}
-	text, _ := strconv.Unquote(quote) // QuotedPrefix has looked
+	text, _ := strconv.Unquote(quote) // validated by QuotedPrefix
 	p.rest = p.rest[len(quote):]
 	return text
 }
 
-// word is one of the values of status and kind.
-type word string
+// keyword is a status or kind literal.
+type keyword string
 
-// words says whose values they are.
-var words = map[word]string{
+// keywords maps each keyword to its intrinsic.
+var keywords = map[keyword]string{
 	"error": "status", "ok": "status", "unset": "status",
 	"unspecified": "kind", "internal": "kind", "server": "kind", "client": "kind", "producer": "kind", "consumer": "kind",
 }
 
-// literal reads a value. Durations are ns.
+// literal parses a value. Durations are returned in nanoseconds.
 func (p *parser) literal() any {
-	if p.take(""); strings.HasPrefix(p.rest, `"`) || strings.HasPrefix(p.rest, "`") {
+	if p.accept(""); strings.HasPrefix(p.rest, `"`) || strings.HasPrefix(p.rest, "`") {
 		return p.quoted()
 	}
 	at := p.rest
@@ -212,8 +207,8 @@ func (p *parser) literal() any {
 	case "nil":
 		return nil
 	}
-	if words[word(text)] != "" {
-		return word(text)
+	if keywords[keyword(text)] != "" {
+		return keyword(text)
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return n
@@ -223,7 +218,7 @@ func (p *parser) literal() any {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		p.fail(at, "%q, want a text in quotes, a number, a duration such as 20ms, true, false, nil, or a word of status or kind", text)
+		p.fail(at, "%q, want a quoted string, a number, a duration such as 20ms, true, false, nil, a status or a span kind", text)
 	}
 	return int64(d)
 }

@@ -6,127 +6,128 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// relatives tells which spans of a trace stand in a relation to any of some.
-type relatives func(trace []lookup.Span, some []int) []bool
+// relatives marks the spans of a trace that are related to any of the selected spans.
+type relatives func(trace []lookup.Span, selected []int) []bool
 
-// relation is an operator between two sets: right ones are relatives of left ones, and those are inverse relatives of them.
+// relation is a structural operator. forward maps left operands to right ones, and inverse does the
+// opposite.
 type relation struct {
-	op          string
-	of, inverse relatives
+	op               string
+	forward, inverse relatives
 }
 
 var relations = []relation{
 	{">>", descendants, ancestors}, {"<<", ancestors, descendants}, {">", children, parents}, {"<", parents, children}, {"~", siblings, siblings},
 }
 
-// form says which spans an operator leaves.
-type form string
+// modifier is the prefix of a structural operator.
+type modifier string
 
 const (
-	right   form = ""  // those on the right that have a relative on the left
-	without form = "!" // those on the right that have none
-	sides   form = "&" // those on either side that have one on the other
+	plain     modifier = ""  // right spans related to a left span
+	negated   modifier = "!" // right spans not related to any left span
+	bothSides modifier = "&" // related spans from both sides
 )
 
-// relation reads an operator, if one comes next.
-func (p *parser) relation() (*relation, form) {
+// relation parses an optional structural operator.
+func (p *parser) relation() (*relation, modifier) {
 	for i := range relations {
-		for _, f := range []form{right, without, sides} {
-			if p.take(string(f) + relations[i].op) {
+		for _, f := range []modifier{plain, negated, bothSides} {
+			if p.accept(string(f) + relations[i].op) {
 				return &relations[i], f
 			}
 		}
 	}
-	return nil, right
+	return nil, plain
 }
 
-func (r *relation) join(f form) join {
+func (r *relation) join(f modifier) join {
 	return func(trace []lookup.Span, left, right []int) []int {
-		are := r.of(trace, left)
-		found := slices.DeleteFunc(slices.Clone(right), func(i int) bool { return are[i] == (f == without) })
-		if f == sides {
-			are = r.inverse(trace, right)
-			found = merge(trace, found, slices.DeleteFunc(slices.Clone(left), func(i int) bool { return !are[i] }))
+		related := r.forward(trace, left)
+		found := slices.DeleteFunc(slices.Clone(right), func(i int) bool { return related[i] == (f == negated) })
+		if f == bothSides {
+			related = r.inverse(trace, right)
+			found = merge(trace, found, slices.DeleteFunc(slices.Clone(left), func(i int) bool { return !related[i] }))
 		}
 		return found
 	}
 }
 
-// up gives the parent of a span, -1 if there is none. No span is its own ancestor: assembly cuts that.
-func up(trace []lookup.Span, i int) int {
+// parentOf returns the index of a span's parent, or -1. Assembly has already broken any cycles.
+func parentOf(trace []lookup.Span, i int) int {
 	if parent := trace[i].Note.Parent; parent != nil {
 		return int(*parent)
 	}
 	return -1
 }
 
-func parents(trace []lookup.Span, some []int) []bool {
-	are := make([]bool, len(trace))
-	for _, i := range some {
-		if at := up(trace, i); at >= 0 {
-			are[at] = true
+func parents(trace []lookup.Span, selected []int) []bool {
+	related := make([]bool, len(trace))
+	for _, i := range selected {
+		if at := parentOf(trace, i); at >= 0 {
+			related[at] = true
 		}
 	}
-	return are
+	return related
 }
 
-func ancestors(trace []lookup.Span, some []int) []bool {
-	are := make([]bool, len(trace))
-	for _, i := range some {
-		for at := up(trace, i); at >= 0 && !are[at]; at = up(trace, at) {
-			are[at] = true
+func ancestors(trace []lookup.Span, selected []int) []bool {
+	related := make([]bool, len(trace))
+	for _, i := range selected {
+		for at := parentOf(trace, i); at >= 0 && !related[at]; at = parentOf(trace, at) {
+			related[at] = true
 		}
 	}
-	return are
+	return related
 }
 
-func children(trace []lookup.Span, some []int) []bool {
-	are, given := make([]bool, len(trace)), marked(trace, some)
+func children(trace []lookup.Span, selected []int) []bool {
+	related, given := make([]bool, len(trace)), marked(trace, selected)
 	for i := range trace {
-		at := up(trace, i)
-		are[i] = at >= 0 && given[at]
+		at := parentOf(trace, i)
+		related[i] = at >= 0 && given[at]
 	}
-	return are
+	return related
 }
 
-// descendants goes up from each span to the first that is known, and back, so that it comes by each twice.
-func descendants(trace []lookup.Span, some []int) []bool {
-	are, given, known := make([]bool, len(trace)), marked(trace, some), make([]bool, len(trace))
-	var way []int
+// descendants runs in linear time by walking up only as far as the first visited ancestor.
+func descendants(trace []lookup.Span, selected []int) []bool {
+	related, given, known := make([]bool, len(trace)), marked(trace, selected), make([]bool, len(trace))
+	var path []int
 	for i := range trace {
 		at := i
-		for way = way[:0]; at >= 0 && !known[at]; at = up(trace, at) {
-			way, known[at] = append(way, at), true
+		for path = path[:0]; at >= 0 && !known[at]; at = parentOf(trace, at) {
+			path, known[at] = append(path, at), true
 		}
-		below := at >= 0 && (are[at] || given[at])
-		for _, at := range slices.Backward(way) {
-			are[at] = below
+		below := at >= 0 && (related[at] || given[at])
+		for _, at := range slices.Backward(path) {
+			related[at] = below
 			below = below || given[at]
 		}
 	}
-	return are
+	return related
 }
 
-// siblings have the same parent. Those that have none are not.
-func siblings(trace []lookup.Span, some []int) []bool {
-	are, given, under := make([]bool, len(trace)), marked(trace, some), make([]int, len(trace))
-	for _, i := range some {
-		if at := up(trace, i); at >= 0 {
+// siblings marks spans that share a parent with another selected span. Roots have no siblings.
+func siblings(trace []lookup.Span, selected []int) []bool {
+	related, given, under := make([]bool, len(trace)), marked(trace, selected), make([]int, len(trace))
+	for _, i := range selected {
+		if at := parentOf(trace, i); at >= 0 {
 			under[at]++
 		}
 	}
 	for i := range trace {
-		if at := up(trace, i); at >= 0 {
-			are[i] = under[at] > 1 || under[at] == 1 && !given[i]
+		if at := parentOf(trace, i); at >= 0 {
+			related[i] = under[at] > 1 || under[at] == 1 && !given[i]
 		}
 	}
-	return are
+	return related
 }
 
-func marked(trace []lookup.Span, some []int) []bool {
-	are := make([]bool, len(trace))
-	for _, i := range some {
-		are[i] = true
+func marked(trace []lookup.Span, selected []int) []bool {
+	related := make([]bool, len(trace))
+	for _, i := range selected {
+		related[i] = true
 	}
-	return are
+	return related
 }

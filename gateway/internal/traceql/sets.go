@@ -10,12 +10,12 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// stage makes sets of spans out of others, all of one trace.
+// stage transforms the spansets of one trace.
 type stage struct {
-	run func(trace []lookup.Span, in []lookup.Set) []lookup.Set // nil if they stay as they are
-	// needs is what a trace has of which anything is left.
-	needs *assemblyv1.SearchTracesRequest
-	// trace is the id of the only one of which anything may be left; empty if any may.
+	run func(trace []lookup.Span, in []lookup.Set) []lookup.Set // nil is the identity
+	// prefilter is satisfied by every trace for which the stage has output.
+	prefilter *assemblyv1.SearchTracesRequest
+	// trace, if set, is the only trace ID that can match.
 	trace string
 }
 
@@ -26,13 +26,13 @@ func (s stage) apply(trace []lookup.Span, in []lookup.Set) []lookup.Set {
 	return s.run(trace, in)
 }
 
-// spans gives those that are left of a set.
+// spans returns the spans that remain after applying s to one spanset.
 func (s stage) spans(trace []lookup.Span, in lookup.Set) []int {
 	return union(s.apply(trace, []lookup.Set{in}))
 }
 
-// picking is a stage that leaves some spans of each set.
-func picking(pick func(trace []lookup.Span, in lookup.Set) []int) func([]lookup.Span, []lookup.Set) []lookup.Set {
+// filterSets applies pick to each spanset and drops those that become empty.
+func filterSets(pick func(trace []lookup.Span, in lookup.Set) []int) func([]lookup.Span, []lookup.Set) []lookup.Set {
 	return func(trace []lookup.Span, in []lookup.Set) (out []lookup.Set) {
 		for _, set := range in {
 			if set.Spans = pick(trace, set); len(set.Spans) > 0 {
@@ -43,7 +43,8 @@ func picking(pick func(trace []lookup.Span, in lookup.Set) []int) func([]lookup.
 	}
 }
 
-// narrow sets in r what else a trace has. A service goes with the name and the status that are looked for in its spans.
+// narrow merges more into r. Service, operation and status are copied together because assembly
+// applies them to the same service.
 func narrow(r, more *assemblyv1.SearchTracesRequest) {
 	if r.GetService() == "" && r.GetOperation() == "" && r.GetStatus() == assemblyv1.StatusFilter_STATUS_FILTER_UNSPECIFIED {
 		r.Service, r.Operation, r.Status = more.GetService(), more.GetOperation(), more.GetStatus()
@@ -55,34 +56,34 @@ func narrow(r, more *assemblyv1.SearchTracesRequest) {
 		r.MaxDuration = longest
 	}
 	if longest := r.GetMaxDuration(); longest != nil && longest.AsDuration() < r.GetMinDuration().AsDuration() {
-		r.MaxDuration = nil // no trace has both, which is no fault of the query
+		r.MaxDuration = nil // contradictory bounds match nothing but are not an error
 	}
 	r.Attribute = append(r.Attribute, more.GetAttribute()...)
 }
 
-// both gives what a trace has of which a and b leave something each.
+// both returns a stage with the combined prefilters of a and b.
 func both(a, b stage) stage {
-	needs := new(assemblyv1.SearchTracesRequest)
-	narrow(needs, a.needs)
-	narrow(needs, b.needs)
-	return stage{needs: needs, trace: cmp.Or(a.trace, b.trace)}
+	prefilter := new(assemblyv1.SearchTracesRequest)
+	narrow(prefilter, a.prefilter)
+	narrow(prefilter, b.prefilter)
+	return stage{prefilter: prefilter, trace: cmp.Or(a.trace, b.trace)}
 }
 
-// join makes one choice of spans out of two.
+// join is a binary spanset operator.
 type join func(trace []lookup.Span, left, right []int) []int
 
-func (j join) of(a, b stage) func([]lookup.Span, []lookup.Set) []lookup.Set {
-	return picking(func(trace []lookup.Span, in lookup.Set) []int {
+func (j join) apply(a, b stage) func([]lookup.Span, []lookup.Set) []lookup.Set {
+	return filterSets(func(trace []lookup.Span, in lookup.Set) []int {
 		return j(trace, a.spans(trace, in), b.spans(trace, in))
 	})
 }
 
-// sets reads what is joined by && and ||, which bind alike.
+// sets parses spanset expressions joined by && and ||, which have equal precedence.
 func (p *parser) sets() stage {
 	s := p.related()
 	for {
 		switch {
-		case p.take("&&"):
+		case p.accept("&&"):
 			a, b := s, p.related()
 			s = both(a, b)
 			s.run = join(func(trace []lookup.Span, left, right []int) []int {
@@ -90,16 +91,16 @@ func (p *parser) sets() stage {
 					return nil
 				}
 				return merge(trace, left, right)
-			}).of(a, b)
-		case p.take("||"):
-			s = stage{run: join(merge).of(s, p.related())}
+			}).apply(a, b)
+		case p.accept("||"):
+			s = stage{run: join(merge).apply(s, p.related())}
 		default:
 			return s
 		}
 	}
 }
 
-// related reads what is joined by the place of the spans in their trace.
+// related parses spanset expressions joined by structural operators.
 func (p *parser) related() stage {
 	s := p.set()
 	for {
@@ -107,26 +108,26 @@ func (p *parser) related() stage {
 		if r == nil {
 			return s
 		}
-		if p.grouped { // the whole trace is looked at for each set
+		if p.grouped { // would be quadratic: each spanset scans the entire trace
 			p.fail(p.rest, "want coalesce() between by(…) and %s%s", f, r.op)
 		}
 		a, b := s, p.set()
-		if s = both(a, b); f == without { // there may be none on the left
+		if s = both(a, b); f == negated { // the left side may be empty
 			s = b
 		}
-		s.run = r.join(f).of(a, b)
+		s.run = r.join(f).apply(a, b)
 	}
 }
 
-// set reads { … }, or a query in brackets.
+// set parses a spanset filter or a parenthesized pipeline.
 func (p *parser) set() stage {
 	switch {
-	case p.take("{"):
+	case p.accept("{"):
 		return p.filter()
-	case p.take("("):
+	case p.accept("("):
 		before := p.grouped
 		s := p.pipeline()
-		if p.grouped = before; !p.take(")") {
+		if p.grouped = before; !p.accept(")") {
 			p.fail(p.rest, "want an operator, | or )")
 		}
 		return s
@@ -135,20 +136,20 @@ func (p *parser) set() stage {
 	return stage{}
 }
 
-// filter reads the rest of { … }.
+// filter parses a spanset filter after its opening brace.
 func (p *parser) filter() stage {
-	if p.take("}") {
+	if p.accept("}") {
 		return stage{}
 	}
 	c := p.conditions()
-	if !p.take("}") {
+	if !p.accept("}") {
 		p.fail(p.rest, "want &&, || or }")
 	}
-	s := stage{needs: new(assemblyv1.SearchTracesRequest), trace: c.trace}
-	for _, set := range c.needs {
-		set(s.needs)
+	s := stage{prefilter: new(assemblyv1.SearchTracesRequest), trace: c.trace}
+	for _, set := range c.prefilter {
+		set(s.prefilter)
 	}
-	s.run = picking(func(trace []lookup.Span, in lookup.Set) (out []int) {
+	s.run = filterSets(func(trace []lookup.Span, in lookup.Set) (out []int) {
 		for _, i := range in.Spans {
 			if c.match(&trace[i]) {
 				out = append(out, i)
@@ -159,7 +160,7 @@ func (p *parser) filter() stage {
 	return s
 }
 
-// merge gives the spans of both sides, each once and in their order.
+// merge returns the sorted union of left and right.
 func merge(_ []lookup.Span, left, right []int) []int {
 	all := slices.Concat(left, right)
 	slices.Sort(all)
@@ -178,8 +179,8 @@ func union(all []lookup.Set) []int {
 	return merge(nil, out, nil)
 }
 
-// opens tells that { … } comes next, or brackets around some.
-func (p *parser) opens() bool {
-	p.take("")
+// atSpanset reports whether a spanset expression is next.
+func (p *parser) atSpanset() bool {
+	p.accept("")
 	return strings.HasPrefix(p.rest, "{") || strings.HasPrefix(p.rest, "(")
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// family is a trace in which some spans come before their parents, and f has lost its own:
+// testTrace returns this tree plus the orphan f, with some spans listed before their parents:
 //
 //	a ─┬─ b ─┬─ c
 //	   └─ e  └─ d
-func family(t *testing.T) []lookup.Span {
+func testTrace(t *testing.T) []lookup.Span {
 	var trace []lookup.Span
 	for _, s := range []struct {
 		name   string
@@ -50,8 +50,8 @@ func family(t *testing.T) []lookup.Span {
 	return trace
 }
 
-// found writes the names of the spans of each set, and its attributes.
-func found(t *testing.T, text string, trace []lookup.Span) string {
+// evaluate runs a query and formats the span names and attributes of each spanset.
+func evaluate(t *testing.T, text string, trace []lookup.Span) string {
 	q, err := Parse(text)
 	require.NoError(t, err, text)
 	var all []string
@@ -68,15 +68,15 @@ func found(t *testing.T, text string, trace []lookup.Span) string {
 	return strings.Join(all, "; ")
 }
 
-func TestSetsAreJoinedByThePlaceOfTheirSpans(t *testing.T) {
-	trace := family(t)
+func TestStructuralOperators(t *testing.T) {
+	trace := testTrace(t)
 	for text, want := range map[string]string{
 		`{name="a"} > {}`:                              "be",
 		`{name="a"} >> {}`:                             "cdbe",
 		`{name="c"} < {}`:                              "b",
 		`{name="c"} << {}`:                             "ba",
 		`{name="c"} ~ {}`:                              "d",
-		`{} ~ {}`:                                      "cdbe", // those without a parent are nobody's siblings
+		`{} ~ {}`:                                      "cdbe", // roots have no siblings
 		`{name="f"} >> {}`:                             "",
 		`{name="a"} !> {}`:                             "cdaf",
 		`{name="a"} !>> {}`:                            "af",
@@ -89,26 +89,26 @@ func TestSetsAreJoinedByThePlaceOfTheirSpans(t *testing.T) {
 		`{name="c"} &< {name=~"a|b"}`:                  "cb",
 		`{name=~"c|f"} &<< {}`:                         "cba",
 		`{name="c"} &~ {}`:                             "cd",
-		`{name="a"} > {name="b"} > {}`:                 "cd", // from the left
+		`{name="a"} > {name="b"} > {}`:                 "cd", // left-associative
 		`{name="a"} && {name="f"}`:                     "af",
 		`{name="a"} && {name="none"}`:                  "",
 		`{name="a"} || {name="none"}`:                  "a",
-		`{name="a"} || {name="b"} && {name="none"}`:    "", // from the left
+		`{name="a"} || {name="b"} && {name="none"}`:    "", // left-associative
 		`{name="a"} || ({name="b"} && {name="none"})`:  "a",
-		`{name="b"} && {name="a"} > {name="e"}`:        "be", // > binds more
+		`{name="b"} && {name="a"} > {name="e"}`:        "be", // > has higher precedence
 		`({name="a"} || {name="b"}) > {}`:              "cdbe",
 		`({} | count() > 5) && {name="none"}`:          "",
 		`({kind=client} | count() > 2) > {name=~"c"}`:  "c",
 		`{} >> {} | {kind=server}`:                     "c",
-		`{kind=server} | {name="a"} > {name="b"}`:      "", // b is not among those of a server
+		`{kind=server} | {name="a"} > {name="b"}`:      "", // the first stage removes b
 		`{kind=server || name="b"} | {kind=server}>{}`: "b",
 	} {
-		require.Equal(t, want, found(t, text, trace), text)
+		require.Equal(t, want, evaluate(t, text, trace), text)
 	}
 }
 
-func TestSetsAreGroupedAndMeasured(t *testing.T) {
-	trace := family(t)
+func TestGroupingAndAggregates(t *testing.T) {
+	trace := testTrace(t)
 	for text, want := range map[string]string{
 		`{} | count() > 5`:                                 "cdbeaf count()=6",
 		`{} | count() > 6`:                                 "",
@@ -119,17 +119,17 @@ func TestSetsAreGroupedAndMeasured(t *testing.T) {
 		`{} | by(kind) | min(duration) != 0 | count() = 3`: "dbe by(kind)=client min(duration)=10ms count()=3",
 		`{} | by(kind) | by(span.none) | count() > 2`:      "caf by(kind)=server count()=3; dbe by(kind)=client count()=3",
 		`{} | by(kind) | {name!="f"} | coalesce()`:         "cdbea",
-		`{} | sum(span.bytes) >= 7.5`:                      "cdbeaf sum(span.bytes)=7.5", // of those that are numbers
+		`{} | sum(span.bytes) >= 7.5`:                      "cdbeaf sum(span.bytes)=7.5", // non-numeric values are ignored
 		`{kind=server} | avg(span.bytes) > 0`:              "caf avg(span.bytes)=5",
 		`{name="a"} | sum(span.bytes) >= 0`:                "",
 		`count() > 5`:                                      "cdbeaf count()=6",
 		`by(name) | sum(duration) > 30ms`:                  "b by(name)=b sum(duration)=50ms; a by(name)=a sum(duration)=100ms",
 	} {
-		require.Equal(t, want, found(t, text, trace), text)
+		require.Equal(t, want, evaluate(t, text, trace), text)
 	}
 }
 
-func TestALongChainOfSpansIsSearchedAtOnce(t *testing.T) {
+func TestDeepTrace(t *testing.T) {
 	trace := make([]lookup.Span, 50_000)
 	for i := range trace {
 		trace[i] = lookup.Span{Span: new(tracev1.Span), Note: new(assemblyv1.SpanNote)}

@@ -45,7 +45,7 @@ func span(t *testing.T) *lookup.Span {
 	}
 }
 
-func TestASpanIsComparedAsTempoDoes(t *testing.T) {
+func TestComparisons(t *testing.T) {
 	s := span(t)
 	for text, want := range map[string]bool{
 		`{}`:                             true,
@@ -53,10 +53,10 @@ func TestASpanIsComparedAsTempoDoes(t *testing.T) {
 		`{resource.service.name="cart"}`: true,
 		`{ .service.name = "cart" && name = "GET /cart" }`:               true,
 		`{span.service.name="cart"}`:                                     false,
-		`{span.service.name!="x"}`:                                       false, // it has none
+		`{span.service.name!="x"}`:                                       false, // missing attribute
 		`{span.service.name=nil}`:                                        true,
 		`{span.code!=nil}`:                                               true,
-		`{.both="span"}`:                                                 true, // the span's own goes first
+		`{.both="span"}`:                                                 true, // span scope takes precedence
 		`{resource.both="resource"}`:                                     true,
 		`{span.code=500}`:                                                true,
 		`{span.code="500"}`:                                              false,
@@ -67,7 +67,7 @@ func TestASpanIsComparedAsTempoDoes(t *testing.T) {
 		`{span."a b"="x"}`:                                               true,
 		"{name=`GET /cart`}":                                             true,
 		`{name=~"GET.*"}`:                                                true,
-		`{name=~"GET"}`:                                                  false, // as a whole
+		`{name=~"GET"}`:                                                  false, // anchored
 		`{name!~"GET" && name=~"x|GET /cart"}`:                           true,
 		`{span.code=~"500"}`:                                             false,
 		`{status=error && kind=server}`:                                  true,
@@ -83,9 +83,9 @@ func TestASpanIsComparedAsTempoDoes(t *testing.T) {
 		`{status=ok && (name="x" || duration>1s)}`:                       false,
 		`{(status=ok && name="x") || duration>1s}`:                       true,
 		`{status=ok && name="x" || duration>1s}`:                         true,
-		`{duration>1s || status=ok && name="x"}`:                         false, // && binds no more than ||
+		`{duration>1s || status=ok && name="x"}`:                         false, // && and || have equal precedence
 		`{event.exception.type="Timeout" && event.name="exception"}`:     true,
-		`{event:name="start" && event:name="exception"}`:                 true, // each on any event
+		`{event:name="start" && event:name="exception"}`:                 true, // different events may match
 		`{event.name="retry" || event.exception.type!="Timeout"}`:        false,
 		`{event.try>1 && event.try<2 && .exception.type=~"Time.*"}`:      true,
 		`{event.none=nil && event.try!=nil}`:                             true,
@@ -104,7 +104,7 @@ func TestASpanIsComparedAsTempoDoes(t *testing.T) {
 	}
 }
 
-func TestAssemblyIsAskedForWhatATraceMustHave(t *testing.T) {
+func TestPrefilter(t *testing.T) {
 	for text, want := range map[string]string{
 		`{resource.service.name="cart" && name="add" && status=error && duration>1s && duration>=500ms}`: `{"service":"cart","operation":"add","minDuration":"1s","status":"STATUS_FILTER_ERROR"}`,
 		`{traceDuration<2s && span.code=500 && span.beta=true && .user="a=b"}`:                           `{"maxDuration":"2s","attribute":["code=500","beta=true","user=a=b"]}`,
@@ -128,7 +128,7 @@ func TestAssemblyIsAskedForWhatATraceMustHave(t *testing.T) {
 	}
 }
 
-func TestOfTwoBoundsOnATraceTheNarrowerIsAskedFor(t *testing.T) {
+func TestNarrowKeepsTighterBounds(t *testing.T) {
 	r := &assemblyv1.SearchTracesRequest{MinDuration: durationpb.New(3 * time.Second), MaxDuration: durationpb.New(4 * time.Second)}
 	q, err := Parse(`{traceDuration>2s && traceDuration<9s}`)
 	require.NoError(t, err)
@@ -136,34 +136,34 @@ func TestOfTwoBoundsOnATraceTheNarrowerIsAskedFor(t *testing.T) {
 	require.Equal(t, []time.Duration{3 * time.Second, 4 * time.Second}, []time.Duration{r.GetMinDuration().AsDuration(), r.GetMaxDuration().AsDuration()})
 }
 
-func TestWhatIsNamedIsShown(t *testing.T) {
+func TestReferencedAttributes(t *testing.T) {
 	q, err := Parse(`{status=error && name="GET /cart" && .both!="x" && span.code>1 && event.name!="x"} | select(resource.service.name, span.none, span.ratio)`)
 	require.NoError(t, err)
-	got, err := protojson.Marshal(&resourcev1.Resource{Attributes: q.Shown(span(t))})
+	got, err := protojson.Marshal(&resourcev1.Resource{Attributes: q.Attributes(span(t))})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"attributes":[{"key":"status","value":{"stringValue":"error"}},{"key":"both","value":{"stringValue":"span"}},
 		{"key":"code","value":{"intValue":"500"}},{"key":"event:name","value":{"arrayValue":{"values":[{"stringValue":"start"},{"stringValue":"exception"}]}}},
 		{"key":"service.name","value":{"stringValue":"cart"}},{"key":"ratio","value":{"doubleValue":0.5}}]}`, string(got))
 }
 
-func TestWhatIsNotServedIsRefusedWithItsPlace(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                                     `character 1: "" is not served; there are { … }, by(field)`,
-		`cart`:                                 `character 1: "cart" is not served`,
-		`{name="é" && }`:                       `character 14: "" is not served; fields are`,
+		``:                                     `character 1: "" is not supported; valid stages are { … }, by(field)`,
+		`cart`:                                 `character 1: "cart" is not supported`,
+		`{name="é" && }`:                       `character 14: "" is not supported; fields are`,
 		`{name="a"`:                            "character 10: want &&, || or }",
-		`{name="a}`:                            "character 7: a text that does not end",
+		`{name="a}`:                            "character 7: unterminated string",
 		`{name}`:                               "character 6: want one of =",
-		`{name=a}`:                             `character 7: "a", want a text in quotes`,
-		`{name=5}`:                             "character 7: 5 is not what name can be",
-		`{event:name=5}`:                       "character 13: 5 is not what event:name can be",
-		`{status="error"}`:                     "error is not what status can be",
-		`{status=server}`:                      "server is not what status can be",
-		`{span.x=error}`:                       "error is not what span.x can be",
-		`{duration>"1s"}`:                      "1s is not what duration can be",
-		`{span.x>nil}`:                         "nil goes with = and != only",
+		`{name=a}`:                             `character 7: "a", want a quoted string`,
+		`{name=5}`:                             "character 7: 5 is not a valid value for name",
+		`{event:name=5}`:                       "character 13: 5 is not a valid value for event:name",
+		`{status="error"}`:                     "error is not a valid value for status",
+		`{status=server}`:                      "server is not a valid value for status",
+		`{span.x=error}`:                       "error is not a valid value for span.x",
+		`{duration>"1s"}`:                      "1s is not a valid value for duration",
+		`{span.x>nil}`:                         "nil can only be compared with = or !=",
 		`{name=~"("}`:                          "want a regular expression",
-		`{parent.x="x"}`:                       `character 2: "parent.x" is not served`,
+		`{parent.x="x"}`:                       `character 2: "parent.x" is not supported`,
 		`{(name="a"}`:                          "want &&, || or )",
 		`{duration * 2 > 1s}`:                  "character 11: want one of = != < <= > >= =~ !~ after duration",
 		`{name="a"} && name="b"`:               "character 15: want { … }",
@@ -172,16 +172,16 @@ func TestWhatIsNotServedIsRefusedWithItsPlace(t *testing.T) {
 		`{name="a"} | count() + 1 > 2`:         "character 22: want one of = != < <= > >= after count(…)",
 		`{name="a"} | count > 2`:               "character 20: want (",
 		`{name="a"} | count() > "2"`:           "character 24: want a number or a duration",
-		`{name="a"} | count(name) > 2`:         "character 14: count has 1 fields; there are { … }",
-		`{name="a"} | avg(name) > 2`:           "character 14: name has no numbers",
-		`{name="a"} | avg(size) > 2`:           `character 18: "size" is not served`,
+		`{name="a"} | count(name) > 2`:         "character 14: count has 1 arguments; valid stages are { … }",
+		`{name="a"} | avg(name) > 2`:           "character 14: name is not numeric",
+		`{name="a"} | avg(size) > 2`:           `character 18: "size" is not supported`,
 		`{name="a"} | select(name`:             "want , or )",
 		`{} | by(span:id) | {} >> {}`:          "character 25: want coalesce() between by(…) and >>",
-		`{name="a"} | by()`:                    "character 14: by has 0 fields",
-		`{name="a"} | rate()`:                  `character 14: "rate" is not served; there are { … }`,
-		`{name="a"} | rate() by (name)`:        `character 14: "rate" is not served`,
-		"{" + strings.Repeat("(", maxLength-1): `"" is not served`,
-		strings.Repeat("(", maxLength):         `"" is not served`,
+		`{name="a"} | by()`:                    "character 14: by has 0 arguments",
+		`{name="a"} | rate()`:                  `character 14: "rate" is not supported; valid stages are { … }`,
+		`{name="a"} | rate() by (name)`:        `character 14: "rate" is not supported`,
+		"{" + strings.Repeat("(", maxLength-1): `"" is not supported`,
+		strings.Repeat("(", maxLength):         `"" is not supported`,
 		strings.Repeat("{", 1+maxLength):       "16385 bytes, want at most 16384",
 	} {
 		_, err := Parse(text)
@@ -189,7 +189,7 @@ func TestWhatIsNotServedIsRefusedWithItsPlace(t *testing.T) {
 	}
 }
 
-func FuzzAnyTextIsReadOrRefused(f *testing.F) {
+func FuzzParse(f *testing.F) {
 	f.Add(`{ resource.service.name = "cart" && (status = error || span."a b" >= 5.5) && duration > 1s } | select(.x)`)
 	f.Add("{`x`!=nil}with(most_recent=true)")
 	f.Add(`({event.x="a"} &>> {link.y!=nil}) || {} !~ {} | by(.z) | avg(duration) >= 1.5s | coalesce() | count() < 3`)
@@ -200,7 +200,7 @@ func FuzzAnyTextIsReadOrRefused(f *testing.F) {
 		}
 		s := lookup.Span{Span: new(tracev1.Span), Note: new(assemblyv1.SpanNote)}
 		q.Find([]lookup.Span{s})
-		q.Shown(&s)
+		q.Attributes(&s)
 		q.Narrow(new(assemblyv1.SearchTracesRequest))
 	})
 }

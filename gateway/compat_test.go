@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAFileForJaegersPageMayBeLargerThanOtherRequestsAndNotEndless(t *testing.T) {
+func TestJaegerUploadSizeLimit(t *testing.T) {
 	base, _ := start(t, nil)
 	for spaces, want := range map[int]int{5 << 20: http.StatusOK, 16 << 20: http.StatusRequestEntityTooLarge} {
 		code, body := call(t, http.MethodPost, base+"/jaeger/api/transform", strings.Repeat(" ", spaces)+`{"resourceSpans":[]}`)

@@ -14,8 +14,8 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// read gives the messages that are written as JSON.
-func read[M proto.Message](t *testing.T, texts ...string) (all []M) {
+// parseMessages unmarshals JSON messages.
+func parseMessages[M proto.Message](t *testing.T, texts ...string) (all []M) {
 	t.Helper()
 	for _, text := range texts {
 		var kind M
@@ -26,15 +26,15 @@ func read[M proto.Message](t *testing.T, texts ...string) (all []M) {
 	return all
 }
 
-func requireJoined[M proto.Message](t *testing.T, join func([]M) M, want string, parts ...string) {
+func requireMerged[M proto.Message](t *testing.T, merge func([]M) M, want string, parts ...string) {
 	t.Helper()
-	wanted := read[M](t, want)[0]
-	got := join(read[M](t, parts...))
+	wanted := parseMessages[M](t, want)[0]
+	got := merge(parseMessages[M](t, parts...))
 	require.True(t, proto.Equal(wanted, got), "want %v\ngot  %v", wanted, got)
 }
 
-// something is a value of each kind that is not the zero one.
-var something = map[protoreflect.Kind]protoreflect.Value{
+// nonZero holds a non-zero value of each kind.
+var nonZero = map[protoreflect.Kind]protoreflect.Value{
 	protoreflect.BoolKind:   protoreflect.ValueOfBool(true),
 	protoreflect.EnumKind:   protoreflect.ValueOfEnum(1),
 	protoreflect.Int32Kind:  protoreflect.ValueOfInt32(1),
@@ -46,7 +46,7 @@ var something = map[protoreflect.Kind]protoreflect.Value{
 	protoreflect.BytesKind:  protoreflect.ValueOfBytes([]byte("a")),
 }
 
-// fill sets every field of m, and of what is in it.
+// fill recursively sets every field of m.
 func fill(m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -54,67 +54,69 @@ func fill(m protoreflect.Message) {
 		case f.IsList() && f.Message() != nil:
 			fill(m.Mutable(f).List().AppendMutable().Message())
 		case f.IsList():
-			m.Mutable(f).List().Append(something[f.Kind()])
+			m.Mutable(f).List().Append(nonZero[f.Kind()])
 		case f.Message() != nil:
 			fill(m.Mutable(f).Message())
 		default:
-			m.Set(f, something[f.Kind()])
+			m.Set(f, nonZero[f.Kind()])
 		}
 	}
 }
 
-// empty names the fields that are not set in m, and in what is in it.
-func empty(m protoreflect.Message) (all []protoreflect.Name) {
+// unsetFields recursively lists the unset fields of m.
+func unsetFields(m protoreflect.Message) (all []protoreflect.Name) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		switch f := fields.Get(i); {
 		case !m.Has(f):
 			all = append(all, f.Name())
 		case f.IsList() && f.Message() != nil:
-			all = append(all, empty(m.Get(f).List().Get(0).Message())...)
+			all = append(all, unsetFields(m.Get(f).List().Get(0).Message())...)
 		case f.Message() != nil:
-			all = append(all, empty(m.Get(f).Message())...)
+			all = append(all, unsetFields(m.Get(f).Message())...)
 		}
 	}
 	return all
 }
 
-func requireWhole[M proto.Message](t *testing.T, join func([]M) M, but ...protoreflect.Name) {
+func requireAllFieldsSet[M proto.Message](t *testing.T, merge func([]M) M, except ...protoreflect.Name) {
 	t.Helper()
-	parts := read[M](t, "{}", "{}")
+	parts := parseMessages[M](t, "{}", "{}")
 	for _, p := range parts {
 		fill(p.ProtoReflect())
 	}
-	require.ElementsMatch(t, but, empty(join(parts).ProtoReflect()))
+	require.ElementsMatch(t, except, unsetFields(merge(parts).ProtoReflect()))
 }
 
-func TestNoFieldIsLostWhereAnswersAreJoined(t *testing.T) {
+func TestMergePreservesAllFields(t *testing.T) {
 	coverage := &ingestionv1.Coverage{Collectors: 2, Silent: []string{"a"}}
-	requireWhole(t, func(p []*ingestionv1.GetLedgerResponse) *ingestionv1.GetLedgerResponse { return ledger(p, coverage) })
-	requireWhole(t, func(p []*ingestionv1.ListQualityResponse) *ingestionv1.ListQualityResponse {
-		return quality(p, coverage)
+	requireAllFieldsSet(t, func(p []*ingestionv1.GetLedgerResponse) *ingestionv1.GetLedgerResponse {
+		return mergeLedgers(p, coverage)
 	})
-	requireWhole(t, func(p []*ingestionv1.ListTenantsResponse) *ingestionv1.ListTenantsResponse {
-		return tenants(p, coverage)
+	requireAllFieldsSet(t, func(p []*ingestionv1.ListQualityResponse) *ingestionv1.ListQualityResponse {
+		return mergeServiceQuality(p, coverage)
 	})
-	requireWhole(t, func(p []*ingestionv1.ListDestinationsResponse) *ingestionv1.ListDestinationsResponse {
-		return destinations(p, coverage)
+	requireAllFieldsSet(t, func(p []*ingestionv1.ListTenantsResponse) *ingestionv1.ListTenantsResponse {
+		return mergeTenants(p, coverage)
 	})
-	requireWhole(t, func(p []*ingestionv1.GetDataFlowResponse) *ingestionv1.GetDataFlowResponse {
-		return dataFlow(p, coverage)
+	requireAllFieldsSet(t, func(p []*ingestionv1.ListDestinationsResponse) *ingestionv1.ListDestinationsResponse {
+		return mergeDestinations(p, coverage)
 	})
-	requireWhole(t, func(p []*ingestionv1.FlowEdge) *ingestionv1.FlowEdge {
+	requireAllFieldsSet(t, func(p []*ingestionv1.GetDataFlowResponse) *ingestionv1.GetDataFlowResponse {
+		return mergeDataFlows(p, coverage)
+	})
+	requireAllFieldsSet(t, func(p []*ingestionv1.FlowEdge) *ingestionv1.FlowEdge {
 		for _, e := range p {
 			e.Whole = false
 		}
-		return edges(p)[0]
+		return mergeEdges(p)[0]
 	}, "whole")
-	requireWhole(t, sender)
-	requireWhole(t, fault)
+	requireAllFieldsSet(t, mergeSender)
+	requireAllFieldsSet(t, mergeFault)
 }
 
-func TestRowsOfOneSenderAreOne(t *testing.T) {
-	requireJoined(t, sender, `{
+func TestMergeSender(t *testing.T) {
+	requireMerged(t, mergeSender, `{
 		"signal": 1, "tenant": "acme", "service": "cart", "address": "10.0.0.7", "firstTime": "2026-01-01T00:00:01Z", "lastTime": "2026-01-01T00:00:09Z",
 		"batches": 6, "accepted": 390, "ahead": 3, "refused": [{"reason": "rate", "items": 8}, {"reason": "span_id", "items": 2}],
 		"sample": {"time": "2026-01-01T00:00:08Z", "reason": "rate"},
@@ -131,24 +133,24 @@ func TestRowsOfOneSenderAreOne(t *testing.T) {
 	}`)
 }
 
-func TestAFaultThatSeveralFoundIsOneWithTheLatestText(t *testing.T) {
-	requireJoined(t, fault, `{"class": 2, "kind": "gap", "subject": "acme/cart", "signal": 1, "firstTime": "2026-01-01T00:00:01Z",
+func TestMergeFaultKeepsLatestText(t *testing.T) {
+	requireMerged(t, mergeFault, `{"class": 2, "kind": "gap", "subject": "acme/cart", "signal": 1, "firstTime": "2026-01-01T00:00:01Z",
 		"lastTime": "2026-01-01T00:00:05Z", "count": 7, "items": 30, "text": "later"}`,
 		`{"class": 2, "kind": "gap", "subject": "acme/cart", "signal": 1, "firstTime": "2026-01-01T00:00:01Z", "lastTime": "2026-01-01T00:00:04Z", "count": 5, "items": 10, "text": "sooner"}`,
 		`{"class": 2, "kind": "gap", "subject": "acme/cart", "signal": 1, "firstTime": "2026-01-01T00:00:02Z", "lastTime": "2026-01-01T00:00:05Z", "count": 2, "items": 20, "text": "later"}`)
 }
 
-func TestAnEndpointIsShownAsWhoIsWorstOffSeesIt(t *testing.T) {
-	one := func(parts []*ingestionv1.Destination) *ingestionv1.Destination {
-		answers := make([]*ingestionv1.ListDestinationsResponse, len(parts))
+func TestMergeEndpointKeepsWorstState(t *testing.T) {
+	merge := func(parts []*ingestionv1.Destination) *ingestionv1.Destination {
+		responses := make([]*ingestionv1.ListDestinationsResponse, len(parts))
 		for i, p := range parts {
-			answers[i] = &ingestionv1.ListDestinationsResponse{Destinations: []*ingestionv1.Destination{p}}
+			responses[i] = &ingestionv1.ListDestinationsResponse{Destinations: []*ingestionv1.Destination{p}}
 		}
-		out := destinations(answers, nil).GetDestinations()
+		out := mergeDestinations(responses, nil).GetDestinations()
 		require.Len(t, out, 1)
 		return out[0]
 	}
-	requireJoined(t, one, `{"name": "archive", "signal": 2, "done": 30, "behindItems": 6, "dropped": 1, "endpoints": [
+	requireMerged(t, merge, `{"name": "archive", "signal": 2, "done": 30, "behindItems": 6, "dropped": 1, "endpoints": [
 		{"address": "x:1", "healthy": false, "breaker": 2, "lastError": "refused", "changedTime": "2026-01-01T00:00:01Z", "inFlight": 3, "sent": 40, "failed": 9, "latency": "0.175s"},
 		{"address": "y:1", "priority": 1, "healthy": true, "breaker": 3, "sent": 2}
 	]}`, `{"name": "archive", "signal": 2, "done": 10, "behindItems": 6, "endpoints": [
@@ -160,11 +162,11 @@ func TestAnEndpointIsShownAsWhoIsWorstOffSeesIt(t *testing.T) {
 	]}`)
 }
 
-func TestWhatEachCollectorKnowsWhollyIsNotAdded(t *testing.T) {
-	one := func(parts []*ingestionv1.GetDataFlowResponse) *ingestionv1.GetDataFlowResponse {
-		return dataFlow(parts, nil)
+func TestClusterWideEdgesAreNotSummed(t *testing.T) {
+	merge := func(parts []*ingestionv1.GetDataFlowResponse) *ingestionv1.GetDataFlowResponse {
+		return mergeDataFlows(parts, nil)
 	}
-	requireJoined(t, one, `{
+	requireMerged(t, merge, `{
 		"nodes": [{"id": "sink/assembly", "role": 2}, {"id": "assembly/kept", "role": 3}, {"id": "producer/cart", "role": 1}],
 		"edges": [{"from": "received", "to": "sink/assembly", "items": 30, "bytes": 300, "itemsPerSecond": 3, "bytesPerSecond": 30},
 			{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "whole": true}]
@@ -178,44 +180,44 @@ func TestWhatEachCollectorKnowsWhollyIsNotAdded(t *testing.T) {
 	}`, `{"edges": [{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "whole": true}]}`)
 }
 
-func TestTheBusiestOfAllComeFirst(t *testing.T) {
-	got := tenants(read[*ingestionv1.ListTenantsResponse](t,
+func TestTenantsSortedByVolume(t *testing.T) {
+	got := mergeTenants(parseMessages[*ingestionv1.ListTenantsResponse](t,
 		`{"tenants": [{"name": "a", "recentBytes": 5, "itemsPerSecond": 7}, {"name": "b", "recentBytes": 4}], "together": true}`,
 		`{"tenants": [{"name": "b", "recentBytes": 2}, {"name": "c", "accepted": 1}, {"name": "a", "itemsPerSecond": 7}]}`,
 	), nil)
-	want := read[*ingestionv1.ListTenantsResponse](t, `{"tenants": [
+	want := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"tenants": [
 		{"name": "b", "recentBytes": 6}, {"name": "a", "recentBytes": 5, "itemsPerSecond": 7}, {"name": "c", "accepted": 1}]}`)[0]
 	require.True(t, proto.Equal(want, got), "%v", got)
-	all := read[*ingestionv1.ListTenantsResponse](t, `{"together": true}`, `{"together": true}`)
-	require.True(t, tenants(all, nil).GetTogether())
+	all := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"together": true}`, `{"together": true}`)
+	require.True(t, mergeTenants(all, nil).GetTogether())
 }
 
-func TestWhoPagesSeesEachRowOnceThoughAllMove(t *testing.T) {
+func TestPaginationSurvivesReordering(t *testing.T) {
 	q := &ingestionv1.ListFaultsRequest{PageSize: 2}
 	key := func(row string) string { return row }
 	var seen string
 	for _, rows := range []string{"abcdef", "fbadce", "gecabdf", "efgabcd"} {
-		r, err := readerOf(q)
+		r, err := newPager(q)
 		require.NoError(t, err)
-		shown, token := next(r, strings.Split(rows, ""), key)
-		seen += strings.Join(shown, "")
+		page, token := nextPage(r, strings.Split(rows, ""), key)
+		seen += strings.Join(page, "")
 		q.PageToken = token
 	}
 	require.Equal(t, "abfdgec", seen)
 	require.Empty(t, q.GetPageToken())
 }
 
-func TestATokenOfOneCollectorIsNoneOfAll(t *testing.T) {
+func TestRejectsSingleInstanceToken(t *testing.T) {
 	q := &ingestionv1.ListSendersRequest{}
-	for _, cursor := range []string{"3.100", "1234", sight + "abc"} {
+	for _, cursor := range []string{"3.100", "1234", cursorPrefix + "abc"} {
 		q.PageToken = pagination.Encode(q, cursor)
-		_, err := readerOf(q)
-		require.ErrorContains(t, err, "want the first page again", cursor)
+		_, err := newPager(q)
+		require.ErrorContains(t, err, "request the first page again", cursor)
 	}
 }
 
-func TestAMeanOfTimesKeepsTheirUnit(t *testing.T) {
-	got := lag(read[*ingestionv1.Sender](t, `{"lag": {"p50": "1.5s", "p99": "3s", "items": 1}}`, `{"lag": {}}`, `{}`), (*ingestionv1.Sender).GetLag)
+func TestMergeLagIgnoresEmptyParts(t *testing.T) {
+	got := mergeLag(parseMessages[*ingestionv1.Sender](t, `{"lag": {"p50": "1.5s", "p99": "3s", "items": 1}}`, `{"lag": {}}`, `{}`), (*ingestionv1.Sender).GetLag)
 	require.Equal(t, 1500*time.Millisecond, got.GetP50().AsDuration())
-	require.Nil(t, lag(read[*ingestionv1.Sender](t, `{"lag": {}}`, `{}`), (*ingestionv1.Sender).GetLag))
+	require.Nil(t, mergeLag(parseMessages[*ingestionv1.Sender](t, `{"lag": {}}`, `{}`), (*ingestionv1.Sender).GetLag))
 }

@@ -16,13 +16,13 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
-func TestAStreamBeyondTheBoundIsRefusedUntilAnotherOneEnds(t *testing.T) {
+func TestStreamLimit(t *testing.T) {
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
-	all := newStreams()
+	all := newStreamLimiter()
 	defer all.close()
-	client := gatewayv1.NewLiveServiceClient(all.over(newOwn(nil, &pubsub.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
-	first, leave := context.WithCancel(t.Context())
+	client := gatewayv1.NewLiveServiceClient(all.wrap(newLocalConns(nil, &pubsub.Bus{}, i)[gatewayv1.LiveService_ServiceDesc.ServiceName]))
+	first, cancel := context.WithCancel(t.Context())
 	for n := range maxStreams {
 		ctx := t.Context()
 		if n == 0 {
@@ -33,7 +33,7 @@ func TestAStreamBeyondTheBoundIsRefusedUntilAnotherOneEnds(t *testing.T) {
 	}
 	_, err = client.Watch(t.Context(), &gatewayv1.WatchRequest{})
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
-	leave()
+	cancel()
 	require.Eventually(t, func() bool {
 		_, err := client.Watch(t.Context(), &gatewayv1.WatchRequest{})
 		return err == nil

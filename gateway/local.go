@@ -12,18 +12,17 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
-// resyncEvery is how often a watcher is told to read again although nothing was heard: what changes in another
-// process without word of it (without Redis) is then seen late, not never.
-const resyncEvery = 5 * time.Second
+// resyncInterval is how often watchers are told to reload. It bounds staleness when notifications
+// from other processes are unavailable, as without Redis.
+const resyncInterval = 5 * time.Second
 
-// Kinds of change that the bus may tell of; any other makes watchers read all again.
+// Kinds of pubsub.Change. Any other kind triggers a resync.
 const (
 	ChangedIncident    = "incident"
 	ChangedRemediation = "remediation"
 )
 
-// kind gives a change of the bus the contract's name.
-func kind(c pubsub.Change) gatewayv1.ChangeKind {
+func changeKind(c pubsub.Change) gatewayv1.ChangeKind {
 	switch c.Kind {
 	case ChangedIncident:
 		return gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT
@@ -34,18 +33,18 @@ func kind(c pubsub.Change) gatewayv1.ChangeKind {
 	}
 }
 
-// own is what the gateway itself answers: the settings and live changes.
-type own struct {
+// localServer implements ConfigService and LiveService.
+type localServer struct {
 	gatewayv1.UnimplementedConfigServiceServer
 	gatewayv1.UnimplementedLiveServiceServer
 	settings []*gatewayv1.Setting
 	changes  Watcher
 }
 
-// newOwn gives the connections to it, by service.
-func newOwn(settings []*gatewayv1.Setting, changes Watcher, watch *rpc.Interceptors) map[string]grpc.ClientConnInterface {
-	o := &own{settings: settings, changes: changes}
-	local := rpc.NewLocal(watch, time.Second)
+// newLocalConns returns in-process connections to a localServer, keyed by service name.
+func newLocalConns(settings []*gatewayv1.Setting, changes Watcher, interceptors *rpc.Interceptors) map[string]grpc.ClientConnInterface {
+	o := &localServer{settings: settings, changes: changes}
+	local := rpc.NewLocal(interceptors, time.Second)
 	gatewayv1.RegisterConfigServiceServer(local, o)
 	gatewayv1.RegisterLiveServiceServer(local, o)
 	return map[string]grpc.ClientConnInterface{
@@ -54,17 +53,17 @@ func newOwn(settings []*gatewayv1.Setting, changes Watcher, watch *rpc.Intercept
 	}
 }
 
-// GetConfig lists every setting with its value in force.
-func (o *own) GetConfig(context.Context, *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
+// GetConfig returns the active configuration.
+func (o *localServer) GetConfig(context.Context, *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
 	return &gatewayv1.GetConfigResponse{Settings: o.settings}, nil
 }
 
-// Watch sends RESYNC at the start and from time to time, and each change in between.
-func (o *own) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
+// Watch sends every change, and RESYNC initially and periodically.
+func (o *localServer) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	changes := o.changes.Watch(ctx)
-	resync := time.NewTicker(resyncEvery)
+	resync := time.NewTicker(resyncInterval)
 	defer resync.Stop()
 	event := &gatewayv1.WatchResponse{Kind: gatewayv1.ChangeKind_CHANGE_KIND_RESYNC}
 	for {
@@ -80,7 +79,7 @@ func (o *own) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer
 			if !open {
 				return status.FromContextError(ctx.Err()).Err()
 			}
-			event = &gatewayv1.WatchResponse{Kind: kind(c), Id: c.ID}
+			event = &gatewayv1.WatchResponse{Kind: changeKind(c), Id: c.ID}
 		}
 	}
 }

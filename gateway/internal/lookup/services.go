@@ -16,13 +16,13 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
-// Counted is how far back assembly counts services, operations and calls.
-const Counted = time.Hour
+// StatsRetention is how long assembly retains service, operation and edge statistics.
+const StatsRetention = time.Hour
 
-// Services gives the names of those that sent spans in the last hour, or are in the newest traces, sorted.
-func Services(ctx context.Context, from Assembly) ([]string, error) {
+// Services returns the sorted names of services seen in the last hour or in the newest traces.
+func Services(ctx context.Context, client Assembly) ([]string, error) {
 	known := make(map[string]bool)
-	active, err := from.ListServices(ctx, &assemblyv1.ListServicesRequest{Window: durationpb.New(Counted)})
+	active, err := client.ListServices(ctx, &assemblyv1.ListServicesRequest{Window: durationpb.New(StatsRetention)})
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func Services(ctx context.Context, from Assembly) ([]string, error) {
 			known[s.GetName()] = true
 		}
 	}
-	newest, err := from.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{PageSize: maxPage})
+	newest, err := client.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{PageSize: maxPage})
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func Services(ctx context.Context, from Assembly) ([]string, error) {
 	return slices.Sorted(maps.Keys(known)), nil
 }
 
-// TraceID gives an id in full that may have fewer digits.
+// TraceID validates a hex trace ID and pads it to 32 digits.
 func TraceID(field, text string) (string, error) {
 	t, err := id.ParseTrace(strings.Repeat("0", max(0, 32-len(text))) + text)
 	if err != nil {

@@ -21,14 +21,15 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 )
 
-// gate decides at the call of a method who may do what, behind all that leads there: REST, Connect, gRPC, gRPC-Web and the APIs of
-// other tools. However a path is written, it comes to a method, and the method needs a role.
-type gate struct {
-	control *auth.Control
-	needed  map[string]auth.Role // by procedure; nobody may call one that is not here
+// authorizer checks roles per RPC method rather than per URL, so that every protocol and every
+// spelling of a path is subject to the same check.
+type authorizer struct {
+	control  *auth.Control
+	required map[string]auth.Role // by procedure; unlisted procedures are denied
 }
 
-// methodRoles follows the contracts: what is bound to GET changes nothing (RFC 9110 §9.2.1).
+// methodRoles derives the required roles from the HTTP bindings: methods bound to GET are read-only
+// (RFC 9110 §9.2.1).
 func methodRoles() map[string]auth.Role {
 	roles := make(map[string]auth.Role)
 	for _, s := range services() {
@@ -42,7 +43,7 @@ func methodRoles() map[string]auth.Role {
 			}
 		}
 	}
-	for _, m := range []string{ // behind Prometheus's API
+	for _, m := range []string{ // used by the Prometheus API
 		anomalyv1.SeriesService_Query_FullMethodName, anomalyv1.SeriesService_QueryRange_FullMethodName,
 		anomalyv1.SeriesService_ListSeries_FullMethodName, anomalyv1.SeriesService_ListLabelNames_FullMethodName,
 		anomalyv1.SeriesService_ListLabelValues_FullMethodName, anomalyv1.SeriesService_ListMetadata_FullMethodName,
@@ -53,12 +54,12 @@ func methodRoles() map[string]auth.Role {
 	return roles
 }
 
-// procedure is the path of a method in gRPC.
+// procedure returns the gRPC path of m.
 func procedure(m protoreflect.MethodDescriptor) string {
 	return "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
 }
 
-// isGet tells whether all bindings of a method are to GET.
+// isGet reports whether all HTTP bindings of m use GET.
 func isGet(m protoreflect.MethodDescriptor) bool {
 	rule, _ := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule)
 	for _, more := range rule.GetAdditionalBindings() {
@@ -69,44 +70,44 @@ func isGet(m protoreflect.MethodDescriptor) bool {
 	return rule.GetGet() != ""
 }
 
-// guarded is the connection to a service for callers who may not do everything.
-type guarded struct {
+// authorizedConn checks the caller's role before each call.
+type authorizedConn struct {
 	grpc.ClientConnInterface
-	gate
+	authorizer
 }
 
 // Invoke implements grpc.ClientConnInterface.
-func (g guarded) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if err := g.control.Permit(ctx, auth.From(ctx), g.needed[method]); err != nil {
+func (g authorizedConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	if err := g.control.Permit(ctx, auth.From(ctx), g.required[method]); err != nil {
 		return err
 	}
 	return g.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 }
 
 // NewStream implements grpc.ClientConnInterface.
-func (g guarded) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if err := g.control.Permit(ctx, auth.From(ctx), g.needed[method]); err != nil {
+func (g authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	if err := g.control.Permit(ctx, auth.From(ctx), g.required[method]); err != nil {
 		return nil, err
 	}
 	return g.ClientConnInterface.NewStream(ctx, d, method, opts...)
 }
 
-// getCaller says who calls.
 func getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
 	caller := auth.From(ctx)
 	return &gatewayv1.GetCallerResponse{Name: caller.Name, Role: caller.Role.String()}, nil
 }
 
-// public are the patterns of what anybody may have: the page, which asks for a token itself, and whether the gateway is well.
-func public(pattern string) bool {
+// isPublic reports whether a route is served without authentication: the web UI's static files and
+// the health checks.
+func isPublic(pattern string) bool {
 	return slices.Contains([]string{"/", "/healthz", "/readyz"}, pattern)
 }
 
-// identified serves what is not public to who may read at least.
-func identified(mux *http.ServeMux, control *auth.Control) http.Handler {
+// authenticate requires at least the read role for every non-public route.
+func authenticate(mux *http.ServeMux, control *auth.Control) http.Handler {
 	rpcErrors := connect.NewErrorWriter(connect.WithRequireConnectProtocolHeader())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, pattern := mux.Handler(r); public(pattern) {
+		if _, pattern := mux.Handler(r); isPublic(pattern) {
 			mux.ServeHTTP(w, r)
 			return
 		}
@@ -115,7 +116,7 @@ func identified(mux *http.ServeMux, control *auth.Control) http.Handler {
 			err = control.Permit(r.Context(), caller, auth.Read)
 		}
 		if err == nil {
-			r.Header.Del("Authorization") // what is behind the gateway gets the caller, and the token nowhere to leak
+			r.Header.Del("Authorization") // do not leak the token to backends
 			mux.ServeHTTP(w, r.WithContext(auth.With(r.Context(), caller)))
 			return
 		}
@@ -124,10 +125,10 @@ func identified(mux *http.ServeMux, control *auth.Control) http.Handler {
 			w.Header().Set("WWW-Authenticate", auth.Challenge)
 		}
 		if rpcErrors.IsSupported(r) {
-			_ = rpcErrors.Write(w, r, asConnect(err))
+			_ = rpcErrors.Write(w, r, toConnectError(err))
 			return
 		}
-		body, _ := protojson.Marshal(s.Proto()) // a status always can be
+		body, _ := protojson.Marshal(s.Proto()) // marshaling a status cannot fail
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(runtime.HTTPStatusFromCode(s.Code()))
 		_, _ = w.Write(body)

@@ -9,11 +9,12 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 )
 
-// Shown gives what the query names and a span has, but for its name and durations, which are shown anyway.
-func (q *Query) Shown(s *lookup.Span) []*commonv1.KeyValue {
+// Attributes returns the span's values for the fields referenced by the query. Name and durations
+// are omitted because results always include them.
+func (q *Query) Attributes(s *lookup.Span) []*commonv1.KeyValue {
 	var all []*commonv1.KeyValue
 	for _, f := range q.fields {
-		if f.made && f.key == "name" {
+		if f.isIntrinsic && f.key == "name" {
 			continue
 		}
 		switch values := f.values(s); len(values) {
@@ -28,24 +29,24 @@ func (q *Query) Shown(s *lookup.Span) []*commonv1.KeyValue {
 	return all
 }
 
-// Field reads the name of one, and gives what a span has there. Of ids there is no choice worth listing: they give nothing.
+// Field parses a field name and returns its accessor for tag completion. ID fields yield no values.
 func Field(name string) (func(*lookup.Span) []*commonv1.AnyValue, error) {
 	p := parser{text: name, rest: name}
 	f := p.field()
 	if p.rest != "" {
-		p.fail(p.rest, "want a field alone")
+		p.fail(p.rest, "unexpected text after the field name")
 	}
-	if f.made && slices.Contains(ids, f.key) {
+	if f.isIntrinsic && slices.Contains(ids, f.key) {
 		return func(*lookup.Span) []*commonv1.AnyValue { return nil }, p.err
 	}
 	return f.values, p.err
 }
 
-// Words gives what status or kind can be, sorted; nothing for other fields.
-func Words(field string) []string {
+// Keywords returns the sorted values of status or kind, or nil for other fields.
+func Keywords(field string) []string {
 	var all []string
-	for w, of := range words {
-		if of == cmp.Or(scoped[field], field) {
+	for w, owner := range keywords {
+		if owner == cmp.Or(scoped[field], field) {
 			all = append(all, string(w))
 		}
 	}

@@ -37,8 +37,8 @@ import (
 // tokens by role.
 var tokens = map[string]string{"send": "send-0123456789abcdef", "read": "read-0123456789abcdef", "operate": "operate-0123456789abcdef"}
 
-// startGuarded runs a gateway that wants tokens.
-func startGuarded(t *testing.T) (base string) {
+// startWithAuth starts a gateway that requires tokens.
+func startWithAuth(t *testing.T) (base string) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority.Write(t, path, []byte("tokens: [{name: s, role: send, tenant: a, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
 	control, err := auth.New(auth.Config{File: path}, auth.Deps{
@@ -53,10 +53,9 @@ func startGuarded(t *testing.T) (base string) {
 	return base
 }
 
-// binding is a path of REST with a body that is read.
 type binding struct{ method, path string }
 
-// bindings are all of a method.
+// bindings returns the REST bindings of m with path variables filled in.
 func bindings(m protoreflect.MethodDescriptor) (all []binding) {
 	rule, _ := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule)
 	if rule == nil {
@@ -75,8 +74,8 @@ func bindings(m protoreflect.MethodDescriptor) (all []binding) {
 	return all
 }
 
-// contracts are all methods of Triflow's contracts.
-func contracts() (all []protoreflect.MethodDescriptor) {
+// allMethods returns every method of Triflow's protobuf API.
+func allMethods() (all []protoreflect.MethodDescriptor) {
 	protoregistry.GlobalFiles.RangeFiles(func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
 			if strings.HasPrefix(string(f.Package()), "triflow.") {
@@ -90,14 +89,14 @@ func contracts() (all []protoreflect.MethodDescriptor) {
 	return all
 }
 
-// changing are the methods that need the role operate. Who adds one to the contracts says so here.
-var changing = []string{
+// mutatingMethods lists the methods that require the operate role. Add new ones here.
+var mutatingMethods = []string{
 	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "RollbackDocument", "UpdateDocument", "UpdatePolicySet", "UpdateTrial", "UpdateVoters",
 }
 
-func ask(t *testing.T, method, url, token string, header map[string]string) int {
+func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel() // of those that go on
+	defer cancel() // ends streaming responses
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader("{}"))
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
@@ -114,26 +113,26 @@ func ask(t *testing.T, method, url, token string, header map[string]string) int 
 	return resp.StatusCode
 }
 
-func TestEveryMethodNeedsItsRoleOverEveryProtocol(t *testing.T) {
-	base := startGuarded(t)
+func TestEveryMethodRequiresRole(t *testing.T) {
+	base := startWithAuth(t)
 	conn, err := grpc.NewClient(strings.TrimPrefix(base, "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
 	var found []string
 	served := 0
-	for _, m := range contracts() {
+	for _, m := range allMethods() {
 		paths := bindings(m)
 		if len(paths) == 0 {
 			continue
 		}
 		served++
-		operate := slices.Contains(changing, string(m.Name()))
+		operate := slices.Contains(mutatingMethods, string(m.Name()))
 		if operate {
 			found = append(found, string(m.Name()))
 		}
 		procedure := "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
 		for role, token := range map[string]string{"": "", "unknown": "unknown-0123456789abcdef", "send": tokens["send"], "read": tokens["read"], "operate": tokens["operate"]} {
-			want := codes.OK // or whatever the service says
+			want := codes.OK // any code other than an auth error
 			switch {
 			case role == "" || role == "unknown":
 				want = codes.Unauthenticated
@@ -148,10 +147,10 @@ func TestEveryMethodNeedsItsRoleOverEveryProtocol(t *testing.T) {
 			}
 			overHTTP := map[int]codes.Code{http.StatusUnauthorized: codes.Unauthenticated, http.StatusForbidden: codes.PermissionDenied}
 			for _, b := range paths {
-				same(overHTTP[ask(t, b.method, base+b.path, token, nil)], b.method+" "+b.path)
+				same(overHTTP[requestStatus(t, b.method, base+b.path, token, nil)], b.method+" "+b.path)
 			}
 			if !m.IsStreamingServer() {
-				same(overHTTP[ask(t, http.MethodPost, base+procedure, token, nil)], "Connect")
+				same(overHTTP[requestStatus(t, http.MethodPost, base+procedure, token, nil)], "Connect")
 			}
 			ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token), time.Minute)
 			stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, procedure)
@@ -164,56 +163,56 @@ func TestEveryMethodNeedsItsRoleOverEveryProtocol(t *testing.T) {
 	}
 	require.Greater(t, served, 40)
 	slices.Sort(found)
-	require.Equal(t, changing, found)
+	require.Equal(t, mutatingMethods, found)
 }
 
-func TestNoRouteIsOpenButThePageAndItsHealth(t *testing.T) {
-	base := startGuarded(t)
+func TestOnlyUIAndHealthArePublic(t *testing.T) {
+	base := startWithAuth(t)
 	for _, open := range []string{"/", "/traces/x", "/assets/app-1.js", "/healthz", "/readyz"} {
-		require.Equal(t, http.StatusOK, ask(t, http.MethodGet, base+open, "", nil), open)
+		require.Equal(t, http.StatusOK, requestStatus(t, http.MethodGet, base+open, "", nil), open)
 	}
 	for _, path := range []string{
 		"/metrics", "/openapi.json", "/api/", "/api/v1/config", "/api/traces?service=a", "/jaeger/", "/jaeger/api/services", "/jaeger/api/v3/services", "/tempo/", "/tempo/api/echo",
 		"/tempo/api/search", "/prometheus/", "/prometheus/api/v1/query?query=up", "/prometheus/api/v1/status/buildinfo", "/prometheus/api/v1/rules",
 	} {
-		require.Equal(t, http.StatusUnauthorized, ask(t, http.MethodGet, base+path, "", nil), path)
-		require.Equal(t, http.StatusForbidden, ask(t, http.MethodGet, base+path, tokens["send"], nil), path)
-		require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, ask(t, http.MethodGet, base+path, tokens["read"], nil), path)
+		require.Equal(t, http.StatusUnauthorized, requestStatus(t, http.MethodGet, base+path, "", nil), path)
+		require.Equal(t, http.StatusForbidden, requestStatus(t, http.MethodGet, base+path, tokens["send"], nil), path)
+		require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, requestStatus(t, http.MethodGet, base+path, tokens["read"], nil), path)
 	}
 	for _, m := range []string{"GetServices", "GetOperations", "GetDependencies", "GetTrace", "FindTraces", "FindTraceSummaries"} {
-		require.Equal(t, http.StatusUnauthorized, ask(t, http.MethodPost, base+"/jaeger.api_v3.QueryService/"+m, "", nil), m)
+		require.Equal(t, http.StatusUnauthorized, requestStatus(t, http.MethodPost, base+"/jaeger.api_v3.QueryService/"+m, "", nil), m)
 	}
 }
 
-func TestAnotherSpellingOfAPathLetsNobodyIn(t *testing.T) {
-	base := startGuarded(t)
+func TestNonCanonicalPathsRequireAuth(t *testing.T) {
+	base := startWithAuth(t)
 	closed := []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed}
-	moved := []int{http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect} // where it is asked for again
+	moved := []int{http.StatusMovedPermanently, http.StatusTemporaryRedirect, http.StatusPermanentRedirect} // the redirect target is checked again
 	for _, path := range []string{
 		"//api/v1/config", "/api//v1/config", "/./api/v1/config", "/x/../api/v1/config", "/healthz/../api/v1/config", "/%2e%2e/api/v1/config", "/healthz/%2e%2e/api/v1/config", "/%61pi/v1/config", "/api%2Fv1%2Fconfig", "/api/v1/config/",
 		"/api/v1/config;x", "/api/v1/%63onfig", "/assets/..%2f..%2fapi/v1/config", "//healthz/../metrics", "/metrics/", "/%6detrics",
 	} {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(base, "http://"))
 		require.NoError(t, err)
-		_, err = conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")) // as it is
+		_, err = conn.Write([]byte("GET " + path + " HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")) // avoids client-side normalization
 		require.NoError(t, err)
-		var answer bytes.Buffer
-		_, err = answer.ReadFrom(conn)
+		var response bytes.Buffer
+		_, err = response.ReadFrom(conn)
 		require.NoError(t, err)
 		require.NoError(t, conn.Close())
-		if strings.Contains(answer.String(), "<title>Triflow</title>") {
-			continue // the page
+		if strings.Contains(response.String(), "<title>Triflow</title>") {
+			continue // the web UI is public
 		}
-		code, err := strconv.Atoi(answer.String()[len("HTTP/1.1 "):][:3])
+		code, err := strconv.Atoi(response.String()[len("HTTP/1.1 "):][:3])
 		require.NoError(t, err)
-		require.Contains(t, slices.Concat(closed, moved), code, "%s: %s", path, answer.String())
+		require.Contains(t, slices.Concat(closed, moved), code, "%s: %s", path, response.String())
 	}
 	documents := base + "/api/v1/documents/x"
 	for _, header := range []map[string]string{
 		{"X-HTTP-Method-Override": http.MethodDelete, "Content-Type": "application/x-www-form-urlencoded"}, {"X-Original-URL": "/"}, {"Grpc-Metadata-Authorization": "Bearer " + tokens["operate"]},
 	} {
-		require.Contains(t, closed, ask(t, http.MethodPost, documents, tokens["read"], header))
-		require.Contains(t, closed, ask(t, http.MethodPut, documents, tokens["read"], header))
+		require.Contains(t, closed, requestStatus(t, http.MethodPost, documents, tokens["read"], header))
+		require.Contains(t, closed, requestStatus(t, http.MethodPut, documents, tokens["read"], header))
 	}
 	for _, kind := range []string{"application/grpc", "application/grpc-web", "application/grpc-web-text", "application/connect+proto", "application/proto"} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, base+"/triflow.sampling.v1.DocumentService/DeleteDocument", http.NoBody)
@@ -226,15 +225,15 @@ func TestAnotherSpellingOfAPathLetsNobodyIn(t *testing.T) {
 	}
 }
 
-func TestACallerIsToldWhoHeIs(t *testing.T) {
-	conn, err := grpc.NewClient(strings.TrimPrefix(startGuarded(t), "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+func TestGetCaller(t *testing.T) {
+	conn, err := grpc.NewClient(strings.TrimPrefix(startWithAuth(t), "http://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
-	who := gatewayv1.NewCallerServiceClient(conn)
-	got, err := who.GetCaller(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+tokens["operate"]), &gatewayv1.GetCallerRequest{})
+	client := gatewayv1.NewCallerServiceClient(conn)
+	got, err := client.GetCaller(metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+tokens["operate"]), &gatewayv1.GetCallerRequest{})
 	require.NoError(t, err)
 	require.Equal(t, "o", got.GetName())
 	require.Equal(t, "operate", got.GetRole())
-	_, err = who.GetCaller(t.Context(), &gatewayv1.GetCallerRequest{})
+	_, err = client.GetCaller(t.Context(), &gatewayv1.GetCallerRequest{})
 	require.Equal(t, codes.Unauthenticated, status.Code(err))
 }

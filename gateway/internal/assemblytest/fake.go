@@ -1,4 +1,4 @@
-// Package assemblytest is an assembly for tests: it keeps a few traces, and finds them all whatever is asked, one on a page.
+// Package assemblytest provides a fake assembly client for tests.
 package assemblytest
 
 import (
@@ -20,17 +20,17 @@ import (
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
-// Shelf keeps traces, the newest first. It answers as the client of assembly does.
-type Shelf struct {
+// Fake serves a fixed list of traces, newest first.
+type Fake struct {
 	Traces []*assemblyv1.GetTraceResponse
 	Edges  []*assemblyv1.Edge
-	// Asked is the last search.
-	Asked *assemblyv1.SearchTracesRequest
+	// LastSearch is the most recent search request.
+	LastSearch *assemblyv1.SearchTracesRequest
 }
 
-// of keeps traces in Jaeger's JSON, each with a root as its first span.
-func of(traces ...string) (*Shelf, error) {
-	s := new(Shelf)
+// fromJaegerJSON parses traces whose first span is the root.
+func fromJaegerJSON(traces ...string) (*Fake, error) {
+	s := new(Fake)
 	for _, text := range traces {
 		data, err := jaeger.Read([]byte("[" + text + "]"))
 		if err != nil {
@@ -41,7 +41,7 @@ func of(traces ...string) (*Shelf, error) {
 	return s, nil
 }
 
-// The ids of the traces of Two, the second with few digits.
+// IDs of the traces returned by New. OldID has leading zeros.
 const (
 	NewID = "5b8efff798038103d269b633813fc60c"
 	OldID = "00000000000000000000000000000abc"
@@ -65,11 +65,11 @@ const (
  "startTime":1767225500000003,"duration":1,"processID":"p2","tags":[]}],` + processes + `}`
 )
 
-// Two keeps two traces of a shop. In the newer a call of cart's failed; in the older a call shares the id of its caller, and a span
-// has lost its parent.
-func Two() (*Shelf, error) { return of(newTrace, oldTrace) }
+// New returns a Fake with two traces. The newer has a failed span in cart. The older has a shared
+// span ID and an orphan span.
+func New() (*Fake, error) { return fromJaegerJSON(newTrace, oldTrace) }
 
-// trace tells of spans what assembly does.
+// trace derives the summary and span notes as assembly would.
 func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
 	t := &assemblyv1.GetTraceResponse{ResourceSpans: resources, Summary: new(assemblyv1.TraceSummary)}
 	at := make(map[string]uint32)
@@ -78,15 +78,15 @@ func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
 		t.Summary.Services = append(t.Summary.Services, service)
 		for _, scope := range r.GetScopeSpans() {
 			for _, s := range scope.GetSpans() {
-				took := durationpb.New(time.Duration(s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()))
-				note := &assemblyv1.SpanNote{Service: service, Duration: took, Place: assemblyv1.SpanPlace_SPAN_PLACE_CHILD}
+				duration := durationpb.New(time.Duration(s.GetEndTimeUnixNano() - s.GetStartTimeUnixNano()))
+				note := &assemblyv1.SpanNote{Service: service, Duration: duration, Place: assemblyv1.SpanPlace_SPAN_PLACE_CHILD}
 				if up, known := at[string(s.GetParentSpanId())]; known {
 					note.Parent = &up
 				} else if note.Place = assemblyv1.SpanPlace_SPAN_PLACE_ROOT; len(s.GetParentSpanId()) > 0 {
 					note.Place = assemblyv1.SpanPlace_SPAN_PLACE_ORPHAN
 				}
 				if len(t.GetSpanNotes()) == 0 {
-					t.Summary.TraceId, t.Summary.Duration = hex.EncodeToString(s.GetTraceId()), took
+					t.Summary.TraceId, t.Summary.Duration = hex.EncodeToString(s.GetTraceId()), duration
 					t.Summary.RootService, t.Summary.RootOperation = service, s.GetName()
 					t.Summary.StartTime = timestamppb.New(time.Unix(0, int64(s.GetStartTimeUnixNano())))
 				}
@@ -99,9 +99,9 @@ func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
 	return t
 }
 
-// SearchTraces gives all, one on a page.
-func (s *Shelf) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
-	s.Asked = in
+// SearchTraces ignores all filters and returns one trace per page.
+func (s *Fake) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
+	s.LastSearch = in
 	at, _ := strconv.Atoi(in.GetPageToken())
 	if at >= len(s.Traces) {
 		return new(assemblyv1.SearchTracesResponse), nil
@@ -111,8 +111,8 @@ func (s *Shelf) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesReque
 	}, nil
 }
 
-// GetTrace gives one, which belongs to the caller.
-func (s *Shelf) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error) {
+// GetTrace returns a copy of a trace.
+func (s *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error) {
 	for _, t := range s.Traces {
 		if t.GetSummary().GetTraceId() == in.GetTraceId() {
 			return proto.CloneOf(t), nil
@@ -121,22 +121,22 @@ func (s *Shelf) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ..
 	return nil, rpc.NotFound("trace", in.GetTraceId())
 }
 
-// ListServices gives a service that has no trace here, and a database.
-func (s *Shelf) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
+// ListServices returns a service without traces and a database.
+func (s *Fake) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
 	return &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{
 		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE}, {Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
 	}}, nil
 }
 
-// GetService knows one operation that is in no trace.
-func (s *Shelf) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
+// GetService returns cart's operations, one of which occurs in no trace.
+func (s *Fake) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
 	if in.GetService() != "cart" {
 		return nil, rpc.NotFound("service", in.GetService())
 	}
 	return &assemblyv1.GetServiceResponse{Operations: []*assemblyv1.Operation{{Name: "add"}, {Name: "rare"}}}, nil
 }
 
-// GetGraph gives the edges.
-func (s *Shelf) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
+// GetGraph returns s.Edges.
+func (s *Fake) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
 	return &assemblyv1.GetGraphResponse{Edges: s.Edges}, nil
 }

@@ -1,0 +1,53 @@
+package gateway
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"google.golang.org/grpc"
+
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+
+	"github.com/triflow/triflow/gateway/internal/jaegerapi"
+	"github.com/triflow/triflow/gateway/internal/tempoapi"
+)
+
+// compatTimeout limits requests to the Jaeger, Tempo and Prometheus APIs.
+const compatTimeout = time.Minute
+
+// jaegerPath is the URL prefix of the Jaeger API.
+const jaegerPath = "/jaeger"
+
+// bodyLimit returns the maximum request size in bytes. Jaeger UI uploads have a higher limit.
+func bodyLimit(r *http.Request) int64 {
+	if r.URL.Path == jaegerPath+"/api/transform" {
+		return jaegerapi.MaxUpload
+	}
+	return maxBodyBytes
+}
+
+// mountCompat serves the Jaeger, Tempo and Prometheus query APIs.
+func mountCompat(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) {
+	assembly := assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName))
+	series := anomalyv1.NewSeriesServiceClient(conn(anomalyv1.SeriesService_ServiceDesc.ServiceName))
+	jaeger := &jaegerapi.API{Assembly: assembly, Series: series, Now: time.Now}
+	mountQueryService(mux, jaeger)
+	mountPrometheus(mux, series)
+	mux.Handle(jaegerPath+"/", withPrefix(jaegerPath, jaeger.Mount))
+	mux.Handle("/tempo/", withPrefix("/tempo", (&tempoapi.API{Assembly: assembly}).Mount))
+	// Grafana 12.1 omits the data source's path prefix when searching.
+	mux.Handle("GET /api/traces", withPrefix("", jaeger.Mount))
+}
+
+// withPrefix mounts an API under prefix and applies compatTimeout.
+func withPrefix(prefix string, mount func(*http.ServeMux, string)) http.Handler {
+	local := http.NewServeMux()
+	mount(local, prefix)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
+		defer cancel()
+		local.ServeHTTP(w, r.WithContext(ctx))
+	})
+}

@@ -1,0 +1,47 @@
+package gateway
+
+import (
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+)
+
+const noUIMessage = "This binary does not include the web UI; build it with `make build`. The REST API is at /api/v1 and is described at /openapi.json.\n"
+
+// mountUI serves the web UI on all otherwise unmatched paths. files may be nil.
+func mountUI(mux *http.ServeMux, files fs.FS) {
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method != http.MethodGet && r.Method != http.MethodHead:
+			http.Error(w, "no route for "+r.Method+" "+r.URL.Path, http.StatusNotFound) // gRPC clients see UNIMPLEMENTED
+		case files != nil:
+			serveUI(w, r, files)
+		case r.URL.Path == "/":
+			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+			_, _ = w.Write([]byte(noUIMessage))
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// serveUI serves a static file, falling back to index.html for client-side routes.
+func serveUI(w http.ResponseWriter, r *http.Request, files fs.FS) {
+	name := strings.TrimPrefix(path.Clean(r.URL.Path), "/")
+	info, err := fs.Stat(files, name)
+	isFile, isAsset := err == nil && !info.IsDir(), strings.HasPrefix(name, "assets/")
+	switch {
+	case isFile && isAsset:
+		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable") // asset names include a content hash
+	case isFile:
+		w.Header().Set("Cache-Control", "no-cache")
+	case isAsset:
+		http.NotFound(w, r)
+		return
+	default:
+		w.Header().Set("Cache-Control", "no-cache")
+		name = "index.html"
+	}
+	http.ServeFileFS(w, r, files, name)
+}
