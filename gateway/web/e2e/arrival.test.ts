@@ -8,16 +8,16 @@ const url = process.env.TRIFLOW_URL;
 let browser: Browser;
 
 beforeAll(async () => {
-  if (!url) throw new Error("TRIFLOW_URL is not set, want the address of a running Triflow");
+  if (!url) throw new Error("TRIFLOW_URL must be set to the URL of a running Triflow");
   browser = await startBrowser();
 });
 
 afterAll(() => browser?.close());
 
-test("a newcomer runs the command of the empty page, and sees what he sent", async () => {
+test("getting started: the sample command sends a span", async () => {
   const { page, faults } = await openPage(browser, new URL(url!).origin);
-  await page.goto("/arrival");
-  await page.getByText("Nothing has arrived yet").waitFor();
+  await page.goto("/ingestion");
+  await page.getByText("No telemetry received yet").waitFor();
   const commands = page.locator(".commands pre");
   await commands.nth(1).waitFor();
   expect(await commands.nth(0).textContent()).toMatch(/^export OTEL_.* OTEL_EXPORTER_OTLP_ENDPOINT=http:\S+ /);
@@ -30,12 +30,12 @@ test("a newcomer runs the command of the empty page, and sees what he sent", asy
   expect(faults).toEqual([]);
 });
 
-test("what is refused among what arrives is found with its path, its reason and itself", async () => {
+test("shows the path, reason and payload of a rejected span", async () => {
   const { page, faults } = await openPage(browser, new URL(url!).origin);
   await sendFaultySpan("billing", "acme");
-  await page.goto("/arrival");
+  await page.goto("/ingestion");
   const senders = page.getByRole("table", { name: "Senders" });
-  // Those with an SDK say which.
+  // Senders that use an SDK report its name.
   await senders
     .getByRole("row", { name: /traces, go opentelemetry/ })
     .first()
@@ -44,24 +44,24 @@ test("what is refused among what arrives is found with its path, its reason and 
   await senders.getByRole("row", { name: /billing.* 1 span_id / }).waitFor();
   await senders.getByRole("link").click();
 
-  const sample = page.getByRole("region", { name: "Latest refused item" });
+  const sample = page.getByRole("region", { name: "Latest rejected item" });
   await sample.getByText("resource_spans[0].scope_spans[0].spans[1].span_id").waitFor();
   await sample.getByText('"name": "GET /faulty"').waitFor();
   const quality = page.getByRole("region", { name: "Quality" });
   await quality.getByText("50 %").waitFor();
 
-  await page.goto("/arrival?view=faults&class=response");
+  await page.goto("/ingestion?view=faults&class=response");
   await page.getByRole("row", { name: /Response validation acme\/billing.*spans\[1\]\.span_id/ }).waitFor();
-  await page.goto("/arrival?view=tenants");
+  await page.goto("/ingestion?view=tenants");
   await page.getByRole("row", { name: /acme.*1 span_id/ }).waitFor();
-  await page.goto("/arrival?view=destinations");
+  await page.goto("/ingestion?view=destinations");
   await page.getByRole("row", { name: /assembly Spans/ }).waitFor();
   expect(faults).toEqual([]);
 });
 
-test("the data flow leads from whoever sends to the service that keeps it", async () => {
+test("data flow connects producers to their destination", async () => {
   const { page, faults } = await openPage(browser, new URL(url!).origin);
-  await page.goto("/arrival?view=flow");
+  await page.goto("/ingestion?view=flow");
   await page.getByRole("link", { name: /^storefront, producer/ }).waitFor();
   await page.getByRole("link", { name: /^assembly, / }).focus();
   const lit = page.locator(".flow-box.is-lit");
@@ -75,7 +75,7 @@ test("the data flow leads from whoever sends to the service that keeps it", asyn
   expect(faults).toEqual([]);
 });
 
-/** Sends a good span and one whose id is too short. */
+/** Sends one valid span and one whose ID is too short. */
 async function sendFaultySpan(service: string, tenant: string): Promise<void> {
   const settings = await (await fetch(`${url}/api/v1/config`)).json();
   const door = settings.settings.find((s: { name: string }) => s.name === "ingestion-http").value;

@@ -1,4 +1,5 @@
-// What came in to the shop: a sender of which little is known, one with refused spans, an archive that is down.
+// Ingestion fixtures: a sender with minimal metadata, one with rejected spans, and an unreachable
+// destination.
 
 import { duration, timestamp } from "../src/model/time";
 import type { Answers } from "./server";
@@ -24,7 +25,7 @@ const cart = {
     time: at(55),
     reason: "span_id",
     path: "resource_spans[0].scope_spans[0].spans[3].span_id",
-    text: "2 bytes, want 8",
+    text: "must be 8 bytes, got 2",
     item: '{"traceId":"0af7651916cd43dd8448eb211c80319c","name":"GET /cart","attributes":[{"key":"cut o',
   },
   lag: { p50: duration(450), p99: duration(1040), items: 480n },
@@ -67,7 +68,7 @@ const open = {
   lastError: "Unavailable: connection refused",
 };
 
-/** Senders as a page of two, then this many a page until there are so many. */
+/** Serves total senders (at least two) in pages of 100. */
 export function senders(total: number): Answers {
   const all = [cart, quiet];
   for (let i = all.length; i < total; i++) all.push({ ...cart, service: `edge-${i}`, refused: [] });
@@ -89,7 +90,6 @@ export function senders(total: number): Answers {
   };
 }
 
-/** Answers of ingestion. */
 export function arrivals(): Answers {
   return {
     ...senders(2),

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { type Browser, chromium, type Page } from "playwright-core";
 
-/** Starts Debian's chromium, or the one that CHROMIUM names. */
+/** Launches Chromium. The CHROMIUM environment variable overrides the executable path. */
 export function startBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
@@ -10,14 +10,13 @@ export function startBrowser(): Promise<Browser> {
   });
 }
 
-/** A page together with what went wrong on it. */
 export interface Watched {
   page: Page;
-  /** Errors of scripts, refusals by the policy, and requests to other origins. */
+  /** Script errors, CSP violations and cross-origin requests. */
   faults: string[];
 }
 
-/** Opens an empty page that notes its faults. */
+/** Opens a blank page and collects its errors. */
 export async function openPage(browser: Browser, url: string, theme: "light" | "dark" = "light"): Promise<Watched> {
   const context = await browser.newContext({
     viewport: { width: 1400, height: 900 },
@@ -36,10 +35,10 @@ export async function openPage(browser: Browser, url: string, theme: "light" | "
   return { page, faults };
 }
 
-/** Checks the page as it stands against WCAG 2 A and AA and axe's best practices. */
+/** Checks the current page against WCAG 2 A and AA and axe's best practices. */
 export async function expectAccessible(page: Page): Promise<void> {
   const source = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-  await page.evaluate(source); // evaluation by the debugger is not subject to the page's policy
+  await page.evaluate(source); // evaluation through the debugger bypasses the CSP
   const violations = await page.evaluate(async () => {
     const { axe } = window as unknown as { axe: { run(): Promise<AxeResults> } };
     const found = await axe.run();

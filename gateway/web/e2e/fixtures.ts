@@ -1,4 +1,4 @@
-// A small shop in which the database of the cart is slow, as the services would tell it.
+// API fixtures for a small shop with a slow cart database.
 
 import { create } from "@bufbuild/protobuf";
 import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
@@ -56,21 +56,21 @@ const incident = {
       service: "cart",
       kind: 1,
       confidence: 0.72,
-      explanation: "Its own time rose twelvefold before its callers' did.",
+      explanation: "Self time increased 12x before its callers slowed down.",
       evidence: [
-        { statement: "Its latency left its past.", fact: { case: "series" as const, value: anomaly } },
-        { statement: "A request that took long.", fact: { case: "trace" as const, value: { traceId } } },
+        { statement: "Latency is above the baseline.", fact: { case: "series" as const, value: anomaly } },
+        { statement: "A slow request was sampled.", fact: { case: "trace" as const, value: { traceId } } },
         {
-          statement: "Calls carried it on.",
+          statement: "Latency propagates to callers.",
           fact: { case: "edge" as const, value: { client: "frontend", server: "cart" } },
         },
         {
-          statement: "A template is new.",
+          statement: "A new log template appeared.",
           fact: { case: "logTemplate" as const, value: { templateId: "t1", template: "lock wait <*>" } },
         },
       ],
     },
-    { service: "frontend", kind: 2, confidence: 0.1, explanation: "It fails too.", evidence: [] },
+    { service: "frontend", kind: 2, confidence: 0.1, explanation: "The error rate also increased.", evidence: [] },
   ],
   anomalies: [anomaly],
 };
@@ -85,7 +85,7 @@ const summary = {
   errorCount: 1,
   services: names,
   state: 3,
-  incompleteReason: "the parent of 1 span never came",
+  incompleteReason: "1 span has a missing parent",
   phase: 3,
   missingSpanCount: 1,
   completeness: 0.75,
@@ -150,13 +150,13 @@ const record = {
   templateId: "t1",
 };
 
-/** A plan, proposed until approved; then it has run. */
+/** Serves a plan that succeeds as soon as it is approved. */
 function plans(): Answers {
   let by = "";
   const plan = () => ({
     id: "r1",
     incidentId: "i1",
-    playbook: "see-more",
+    playbook: "boost-sampling",
     service: "cart",
     causeKind: 1,
     confidence: 0.72,
@@ -176,7 +176,7 @@ function plans(): Answers {
     actor,
     time: at(26),
     remediationId: "r1",
-    detail: `It was ${event}.`,
+    detail: `Plan ${event}.`,
     hash: "c0ffee00".repeat(8),
   });
   return {
@@ -192,7 +192,7 @@ function plans(): Answers {
   };
 }
 
-/** Answers of the shop; every call of shop begins with the plan undecided. */
+/** Returns handlers for all services, with fresh state. */
 export function shop(): Answers {
   return {
     ...plans(),
@@ -292,7 +292,7 @@ export function shop(): Answers {
         under("cart-db", span(3, 2, "SELECT cart", 20, 100, true)),
       ],
       spanNotes: [{ place: 2 }, { place: 1, parent: 0 }, { place: 1, parent: 1 }],
-      findings: [{ kind: 4, spanId: "03".repeat(8), detail: "Its clock is 2 ms behind." }],
+      findings: [{ kind: 4, spanId: "03".repeat(8), detail: "Host clock is 2 ms behind." }],
     }),
     "AssemblyService/GetCriticalPath": () => ({
       segments: [segment("01", "GET /cart", 0, 10), segment("03", "SELECT cart", 20, 80)],
@@ -317,7 +317,7 @@ export function shop(): Answers {
           utilisation: 0.66,
         },
       ],
-      violations: ["Its clock is 2 ms behind.", "cart cart.Get: has a link to frontend GET /cart, which begins later"],
+      violations: ["Host clock is 2 ms behind.", "cart cart.Get: has a link to frontend GET /cart, which begins later"],
     }),
     "AssemblyService/GetControlFlow": () => ({
       state: 3,
@@ -339,7 +339,7 @@ export function shop(): Answers {
           firstTime: at(0),
           lastTime: at(0),
           traceIds: [traceId],
-          detail: "cart GET /cart began a trace of its own, and frontend was waiting for exactly it",
+          detail: "cart GET /cart started a new trace during a call from frontend",
         },
       ],
     }),
@@ -353,7 +353,7 @@ export function shop(): Answers {
     "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
     "DiagnosisService/GetIncident": () => ({ incident }),
     "DiagnosisService/ListServiceStates": () => ({
-      states: names.map((service, i) => ({ service, state: [3, 2, 1][i], reason: i < 2 ? "Its latency rose." : "" })),
+      states: names.map((service, i) => ({ service, state: [3, 2, 1][i], reason: i < 2 ? "Latency increased." : "" })),
     }),
     "AnomalyService/ListAnomalies": () => ({ anomalies: [anomaly] }),
     "AnomalyService/QuerySeries": () => ({
@@ -392,7 +392,7 @@ export function shop(): Answers {
     }),
     "ConfigService/GetConfig": () => ({
       settings: [
-        { name: "assembly.quiet", value: "2s", default: "2s", help: "How long a trace is quiet before it closes." },
+        { name: "assembly-trace-idle-timeout", value: "2s", default: "2s", help: "Idle time before a trace is flushed." },
       ],
     }),
   };

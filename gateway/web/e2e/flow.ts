@@ -1,7 +1,7 @@
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 
-/** What a person does about an incident: finds it, looks at its example trace, comes back, and approves the plan. */
+/** Opens the first incident, inspects its example trace and approves its plan. */
 export async function handleIncident(page: Page, patienceMillis: number): Promise<void> {
   await openIncident(page, patienceMillis);
   const incident = page.url();
@@ -35,10 +35,10 @@ async function approvePlan(page: Page, timeout: number): Promise<void> {
   expect(await page.getByText("Dry run:").count()).toBeGreaterThan(0);
   await approve.click();
   const dialog = page.getByRole("dialog", { name: "Approve this plan?" });
-  await dialog.getByLabel("Your name, for the audit").fill("ada");
+  await dialog.getByLabel("Your name (for the audit log)").fill("ada");
   await dialog.getByRole("button", { name: "Approve and run" }).click();
   await dialog.waitFor({ state: "hidden", timeout: 15_000 });
-  await page.getByText("Decided by ada").waitFor({ timeout: 30_000 });
-  const audit = page.getByRole("table", { name: "Audit" }).first();
+  await page.getByText("Reviewed by ada").waitFor({ timeout: 30_000 });
+  const audit = page.getByRole("table", { name: "Audit log" }).first();
   await audit.getByRole("cell", { name: "approved", exact: true }).waitFor({ timeout: 15_000 });
 }

@@ -10,20 +10,20 @@ const url = process.env.TRIFLOW_URL;
 let browser: Browser;
 
 beforeAll(async () => {
-  if (!url) throw new Error("TRIFLOW_URL is not set, want the address of a running Triflow with a fault in it");
+  if (!url) throw new Error("TRIFLOW_URL must be set to the URL of a running Triflow with an injected fault");
   browser = await startBrowser();
 });
 
 afterAll(() => browser?.close());
 
-test("an incident of a running Triflow is found, understood and acted upon", async () => {
+test("investigates an incident and approves its plan", async () => {
   const { page, faults } = await openPage(browser, new URL(url!).origin);
   try {
     await handleIncident(page, 120_000);
   } catch (thrown) {
     const shot = join(await mkdtemp(join(tmpdir(), "triflow-")), "page.png");
     await page.screenshot({ path: shot, fullPage: true });
-    throw new Error(`at ${page.url()}, picture in ${shot}`, { cause: thrown });
+    throw new Error(`failed at ${page.url()}, screenshot: ${shot}`, { cause: thrown });
   }
   expect(faults).toEqual([]);
 });

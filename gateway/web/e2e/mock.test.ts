@@ -12,10 +12,10 @@ const paths = [
   "/services/cart",
   "/map",
   "/traces",
-  ...["different", "slow", "flame"].map((view) => `/traces?status=error&view=${view}`),
+  ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?status=error&view=${view}`),
   "/traces?view=control",
   `/traces/${traceId}?span=${"03".repeat(8)}`,
-  ...["flame", "order", "two", `two&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
+  ...["flame", "order", "diff", `diff&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
   "/logs",
   `/logs?by=service&show=${"0e".repeat(16)}`,
   "/logs?view=templates",
@@ -24,12 +24,12 @@ const paths = [
   "/incidents/i1",
   "/remediations",
   "/remediations/r1",
-  "/arrival",
-  ...["flow", "destinations", "tenants", "faults"].map((view) => `/arrival?view=${view}`),
-  "/arrival/sender?signal=traces&tenant=default&service=cart&sdk=go+opentelemetry+1.47.0&address=10.0.0.7&credential=c355dce9",
+  "/ingestion",
+  ...["flow", "destinations", "tenants", "faults"].map((view) => `/ingestion?view=${view}`),
+  "/ingestion/sender?signal=traces&tenant=default&service=cart&sdk=go+opentelemetry+1.47.0&address=10.0.0.7&credential=c355dce9",
   `/sampling?trace=${traceId}&version=1`,
-  ...["trial", "voters", "agents"].map((view) => `/sampling?view=${view}`),
-  "/settings",
+  ...["shadow", "cluster", "agents"].map((view) => `/sampling?view=${view}`),
+  "/system",
 ];
 
 let browser: Browser;
@@ -45,7 +45,7 @@ afterAll(async () => {
 });
 
 test.each(["light", "dark"] as const)(
-  "every view is accessible and keeps to the policy in the %s theme",
+  "all views are accessible and comply with the CSP in the %s theme",
   async (theme) => {
     mock.answers = shop();
     const { page, faults } = await openPage(browser, mock.url, theme);
@@ -58,11 +58,11 @@ test.each(["light", "dark"] as const)(
   },
 );
 
-test("no view is wider than a narrow screen", async () => {
+test("views do not overflow narrow screens", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.setViewportSize({ width: 400, height: 800 });
-  for (const path of paths.filter((p) => /^\/(arrival|sampling|traces)/.test(p))) {
+  for (const path of paths.filter((p) => /^\/(ingestion|sampling|traces)/.test(p))) {
     await page.goto(path);
     await page.waitForFunction(() => !document.querySelector(".loading"));
     const widths = await page.evaluate(() =>
@@ -72,7 +72,7 @@ test("no view is wider than a narrow screen", async () => {
   }
 });
 
-test("every view stands in an empty system", async () => {
+test("all views render without data", async () => {
   mock.answers = {};
   const { page, faults } = await openPage(browser, mock.url);
   for (const path of paths.filter((p) => !/^\/(incidents|remediations)\/./.test(p))) {
@@ -83,7 +83,7 @@ test("every view stands in an empty system", async () => {
   expect(faults).toEqual([]);
 });
 
-test("an error is shown, and trying again shows the answer", async () => {
+test("shows errors and recovers on retry", async () => {
   mock.answers = {
     "*": () => {
       throw new Refusal("unavailable", "no leader yet");
@@ -94,26 +94,26 @@ test("an error is shown, and trying again shows the answer", async () => {
     await page.goto(path);
     await page.getByRole("alert").getByText("no leader yet").first().waitFor();
   }
-  await page.goto("/settings");
+  await page.goto("/system");
   await page.getByRole("alert").first().waitFor();
   mock.answers = shop();
-  await page.getByRole("button", { name: "Try again" }).first().click();
+  await page.getByRole("button", { name: "Retry" }).first().click();
   await page.getByText("Balanced").waitFor();
 });
 
-test("an incident is found, understood and acted upon", async () => {
+test("investigates an incident and approves its plan", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
   await handleIncident(page, 10_000);
   expect(faults).toEqual([]);
 });
 
-test("a search tells by what its traces differ from others", async () => {
+test("compares search results with a baseline", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces?status=error");
-  await page.getByRole("link", { name: "What is different" }).click();
-  await page.getByText("40 traces against 400 others; they take 120 ms, else 20 ms").waitFor();
+  await page.getByRole("link", { name: "Comparison" }).click();
+  await page.getByText("40 traces vs. 400 baseline traces; duration 120 ms vs. 20 ms").waitFor();
   const fact = page.getByRole("row").filter({ hasText: "host.name=db-3" });
   expect(await fact.getByRole("cell").allInnerTexts()).toEqual([
     "cart-db host.name=db-3",
@@ -122,11 +122,11 @@ test("a search tells by what its traces differ from others", async () => {
     "30 %",
     "+65 %\n+50 % to +70 %",
   ]);
-  await page.getByText("80 ms, else 4 ms").waitFor();
-  await page.getByLabel("Compared with").selectOption("Against a day earlier");
-  await page.getByText("40 traces against 7 others").waitFor();
-  await page.getByRole("link", { name: "What makes them slow" }).click();
-  await page.getByText("nothing ran").waitFor();
+  await page.getByText("80 ms vs. 4 ms").waitFor();
+  await page.getByLabel("Baseline").selectOption("vs. one day earlier");
+  await page.getByText("40 traces vs. 7 baseline traces").waitFor();
+  await page.getByRole("link", { name: "Bottlenecks" }).click();
+  await page.getByText("idle time").waitFor();
   await page.getByText("the slowest 2 of 40 traces").waitFor();
   await page.getByText("+45 % to +72 %").waitFor();
   await page.goBack();
@@ -135,27 +135,27 @@ test("a search tells by what its traces differ from others", async () => {
   await page.getByRole("table", { name: "Traces" }).waitFor();
 });
 
-test("two traces of the list are compared by what they do differently", async () => {
+test("compares two selected traces", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
   await page.goto("/traces");
   const ticks = page.getByRole("checkbox");
   await ticks.first().check();
-  await page.getByText("tick another one").waitFor();
+  await page.getByText("Select a second trace").waitFor();
   await ticks.nth(1).check();
-  await page.getByRole("link", { name: "Compare the two" }).click();
-  const rows = page.getByRole("table", { name: "Spans of both" }).locator("tbody tr");
-  await rows.getByText("3, else 1").waitFor();
-  expect(await rows.count()).toBe(3); // render is alike
-  await page.getByLabel("Also what is alike").check();
+  await page.getByRole("link", { name: "Compare traces" }).click();
+  const rows = page.getByRole("table", { name: "Span comparison" }).locator("tbody tr");
+  await rows.getByText("3 vs. 1").waitFor();
+  expect(await rows.count()).toBe(3); // the unchanged "render" span is hidden
+  await page.getByLabel("Show unchanged spans").check();
   await rows.getByText("render").waitFor();
-  await page.getByRole("link", { name: "Another one" }).click();
+  await page.getByRole("link", { name: "Change baseline" }).click();
   await page.getByRole("table", { name: "Traces" }).getByRole("link").first().click();
   await rows.first().waitFor();
   expect(faults).toEqual([]);
 });
 
-test("a flame graph is walked and zoomed by keyboard, and leads to its files", async () => {
+test("flame graph supports keyboard navigation, zoom and export", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
   await page.goto(`/traces/${traceId}`);
@@ -166,53 +166,53 @@ test("a flame graph is walked and zoomed by keyboard, and leads to its files", a
       document.getElementById(tree.getAttribute("aria-activedescendant")!)?.getAttribute("aria-label"),
     );
   await graph.press("ArrowDown");
-  expect(await marked()).toBe("cart cart.Get: 100 ms (83 %) with what it called, 20 ms (17 %) itself, 1×");
+  expect(await marked()).toBe("cart cart.Get: total 100 ms (83 %), self 20 ms (17 %), 1×");
   await graph.press("ArrowDown");
   await graph.press("ArrowRight");
-  expect(await marked()).toMatch(/^\d narrow ones: /);
+  expect(await marked()).toMatch(/^\d merged frames: /);
   await graph.press("Enter");
   await graph.getByRole("treeitem", { name: "SELECT item 0" }).waitFor();
   await graph.press("Escape");
   await graph.getByRole("treeitem", { name: "SELECT cart" }).click();
-  expect(await graph.getByRole("treeitem", { name: /narrow/ }).count()).toBe(0);
+  expect(await graph.getByRole("treeitem", { name: /merged/ }).count()).toBe(0);
   const file = page.getByRole("link", { name: "pprof" });
   expect(await file.getAttribute("href")).toBe(`/api/v1/traces/${traceId}/flame-graph?format=FLAME_FORMAT_PPROF`);
   expect(faults).toEqual([]);
 });
 
-test("a trace says how far it is, and what of it is missing, in the list as on its page", async () => {
+test("shows trace phase and completeness in the list and detail views", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces");
   await page.getByRole("row", { name: /Incomplete amended/ }).waitFor();
-  await page.getByText("more are open than are listed").waitFor();
+  await page.getByText("some live traces are not shown").waitFor();
   await page.getByRole("link", { name: /GET \/cart cart-db/ }).click();
-  await page.getByText("the parent of 1 span never came").waitFor();
-  await page.getByText(/^late spans have joined it, \d/).waitFor();
-  await page.getByText("1 or more are missing, 75 % came").waitFor();
+  await page.getByText("1 span has a missing parent").waitFor();
+  await page.getByText(/^late spans added, \d/).waitFor();
+  await page.getByText("at least 1 missing, 75 % received").waitFor();
 });
 
-test("the order of execution leads to the spans that are in it, and to those that contradict it", async () => {
+test("execution order links violations to their spans", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
   await page.goto(`/traces/${traceId}?view=order`);
-  const sections = page.getByRole("table", { name: "Order of execution" }).locator("tbody tr");
-  await sections.getByText("At once").waitFor();
+  const sections = page.getByRole("table", { name: "Execution order" }).locator("tbody tr");
+  await sections.getByText("Parallel").waitFor();
   expect(await sections.count()).toBe(1);
-  const against = page.getByRole("region", { name: "Against the order" });
+  const against = page.getByRole("region", { name: "Ordering violations" });
   for (const [i, name] of ["SELECT cart", "cart.Get"].entries()) {
-    await against.getByRole("link", { name: "Show the span" }).nth(i).click();
+    await against.getByRole("link", { name: "View span" }).nth(i).click();
     await page.getByRole("region", { name }).waitFor();
     await page.goBack();
   }
   expect(faults).toEqual([]);
 });
 
-test("a service tells how much of it is under way at a time", async () => {
+test("shows service concurrency", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/services/cart");
-  await page.getByText("up to 3").waitFor();
+  await page.getByText("peak 3").waitFor();
   const operations = page.getByRole("region", { name: "Operations" });
   await operations
     .getByRole("row", { name: /GET \/cart .*0.42\s*34 %/ })
@@ -220,17 +220,17 @@ test("a service tells how much of it is under way at a time", async () => {
     .waitFor();
 });
 
-test("an operation that waits by design is marked, and the mark explained", async () => {
+test("labels and explains long-lived operations", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/services/cart");
   const operations = page.getByRole("region", { name: "Operations" });
-  await operations.getByRole("row", { name: /changes\s*waits by design/ }).waitFor();
-  await operations.getByText(/last because they are meant to/).waitFor();
-  expect(await operations.getByText("waits by design").count()).toBe(1);
+  await operations.getByRole("row", { name: /changes\s*long-lived/ }).waitFor();
+  await operations.getByText(/excluded from service latency/).waitFor();
+  expect(await operations.getByText("long-lived", { exact: true }).count()).toBe(1);
 });
 
-test("a fault of control flow leads to its traces, and a trace tells how far its control flow is", async () => {
+test("links control flow faults to traces and shows their state", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
   await page.goto("/traces");
@@ -241,14 +241,14 @@ test("a fault of control flow leads to its traces, and a trace tells how far its
   const flow = page.getByRole("region", { name: "Control flow" });
   await flow.getByText("synchronous 2×, distributed 2×").waitFor();
   await flow.getByText("kept: an error").waitFor();
-  expect(await flow.getByText("not yet").count()).toBe(2);
+  expect(await flow.getByText("pending").count()).toBe(2);
   expect(faults).toEqual([]);
 });
 
-test("what is refused of a sender is shown with its path, and what is not known as unknown", async () => {
+test("shows a sender's rejections and unknown statistics", async () => {
   mock.answers = shop();
   const { page, faults } = await openPage(browser, mock.url);
-  await page.goto("/arrival");
+  await page.goto("/ingestion");
   const senders = page.getByRole("table", { name: "Senders" });
   await senders.getByRole("row", { name: /cart.*18 trace_id, 2 span_id/ }).waitFor();
   expect(
@@ -258,7 +258,7 @@ test("what is refused of a sender is shown with its path, and what is not known 
       .count(),
   ).toBe(5);
   await senders.getByRole("link", { name: /cart/ }).click();
-  const sample = page.getByRole("region", { name: "Latest refused item" });
+  const sample = page.getByRole("region", { name: "Latest rejected item" });
   await sample.getByText("resource_spans[0].scope_spans[0].spans[3].span_id").waitFor();
   expect(await sample.locator("pre").textContent()).toContain('\n  "name": "GET /cart",\n');
   await page.keyboard.press("Escape");
@@ -266,32 +266,32 @@ test("what is refused of a sender is shown with its path, and what is not known 
   expect(faults).toEqual([]);
 });
 
-test("senders are filtered, and a list that was grown stays so when it is read again", async () => {
+test("filters senders and keeps loaded pages on refresh", async () => {
   mock.answers = { ...shop(), ...senders(130) };
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/arrival");
+  await page.goto("/ingestion");
   const rows = page.getByRole("table", { name: "Senders" }).locator("tbody tr");
   const shown = (n: number) => rows.nth(n - 1).waitFor();
   await shown(100);
   await page.getByRole("button", { name: "Show more" }).click();
   await shown(130);
   mock.answers = { ...shop(), ...senders(140) };
-  await shown(140); // read again by itself
+  await shown(140); // automatic refresh
   await page.getByLabel("Signal").selectOption("logs");
   await page.getByRole("row", { name: /mailer/ }).waitFor();
   await rows.nth(1).waitFor({ state: "detached" });
   await page.getByLabel("Tenant").selectOption("default");
-  await page.getByText("No sender matches").waitFor();
+  await page.getByText("No matching senders").waitFor();
 });
 
-test("a collector that does not answer is named where its counts are missing", async () => {
+test("warns about unreachable ingestion instances", async () => {
   const coverage = { collectors: 2, silent: ["10.0.0.2:7401"] };
   const answers = shop();
   const lacking = (method: string): Answers => ({ [method]: (r) => ({ ...answers[method]!(r), coverage }) });
   mock.answers = { ...answers, ...lacking("IngestionService/GetLedger"), ...lacking("IngestionService/ListSenders") };
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/arrival");
-  const notice = page.getByText("1 of 2 collectors did not answer");
+  await page.goto("/ingestion");
+  const notice = page.getByText("1 of 2 ingestion instances unreachable");
   await notice.waitFor();
   await page.getByRole("table", { name: "Senders" }).getByRole("link", { name: /cart/ }).click();
   await page.getByText("10.0.0.2:7401").waitFor();
@@ -300,21 +300,21 @@ test("a collector that does not answer is named where its counts are missing", a
   await notice.waitFor({ state: "detached" });
 });
 
-test("a limit says whether it is of all collectors or of each", async () => {
+test("labels limits as global or per instance", async () => {
   const answers = shop();
   const list = "IngestionService/ListTenants";
   const { page } = await openPage(browser, mock.url);
   for (const together of [true, false]) {
     mock.answers = { ...answers, [list]: (r) => ({ ...answers[list]!(r), together, coverage: { collectors: 2 } }) };
-    await page.goto("/arrival?view=tenants");
-    await page.getByRole("row", { name: together ? /acme.*all collectors/ : /acme.*each collector/ }).waitFor();
+    await page.goto("/ingestion?view=tenants");
+    await page.getByRole("row", { name: together ? /acme.*global/ : /acme.*per instance/ }).waitFor();
   }
 });
 
-test("the ways of a box of the data flow stand out while it has the focus", async () => {
+test("highlights the paths through a focused data flow node", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/arrival?view=flow");
+  await page.goto("/ingestion?view=flow");
   await page.getByRole("link", { name: /^mailer, producer/ }).focus();
   const lit = page.locator(".flow .flow-box.is-lit");
   expect(await lit.count()).toBe(3);
@@ -322,42 +322,42 @@ test("the ways of a box of the data flow stand out while it has the focus", asyn
   await page.getByRole("button", { name: /service cart/ }).waitFor();
 });
 
-test("who asks for a trace is told why it was dropped, or that nothing is known", async () => {
+test("looks up sampling decisions", async () => {
   mock.answers = {
     ...shop(),
     "AssemblyService/GetTrace": (request) => {
       const { traceId: asked } = request as unknown as { traceId: string };
-      if (asked === traceId) throw new Refusal("not_found", "it was dropped");
+      if (asked === traceId) throw new Refusal("not_found", "trace not found");
       return { summary: { traceId: asked, state: 1, phase: 1 } };
     },
   };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling");
-  const why = page.getByRole("region", { name: "Why was this trace kept or dropped?" });
+  const why = page.getByRole("region", { name: "Sampling decision lookup" });
   const ask = async (text: string) => {
-    await why.getByLabel("Trace id").fill(text);
+    await why.getByLabel("Trace ID").fill(text);
     await page.keyboard.press("Enter");
   };
   await ask(`00-${traceId}-b7ad6b7169203331-01`);
   await why.getByText("Dropped", { exact: true }).waitFor();
-  await why.getByText("policy rest keeps what its budget allows").waitFor();
-  await why.getByText("keeps 25 % of such").waitFor();
-  await why.getByText("no root span had come when it was judged").waitFor();
+  await why.getByText("exceeds the budget of policy rest").waitFor();
+  await why.getByText("25 % sampling rate").waitFor();
+  await why.getByText("root span missing at decision time").waitFor();
   await ask("f".repeat(32));
-  await why.getByText("No decision on this trace is known").waitFor();
-  await why.getByText("spans are awaited").waitFor();
+  await why.getByText("No decision found").waitFor();
+  await why.getByText("waiting for spans").waitFor();
   await ask("checkout");
-  await why.getByText("There is no trace id in that").waitFor();
+  await why.getByText("Invalid trace ID").waitFor();
 });
 
-test("policies with a fault are marked at its line, and those changed by somebody else are not overwritten", async () => {
+test("policy editor shows inline errors and detects conflicts", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling");
   await page.getByRole("button", { name: "Edit policies" }).click();
   const editor = page.getByRole("region", { name: "Edit policies" });
   const text = editor.getByLabel("Policies");
-  const save = editor.getByRole("button", { name: "Put in force" });
+  const save = editor.getByRole("button", { name: "Apply" });
   await editor.getByLabel("Your name").fill("ada");
   const before = await text.inputValue();
   await text.fill(before.replace("name: rest", "name: rest!"));
@@ -367,31 +367,31 @@ test("policies with a fault are marked at its line, and those changed by somebod
     before.split("\n").findIndex((line) => line.includes("name: rest")),
   );
   await text.fill(before);
-  await page.request.post("/triflow.sampling.v1.DocumentService/RollbackDocument"); // somebody else
+  await page.request.post("/triflow.sampling.v1.DocumentService/RollbackDocument"); // concurrent update
   await save.click();
-  await page.getByText("the policies were changed after you began").waitFor();
+  await page.getByText("the policies changed while you were editing").waitFor();
   expect(await save.isDisabled()).toBe(true);
-  await page.getByRole("button", { name: "Keep my text and replace them" }).click();
+  await page.getByRole("button", { name: "Keep my changes" }).click();
   await save.click();
   await editor.waitFor({ state: "detached" });
   await page.getByRole("row", { name: /^Version 4, / }).waitFor();
 });
 
-test("policies on trial show what they would change, and are put in force", async () => {
+test("compares and promotes shadow policies", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/sampling?view=trial");
+  await page.goto("/sampling?view=shadow");
   await page.getByRole("row", { name: /Kept by rest Dropped no policy .* 30 90/ }).waitFor();
-  await page.getByRole("button", { name: "Put them in force" }).click();
+  await page.getByRole("button", { name: "Promote to active" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Your name").fill("ada");
-  await dialog.getByRole("button", { name: "Put in force" }).click();
+  await dialog.getByRole("button", { name: "Apply" }).click();
   await page.getByRole("row", { name: /^Version 3, / }).waitFor();
-  await page.getByRole("link", { name: "Trial" }).click();
-  await page.getByText("Nothing is on trial").waitFor();
+  await page.getByRole("link", { name: "Shadow" }).click();
+  await page.getByText("No shadow policies").waitFor();
 });
 
-test("log records are counted, opened with all they carry, and found by it", async () => {
+test("counts, expands and filters log records", async () => {
   const asked: SearchLogsRequest[] = [];
   const answers = shop();
   mock.answers = {
@@ -403,17 +403,17 @@ test("log records are counted, opened with all they carry, and found by it", asy
   };
   const { page, faults } = await openPage(browser, mock.url);
   await page.goto("/logs?from=2026-01-02T10:00:00Z&to=2026-01-02T10:10:00Z");
-  await page.getByText("50 records in 10 min, 2 of them errors").waitFor();
+  await page.getByText("50 records in 10 min, errors: 2").waitFor();
   const row = page.getByRole("table", { name: "Log records" }).locator("a[data-row]");
   await row.click();
   const record = page.getByRole("region", { name: "Record", exact: true });
   await record.getByText("SELECT 1").waitFor();
   await record.getByRole("link", { name: "cart-0" }).click();
   await expect.poll(() => asked.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0"]);
-  await record.getByRole("link", { name: "Without this db.statement" }).click();
+  await record.getByRole("link", { name: "Exclude this db.statement" }).click();
   await expect.poll(() => asked.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0", "db.statement!=SELECT 1"]);
   expect(await page.getByLabel("Attributes").inputValue()).toBe('k8s.pod.name=cart-0 db.statement!="SELECT 1"');
-  await page.getByLabel("Text that the record contains").fill("lock");
+  await page.getByLabel("Search log messages").fill("lock");
   await page.keyboard.press("Enter");
   await expect.poll(() => asked.at(-1)?.contains).toBe("lock");
   await page.locator(".histogram a").first().click();
@@ -421,12 +421,12 @@ test("log records are counted, opened with all they carry, and found by it", asy
   await row.click();
   await record.waitFor({ state: "detached" });
   await row.click();
-  await record.getByRole("link", { name: "Open its trace" }).click();
-  await page.getByRole("region", { name: "Logs of this trace" }).waitFor();
+  await record.getByRole("link", { name: "View trace" }).click();
+  await page.getByRole("region", { name: "Trace logs" }).waitFor();
   expect(faults).toEqual([]);
 });
 
-test("the values of an attribute are counted, and lead to their records", async () => {
+test("groups logs by attribute and filters by value", async () => {
   const asked: AggregateLogsRequest[] = [];
   const answers = shop();
   mock.answers = {
@@ -455,7 +455,7 @@ test("the values of an attribute are counted, and lead to their records", async 
   expect(faults).toEqual([]);
 });
 
-test("the page is walked by keyboard alone", async () => {
+test("supports keyboard-only navigation", async () => {
   mock.answers = shop();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/");
@@ -475,19 +475,19 @@ test("the page is walked by keyboard alone", async () => {
   await page.getByRole("dialog", { name: "Keyboard" }).waitFor();
 });
 
-test("without a stream of changes the page asks again by itself", async () => {
+test("polls when live updates are unavailable", async () => {
   mock.answers = {};
   mock.streams = false;
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents");
-  await page.getByText("No incident so far").waitFor();
+  await page.getByText("No incidents").waitFor();
   await page.getByRole("status").getByText("Polling").waitFor();
   mock.answers = shop();
   await page.getByRole("table", { name: "Incidents" }).waitFor();
   mock.streams = true;
 });
 
-test("the page asks for a token, shows it with its calls, and says who one is", async () => {
+test("signs in with a token and signs out", async () => {
   let known = false;
   mock.answers = {
     ...shop(),

@@ -1,4 +1,5 @@
-// Policies of the shop with their history and a trial, and an agent that refused what it was offered.
+// Sampling fixtures: policies, version history, a shadow set and an agent with a configuration
+// error.
 
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { PolicySetSchema } from "../src/gen/triflow/sampling/v1/sampling_pb";
@@ -17,7 +18,10 @@ const rest = {
 };
 const onTrial = { policies: [errors], etag: "t1", updateTime: at(30) };
 
-/** Answers of sampling. What is put in force is there from then on; of other texts, those with a "!" are refused. */
+/**
+ * Returns stateful sampling handlers. Updates increment the version; documents containing "!" are
+ * rejected.
+ */
 export function policies(decided: string): Answers {
   let [version, trial] = [2n, true];
   const inForce = (): MessageInitShape<typeof PolicySetSchema> => ({
@@ -33,8 +37,8 @@ export function policies(decided: string): Answers {
     "SamplingService/GetPolicySet": () => ({ policySet: inForce() }),
     "SamplingService/GetDecision": (request) => {
       const { traceId } = request as unknown as { traceId: string };
-      if (traceId !== decided) throw new Refusal("not_found", `decision of trace "${traceId}" is not known`);
-      const reason = "policy rest keeps what its budget allows of all traces, and this one is outside";
+      if (traceId !== decided) throw new Refusal("not_found", `no decision for trace "${traceId}"`);
+      const reason = "trace exceeds the budget of policy rest";
       return {
         decision: {
           traceId,
@@ -50,7 +54,7 @@ export function policies(decided: string): Answers {
       };
     },
     "SamplingService/GetTrial": () => {
-      if (!trial) throw new Refusal("not_found", "there is no trial");
+      if (!trial) throw new Refusal("not_found", "no shadow policies");
       const count = { verdict: keep, policy: "rest", traces: 30n, spans: 90n, exampleTraceId: decided };
       return {
         policySet: onTrial,
@@ -71,7 +75,7 @@ export function policies(decided: string): Answers {
       voters: ["n1", "n2", "n3"].map((nodeId) => ({ nodeId, raftAddress: `${nodeId}:7420` })),
       logs: [
         { leaderId: "n1", term: 2n, appliedIndex: 40n, decisions: 8n },
-        { number: 1, term: 3n, fault: "the disk gives no answer" },
+        { number: 1, term: 3n, fault: "disk write timed out" },
       ],
     }),
     "DocumentService/ListDocumentVersions": () => ({
@@ -80,7 +84,7 @@ export function policies(decided: string): Answers {
         etag: `e${version - BigInt(i)}`,
         updateTime: at(20 - i),
         author: "ada",
-        comment: "less of the rest",
+        comment: "Lower the default rate",
       })),
     }),
     "DocumentService/DiffDocument": () => ({ diff: '--- 1\n+++ 2\n@@ -1 +1 @@\n-"ratio": 1\n+"ratio": 0.5\n' }),
@@ -93,7 +97,7 @@ export function policies(decided: string): Answers {
       const line = content.split("\n").findIndex((l) => l.includes("!"));
       const field = "content.policies[0].name";
       if (line >= 0) throw new Refusal("invalid_argument", "", { [field]: `line ${line + 1}: has a "!"` });
-      if (etag !== `e${version}`) throw new Refusal("aborted", `the policies are not those of ${etag}`);
+      if (etag !== `e${version}`) throw new Refusal("aborted", `etag ${etag} is stale`);
       version++;
       return {};
     },

@@ -1,4 +1,4 @@
-// A stand-in for the gateway: the built page under the gateway's policy, and answers from fixtures over Connect.
+// A mock gateway that serves the built UI with the production CSP, and fixtures over Connect.
 
 import { readFile } from "node:fs/promises";
 import { createServer, type ServerResponse } from "node:http";
@@ -44,22 +44,21 @@ const policy =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
   "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-/** A refusal instead of an answer. */
+/** Thrown by a handler to return a Connect error. */
 export class Refusal extends Error {
   constructor(
     readonly code: string,
     message: string,
-    /** What is wrong with which field. */
+    /** Violation descriptions by field. */
     readonly fields: Record<string, string> = {},
   ) {
     super(message);
   }
 }
 
-/** Answers by "ServiceName/Method"; what is not in it is answered with an empty message. */
+/** Handlers by "ServiceName/Method", with "*" as a fallback. Other methods return an empty message. */
 export type Answers = Record<string, (request: Message) => object>;
 
-/** A running stand-in. */
 export interface Mock {
   url: string;
   /** May be replaced at any time. */
@@ -91,7 +90,7 @@ export async function startMock(): Promise<Mock> {
 }
 
 async function serveFile(path: string, res: ServerResponse): Promise<void> {
-  const file = extname(path) ? path : "/index.html"; // every other path is a view of the page
+  const file = extname(path) ? path : "/index.html"; // paths without an extension are client-side routes
   try {
     const content = await readFile(join(dist, file));
     res.setHeader("Content-Type", types[extname(file)] ?? "text/html; charset=utf-8").end(content);
@@ -126,7 +125,7 @@ function answer(path: string, body: Buffer, res: ServerResponse, answers: Answer
   }
 }
 
-/** A google.rpc.BadRequest as Connect has the details of an error. */
+/** Encodes a google.rpc.BadRequest as a Connect error detail. */
 function badRequest(fields: Record<string, string>): object {
   const message = new BinaryWriter();
   for (const [field, description] of Object.entries(fields))
@@ -134,7 +133,7 @@ function badRequest(fields: Record<string, string>): object {
   return { type: "google.rpc.BadRequest", value: Buffer.from(message.finish()).toString("base64") };
 }
 
-// One message in Connect's envelope, one byte of flags and four of length; then the stream stays open.
+// Sends one Connect envelope (1 flag byte, 4 length bytes, message) and leaves the stream open.
 function watch(res: ServerResponse): void {
   const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { kind: ChangeKind.RESYNC }));
   const head = Buffer.alloc(5);

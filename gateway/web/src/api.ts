@@ -1,5 +1,5 @@
-// The one way to the server: Connect on the page's own origin, one client for each service of the contracts. Those that only
-// the page on sampling needs are in sampling.ts, which is loaded with it.
+// Same-origin Connect clients, one per API service. The sampling clients are in sampling.ts so that
+// they load lazily with the Sampling page.
 
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
@@ -13,7 +13,8 @@ import { LogsService } from "./gen/triflow/logs/v1/logs_pb";
 import { RemediationService } from "./gen/triflow/remediation/v1/remediation_pb";
 import { withToken } from "./token";
 
-// Binary, as a trace of 10 000 spans is three times the size in JSON and its 64-bit times would come as text.
+// Binary encoding: in JSON a 10,000-span trace is three times larger and 64-bit timestamps become
+// strings.
 export const transport = createConnectTransport({ baseUrl: "/", useBinaryFormat: true, interceptors: [withToken] });
 
 export const ingestion = createClient(IngestionService, transport);
@@ -26,41 +27,39 @@ export const config = createClient(ConfigService, transport);
 export const live = createClient(LiveService, transport);
 export const caller = createClient(CallerService, transport);
 
-/** What went wrong with a call, ready to show. */
+/** A failed RPC, prepared for display. */
 export interface Problem {
-  /** The code in words: "not found". */
+  /** The status code name, such as "not found". */
   code: string;
   /** The message of the google.rpc.Status. */
   message: string;
-  /** The faulty fields, from google.rpc.BadRequest. */
+  /** Field violations from google.rpc.BadRequest. */
   fields: { field: string; description: string }[];
-  /** Whether the same call may succeed later. */
+  /** Whether a retry may succeed. */
   passing: boolean;
 }
 
 const passingCodes = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Aborted, Code.ResourceExhausted]);
 
-/** Any thrown value as a Problem. */
+/** Converts any thrown value to an ApiError. */
 export function problem(thrown: unknown): Problem {
   const err = ConnectError.from(thrown);
   if (err.code === Code.Unknown && err.cause instanceof TypeError) {
-    return { code: "no answer", message: "Triflow does not answer. Is it running?", fields: [], passing: true };
+    return { code: "connection failed", message: "Cannot reach Triflow. Check that it is running.", fields: [], passing: true };
   }
   return {
     code: (Code[err.code] ?? "Unknown").replace(/(?<=[a-z])[A-Z]/g, (c) => ` ${c}`).toLowerCase(),
-    message: err.rawMessage || "no message came with the error",
+    message: err.rawMessage || "no error message",
     fields: err.details.flatMap((d) => ("type" in d && d.type === "google.rpc.BadRequest" ? violations(d.value) : [])),
     passing: passingCodes.has(err.code),
   };
 }
 
-/** Whether the server says that the thing is not there. */
 export function isNotFound(p: Problem): boolean {
   return p.code === "not found";
 }
 
-// google.rpc.BadRequest { repeated FieldViolation field_violations = 1; }, FieldViolation { field = 1; description = 2; }.
-// Read by hand: it is the only message of google.rpc that the page needs.
+// Decodes google.rpc.BadRequest by hand, because it is the only google.rpc message the UI needs.
 function violations(bytes: Uint8Array): Problem["fields"] {
   const out: Problem["fields"] = [];
   try {
@@ -71,7 +70,7 @@ function violations(bytes: Uint8Array): Problem["fields"] {
       else reader.skip(wire, number);
     }
   } catch {
-    // A detail that cannot be read only makes the message shorter.
+    // Ignore malformed details; the error is still displayed without them.
   }
   return out;
 }

@@ -33,7 +33,7 @@ interface Entry {
   label: string;
   icon: IconName;
   key: string;
-  /** First path parts of the pages under it. */
+  /** First path segments for which this item is highlighted. */
   under: string[];
 }
 
@@ -45,12 +45,12 @@ const entries: Entry[] = [
   { path: "/logs", label: "Logs", icon: "log", key: "l", under: ["logs"] },
   { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", under: ["anomalies"] },
   { path: "/remediations", label: "Remediations", icon: "plan", key: "r", under: ["remediations"] },
-  { path: "/arrival", label: "Arrival", icon: "arrival", key: "v", under: ["arrival"] },
+  { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", under: ["ingestion"] },
   { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", under: ["sampling"] },
-  { path: "/settings", label: "System", icon: "settings", key: "s", under: ["settings"] },
+  { path: "/system", label: "System", icon: "system", key: "s", under: ["system"] },
 ];
 
-/** The frame round every page, and the choice of the page by the address. */
+/** The application shell: sidebar, routing and global shortcuts. */
 export function App() {
   const { parts } = useAddress();
   const [help, setHelp] = useState(false);
@@ -101,20 +101,20 @@ function page([first = "", second, ...rest]: string[]): ComponentChildren {
         return <RemediationPage key={second} id={second!} />;
       case "anomalies":
         return <AnomaliesPage />;
-      case "arrival":
+      case "ingestion":
         return <ArrivalPage />;
-      case "arrival/*":
+      case "ingestion/*":
         if (second === "sender") return <SenderPage />;
         break;
       case "sampling":
         return <SamplingPage />;
-      case "settings":
+      case "system":
         return <SettingsPage />;
     }
   }
   return (
     <Page title="Not found">
-      <Empty title="There is no such page">
+      <Empty title="Page not found">
         <a href="/">Go to the overview</a>, or press <kbd>g</kbd> <kbd>o</kbd>.
       </Empty>
     </Page>
@@ -122,11 +122,11 @@ function page([first = "", second, ...rest]: string[]): ComponentChildren {
 }
 
 const under = (title: string) => (instead: ComponentChildren) => <Page title={title}>{instead}</Page>;
-const ArrivalPage = later("arrivals", async () => (await import("./pages/arrival")).ArrivalPage, under("Arrival"));
-const SenderPage = later("a sender", async () => (await import("./pages/arrival")).SenderPage, under("Arrival"));
+const ArrivalPage = later("ingestion", async () => (await import("./pages/arrival")).ArrivalPage, under("Ingestion"));
+const SenderPage = later("sender", async () => (await import("./pages/arrival")).SenderPage, under("Ingestion"));
 const SamplingPage = later("sampling", async () => (await import("./pages/sampling")).SamplingPage, under("Sampling"));
 
-/** The main region. After a step to another page the focus is at its start, as it would be after loading a document. */
+/** The main region. Resets focus and scroll position after navigation, as a page load would. */
 function Focused({ at, children }: { at: string; children: ComponentChildren }) {
   const main = useRef<HTMLElement>(null);
   const first = useRef(true);
@@ -144,22 +144,23 @@ function Focused({ at, children }: { at: string; children: ComponentChildren }) 
 
 function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
   const open = useLoad(
-    "rail incidents",
+    "sidebar incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
     { on: ChangeKind.INCIDENT },
   );
   const proposed = useLoad(
-    "rail plans",
+    "sidebar plans",
     (signal) => remediation.listRemediations({ state: RemediationState.PROPOSED, pageSize: 200 }, { signal }),
     { on: ChangeKind.REMEDIATION },
   );
   const counts: Record<string, [number, string]> = {
     "/incidents": [open.data?.incidents.length ?? 0, "open"],
-    "/remediations": [proposed.data?.remediations.length ?? 0, "to approve"],
+    "/remediations": [proposed.data?.remediations.length ?? 0, "awaiting approval"],
   };
   const pages = useRef<HTMLElement>(null);
   useEffect(() => {
-    // Narrow screens have no room for all pages: the present one must be among those in sight, also when counts appear.
+    // The navigation scrolls on narrow screens. Keep the current item visible, even when badges
+    // shift it.
     pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [first, open.data, proposed.data]);
   return (
@@ -211,9 +212,9 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
 function LiveSign() {
   const state = useCell(liveState);
   const text = {
-    connecting: ["Connecting", "Opening the stream of changes"],
-    live: ["Live", "Changes come as they happen"],
-    polling: ["Polling", "The stream of changes is closed; reading again every 5 s"],
+    connecting: ["Connecting", "Connecting to live updates"],
+    live: ["Live", "Receiving live updates"],
+    polling: ["Polling", "Live updates are unavailable. Refreshing every 5 s."],
   }[state];
   return (
     <span class={`live is-${state}`} role="status" title={text[1]}>

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 
-/** A value that the page shares, such as the address or the state of the live stream; who watches it is told of changes. */
+/** An observable value shared between components, such as the current route. */
 export interface Cell<T> {
   get(): T;
   set(value: T): void;
@@ -24,13 +24,13 @@ export function cell<T>(initial: T): Cell<T> {
   };
 }
 
-/** The value of a cell; draws again when it changes. */
+/** Returns the store's value and re-renders when it changes. */
 export function useCell<T>(c: Cell<T>): T {
   const [, draw] = useState(0);
   useEffect(() => {
     const seen = c.get();
     const stop = c.watch(() => draw((n) => n + 1));
-    // It may have changed between the drawing and this effect.
+    // The value may have changed between render and this effect.
     if (!Object.is(seen, c.get())) draw((n) => n + 1);
     return stop;
   }, [c]);

@@ -1,8 +1,11 @@
-// The keyboard. Single keys, and "g" followed by a letter, as long as nobody is typing.
+// Keyboard shortcuts: single keys and "g" chords. Disabled while a text input has focus.
 
 import { useEffect, useRef } from "preact/hooks";
 
-/** What a key does, by the name that KeyboardEvent.key gives; "g o" is g, then o. Returning false passes the key on. */
+/**
+ * Handlers by KeyboardEvent.key; "g o" means g, then o. A handler returns false to leave the event
+ * unhandled.
+ */
 export type Bindings = Record<string, (e: KeyboardEvent) => unknown>;
 
 const stack: { current: Bindings }[] = [];
@@ -11,7 +14,7 @@ let pendingSince = 0;
 
 const chordMillis = 1200;
 
-/** Binds keys while the component is shown. The latest bindings come first, so a page overrides the shell. */
+/** Binds keys while the component is mounted. The most recently mounted bindings take precedence. */
 export function useKeys(bindings: Bindings): void {
   const ref = useRef(bindings);
   ref.current = bindings;
@@ -21,7 +24,7 @@ export function useKeys(bindings: Bindings): void {
   }, []);
 }
 
-/** Starts listening. Call once. */
+/** Installs the keydown listener. Call once. */
 export function startKeys(): void {
   document.addEventListener("keydown", (e) => {
     if (e.defaultPrevented || e.metaKey || e.ctrlKey || e.altKey) return;

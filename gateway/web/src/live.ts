@@ -1,13 +1,12 @@
-// When to read again. The server's stream of changes says so; while there is none, the page asks every few seconds.
+// Change notifications from the server, with a polling fallback.
 
 import { live as client } from "./api";
 import { cell } from "./cell";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 
-/** How changes reach the page. */
 export type LiveState = "connecting" | "live" | "polling";
 
-/** The state of the stream, for the sign in the corner. */
+/** The state of the notification stream, shown in the sidebar. */
 export const liveState = cell<LiveState>("connecting");
 
 type Listener = (kind: ChangeKind, id: string) => void;
@@ -23,12 +22,12 @@ export function onChange(listener: Listener): () => void {
   return () => listeners.delete(listener);
 }
 
-/** Says that something may have changed, without the server. */
+/** Notifies all listeners of a change. */
 export function announce(kind: ChangeKind, id: string): void {
   for (const l of [...listeners]) l(kind, id);
 }
 
-/** Watches for ever. A stream that ends is opened again after 1 s, 2 s, … 30 s; until then changes are polled for. */
+/** Opens the stream. While it is down, polls and reconnects with exponential backoff from 1 s to 30 s. */
 export function startLive(): void {
   let pause = 1000;
   setInterval(() => {
@@ -42,7 +41,7 @@ export function startLive(): void {
         announce(change.kind, change.id);
       }
     } catch {
-      // The state says it; what is read next shows the error itself if the server is gone.
+      // Fall back to polling. If the server is down, the next request displays the error.
     }
     liveState.set("polling");
     setTimeout(watch, pause);

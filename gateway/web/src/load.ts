@@ -3,26 +3,25 @@ import { type Problem, problem } from "./api";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { onChange } from "./live";
 
-/** Something read from the server. data and error may both be set: the last good answer, and why there is no newer one. */
+/** The state of a query. After a failed refresh, error is set and data holds the last successful response. */
 export interface Loaded<T> {
   data: T | undefined;
   error: Problem | undefined;
-  /** No answer yet, good or bad. */
+  /** True until the first response or error. */
   loading: boolean;
   reload: () => void;
 }
 
-/** When to read again by itself. */
 export interface Again {
-  /** On changes of this kind, and when anything may have changed. */
+  /** Refresh on change notifications of this kind, and on RESYNC. */
   on?: ChangeKind;
-  /** After so many milliseconds, while the page can be seen. */
+  /** Refresh interval while the tab is visible. */
   every?: number;
 }
 
 /**
- * Reads when the key changes, and again as told. While it reads the same key again, the last answer stays. The key must
- * say everything that read depends on; an empty key reads nothing.
+ * Fetches data when the key changes, keeping the previous response during a refresh. The key must
+ * cover every input of the request. An empty key disables the query.
  */
 export function useLoad<T>(key: string, read: (signal: AbortSignal) => Promise<T>, again: Again = {}): Loaded<T> {
   const [state, setState] = useState<{ key: string; data?: T; error?: Problem }>({ key: "" });
@@ -61,7 +60,7 @@ export function useLoad<T>(key: string, read: (signal: AbortSignal) => Promise<T
   const { on, every } = again;
   useEffect(() => {
     if (on === undefined) return;
-    // Several changes in a row cost one read.
+    // Debounce bursts of notifications.
     let timer: ReturnType<typeof setTimeout> | undefined;
     const stop = onChange((kind) => {
       if (kind !== on && kind !== ChangeKind.RESYNC) return;
@@ -77,7 +76,7 @@ export function useLoad<T>(key: string, read: (signal: AbortSignal) => Promise<T
   useEffect(() => {
     if (!every) return;
     const timer = setInterval(() => {
-      // An answer slower than the interval must not be cut off by the next question.
+      // Do not abort a request that takes longer than the interval.
       if (!document.hidden && !busy.current) start();
     }, every);
     return () => clearInterval(timer);

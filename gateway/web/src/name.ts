@@ -1,21 +1,20 @@
-// The name by which a person signs what he changes, kept in his browser.
+// The author name for audit entries and version history, persisted in localStorage.
 
 const nameKey = "triflow.name";
 
-/** As it was given last, or empty. */
+/** Returns the last name entered, or an empty string. */
 export function storedName(): string {
   try {
     return localStorage.getItem(nameKey) ?? "";
   } catch {
-    return ""; // storage may be forbidden
+    return ""; // storage may be disabled
   }
 }
 
-/** Remembers it for the next time. */
 export function storeName(name: string): void {
   try {
     localStorage.setItem(nameKey, name);
   } catch {
-    // Then it is asked for again.
+    // Without storage, the user enters the name each time.
   }
 }

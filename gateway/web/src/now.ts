@@ -2,7 +2,7 @@ import { cell, useCell } from "./cell";
 
 const now = cell(Date.now());
 
-/** The time, for "3 min ago"; draws again every five seconds. */
+/** Returns the current time for relative timestamps and re-renders every five seconds. */
 export function useNow(): number {
   return useCell(now);
 }

@@ -1,10 +1,10 @@
-// The address is the state of the page: a path for the page, a query for what it shows. Whoever has the address sees the same.
+// Client-side routing. The path selects the page and the query holds its state, so URLs can be
+// shared.
 
 import { cell, useCell } from "./cell";
 
-/** A parsed address. */
 export interface Address {
-  /** Decoded parts of the path: /traces/ab → ["traces", "ab"]. */
+  /** Decoded path segments: /traces/ab → ["traces", "ab"]. */
   parts: string[];
   query: URLSearchParams;
 }
@@ -22,30 +22,29 @@ function decode(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // a stray % is not worth an error page
+    return part; // tolerate malformed percent-encoding
   }
 }
 
-/** The present address; draws again when it changes. */
+/** Returns the current route and re-renders when it changes. */
 export function useAddress(): Address {
   return useCell(address);
 }
 
-/** The view that the query asks for, of those that there are; else the first. */
+/** Returns the view named by the "view" query parameter, or the first view. */
 export function useView<T extends { id: string }>(views: readonly T[]): T {
   const asked = useAddress().query.get("view");
   return views.find((v) => v.id === asked) ?? views[0]!;
 }
 
-/** Goes to a path with query. */
 export function go(href: string): void {
   history.pushState(null, "", href);
   address.set(read());
 }
 
 /**
- * Changes parts of the query; an empty value takes the key away. By default it makes a step that Back undoes; "replace"
- * is for what changes while one drags or types.
+ * Updates query parameters; an empty value removes one. Use "replace" for frequent updates that
+ * should not create history entries.
  */
 export function setQuery(changes: Record<string, string | undefined>, how: "push" | "replace" = "push"): void {
   const href = withQuery(changes);
@@ -55,7 +54,7 @@ export function setQuery(changes: Record<string, string | undefined>, how: "push
   address.set(read());
 }
 
-/** The present address with parts of the query changed, for a link. */
+/** Returns the current URL with updated query parameters. */
 export function withQuery(changes: Record<string, string | undefined>): string {
   const query = new URLSearchParams(location.search);
   for (const [key, value] of Object.entries(changes)) {
@@ -66,13 +65,13 @@ export function withQuery(changes: Record<string, string | undefined>): string {
   return location.pathname + (text ? `?${text}` : "");
 }
 
-/** An address from a path and a query; empty values are left out. */
+/** Builds a URL from a path and query parameters, omitting empty values. */
 export function href(path: string, query: Record<string, string | undefined> = {}): string {
   const text = new URLSearchParams(Object.entries(query).filter((kv): kv is [string, string] => !!kv[1])).toString();
   return path + (text ? `?${text}` : "");
 }
 
-/** Starts listening to the history and to clicks on the page's own links. Call once. */
+/** Intercepts history navigation and clicks on same-origin links. Call once. */
 export function startRouter(): void {
   addEventListener("popstate", () => address.set(read()));
   document.addEventListener("click", (e) => {

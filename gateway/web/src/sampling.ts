@@ -1,4 +1,4 @@
-// The clients of sampling's services, see api.ts.
+// Clients for the sampling service. See api.ts.
 
 import { createClient } from "@connectrpc/connect";
 import { transport } from "./api";

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 
-/** For what opens away from where the person has clicked: it is brought in sight once. */
+/** Returns a ref whose element scrolls into view on mount. */
 export function useInSight() {
   const ref = useRef<HTMLDivElement>(null);
   useEffect(() => ref.current?.scrollIntoView({ block: "start" }), []);

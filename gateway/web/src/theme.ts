@@ -1,19 +1,18 @@
 import { cell } from "./cell";
 
-/** What the person chose; "system" follows the machine. */
+/** The user's preference; "system" follows the operating system. */
 export type Theme = "system" | "light" | "dark";
 
 const storageKey = "triflow.theme";
 
-/** The theme in force. public/theme.js has put the stored one on the document before the first paint. */
+/** The active theme. public/theme.js applies the stored preference before the first paint. */
 export const theme = cell<Theme>((document.documentElement.dataset.theme as Theme | undefined) ?? "system");
 
-/** Whether the page is dark now. */
 export function isDark(): boolean {
   return theme.get() === "dark" || (theme.get() === "system" && matchMedia("(prefers-color-scheme: dark)").matches);
 }
 
-/** Puts a theme on the document and keeps it. */
+/** Applies and persists a theme. */
 export function setTheme(next: Theme): void {
   if (next === "system") delete document.documentElement.dataset.theme;
   else document.documentElement.dataset.theme = next;
@@ -21,12 +20,11 @@ export function setTheme(next: Theme): void {
     if (next === "system") localStorage.removeItem(storageKey);
     else localStorage.setItem(storageKey, next);
   } catch {
-    // Without storage the choice lasts as long as the page.
+    // Without storage, the preference lasts until reload.
   }
   theme.set(next);
 }
 
-/** Light and dark in turn. */
 export function toggleTheme(): void {
   setTheme(isDark() ? "light" : "dark");
 }

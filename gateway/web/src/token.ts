@@ -1,27 +1,27 @@
-// The token that the page shows the gateway, where that wants one. It is kept in this tab, and gone with it.
+// Bearer token authentication. The token is kept in sessionStorage, so it is scoped to the tab.
 
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { cell } from "./cell";
 
 const storageKey = "triflow.token";
 
-/** Why the gateway wants a token; empty as long as it is content. */
+/** The gateway's authentication error. A non-empty value opens the sign-in dialog. */
 export const wanted = cell("");
 
-/** The header that shows the token; empty without one. */
+/** Returns the Authorization header, or no headers if there is no token. */
 export function authorization(): Record<string, string> {
   const token = sessionStorage.getItem(storageKey);
   return token ? { Authorization: `Bearer ${token}` } : {};
 }
 
-/** Takes a token, or forgets the one there is, and begins anew: all that was read belongs to who one was. */
+/** Stores or clears the token, then reloads to discard data fetched as the previous user. */
 export function use(token: string): void {
   if (token) sessionStorage.setItem(storageKey, token);
   else sessionStorage.removeItem(storageKey);
   location.reload();
 }
 
-/** Shows the token with every call, and hears when it will not do. */
+/** Adds the token to every request and records authentication failures. */
 export const withToken: Interceptor = (next) => async (request) => {
   for (const [name, value] of Object.entries(authorization())) request.header.set(name, value);
   try {
@@ -34,14 +34,14 @@ export const withToken: Interceptor = (next) => async (request) => {
   }
 };
 
-/** Follows a link to the API, or saves what it leads to; a browser would do that without the token. */
+/** Opens or downloads an API link with the token, which a plain navigation would not send. */
 export async function follow(event: MouseEvent): Promise<void> {
   const headers = authorization();
   const link = event.currentTarget as HTMLAnchorElement;
   if (!headers.Authorization) return;
   event.preventDefault();
   const answer = await fetch(link.href, { headers });
-  if (answer.status === 401) return wanted.set("the token is not good any more");
+  if (answer.status === 401) return wanted.set("the token is no longer valid");
   if (!answer.ok) return window.alert(await answer.text());
   const file = URL.createObjectURL(await answer.blob());
   if (!link.download) {

@@ -1,4 +1,4 @@
-// The enums and closed sets of ingestion's contract in the words of the page.
+// Display labels for the ingestion API.
 
 import {
   BreakerState,
@@ -11,46 +11,46 @@ import {
 } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import type { Tone } from "./words";
 
-/** Why ingestion refuses, by the contract's words; items first, then whole requests. */
+/** Descriptions of rejection reasons: per item first, then per request. */
 export const refusalWords: Record<string, string> = {
-  trace_id: "the trace id is not 16 bytes, or all of them are zero",
-  span_id: "the span id is not 8 bytes, or all of them are zero",
-  parent_id: "the parent's span id is not 8 bytes",
-  utf8: "a text is not UTF-8 and cannot be mended",
-  depth: "values are nested too deep",
-  count: "a list is too long",
-  buckets: "the buckets of a histogram do not fit its bounds or count",
-  value: "a value is none that its field may have",
-  time: "a time is none that can be",
-  malformed: "the request cannot be read",
-  too_large: "the request is larger than allowed, unpacked",
-  unsupported: "the path, method, content type or encoding is not known",
-  rate: "the tenant has used up its rate; it was told when to come again",
-  overload: "there was no room in memory; it was told when to come again",
-  full: "the log on disk is full; it was told when to come again",
-  draining: "Triflow was going down; it was told to come again",
-  not_stored: "the log could not be written; it was told to come again",
-  deadline: "the sender's own deadline passed",
-  canceled: "the sender gave up",
-  internal: "Triflow has a fault, which its log tells",
-  unauthenticated: "the sender showed no token that is known",
-  forbidden: "the sender's token may not send, or not as this tenant",
+  trace_id: "Trace ID is not 16 bytes or is all zeros",
+  span_id: "Span ID is not 8 bytes or is all zeros",
+  parent_id: "Parent span ID is not 8 bytes",
+  utf8: "String contains invalid UTF-8 that cannot be sanitized",
+  depth: "Maximum nesting depth exceeded",
+  count: "Maximum list length exceeded",
+  buckets: "Histogram buckets do not match the bounds or count",
+  value: "Invalid field value",
+  time: "Invalid timestamp",
+  malformed: "Malformed request",
+  too_large: "Decompressed request exceeds the size limit",
+  unsupported: "Unsupported path, method, content type or encoding",
+  rate: "Tenant rate limit exceeded (retryable)",
+  overload: "Memory limit reached (retryable)",
+  full: "WAL is full (retryable)",
+  draining: "Server was shutting down (retryable)",
+  not_stored: "WAL write failed (retryable)",
+  deadline: "Client deadline exceeded",
+  canceled: "Canceled by the client",
+  internal: "Internal error; see the server logs",
+  unauthenticated: "Missing or invalid token",
+  forbidden: "Token is not authorized to write to this tenant",
 };
 
 export const breakerWords: Record<BreakerState, [Tone, string]> = {
   [BreakerState.UNSPECIFIED]: ["off", "Unknown"],
   [BreakerState.CLOSED]: ["good", "Closed"],
   [BreakerState.OPEN]: ["bad", "Open"],
-  [BreakerState.HALF_OPEN]: ["warn", "Half open"],
+  [BreakerState.HALF_OPEN]: ["warn", "Half-open"],
 };
 
 export const faultWords: Record<FaultClass, [Tone, string, string]> = {
   [FaultClass.UNSPECIFIED]: ["off", "Unknown", ""],
-  [FaultClass.CRASH]: ["bad", "Crash", "it does not answer any more"],
-  [FaultClass.OMISSION]: ["warn", "Omission", "something is missing, came twice or out of order"],
-  [FaultClass.TIMING]: ["warn", "Timing", "an answer came too late"],
-  [FaultClass.RESPONSE]: ["warn", "Response", "an answer or a batch is not what it should be"],
-  [FaultClass.BYZANTINE]: ["bad", "Byzantine", "two collectors vouch for different things"],
+  [FaultClass.CRASH]: ["bad", "Crash", "endpoint stopped responding"],
+  [FaultClass.OMISSION]: ["warn", "Omission", "missing, duplicate or out-of-order data"],
+  [FaultClass.TIMING]: ["warn", "Timing", "late response"],
+  [FaultClass.RESPONSE]: ["warn", "Response", "invalid response or batch"],
+  [FaultClass.BYZANTINE]: ["bad", "Byzantine", "conflicting attestations"],
 };
 
 export const roleWords: Record<FlowRole, string> = {

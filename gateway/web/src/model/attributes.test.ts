@@ -6,20 +6,20 @@ import { attribute, attributes, valueText } from "./attributes";
 const value = (v: AnyValue["value"]) => create(AnyValueSchema, { value: v });
 
 test.each([
-  ["a text as it is", value({ case: "stringValue", value: "a" }), "a"],
+  ["strings", value({ case: "stringValue", value: "a" }), "a"],
   [
-    "a whole number too large for JSON without loss",
+    "large integers without precision loss",
     value({ case: "intValue", value: 2n ** 60n }),
     "1152921504606846976",
   ],
-  ["what JSON has no number for", value({ case: "doubleValue", value: Number.NaN }), "NaN"],
-  ["bytes in base64", value({ case: "bytesValue", value: Uint8Array.of(1, 255) }), "Af8="],
-  ["nothing as null", undefined, "null"],
-])("a value shows %s", (_, v, text) => {
+  ["non-finite numbers", value({ case: "doubleValue", value: Number.NaN }), "NaN"],
+  ["bytes as base64", value({ case: "bytesValue", value: Uint8Array.of(1, 255) }), "Af8="],
+  ["missing values as null", undefined, "null"],
+])("formats %s", (_, v, text) => {
   expect(valueText(v)).toBe(text);
 });
 
-test("attributes stand by key, and one that is not there is undefined", () => {
+test("sorts and looks up attributes by key", () => {
   const list = ["b", "a"].map((key) =>
     create(KeyValueSchema, { key, value: value({ case: "boolValue", value: true }) }),
   );

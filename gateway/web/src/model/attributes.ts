@@ -1,27 +1,26 @@
-// Attributes of OTLP as text.
+// Formatting of OTLP attributes.
 
 import type { AnyValue, KeyValue } from "../gen/opentelemetry/proto/common/v1/common_pb";
 
-/** One attribute, ready to show. */
 export interface Attribute {
   key: string;
   value: string;
 }
 
-/** Attributes by key. */
+/** Returns the formatted attributes, sorted by key. */
 export function attributes(list: readonly KeyValue[]): Attribute[] {
   return list
     .map((kv) => ({ key: kv.key, value: valueText(kv.value) }))
     .sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
 }
 
-/** The value of one key; undefined when it is not there. */
+/** Returns the formatted value of a key, or undefined if it is absent. */
 export function attribute(list: readonly KeyValue[], key: string): string | undefined {
   const found = list.find((kv) => kv.key === key);
   return found && valueText(found.value);
 }
 
-/** A value as text, as searches take it: scalars as they are, bytes in base64, lists and maps as JSON. */
+/** Formats a value as search expects it: scalars verbatim, bytes as base64, arrays and maps as JSON. */
 export function valueText(value: AnyValue | undefined): string {
   const plain = plainValue(value);
   return typeof plain === "string" ? plain : (JSON.stringify(plain) ?? "");
@@ -34,7 +33,7 @@ function plainValue(value: AnyValue | undefined): unknown {
     case "boolValue":
       return v.value;
     case "doubleValue":
-      // JSON has no such numbers; their names say more than null.
+      // JSON.stringify would turn NaN and Infinity into null.
       return Number.isFinite(v.value) ? v.value : String(v.value);
     case "intValue": {
       const n = Number(v.value);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { hueOf, hues } from "./colors";
 
-test("as many names as there are hues get one each, in whatever order they come", () => {
+test("assigns distinct hues regardless of input order", () => {
   const names = Array.from({ length: hues }, (_, i) => `service-${i}`);
   const given = hueOf(names);
   expect(new Set(given.values()).size).toBe(hues);

@@ -1,9 +1,9 @@
-/** How many hues the theme has for services: --hue-0 to --hue-11. */
+/** The number of service colors: CSS classes hue-0 to hue-11. */
 export const hues = 12;
 
 /**
- * A hue for each name. A name wants the hue of its hash, so that a service looks the same on every page, and takes the
- * next free one when another has it; with more names than hues they are shared.
+ * Assigns hues by name hash, so that a service tends to keep its color across pages. Collisions take
+ * the next free hue. Hues are reused once all are taken.
  */
 export function hueOf(names: readonly string[]): Map<string, number> {
   const out = new Map<string, number>();

@@ -4,13 +4,13 @@ import { expect, test } from "vitest";
 import { ControlFlowSchema, FlowKind, GetControlFlowResponseSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { causeWords, flowText } from "./control";
 
-test("every cause that the contract names has its words", () => {
+test("every cause documented in the protobuf API has a label", () => {
   const contract = readFileSync("../../proto/triflow/assembly/v1/assembly.proto", "utf8");
-  const doc = /What exactly\. ([\s\S]*?)string cause/.exec(contract)![1]!;
+  const doc = /((?: *\/\/.*\n)+) *string cause/.exec(contract)![1]!;
   expect(doc.match(/[a-z]+(_[a-z]+)+|recursion|randomness|threshold/g)!.sort()).toEqual(Object.keys(causeWords).sort());
 });
 
-test("the ways in which work was passed on are listed with how often", () => {
+test("lists flow kinds with their counts", () => {
   const flow = (kind: FlowKind, spans: number) => create(ControlFlowSchema, { kind, spans });
   const some = create(GetControlFlowResponseSchema, {
     flows: [flow(FlowKind.SYNCHRONOUS, 3), flow(FlowKind.MESSAGE_QUEUE, 2)],

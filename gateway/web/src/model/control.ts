@@ -1,4 +1,4 @@
-// The enums and closed sets of control flow in the words of the page.
+// Display labels for control flow analysis.
 
 import {
   ControlPattern,
@@ -8,41 +8,40 @@ import {
 } from "../gen/triflow/assembly/v1/assembly_pb";
 import type { Tone } from "./words";
 
-/** The patterns with a tone, a name and what each means. */
+/** Tone, label and description of each pattern. */
 export const patternWords: Record<ControlPattern, [Tone, string, string]> = {
   [ControlPattern.UNSPECIFIED]: ["off", "Unknown", ""],
-  [ControlPattern.LOST_SIGNAL]: ["warn", "Lost signal", "a parent never came, or its context was not passed on"],
-  [ControlPattern.LOOP]: ["bad", "Loop", "something causes itself again and again"],
-  [ControlPattern.CONFLICT]: ["warn", "Conflict", "two sources decided differently about a trace"],
+  [ControlPattern.LOST_SIGNAL]: ["warn", "Lost signal", "missing parent or broken context propagation"],
+  [ControlPattern.LOOP]: ["bad", "Loop", "an operation repeatedly triggers itself"],
+  [ControlPattern.CONFLICT]: ["warn", "Conflict", "inconsistent sampling decisions"],
 };
 
-/** What exactly went wrong, by the contract's words. */
 export const causeWords: Record<string, string> = {
   parent_missing: "parent missing",
   context_dropped: "context dropped",
-  parent_cycle: "cycle of parents",
+  parent_cycle: "parent cycle",
   request_loop: "request loop",
   message_loop: "message loop",
-  recursion: "endless recursion",
-  own_export: "own export traced",
-  sampled_flags: "sampled flags differ",
-  randomness: "randomness differs",
-  threshold: "below its threshold",
-  flag_against_decision: "kept though not sampled",
-  earlier_decision: "decided otherwise before",
-  upgraded_drop: "drop became keep",
-  late_error: "error after the drop",
-  provisional_changed: "provisional answer changed",
-  reused_trace_id: "trace id used twice",
+  recursion: "unbounded recursion",
+  own_export: "self-traced exporter",
+  sampled_flags: "sampled flag mismatch",
+  randomness: "randomness mismatch",
+  threshold: "below sampling threshold",
+  flag_against_decision: "kept without sampled flag",
+  earlier_decision: "conflicts with earlier decision",
+  upgraded_drop: "drop upgraded to keep",
+  late_error: "error after drop decision",
+  provisional_changed: "provisional decision changed",
+  reused_trace_id: "trace ID reused",
 };
 
-/** The states in their order, and what is so in each. */
+/** States in lifecycle order, with label and description. */
 export const stateWords: [ControlState, string, string][] = [
-  [ControlState.CREATE, "Create", "spans come in"],
-  [ControlState.SAMPLE, "Sample", "there is a decision"],
-  [ControlState.PROPAGATE, "Propagate", "all spans follow it"],
-  [ControlState.EXPORT, "Export", "it is on disk"],
-  [ControlState.TERMINATE, "Terminate", "senders may forget it"],
+  [ControlState.CREATE, "Create", "spans received"],
+  [ControlState.SAMPLE, "Sample", "decision made"],
+  [ControlState.PROPAGATE, "Propagate", "decision applied to all spans"],
+  [ControlState.EXPORT, "Export", "written to disk"],
+  [ControlState.TERMINATE, "Terminate", "acknowledged upstream"],
 ];
 
 const flowWords: Record<FlowKind, string> = {
@@ -54,7 +53,7 @@ const flowWords: Record<FlowKind, string> = {
   [FlowKind.DISTRIBUTED]: "distributed",
 };
 
-/** How work was passed on, as a list in words; empty for a trace whose spans are gone. */
+/** Lists flow kinds with span counts. Returns an empty string if the spans are no longer stored. */
 export function flowText(flow: Pick<GetControlFlowResponse, "flows">): string {
   return flow.flows.map((f) => `${flowWords[f.kind]} ${f.spans}×`).join(", ");
 }

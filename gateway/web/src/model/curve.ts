@@ -1,13 +1,13 @@
 import type { Point, Spacing } from "./graph";
 
-/** The line from a node to the next, through its bends, as the data of an SVG path. It leaves right and arrives left. */
+/** Returns SVG path data from the right side of one node, through the bends, to the left side of another. */
 export function curve(from: Point, bends: readonly Point[], to: Point, spacing: Spacing): string {
   const half = spacing.nodeWidth / 2;
   let at = { x: from.x + half, y: from.y };
   let d = `M${at.x} ${at.y}`;
   for (const next of [...bends, to]) {
     const entry = { x: next.x - half, y: next.y };
-    // What runs back swings out by a gap's width instead.
+    // Back edges curve outward by one layer gap.
     const swing = entry.x <= at.x ? spacing.layerGap : (entry.x - at.x) / 2;
     d += `C${at.x + swing} ${at.y} ${entry.x - swing} ${entry.y} ${entry.x} ${entry.y}`;
     at = { x: next.x + half, y: next.y };

@@ -10,9 +10,9 @@ import {
 import { differenceText, differing, earlier, factFilters, factText } from "./difference";
 import { duration, millis, timestamp } from "./time";
 
-test("facts are said in a line", () => {
+test("formats each fact kind", () => {
   const say = (f: MessageInitShape<typeof FactSchema>) => factText(create(FactSchema, { service: "cart", ...f }));
-  expect(say({ kind: FactKind.SERVICE })).toBe("takes part");
+  expect(say({ kind: FactKind.SERVICE })).toBe("present");
   expect(say({ kind: FactKind.OPERATION, name: "get" })).toBe("get");
   expect(say({ kind: FactKind.FAILURE, name: "get", value: "no cart" })).toBe("get fails: no cart");
   expect(say({ kind: FactKind.SPAN_ATTRIBUTE, name: "flag" })).toBe("flag=any");
@@ -24,7 +24,7 @@ test("facts are said in a line", () => {
 
 const length = (ms: number) => create(DurationSchema, duration(ms));
 
-test("a search is compared with the same one earlier, over a time as long", () => {
+test("shifts the baseline time range and preserves its length", () => {
   const bounds = (r: ReturnType<typeof earlier>) =>
     [r.selected, r.baseline].flatMap((s) => [millis(s.startTime), millis(s.endTime)]);
   expect(bounds(earlier({}, 100, 1000))).toEqual([900, 1000, 800, 900]);
@@ -35,7 +35,7 @@ test("a search is compared with the same one earlier, over a time as long", () =
   expect(bounds(earlier(given, 300, 1000))).toEqual([500, 700, 200, 400]);
 });
 
-test("a search finds the traces with a fact if it has room for it", () => {
+test("converts a fact to filters unless they conflict with the search", () => {
   const filters = { service: "", operation: "", status: "", attribute: "" };
   const fact = (f: MessageInitShape<typeof FactSchema>) => create(FactSchema, { service: "cart", name: "host", ...f });
   const host = fact({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" });
@@ -44,15 +44,15 @@ test("a search finds the traces with a fact if it has room for it", () => {
   const service = fact({ kind: FactKind.SERVICE });
   expect(factFilters(service, filters)).toEqual({ service: "cart" });
   expect(factFilters(service, { ...filters, service: "web" })).toBeUndefined();
-  expect(factFilters(service, { ...filters, status: "error" })).toBeUndefined(); // it would look for errors of the cart
+  expect(factFilters(service, { ...filters, status: "error" })).toBeUndefined(); // would match only errors in cart
 });
 
-test("an estimate is said with its interval", () => {
+test("formats an estimate with its confidence interval", () => {
   expect(differenceText({ value: -0.2, low: -0.3, high: 0.05 })).toEqual(["−20 %", "−30 % to +5 %"]);
   expect(differenceText({ value: 0.0001, low: -0.0002, high: 0.01 })).toEqual(["0 %", "0 % to +1 %"]);
 });
 
-test("what two traces do differently stands below all that called it, and without what is alike", () => {
+test("keeps differing spans and their ancestors", () => {
   const span = (operation: string, depth: number, rest: MessageInitShape<typeof AlignedSpansSchema> = {}) =>
     create(AlignedSpansSchema, {
       operation,
@@ -68,12 +68,12 @@ test("what two traces do differently stands below all that called it, and withou
     otherDuration: duration(900),
     spans: [
       span("root", 0),
-      span("alike", 1),
+      span("unchanged", 1),
       span("caller", 1),
       span("repeated", 2, { otherCount: 3 }),
-      span("hardly longer", 2, { pathTime: length(12) }),
+      span("slightly longer", 2, { pathTime: length(12) }),
       span("longer", 1, { pathTime: length(90) }),
-      span("alike below", 2),
+      span("unchanged child", 2),
       span("other root", 0),
     ],
   });

@@ -1,4 +1,4 @@
-// What traces differ by, in words.
+// Helpers for trace comparison.
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { TimestampSchema } from "@bufbuild/protobuf/wkt";
@@ -16,11 +16,11 @@ import { formatShare, formatShort, formatSigned } from "./number";
 import { withAttribute } from "./search";
 import { durationMillis, formatDuration, millis, timestamp } from "./time";
 
-/** A fact in a line, without its service. */
+/** Formats a fact without its service name. */
 export function factText(f: Fact): string {
   switch (f.kind) {
     case FactKind.SERVICE:
-      return "takes part";
+      return "present";
     case FactKind.FAILURE:
       return f.value ? `${f.name} fails: ${f.value}` : `${f.name} fails`;
     case FactKind.EVENT:
@@ -36,7 +36,7 @@ export function factText(f: Fact): string {
 
 type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
 
-/** A search, and the same one so many milliseconds earlier; without a start it goes as far back as that. */
+/** Returns a search and a baseline shifted back by offsetMillis, which is also the default range length. */
 export function earlier(search: Search, by: number, now: number) {
   const given = create(SearchTracesRequestSchema, search);
   const end = given.endTime ? millis(given.endTime) : now;
@@ -49,14 +49,16 @@ export function earlier(search: Search, by: number, now: number) {
   return { selected: between(start, end), baseline: between(start - by, end - by) };
 }
 
-/** The filters of a search that a fact may need. */
 type Filters = Record<"service" | "operation" | "status" | "attribute", string>;
 
-const longestValue = 256; // longer ones are cut in a fact
+const longestValue = 256; // the server truncates longer fact values
 
-/** What to add to the filters of a search to find the traces in it with the fact; undefined where a search cannot say that. */
+/**
+ * Returns the filters that narrow a search to traces with the fact, or undefined if search cannot
+ * express it.
+ */
 export function factFilters(f: Fact, filters: Filters): Partial<Filters> | undefined {
-  const free = !filters.service && !filters.operation; // a search has one of each, and looks for errors in them
+  const free = !filters.service && !filters.operation; // each takes one value and scopes the status filter
   switch (f.kind) {
     case FactKind.SERVICE:
       return free && !filters.status ? { service: f.service } : undefined;
@@ -73,35 +75,34 @@ export function factFilters(f: Fact, filters: Filters): Partial<Filters> | undef
   }
 }
 
-/** An estimate, and the interval in which the true value is. */
+/** Formats an estimate and its confidence interval. */
 export function differenceText(d: Pick<Difference, "value" | "low" | "high"> | undefined): [string, string] {
   const share = (v: number) => formatSigned(Math.abs(v) < 0.001 ? 0 : v, formatShare);
   return d ? [share(d.value), `${share(d.low)} to ${share(d.high)}`] : ["–", ""];
 }
 
-/** How long an operation works: "70 ms, else 20 ms". */
+/** Formats a duration against its baseline: "70 ms vs. 20 ms". */
 export function shiftText(s: TimeShift): string {
-  return `${formatDuration(durationMillis(s.selected))}, else ${formatDuration(durationMillis(s.baseline))}`;
+  return `${formatDuration(durationMillis(s.selected))} vs. ${formatDuration(durationMillis(s.baseline))}`;
 }
 
-/** How often it is called. */
 export function callText(s: CallShift): string {
-  return `${formatShort(s.selected)} calls, else ${formatShort(s.baseline)}`;
+  return `${formatShort(s.selected)} vs. ${formatShort(s.baseline)} calls`;
 }
 
-/** How much longer the first of two durations is, in milliseconds; one that is not known is none. */
+/** Subtracts two durations and returns milliseconds. A missing duration counts as zero. */
 export function longerBy(one: TimeShift["selected"], other: TimeShift["selected"]): number {
   return (durationMillis(one) || 0) - (durationMillis(other) || 0);
 }
 
-const telling = 0.01; // share of the longer trace that a difference of times takes at least
+const telling = 0.01; // fraction of the longer trace's duration
 
-/** Of two traces what they do differently, with all that called it. */
+/** Returns the spans that differ between two traces, with their ancestors. */
 export function differing(compared: CompareTwoTracesResponse): AlignedSpans[] {
   const longest = Math.max(durationMillis(compared.duration) || 0, durationMillis(compared.otherDuration) || 0);
   const differs = (s: AlignedSpans) =>
     s.count !== s.otherCount || s.moved || Math.abs(longerBy(s.pathTime, s.otherPathTime)) > telling * longest;
-  let below = 0; // depth of the latest span that was taken: what comes before and is higher called it
+  let below = 0; // depth of the last included span; a shallower predecessor is its ancestor
   return compared.spans
     .toReversed()
     .filter((s) => {
@@ -112,9 +113,9 @@ export function differing(compared: CompareTwoTracesResponse): AlignedSpans[] {
     .reverse();
 }
 
-/** What is special about spans of two traces, in a word; empty for those that both have in one place. */
+/** Describes a structural difference, or returns an empty string if there is none. */
 export function alignedText(s: AlignedSpans): string {
-  if (s.otherCount === 0) return "only here";
-  if (s.count === 0) return "only in the other";
-  return s.moved ? "called by others" : "";
+  if (s.otherCount === 0) return "only in this trace";
+  if (s.count === 0) return "only in baseline";
+  return s.moved ? "different parent" : "";
 }

@@ -23,20 +23,20 @@ const shop = buildFlame([
 ]);
 const names = (boxes: ReturnType<typeof boxesOf>) => boxes.map((b) => shop.frames[b.row]!.operation);
 
-test("frames lie side by side below their caller", () => {
+test("places sibling frames side by side below their parent", () => {
   expect(shop.length).toBe(100);
   expect([...shop.left]).toEqual([0, 0, 30, 30, 80, 80]);
   expect([...shop.parent]).toEqual([-1, 0, 0, 2, -1, 4]);
   expect([...shop.subtree]).toEqual([4, 1, 2, 1, 2, 1]);
 });
 
-test("a view cuts what reaches out of it, and leaves out the rest", () => {
+test("clips frames to the viewport", () => {
   const boxes = boxesOf(shop, { from: 30, to: 70 }, 0.01);
   expect(names(boxes)).toEqual(["root", "b", "c"]);
   expect(boxes.map((b) => [b.from, b.to])).toEqual(Array(3).fill([30, 70]));
 });
 
-test("a hundred thousand narrow frames take no more boxes than there is room for, and each can be reached", () => {
+test("merges 100,000 narrow frames and keeps them reachable by zooming", () => {
   const size = 100_000;
   const many = buildFlame([frame("root", 0, size, 0), ...Array(size).fill(frame("call", 1, 1, 1))]);
   let view = wholeFlame(many);
@@ -48,7 +48,7 @@ test("a hundred thousand narrow frames take no more boxes than there is room for
   expect(boxesOf(many, view, 0.01).at(-1)!.row).toBe(size);
 });
 
-test("arrows lead to the caller, to what took longest below, and to the sides", () => {
+test("arrow keys select the parent, widest child and neighbors", () => {
   const boxes = boxesOf(shop, wholeFlame(shop), 0.01);
   const from = (at: number) =>
     ["ArrowUp", "ArrowDown", "ArrowLeft", "ArrowRight"].map((key) => stepBox(boxes, at, key));
@@ -57,18 +57,18 @@ test("arrows lead to the caller, to what took longest below, and to the sides", 
   expect(stepBox(boxes, -1, "ArrowDown")).toBe(0);
 });
 
-test("an operation is charged with its own time wherever it was called", () => {
+test("sums self time across call paths", () => {
   const [first, second] = ownTimes(shop);
   expect(first).toMatchObject({ operation: "a", self: 50, share: 0.5, spans: 2 });
   expect(second).toMatchObject({ operation: "c", self: 40 });
 });
 
-test("nothing has no boxes", () => {
+test("an empty graph has no boxes", () => {
   const none = buildFlame([]);
   expect(boxesOf(none, wholeFlame(none), 0.01)).toEqual([]);
 });
 
-test("a file is of the same traces as the picture", () => {
+test("export URLs include the search filters", () => {
   expect(flameFile({ traceId: "ab" }, FlameFormat.PPROF)).toBe(
     "/api/v1/traces/ab/flame-graph?format=FLAME_FORMAT_PPROF",
   );

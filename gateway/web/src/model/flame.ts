@@ -1,26 +1,26 @@
-// A flame graph as columns, and the boxes of it that a screen can show.
+// Flame graph layout and navigation.
 
 import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { FlameFormat, type FlameFrame, SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { durationMillis } from "./time";
 import type { View } from "./timeline";
 
-/** Columns over the frames, callers before what they called; row i of one belongs to row i of the others. */
+/** Frames in pre-order, stored as parallel arrays. */
 export interface Flame {
   frames: readonly FlameFrame[];
-  /** Milliseconds of all frames at the top. */
+  /** Total duration of the root frames, in milliseconds. */
   length: number;
-  /** Where a frame begins on the axis of summed up time, how much it took with all below it, and itself; milliseconds. */
+  /** Horizontal offset, total time and self time of each frame, in milliseconds. */
   left: Float64Array;
   total: Float64Array;
   self: Float64Array;
-  /** Row of the caller; −1 at the top. */
+  /** Row of the parent, or -1 for a root. */
   parent: Int32Array;
-  /** Rows of the subtree, itself included. */
+  /** Subtree size, including the frame itself. */
   subtree: Int32Array;
 }
 
-/** Lays the frames of GetFlameGraph side by side. */
+/** Computes the layout of a GetFlameGraph response. */
 export function buildFlame(frames: readonly FlameFrame[]): Flame {
   const size = frames.length;
   const f: Flame = {
@@ -32,7 +32,7 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
     parent: new Int32Array(size),
     subtree: new Int32Array(size).fill(1),
   };
-  const next = [0]; // by depth: where the next frame begins, and the row of the latest one
+  const next = [0]; // offset of the next frame at each depth
   const latest: number[] = [];
   frames.forEach(({ depth }, row) => {
     f.left[row] = next[depth]!;
@@ -46,26 +46,25 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
   return f;
 }
 
-/** The whole of it. */
 export function wholeFlame(f: Flame): View {
   return { from: 0, to: f.length };
 }
 
-/** A box on the screen: a frame, or neighbours with the same caller that are too narrow for a box each. */
+/** A rendered rectangle: one frame, or several narrow siblings merged together. */
 export interface Box {
-  /** Row of the frame, or of the first one. */
+  /** Row of the first frame. */
   row: number;
-  /** How many frames it stands for. */
+  /** Number of merged frames. */
   frames: number;
   depth: number;
-  /** The stretch of the axis that it covers, inside the view. */
+  /** Horizontal extent, clipped to the viewport. */
   from: number;
   to: number;
 }
 
 /**
- * The boxes within a view, callers before what they called. What takes less than the share `least` of the width is put
- * together with its neighbours, and what is below it is left out, so that their number does not grow with that of frames.
+ * Returns the visible boxes in pre-order. Siblings narrower than minFraction of the viewport are
+ * merged and their descendants omitted, which bounds the number of boxes per level.
  */
 export function boxesOf(f: Flame, view: View, least: number): Box[] {
   const out: Box[] = [];
@@ -74,7 +73,7 @@ export function boxesOf(f: Flame, view: View, least: number): Box[] {
     const from = Math.max(f.left[row]!, view.from);
     const to = Math.min(f.left[row]! + f.total[row]!, view.to);
     if (!(to - from > width * 1e-9)) {
-      row += f.subtree[row]!; // out of sight, but for the rounding of sums
+      row += f.subtree[row]!; // outside the viewport, allowing for rounding error
       continue;
     }
     const { depth } = f.frames[row]!;
@@ -94,8 +93,8 @@ export function boxesOf(f: Flame, view: View, least: number): Box[] {
 }
 
 /**
- * The box that an arrow key leads to: up to the caller, down to what it called longest, and to the sides. From −1 it leads
- * down to the longest at the top.
+ * Returns the index of the box selected by an arrow key: the parent, the widest child or a neighbor.
+ * Moving down from -1 selects the widest root.
  */
 export function stepBox(boxes: readonly Box[], at: number, key: string): number {
   const depth = boxes[at]?.depth ?? -1;
@@ -114,17 +113,17 @@ export function stepBox(boxes: readonly Box[], at: number, key: string): number 
   return widest;
 }
 
-/** What an operation did itself, wherever it was called. */
+/** An operation's self time, summed across call paths. */
 export interface OwnTime {
   service: string;
   operation: string;
-  /** Milliseconds, and the share of all. */
+  /** Milliseconds; share is the fraction of total time. */
   self: number;
   share: number;
   spans: number;
 }
 
-/** The operations by what they did themselves, most first. */
+/** Returns operations by descending self time. */
 export function ownTimes(f: Flame): OwnTime[] {
   const out = new Map<string, OwnTime>();
   f.frames.forEach(({ service, operation, spans }, row) => {
@@ -138,10 +137,10 @@ export function ownTimes(f: Flame): OwnTime[] {
   return [...out.values()].sort((a, b) => b.self - a.self);
 }
 
-/** What a flame graph is of: one trace, or those that a search finds. */
+/** The input of a flame graph: one trace or a search. */
 export type FlameOf = { traceId: string } | { traces: MessageInitShape<typeof SearchTracesRequestSchema> };
 
-/** Where the gateway serves it as a file. */
+/** Returns the download URL for a flame graph. */
 export function flameFile(of: FlameOf, format: FlameFormat): string {
   const query = new URLSearchParams({ format: `FLAME_FORMAT_${FlameFormat[format]}` });
   if ("traceId" in of) return `/api/v1/traces/${of.traceId}/flame-graph?${query}`;

@@ -37,13 +37,13 @@ const edges = [
   edge("filter", "dropped", 10, FlowEffect.LOSSY),
 ];
 
-test("a producer counts what leaves it, anything else what comes to it", () => {
+test("counts outgoing items for producers and incoming items for other nodes", () => {
   const { boxes } = flowPicture(nodes, [...edges, edge("service", "a", 1)], 10);
   const items = Object.fromEntries(boxes.map((b) => [b.id, Number(b.items)]));
   expect(items).toEqual({ a: 10, b: 30, c: 20, received: 60, filter: 60, service: 50, dropped: 10 });
 });
 
-test("the smallest producers are folded into one box, and nothing of theirs is lost", () => {
+test("collapses the smallest producers and preserves their totals", () => {
   const { boxes, ways, ends, folded } = flowPicture(nodes, edges, 2);
   expect(boxes.filter((b) => b.role === FlowRole.PRODUCER).map((b) => b.id)).toEqual(["b", others]);
   const rest = boxes.find((b) => b.id === others)!;
@@ -53,19 +53,19 @@ test("the smallest producers are folded into one box, and nothing of theirs is l
   expect(ends.get(others)).toBe("first");
 });
 
-test("edges between the same two nodes are one line with the effect that takes most away", () => {
+test("merges parallel edges and keeps the strongest effect", () => {
   const both = [edge("filter", "service", 1, FlowEffect.ENRICHING), edge("filter", "service", 2, FlowEffect.LOSSY)];
   const { ways } = flowPicture(nodes, [...both, edge("filter", "service", 3)], 10);
   expect(ways.map((w) => [w.edges.length, w.effect])).toEqual([[3, FlowEffect.LOSSY]]);
 });
 
-test("a node that comes twice is one box, and an edge to nowhere no line", () => {
+test("ignores duplicate nodes and dangling edges", () => {
   const { boxes, ways } = flowPicture([...nodes, node("received", FlowRole.STAGE)], [edge("a", "gone", 1)], 10);
   expect(boxes.length).toBe(nodes.length);
   expect(ways).toEqual([]);
 });
 
-test("the ways through a box lead from its producers to its sinks", () => {
+test("finds upstream and downstream links", () => {
   const { ways } = flowPicture(nodes, edges, 10);
   const through = (id: string) => [...throughBox(ways, id)].sort().map((i) => `${ways[i]!.client} ${ways[i]!.server}`);
   expect(through("a")).toEqual(["a received", "received filter", "filter service", "filter dropped"]);
@@ -73,7 +73,7 @@ test("the ways through a box lead from its producers to its sinks", () => {
   expect(through("nowhere")).toEqual([]);
 });
 
-test("two hundred producers of three signals are placed without overlap", () => {
+test("lays out 200 producers without overlap", () => {
   const producers = Array.from({ length: 200 }, (_, i) => node(`p${i}`, FlowRole.PRODUCER));
   const stages = ["traces", "logs", "metrics"].map((id) => node(id, FlowRole.STAGE));
   const all = [...producers, ...stages, node("service", FlowRole.SINK)];

@@ -1,41 +1,39 @@
-// The data flow as it is drawn: what the contract's graph has, with the smallest producers folded into one box when there
-// are many, and one line between two boxes whatever takes it.
+// View model of the data flow graph. Collapses small producers and merges parallel edges.
 
 import { type FlowEdge, FlowEffect, type FlowNode, FlowRole } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import type { Ends, Link } from "./graph";
 
-/** A box of the drawing. */
 export interface FlowBox {
   id: string;
   name: string;
   role: FlowRole;
-  /** What leaves a producer, or comes to anything else: items a second, and items since start. */
+  /** Items per second and items since startup: outgoing for producers, incoming for other nodes. */
   rate: number;
   items: bigint;
 }
 
-/** A line of the drawing: the edges between two boxes, at least one. client and server are the ids of the boxes. */
+/** One or more edges between the same two boxes. client and server are box IDs. */
 export interface FlowWay extends Link {
   edges: FlowEdge[];
   rate: number;
-  /** The one that takes most away: lossy before enriching before lossless. */
+  /** The strongest effect among the edges: lossy, then enriching, then lossless. */
   effect: FlowEffect;
 }
 
-/** The drawing without its places. */
+/** The graph before layout. */
 export interface FlowPicture {
   boxes: FlowBox[];
   ways: FlowWay[];
-  /** Producers stand first, sinks last. */
+  /** Pins producers to the first layer and sinks to the last. */
   ends: Ends;
-  /** The producers that one box stands for, those with most items first. */
+  /** The collapsed producers, by descending item count. */
   folded: FlowBox[];
 }
 
-/** The id of the box that stands for the folded producers; it sorts behind those of the contract. */
+/** ID of the box for collapsed producers. It sorts after all server-assigned IDs. */
 export const others = "~others";
 
-/** Draws at most so many producers, those with most items; the last box stands for all others. */
+/** Builds a diagram with at most maxProducers producer boxes, collapsing the smallest into one. */
 export function flowPicture(
   nodes: readonly FlowNode[],
   edges: readonly FlowEdge[],
@@ -65,7 +63,7 @@ export function flowPicture(
   return { boxes: [...boxes.values()], ways: [...ways.values()], ends, folded };
 }
 
-/** The lines that telemetry of a box comes by or goes by, from its producers to its sinks, by their index. */
+/** Returns the indexes of all links upstream or downstream of a box. */
 export function throughBox(ways: readonly FlowWay[], id: string): Set<number> {
   const found = new Set<number>();
   const walk = (from: "client" | "server", to: "client" | "server") => {
@@ -97,7 +95,10 @@ function add(b: FlowBox, rate: number, items: bigint) {
   b.items += items;
 }
 
-/** Replaces the smallest producers by one box, and gives them. By items, as rates change too often to stand by. */
+/**
+ * Replaces the smallest producers with one box and returns them. Ranks by item count because rates
+ * fluctuate.
+ */
 function fold(boxes: Map<string, FlowBox>, most: number): FlowBox[] {
   const producers = [...boxes.values()].filter((b) => b.role === FlowRole.PRODUCER);
   if (producers.length <= most) return [];

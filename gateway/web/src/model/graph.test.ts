@@ -3,7 +3,7 @@ import { layout } from "./graph";
 
 const spacing = { nodeWidth: 100, nodeHeight: 40, layerGap: 50, nodeGap: 10 };
 
-test("callers stand left of what they call", () => {
+test("places callers to the left of callees", () => {
   const drawing = layout(
     ["db", "cart", "web"],
     [
@@ -17,7 +17,7 @@ test("callers stand left of what they call", () => {
   expect(x("cart")).toBeLessThan(x("db"));
 });
 
-test("a cycle, a call to itself and an unknown node do not stop the drawing", () => {
+test("tolerates cycles, self-loops and unknown nodes", () => {
   const links = [
     { client: "a", server: "b" },
     { client: "b", server: "a" },
@@ -27,7 +27,7 @@ test("a cycle, a call to itself and an unknown node do not stop the drawing", ()
   expect([...layout(["a", "b"], links, spacing).nodes.keys()].sort()).toEqual(["a", "b"]);
 });
 
-test("no two nodes overlap, and the same graph gets the same drawing", () => {
+test("is deterministic and avoids overlap", () => {
   const names = Array.from({ length: 12 }, (_, i) => `s${i}`);
   const links = names.flatMap((n, i) =>
     [2 * i + 1, 2 * i + 2].filter((k) => k < 12).map((k) => ({ client: n, server: `s${k}` })),
@@ -40,7 +40,7 @@ test("no two nodes overlap, and the same graph gets the same drawing", () => {
   expect(layout([...names].reverse(), links, spacing)).toEqual(drawing);
 });
 
-test("a link over a layer goes round the nodes in it", () => {
+test("routes long edges around intermediate nodes", () => {
   const links = [
     { client: "a", server: "b" },
     { client: "b", server: "c" },
@@ -54,7 +54,7 @@ test("a link over a layer goes round the nodes in it", () => {
   expect(Math.abs(bend.y - passed.y)).toBeGreaterThan(spacing.nodeHeight / 2);
 });
 
-test("links to one node run together where they pass over a layer", () => {
+test("bundles long edges with the same target", () => {
   const links = ["b", "c", "x"].flatMap((via) =>
     ["a1", "a2"].map((client) => ({ client, server: via })).concat({ client: via, server: "end" }),
   );
@@ -64,7 +64,7 @@ test("links to one node run together where they pass over a layer", () => {
   expect(bends.at(-1)).toEqual(bends.at(-2));
 });
 
-test("nodes that are told to stand first or last do, and all others stand between them", () => {
+test("places pinned nodes in the first and last layers", () => {
   const ends = new Map([
     ["in", "first"],
     ["out", "last"],
@@ -75,7 +75,7 @@ test("nodes that are told to stand first or last do, and all others stand betwee
     { client: "one", server: "two" },
     { client: "two", server: "out" },
     { client: "one", server: "lost" },
-    { client: "out", server: "in" }, // runs back
+    { client: "out", server: "in" }, // back edge
   ];
   const drawing = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, ends);
   const layers = Object.fromEntries([...drawing.nodes].map(([n, p]) => [n, p.layer]));

@@ -5,14 +5,14 @@ import { bars, stepFor } from "./histogram";
 
 const hour = 3_600_000;
 
-test("a stretch of time has at most 60 steps", () => {
+test("chooses a step that yields at most 60 buckets", () => {
   expect([1, 60_000, hour, hour + 1, 24 * hour, 30 * 24 * hour].map(stepFor)).toEqual([
     1000, 1000, 60_000, 120_000, 1_800_000, 43_200_000,
   ]);
   expect(stepFor(365 * 24 * hour)).toBe(24 * hour);
 });
 
-test("a bar has the records of all severities", () => {
+test("sums all severities in a bucket", () => {
   const group = (time: string, severity: string, count: bigint) =>
     create(LogGroupSchema, { values: [`2026-01-02T10:${time}:00Z`, severity], count });
   const found = [group("01", "info", 5n), group("00", "fatal", 1n), group("00", "error", 2n), group("00", "warn", 4n)];

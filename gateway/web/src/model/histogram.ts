@@ -1,12 +1,12 @@
-// Counts of log records over time, as bars.
+// Bucketing for the log volume histogram.
 
 import type { LogGroup } from "../gen/triflow/logs/v1/logs_pb";
 
-/** The records of one step of time; at in milliseconds. */
+/** One time bucket. time is its start in epoch milliseconds. */
 export interface Bar {
   at: number;
   count: number;
-  /** Of them. */
+  /** Errors and warnings are included in count. */
   errors: number;
   warnings: number;
 }
@@ -15,12 +15,15 @@ const second = 1000;
 const steps = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 43_200].map((s) => s * second);
 const most = 60;
 
-/** The width of steps with which a stretch of time has at most 60, or else a day; milliseconds. */
+/**
+ * Returns the smallest step that yields at most 60 buckets, capped at one day. All values are
+ * milliseconds.
+ */
 export function stepFor(length: number): number {
   return steps.find((s) => length / s <= most) ?? 86_400 * second;
 }
 
-/** The bars from groups by time and severity; steps without records have none. */
+/** Converts (time, severity) groups to bars. Empty buckets are omitted. */
 export function bars(groups: readonly LogGroup[]): Bar[] {
   const out = new Map<number, Bar>();
   for (const { values, count } of groups) {

@@ -7,11 +7,11 @@ test.each([
   '{"name":"say \\"[hi]\\", \\\\"}',
   '[[1,2],[],{"a":true}]',
   "{ }",
-])("%s is laid out as JSON.stringify does it", (text) => {
+])("formats %s like JSON.stringify", (text) => {
   expect(indentJson(text)).toBe(JSON.stringify(JSON.parse(text), null, 2));
 });
 
-test("what was cut off is laid out as far as it goes", () => {
+test("formats truncated input", () => {
   expect(indentJson('{"name":"a","attributes":[{"key":"long te')).toBe(
     '{\n  "name": "a",\n  "attributes": [\n    {\n      "key": "long te',
   );
@@ -19,6 +19,6 @@ test("what was cut off is laid out as far as it goes", () => {
   expect(indentJson("}]")).toContain("]");
 });
 
-test("numbers keep digits that a double has no room for", () => {
+test("preserves large integers", () => {
   expect(indentJson('{"n":1760000000000000001}')).toContain("1760000000000000001");
 });

@@ -1,6 +1,6 @@
 /**
- * JSON with a line for each member, as JSON.stringify would indent it. It reads only what it needs to: a text that was cut
- * off is laid out as far as it goes, and numbers keep their digits.
+ * Pretty-prints JSON without parsing it, so truncated input is accepted and large numbers keep their
+ * precision.
  */
 export function indentJson(text: string): string {
   let out = "";

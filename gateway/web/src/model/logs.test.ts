@@ -4,7 +4,7 @@ import { bounded, logFilters, logRequest } from "./logs";
 const now = Date.parse("2026-01-02T10:00:00Z");
 const hour = 3_600_000;
 
-test("the address says what is asked for", () => {
+test("builds a request from query parameters", () => {
   const asked = logFilters(
     new URLSearchParams("service=cart&severity=17&attribute=a=1 b!=2&from=2026-01-02T10:00:00Z&to=x"),
   );
@@ -22,6 +22,6 @@ test.each([
   ["from=2026-01-02T07:00:00Z", now - 3 * hour, now],
   ["to=2026-01-02T09:00:00Z", now - 2 * hour, now - hour],
   ["from=2026-01-02T11:00:00Z", now + hour, now + hour + 1],
-])("with %j the records between %d and %d are counted", (query, from, to) => {
+])("query %j covers %d to %d", (query, from, to) => {
   expect(bounded(logFilters(new URLSearchParams(query)), now)).toMatchObject({ from, to });
 });

@@ -1,9 +1,9 @@
-// What of the log records the page asks for.
+// Log search filters.
 
 import { attributeList } from "./search";
 import { timestamp } from "./time";
 
-/** The filters that the address has; times in milliseconds. */
+/** Parses filters from query parameters. Times are epoch milliseconds. */
 export function logFilters(query: URLSearchParams) {
   const text = (key: string) => query.get(key) ?? "";
   const time = (key: string) => {
@@ -25,7 +25,7 @@ export function logFilters(query: URLSearchParams) {
 
 export type LogFilters = ReturnType<typeof logFilters>;
 
-/** The filters as the contract has them. */
+/** Converts filters to an API request. */
 export function logRequest({ from, to, ...others }: LogFilters) {
   const time = (ms: number | undefined) => (ms === undefined ? undefined : timestamp(ms));
   return { ...others, startTime: time(from), endTime: time(to) };
@@ -33,7 +33,7 @@ export function logRequest({ from, to, ...others }: LogFilters) {
 
 const hour = 3_600_000;
 
-/** The filters with both bounds, an hour apart if one is not given: what is counted must be read. */
+/** Fills in missing time bounds to limit the records scanned. The default range is one hour. */
 export function bounded(of: LogFilters, now: number): LogFilters & { from: number; to: number } {
   const to = of.to ?? (of.from === undefined ? now : Math.max(now, of.from + 1));
   return { ...of, from: of.from ?? to - hour, to };

@@ -1,13 +1,13 @@
-// Figures as people read them, and round numbers for axes.
+// Number formatting.
 
 const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 
-/** A count with thin groups: "12 480". */
+/** Formats a count with thin-space separators: "12 480". */
 export function formatCount(v: number | bigint): string {
   return grouped.format(v).replaceAll(",", "\u202f");
 }
 
-/** A figure with three significant digits and k, M, G: "0.42", "12.5", "3.2k". */
+/** Formats a number with three significant digits and an SI suffix: "0.42", "3.2k". */
 export function formatShort(v: number): string {
   if (!Number.isFinite(v)) return "–";
   const size = Math.abs(v);
@@ -17,20 +17,20 @@ export function formatShort(v: number): string {
   return trim(v);
 }
 
-/** A size in bytes: "0 B", "840 B", "12.5 MB"; k is 1000. */
+/** Formats a size in decimal units: "840 B", "12.5 MB". */
 export function formatBytes(v: number | bigint): string {
   const text = formatShort(Number(v));
   return /[kMG]$/.test(text) ? `${text.slice(0, -1)} ${text.slice(-1)}B` : `${text} B`;
 }
 
-/** Events a second: "12.5/s"; under one in ten seconds, a minute: "3/min". */
+/** Formats a rate per second ("12.5/s"), or per minute below 0.1/s ("3/min"). */
 export function formatRate(perSecond: number): string {
   if (!Number.isFinite(perSecond)) return "–";
   if (perSecond > 0 && perSecond < 0.1) return `${trim(perSecond * 60)}/min`;
   return `${formatShort(perSecond)}/s`;
 }
 
-/** A share 0 to 1: "0 %", "0.4 %", "12 %". Never rounds something to nothing or nearly all to all. */
+/** Formats a fraction as a percentage. Only exact values appear as 0 % or 100 %. */
 export function formatShare(v: number): string {
   if (!Number.isFinite(v)) return "–";
   if (v > 0 && v < 0.001) return "<0.1 %";
@@ -39,7 +39,7 @@ export function formatShare(v: number): string {
   return `${percent < 9.95 || (percent > 99 && percent < 100) ? Number(percent.toFixed(1)) : Math.round(percent)} %`;
 }
 
-/** A difference with its sign: "+12 %", "−3 ms"; format gives the text of its size. */
+/** Formats a difference with an explicit sign. format receives the absolute value. */
 export function formatSigned(v: number, format: (size: number) => string): string {
   return `${v > 0 ? "+" : v < 0 ? "−" : ""}${format(Math.abs(v))}`;
 }
@@ -58,7 +58,7 @@ export function ticks(min: number, max: number, count: number): number[] {
   return out;
 }
 
-/** The smallest of 1, 2, 5 times a power of ten that is not below v. */
+/** Rounds v up to 1, 2 or 5 times a power of ten. */
 export function niceStep(v: number): number {
   if (!(v > 0) || !Number.isFinite(v)) return 0;
   const power = 10 ** Math.floor(Math.log10(v));

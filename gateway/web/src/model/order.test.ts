@@ -7,7 +7,7 @@ import { buildTrace } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
 const hexId = (n: number) => `0${n}`.repeat(8);
-/** A root from 0 to 100 ms, and what it called: names with when they began and ended. */
+/** Builds a trace with a 100 ms root span and children given as [name, start, end]. */
 const trace = (...calls: [string, number, number][]) => {
   const spans = [["root", 0, 100] as const, ...calls].map(([name, from, to], i) => ({
     spanId: id(i),
@@ -22,12 +22,12 @@ const trace = (...calls: [string, number, number][]) => {
 };
 const section = (...ids: number[]) => create(SectionSchema, { spanIds: ids.map(hexId) });
 
-test("a span alone is in no order", () => {
+test("omits single-span sections", () => {
   const [alone, two] = [section(1), section(2, 3)];
   expect(sectionsOfSeveral({ sections: [alone, two] })).toEqual([two]);
 });
 
-test("calls with one name are one entry, and spans that the trace does not hold are none", () => {
+test("groups calls by name and ignores unknown spans", () => {
   const t = trace(["get", 0, 10], ["put", 10, 20], ["get", 20, 30]);
   expect(sectionCalls(t, section(1, 2, 3, 9))).toEqual([
     { row: 1, title: "unknown get", calls: 2 },
@@ -35,7 +35,7 @@ test("calls with one name are one entry, and spans that the trace does not hold 
   ]);
 });
 
-test("what runs at once is on different tracks, and what follows takes the first that is free", () => {
+test("assigns each span to the first free track", () => {
   const t = trace(["a", 10, 30], ["b", 20, 50], ["c", 30, 50]);
   expect(sectionRuns(t, section(1, 2, 3), 9, 4).map((r) => [r.from, r.length, r.track])).toEqual([
     [0, 0.5, 0],
@@ -45,12 +45,12 @@ test("what runs at once is on different tracks, and what follows takes the first
   expect(sectionRuns(t, section(1, 2, 3), 2, 1).map((r) => r.track)).toEqual([0, 0]);
 });
 
-test("a violation is about the span of its finding, or the only one that has the name", () => {
+test("resolves a violation by finding or by unique span name", () => {
   const t = trace(["get", 0, 10], ["put", 10, 20], ["get", 20, 30]);
   const detail = "unknown get: starts 2ms before its parent";
   const findings = [create(FindingSchema, { spanId: hexId(3), detail })];
   const of = (violation: string) => violator(t, findings, violation);
-  expect(of(`${detail}; the clocks of the two hosts explain it`)).toBe(3);
+  expect(of(`${detail}; explained by clock skew`)).toBe(3);
   expect(of("unknown put: has a link to unknown get, which begins later")).toBe(2);
   expect(of("unknown get: has a link to unknown put, which begins later")).toBe(-1);
 });

@@ -1,4 +1,4 @@
-// In which order the spans of a trace ran, laid over its rows.
+// View model of a trace's execution order.
 
 import {
   type Finding,
@@ -8,18 +8,17 @@ import {
 } from "../gen/triflow/assembly/v1/assembly_pb";
 import type { Trace } from "./trace";
 
-/** How the spans of a section stand to each other, in words, and what that means. */
+/** Label and description of each section shape. */
 export const shapeWords: Record<SectionShape, [string, string]> = {
   [SectionShape.UNSPECIFIED]: ["Unknown", ""],
-  [SectionShape.SEQUENTIAL]: ["One after the other", "each ended before the next began"],
+  [SectionShape.SEQUENTIAL]: ["Sequential", "each span ended before the next started"],
   [SectionShape.CONCURRENT]: [
-    "In no order",
-    "no two ran at one time, and nothing says that one had to wait for another",
+    "Concurrent",
+    "the spans did not overlap but have no ordering dependency",
   ],
-  [SectionShape.PARALLEL]: ["At once", "at some time two of them ran"],
+  [SectionShape.PARALLEL]: ["Parallel", "at least two spans overlapped"],
 };
 
-/** The sections in which something stands to something else: those of several spans. */
 export function sectionsOfSeveral({ sections }: Pick<GetExecutionOrderResponse, "sections">): Section[] {
   return sections.filter((s) => s.spanIds.length > 1);
 }
@@ -29,7 +28,7 @@ export function spanTitle(trace: Trace, row: number): string {
   return `${trace.services[trace.service[row]!]} ${trace.sources[row]!.span.name}`;
 }
 
-/** The spans of a section by what they are, in order of their starts: with the first one of each and how many there are. */
+/** Groups a section's spans by title, in start order. Each group has its first row and span count. */
 export function sectionCalls(trace: Trace, section: Section): { row: number; title: string; calls: number }[] {
   const out = new Map<string, { row: number; title: string; calls: number }>();
   for (const row of rowsOf(trace, section)) {
@@ -41,7 +40,7 @@ export function sectionCalls(trace: Trace, section: Section): { row: number; tit
   return [...out.values()];
 }
 
-/** When a span of a section ran: shares of the time from the first start to the last end, on a track of its own. */
+/** A span in a section's mini timeline. from and length are fractions of the section's duration. */
 export interface Run {
   row: number;
   from: number;
@@ -49,13 +48,13 @@ export interface Run {
   track: number;
 }
 
-/** The first spans of a section over time. Those that run at once are on different tracks, of which there are at most so many. */
+/** Lays out the first limit spans of a section. Overlapping spans use separate tracks while any are free. */
 export function sectionRuns(trace: Trace, section: Section, most: number, tracks: number): Run[] {
   const rows = rowsOf(trace, section).slice(0, most);
   const end = (row: number) => trace.start[row]! + trace.duration[row]!;
   const first = Math.min(...rows.map((row) => trace.start[row]!));
   const length = Math.max(...rows.map(end)) - first || 1;
-  const free: number[] = []; // by track, when it is free again
+  const free: number[] = []; // end time of each track
   return rows.map((row) => {
     const found = free.findIndex((at) => at <= trace.start[row]!);
     const track = found >= 0 ? found : Math.min(free.length, tracks - 1);
@@ -68,7 +67,10 @@ function rowsOf(trace: Trace, section: Section): number[] {
   return section.spanIds.map((id) => trace.rowOf.get(id) ?? -1).filter((row) => row >= 0);
 }
 
-/** The span that a violation is about; −1 if that is not certain. It begins with the span's title, and may repeat a finding. */
+/**
+ * Returns the row that a violation refers to, or -1 if it is ambiguous. Matches the start of the
+ * message against finding details, then span titles.
+ */
 export function violator(trace: Trace, findings: readonly Finding[], violation: string): number {
   const same = findings.filter((f) => f.detail && violation.startsWith(f.detail));
   if (same.length > 0) return same.length === 1 ? (trace.rowOf.get(same[0]!.spanId) ?? -1) : -1;

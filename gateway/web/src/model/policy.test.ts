@@ -7,7 +7,7 @@ import { duration } from "./time";
 type Rule = MessageInitShape<typeof PolicySchema>["rule"];
 
 test.each<[string, Rule]>([
-  ["every trace", { case: "always", value: {} }],
+  ["all traces", { case: "always", value: {} }],
   ["traces with status error or unset", { case: "status", value: { codes: [3, 1] } }],
   ["traces whose root span takes at least 2 s", { case: "latency", value: { min: duration(2000) } }],
   [
@@ -24,13 +24,13 @@ test.each<[string, Rule]>([
     "traces with id = a or b or c or d or 2 more",
     { case: "attribute", value: { key: "id", values: ["a", "b", "c", "d", "e", "f"] } },
   ],
-  ["traces of at least 9 spans", { case: "spanCount", value: { min: 9 } }],
-  ["traces with a server span of cart", { case: "span", value: { service: "cart", kind: 2 } }],
+  ["traces with at least 9 spans", { case: "spanCount", value: { min: 9 } }],
+  ["traces with a server span in cart", { case: "span", value: { service: "cart", kind: 2 } }],
   ["traces with trace flags 01", { case: "traceFlags", value: { flags: 1 } }],
   ["traces with release = canary in tracestate", { case: "traceState", value: { key: "release", values: ["canary"] } }],
-  ["traces for which trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
+  ["traces matching trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
   [
-    "traces whose root came and (neither of 1 to 3 spans), all in one span",
+    "traces with a root span and (not with 1 to 3 spans), in the same span",
     {
       case: "allOf",
       value: {
@@ -47,8 +47,8 @@ test.each<[string, Rule]>([
       },
     },
   ],
-  ["traces of a kind that this page does not know", { case: undefined }],
-])("a rule is said in words: %s", (words, rule) => {
+  ["traces matching an unknown rule type", { case: undefined }],
+])("describes a rule: %s", (words, rule) => {
   expect(choiceWords(create(PolicySchema, { rule }))).toBe(words);
 });
 
@@ -74,14 +74,14 @@ const set = create(PolicySetSchema, {
   etag: "x",
 });
 
-test("a policy says how much it keeps, and what limits it", () => {
-  expect(set.policies.map((p) => shareWords(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "nothing"]);
+test("describes a policy's sampling rate and scope", () => {
+  expect(set.policies.map((p) => shareWords(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "none"]);
   expect(choiceWords(set.policies[0]!)).toBe(
-    "traces with status error, with a span of cart, if no policy above chooses it",
+    "traces with status error, involving cart, if no earlier policy matches",
   );
 });
 
-test("thresholds are told as shares, the lowest first", () => {
+test("converts thresholds to probabilities in ascending order", () => {
   expect(kindsOf(set)).toEqual([
     { policy: "rest", key: ["db"], share: 0.25 },
     { policy: "rest", key: ["cart", "GET /"], share: 0.75 },
@@ -89,7 +89,7 @@ test("thresholds are told as shares, the lowest first", () => {
   expect([shareOf("0"), shareOf("ff"), shareOf("")]).toEqual([1, 1 / 256, Number.NaN]);
 });
 
-test("the text to edit has what a person sets, and nothing else", () => {
+test("YAML omits output-only fields", () => {
   expect(policyText(set)).toBe(`policies:
   - name: errors
     status: {codes: [error]}
@@ -110,7 +110,7 @@ budgets:
 `);
 });
 
-test("enums have their short names in the text, and values stay as they are", () => {
+test("YAML shortens enum names but not attribute values", () => {
   const attribute = { key: "code", values: ["SCOPE_SPAN"], source: 4 };
   const conditions = [
     { rule: { case: "latency" as const, value: { min: duration(2000), measure: 3 } } },

@@ -1,4 +1,4 @@
-// Sampling policies in words, and as the text that a person edits.
+// Descriptions and YAML serialization of sampling policies.
 
 import { toJson } from "@bufbuild/protobuf";
 import {
@@ -21,15 +21,15 @@ import { toYaml } from "./yaml";
 
 const shownValues = 4;
 
-/** Which traces a policy chooses, in a few words. */
+/** Describes the traces that a policy matches. */
 export function choiceWords(p: Policy): string {
   const rule = ruleWords(p.rule);
-  const words = rule === "" ? "every trace" : `traces ${rule}`;
-  const service = p.service && `, with a span of ${p.service}`;
-  return words + service + (p.otherwise ? ", if no policy above chooses it" : "");
+  const words = rule === "" ? "all traces" : `traces ${rule}`;
+  const service = p.service && `, involving ${p.service}`;
+  return words + service + (p.otherwise ? ", if no earlier policy matches" : "");
 }
 
-/** To be read after "traces"; empty: all. */
+/** Returns a phrase that follows "traces", or an empty string if the rule matches every trace. */
 function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
   switch (rule.case) {
     case "always":
@@ -43,7 +43,7 @@ function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
       return attributeWords(rule.value);
     case "spanCount": {
       const { min, max } = rule.value;
-      return max ? `of ${min} to ${max} spans` : `of at least ${min} spans`;
+      return max ? `with ${min} to ${max} spans` : `with at least ${min} spans`;
     }
     case "traceState":
       return `with ${rule.value.key}${valueWords(rule.value.values)} in tracestate`;
@@ -51,21 +51,21 @@ function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
       return `with trace flags ${rule.value.flags.toString(16).padStart(2, "0")}`;
     case "span": {
       const { kind, operation, service } = rule.value;
-      const words = [kinds[kind], "span", operation, service && `of ${service}`];
+      const words = [kinds[kind], "span", operation, service && `in ${service}`];
       return `with a ${words.filter(Boolean).join(" ")}`;
     }
     case "root":
-      return "whose root came";
+      return "with a root span";
     case "allOf":
       return listWords(rule.value, " and ");
     case "anyOf":
       return listWords(rule.value, " or ");
     case "noneOf":
-      return `neither ${listWords(rule.value, " nor ")}`;
+      return `not ${listWords(rule.value, " and not ")}`;
     case "expression":
-      return `for which ${rule.value.cel}`;
+      return `matching ${rule.value.cel}`;
     default:
-      return "of a kind that this page does not know";
+      return "matching an unknown rule type";
   }
 }
 
@@ -74,7 +74,7 @@ const kinds = ["", "internal", "server", "client", "producer", "consumer"];
 function latencyWords({ measure, min, max }: LatencyRule): string {
   const below = max ? ` and less than ${formatDuration(durationMillis(max))}` : "";
   const time = `at least ${formatDuration(durationMillis(min))}${below}`;
-  if (measure === LatencyMeasure.RANGE) return `that take ${time} from first start to last end`;
+  if (measure === LatencyMeasure.RANGE) return `that take ${time} end to end`;
   return `whose ${measure === LatencyMeasure.CRITICAL_PATH ? "critical path" : "root span"} takes ${time}`;
 }
 
@@ -99,11 +99,11 @@ function listWords(list: ConditionList, joint: string): string {
     const words = ruleWords(c.rule);
     return c.rule.case?.endsWith("Of") ? `(${words})` : words;
   });
-  const scope = { [Scope.SPAN]: ", all in one span", [Scope.ROOT]: ", all in the root" }[list.scope as number] ?? "";
+  const scope = { [Scope.SPAN]: ", in the same span", [Scope.ROOT]: ", in the root span" }[list.scope as number] ?? "";
   return parts.join(joint) + scope;
 }
 
-/** How much a policy keeps of what it chooses. */
+/** Describes the fraction or rate of matching traces that a policy keeps. */
 export function shareWords(p: Policy, budgets: readonly Budget[]): string {
   if (p.rule.case === "probabilistic") return formatShare(p.rule.value.ratio);
   switch (p.share.case) {
@@ -114,7 +114,7 @@ export function shareWords(p: Policy, budgets: readonly Budget[]): string {
       return budgetWords(budgets.find((b) => b.name === name));
     }
     case "drop":
-      return p.share.value ? "nothing" : "all";
+      return p.share.value ? "none" : "all";
     default:
       return "all";
   }
@@ -129,22 +129,25 @@ function budgetWords(b: Budget | undefined): string {
     case "bytesPerSecond":
       return `${formatBytes(b.target.value)}/s`;
     case "ratio":
-      return `${formatShare(b.target.value)} in all`;
+      return `${formatShare(b.target.value)} overall`;
     default:
-      return "a budget that is not known";
+      return "unknown budget";
   }
 }
 
-/** A kind of traces that has a share of a budget. */
+/** The adaptive sampling rate for one key of a budgeted policy. */
 export interface Kind {
   policy: string;
-  /** Values of the policy's key fields; none: all that it chooses. */
+  /** Values of the policy's key fields; empty if it has none. */
   key: string[];
-  /** What is kept of it now, 0 to 1. */
+  /** Current sampling probability, from 0 to 1. */
   share: number;
 }
 
-/** What budgets come to now, those that lose most first. Thresholds outlive their policies by some seconds. */
+/**
+ * Returns current rates in ascending order. Skips thresholds of removed policies, which linger for a
+ * few seconds.
+ */
 export function kindsOf(set: PolicySet): Kind[] {
   const limited = new Set(set.policies.filter((p) => p.share.case === "budget").map((p) => p.name));
   return set.thresholds
@@ -153,20 +156,23 @@ export function kindsOf(set: PolicySet): Kind[] {
     .sort((a, b) => a.share - b.share);
 }
 
-/** The share that a rejection threshold keeps, 1 to 14 hex digits without trailing zeros; NaN for anything else. */
+/**
+ * Converts a rejection threshold of 1 to 14 hex digits to a sampling probability. Returns NaN if it
+ * is invalid.
+ */
 export function shareOf(threshold: string): number {
   if (!/^[0-9a-f]{1,14}$/.test(threshold)) return Number.NaN;
   return 1 - Number.parseInt(threshold.padEnd(14, "0"), 16) / 2 ** 56;
 }
 
-/** A set as YAML, without what only the server sets. */
+/** Serializes a policy set as YAML, omitting output-only fields. */
 export function policyText(set: PolicySet): string {
   const json = toJson(PolicySetSchema, set, { useProtoFieldName: true }) as Record<string, unknown>;
   const { policies = [], budgets, upgrade_late_errors } = json;
   return `${toYaml(JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shorten))}\n`;
 }
 
-/** Gives enums the names by which people know them. */
+/** A JSON reviver that shortens enum names: STATUS_CODE_ERROR becomes error. */
 function shorten(field: string, value: unknown): unknown {
   const prefix = /^(?:STATUS_CODE|SCOPE|LATENCY_MEASURE|ATTRIBUTE_SOURCE)_/;
   const short = (v: unknown) => (typeof v === "string" ? v.replace(prefix, "").toLowerCase() : v);

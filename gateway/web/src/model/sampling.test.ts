@@ -3,7 +3,7 @@ import { diffKind, diffLines, faultLines, traceIdIn } from "./sampling";
 
 const id = "0af7651916cd43dd8448eb211c80319c";
 
-test("a trace id is found in what was copied", () => {
+test("extracts a trace ID from pasted text", () => {
   for (const text of [
     id,
     ` ${id.toUpperCase()}\n`,
@@ -14,25 +14,25 @@ test("a trace id is found in what was copied", () => {
   for (const text of ["", id.slice(1), `${id}0`, "checkout"]) expect(traceIdIn(text)).toBeUndefined();
 });
 
-test("faults stand at their lines", () => {
+test("groups validation errors by line", () => {
   const problem = {
     code: "invalid argument",
     message: "",
     passing: false,
     fields: [
-      { field: "content.policies[0].name", description: 'line 2: "A b", want only a-z' },
-      { field: "content.policies[0]", description: "line 2: no rule that is known, want one" },
+      { field: "content.policies[0].name", description: 'line 2: invalid name "A b"' },
+      { field: "content.policies[0]", description: "line 2: rule is required" },
       { field: "content", description: 'read policies: line 7: unknown field "allways"' },
-      { field: "author", description: "300 bytes, want 0 to 256" },
+      { field: "author", description: "must be at most 256 bytes" },
     ],
   };
   expect([...faultLines(problem)]).toEqual([
-    [2, '"A b", want only a-z; no rule that is known, want one'],
+    [2, 'invalid name "A b"; rule is required'],
     [7, 'unknown field "allways"'],
   ]);
 });
 
-test("the lines of a comparison are told apart", () => {
+test("classifies diff lines", () => {
   const lines = diffLines(
     "--- policies version 1\n+++ policies version 2\n@@ -1,2 +1,2 @@\n a\n-b\n+c\n\\ No newline at end of file\n",
   );

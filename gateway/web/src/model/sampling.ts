@@ -1,4 +1,4 @@
-// What the page on sampling says of decisions, faults in a text and agents.
+// Labels and parsing helpers for the Sampling page.
 
 import type { Problem } from "../api";
 import { ConfigState } from "../gen/triflow/sampling/v1/agent_pb";
@@ -9,23 +9,23 @@ export const verdictWords: Record<Verdict, [Tone, string]> = {
   [Verdict.UNSPECIFIED]: ["off", "Unknown"],
   [Verdict.KEEP]: ["good", "Kept"],
   [Verdict.DROP]: ["off", "Dropped"],
-  [Verdict.FORGOTTEN]: ["off", "Forgotten"],
+  [Verdict.FORGOTTEN]: ["off", "Expired"],
 };
 
 export const configWords: Record<ConfigState, [Tone, string]> = {
-  [ConfigState.UNSPECIFIED]: ["off", "Not told"],
-  [ConfigState.OFFERED]: ["busy", "Offered"],
+  [ConfigState.UNSPECIFIED]: ["off", "Not reported"],
+  [ConfigState.OFFERED]: ["busy", "Pending"],
   [ConfigState.APPLYING]: ["busy", "Applying"],
   [ConfigState.APPLIED]: ["good", "Applied"],
-  [ConfigState.FAILED]: ["bad", "Refused"],
+  [ConfigState.FAILED]: ["bad", "Failed"],
 };
 
-/** The trace id within what a person has copied, such as a traceparent or an address; undefined without one. */
+/** Extracts a trace ID from text such as a traceparent header or a URL. */
 export function traceIdIn(text: string): string | undefined {
   return /(?<![0-9a-f])[0-9a-f]{32}(?![0-9a-f])/i.exec(text)?.[0].toLowerCase();
 }
 
-/** What is wrong on which line of a text, from 1, as far as the faults name one. */
+/** Groups validation errors by 1-based line number, skipping errors without one. */
 export function faultLines(p: Problem | undefined): Map<number, string> {
   const found = new Map<number, string>();
   for (const { description } of p?.fields ?? []) {
@@ -35,12 +35,11 @@ export function faultLines(p: Problem | undefined): Map<number, string> {
   return found;
 }
 
-/** The lines of a unified diff, without what it says of their ends. */
+/** Splits a unified diff into lines, omitting "No newline at end of file" markers. */
 export function diffLines(diff: string): string[] {
   return diff.split("\n").filter((line) => line !== "" && !line.startsWith("\\"));
 }
 
-/** The kind of such a line. */
 export function diffKind(line: string): "head" | "added" | "removed" | "same" {
   if (/^(?:@@|\+\+\+|---)/.test(line)) return "head";
   return line.startsWith("+") ? "added" : line.startsWith("-") ? "removed" : "same";

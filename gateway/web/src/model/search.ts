@@ -1,43 +1,42 @@
-// The search line of the traces page: "operation=checkout min=200ms http.route=/cart".
+// Trace search syntax: "operation=checkout min=200ms http.route=/cart".
 
-/** The filters that the line says. */
 export interface SearchFields {
   operation: string;
   min: string;
   max: string;
-  /** "key=value", several with a space between. */
+  /** Space-separated key=value pairs. */
   attribute: string;
 }
 
-/** The fields that the line holds. */
+/** Query parameters controlled by the search box. */
 export const searchKeys = ["operation", "min", "max", "attribute"];
 
-/** Also understood, but shown as tokens of their own. */
+/** Accepted in the search box but displayed as filter chips. */
 const timeKeys = ["from", "to"];
 
-/** A value as the line has it: in quotes if there is a space in it, with a backslash before its own. */
+/** Quotes and escapes a value that contains whitespace or starts with a quote. */
 function quoted(value: string): string {
   return /\s|^"/.test(value) ? `"${value.replace(/["\\]/g, "\\$&")}"` : value;
 }
 
-/** The words of a line, each as it stands there, and if it has them its key and its value without quotes. */
+/** Splits text into raw tokens, with the key and unquoted value of each key=value pair. */
 function words(text: string): [word: string, key?: string, value?: string][] {
   const found = text.matchAll(/([^\s"=]+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))|"[^"]*"|\S+/g);
   return Array.from(found, ([word, key, inner, plain]) => [word, key, inner?.replace(/\\(["\\])/g, "$1") ?? plain]);
 }
 
-/** The attributes of a line, and one more. */
+/** Appends an attribute filter. */
 export function withAttribute(line: string, key: string, value: string): string {
   return `${line} ${key}=${quoted(value)}`.trim();
 }
 
-/** The filters that have no field of their own, as one line of key=value. */
+/** Formats filters for the search box. */
 export function searchText(f: SearchFields): string {
   const named = (["operation", "min", "max"] as const).filter((k) => f[k]).map((k) => `${k}=${quoted(f[k])}`);
   return [...named, f.attribute].filter(Boolean).join(" ");
 }
 
-/** Reads such a line; a word without "=" is an operation. */
+/** Parses search text. A token without "=" is an operation name. */
 export function parseSearch(text: string): Record<string, string> {
   const out: Record<string, string> = {};
   const rest: string[] = [];
@@ -50,7 +49,7 @@ export function parseSearch(text: string): Record<string, string> {
   return out;
 }
 
-/** Attributes as the contract wants them: "key=value", without the quotes that spaces need on the line. */
+/** Returns unquoted key=value pairs, as the API expects. */
 export function attributeList(text: string): string[] {
   return words(text).map(([word, key, value]) => (key ? `${key}=${value}` : word));
 }

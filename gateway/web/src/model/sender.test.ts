@@ -24,24 +24,24 @@ const odd: SenderKey = {
   credential: "",
 };
 
-test("a sender comes back from its address as it was", () => {
+test("a sender key round-trips through query parameters", () => {
   const written = new URLSearchParams(senderQuery(odd)).toString();
   expect(senderOf(new URLSearchParams(written))).toEqual(odd);
   expect(senderOf(new URLSearchParams("signal=logs&service=a")).credential).toBe("");
 });
 
-test("senders that differ in any part differ", () => {
+test("distinct senders have distinct IDs", () => {
   const ids = [odd, { ...odd, tenant: "a" }, { ...odd, credential: "1" }, { ...odd, signal: Signal.TRACES }].map(
     senderId,
   );
   expect(new Set(ids).size).toBe(4);
 });
 
-test("what is no signal selects none", () => {
+test("parses unknown signals as unspecified", () => {
   expect([signalOf("metrics"), signalOf(""), signalOf(null), signalOf("events")]).toEqual([Signal.METRICS, 0, 0, 0]);
 });
 
-test("who sends now keeps his place, and who was silent comes later", () => {
+test("sorts active senders by name, ahead of idle senders", () => {
   const sent = [
     ["a", 10],
     ["cart", 99],
@@ -54,7 +54,7 @@ test("who sends now keeps his place, and who was silent comes later", () => {
   expect(steadyOrder([])).toEqual([]);
 });
 
-test("what was refused is told by reason, most first", () => {
+test("lists rejection reasons by descending count", () => {
   const refused = [
     ["rate", 3n],
     ["trace_id", 12n],

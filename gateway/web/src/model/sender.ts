@@ -1,11 +1,11 @@
-// Who sends, as the address of the page names him, and what was refused of him, in words.
+// Sender identity, ordering and formatting.
 
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import type { RefusedCount, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { formatCount } from "./number";
 import { millis } from "./time";
 
-/** What tells a sender from all others. */
+/** The fields that identify a sender. */
 export type SenderKey = Pick<Sender, "signal" | "tenant" | "service" | "sdk" | "address" | "credential">;
 
 const signalNames: Record<Signal, string> = {
@@ -15,23 +15,21 @@ const signalNames: Record<Signal, string> = {
   [Signal.METRICS]: "metrics",
 };
 
-/** A signal in an address: "traces". */
+/** Returns the name used in URLs, such as "traces". */
 export function signalName(s: Signal): string {
   return signalNames[s];
 }
 
-/** The signal of a name; unspecified when it is none. */
+/** Parses a signal name. Unknown names yield UNSPECIFIED. */
 export function signalOf(name: string | null): Signal {
   const found = Object.entries(signalNames).find(([, n]) => n !== "" && n === name);
   return found ? Number(found[0]) : Signal.UNSPECIFIED;
 }
 
-/** The sender as a query. */
 export function senderQuery({ signal, tenant, service, sdk, address, credential }: SenderKey): Record<string, string> {
   return { signal: signalName(signal), tenant, service, sdk, address, credential };
 }
 
-/** The sender of a query. */
 export function senderOf(query: URLSearchParams): SenderKey {
   const text = (key: string) => query.get(key) ?? "";
   return {
@@ -44,7 +42,7 @@ export function senderOf(query: URLSearchParams): SenderKey {
   };
 }
 
-/** A text that is the same for the same sender only. */
+/** Returns a unique string key for a sender. */
 export function senderId(s: SenderKey): string {
   return JSON.stringify([s.signal, s.tenant, s.service, s.sdk, s.address, s.credential]);
 }
@@ -52,8 +50,9 @@ export function senderId(s: SenderKey): string {
 const presentMillis = 60_000;
 
 /**
- * Those who sent in the last minute by name, then all others, the latest first: who sends every second would change places
- * every second otherwise. Now is when the latest of them sent, so that the clock of this machine does not matter.
+ * Sorts senders active in the last minute by name, so that rows do not jump on refresh, followed by
+ * the rest by recency. Ages are relative to the newest batch to avoid relying on the browser's
+ * clock.
  */
 export function steadyOrder(rows: readonly Sender[]): Sender[] {
   const now = Math.max(...rows.map((s) => millis(s.lastTime)));
@@ -63,12 +62,11 @@ export function steadyOrder(rows: readonly Sender[]): Sender[] {
   );
 }
 
-/** All items that were refused. */
 export function refusedItems(refused: readonly RefusedCount[]): bigint {
   return refused.reduce((sum, r) => sum + r.items, 0n);
 }
 
-/** The refused by reason, most first: "12 trace_id, 3 rate"; "none" without any. */
+/** Lists rejection reasons by descending count: "12 trace_id, 3 rate", or "none". */
 export function refusedText(refused: readonly RefusedCount[]): string {
   const sorted = [...refused].sort((a, b) => Number(b.items - a.items));
   return sorted.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none";

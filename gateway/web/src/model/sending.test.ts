@@ -2,19 +2,19 @@ import { expect, test } from "vitest";
 import { doors, sdkCommand, spanCommand } from "./sending";
 
 test.each([
-  ["the address that it listens on", "10.0.0.7:14317", "10.0.0.7:14317"],
-  ["the page's host, where it listens on all addresses", ":14317", "shop.example:14317"],
-  ["the page's host, for all of version 4", "0.0.0.0:4317", "shop.example:4317"],
-  ["the page's host, for all of version 6", "[::]:4317", "shop.example:4317"],
-  ["OTLP's own port, when one is chosen at start", "127.0.0.1:0", "127.0.0.1:4317"],
-  ["OTLP's own port on the page's host, without a setting", undefined, "shop.example:4317"],
-])("telemetry goes to %s", (_, listens, to) => {
+  ["an explicit address", "10.0.0.7:14317", "10.0.0.7:14317"],
+  ["an empty host", ":14317", "shop.example:14317"],
+  ["the IPv4 wildcard", "0.0.0.0:4317", "shop.example:4317"],
+  ["the IPv6 wildcard", "[::]:4317", "shop.example:4317"],
+  ["an ephemeral port", "127.0.0.1:0", "127.0.0.1:4317"],
+  ["a missing setting", undefined, "shop.example:4317"],
+])("resolves the endpoint for %s", (_, listens, to) => {
   expect(doors(listens, undefined, "shop.example")).toEqual({ grpc: to, http: "shop.example:4318" });
 });
 
 const open = { tls: false, token: false };
 
-test("the commands hold what an SDK and the receiver want", () => {
+test("generates valid SDK and curl commands", () => {
   const to = doors(undefined, undefined, "host");
   expect(sdkCommand(to, open)).toContain("OTEL_EXPORTER_OTLP_ENDPOINT=http://host:4317 ");
   const command = spanCommand(to, open, 1_760_000_000_000, "0a".repeat(16), "0b".repeat(8));
@@ -23,7 +23,7 @@ test("the commands hold what an SDK and the receiver want", () => {
   expect([span.traceId.length, span.spanId.length, span.endTimeUnixNano]).toEqual([32, 16, "1760000000020000000"]);
 });
 
-test("the commands show a token, over TLS, where that is wanted", () => {
+test("commands use TLS and a token when required", () => {
   const to = doors(undefined, undefined, "host");
   const guarded = { tls: true, token: true };
   expect(sdkCommand(to, guarded)).toMatch(/https:\/\/host:4317 .*authorization=Bearer%20TOKEN/);

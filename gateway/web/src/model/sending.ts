@@ -1,20 +1,19 @@
-// How to send: the commands that a newcomer copies.
+// Getting-started commands for sending telemetry.
 
-/** Addresses for telemetry, host:port each. */
+/** OTLP receiver addresses as host:port. */
 export interface Doors {
   grpc: string;
   http: string;
 }
 
-/** What the doors want. */
 export interface Wanted {
   tls: boolean;
   token: boolean;
 }
 
 /**
- * Where telemetry is to be sent, from the addresses that ingestion listens on. One that stands for all of a machine's
- * addresses is that of the page; without a setting or with a port that is chosen at start, OTLP's own port is taken.
+ * Derives client endpoints from listen addresses. A wildcard host becomes the UI's host, and a
+ * missing or ephemeral port becomes the OTLP default.
  */
 export function doors(grpc: string | undefined, http: string | undefined, pageHost: string): Doors {
   return { grpc: door(grpc, pageHost, "4317"), http: door(http, pageHost, "4318") };
@@ -28,13 +27,13 @@ function door(listens: string | undefined, pageHost: string, usual: string): str
 
 const scheme = (wanted: Wanted) => (wanted.tls ? "https" : "http");
 
-/** Tells an OpenTelemetry SDK where to send. */
+/** Returns a shell command that configures an OpenTelemetry SDK. */
 export function sdkCommand(d: Doors, wanted: Wanted): string {
   const token = wanted.token ? ' OTEL_EXPORTER_OTLP_HEADERS="authorization=Bearer%20TOKEN"' : "";
   return `export OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_ENDPOINT=${scheme(wanted)}://${d.grpc} OTEL_SERVICE_NAME=my-service${token}`;
 }
 
-/** Sends one span that began at a time and took 20 ms. The ids are hex, 32 and 16 digits. */
+/** Returns a curl command that sends one 20 ms span. traceId and spanId are 32 and 16 hex digits. */
 export function spanCommand(d: Doors, wanted: Wanted, startMillis: number, traceId: string, spanId: string): string {
   const nano = (ms: number) => `${Math.round(ms)}000000`;
   const span = {

@@ -7,7 +7,7 @@ test("nothing is drawn where nothing is known", () => {
   expect(path(line, fit([line], 100, 50)).match(/M/g)).toHaveLength(2);
 });
 
-test("a series' name tells its unit", () => {
+test("infers the unit from the series name", () => {
   expect(formatValue("service.latency.p90", 0.25)).toBe("250 ms");
   expect(formatValue("service.error.ratio", 0.5)).toBe("50 %");
   expect(formatValue("queue.depth", 3)).toBe("3");

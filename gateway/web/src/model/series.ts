@@ -1,21 +1,20 @@
-// What the charts need to know of a series: its unit from its name, and its shape in a box.
+// Time series formatting and chart data.
 
 import type { Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { formatShare, formatShort } from "./number";
 import { formatDuration, millis } from "./time";
 
-/** Points in order of time; times in milliseconds. */
+/** Samples in time order. Times are epoch milliseconds. */
 export interface Line {
   times: Float64Array;
   values: Float64Array;
 }
 
-/** The points of an answer as plain columns. */
 export function line(points: SeriesPoints): Line {
   return { times: Float64Array.from(points.times, millis), values: Float64Array.from(points.values) };
 }
 
-/** What a value of the series means, as text. Series made by Triflow tell their unit by name; others are bare numbers. */
+/** Formats a value. The names of Triflow's derived series imply a unit; other series are unitless. */
 export function formatValue(name: string, value: number): string {
   if (/\.(latency|self_time)\./.test(name)) return formatDuration(value * 1000);
   if (name.endsWith(".ratio")) return formatShare(value);
@@ -24,25 +23,25 @@ export function formatValue(name: string, value: number): string {
 }
 
 const words: Record<string, string> = {
-  "service.request.rate": "requests a second",
-  "service.error.ratio": "share of requests that fail",
-  "service.latency.p90": "latency, p90",
-  "service.self_time.p90": "own time, p90",
-  "service.own_error.ratio": "share that fail by themselves",
-  "service.root.ratio": "share that start a trace",
-  "edge.request.rate": "calls a second",
-  "edge.error.ratio": "share of calls that fail",
-  "edge.latency.p90": "call latency, p90",
-  "edge.fanout": "calls for each request",
-  "log.template.rate": "log records a second",
+  "service.request.rate": "Request rate",
+  "service.error.ratio": "Error rate",
+  "service.latency.p90": "Latency (p90)",
+  "service.self_time.p90": "Self time (p90)",
+  "service.own_error.ratio": "Originating error rate",
+  "service.root.ratio": "Root span ratio",
+  "edge.request.rate": "Call rate",
+  "edge.error.ratio": "Call error rate",
+  "edge.latency.p90": "Call latency (p90)",
+  "edge.fanout": "Calls per request",
+  "log.template.rate": "Log rate",
 };
 
-/** The series' name in words; a name from OTLP metrics is shown as it came. */
+/** Returns the display name of a series. OTLP metric names are returned unchanged. */
 export function seriesWords(name: string): string {
   return words[name] ?? name;
 }
 
-/** What the series speaks of: "cart", "cart → db", with the labels that are left. */
+/** Returns the service ("cart") or edge ("cart → db") of a series, followed by its other labels. */
 export function seriesSubject(series: Series): string {
   const { service, client, server, ...rest } = series.labels;
   const subject = client && server ? `${client} → ${server}` : (service ?? "");
@@ -50,7 +49,7 @@ export function seriesSubject(series: Series): string {
   return [subject, ...more].filter(Boolean).join(" · ");
 }
 
-/** The same name and the same labels. */
+/** Reports whether two series have the same name and labels. */
 export function sameSeries(a: Series | undefined, b: Series | undefined): boolean {
   if (!a || !b || a.name !== b.name) return false;
   const keys = Object.keys(a.labels);

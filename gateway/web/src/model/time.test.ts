@@ -11,7 +11,7 @@ test.each([
   [7_200_000, "2 h"],
   [-5, "−5 ms"],
   [Number.NaN, "–"],
-])("a duration of %f ms is %s", (ms, text) => {
+])("formats %f ms as %s", (ms, text) => {
   expect(formatDuration(ms)).toBe(text);
 });
 
@@ -22,15 +22,15 @@ test.each([
   ["40", 40],
   ["soon", undefined],
   ["-1s", undefined],
-])("the text %s is read as %s ms", (text, ms) => {
+])("parses %s as %s ms", (text, ms) => {
   expect(parseDuration(text)).toBe(ms);
 });
 
-test("a time before the epoch keeps its nanoseconds positive, as the contract wants", () => {
+test("pre-epoch timestamps have non-negative nanos", () => {
   expect(timestamp(-1)).toEqual({ seconds: -1n, nanos: 999_000_000 });
 });
 
-test("what is to come is told from what was", () => {
+test("formats past and future times", () => {
   expect(formatAgo(0, 180_000)).toBe("3 min ago");
   expect(formatAgo(180_000, 0)).toBe("in 3 min");
 });

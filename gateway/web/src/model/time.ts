@@ -1,34 +1,34 @@
-// Times and durations as people read them. Everything here is pure: "now" is an argument.
+// Time conversion and formatting. These functions never read the clock.
 
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 
-/** Milliseconds since the epoch, with fractions down to the microsecond. */
+/** Returns fractional epoch milliseconds, or NaN if t is unset. */
 export function millis(t: Timestamp | undefined): number {
   return t ? Number(t.seconds) * 1000 + t.nanos / 1e6 : Number.NaN;
 }
 
-/** Nanoseconds since the epoch, exact; 0 when it is not set. */
+/** Returns exact epoch nanoseconds, or 0 if t is unset. */
 export function nanos(t: Timestamp | undefined): bigint {
   return t ? t.seconds * 1_000_000_000n + BigInt(t.nanos) : 0n;
 }
 
-/** Milliseconds of a duration; NaN when it is not known. */
+/** Returns milliseconds, or NaN if d is unset. */
 export function durationMillis(d: Duration | undefined): number {
   return d ? Number(d.seconds) * 1000 + d.nanos / 1e6 : Number.NaN;
 }
 
-/** The fields of a Timestamp for a time in milliseconds. */
+/** Converts epoch milliseconds to Timestamp fields. */
 export function timestamp(ms: number): { seconds: bigint; nanos: number } {
   const seconds = Math.floor(ms / 1000);
   return { seconds: BigInt(seconds), nanos: Math.round((ms - seconds * 1000) * 1e6) };
 }
 
-/** The fields of a Duration for a length in milliseconds. */
+/** Converts milliseconds to Duration fields. */
 export function duration(ms: number): { seconds: bigint; nanos: number } {
   return timestamp(ms);
 }
 
-/** A length in the unit that fits, with three significant digits: "840 µs", "12.4 ms", "1.25 s", "3 min 20 s". */
+/** Formats a duration with three significant digits: "840 µs", "12.4 ms", "3 min 20 s". */
 export function formatDuration(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
   if (ms < 0) return `−${formatDuration(-ms)}`;
@@ -62,36 +62,35 @@ const unitMillis: Record<string, number> = {
   h: 3_600_000,
 };
 
-/** Reads "250ms", "1.5 s" or "2m" into milliseconds; undefined when it is none of these. A bare number is milliseconds. */
+/** Parses "250ms", "1.5 s" or "2m" as milliseconds, the default unit. Returns undefined for invalid input. */
 export function parseDuration(text: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?)\s*(us|µs|ms|s|min|m|h)?$/.exec(text.trim());
   if (!match) return undefined;
   return Number(match[1]) * (unitMillis[match[2] ?? "ms"] ?? 1);
 }
 
-/** Time of day with seconds, local: "14:03:07". */
+/** Formats the local time of day: "14:03:07". */
 export function formatClock(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
   const d = new Date(ms);
   return `${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
 }
 
-/** Time of day with milliseconds, local. */
 export function formatClockMillis(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
   return `${formatClock(ms)}.${String(new Date(ms).getMilliseconds()).padStart(3, "0")}`;
 }
 
-/** The full moment with date and offset, for a tooltip: "2026-11-25 14:03:07.120 +01:00". */
+/** Formats a full local timestamp: "2026-11-25 14:03:07.120 +01:00". */
 export function formatMoment(ms: number): string {
-  if (!Number.isFinite(ms)) return "not known";
+  if (!Number.isFinite(ms)) return "unknown";
   const d = new Date(ms);
   const offset = -d.getTimezoneOffset();
   const zone = `${offset < 0 ? "−" : "+"}${two(Math.floor(Math.abs(offset) / 60))}:${two(Math.abs(offset) % 60)}`;
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${formatClockMillis(ms)} ${zone}`;
 }
 
-/** How long ago, coarse: "now", "40 s ago", "3 min ago"; for the future "in 3 min". */
+/** Formats an approximate relative time: "now", "40 s ago", "in 3 min". */
 export function formatAgo(ms: number, now: number): string {
   if (!Number.isFinite(ms)) return "–";
   const gap = now - ms;

@@ -1,11 +1,11 @@
-// What of a trace is on the screen: rows, the stretch of time, and the critical path on it.
+// Trace timeline state: visible rows, viewport and critical path overlay.
 
 import type { Segment } from "../gen/triflow/assembly/v1/assembly_pb";
 import { niceStep } from "./number";
 import { durationMillis, nanos } from "./time";
 import type { Trace } from "./trace";
 
-/** Rows that no collapsed ancestor hides, in order. */
+/** Returns the rows without a collapsed ancestor, in order. */
 export function visibleRows(trace: Trace, collapsed: ReadonlySet<number>): Int32Array {
   const out = new Int32Array(trace.size);
   let n = 0;
@@ -16,7 +16,7 @@ export function visibleRows(trace: Trace, collapsed: ReadonlySet<number>): Int32
   return out.subarray(0, n);
 }
 
-/** Position of a row among the visible ones; of its nearest visible ancestor when it is hidden. */
+/** Returns the visible index of a row, or of its nearest visible ancestor if it is hidden. */
 export function positionOf(visible: Int32Array, row: number): number {
   let [low, high] = [0, visible.length - 1];
   while (low < high) {
@@ -27,32 +27,32 @@ export function positionOf(visible: Int32Array, row: number): number {
   return low;
 }
 
-/** The rows with children, which can be collapsed. */
+/** Returns the rows that have children. */
 export function branches(trace: Trace): Set<number> {
   const out = new Set<number>();
   for (let row = 0; row < trace.size; row++) if (trace.subtree[row]! > 1) out.add(row);
   return out;
 }
 
-/** A stretch of a trace's time, milliseconds after its base. */
+/** A time range in milliseconds, relative to the start of the trace. */
 export interface View {
   from: number;
   to: number;
 }
 
-/** The whole trace; at least a microsecond, so that there is something to divide by. */
+/** Returns a viewport covering the trace, at least 1 µs wide to avoid division by zero. */
 export function wholeView(trace: Trace): View {
   return { from: 0, to: Math.max(trace.length, 0.001) };
 }
 
-/** Zooms by a factor around a point, kept inside the trace and no narrower than a microsecond. */
+/** Zooms around a point. The result stays within the trace and is at least 1 µs wide. */
 export function zoom(view: View, factor: number, around: number, whole: View): View {
   const width = Math.min(whole.to - whole.from, Math.max(0.001, (view.to - view.from) * factor));
   const share = (around - view.from) / (view.to - view.from);
   return clamp({ from: around - share * width, to: around - share * width + width }, whole);
 }
 
-/** Moves by a share of its width, kept inside the trace. */
+/** Pans by a fraction of the viewport's width, staying within the trace. */
 export function pan(view: View, share: number, whole: View): View {
   const by = (view.to - view.from) * share;
   return clamp({ from: view.from + by, to: view.to + by }, whole);
@@ -64,7 +64,7 @@ function clamp(view: View, whole: View): View {
   return { from, to: from + width };
 }
 
-/** Round times within the view, milliseconds after base, about count of them. */
+/** Returns about count axis ticks at round offsets within the viewport. */
 export function timeTicks(view: View, count: number): number[] {
   const step = niceStep((view.to - view.from) / count);
   const out: number[] = [];
@@ -72,33 +72,33 @@ export function timeTicks(view: View, count: number): number[] {
   return out;
 }
 
-/** A stretch of the critical path on one row. */
+/** A critical path segment, in milliseconds from the start of the trace. */
 export interface Stretch {
   from: number;
   to: number;
-  /** Why it may be none of the path; empty where nothing speaks against it. */
+  /** Why the segment is uncertain; empty if it is certain. */
   doubt: string;
 }
 
-/** The critical path laid over a trace. */
+/** The critical path mapped to trace rows. */
 export interface CriticalRows {
-  /** Stretches by row, in order of time. */
+  /** Segments by row, in time order. */
   byRow: Map<number, Stretch[]>;
-  /** Rows in the order in which the path meets them. */
+  /** Rows in path order. */
   order: number[];
-  /** Stretches that no span covers. */
+  /** Segments not covered by any span. */
   gaps: Stretch[];
 }
 
-/** Lays the segments over the rows. Segments of spans that the trace does not hold count as gaps. */
+/** Maps segments to rows. Segments of unknown spans become gaps. */
 export function criticalRows(trace: Trace, segments: readonly Segment[]): CriticalRows {
   const out: CriticalRows = { byRow: new Map(), order: [], gaps: [] };
-  const key = (id: string, service: string) => `${id} ${service}`; // a client and its server may share an id
+  const key = (id: string, service: string) => `${id} ${service}`; // client and server spans may share an ID
   const rows = new Map(trace.ids.map((id, row) => [key(id, trace.services[trace.service[row]!]!), row]));
   for (const s of segments) {
     const row = rows.get(key(s.spanId, s.service)) ?? trace.rowOf.get(s.spanId);
     const { ahead, shift } = (row !== undefined && trace.sources[row]) || { ahead: 0n, shift: 0n };
-    const from = Number(nanos(s.startTime) + ahead - shift - trace.baseNano) / 1e6; // the path is on one clock
+    const from = Number(nanos(s.startTime) + ahead - shift - trace.baseNano) / 1e6; // segments use adjusted time
     const stretch = { from, to: from + durationMillis(s.duration), doubt: s.doubt };
     if (row === undefined) {
       out.gaps.push(stretch);
@@ -112,7 +112,7 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
   return out;
 }
 
-/** The next row after (step 1) or before (step −1) the given one that fulfils the test; −1 when there is none. */
+/** Returns the next (step 1) or previous (step -1) matching row, or -1. */
 export function findRow(trace: Trace, from: number, step: 1 | -1, test: (row: number) => boolean): number {
   for (let row = from + step; row >= 0 && row < trace.size; row += step) if (test(row)) return row;
   return -1;

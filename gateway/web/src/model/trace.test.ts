@@ -7,7 +7,7 @@ import { criticalRows, positionOf, visibleRows, wholeView, zoom } from "./timeli
 import { buildTrace, clocksDiffer } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
-/** Milliseconds that the times of a span are after; none is one that was not sent. */
+/** Base of the span times, in milliseconds. An offset of none yields an unset timestamp. */
 const epoch = 1000;
 const none = -epoch;
 const nano = (ms: number) => BigInt(epoch + ms) * 1_000_000n;
@@ -20,7 +20,7 @@ const span = (n: number, parent: number, from: number, to: number) => ({
     endTimeUnixNano: nano(to),
   },
 });
-/** A trace whose notes name the parent by its number; one that is not there leaves the span at the top level. */
+/** Builds a trace. Spans whose parent is missing become roots. */
 const build = (...spans: ReturnType<typeof span>[]) =>
   buildTrace(
     [create(ResourceSpansSchema, { scopeSpans: [{ spans: spans.map((s) => s.span) }] })],
@@ -31,7 +31,7 @@ const build = (...spans: ReturnType<typeof span>[]) =>
   );
 const names = (t: ReturnType<typeof build>) => t.sources.map((s) => s.span.name);
 
-test("children follow their parent in order of their start, whatever order they came in", () => {
+test("sorts children by start time", () => {
   const t = build(span(3, 1, 20, 30), span(4, 2, 6, 8), span(2, 1, 5, 10), span(1, 0, 0, 40));
   expect(names(t)).toEqual(["s1", "s2", "s4", "s3"]);
   expect([...t.depth]).toEqual([0, 1, 2, 1]);
@@ -39,33 +39,33 @@ test("children follow their parent in order of their start, whatever order they 
   expect(t.length).toBe(40);
 });
 
-test("clocks differ where their bounds leave no other way", () => {
+test("detects clock skew when the offset bounds exclude zero", () => {
   const clock = (lower: bigint, upper: bigint) =>
     create(ClockOffsetSchema, { lower: { seconds: lower }, upper: { seconds: upper } });
   expect(clocksDiffer([clock(0n, 0n), clock(-1n, 2n), create(ClockOffsetSchema, {})])).toBe(false);
   expect(clocksDiffer([clock(0n, 0n), clock(-2n, -1n)])).toBe(true);
 });
 
-test("on one clock, times are corrected where the service knows by how much", () => {
+test("applies clock skew corrections", () => {
   const spans = [span(1, 0, 100, 140), span(2, 1, 0, 20)].map((s) => s.span);
   const at = (ms: number) => ({ seconds: BigInt(epoch + ms) / 1000n, nanos: ((epoch + ms) % 1000) * 1e6 });
   const notes = [{ correctedStartTime: at(100) }, { parent: 0, correctedStartTime: at(110) }];
   const t = buildTrace(
     [create(ResourceSpansSchema, { scopeSpans: [{ spans }] })],
     notes.map((n) => create(SpanNoteSchema, n)),
-    "aligned",
+    "adjusted",
   );
   expect([...t.start]).toEqual([0, 10]);
   expect([...t.duration]).toEqual([40, 20]);
   expect(t.length).toBe(40);
 });
 
-test("a span at the top level has no parent, whatever it names", () => {
+test("treats orphan spans as roots", () => {
   const t = build(span(1, 0, 0, 10), span(2, 9, 3, 5));
   expect([...t.parent]).toEqual([-1, -1]);
 });
 
-test("a span that shares its id with its parent has a row of its own", () => {
+test("keeps separate rows for spans that share an ID", () => {
   const [client, server] = [span(1, 0, 1, 10), span(2, 1, 2, 9)];
   server.span.spanId = id(1);
   const t = build(client, server, span(3, 2, 3, 4));
@@ -74,7 +74,7 @@ test("a span that shares its id with its parent has a row of its own", () => {
   expect(t.keys.map((key) => t.rowOf.get(key))).toEqual([0, 1, 2]);
 });
 
-test("spans with impossible times neither stretch the trace nor last below nothing", () => {
+test("invalid timestamps neither extend the trace nor yield negative durations", () => {
   const t = build(
     span(1, 0, 0, 40),
     span(2, 1, 20, 10),
@@ -88,13 +88,13 @@ test("spans with impossible times neither stretch the trace nor last below nothi
   expect([...t.duration]).toEqual([40, 0, 0, 0, 0]);
 });
 
-test("an empty trace has no rows and still something to divide by", () => {
+test("an empty trace has a non-empty viewport", () => {
   const t = build();
   expect(t.size).toBe(0);
   expect(wholeView(t).to).toBeGreaterThan(0);
 });
 
-test("a collapsed branch hides its subtree, and a hidden row is found at its ancestor", () => {
+test("collapsing hides descendants and maps them to their ancestor", () => {
   const t = build(span(1, 0, 0, 40), span(2, 1, 5, 10), span(3, 2, 6, 8), span(4, 1, 20, 30));
   const visible = visibleRows(t, new Set([1]));
   expect([...visible]).toEqual([0, 1, 3]);
@@ -107,7 +107,7 @@ test("zooming stays inside the trace", () => {
   expect(zoom({ from: 0, to: 50 }, 10, 25, whole)).toEqual(whole);
 });
 
-test("the critical path lies on the rows of its spans, and what no span covers is a gap", () => {
+test("maps critical path segments to rows and gaps", () => {
   const t = build(span(1, 0, 0, 40));
   const segment = (spanId: string, from: number) => ({
     spanId,
@@ -120,7 +120,7 @@ test("the critical path lies on the rows of its spans, and what no span covers i
   expect(rows.gaps).toEqual([{ from: 10, to: 15, doubt: "clocks differ" }]);
 });
 
-test("the critical path of a shared id lies on the row of the service that it names", () => {
+test("resolves shared span IDs on the critical path by service", () => {
   const sent = [span(1, 0, 0, 40).span, span(1, 0, 10, 30).span];
   const of = (service: string, i: number) => ({
     resource: {

@@ -1,7 +1,6 @@
-// A trace as columns in pre-order: the parent of a span comes before it, and its subtree is the run of rows after it.
-//
-// What hangs under what is told by the service, in the notes, so that the page shows the same tree as everybody else: every
-// span has one row, whatever came. An orphan, and the span at which a cycle is cut, stands at the top level.
+// A columnar trace in pre-order: each span is directly followed by its descendants. Parent links
+// come from the server, so the UI shows the same tree as other API clients. Orphans and spans at
+// which a cycle was broken become roots.
 
 import type { InstrumentationScope } from "../gen/opentelemetry/proto/common/v1/common_pb";
 import type { Resource } from "../gen/opentelemetry/proto/resource/v1/resource_pb";
@@ -13,34 +12,34 @@ import { attribute } from "./attributes";
 import { hex } from "./hex";
 import { durationMillis, nanos } from "./time";
 
-/** A span as it came, with what it came under and what the service says of it. */
+/** An OTLP span with its scope, resource and server annotations. */
 export interface Source {
   span: Span;
   scope: InstrumentationScope | undefined;
   resource: Resource | undefined;
   note: SpanNote | undefined;
-  /** Nanoseconds by which the clock of its host is ahead of the trace's, 0 where that is not known. */
+  /** Nanoseconds by which the host's clock is ahead of the reference clock, or 0 if unknown. */
   ahead: bigint;
-  /** The same where times are shown on one clock; else 0. */
+  /** The correction applied for display: clockOffset when adjusting for skew, otherwise 0. */
   shift: bigint;
 }
 
-/** Columns over the spans of a trace; row i of one belongs to row i of the others. */
+/** The spans of a trace as parallel arrays, indexed by row. */
 export interface Trace {
   size: number;
-  /** Earliest time of a span, nanoseconds since the epoch; and the same in milliseconds, for showing it. */
+  /** The earliest span timestamp, in epoch nanoseconds (baseNano) and milliseconds (base). */
   baseNano: bigint;
   base: number;
   /** Latest end minus earliest start, milliseconds. */
   length: number;
-  /** Milliseconds after base; 0 for a span without any time. */
+  /** Milliseconds after base, or 0 for a span without timestamps. */
   start: Float64Array;
-  /** Milliseconds; 0 when the span's times do not give one. */
+  /** Milliseconds, or 0 if the timestamps are missing or invalid. */
   duration: Float64Array;
-  /** Row of the parent; −1 at the top level. */
+  /** Row of the parent, or -1 for a root. */
   parent: Int32Array;
   depth: Int32Array;
-  /** Rows of the subtree, itself included. */
+  /** Subtree size, including the span itself. */
   subtree: Int32Array;
   /** Index into services. */
   service: Int32Array;
@@ -50,25 +49,24 @@ export interface Trace {
   sources: Source[];
   /** Names in order of first appearance by row. */
   services: string[];
-  /** What names a row in an address: its span's id, with the row besides where an earlier one has the id too. */
+  /** Row identifiers for URLs: the span ID, with a row suffix for duplicate IDs. */
   keys: string[];
-  /** Row by key. */
   rowOf: Map<string, number>;
 }
 
-/** The clocks of a trace's hosts: they agree; they differ, and times are shown as they were sent; or on one clock. */
-export type Clocks = "agree" | "as sent" | "aligned";
+/** Clock skew handling: no skew detected, skew left uncorrected, or skew corrected. */
+export type Clocks = "none" | "raw" | "adjusted";
 
-/** Tells whether the clocks of a trace's hosts differ for certain. */
+/** Reports whether any host's clock offset is known to be non-zero. */
 export function clocksDiffer(clocks: readonly ClockOffset[]): boolean {
   return clocks.some((c) => durationMillis(c.lower) > 0 || durationMillis(c.upper) < 0);
 }
 
-/** Builds the columns. notes are of the spans in their order, and lead every span to the top level. */
+/** Builds a trace. notes must be in span order and their parent links must be acyclic. */
 export function buildTrace(
   resourceSpans: readonly ResourceSpans[],
   notes: readonly SpanNote[],
-  clocks: Clocks = "agree",
+  clocks: Clocks = "none",
 ): Trace {
   const sources = flatten(resourceSpans, notes, clocks);
   const parents = Int32Array.from(sources, (s) => s.note?.parent ?? -1);
@@ -81,7 +79,7 @@ function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNo
     for (const ss of rs.scopeSpans)
       for (const span of ss.spans) {
         const note = notes[out.length];
-        const start = clocks !== "agree" && note?.correctedStartTime;
+        const start = clocks !== "none" && note?.correctedStartTime;
         const ahead = start ? span.startTimeUnixNano - nanos(start) : 0n;
         out.push({
           span,
@@ -89,19 +87,19 @@ function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNo
           resource: rs.resource,
           note,
           ahead,
-          shift: clocks === "aligned" ? ahead : 0n,
+          shift: clocks === "adjusted" ? ahead : 0n,
         });
       }
   return out;
 }
 
-/** The start of a span, or else its end; 0 for one without any time. */
+/** Returns the start time, falling back to the end time, or 0 if both are unset. */
 function startOf({ span, shift }: Source): bigint {
   const sent = span.startTimeUnixNano || span.endTimeUnixNano;
   return sent && sent - shift;
 }
 
-/** The end of a span; 0 without one. */
+/** Returns the end time, or 0 if it is unset. */
 function endOf({ span, shift }: Source): bigint {
   return span.endTimeUnixNano && span.endTimeUnixNano - shift;
 }
@@ -190,7 +188,6 @@ function compare(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** A span's kind in a word. */
 export function kindWord(kind: Span_SpanKind): string {
   switch (kind) {
     case Span_SpanKind.SERVER:

@@ -13,11 +13,11 @@ const counts = [
   count(drop, drop, 3n, 5n),
 ];
 
-test("a trial tells what it would keep of all, and whose verdicts it would turn", () => {
+test("summarizes keep ratios and changed decisions", () => {
   expect(changeOf(counts)).toEqual({ traces: 20n, kept: 0.75, trialKept: 55 / 80, lost: 6n, won: 1n });
   expect(changeOf([])).toEqual({ traces: 0n, kept: Number.NaN, trialKept: Number.NaN, lost: 0n, won: 0n });
 });
 
-test("what is judged otherwise stands first", () => {
+test("sorts changed decisions first", () => {
   expect(otherwiseFirst(counts).map((c) => c.traces)).toEqual([6n, 1n, 10n, 3n]);
 });

@@ -1,12 +1,12 @@
 import { type TrialCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
 
-/** What another policy set would change, over all that both have judged. Shares are NaN before the first trace. */
+/** A comparison of the active and shadow policies. Ratios are NaN until a trace has been evaluated. */
 export interface Change {
   traces: bigint;
-  /** Shares of the spans that are kept: by the set in force, and by the one on trial. */
+  /** Fractions of spans kept by the active and shadow policies. */
   kept: number;
   trialKept: number;
-  /** Traces that only the one in force keeps, and that only the one on trial keeps. */
+  /** Numbers of traces kept by only one of the two sets. */
   lost: bigint;
   won: bigint;
 }
@@ -26,7 +26,7 @@ export function changeOf(counts: readonly TrialCount[]): Change {
   };
 }
 
-/** What is judged otherwise first, each part with most traces first. */
+/** Sorts changed decisions first, then by descending trace count. */
 export function otherwiseFirst(counts: readonly TrialCount[]): TrialCount[] {
   const same = (c: TrialCount) => Number(c.verdict === c.trialVerdict);
   return [...counts].sort((a, b) => same(a) - same(b) || Number(b.traces - a.traces));

@@ -1,4 +1,4 @@
-// The contracts' enums in the words of the page.
+// Display labels for API enums.
 
 import { Direction } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
@@ -7,7 +7,7 @@ import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { ActionKind, RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
 import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
 
-/** The tones that the theme draws, each with its own shape. */
+/** A status category. Each has its own color and icon shape. */
 export type Tone = "good" | "warn" | "bad" | "busy" | "off";
 
 export const healthWords: Record<HealthState, [Tone, string]> = {
@@ -18,18 +18,18 @@ export const healthWords: Record<HealthState, [Tone, string]> = {
 };
 
 export const causeWords: Record<CauseKind, [string, string]> = {
-  [CauseKind.UNSPECIFIED]: ["Unknown", "what went wrong is not known"],
-  [CauseKind.SLOW]: ["Slow", "its own work takes longer"],
-  [CauseKind.FAILING]: ["Failing", "it fails by itself"],
-  [CauseKind.SATURATED]: ["Saturated", "a resource of it is used up"],
-  [CauseKind.CONTEXT_LOST]: ["Context lost", "it does not pass on the trace context"],
-  [CauseKind.RETRY_STORM]: ["Retry storm", "it calls a dependency many times for one request"],
-  [CauseKind.TRAFFIC]: ["Traffic", "it gets more or fewer requests than before, from outside"],
+  [CauseKind.UNSPECIFIED]: ["Unknown", "unknown failure type"],
+  [CauseKind.SLOW]: ["Slow", "self time increased"],
+  [CauseKind.FAILING]: ["Failing", "errors originate in this service"],
+  [CauseKind.SATURATED]: ["Saturated", "a resource is exhausted"],
+  [CauseKind.CONTEXT_LOST]: ["Context lost", "trace context is not propagated"],
+  [CauseKind.RETRY_STORM]: ["Retry storm", "excessive retries to a dependency"],
+  [CauseKind.TRAFFIC]: ["Traffic", "external request rate changed"],
 };
 
 export const remediationWords: Record<RemediationState, [Tone, string]> = {
   [RemediationState.UNSPECIFIED]: ["off", "Unknown"],
-  [RemediationState.PROPOSED]: ["warn", "Awaits approval"],
+  [RemediationState.PROPOSED]: ["warn", "Awaiting approval"],
   [RemediationState.APPROVED]: ["busy", "Approved"],
   [RemediationState.RUNNING]: ["busy", "Running"],
   [RemediationState.SUCCEEDED]: ["good", "Succeeded"],
@@ -40,26 +40,26 @@ export const remediationWords: Record<RemediationState, [Tone, string]> = {
 
 export const traceWords: Record<TraceState, [Tone, string]> = {
   [TraceState.UNSPECIFIED]: ["off", "Unknown"],
-  [TraceState.OPEN]: ["busy", "Open"],
+  [TraceState.OPEN]: ["busy", "Live"],
   [TraceState.COMPLETE]: ["good", "Complete"],
   [TraceState.INCOMPLETE]: ["warn", "Incomplete"],
 };
 
-/** What was missing of a trace when it was judged; empty where nothing is known. */
+/** Completeness of a trace at decision time. */
 export const completenessWords: Record<Completeness, string> = {
   [Completeness.UNSPECIFIED]: "",
-  [Completeness.COMPLETE]: "nothing was missing",
-  [Completeness.NO_ROOT]: "no root span had come",
-  [Completeness.NO_PARENT]: "the parents of some spans had not come",
-  [Completeness.NO_ROOT_NO_PARENT]: "neither its root nor all parents had come",
+  [Completeness.COMPLETE]: "no spans missing",
+  [Completeness.NO_ROOT]: "root span missing",
+  [Completeness.NO_PARENT]: "parent spans missing",
+  [Completeness.NO_ROOT_NO_PARENT]: "root and parent spans missing",
 };
 
-/** How far the life of a trace has gone, and what that means. */
+/** Label and description of each lifecycle phase. */
 export const phaseWords: Record<TracePhase, [string, string]> = {
   [TracePhase.UNSPECIFIED]: ["Unknown", ""],
-  [TracePhase.OPEN]: ["Open", "spans are awaited"],
-  [TracePhase.SETTLED]: ["Settled", "decided and stored"],
-  [TracePhase.AMENDED]: ["Amended", "late spans have joined it"],
+  [TracePhase.OPEN]: ["Live", "waiting for spans"],
+  [TracePhase.SETTLED]: ["Flushed", "sampled and stored"],
+  [TracePhase.AMENDED]: ["Amended", "late spans added"],
 };
 
 export const nodeWords: Record<NodeKind, string> = {
@@ -72,17 +72,17 @@ export const nodeWords: Record<NodeKind, string> = {
 
 export const actionWords: Record<ActionKind, [string, string]> = {
   [ActionKind.UNSPECIFIED]: ["Unknown action", ""],
-  [ActionKind.WEBHOOK]: ["Call a webhook", "POST of a signed JSON body to an allowed address"],
-  [ActionKind.SAMPLING_BOOST]: ["Keep all traces", "a sampling policy for the service until it expires"],
+  [ActionKind.WEBHOOK]: ["Call a webhook", "POST a signed JSON body to an allowlisted URL"],
+  [ActionKind.SAMPLING_BOOST]: ["Keep all traces", "Add a temporary sampling policy for the service"],
 };
 
 export const findingWords: Record<FindingKind, string> = {
-  [FindingKind.UNSPECIFIED]: "Fault",
-  [FindingKind.ORPHAN]: "Parent missing",
-  [FindingKind.SEVERAL_ROOTS]: "Several roots",
+  [FindingKind.UNSPECIFIED]: "Unknown issue",
+  [FindingKind.ORPHAN]: "Missing parent",
+  [FindingKind.SEVERAL_ROOTS]: "Multiple roots",
   [FindingKind.CYCLE]: "Cycle",
   [FindingKind.STARTS_BEFORE_PARENT]: "Starts before its parent",
-  [FindingKind.NEGATIVE_DURATION]: "Ends before it starts",
+  [FindingKind.NEGATIVE_DURATION]: "Negative duration",
   [FindingKind.MISSING_START]: "No start time",
   [FindingKind.MISSING_END]: "No end time",
 };
@@ -98,7 +98,7 @@ export function directionWord(d: Direction): string {
   return d === Direction.DOWN ? "fell" : "rose";
 }
 
-/** OTLP severity number as its short name and a tone. */
+/** Returns the tone and short name of an OTLP severity number. */
 export function severity(number: number): [Tone, string] {
   if (number >= 21) return ["bad", "FATAL"];
   if (number >= 17) return ["bad", "ERROR"];

@@ -11,7 +11,7 @@ import { Table } from "../parts/table";
 import { agents } from "../sampling";
 import { follow } from "../token";
 
-/** The collectors and SDKs that get their configuration from here, and whether they have taken it. */
+/** Collectors and SDKs managed over OpAMP, with their configuration status. */
 export function Agents() {
   const read = async (pageToken: string, signal?: AbortSignal) => {
     const r = await agents.listAgents({ pageToken }, { signal });
@@ -19,12 +19,12 @@ export function Agents() {
   };
   const first = useLoad("agents", (signal) => read("", signal), { every: 5000 });
   return (
-    <Section title="Agents" flush note="that get their configuration over OpAMP">
+    <Section title="Agents" flush note="Managed over OpAMP">
       <Show of={first}>
         {(data) => (
           <>
             {data.missing.length > 0 && (
-              <p class="conflict">The agents of {data.missing.join(", ")} are missing: no answer came from there.</p>
+              <p class="conflict">Partial results: no response from {data.missing.join(", ")}.</p>
             )}
             {data.rows.length === 0 ? (
               <Nobody />
@@ -44,11 +44,10 @@ function Nobody() {
   const settings = useLoad("opamp address", (signal) => config.getConfig({}, { signal }));
   const address = settings.data?.settings.find((s) => s.name === "sampling-opamp")?.value;
   return (
-    <Empty title="No agent has called yet">
+    <Empty title="No agents connected">
       {address && (
         <p>
-          They call <code>ws://{address}/v1/opamp</code>. What is in a document <code>agent.NAME</code> is offered to
-          those whose service.name is NAME.
+          Connect agents to <code>ws://{address}/v1/opamp</code>. The document <code>agent.NAME</code> is sent to agents whose service.name is NAME.
         </p>
       )}
     </Empty>
@@ -72,11 +71,11 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           ),
         },
         {
-          title: "Offered",
+          title: "Documents",
           width: "22%",
           cell: (a) =>
             a.documents.length === 0 ? (
-              <span class="dim">nothing is meant for it</span>
+              <span class="dim">none assigned</span>
             ) : (
               <span class="links">
                 {a.documents.map((d) => (
@@ -113,19 +112,19 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           wide: true,
           cell: (a) => (
             <>
-              <Status tone={a.healthy ? "good" : "warn"}>{a.healthy ? "Well" : "Not well"}</Status>
+              <Status tone={a.healthy ? "good" : "warn"}>{a.healthy ? "Healthy" : "Unhealthy"}</Status>
               {a.healthError && <span class="second name">{a.healthError}</span>}
             </>
           ),
         },
         {
-          title: "Heard of",
+          title: "Last seen",
           right: true,
           width: "120px",
           cell: (a) => (
             <>
               <Ago ms={millis(a.lastSeenTime)} />
-              <span class="second wide">{a.connected ? `by ${a.nodeId}` : "gone"}</span>
+              <span class="second wide">{a.connected ? `via ${a.nodeId}` : "disconnected"}</span>
             </>
           ),
         },

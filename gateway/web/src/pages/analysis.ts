@@ -1,4 +1,4 @@
-// What looks closer at traces than most visits do, loaded when it is first asked for.
+// Entry point of the lazily loaded trace analysis views.
 
 export { Bottlenecks, Differences } from "./compare";
 export { FlamePart } from "./flame";

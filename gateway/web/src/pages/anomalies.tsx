@@ -14,7 +14,7 @@ import { setQuery, useAddress, withQuery } from "../router";
 import { SeriesChart } from "./evidence";
 import { FilterToken } from "./window";
 
-/** Every series that left its own past. */
+/** Lists series that deviate from their baselines. */
 export function AnomaliesPage() {
   const { query } = useAddress();
   const [service, active, shown] = [query.get("service") ?? "", query.get("active") === "yes", query.get("show")];
@@ -28,11 +28,11 @@ export function AnomaliesPage() {
   });
   const tabs = [
     { id: "all", label: "All", href: withQuery({ active: undefined }) },
-    { id: "active", label: "Going on", href: withQuery({ active: "yes" }) },
+    { id: "active", label: "Ongoing", href: withQuery({ active: "yes" }) },
   ];
   const chosen = first.data?.rows.find((a) => a.id === shown);
   return (
-    <Page title="Anomalies" actions={<Tabs label="Which" current={active ? "active" : "all"} items={tabs} />}>
+    <Page title="Anomalies" actions={<Tabs label="State" current={active ? "active" : "all"} items={tabs} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
         <label class="field">
           Service
@@ -45,11 +45,11 @@ export function AnomaliesPage() {
           <SeriesChart of={chosen} />
         </Section>
       )}
-      <Section title="Anomalies" flush note="latest start first">
+      <Section title="Anomalies" flush note="Newest first">
         <Show of={first} rows={8}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title="No anomaly">Series are compared with their own past; it takes a while to have one.</Empty>
+              <Empty title="No anomalies">Detection starts once a series has enough history for a baseline.</Empty>
             ) : (
               <Paged first={data} next={read}>
                 {(rows) => <AnomalyTable rows={rows} href={(a) => withQuery({ show: a.id })} />}
@@ -62,7 +62,6 @@ export function AnomaliesPage() {
   );
 }
 
-/** Anomalies as rows. */
 export function AnomalyTable({ rows, href }: { rows: Anomaly[]; href?: (a: Anomaly) => string }) {
   return (
     <Table
@@ -81,7 +80,7 @@ export function AnomalyTable({ rows, href }: { rows: Anomaly[]; href?: (a: Anoma
           ),
         },
         {
-          title: "What",
+          title: "Change",
           width: "270px",
           cell: (a) => {
             const value = (v: number) => formatValue(a.series?.name ?? "", v);
@@ -98,7 +97,7 @@ export function AnomalyTable({ rows, href }: { rows: Anomaly[]; href?: (a: Anoma
             a.endTime ? (
               <span class="dim">{formatDuration(millis(a.endTime) - millis(a.startTime))}</span>
             ) : (
-              <Status tone="warn">goes on</Status>
+              <Status tone="warn">Ongoing</Status>
             ),
         },
         { title: "Start", right: true, width: "92px", cell: (a) => <Clock ms={millis(a.startTime)} /> },

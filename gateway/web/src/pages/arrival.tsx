@@ -26,26 +26,26 @@ const views: { id: string; label: string; show: () => ComponentChildren }[] = [
   { id: "faults", label: "Faults", show: () => <Faults /> },
 ];
 
-/** What comes in, from whom, what is refused, what is wrong, and where it goes. */
+/** Ingestion status: senders, data flow, destinations, tenants and faults. */
 export function ArrivalPage() {
   const view = useView(views);
   const tabs = views.map(({ id, label }) => ({
     id,
     label,
-    href: href("/arrival", { view: id === "senders" ? "" : id }),
+    href: href("/ingestion", { view: id === "senders" ? "" : id }),
   }));
   return (
-    <Page title="Arrival" actions={<Tabs label="View" current={view.id} items={tabs} />}>
+    <Page title="Ingestion" actions={<Tabs label="View" current={view.id} items={tabs} />}>
       <Figures />
       {view.show()}
     </Page>
   );
 }
 
-/** The three signals and the latest fault; the boxes stand before the first answer, so that nothing moves. */
+/** Totals per signal and the latest fault. Renders placeholders while loading to avoid layout shift. */
 function Figures() {
-  const ledger = useLoad("arrival ledger", (signal) => ingestion.getLedger({}, { signal }), { every: 5000 });
-  const faults = useLoad("arrival fault", (signal) => ingestion.listFaults({ pageSize: 1 }, { signal }), {
+  const ledger = useLoad("ingestion ledger", (signal) => ingestion.getLedger({}, { signal }), { every: 5000 });
+  const faults = useLoad("ingestion fault", (signal) => ingestion.listFaults({ pageSize: 1 }, { signal }), {
     every: 5000,
   });
   const latest = faults.data?.faults[0];
@@ -73,8 +73,8 @@ function Accepted({ signal, of }: { signal: keyof typeof signalWords; of: Signal
       note={
         of ? (
           <>
-            <span class={refused > 0n ? "tone-bad" : undefined}>{formatCount(refused)} refused</span>,{" "}
-            {formatCount(of.backlog)} waiting{of.lost > 0n && `, ${formatCount(of.lost)} lost`}
+            <span class={refused > 0n ? "tone-bad" : undefined}>{formatCount(refused)} rejected</span>,{" "}
+            {formatCount(of.backlog)} queued{of.lost > 0n && `, ${formatCount(of.lost)} lost`}
           </>
         ) : (
           "\u00a0"

@@ -21,29 +21,29 @@ import { setQuery, useAddress, withQuery } from "../router";
 
 type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
 
-/** What a search is compared with: others, or the same search so many milliseconds earlier. */
+/** Baseline options: other traces in the same time range, or the same search shifted back in time. */
 const against = [
-  { id: "", label: "Against others of the same time" },
-  { id: "1h", label: "Against an hour earlier", earlier: 3_600_000 },
-  { id: "24h", label: "Against a day earlier", earlier: 24 * 3_600_000 },
+  { id: "", label: "vs. other traces in this time range" },
+  { id: "1h", label: "vs. one hour earlier", earlier: 3_600_000 },
+  { id: "24h", label: "vs. one day earlier", earlier: 24 * 3_600_000 },
 ];
 
-/** By what the traces of a search differ from others. name tells one search from another. */
+/** Compares search results with a baseline. name uniquely identifies the search. */
 export function Differences({ name, search }: { name: string; search: Search }) {
-  const asked = useAddress().query.get("against") ?? "";
+  const asked = useAddress().query.get("baseline") ?? "";
   const by = against.find((a) => a.id === asked)?.earlier;
   const compared = useLoad(`differences ${name} ${by}`, (signal) =>
     assembly.compareTraces(by ? earlier(search, by, Date.now()) : { selected: search }, { signal }),
   );
   return (
     <Section
-      title="What is different"
+      title="Comparison"
       flush
       note={compared.data && compareNote(compared.data)}
       actions={
         <label class="select">
-          <span class="sr">Compared with</span>
-          <select value={asked} onChange={(e) => setQuery({ against: e.currentTarget.value })}>
+          <span class="sr">Baseline</span>
+          <select value={asked} onChange={(e) => setQuery({ baseline: e.currentTarget.value })}>
             {against.map((a) => (
               <option key={a.id} value={a.id}>
                 {a.label}
@@ -61,8 +61,8 @@ export function Differences({ name, search }: { name: string; search: Search }) 
 }
 
 function compareNote({ selected, baseline, duration }: CompareTracesResponse): string {
-  const sets = `${count(selected?.traces ?? 0, "trace")} against ${count(baseline?.traces ?? 0, "other")}`;
-  return duration ? `${sets}; they take ${shiftText(duration)}` : sets;
+  const sets = `${count(selected?.traces ?? 0, "trace")} vs. ${count(baseline?.traces ?? 0, "baseline trace")}`;
+  return duration ? `${sets}; duration ${shiftText(duration)}` : sets;
 }
 
 function Found({ data }: { data: CompareTracesResponse }) {
@@ -72,14 +72,14 @@ function Found({ data }: { data: CompareTracesResponse }) {
   ];
   if (!data.baseline?.traces)
     return (
-      <Empty title="There is nothing to compare with">
-        Search for some of the traces, such as <a href="/traces?status=error&view=different">those with errors</a>.
+      <Empty title="No baseline traces">
+        Narrow the search, for example to <a href="/traces?status=error&view=comparison">traces with errors</a>.
       </Empty>
     );
   if (data.facts.length + shifts.length === 0)
     return (
-      <Empty title="No difference is sure">
-        The more traces there are on both sides, the smaller a difference can be told from chance.
+      <Empty title="No significant differences">
+        Detecting smaller differences requires more traces in both sets.
       </Empty>
     );
   return (
@@ -87,14 +87,14 @@ function Found({ data }: { data: CompareTracesResponse }) {
       {data.facts.length > 0 && <Facts rows={data.facts} />}
       {shifts.length > 0 && (
         <Table
-          label="Operations that are longer, shorter, or called more or less"
+          label="Changes in duration and call count"
           rows={shifts}
           id={(s) => `${s.service} ${s.operation} ${s.$typeName}`}
           columns={[
             { title: "Operation", cell: (s) => <Operation of={s} /> },
-            { title: "In a trace", right: true, width: "240px", cell: (s) => s.what },
+            { title: "Per trace", right: true, width: "240px", cell: (s) => s.what },
             {
-              title: "Effect",
+              title: "Effect size",
               right: true,
               width: "150px",
               wide: true,
@@ -104,9 +104,7 @@ function Found({ data }: { data: CompareTracesResponse }) {
         />
       )}
       <p class="table-note">
-        Below each difference is the interval in which the true one is, for 95 % of those that are listed. The effect on
-        an operation is how much more probable it is that a trace here has the higher value than the lower one. What
-        differs need not be the cause.
+        Ranges are 95 % confidence intervals. Effect size is the probability that a selected trace has a higher value than a baseline trace, minus the probability that it has a lower one. Correlation does not imply causation.
       </p>
     </>
   );
@@ -134,29 +132,29 @@ function FactLines({ facts }: { facts: Fact[] }) {
 function Facts({ rows }: { rows: FactDifference[] }) {
   return (
     <Table
-      label="What the traces have more or less often"
+      label="Differences in frequency"
       rows={rows}
       id={(d) => d.facts.map((f) => `${f.kind} ${f.service} ${factText(f)}`).join()}
       columns={[
         {
-          title: "Fact",
+          title: "Property",
           cell: (d) => (
             <>
               <FactLines facts={d.facts.slice(0, plainest)} />
               {d.facts.length > plainest && (
                 <details>
-                  <summary>and {d.facts.length - plainest} that are always with them</summary>
+                  <summary>and {d.facts.length - plainest} more that always co-occur</summary>
                   <FactLines facts={d.facts.slice(plainest)} />
                 </details>
               )}
-              {d.instead.length > 0 && <div class="second">others have {d.instead.map(factText).join(", ")}</div>}
+              {d.instead.length > 0 && <div class="second">Baseline: {d.instead.map(factText).join(", ")}</div>}
               {d.otherValues > 0 && <div class="second">and {count(d.otherValues, "other value")}</div>}
             </>
           ),
         },
         { title: "Examples", width: "92px", cell: (d) => d.selected > 0 && <Examples of={d} /> },
-        { title: "Here", right: true, width: "80px", cell: (d) => formatShare(d.selected) },
-        { title: "Others", right: true, width: "80px", cell: (d) => formatShare(d.baseline) },
+        { title: "Selected", right: true, width: "80px", cell: (d) => formatShare(d.selected) },
+        { title: "Baseline", right: true, width: "80px", cell: (d) => formatShare(d.baseline) },
         {
           title: "Difference",
           right: true,
@@ -169,7 +167,7 @@ function Facts({ rows }: { rows: FactDifference[] }) {
   );
 }
 
-/** A link to the traces of the search that have the fact, where a search can say it. */
+/** Links to the matching traces, if search can express the fact. */
 function Examples({ of }: { of: FactDifference }) {
   const { query } = useAddress();
   const [service, operation, status, attribute] = ["service", "operation", "status", "attribute"].map(
@@ -182,19 +180,19 @@ function Examples({ of }: { of: FactDifference }) {
   return null;
 }
 
-/** Whose work makes the slow ones of a search slow. */
+/** Shows the operations that contribute most to the latency of the slowest traces. */
 export function Bottlenecks({ name, search }: { name: string; search: Search }) {
   const found = useLoad(`bottlenecks ${name}`, (signal) => assembly.getBottlenecks({ traces: search }, { signal }));
   const least = found.data?.slowDuration && durationMillis(found.data.slowDuration);
   return (
     <Section
-      title="What makes the slow ones slow"
+      title="Bottlenecks"
       flush
       note={found.data && slowNote(found.data)}
       actions={
         least !== undefined && (
           <a href={withQuery({ view: undefined, min: `${least < 1 ? least : Math.floor(least)}ms` })}>
-            Show the slow ones
+            View slow traces
           </a>
         )
       }
@@ -202,7 +200,7 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
       <Show of={found} rows={5}>
         {({ bottlenecks }) =>
           bottlenecks.length === 0 ? (
-            <Empty title="No trace matches" />
+            <Empty title="No matching traces" />
           ) : (
             <Gradual rows={bottlenecks}>
               {(rows) => (
@@ -213,7 +211,7 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
                   columns={[
                     { title: "Operation", cell: (b) => <Operation of={b} /> },
                     { title: "Slow", right: true, width: "80px", cell: (b) => formatShare(b.slowShare) },
-                    { title: "Rest", right: true, width: "80px", cell: (b) => formatShare(b.restShare) },
+                    { title: "Others", right: true, width: "80px", cell: (b) => formatShare(b.restShare) },
                     {
                       title: "Difference",
                       right: true,
@@ -224,7 +222,7 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
                       ),
                     },
                     {
-                      title: "Longer by",
+                      title: "Added time",
                       right: true,
                       width: "96px",
                       cell: (b) => formatSigned(longerBy(b.slowTime, b.restTime), formatDuration),
@@ -241,5 +239,5 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
 }
 
 function slowNote({ traces, slow }: GetBottlenecksResponse): string {
-  return `the slowest ${slow?.traces ?? 0} of ${count(traces?.traces ?? 0, "trace")} against the rest, by share of the critical path`;
+  return `Share of the critical path in the slowest ${slow?.traces ?? 0} of ${count(traces?.traces ?? 0, "trace")} vs. the others`;
 }

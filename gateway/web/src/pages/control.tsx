@@ -17,7 +17,7 @@ const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPatter
   name: patternWords[pattern][1].toLowerCase(),
 }));
 
-/** Where control flow goes wrong, each place once. */
+/** Lists control flow faults, grouped by location. */
 export function ControlFaults() {
   const { query } = useAddress();
   const chosen = patterns.find((p) => p.name === query.get("pattern"));
@@ -50,13 +50,13 @@ export function ControlFaults() {
           </select>
         </label>
         {service && <FilterToken name="service" value={service} query="service" />}
-        <Since label="Found within the last" />
+        <Since label="Time range" />
       </form>
-      <Section title="Control flow" flush note="where it goes wrong, in all traces, latest first">
+      <Section title="Control flow" flush note="Faults across all traces, newest first">
         <Show of={first} rows={8}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title="No such fault">Signals arrive, requests get on, and all agree on what is sampled.</Empty>
+              <Empty title="No control flow faults">No lost signals, loops or sampling conflicts were detected.</Empty>
             ) : (
               <Paged key={key} first={data} next={read}>
                 {(rows) => <ControlFaultTable rows={rows} />}
@@ -90,7 +90,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
           },
         },
         {
-          title: "Place and latest evidence",
+          title: "Location and latest evidence",
           cell: (f) => (
             <>
               <span class="name">
@@ -117,9 +117,9 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
             </span>
           ),
         },
-        { title: "Found", right: true, wide: true, width: "80px", cell: (f) => `${formatCount(f.count)}×` },
+        { title: "Count", right: true, wide: true, width: "80px", cell: (f) => `${formatCount(f.count)}×` },
         {
-          title: "Last",
+          title: "Last seen",
           right: true,
           width: "124px",
           cell: (f) => (
@@ -136,7 +136,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
   );
 }
 
-/** How far the control flow of one trace is, and what happened on the way. */
+/** The control flow state transitions of one trace. */
 export function ControlFlow({ id }: { id: string }) {
   const flow = useLoad(`control ${id}`, (signal) => assembly.getControlFlow({ traceId: id }, { signal }));
   return (
@@ -149,7 +149,7 @@ export function ControlFlow({ id }: { id: string }) {
               const at = millis(move?.time);
               return (
                 <Figure key={state} label={word} note={move?.detail || what}>
-                  {Number.isFinite(at) ? formatClock(at) : move ? "done" : <span class="dim">not yet</span>}
+                  {Number.isFinite(at) ? formatClock(at) : move ? "done" : <span class="dim">pending</span>}
                 </Figure>
               );
             })}

@@ -11,7 +11,7 @@ import { withQuery } from "../router";
 
 const most = 10;
 
-/** The values that the records have for something, the most frequent first. A value leads to its records. */
+/** The most frequent values of a log field, each linked to its records. */
 export function LogCounts({ by, of }: { by: string; of: LogFilters }) {
   const found = useLoad(`log values ${by} ${JSON.stringify(of)}`, (signal) =>
     logs.aggregateLogs({ logs: logRequest(bounded(of, Date.now())), groupBy: [by], maxGroups: most }, { signal }),
@@ -26,7 +26,7 @@ export function LogCounts({ by, of }: { by: string; of: LogFilters }) {
       <Show of={found} rows={4}>
         {({ groups, other }) =>
           groups.length === 0 ? (
-            <Empty title="No record matches" />
+            <Empty title="No matching logs" />
           ) : (
             <Values by={by} rows={groups} all={groups.reduce((n, g) => n + g.count, other)} />
           )
@@ -57,7 +57,7 @@ function Values({ by, rows, all }: { by: string; rows: LogGroup[]; all: bigint }
   );
 }
 
-/** What selects the records of a group, if something does. */
+/** Returns the query parameters that select a group, or undefined if the field is not filterable. */
 function filter(by: string, value: string): Record<string, string> | undefined {
   const [, attribute] = /^(?:record|resource|scope)\.(.+)$/.exec(by) ?? [];
   const asked = new URLSearchParams(location.search).get("attribute") ?? "";

@@ -15,7 +15,7 @@ import { href, useAddress, withQuery } from "../router";
 const mostProducers = 16;
 const edgesShown = 50;
 
-/** The graph of producers, stages and sinks as a drawing, and the same as a table. */
+/** Producers, stages and sinks as a graph and a table. */
 export function DataFlow() {
   const loaded = useLoad("dataflow", (signal) => ingestion.getDataFlow({}, { signal }), { every: 5000 });
   return (
@@ -23,7 +23,7 @@ export function DataFlow() {
       {(graph) =>
         graph.nodes.length === 0 ? (
           <Section title="Data flow">
-            <Empty title="Nothing flows yet" />
+            <Empty title="No data yet" />
           </Section>
         ) : (
           <>
@@ -41,14 +41,14 @@ function Drawing({ of: graph }: { of: GetDataFlowResponse }) {
   const picture = flowPicture(graph.nodes, graph.edges, mostProducers);
   return (
     <>
-      <Section title="Data flow" note="items a second, over the last half to whole minute">
+      <Section title="Data flow" note="Items per second over the last 30 to 60 s">
         <FlowGraph picture={picture} href={leadsTo} />
         <FlowLegend />
       </Section>
       {picture.folded.length > 0 && (
         <Section
           title="Other producers"
-          note={`${count(picture.folded.length, "producer")} with fewer items`}
+          note={`${count(picture.folded.length, "producer")} with lower volume`}
           actions={<a href={withQuery({ producers: all ? undefined : "all" })}>{all ? "Hide" : "Show"}</a>}
         >
           {all && <Producers of={picture.folded} />}
@@ -71,14 +71,14 @@ function Producers({ of }: { of: FlowBox[] }) {
   );
 }
 
-/** A producer to its rows, the folded ones to their list, kept traces to theirs, what we send to to its progress. */
+/** Returns the URL of a node's detail view, if it has one. */
 function leadsTo(box: FlowBox): string | undefined {
   if (box.id === others) return withQuery({ producers: "all" });
-  if (box.role === FlowRole.PRODUCER) return href("/arrival", { service: box.name });
+  if (box.role === FlowRole.PRODUCER) return href("/ingestion", { service: box.name });
   if (box.id === "assembly/kept") return href("/traces");
   if (box.id === "assembly/sampled-out") return href("/sampling");
-  // Assembly is sent to, and a stage too: traces leave it.
-  if (box.role === FlowRole.SINK || box.id.startsWith("sink/")) return href("/arrival", { view: "destinations" });
+  // Assembly is a destination, although its role is STAGE because it has outgoing edges.
+  if (box.role === FlowRole.SINK || box.id.startsWith("sink/")) return href("/ingestion", { view: "destinations" });
   return undefined;
 }
 
@@ -86,25 +86,25 @@ function Edges({ of: graph }: { of: GetDataFlowResponse }) {
   const [shown, setShown] = useState(edgesShown);
   const names = new Map(graph.nodes.map((n) => [n.id, n.name]));
   const rows = [...graph.edges].sort((a, b) => Number(b.items - a.items) || (a.from < b.from ? -1 : 1));
-  // A rate of bytes that is not known comes as 0.
+  // The API reports an unknown byte rate as 0.
   const sized = rows.some((e) => e.bytesPerSecond > 0);
   const bytes = (e: FlowEdge) => (e.bytesPerSecond > 0 ? `${formatBytes(e.bytesPerSecond)}/s` : "–");
   return (
-    <Section title="Edges" flush note={`${count(rows.length, "edge")}, most items first`}>
+    <Section title="Edges" flush note={`${count(rows.length, "edge")}, sorted by item count`}>
       <Table
         label="Edges"
         rows={rows.slice(0, shown)}
         id={(e) => JSON.stringify([e.from, e.to, e.type, e.transform, e.effect, e.direction])}
         columns={[
           {
-            title: "From and to",
+            title: "Source and target",
             cell: (e) => (
               <span class="name">
                 <strong>{names.get(e.from) ?? e.from}</strong> → {names.get(e.to) ?? e.to}
               </span>
             ),
           },
-          { title: "Carries", width: "120px", wide: true, cell: (e) => typeWords[e.type] },
+          { title: "Type", width: "120px", wide: true, cell: (e) => typeWords[e.type] },
           { title: "Transform", width: "110px", cell: (e) => transformWords[e.transform] },
           { title: "Effect", width: "100px", wide: true, cell: (e) => effectWords[e.effect] },
           {

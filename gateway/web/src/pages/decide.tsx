@@ -6,7 +6,7 @@ import { announce } from "../live";
 import { actionWords } from "../model/words";
 import { Sign } from "../parts/sign";
 
-/** Asks once more before a plan is approved or rejected. What is approved is exactly the plan that was shown. */
+/** Confirms approval or rejection. The plan hash binds an approval to the displayed plan. */
 export function Decide({
   what,
   plan,
@@ -26,7 +26,7 @@ export function Decide({
       else await remediation.rejectRemediation({ id: plan.id, approver, reason });
       announce(ChangeKind.REMEDIATION, plan.id);
     } finally {
-      onDecided(); // if it fails, most often somebody else decided; show what stands now
+      onDecided(); // also refresh on failure, which usually means that another user decided first
     }
   };
   return (

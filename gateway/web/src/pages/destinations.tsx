@@ -10,17 +10,17 @@ import { Empty, Show } from "../parts/states";
 import { Status } from "../parts/status";
 import { Table } from "../parts/table";
 
-/** Where telemetry goes, how far each destination has come, and the endpoints of those in other processes. */
+/** Delivery progress per destination and the health of remote endpoints. */
 export function Destinations() {
   const loaded = useLoad("destinations", (signal) => ingestion.listDestinations({}, { signal }), { every: 5000 });
   return (
     <Show of={loaded} rows={6}>
       {({ destinations }) => (
         <>
-          <Section title="Destinations" flush note="our own services first">
-            {destinations.length === 0 ? <Empty title="No destination" /> : <Progress rows={destinations} />}
+          <Section title="Destinations" flush note="Triflow services first">
+            {destinations.length === 0 ? <Empty title="No destinations" /> : <Progress rows={destinations} />}
           </Section>
-          <Section title="Endpoints" flush note="priority 0 is tried first; those of one priority share the load">
+          <Section title="Endpoints" flush note="Priority 0 is tried first; endpoints with equal priority are load balanced">
             <Endpoints of={destinations} />
           </Section>
         </>
@@ -45,9 +45,9 @@ function Progress({ rows }: { rows: Destination[] }) {
             </>
           ),
         },
-        { title: "Done", right: true, width: "120px", cell: (d) => formatCount(d.done) },
+        { title: "Processed", right: true, width: "120px", cell: (d) => formatCount(d.done) },
         {
-          title: "Behind",
+          title: "Backlog",
           right: true,
           width: "120px",
           cell: (d) => (
@@ -72,7 +72,7 @@ function Progress({ rows }: { rows: Destination[] }) {
 function Endpoints({ of: destinations }: { of: Destination[] }) {
   const rows = destinations.flatMap((d) => d.endpoints.map((endpoint) => ({ d, endpoint })));
   if (rows.length === 0) {
-    return <Empty title="Everything stays here">A file of routes, --ingestion-routes, adds other OTLP backends.</Empty>;
+    return <Empty title="No remote endpoints">Use --ingestion-routes to forward telemetry to other OTLP backends.</Empty>;
   }
   return (
     <Table
@@ -87,7 +87,7 @@ function Endpoints({ of: destinations }: { of: Destination[] }) {
               <span class="name">{e.address}</span>
               <span class="second">
                 {d.name}, {signalWords[d.signal].toLowerCase()},{" "}
-                {e.allShares > 0 ? `${e.shares} of ${e.allShares} shares` : `priority ${e.priority}`}
+                {e.allShares > 0 ? `${e.shares} of ${e.allShares} partitions` : `priority ${e.priority}`}
               </span>
               {e.lastError && <span class="second name tone-bad">{e.lastError}</span>}
             </>
@@ -95,11 +95,11 @@ function Endpoints({ of: destinations }: { of: Destination[] }) {
         },
         { title: "Health", width: "130px", cell: ({ endpoint: e }) => <Health of={e} /> },
         {
-          title: "Breaker",
+          title: "Circuit breaker",
           width: "110px",
           cell: ({ endpoint: e }) => {
             if (e.allShares > 0) {
-              return null; // our own services have none
+              return null; // Triflow services have no circuit breaker
             }
             const [tone, word] = breakerWords[e.breaker];
             return <Status tone={tone}>{word}</Status>;
@@ -135,7 +135,7 @@ function Health({ of: e }: { of: Endpoint }) {
       <Status tone={e.healthy ? "good" : "bad"}>{e.healthy ? "Healthy" : "Unhealthy"}</Status>
       {e.changedTime && (
         <span class="second">
-          since <Ago ms={millis(e.changedTime)} />
+          changed <Ago ms={millis(e.changedTime)} />
         </span>
       )}
     </>

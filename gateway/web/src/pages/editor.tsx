@@ -11,7 +11,10 @@ import { documents } from "../sampling";
 import { useInSight } from "../sight";
 import type { Draft } from "./sampling";
 
-/** Edits policies, to put them in force or on trial. If others are in force by then, it says so and overwrites nothing. */
+/**
+ * Edits policies and saves them as the active or shadow set. An etag prevents overwriting concurrent
+ * changes.
+ */
 export function Editor({
   inForce,
   draft,
@@ -41,16 +44,16 @@ export function Editor({
       await documents.updateDocument({ ...target, content: draft.text, author, comment });
       storeName(author);
       onDraft(undefined);
-      if (onTrial) go("/sampling?view=trial");
+      if (onTrial) go("/sampling?view=shadow");
     } catch (thrown) {
       setFault(problem(thrown));
     }
     setBusy(false);
-    onChange(); // also after a refusal: somebody else may have been first
+    onChange(); // also refresh on failure, to detect a concurrent update
   };
   return (
     <div ref={ref}>
-      <Section title="Edit policies" note="YAML or JSON; the whole set is replaced at once">
+      <Section title="Edit policies" note="YAML or JSON. Saving replaces the entire policy set.">
         <form class="decide" onSubmit={save}>
           <Text
             value={draft.text}
@@ -62,37 +65,37 @@ export function Editor({
           />
           {conflict && (
             <div class="conflict" role="alert">
-              <strong>Conflict:</strong> the policies were changed after you began. Those in force are shown below.
+              <strong>Conflict:</strong> the policies changed while you were editing. The active version is shown below.
               <button type="button" class="button" onClick={() => onDraft({ ...draft, etag: inForce.etag })}>
-                Keep my text and replace them
+                Keep my changes
               </button>
               <button
                 type="button"
                 class="button"
                 onClick={() => onDraft({ text: policyText(inForce), etag: inForce.etag })}
               >
-                Take those in force
+                Discard my changes
               </button>
             </div>
           )}
           {fault && !conflict && <Fault problem={fault} />}
           <div class="filters">
             <label class="field">
-              Your name, for the history
+              Your name
               <input required maxLength={128} value={author} onInput={(e) => setAuthor(e.currentTarget.value)} />
             </label>
             <label class="field editor-why">
-              Why
+              Comment
               <input maxLength={128} value={comment} onInput={(e) => setComment(e.currentTarget.value)} />
             </label>
             <button type="button" class="button" onClick={() => onDraft(undefined)}>
               Cancel
             </button>
             <button type="submit" class="button" value="trial" disabled={busy}>
-              Try on live traffic
+              Test in shadow mode
             </button>
             <button type="submit" class="button is-primary" disabled={busy || conflict}>
-              Put in force
+              Apply
             </button>
           </div>
         </form>
@@ -101,7 +104,7 @@ export function Editor({
   );
 }
 
-/** The text with its faults, each behind the line that it is about. */
+/** A text area with line numbers and inline validation errors. */
 function Text({
   value,
   faults,

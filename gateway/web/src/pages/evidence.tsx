@@ -10,7 +10,7 @@ import { href } from "../router";
 
 const around = 5 * 60_000;
 
-/** Facts, strongest first, each with where to look it up. */
+/** Evidence for a cause, strongest first, with links to the underlying data. */
 export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; incident: Incident }) {
   return (
     <ul class="evidence">
@@ -50,7 +50,7 @@ function Lookup({ evidence, incident }: { evidence: Evidence; incident: Incident
   }
 }
 
-/** The series of an anomaly, from a while before it to a while after, with its baseline and the stretch marked. */
+/** Charts the series around an anomaly, highlighting the baseline and the anomalous period. */
 export function SeriesChart({ of }: { of: Anomaly }) {
   const { series } = of;
   const [from, last] = [millis(of.startTime), millis(of.endTime ?? of.lastTime)];
@@ -68,7 +68,7 @@ export function SeriesChart({ of }: { of: Anomaly }) {
   );
   if (!series) return null;
   const words = `${seriesSubject(series)}: ${seriesWords(series.name)}`;
-  const gist = `${formatValue(series.name, of.value)}, usually ${formatValue(series.name, of.expected)}`;
+  const gist = `${formatValue(series.name, of.value)}, expected ${formatValue(series.name, of.expected)}`;
   return (
     <figure class="series">
       <figcaption>
@@ -84,7 +84,7 @@ export function SeriesChart({ of }: { of: Anomaly }) {
               label={`${words}. ${gist}`}
             />
           ) : (
-            <Empty title="The points are no longer kept" />
+            <Empty title="Data is no longer retained" />
           )
         }
       </Show>

@@ -20,7 +20,7 @@ const classes = [
   FaultClass.BYZANTINE,
 ].map((c) => ({ class: c, name: faultWords[c][1].toLowerCase() }));
 
-/** What the detectors found, with the evidence. */
+/** Lists detected ingestion faults with their evidence. */
 export function Faults() {
   const chosen = classes.find((c) => c.name === useAddress().query.get("class"));
   const read = (pageToken: string, signal?: AbortSignal) =>
@@ -44,11 +44,11 @@ export function Faults() {
           </select>
         </label>
       </form>
-      <Section title="Faults" flush note="latest first, the latest of each kind and subject">
+      <Section title="Faults" flush note="Grouped by kind and source, newest first">
         <Show of={first} rows={8}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title={chosen ? "No fault of this class" : "No fault so far"} />
+              <Empty title={chosen ? "No faults of this class" : "No faults"} />
             ) : (
               <Paged key={key} first={data} next={read}>
                 {(rows) => <FaultTable rows={rows} />}
@@ -82,7 +82,7 @@ function FaultTable({ rows }: { rows: Found[] }) {
           },
         },
         {
-          title: "Subject and latest evidence",
+          title: "Source and latest evidence",
           cell: (f) => (
             <>
               <strong class="name">{f.subject}</strong>
@@ -92,7 +92,7 @@ function FaultTable({ rows }: { rows: Found[] }) {
           ),
         },
         {
-          title: "Found",
+          title: "Count",
           right: true,
           wide: true,
           width: "100px",
@@ -103,7 +103,7 @@ function FaultTable({ rows }: { rows: Found[] }) {
           ),
         },
         {
-          title: "Last",
+          title: "Last seen",
           right: true,
           width: "124px",
           cell: (f) => (

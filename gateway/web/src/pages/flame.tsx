@@ -20,7 +20,7 @@ const files: [FlameFormat, string, string][] = [
 ];
 const operations = 25;
 
-/** Whose work took the time of a trace, or of all that a search finds. name tells one request from another. */
+/** The flame graph of a trace or a search. name uniquely identifies the request. */
 export function FlamePart({ of, name }: { of: FlameOf; name: string }) {
   const loaded = useLoad(`flame ${name}`, (signal) => assembly.getFlameGraph(of, { signal }));
   return (
@@ -37,7 +37,7 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
   if (flame.length === 0)
     return (
       <Section title="Flame graph">
-        <Empty title={single ? "No span of this trace took any time" : "No trace matches"} />
+        <Empty title={single ? "All spans have zero duration" : "No matching traces"} />
       </Section>
     );
   return (
@@ -46,8 +46,8 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
         title="Flame graph"
         note={
           single
-            ? "who worked; what worked at once shares the time"
-            : `the newest ${count(data.traces, "trace")}${data.more ? ", there are more" : ""}; each counts for as many as it stands for`
+            ? "Time is divided among concurrent spans"
+            : `Newest ${count(data.traces, "trace")}${data.more ? " (limit reached)" : ""}, weighted by adjusted count`
         }
         actions={files.map(([format, label, ending]) => (
           <a
@@ -62,9 +62,9 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
       >
         <FlameGraph flame={flame} />
       </Section>
-      <Section title="Own time" flush note="by operation, without what it called">
+      <Section title="Self time" flush note="By operation, excluding child spans">
         <Table
-          label="Own time"
+          label="Self time"
           rows={own.slice(0, operations)}
           id={(o) => `${o.service} ${o.operation}`}
           columns={[
@@ -73,7 +73,7 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
               cell: (o) => <Operation of={o} />,
             },
             { title: "Spans", right: true, width: "100px", cell: (o) => formatCount(o.spans) },
-            { title: "Itself", right: true, width: "120px", cell: (o) => formatDuration(o.self) },
+            { title: "Self time", right: true, width: "120px", cell: (o) => formatDuration(o.self) },
             { title: "Share", right: true, width: "100px", cell: (o) => formatShare(o.share) },
           ]}
         />

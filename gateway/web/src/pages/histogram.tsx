@@ -15,7 +15,7 @@ interface Counted {
   bars: Bar[];
 }
 
-/** How many records there were over time. A bar leads to its records. */
+/** Log volume over time. Clicking a bar narrows the time range. */
 export function LogHistogram({ of }: { of: LogFilters }) {
   const counted = useLoad(`log counts ${JSON.stringify(of)}`, async (signal): Promise<Counted> => {
     const asked = bounded(of, Date.now());
@@ -28,7 +28,7 @@ export function LogHistogram({ of }: { of: LogFilters }) {
   });
   return (
     <Section
-      title="Over time"
+      title="Log volume"
       note={counted.data && gist(counted.data)}
       actions={["service", "severity", "tenant"].map((by) => (
         <a key={by} href={withQuery({ by })}>
@@ -46,10 +46,10 @@ export function LogHistogram({ of }: { of: LogFilters }) {
 function gist({ from, to, step, bars }: Counted): string {
   const sum = (of: (b: Bar) => number) => bars.reduce((n, b) => n + of(b), 0);
   const [all, errors] = [sum((b) => b.count), sum((b) => b.errors)];
-  return `${formatCount(all)} ${all === 1 ? "record" : "records"} in ${formatDuration(to - from)}, ${formatCount(errors)} of them errors; a bar is ${formatDuration(step)}`;
+  return `${formatCount(all)} ${all === 1 ? "record" : "records"} in ${formatDuration(to - from)}, errors: ${formatCount(errors)}, interval: ${formatDuration(step)}`;
 }
 
-/** The drawing. The heading says the gist, and the bounds can be set without it. */
+/** Hidden from screen readers: the heading has a summary, and the filters can also set the time range. */
 function Bars({ of: { from, to, step, bars } }: { of: Counted }) {
   const highest = Math.max(...bars.map((b) => b.count), 1);
   const share = (part: number, whole: number) => `${(part / whole) * 100}%`;

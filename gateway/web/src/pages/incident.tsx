@@ -12,7 +12,7 @@ import { EvidenceList } from "./evidence";
 import { IncidentStatus } from "./incidents";
 import { Plan } from "./plan";
 
-/** One incident: what, why with evidence, what to do, and how it went. */
+/** Incident details: ranked causes, evidence, remediation plans and timeline. */
 export function IncidentPage({ id }: { id: string }) {
   const loaded = useLoad(
     `incident ${id}`,
@@ -36,8 +36,8 @@ function Content({ incident }: { incident: Incident }) {
         <Figure label="Start" note={<Clock ms={millis(incident.startTime)} />}>
           <Ago ms={millis(incident.startTime)} />
         </Figure>
-        <Figure label="Lasted">
-          {incident.endTime ? formatDuration(millis(incident.endTime) - millis(incident.startTime)) : "goes on"}
+        <Figure label="Duration">
+          {incident.endTime ? formatDuration(millis(incident.endTime) - millis(incident.startTime)) : "Ongoing"}
         </Figure>
         <Figure label="Affected" note={<ServiceLinks names={incident.services} />}>
           {count(incident.services.length, "service")}
@@ -45,9 +45,9 @@ function Content({ incident }: { incident: Incident }) {
       </dl>
       <Causes causes={incident.causes} incident={incident} />
       <Plans incident={incident.id} />
-      <Section title="Timeline" flush note="anomalies in order of their start">
+      <Section title="Timeline" flush note="Anomalies by start time">
         {incident.anomalies.length === 0 ? (
-          <Empty title="No anomaly is recorded" />
+          <Empty title="No anomalies" />
         ) : (
           <AnomalyTable rows={[...incident.anomalies].sort((a, b) => millis(a.startTime) - millis(b.startTime))} />
         )}
@@ -71,9 +71,9 @@ function ServiceLinks({ names }: { names: string[] }) {
 function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
   const rest = 1 - causes.reduce((sum, c) => sum + c.confidence, 0);
   return (
-    <Section title="Causes" note="most probable first; equal confidence is a tie">
+    <Section title="Causes" note="Ranked by confidence; equal values are ties">
       {causes.length === 0 ? (
-        <Empty title="No cause was found">The anomalies below are all that is known.</Empty>
+        <Empty title="No cause identified">See the anomalies in the timeline below.</Empty>
       ) : (
         <ol class="causes">
           {causes.map((c, i) => (
@@ -97,7 +97,7 @@ function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
           {rest > 0.005 && (
             <li class="cause is-rest">
               <div class="cause-head">
-                <span class="dim">None of these</span>
+                <span class="dim">Other or unknown cause</span>
                 <Confidence value={rest} />
               </div>
             </li>
@@ -119,7 +119,7 @@ function Plans({ incident }: { incident: string }) {
       {(data) =>
         data.remediations.length === 0 ? (
           <Section title="Plan">
-            <Empty title="No playbook fits this cause">Nothing is planned, and nothing will be done.</Empty>
+            <Empty title="No matching playbook">No remediation is planned for this incident.</Empty>
           </Section>
         ) : (
           data.remediations.map((r) => <Plan key={r.id} id={r.id} />)

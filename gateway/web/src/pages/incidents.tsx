@@ -13,7 +13,6 @@ import { useAddress, withQuery } from "../router";
 
 const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolved: IncidentState.RESOLVED };
 
-/** All incidents, latest first. */
 export function IncidentsPage() {
   const chosen = useAddress().query.get("state") ?? "";
   const state = states[chosen] ?? IncidentState.UNSPECIFIED;
@@ -29,12 +28,12 @@ export function IncidentsPage() {
   ].map((t) => ({ ...t, href: withQuery({ state: t.id || undefined }) }));
   return (
     <Page title="Incidents" actions={<Tabs label="State" current={chosen} items={tabs} />}>
-      <Section title="Incidents" flush note="latest first">
+      <Section title="Incidents" flush note="Newest first">
         <Show of={first} rows={6}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title={chosen ? `No ${chosen} incident` : "No incident so far"}>
-                An incident appears when anomalies come together in time and in the service graph.
+              <Empty title={chosen ? `No ${chosen} incidents` : "No incidents"}>
+                An incident is created when anomalies occur together in related services.
               </Empty>
             ) : (
               <Paged first={data} next={read}>
@@ -59,11 +58,11 @@ function Incidents({ rows }: { rows: Incident[] }) {
         { title: "Incident", cell: (i) => <strong>{i.title}</strong> },
         { title: "State", width: "116px", cell: (i) => <IncidentStatus state={i.state} /> },
         {
-          title: "Most probable cause",
+          title: "Probable cause",
           width: "230px",
           wide: true,
           cell: ({ causes: [c] }) =>
-            c ? `${c.service}, ${causeWords[c.kind][0].toLowerCase()}` : <span class="dim">none found</span>,
+            c ? `${c.service}, ${causeWords[c.kind][0].toLowerCase()}` : <span class="dim">unknown</span>,
         },
         {
           title: "Confidence",
@@ -71,7 +70,7 @@ function Incidents({ rows }: { rows: Incident[] }) {
           wide: true,
           cell: ({ causes: [c] }) => c && <Confidence value={c.confidence} />,
         },
-        { title: "Lasted", right: true, width: "100px", wide: true, cell: lasted },
+        { title: "Duration", right: true, width: "100px", wide: true, cell: lasted },
         { title: "Start", right: true, width: "110px", cell: (i) => <Ago ms={millis(i.startTime)} /> },
       ]}
     />
@@ -79,10 +78,9 @@ function Incidents({ rows }: { rows: Incident[] }) {
 }
 
 function lasted(i: Incident): string {
-  return i.endTime ? formatDuration(millis(i.endTime) - millis(i.startTime)) : "goes on";
+  return i.endTime ? formatDuration(millis(i.endTime) - millis(i.startTime)) : "Ongoing";
 }
 
-/** Open or resolved. */
 export function IncidentStatus({ state }: { state: IncidentState }) {
   return state === IncidentState.OPEN ? <Status tone="bad">Open</Status> : <Status tone="good">Resolved</Status>;
 }

@@ -42,7 +42,7 @@ function FilterBar({ records }: { records: boolean }) {
     <form class="filters" onSubmit={(e) => e.preventDefault()}>
       {records && (
         <Search
-          label="Text that the record contains"
+          label="Search log messages"
           value={query.get("contains") ?? ""}
           onChange={(contains) => setQuery({ contains: contains.trim() })}
         />
@@ -65,12 +65,12 @@ function FilterBar({ records }: { records: boolean }) {
         Severity
         <select value={query.get("severity") ?? ""} onChange={(e) => setQuery({ severity: e.currentTarget.value })}>
           <option value="">Any</option>
-          <option value="9">Info and worse</option>
-          <option value="13">Warn and worse</option>
-          <option value="17">Error and worse</option>
+          <option value="9">Info and above</option>
+          <option value="13">Warn and above</option>
+          <option value="17">Error and above</option>
         </select>
       </label>
-      {records && <Since label="Written within the last" />}
+      {records && <Since label="Time range" />}
       {["tenant", "template", "trace"].map(
         (k) => query.get(k) && <FilterToken key={k} name={k} value={query.get(k)!} query={k} />,
       )}
@@ -92,12 +92,12 @@ function Records() {
     <>
       <LogHistogram of={of} />
       {by && <LogCounts by={by} of={of} />}
-      <Section title="Records" flush note="newest first">
+      <Section title="Records" flush note="Newest first">
         <Show of={first} rows={10}>
           {(data) =>
             data.rows.length === 0 && !data.token ? (
-              <Empty title="No record matches">
-                <a href="/logs">Remove all filters</a>
+              <Empty title="No matching logs">
+                <a href="/logs">Clear filters</a>
               </Empty>
             ) : (
               <Paged key={name} first={data} next={read}>
@@ -105,7 +105,7 @@ function Records() {
                   rows.length > 0 ? (
                     <LogTable rows={rows} />
                   ) : (
-                    <Empty title="No record so far">There are older ones that were not looked at yet.</Empty>
+                    <Empty title="No matches yet">Older records have not been searched yet.</Empty>
                   )
                 }
               </Paged>
@@ -117,7 +117,7 @@ function Records() {
   );
 }
 
-/** Records as rows. One of them may be open, with all that it carries. */
+/** A table of log records in which one row can be expanded. */
 export function LogTable({ rows }: { rows: LogRecord[] }) {
   const shown = useAddress().query.get("show");
   return (
@@ -154,11 +154,11 @@ function Templates({ service, severity }: { service: string; severity: number })
       .then((r) => ({ rows: r.templates, token: r.nextPageToken }));
   const first = useLoad(`templates ${service} ${severity}`, (signal) => read("", signal), { every: 10_000 });
   return (
-    <Section title="Templates" flush note="most records first; <*> stands for what varies">
+    <Section title="Templates" flush note="Sorted by count; <*> marks a variable">
       <Show of={first} rows={10}>
         {(data) =>
           data.rows.length === 0 ? (
-            <Empty title="No template matches" />
+            <Empty title="No matching templates" />
           ) : (
             <Paged first={data} next={read}>
               {(rows) => <TemplateTable rows={rows} />}
@@ -183,7 +183,7 @@ function TemplateTable({ rows }: { rows: LogTemplate[] }) {
         { title: "Severity", width: "92px", wide: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
         { title: "Records", right: true, width: "100px", cell: (t) => formatCount(t.count) },
         { title: "Rate", right: true, width: "90px", wide: true, cell: (t) => formatRate(t.rate) },
-        { title: "First", right: true, width: "110px", wide: true, cell: (t) => <Ago ms={millis(t.firstTime)} /> },
+        { title: "First seen", right: true, width: "110px", wide: true, cell: (t) => <Ago ms={millis(t.firstTime)} /> },
       ]}
     />
   );

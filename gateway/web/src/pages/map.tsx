@@ -9,7 +9,6 @@ import { Page, Section } from "../parts/page";
 import { Empty, Show } from "../parts/states";
 import { useWindow, WindowChoice } from "./window";
 
-/** Who calls whom, over the chosen window. */
 export function MapPage() {
   return (
     <Page title="Service map" actions={<WindowChoice />}>
@@ -18,7 +17,7 @@ export function MapPage() {
   );
 }
 
-/** The service graph with the state of every service. */
+/** The service dependency graph, colored by health. */
 export function GraphSection() {
   const windowMillis = useWindow();
   const loaded = useLoad(
@@ -33,11 +32,11 @@ export function GraphSection() {
     { on: ChangeKind.INCIDENT, every: 10_000 },
   );
   return (
-    <Section title="Service graph" note="callers left of what they call; dashed lines are not waited for">
+    <Section title="Service graph" note="Calls flow left to right; dashed lines are asynchronous">
       <Show of={loaded}>
         {({ graph, states }) =>
           graph.services.length === 0 ? (
-            <Empty title="No calls in this window" />
+            <Empty title="No calls in this time range" />
           ) : (
             <ServiceGraph
               services={graph.services}

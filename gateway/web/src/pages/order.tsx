@@ -17,12 +17,12 @@ import { Empty, Show } from "../parts/states";
 import { Table } from "../parts/table";
 import { withQuery } from "../router";
 
-/** In which order a trace ran, what contradicts that, and how busy its operations were. */
+/** Execution order, ordering violations and concurrency of a trace. */
 export function OrderPart({ id, data }: { id: string; data: GetTraceResponse }) {
   const order = useLoad(`order ${id}`, (signal) => assembly.getExecutionOrder({ traceId: id }, { signal }));
   const trace = useMemo(
     () =>
-      buildTrace(data.resourceSpans, data.spanNotes, clocksDiffer(data.summary?.clocks ?? []) ? "aligned" : "agree"),
+      buildTrace(data.resourceSpans, data.spanNotes, clocksDiffer(data.summary?.clocks ?? []) ? "adjusted" : "none"),
     [data],
   );
   return (
@@ -42,7 +42,7 @@ const spanHref = (trace: Trace, row: number) => withQuery({ view: undefined, spa
 
 function Violations({ trace, data, violations }: { trace: Trace; data: GetTraceResponse; violations: string[] }) {
   return (
-    <Section title="Against the order" note="what contradicts it, or was set right for it">
+    <Section title="Ordering violations" note="Timestamps that contradict causal order or were corrected">
       <Gradual rows={violations}>
         {(rows) => (
           <ul class="findings">
@@ -50,7 +50,7 @@ function Violations({ trace, data, violations }: { trace: Trace; data: GetTraceR
               const row = violator(trace, data.findings, v);
               return (
                 <li key={v}>
-                  {v} {row >= 0 && <a href={spanHref(trace, row)}>Show the span</a>}
+                  {v} {row >= 0 && <a href={spanHref(trace, row)}>View span</a>}
                 </li>
               );
             })}
@@ -64,31 +64,31 @@ function Violations({ trace, data, violations }: { trace: Trace; data: GetTraceR
 function Sections({ trace, order }: { trace: Trace; order: GetExecutionOrderResponse }) {
   const sections = useMemo(() => sectionsOfSeveral(order), [order]);
   return (
-    <Section title="Order of execution" flush note="what each span called, where that was more than one thing">
+    <Section title="Execution order" flush note="Groups of sibling spans">
       {sections.length === 0 ? (
-        <Empty title="No span called more than one thing" />
+        <Empty title="No span has multiple children" />
       ) : (
         <Gradual rows={sections}>
           {(rows) => (
             <Table
-              label="Order of execution"
+              label="Execution order"
               rows={rows}
               id={(s) => `${s.parentSpanId} ${s.spanIds[0]}`}
               columns={[
                 { title: "Spans", cell: (s) => <Calls trace={trace} section={s} /> },
-                { title: "Over time", width: "240px", wide: true, cell: (s) => <Runs trace={trace} section={s} /> },
+                { title: "Timeline", width: "240px", wide: true, cell: (s) => <Runs trace={trace} section={s} /> },
                 {
-                  title: "How",
+                  title: "Execution",
                   width: "180px",
                   cell: (s) => (
                     <span title={shapeWords[s.shape][1]}>
                       {shapeWords[s.shape][0]}
-                      {s.distributed && <span class="second">in other services, too</span>}
+                      {s.distributed && <span class="second">across services</span>}
                     </span>
                   ),
                 },
                 {
-                  title: "Called by",
+                  title: "Parent",
                   width: "220px",
                   broad: true,
                   cell: (s) => {
@@ -144,9 +144,9 @@ function Runs({ trace, section }: { trace: Trace; section: Siblings }) {
 
 function Loads({ order }: { order: GetExecutionOrderResponse }) {
   return (
-    <Section title="Concurrency" flush note="of each operation while the trace went on, the busiest first">
+    <Section title="Concurrency" flush note="By operation, busiest first">
       {order.operations.length === 0 ? (
-        <Empty title="No span has times" />
+        <Empty title="No spans with timestamps" />
       ) : (
         <Gradual rows={order.operations}>
           {(rows) => (
@@ -157,7 +157,7 @@ function Loads({ order }: { order: GetExecutionOrderResponse }) {
               columns={[
                 { title: "Operation", cell: (o) => <Operation of={o} /> },
                 { title: "Spans", right: true, width: "72px", cell: (o) => o.spans },
-                { title: "At once", right: true, width: "80px", cell: (o) => o.maxConcurrency },
+                { title: "Peak", right: true, width: "80px", cell: (o) => o.maxConcurrency },
                 {
                   title: "Mean",
                   right: true,
@@ -165,7 +165,7 @@ function Loads({ order }: { order: GetExecutionOrderResponse }) {
                   wide: true,
                   cell: (o) => formatShort(Number(o.meanConcurrency.toFixed(2))),
                 },
-                { title: "Busy", right: true, width: "80px", cell: (o) => formatShare(o.utilisation) },
+                { title: "Utilization", right: true, width: "92px", cell: (o) => formatShare(o.utilisation) },
                 { title: "Rate", right: true, width: "84px", broad: true, cell: (o) => formatRate(o.rate) },
                 {
                   title: "p50",
@@ -174,7 +174,7 @@ function Loads({ order }: { order: GetExecutionOrderResponse }) {
                   wide: true,
                   cell: (o) => formatDuration(durationMillis(o.p50)),
                 },
-                { title: "Longest", right: true, width: "84px", cell: (o) => formatDuration(durationMillis(o.max)) },
+                { title: "Max", right: true, width: "84px", cell: (o) => formatDuration(durationMillis(o.max)) },
               ]}
             />
           )}

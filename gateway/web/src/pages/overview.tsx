@@ -20,7 +20,7 @@ import { useWindow, WindowChoice } from "./window";
 const refresh = { on: ChangeKind.INCIDENT, every: 5000 };
 const sparkMillis = 20 * 60_000;
 
-/** Every service with its state, what is wrong now, and what waits for a person. */
+/** Service health, open incidents and plans awaiting approval. */
 export function OverviewPage() {
   const windowMillis = useWindow();
   const services = useLoad(
@@ -54,7 +54,7 @@ interface Row {
   state: ServiceState | undefined;
 }
 
-/** Worst first, then by name: what matters is on the first screen. */
+/** Joins services with their health, sorted by severity and then by name. */
 function join(services: Service[], states: ServiceState[]): Row[] {
   const byName = new Map(states.map((s) => [s.service, s]));
   const rows = services.map((service) => ({ service, state: byName.get(service.name) }));
@@ -63,7 +63,7 @@ function join(services: Service[], states: ServiceState[]): Row[] {
   );
 }
 
-/** The request rate and the slow tenth of every service, by service. */
+/** Fetches request rate and p90 latency, keyed by service. */
 async function readLines(signal: AbortSignal): Promise<Map<string, { rate?: Line; slow?: Line }>> {
   const startTime = timestamp(Date.now() - sparkMillis);
   const [rates, latencies] = await Promise.all([
@@ -96,7 +96,7 @@ function Open() {
       {({ incidents }) =>
         incidents.length === 0 ? (
           <p class="calm">
-            <Mark tone="good" /> No open incident
+            <Mark tone="good" /> No open incidents
           </p>
         ) : (
           <div class="alerts">
@@ -122,12 +122,12 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
           </a>
         </h2>
         <p class="alert-note">
-          Open since <Ago ms={millis(incident.startTime)} /> · {count(incident.services.length, "service")} affected
+          Started <Ago ms={millis(incident.startTime)} /> · {count(incident.services.length, "service")} affected
         </p>
       </div>
       {cause && (
         <div class="alert-cause">
-          <span class="alert-label">Most probable cause</span>
+          <span class="alert-label">Probable cause</span>
           <span>
             <strong>{cause.service}</strong> <span class="dim">{causeWords[cause.kind][0].toLowerCase()}</span>
           </span>
@@ -169,13 +169,13 @@ function Figures({ services }: { services: Row[] | undefined }) {
       >
         {services ? services.length : "–"}
       </Figure>
-      <Figure label="Requests" note="over all services">
+      <Figure label="Requests" note="across all services">
         {rate === undefined ? "–" : formatRate(rate)}
       </Figure>
-      <Figure label="Traces kept" note={l ? `of ${formatCount(l.tracesKept + l.tracesDropped)} decided` : undefined}>
+      <Figure label="Traces kept" note={l ? `of ${formatCount(l.tracesKept + l.tracesDropped)} evaluated` : undefined}>
         {l ? formatCount(l.tracesKept) : "–"}
       </Figure>
-      <Figure label="Traces open" note={l ? `${formatCount(l.pending)} spans pending` : undefined}>
+      <Figure label="Live traces" note={l ? `${formatCount(l.pending)} spans pending` : undefined}>
         {l ? formatCount(l.tracesOpen) : "–"}
       </Figure>
       <Figure label="Spans received" note={l ? `${formatCount(dropped ?? 0n)} sampled out` : undefined}>
@@ -198,7 +198,7 @@ function Services({ rows, lines }: { rows: Row[]; lines: Map<string, { rate?: Li
         { title: "Kind", width: "84px", wide: true, cell: (r) => <span class="dim">{nodeWords[r.service.kind]}</span> },
         { title: "Rate", right: true, width: "76px", cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN) },
         {
-          title: "Load",
+          title: "Rate trend",
           width: "116px",
           broad: true,
           cell: (r) => <Sparkline line={lines?.get(r.service.name)?.rate} />,
@@ -218,7 +218,7 @@ function Services({ rows, lines }: { rows: Row[]; lines: Map<string, { rate?: Li
           broad: true,
           cell: (r) => <Sparkline line={lines?.get(r.service.name)?.slow} tone={healthTone(r.state)} />,
         },
-        { title: "Why", cell: (r) => <span class="clip dim">{r.state?.reason}</span>, broad: true },
+        { title: "Reason", cell: (r) => <span class="clip dim">{r.state?.reason}</span>, broad: true },
       ]}
     />
   );

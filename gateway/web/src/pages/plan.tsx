@@ -18,7 +18,7 @@ import { Status } from "../parts/status";
 import { Table } from "../parts/table";
 import { Decide } from "./decide";
 
-/** A plan with its dry run, the decision about it, and its audit. */
+/** A remediation plan with its dry run, approval controls and audit log. */
 export function Plan({ id }: { id: string }) {
   const loaded = useLoad(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
     on: ChangeKind.REMEDIATION,
@@ -71,11 +71,11 @@ function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => voi
               Reject plan
             </button>
             <span class="dim">
-              Nothing is done before. Approval is taken until <Ago ms={millis(plan.expireTime)} />.
+              Requires approval. Expires <Ago ms={millis(plan.expireTime)} />.
             </span>
           </>
         ) : (
-          plan.decidedBy && <span class="dim">Decided by {plan.decidedBy}</span>
+          plan.decidedBy && <span class="dim">Reviewed by {plan.decidedBy}</span>
         )}
       </div>
       {asked && <Decide what={asked} plan={plan} onClose={() => setAsked(undefined)} onDecided={onDecided} />}
@@ -83,7 +83,7 @@ function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => voi
   );
 }
 
-/** One step: what it is, with what, what it would do, and what it did. */
+/** A step's action, parameters, dry run and result. */
 export function PlanStep({ step }: { step: Step }) {
   const [name, meaning] = actionWords[step.kind];
   return (
@@ -102,7 +102,7 @@ export function PlanStep({ step }: { step: Step }) {
           ))}
       </dl>
       <Line label="Dry run" text={step.dryRun} />
-      <Line label="Cannot be done" text={step.dryRunError} bad />
+      <Line label="Dry run failed" text={step.dryRunError} bad />
       <Line label="Result" text={step.result} />
       <Line label="Failed" text={step.error} bad />
     </li>
@@ -120,16 +120,16 @@ function Line({ label, text, bad = false }: { label: string; text: string; bad?:
 
 function Audit({ entries }: { entries: AuditEntry[] }) {
   return (
-    <Section title="Audit" flush note="append-only; each entry's hash covers the one before">
+    <Section title="Audit log" flush note="Append-only and hash-chained">
       <Table
-        label="Audit"
+        label="Audit log"
         rows={entries}
         id={(e) => String(e.sequence)}
         columns={[
           { title: "#", width: "64px", cell: (e) => String(e.sequence) },
           { title: "Event", width: "150px", cell: (e) => e.event.replaceAll("_", " ") },
-          { title: "Who", width: "150px", cell: (e) => e.actor },
-          { title: "What", cell: (e) => e.detail },
+          { title: "Actor", width: "150px", cell: (e) => e.actor },
+          { title: "Details", cell: (e) => e.detail },
           { title: "Hash", width: "110px", wide: true, cell: (e) => <code title={e.hash}>{e.hash.slice(0, 8)}</code> },
           { title: "Time", right: true, width: "92px", cell: (e) => <Clock ms={millis(e.time)} /> },
         ]}

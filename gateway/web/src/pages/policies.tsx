@@ -12,26 +12,26 @@ import { Table } from "../parts/table";
 
 const fewKinds = 8;
 
-/** The policies by which traces are judged now, and what their budgets come to. */
+/** The active sampling policies and their adaptive rates. */
 export function PoliciesInForce({
   set,
   version,
   onEdit,
 }: {
   set: PolicySet;
-  /** Who wrote it; not known yet without. */
+  /** The current document version; undefined while loading. */
   version: Document | undefined;
   onEdit: (() => void) | undefined;
 }) {
   return (
     <>
       <Section
-        title="Policies in force"
+        title="Active policies"
         flush
         note={
           <>
-            epoch {formatCount(set.epoch)}, changed <Ago ms={millis(set.updateTime)} />
-            {version?.author && ` by ${version.author}`}; of those that choose a trace, the one that keeps most decides
+            Epoch {formatCount(set.epoch)}, updated <Ago ms={millis(set.updateTime)} />
+            {version?.author && ` by ${version.author}`}. If several policies match, the highest sampling rate applies.
           </>
         }
         actions={
@@ -49,9 +49,8 @@ export function PoliciesInForce({
   );
 }
 
-/** A line for each policy of a set. */
 export function PolicyTable({ set }: { set: PolicySet }) {
-  if (set.policies.length === 0) return <Empty title="No policy">Every trace is dropped.</Empty>;
+  if (set.policies.length === 0) return <Empty title="No policies">All traces are dropped.</Empty>;
   return (
     <Table
       label="Policies"
@@ -59,13 +58,13 @@ export function PolicyTable({ set }: { set: PolicySet }) {
       id={(p) => p.name}
       columns={[
         { title: "Policy", width: "20%", cell: (p) => <code class="row-name">{p.name}</code> },
-        { title: "Chooses", cell: (p) => <span class="name">{choiceWords(p)}</span> },
+        { title: "Matches", cell: (p) => <span class="name">{choiceWords(p)}</span> },
         { title: "Keeps", width: "220px", cell: (p) => <Keeps of={p} set={set} /> },
         {
-          title: "Until",
+          title: "Expires",
           width: "110px",
           wide: true,
-          cell: (p) => (p.expireTime ? <Ago ms={millis(p.expireTime)} /> : <span class="dim">for ever</span>),
+          cell: (p) => (p.expireTime ? <Ago ms={millis(p.expireTime)} /> : <span class="dim">never</span>),
         },
       ]}
     />
@@ -76,9 +75,9 @@ function Keeps({ of: p, set }: { of: Policy; set: PolicySet }) {
   const shares = kindsOf(set).filter((k) => k.policy === p.name);
   const [least, most] = [shares[0], shares.at(-1)].map((k) => k && formatShare(k.share));
   let second: ComponentChildren;
-  if (p.share.case === "drop" && p.share.value) second = "whatever others say";
+  if (p.share.case === "drop" && p.share.value) second = "overrides other policies";
   if (p.share.case === "budget") {
-    const now = least && `, now ${least === most ? least : `${least} – ${most}`}`;
+    const now = least && `, currently ${least === most ? least : `${least} – ${most}`}`;
     second = `${p.share.value}${now ?? ""}`;
   }
   return (
@@ -89,20 +88,20 @@ function Keeps({ of: p, set }: { of: Policy; set: PolicySet }) {
   );
 }
 
-/** What is kept now of each kind of traces that shares a budget. */
+/** The current sampling rate for each budget key. */
 function Kinds({ of: kinds }: { of: Kind[] }) {
   const [all, setAll] = useState(false);
   if (kinds.length === 0) return null;
   return (
-    <Section title="What budgets allow now" flush note="by kind of traces, those that lose most first">
+    <Section title="Adaptive sampling rates" flush note="By key, lowest first">
       <Table
-        label="Kinds"
+        label="Adaptive sampling rates"
         rows={all ? kinds : kinds.slice(0, fewKinds)}
         id={(k) => `${k.policy} ${k.key.join("\u001f")}`}
         columns={[
-          { title: "Kind", cell: (k) => <span class="name">{k.key.join(" · ") || "all that it chooses"}</span> },
+          { title: "Key", cell: (k) => <span class="name">{k.key.join(" · ") || "all matching traces"}</span> },
           { title: "Policy", width: "20%", cell: (k) => <code class="row-name">{k.policy}</code> },
-          { title: "Kept now", width: "220px", cell: (k) => <Confidence value={k.share} /> },
+          { title: "Sampling rate", width: "220px", cell: (k) => <Confidence value={k.share} /> },
         ]}
       />
       {!all && kinds.length > fewKinds && (

@@ -8,7 +8,6 @@ import { Attributes, type Leads } from "../parts/attributes";
 import { Show } from "../parts/states";
 import { href, withQuery } from "../router";
 
-/** Everything that a log record carries. */
 export function RecordDetail({ id }: { id: string }) {
   const found = useLoad(`log ${id}`, (signal) => logs.getLog({ id }, { signal }).then((r) => r.log));
   return (
@@ -31,15 +30,15 @@ function Whole({ of: r }: { of: LogRecord }) {
         <span class="dim">{formatMoment(at)}</span>
         <a href={narrowed({ service: r.service })}>{r.service}</a>
         {r.tenant && <a href={narrowed({ tenant: r.tenant })}>tenant {r.tenant}</a>}
-        {r.traceId && <a href={href(`/traces/${r.traceId}`, { span: r.spanId })}>Open its trace</a>}
-        {r.templateId && <a href={narrowed({ template: r.templateId })}>Others of its template</a>}
+        {r.traceId && <a href={href(`/traces/${r.traceId}`, { span: r.spanId })}>View trace</a>}
+        {r.templateId && <a href={narrowed({ template: r.templateId })}>Similar logs</a>}
         <a href={href("/logs", { service: r.service, from: iso(at - around), to: iso(at + around), show: r.id })}>
-          What came before and after
+          Show context
         </a>
       </p>
       <p class="body">{r.body || r.eventName}</p>
       {r.qualityFlags.length > 0 && (
-        <p class="tone-warn">Doubtful: {r.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
+        <p class="tone-warn">Data quality warnings: {r.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
       )}
       <div class="pair">
         <Attributes title="Attributes" list={attributes(r.attributes)} leads={leads("record")} />
@@ -50,14 +49,14 @@ function Whole({ of: r }: { of: LogRecord }) {
       </div>
       {r.scope?.name && (
         <p class="dim">
-          Made by {r.scope.name} {r.scope.version}
+          Instrumentation scope: {r.scope.name} {r.scope.version}
         </p>
       )}
     </>
   );
 }
 
-/** The logs page with more filters; from there it keeps those that it has. */
+/** Returns a Logs URL with additional filters. On the Logs page, existing filters are preserved. */
 function narrowed(changes: Record<string, string>): string {
   return location.pathname === "/logs" ? withQuery(changes) : href("/logs", changes);
 }

@@ -11,7 +11,6 @@ import { Confidence, Status } from "../parts/status";
 import { Table } from "../parts/table";
 import { Plan } from "./plan";
 
-/** All plans, latest first. */
 export function RemediationsPage() {
   const read = (pageToken: string, signal?: AbortSignal) =>
     remediation
@@ -20,11 +19,11 @@ export function RemediationsPage() {
   const first = useLoad("remediations", (signal) => read("", signal), { on: ChangeKind.REMEDIATION });
   return (
     <Page title="Remediations">
-      <Section title="Plans" flush note="latest first; nothing is done without approval">
+      <Section title="Plans" flush note="Newest first. Plans run only after approval.">
         <Show of={first} rows={6}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title="No plan so far">A plan is made when a playbook fits the top cause of an incident.</Empty>
+              <Empty title="No remediation plans">A plan is created when a playbook matches the top cause of an incident.</Empty>
             ) : (
               <Paged first={data} next={read}>
                 {(rows) => <Plans rows={rows} />}
@@ -54,13 +53,12 @@ function Plans({ rows }: { rows: Remediation[] }) {
         { title: "Cause", width: "220px", cell: (r) => `${r.service}, ${causeWords[r.causeKind][0].toLowerCase()}` },
         { title: "Confidence", width: "170px", wide: true, cell: (r) => <Confidence value={r.confidence} /> },
         { title: "Steps", width: "90px", wide: true, cell: (r) => count(r.steps.length, "step") },
-        { title: "Made", right: true, width: "110px", cell: (r) => <Ago ms={millis(r.createTime)} /> },
+        { title: "Created", right: true, width: "110px", cell: (r) => <Ago ms={millis(r.createTime)} /> },
       ]}
     />
   );
 }
 
-/** One plan. */
 export function RemediationPage({ id }: { id: string }) {
   return (
     <Page title="Plan" crumb={{ href: "/remediations", label: "Remediations" }}>

@@ -16,26 +16,26 @@ import { Voters } from "./voters";
 import { Why } from "./why";
 import "./sampling.css";
 
-const tabs = ["policies", "trial", "voters", "agents"].map((id) => ({
+const tabs = ["policies", "shadow", "cluster", "agents"].map((id) => ({
   id,
   label: `${id[0]!.toUpperCase()}${id.slice(1)}`,
   href: href("/sampling", { view: id === "policies" ? "" : id }),
 }));
 
-/** A text that somebody edits, and the policies that he has read before. */
+/** Unsaved policy text and the etag of the version it is based on. */
 export interface Draft {
   text: string;
   etag: string;
 }
 
-/** Why traces are kept, by which policies, what others would keep, and who decides it. */
+/** Sampling decisions, active and shadow policies, cluster status and agents. */
 export function SamplingPage() {
   const asked = useAddress().query.get("view");
   const view = tabs.find((t) => t.id === asked)?.id ?? "policies";
   const [draft, setDraft] = useState<Draft>();
   return (
     <Page title="Sampling" actions={<Tabs label="View" current={view} items={tabs} />}>
-      {view === "voters" ? (
+      {view === "cluster" ? (
         <Voters />
       ) : view === "agents" ? (
         <Agents />
@@ -66,14 +66,14 @@ function Policies({
   );
   const edit = (from: PolicySet, inForce: PolicySet) => {
     onDraft({ text: policyText(from), etag: inForce.etag });
-    if (view === "trial") go("/sampling");
+    if (view === "shadow") go("/sampling");
   };
   return (
     <>
       {view === "policies" && <Why />}
       <Show of={loaded}>
         {(set) =>
-          view === "trial" ? (
+          view === "shadow" ? (
             <Trial inForce={set} onEdit={(trial) => edit(trial, set)} onChange={loaded.reload} />
           ) : (
             <>

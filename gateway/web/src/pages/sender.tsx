@@ -13,7 +13,7 @@ import { Empty, Show } from "../parts/states";
 import { Table } from "../parts/table";
 import { useAddress } from "../router";
 
-/** One sender: its figures, how good they are, and what was refused of it. */
+/** Statistics, data quality and rejections for one sender. */
 export function SenderPage() {
   const key = senderOf(useAddress().query);
   const id = senderId(key);
@@ -30,7 +30,7 @@ export function SenderPage() {
     { every: 5000 },
   );
   return (
-    <Page title={key.service || "Sender"} crumb={{ href: "/arrival", label: "Arrival" }}>
+    <Page title={key.service || "Sender"} crumb={{ href: "/ingestion", label: "Ingestion" }}>
       <Show of={loaded}>
         {({ sender, coverage }) => (
           <>
@@ -38,9 +38,9 @@ export function SenderPage() {
             {sender ? (
               <Content of={sender} />
             ) : (
-              <Empty title="This sender is not known">
-                It has sent nothing since the start, or was forgotten as others sent later.{" "}
-                <a href="/arrival">All senders</a>
+              <Empty title="Sender not found">
+                It has sent no data since startup, or was evicted by more recent senders.{" "}
+                <a href="/ingestion">All senders</a>
               </Empty>
             )}
           </>
@@ -62,17 +62,17 @@ function Content({ of: s }: { of: Sender }) {
         <Figure label="Accepted" note={batchesText(s.batches)}>
           {formatCount(s.accepted)}
         </Figure>
-        <Figure label="Refused" note={refused > 0n ? "by reason below" : "\u00a0"}>
+        <Figure label="Rejected" note={refused > 0n ? "see reasons below" : "\u00a0"}>
           <span class={refused > 0n ? "tone-bad" : undefined}>{formatCount(refused)}</span>
         </Figure>
-        <Figure label="Lag, p50" note="event time to arrival">
+        <Figure label="Lag (p50)" note="from event time to receipt">
           <Known full of={lag("p50")} show={formatDuration} />
         </Figure>
-        <Figure label="Lag, p99" note="over the last minutes">
+        <Figure label="Lag (p99)" note="over the last few minutes">
           <Known full of={lag("p99")} show={formatDuration} />
         </Figure>
         {s.ahead > 0n && (
-          <Figure label="From the future" note="its clock is ahead">
+          <Figure label="Future timestamps" note="sender clock is ahead">
             <span class="tone-bad">{formatCount(s.ahead)}</span>
           </Figure>
         )}
@@ -80,25 +80,25 @@ function Content({ of: s }: { of: Sender }) {
           <Ago ms={millis(s.lastTime)} />
         </Figure>
       </dl>
-      <Section title="Where it comes from">
+      <Section title="Source">
         <dl class="parameters">
           <Fact name="Address">{s.address}</Fact>
-          <Fact name="SDK">{s.sdk || "it does not say"}</Fact>
-          <Fact name="Credential">{s.credential ? `${s.credential}, the start of its SHA-256` : "none"}</Fact>
+          <Fact name="SDK">{s.sdk || "not reported"}</Fact>
+          <Fact name="Credential">{s.credential ? `${s.credential} (SHA-256 prefix)` : "none"}</Fact>
         </dl>
       </Section>
       <QualitySection of={s.quality} />
-      <Section title="Refused" flush note="since the start">
+      <Section title="Rejections" flush note="Since startup">
         {s.refused.length === 0 ? (
-          <Empty title="Nothing was refused" />
+          <Empty title="No rejected items" />
         ) : (
           <Table
-            label="Refused by reason"
+            label="Rejections by reason"
             rows={[...s.refused].sort((a, b) => Number(b.items - a.items))}
             id={(r) => r.reason}
             columns={[
               { title: "Reason", width: "130px", cell: (r) => <code>{r.reason}</code> },
-              { title: "What it means", cell: (r) => refusalWords[r.reason] },
+              { title: "Description", cell: (r) => refusalWords[r.reason] },
               { title: "Items", right: true, width: "90px", cell: (r) => formatCount(r.items) },
             ]}
           />
@@ -112,7 +112,7 @@ function Content({ of: s }: { of: Sender }) {
 function First({ ms }: { ms: number }) {
   return (
     <>
-      first <Ago ms={ms} />
+      first seen <Ago ms={ms} />
     </>
   );
 }
@@ -132,19 +132,19 @@ function QualitySection({ of: q }: { of: Quality | undefined }) {
       <dl class="figures">
         <Figure
           label="Completeness"
-          note="of the spans that its SDK numbers, or of the traces, where nothing is missing"
+          note="sequenced spans received, or traces without missing spans"
         >
           <Known full of={q?.completeness} show={formatShare} />
         </Figure>
-        <Figure label="Accuracy" note="of the items, without a fault or an impossible value">
+        <Figure label="Accuracy" note="items without errors or invalid values">
           <Known full of={q?.accuracy} show={formatShare} />
         </Figure>
-        <Figure label="Timeliness" note="median of event time to done at the receiving service">
+        <Figure label="Timeliness" note="median time from event to processing">
           <Known full of={q?.timelinessSeconds} show={(v) => formatDuration(v * 1000)} />
         </Figure>
         <Figure
           label="Consistency"
-          note="of the batches that its SDK numbers, or of the traces, that nothing contradicts"
+          note="sequenced batches or traces without conflicts"
         >
           <Known full of={q?.consistency} show={formatShare} />
         </Figure>
@@ -153,25 +153,25 @@ function QualitySection({ of: q }: { of: Quality | undefined }) {
   );
 }
 
-/** The latest item that was refused: what is wrong, where in the request, and the item itself. */
+/** The most recently rejected item, with its error and its path in the request. */
 function Sample({ of: item }: { of: RefusedItem }) {
   return (
-    <Section title="Latest refused item" note={<Ago ms={millis(item.time)} />}>
+    <Section title="Latest rejected item" note={<Ago ms={millis(item.time)} />}>
       <div class="sample">
         <dl class="parameters">
-          <Fact name="Reason">{`${item.reason}: ${refusalWords[item.reason] ?? "not known to this page"}`}</Fact>
+          <Fact name="Reason">{`${item.reason}: ${refusalWords[item.reason] ?? "unknown reason"}`}</Fact>
           <div>
             <dt>Path</dt>
-            <dd>{item.path ? <code>{item.path}</code> : <span class="dim">the whole request</span>}</dd>
+            <dd>{item.path ? <code>{item.path}</code> : <span class="dim">entire request</span>}</dd>
           </div>
-          <Fact name="What is wrong">{item.text}</Fact>
+          <Fact name="Error">{item.text}</Fact>
         </dl>
         {item.item === "" ? (
-          <p class="dim">The item itself could not be read.</p>
+          <p class="dim">The item could not be decoded.</p>
         ) : (
           <div>
             <div class="command-head">
-              <h3>The item</h3>
+              <h3>Payload</h3>
               <Copy value={item.item} label="item" shown="copy" />
             </div>
             <pre class="item">{indentJson(item.item)}</pre>

@@ -12,7 +12,7 @@ import { href, setQuery, useAddress } from "../router";
 import { HowToSend } from "./sending";
 import { FilterToken } from "./window";
 
-/** Who sends: a row for each service, signal, SDK and address. */
+/** Lists senders, one row per service, signal, SDK and address. */
 export function Senders() {
   const { query } = useAddress();
   const filter = {
@@ -38,8 +38,8 @@ export function Senders() {
                 {(rows) => <SenderTable rows={steadyOrder(rows)} />}
               </Paged>
             ) : filtered ? (
-              <Empty title="No sender matches">
-                <a href="/arrival">Remove all filters</a>
+              <Empty title="No matching senders">
+                <a href="/ingestion">Clear filters</a>
               </Empty>
             ) : (
               <HowToSend />
@@ -52,8 +52,8 @@ export function Senders() {
 }
 
 function note(forgotten: bigint | undefined): string {
-  const order = "those who sent in the last minute first; counts since the start";
-  return forgotten ? `${order}; ${formatCount(forgotten)} rows were forgotten` : order;
+  const order = "Active senders first; totals since startup";
+  return forgotten ? `${order}; ${formatCount(forgotten)} evicted` : order;
 }
 
 function Filters() {
@@ -106,7 +106,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
       label="Senders"
       rows={rows}
       id={senderId}
-      href={(s) => href("/arrival/sender", senderQuery(s))}
+      href={(s) => href("/ingestion/sender", senderQuery(s))}
       columns={[
         {
           title: "Service",
@@ -121,7 +121,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           ),
         },
         {
-          title: "From",
+          title: "Source",
           width: "128px",
           wide: true,
           cell: (s) => (
@@ -146,7 +146,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           ),
         },
         {
-          title: "Refused",
+          title: "Rejected",
           width: "120px",
           cell: (s) => <span class={s.refused.length ? "tone-bad strong" : "dim"}>{refusedText(s.refused)}</span>,
         },
@@ -154,7 +154,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
         share("Complete", (s) => s.quality?.completeness),
         share("Accurate", (s) => s.quality?.accuracy),
         {
-          title: "Timely",
+          title: "Delay",
           right: true,
           broad: true,
           width: "76px",

@@ -5,26 +5,26 @@ import { doors, sdkCommand, spanCommand } from "../model/sending";
 import { Copy } from "../parts/page";
 import { Empty } from "../parts/states";
 
-/** What a newcomer does first: two commands that send to this Triflow. */
+/** Empty state with commands for sending telemetry to this instance. */
 export function HowToSend() {
-  const settings = useLoad("sending settings", (signal) => config.getConfig({}, { signal }));
+  const settings = useLoad("receiver settings", (signal) => config.getConfig({}, { signal }));
   const [span] = useState(() => ({ at: Date.now(), traceId: randomHex(16), spanId: randomHex(8) }));
   const setting = (name: string) => settings.data?.settings.find((s) => s.name === name)?.value;
-  // Nothing to copy before the addresses are known: a wrong one would be worse than a moment without.
-  if (settings.loading) return <Empty title="Nothing has arrived yet" />;
+  // Wait for the configuration so that the user cannot copy a wrong address.
+  if (settings.loading) return <Empty title="No telemetry received yet" />;
   const to = doors(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
   const wanted = { tls: Boolean(setting("tls-cert-file")), token: Boolean(setting("access")) };
   return (
-    <Empty title="Nothing has arrived yet">
+    <Empty title="No telemetry received yet">
       <ol class="commands">
-        <Command what="Tell an application with an OpenTelemetry SDK where to send, before it starts:">
+        <Command what="Configure your OpenTelemetry SDK before starting the application:">
           {sdkCommand(to, wanted)}
         </Command>
-        <Command what="Or send one span by hand:">
+        <Command what="Or send a test span:">
           {spanCommand(to, wanted, span.at, span.traceId, span.spanId)}
         </Command>
       </ol>
-      <p>Whoever sends appears here within seconds, and so does what is refused of him, with the reason.</p>
+      <p>Data appears within a few seconds. Rejected items are listed on the Ingestion page.</p>
     </Empty>
   );
 }

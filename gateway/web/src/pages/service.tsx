@@ -17,7 +17,7 @@ import { useWindow, WindowChoice } from "./window";
 
 const charted = ["service.request.rate", "service.error.ratio", "service.latency.p90"];
 
-/** One service: its figures, its operations, whom it serves and whom it needs. */
+/** RED metrics, operations, callers and dependencies of a service. */
 export function ServicePage({ name }: { name: string }) {
   const windowMillis = useWindow();
   const loaded = useLoad(
@@ -46,7 +46,7 @@ function State({ name }: { name: string }) {
         {word}
       </Status>
       {state?.reason && <span>{state.reason}</span>}
-      {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>Open incident</a>}
+      {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
     </p>
   );
 }
@@ -62,10 +62,10 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
         <Figure label="p50">{formatDuration(durationMillis(red?.p50))}</Figure>
         <Figure label="p90">{formatDuration(durationMillis(red?.p90))}</Figure>
         <Figure label="p99">{formatDuration(durationMillis(red?.p99))}</Figure>
-        <Figure label="At once" note={`up to ${formatShort(red?.peakConcurrency ?? Number.NaN)}`}>
+        <Figure label="Concurrency" note={`peak ${formatShort(red?.peakConcurrency ?? Number.NaN)}`}>
           {formatShort(red?.meanConcurrency ?? Number.NaN)}
         </Figure>
-        <Figure label="Busy">{formatShare(red?.utilisation ?? Number.NaN)}</Figure>
+        <Figure label="Utilization">{formatShare(red?.utilisation ?? Number.NaN)}</Figure>
         <Figure label="Last span">
           <Ago ms={millis(data.service?.lastSeenTime)} />
         </Figure>
@@ -76,7 +76,7 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
         flush
         note={
           data.operations.some((o) => o.waitsByDesign) &&
-          "those that wait, such as long polls and streams, last because they are meant to: the service's latency is without them"
+          "Long-lived operations, such as streams and long polls, are excluded from service latency"
         }
         actions={
           <>
@@ -86,7 +86,7 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
         }
       >
         {data.operations.length === 0 ? (
-          <Empty title="No operation in this window" />
+          <Empty title="No operations in this time range" />
         ) : (
           <Table
             label="Operations"
@@ -99,25 +99,25 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
                 cell: (o) => (
                   <span class="name">
                     {o.name}
-                    {o.waitsByDesign && <span class="tag">waits by design</span>}
+                    {o.waitsByDesign && <span class="tag">long-lived</span>}
                   </span>
                 ),
               },
               ...redColumns<Operation>((o) => o.red),
               {
-                title: "At once",
+                title: "Concurrency",
                 right: true,
-                width: "80px",
+                width: "104px",
                 cell: (o) => formatShort(o.red?.meanConcurrency ?? Number.NaN),
               },
-              { title: "Busy", right: true, width: "76px", cell: (o) => formatShare(o.red?.utilisation ?? Number.NaN) },
+              { title: "Utilization", right: true, width: "92px", cell: (o) => formatShare(o.red?.utilisation ?? Number.NaN) },
             ]}
           />
         )}
       </Section>
       <div class="pair">
-        <Edges title="Called by" edges={data.callers} other={(e) => e.client} none="Nobody calls it in this window" />
-        <Edges title="Calls" edges={data.callees} other={(e) => e.server} none="It calls nobody in this window" />
+        <Edges title="Callers" edges={data.callers} other={(e) => e.client} none="No callers in this time range" />
+        <Edges title="Dependencies" edges={data.callees} other={(e) => e.server} none="No dependencies in this time range" />
       </div>
     </>
   );
@@ -140,7 +140,7 @@ function Charts({ name }: { name: string }) {
                 {found ? (
                   <Chart name={n} line={line(found)} label={`${seriesWords(n)} of ${name} over the last 20 minutes`} />
                 ) : (
-                  <Empty title="No points yet" />
+                  <Empty title="No data" />
                 )}
               </Section>
             );

@@ -8,23 +8,23 @@ import { Empty, Show } from "../parts/states";
 import { Status } from "../parts/status";
 import { Table } from "../parts/table";
 
-/** What came in and where it is, and every setting. */
+/** The span ledger, ingestion totals and effective configuration. */
 export function SettingsPage() {
   const ledger = useLoad("ledger", (signal) => assembly.getLedger({}, { signal }), { every: 5000 });
   const settings = useLoad("settings", (signal) => config.getConfig({}, { signal }));
   return (
     <Page title="System">
-      <Section title="Ledger of spans" note="received = kept + dropped + duplicates + pending">
+      <Section title="Span ledger" note="received = kept + dropped + duplicates + pending">
         <Show of={ledger} rows={2}>
           {(data) => <Ledger of={data} />}
         </Show>
       </Section>
       <Arrivals />
-      <Section title="Settings" flush note="in force; secrets are masked">
+      <Section title="Settings" flush note="Effective values; secrets are masked">
         <Show of={settings}>
           {(data) =>
             data.settings.length === 0 ? (
-              <Empty title="No setting is published" />
+              <Empty title="No settings available" />
             ) : (
               <Table
                 label="Settings"
@@ -42,7 +42,7 @@ export function SettingsPage() {
                       </>
                     ),
                   },
-                  { title: "What it does", wide: true, cell: (s) => <span class="dim">{s.help}</span> },
+                  { title: "Description", wide: true, cell: (s) => <span class="dim">{s.help}</span> },
                 ]}
               />
             )
@@ -70,35 +70,35 @@ function Ledger({ of }: { of: GetLedgerResponse }) {
           {formatCount(dropped)}
         </Figure>
         <Figure label="Duplicates">{formatCount(of.duplicates)}</Figure>
-        <Figure label="Pending" note={`${formatCount(of.tracesOpen)} open traces`}>
+        <Figure label="Pending" note={`${formatCount(of.tracesOpen)} live traces`}>
           {formatCount(of.pending)}
         </Figure>
       </dl>
       <p class="balance">
-        {balanced ? <Status tone="good">Balanced</Status> : <Status tone="bad">Does not balance</Status>}
+        {balanced ? <Status tone="good">Balanced</Status> : <Status tone="bad">Unbalanced</Status>}
       </p>
     </>
   );
 }
 
 function Arrivals() {
-  const arrived = useLoad("arrivals", (signal) => ingestion.getLedger({}, { signal }), { every: 5000 });
+  const arrived = useLoad("ingestion totals", (signal) => ingestion.getLedger({}, { signal }), { every: 5000 });
   return (
-    <Section title="What came in" flush note="over OTLP, by signal; refusals since the start">
+    <Section title="Ingestion" flush note="By signal; rejections since startup">
       <Show of={arrived} rows={3}>
         {(data) => (
           <Table
-            label="What came in"
+            label="Ingestion"
             rows={data.signals}
             id={(s) => String(s.signal)}
             columns={[
               { title: "Signal", cell: (s) => <strong>{signalWords[s.signal]}</strong> },
               { title: "Accepted", right: true, width: "120px", cell: (s) => formatCount(s.accepted) },
-              { title: "Done", right: true, width: "120px", cell: (s) => formatCount(s.done) },
+              { title: "Processed", right: true, width: "120px", cell: (s) => formatCount(s.done) },
               { title: "Backlog", right: true, width: "100px", cell: (s) => formatCount(s.backlog) },
               { title: "Requests", right: true, width: "110px", wide: true, cell: (s) => formatCount(s.requests) },
               {
-                title: "Refused",
+                title: "Rejected",
                 width: "280px",
                 cell: (s) => s.refused.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none",
               },

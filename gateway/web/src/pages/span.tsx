@@ -4,7 +4,6 @@ import { kindWord, type Trace } from "../model/trace";
 import { Attributes } from "../parts/attributes";
 import { Copy, Section } from "../parts/page";
 
-/** Everything that a span carries. */
 export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number; onClose: () => void }) {
   const { span, resource, scope, note } = trace.sources[row]!;
   const since = (nano: bigint) => formatDuration(Number(nano - span.startTimeUnixNano) / 1e6);
@@ -18,12 +17,12 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
       }
     >
       <p class="dim">
-        {trace.services[trace.service[row]!]} · {kindWord(span.kind)} · {formatDuration(trace.duration[row]!)} · after{" "}
+        {trace.services[trace.service[row]!]} · {kindWord(span.kind)} · {formatDuration(trace.duration[row]!)} · starts at{" "}
         {formatDuration(trace.start[row]!)}
       </p>
-      <Copy value={trace.ids[row]!} label="span id" />
+      <Copy value={trace.ids[row]!} label="span ID" />
       {note && note.qualityFlags.length > 0 && (
-        <p class="tone-warn">Doubtful: {note.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
+        <p class="tone-warn">Data quality warnings: {note.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
       )}
       {trace.error[row] === 1 && <p class="tone-bad strong">{span.status?.message || "Error status"}</p>}
       <Attributes title="Attributes" list={attributes(span.attributes)} />
@@ -31,14 +30,14 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
         <>
           <h3>Events</h3>
           {span.events.map((e, i) => (
-            <Attributes key={i} title={`${e.name} after ${since(e.timeUnixNano)}`} list={attributes(e.attributes)} />
+            <Attributes key={i} title={`${e.name} at +${since(e.timeUnixNano)}`} list={attributes(e.attributes)} />
           ))}
         </>
       )}
       <Attributes title="Resource" list={attributes(resource?.attributes ?? [])} />
       {scope?.name && (
         <p class="dim">
-          Made by {scope.name} {scope.version}
+          Instrumentation scope: {scope.name} {scope.version}
         </p>
       )}
     </Section>

@@ -8,19 +8,19 @@ import { Empty, Show } from "../parts/states";
 import { Table } from "../parts/table";
 import { href } from "../router";
 
-/** Who is accounted for together: limits, what is in use, what was refused. */
+/** Limits, usage and rejections per tenant. */
 export function Tenants() {
   const loaded = useLoad("tenants", (signal) => ingestion.listTenants({}, { signal }), { every: 5000 });
   return (
-    <Section title="Tenants" flush note="the busiest first; counts since the start">
+    <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <Show of={loaded} rows={6}>
         {({ tenants, together, coverage }) =>
           tenants.length === 0 ? (
-            <Empty title="No tenant so far" />
+            <Empty title="No tenants" />
           ) : (
             <TenantTable
               rows={tenants}
-              whose={coverage && coverage.collectors > 1 ? (together ? "all collectors" : "each collector") : ""}
+              whose={coverage && coverage.collectors > 1 ? (together ? "global" : "per instance") : ""}
             />
           )
         }
@@ -29,14 +29,14 @@ export function Tenants() {
   );
 }
 
-/** whose says which collectors a limit is of, where there are several. */
+/** limitScope is "global" or "per instance", and empty if there is only one ingestion instance. */
 function TenantTable({ rows, whose }: { rows: Tenant[]; whose: string }) {
   return (
     <Table
       label="Tenants"
       rows={rows}
       id={(t) => t.name}
-      href={(t) => href("/arrival", { tenant: t.name })}
+      href={(t) => href("/ingestion", { tenant: t.name })}
       open={(t) => `Senders of ${t.name}`}
       columns={[
         { title: "Tenant", cell: (t) => <strong class="name">{t.name}</strong> },
@@ -64,7 +64,7 @@ function TenantTable({ rows, whose }: { rows: Tenant[]; whose: string }) {
         },
         { title: "Accepted", right: true, width: "110px", cell: (t) => formatCount(t.accepted) },
         {
-          title: "Refused",
+          title: "Rejected",
           width: "200px",
           wide: true,
           cell: (t) => <span class={t.refused.length ? "tone-bad strong" : "dim"}>{refusedText(t.refused)}</span>,
@@ -75,7 +75,7 @@ function TenantTable({ rows, whose }: { rows: Tenant[]; whose: string }) {
 }
 
 function Limit({ of, show, whose }: { of: number; show: (v: number) => string; whose: string }) {
-  if (of === 0) return <span class="dim">no limit</span>;
+  if (of === 0) return <span class="dim">unlimited</span>;
   return (
     <>
       {show(of)}
@@ -84,7 +84,7 @@ function Limit({ of, show, whose }: { of: number; show: (v: number) => string; w
   );
 }
 
-/** Memory of the requests that are being served, of the share that the tenant may hold when others want room too. */
+/** In-flight request memory relative to the tenant's fair share under contention. */
 function Use({ of: t }: { of: Tenant }) {
   const share = t.inFlightShareBytes > 0n ? Number(t.inFlightBytes) / Number(t.inFlightShareBytes) : 0;
   return (

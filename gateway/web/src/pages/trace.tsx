@@ -24,17 +24,17 @@ import { LogTable } from "./logs";
 import { SpanDetail } from "./span";
 
 const FlamePart = later("flame graph", async () => (await import("./analysis")).FlamePart);
-const OrderPart = later("order of execution", async () => (await import("./analysis")).OrderPart);
-const TwoPart = later("comparison of two", async () => (await import("./analysis")).TwoPart);
+const OrderPart = later("execution order", async () => (await import("./analysis")).OrderPart);
+const TwoPart = later("trace diff", async () => (await import("./analysis")).TwoPart);
 
 const views = [
   { id: "", label: "Timeline" },
   { id: "flame", label: "Flame graph" },
-  { id: "order", label: "Order" },
-  { id: "two", label: "Compare" },
+  { id: "order", label: "Execution order" },
+  { id: "diff", label: "Compare" },
 ];
 
-/** One trace: its spans over time with the critical path, and the logs written in it; or one of the closer looks at it. */
+/** Trace details: timeline, critical path, logs and analysis tabs. */
 export function TracePage({ id }: { id: string }) {
   const view = useView(views).id;
   const trace = useLoad(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
@@ -47,7 +47,7 @@ export function TracePage({ id }: { id: string }) {
       crumb={{ href: "/traces", label: "Traces" }}
       actions={
         <>
-          <Copy value={id} label="trace id" shown={id.slice(0, 8)} />
+          <Copy value={id} label="trace ID" shown={id.slice(0, 8)} />
           <a class="button" href={`/sampling?trace=${id}`}>
             Sampling decision
           </a>
@@ -64,7 +64,7 @@ export function TracePage({ id }: { id: string }) {
             <Tabs label="View" current={view} items={views.map((v) => ({ ...v, href: withQuery({ view: v.id }) }))} />
             {view === "" && <Timeline data={data} path={path.data} />}
             {view === "order" && <OrderPart id={id} data={data} />}
-            {view === "two" && <TwoPart id={id} summary={data.summary} />}
+            {view === "diff" && <TwoPart id={id} summary={data.summary} />}
           </>
         )}
       </Show>
@@ -84,7 +84,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   const [onlyPath, setOnlyPath] = useState(false);
   const [aligned, setAligned] = useState(true);
   const differ = clocksDiffer(data.summary?.clocks ?? []);
-  const clocks = !differ ? "agree" : aligned ? "aligned" : "as sent";
+  const clocks = !differ ? "none" : aligned ? "adjusted" : "raw";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
   const chosen = useAddress().query.get("span") ?? "";
@@ -93,12 +93,12 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
   return (
     <>
       {data.findings.length > 0 && (
-        <Section title="Findings" note="what is wrong with the trace's structure">
+        <Section title="Warnings" note="Structural problems in this trace">
           <ul class="findings">
             {data.findings.map((f) => (
               <li key={`${f.kind} ${f.spanId}`}>
                 <strong>{findingWords[f.kind]}</strong> {f.detail}
-                {f.explainedByClocks && "; the clocks of the two hosts explain it"}
+                {f.explainedByClocks && "; explained by clock skew"}
               </li>
             ))}
           </ul>
@@ -110,20 +110,20 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           flush
           note={
             critical.order.length > 0
-              ? "the red line is the critical path, dashed where it may not be so"
-              : "no critical path is known"
+              ? "The red line marks the critical path; dashed segments are uncertain"
+              : "Critical path unavailable"
           }
           actions={
             <>
               {differ && (
-                <label class="check" title="Correct the times by what calls tell of the clocks of hosts">
+                <label class="check" title="Correct timestamps using host clock offsets estimated from calls">
                   <input type="checkbox" checked={aligned} onChange={(e) => setAligned(e.currentTarget.checked)} />
-                  On one clock
+                  Adjust clock skew
                 </label>
               )}
               <label class="check">
                 <input type="checkbox" checked={onlyPath} onChange={(e) => setOnlyPath(e.currentTarget.checked)} />
-                Fade the rest
+                Highlight critical path
               </label>
             </>
           }
@@ -133,7 +133,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
         {row >= 0 && <SpanDetail trace={trace} row={row} onClose={() => setQuery({ span: undefined }, "replace")} />}
       </div>
       {path && path.shares.length > 0 && (
-        <Section title="Critical path" flush note="by operation, largest first">
+        <Section title="Critical path" flush note="By operation, longest first">
           <Table
             label="Critical path"
             rows={path.shares}
@@ -148,7 +148,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
                 ),
               },
               {
-                title: "Own time",
+                title: "Self time",
                 right: true,
                 width: "120px",
                 cell: (s) => formatDuration(durationMillis(s.duration)),
@@ -173,7 +173,7 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
         note={
           s &&
           s.missingSpanCount > 0 &&
-          `${s.missingSpanCount} or more are missing, ${formatShare(s.completeness)} came`
+          `at least ${s.missingSpanCount} missing, ${formatShare(s.completeness)} received`
         }
       >
         {s?.spanCount ?? "–"}
@@ -195,11 +195,11 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
 function TraceLogs({ id }: { id: string }) {
   const found = useLoad(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
   return (
-    <Section title="Logs of this trace" flush>
+    <Section title="Trace logs" flush>
       <Show of={found} rows={3}>
         {(data) =>
           data.logs.length === 0 ? (
-            <Empty title="No log record carries this trace's id" />
+            <Empty title="No logs for this trace" />
           ) : (
             <LogTable rows={data.logs} />
           )

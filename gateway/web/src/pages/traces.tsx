@@ -16,7 +16,7 @@ import { Since } from "./window";
 const statuses: Record<string, StatusFilter> = { ok: StatusFilter.OK, error: StatusFilter.ERROR };
 const pageSize = 50;
 
-/** The filters as the address holds them. */
+/** Reads the search filters from the URL. */
 function useFilters() {
   const { query } = useAddress();
   const text = (key: string) => query.get(key) ?? "";
@@ -61,7 +61,7 @@ const views = [
   { id: "control", label: "Control flow", href: "/traces?view=control" },
 ];
 
-/** The traces that are open or kept, or what is wrong with the control flow of all. */
+/** Trace search and control flow faults. */
 export function TracesPage() {
   const view = useView(views).id;
   return (
@@ -77,12 +77,12 @@ const FlamePart = later("flame graph", async () => (await import("./analysis")).
 
 const looks = [
   { id: "", label: "List" },
-  { id: "different", label: "What is different" },
-  { id: "slow", label: "What makes them slow" },
+  { id: "comparison", label: "Comparison" },
+  { id: "bottlenecks", label: "Bottlenecks" },
   { id: "flame", label: "Flame graph" },
 ];
 
-/** Search over open and kept traces, and what can be told of all kept ones that it finds. */
+/** Searches live and kept traces. The analysis tabs cover kept traces only. */
 function TraceSearch() {
   const filters = useFilters();
   const look = useView(looks).id;
@@ -92,12 +92,12 @@ function TraceSearch() {
     <>
       <FilterBar filters={filters} />
       <Tabs
-        label="Of what is found"
+        label="Result view"
         current={look}
         items={looks.map((l) => ({ ...l, href: withQuery({ view: l.id }) }))}
       />
-      {look === "different" && <Differences name={name} search={search} />}
-      {look === "slow" && <Bottlenecks name={name} search={search} />}
+      {look === "comparison" && <Differences name={name} search={search} />}
+      {look === "bottlenecks" && <Bottlenecks name={name} search={search} />}
       {look === "flame" && <FlamePart name={name} of={{ traces: search }} />}
       {look === "" && <TraceList filters={filters} />}
     </>
@@ -117,17 +117,17 @@ function TraceList({ filters }: { filters: Filters }) {
   const [one, other] = ticked;
   return (
     <Section
-      title={filters.state === "all" ? "Open and kept traces" : "Kept traces"}
+      title={filters.state === "all" ? "Live and kept traces" : "Kept traces"}
       flush
-      note={`newest first${first.data?.moreOpen ? "; more are open than are listed" : ""}`}
+      note={`Newest first${first.data?.moreOpen ? "; some live traces are not shown" : ""}`}
       actions={
         <>
           {other ? (
-            <a class="button" href={`/traces/${one}?view=two&with=${other}`}>
-              Compare the two
+            <a class="button" href={`/traces/${one}?view=diff&with=${other}`}>
+              Compare traces
             </a>
           ) : (
-            one && <span class="section-note">tick another one to compare the two</span>
+            one && <span class="section-note">Select a second trace to compare</span>
           )}
           <button type="button" class="button" onClick={first.reload}>
             Refresh
@@ -138,9 +138,8 @@ function TraceList({ filters }: { filters: Filters }) {
       <Show of={first} rows={10}>
         {(data) =>
           data.rows.length === 0 ? (
-            <Empty title="No trace matches">
-              <a href="/traces">Remove all filters</a>, or look for a service that was sampled: errors and slow traces
-              are kept first.
+            <Empty title="No matching traces">
+              <a href="/traces">Clear filters</a>. Traces dropped by sampling are not searchable.
             </Empty>
           ) : (
             <Paged key={key} first={data} next={read}>
@@ -174,12 +173,12 @@ function FilterBar({ filters }: { filters: Filters }) {
         label="Search traces"
         value={text}
         onInput={setText}
-        placeholder="operation=checkout min=200ms http.route=/cart, or a trace id"
+        placeholder="operation=checkout min=200ms http.route=/cart, or a trace ID"
       />
       <label class="select">
         <span class="sr">Service</span>
         <select value={filters.service} onChange={(e) => setQuery({ service: e.currentTarget.value })}>
-          <option value="">Any service</option>
+          <option value="">All services</option>
           {[...new Set([...(services.data?.services.map((s) => s.name) ?? []), filters.service])]
             .filter(Boolean)
             .map((n) => (
@@ -201,10 +200,10 @@ function FilterBar({ filters }: { filters: Filters }) {
         <span class="sr">State</span>
         <select value={filters.state} onChange={(e) => setQuery({ state: e.currentTarget.value })}>
           <option value="">Kept</option>
-          <option value="all">Open and kept</option>
+          <option value="all">Live and kept</option>
         </select>
       </label>
-      <Since label="Started within the last" />
+      <Since label="Time range" />
     </form>
   );
 }

@@ -16,7 +16,7 @@ import { go } from "../router";
 import { documents, sampling } from "../sampling";
 import { PolicyTable } from "./policies";
 
-/** What policies on trial would decide otherwise on live traffic, and what becomes of them. */
+/** Compares shadow policies with the active policies on live traffic. */
 export function Trial({
   inForce,
   onEdit,
@@ -26,16 +26,16 @@ export function Trial({
   onEdit: (from: PolicySet) => void;
   onChange: () => void;
 }) {
-  const loaded = useLoad(`trial ${inForce.trial?.etag}`, (signal) => sampling.getTrial({}, { signal }), {
+  const loaded = useLoad(`shadow ${inForce.trial?.etag}`, (signal) => sampling.getTrial({}, { signal }), {
     every: 5000,
   });
   const none = loaded.error ? isNotFound(loaded.error) : loaded.data && !loaded.data.policySet;
   if (none) {
     return (
-      <Empty title="Nothing is on trial">
-        Policies on trial judge live traffic beside those in force, and decide nothing.
+      <Empty title="No shadow policies">
+        Shadow policies are evaluated on live traffic without affecting sampling decisions.
         <button type="button" class="button" onClick={() => onEdit(inForce)}>
-          Edit policies to try them
+          Create shadow policies
         </button>
       </Empty>
     );
@@ -46,7 +46,7 @@ export function Trial({
         trial.policySet && (
           <>
             <Outcome of={trial} set={trial.policySet} inForce={inForce} onEdit={onEdit} onChange={onChange} />
-            <Section title="Policies on trial" flush>
+            <Section title="Shadow policies" flush>
               <PolicyTable set={trial.policySet} />
             </Section>
           </>
@@ -83,7 +83,7 @@ function Outcome({
       etag,
       content: policyText(set),
       author,
-      comment: "was on trial",
+      comment: "Promoted from shadow mode",
     });
     await end();
     go("/sampling");
@@ -92,38 +92,38 @@ function Outcome({
     <>
       <div class="trial-head">
         <p>
-          Began <Ago ms={millis(trial.startTime)} />, {formatCount(change.traces)} traces judged
-          {millis(inForce.updateTime) > millis(trial.startTime) && "; the policies in force have changed since"}
+          Started <Ago ms={millis(trial.startTime)} />, {formatCount(change.traces)} traces evaluated
+          {millis(inForce.updateTime) > millis(trial.startTime) && "; the active policies have changed since then"}
         </p>
         <button type="button" class="button" onClick={() => end().catch((thrown) => setFault(problem(thrown)))}>
-          End the trial
+          Stop evaluation
         </button>
         <button type="button" class="button" onClick={() => onEdit(set)}>
-          Edit them
+          Edit
         </button>
         <button type="button" class="button is-primary" onClick={() => setAsks({ etag: inForce.etag })}>
-          Put them in force
+          Promote to active
         </button>
       </div>
       {fault && <Fault problem={fault} />}
       <dl class="figures">
-        <Figure label="Kept now" note="of all spans">
+        <Figure label="Kept by active" note="of all spans">
           {formatShare(change.kept)}
         </Figure>
-        <Figure label="Kept by the trial" note="of all spans">
+        <Figure label="Kept by shadow" note="of all spans">
           {formatShare(change.trialKept)}
         </Figure>
-        <Figure label="Only kept now" note="traces that the trial drops">
+        <Figure label="Active only" note="traces the shadow policies would drop">
           {formatCount(change.lost)}
         </Figure>
-        <Figure label="Only kept by the trial" note="traces that are dropped now">
+        <Figure label="Shadow only" note="traces the active policies drop">
           {formatCount(change.won)}
         </Figure>
       </dl>
-      <Section title="Verdicts" flush note="what is judged otherwise first">
+      <Section title="Decisions" flush note="Differences first">
         {trial.counts.length === 0 ? (
-          <Empty title="No trace was judged yet">
-            It takes some seconds until the nodes tell what they have judged.
+          <Empty title="No traces evaluated yet">
+            Results appear after a few seconds.
           </Empty>
         ) : (
           <CountTable rows={otherwiseFirst(trial.counts)} />
@@ -131,12 +131,12 @@ function Outcome({
       </Section>
       {asks && (
         <Sign
-          title="Put the policies on trial in force?"
-          label="Put in force"
+          title="Promote the shadow policies?"
+          label="Apply"
           run={bind}
           onClose={() => setAsks(undefined)}
         >
-          <p>They replace all policies in force, and the trial ends. The history keeps those that were there.</p>
+          <p>This replaces all active policies and stops the evaluation. The previous version remains in the history.</p>
         </Sign>
       )}
     </>
@@ -146,12 +146,12 @@ function Outcome({
 function CountTable({ rows }: { rows: TrialCount[] }) {
   return (
     <Table
-      label="Verdicts"
+      label="Decisions"
       rows={rows}
       id={(c) => JSON.stringify([c.verdict, c.policy, c.trialVerdict, c.trialPolicy])}
       columns={[
-        { title: "Now", cell: (c) => <Said verdict={c.verdict} policy={c.policy} /> },
-        { title: "By the trial", cell: (c) => <Said verdict={c.trialVerdict} policy={c.trialPolicy} /> },
+        { title: "Active", cell: (c) => <Said verdict={c.verdict} policy={c.policy} /> },
+        { title: "Shadow", cell: (c) => <Said verdict={c.trialVerdict} policy={c.trialPolicy} /> },
         { title: "Traces", right: true, width: "110px", cell: (c) => formatCount(c.traces) },
         { title: "Spans", right: true, width: "110px", wide: true, cell: (c) => formatCount(c.spans) },
         {
@@ -174,7 +174,7 @@ function Said({ verdict, policy }: { verdict: Verdict; policy: string }) {
   return (
     <>
       <Status tone={tone}>{word}</Status>
-      <span class="second name">{policy ? `by ${policy}` : "no policy chose it"}</span>
+      <span class="second name">{policy ? `by ${policy}` : "no policy matched"}</span>
     </>
   );
 }

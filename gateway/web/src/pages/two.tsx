@@ -14,7 +14,7 @@ import { Table } from "../parts/table";
 import { TraceTable } from "../parts/traces";
 import { useAddress, withQuery } from "../router";
 
-/** A trace beside another one, which is chosen here if the address does not name it. */
+/** Compares a trace with a baseline trace, or shows a picker if the URL does not specify one. */
 export function TwoPart({ id, summary }: { id: string; summary: TraceSummary | undefined }) {
   const other = useAddress().query.get("with") ?? "";
   return other ? <Two key={other} id={id} other={other} /> : <Choice id={id} summary={summary} />;
@@ -22,17 +22,17 @@ export function TwoPart({ id, summary }: { id: string; summary: TraceSummary | u
 
 function Choice({ id, summary }: { id: string; summary: TraceSummary | undefined }) {
   const { rootService: service = "", rootOperation: operation = "" } = summary ?? {};
-  const alike = useLoad(`alike ${id}`, (signal) =>
+  const alike = useLoad(`similar ${id}`, (signal) =>
     assembly.searchTraces({ service, operation, pageSize: 200 }, { signal }),
   );
   return (
-    <Section title="Compare with" flush note="the newest that begin alike; of any two, tick them in the list of traces">
+    <Section title="Select a baseline" flush note="Recent traces with the same root operation. To compare any two traces, select them in the search results.">
       <Show of={alike} rows={5}>
         {(data) => {
           const others = data.traces.filter(
             (t) => t.traceId !== id && t.rootService === service && t.rootOperation === operation,
           );
-          if (others.length === 0) return <Empty title="There is no other trace that begins alike" />;
+          if (others.length === 0) return <Empty title="No other traces with this root operation" />;
           return <TraceTable rows={others} href={(t) => withQuery({ with: t.traceId })} />;
         }}
       </Show>
@@ -41,7 +41,7 @@ function Choice({ id, summary }: { id: string; summary: TraceSummary | undefined
 }
 
 function Two({ id, other }: { id: string; other: string }) {
-  const compared = useLoad(`two ${id} ${other}`, (signal) =>
+  const compared = useLoad(`trace diff ${id} ${other}`, (signal) =>
     assembly.compareTwoTraces({ traceId: id, otherTraceId: other }, { signal }),
   );
   return (
@@ -59,30 +59,30 @@ function Compared({ data, other }: { data: CompareTwoTracesResponse; other: stri
     <>
       <dl class="figures">
         <Figure label="This trace">{length(data.duration)}</Figure>
-        <Figure label="The other" note={<a href={`/traces/${other}`}>{other.slice(0, 8)}</a>}>
+        <Figure label="Baseline" note={<a href={`/traces/${other}`}>{other.slice(0, 8)}</a>}>
           {length(data.otherDuration)}
         </Figure>
-        <Figure label="Longer by">{formatSigned(longerBy(data.duration, data.otherDuration), formatDuration)}</Figure>
-        <Figure label="Of that nothing ran">{formatSigned(longerBy(data.gap, data.otherGap), formatDuration)}</Figure>
+        <Figure label="Difference">{formatSigned(longerBy(data.duration, data.otherDuration), formatDuration)}</Figure>
+        <Figure label="Idle time difference">{formatSigned(longerBy(data.gap, data.otherGap), formatDuration)}</Figure>
       </dl>
       <Section
-        title="Spans of both"
+        title="Span comparison"
         flush
-        note="by who called whom; times are those for which their own work determined the end of the trace"
+        note="Aligned by call path; durations are self time on the critical path"
         actions={
           <>
             <label class="check">
               <input type="checkbox" checked={all} onChange={(e) => setAll(e.currentTarget.checked)} />
-              Also what is alike
+              Show unchanged spans
             </label>
             <a class="button" href={withQuery({ with: undefined })}>
-              Another one
+              Change baseline
             </a>
           </>
         }
       >
         {spans.length === 0 ? (
-          <Empty title="The two have the same shape, and took the same time for the same work" />
+          <Empty title="No differences in structure or timing" />
         ) : (
           <Gradual rows={spans}>{(rows) => <Spans rows={rows} other={other} />}</Gradual>
         )}
@@ -94,7 +94,7 @@ function Compared({ data, other }: { data: CompareTwoTracesResponse; other: stri
 function Spans({ rows, other }: { rows: AlignedSpans[]; other: string }) {
   const time = (d: AlignedSpans["pathTime"], href: string) =>
     href ? (
-      <a href={href} title="Show the span">
+      <a href={href} title="View span">
         {formatDuration(durationMillis(d))}
       </a>
     ) : (
@@ -102,7 +102,7 @@ function Spans({ rows, other }: { rows: AlignedSpans[]; other: string }) {
     );
   return (
     <Table
-      label="Spans of both"
+      label="Span comparison"
       rows={rows.map((s, i) => ({ s, i }))}
       id={({ i }) => String(i)}
       columns={[
@@ -119,10 +119,10 @@ function Spans({ rows, other }: { rows: AlignedSpans[]; other: string }) {
           title: "Spans",
           right: true,
           width: "100px",
-          cell: ({ s }) => (s.count === s.otherCount ? s.count : `${s.count}, else ${s.otherCount}`),
+          cell: ({ s }) => (s.count === s.otherCount ? s.count : `${s.count} vs. ${s.otherCount}`),
         },
         {
-          title: "This",
+          title: "This trace",
           right: true,
           width: "100px",
           wide: true,
@@ -130,14 +130,14 @@ function Spans({ rows, other }: { rows: AlignedSpans[]; other: string }) {
             time(s.pathTime, s.spanId && withQuery({ view: undefined, with: undefined, span: s.spanId })),
         },
         {
-          title: "Other",
+          title: "Baseline",
           right: true,
           width: "100px",
           wide: true,
           cell: ({ s }) => time(s.otherPathTime, s.otherSpanId && `/traces/${other}?span=${s.otherSpanId}`),
         },
         {
-          title: "Longer by",
+          title: "Difference",
           right: true,
           width: "110px",
           cell: ({ s }) => formatSigned(longerBy(s.pathTime, s.otherPathTime), formatDuration),

@@ -13,14 +13,14 @@ import { useInSight } from "../sight";
 
 const name = "policies";
 
-/** Who changed the policies, when, why and how, and the way back. The latest version comes first. */
+/** Policy version history, newest first, with diffs and rollback. */
 export function Versions({ of: versions, onChange }: { of: Document[]; onChange: () => void }) {
   const chosen = useAddress().query.get("version");
   const version = versions.find((v) => String(v.version) === chosen);
   return (
     <>
-      <Section title="History" flush note="of the policies, latest first">
-        {versions.length === 0 ? <Empty title="No version is known" /> : <VersionTable rows={versions} />}
+      <Section title="Version history" flush note="Newest first">
+        {versions.length === 0 ? <Empty title="No versions" /> : <VersionTable rows={versions} />}
       </Section>
       {version && <Version key={chosen} of={version} inForce={versions[0]!} onChange={onChange} />}
     </>
@@ -34,12 +34,12 @@ function VersionTable({ rows }: { rows: Document[] }) {
       rows={rows}
       id={(v) => String(v.version)}
       href={(v) => withQuery({ version: String(v.version) })}
-      open={(v) => `Version ${v.version}, what it changed`}
+      open={(v) => `Version ${v.version}, view changes`}
       columns={[
         { title: "Version", width: "90px", cell: (v) => String(v.version) },
-        { title: "Changed", width: "120px", cell: (v) => <Ago ms={millis(v.updateTime)} /> },
-        { title: "By", width: "180px", cell: (v) => v.author || <span class="dim">not told</span> },
-        { title: "Why", cell: (v) => <span class="name">{v.comment}</span> },
+        { title: "Updated", width: "120px", cell: (v) => <Ago ms={millis(v.updateTime)} /> },
+        { title: "Author", width: "180px", cell: (v) => v.author || <span class="dim">unknown</span> },
+        { title: "Comment", cell: (v) => <span class="name">{v.comment}</span> },
       ]}
     />
   );
@@ -57,12 +57,12 @@ function Version({ of: v, inForce, onChange }: { of: Document; inForce: Document
     <div ref={ref}>
       <Section
         title={`Version ${v.version}`}
-        note="what it changed"
+        note="Changes from the previous version"
         actions={
           <>
             {v.version !== inForce.version && (
               <button type="button" class="button" onClick={() => setAsks(true)}>
-                Go back to it
+                Roll back to this version
               </button>
             )}
             <button type="button" class="button" onClick={() => setQuery({ version: undefined })}>
@@ -73,8 +73,8 @@ function Version({ of: v, inForce, onChange }: { of: Document; inForce: Document
       >
         <Diff from={0n} to={v.version} />
         {asks && (
-          <Sign title={`Go back to version ${v.version}?`} label="Go back" run={back} onClose={() => setAsks(false)}>
-            <p>The policies in force will change by this. They stay in the history.</p>
+          <Sign title={`Roll back to version ${v.version}?`} label="Roll back" run={back} onClose={() => setAsks(false)}>
+            <p>The following changes will be applied. The current version remains in the history.</p>
             <Diff from={inForce.version} to={v.version} />
           </Sign>
         )}
@@ -83,7 +83,7 @@ function Version({ of: v, inForce, onChange }: { of: Document; inForce: Document
   );
 }
 
-/** How one version differs from another; from 0, from the one before. */
+/** The diff between two versions. If from is 0, compares with the preceding version. */
 function Diff({ from, to }: { from: bigint; to: bigint }) {
   const loaded = useLoad(`diff ${from} ${to}`, (signal) =>
     documents.diffDocument({ name, fromVersion: from, toVersion: to }, { signal }),
@@ -92,7 +92,7 @@ function Diff({ from, to }: { from: bigint; to: bigint }) {
     <Show of={loaded} rows={4}>
       {({ diff }) =>
         diff === "" ? (
-          <p class="dim">Nothing differs.</p>
+          <p class="dim">No changes.</p>
         ) : (
           <pre class="diff">
             {diffLines(diff).map((line, i) => (

@@ -8,9 +8,9 @@ import { Status } from "../parts/status";
 import { Table } from "../parts/table";
 import { sampling } from "../sampling";
 
-/** Who decides, and how the logs stand in which the decisions are. */
+/** Voters and Raft groups of the sampling cluster. */
 export function Voters() {
-  const loaded = useLoad("voters", (signal) => sampling.getCluster({}, { signal }), { every: 5000 });
+  const loaded = useLoad("cluster", (signal) => sampling.getCluster({}, { signal }), { every: 5000 });
   return <Show of={loaded}>{(cluster) => <Cluster of={cluster} />}</Show>;
 }
 
@@ -19,58 +19,58 @@ function Cluster({ of: c }: { of: GetClusterResponse }) {
   return (
     <>
       <dl class="figures">
-        <Figure label="Leader" note="of the policies">
+        <Figure label="Leader" note="for policy updates">
           {c.leaderId || <span class="tone-bad">none</span>}
         </Figure>
-        <Figure label="Voters" note={`${Math.floor(c.voters.length / 2) + 1} must agree`}>
+        <Figure label="Voters" note={`quorum of ${Math.floor(c.voters.length / 2) + 1}`}>
           {c.voters.length}
         </Figure>
-        <Figure label="Decisions remembered" note={`in ${count(c.logs.length, "log")}`}>
+        <Figure label="Stored decisions" note={`in ${count(c.logs.length, "Raft group")}`}>
           {formatCount(c.logs.reduce((sum, l) => sum + l.decisions, 0n))}
         </Figure>
       </dl>
-      <Section title="Voters" flush note={`as ${c.nodeId} sees them`}>
+      <Section title="Voters" flush note={`Reported by ${c.nodeId}`}>
         <Table
           label="Voters"
           rows={c.voters}
           id={(v) => v.nodeId}
           columns={[
             { title: "Voter", cell: (v) => <strong class="name">{v.nodeId}</strong> },
-            { title: "Leads", width: "200px", cell: (v) => leadText(leads(v.nodeId)) },
+            { title: "Leader of", width: "200px", cell: (v) => leadText(leads(v.nodeId)) },
             { title: "Raft", width: "220px", wide: true, cell: (v) => <code>{v.raftAddress}</code> },
             {
               title: "gRPC",
               width: "220px",
               wide: true,
-              cell: (v) => (v.rpcAddress ? <code>{v.rpcAddress}</code> : <span class="dim">in this process</span>),
+              cell: (v) => (v.rpcAddress ? <code>{v.rpcAddress}</code> : <span class="dim">in-process</span>),
             },
           ]}
         />
       </Section>
-      <Section title="Logs" flush note="they share the traces by their ids">
+      <Section title="Raft groups" flush note="Traces are partitioned by trace ID">
         <Table
-          label="Logs"
+          label="Raft groups"
           rows={c.logs}
           id={(l) => String(l.number)}
           columns={[
-            { title: "Log", width: "70px", cell: (l) => l.number },
+            { title: "Group", width: "70px", cell: (l) => l.number },
             {
               title: "State",
               cell: (l) =>
                 l.fault ? (
                   <>
-                    <Status tone="bad">Takes no part</Status>
+                    <Status tone="bad">Unavailable</Status>
                     <span class="second name">{l.fault}</span>
                   </>
                 ) : l.leaderId ? (
-                  <Status tone="good">Decides</Status>
+                  <Status tone="good">Healthy</Status>
                 ) : (
-                  <Status tone="warn">Has no leader</Status>
+                  <Status tone="warn">No leader</Status>
                 ),
             },
             { title: "Leader", width: "180px", cell: (l) => l.leaderId || "none" },
             { title: "Term", right: true, width: "80px", cell: (l) => formatCount(l.term) },
-            { title: "Applied", right: true, width: "120px", wide: true, cell: (l) => formatCount(l.appliedIndex) },
+            { title: "Applied index", right: true, width: "120px", wide: true, cell: (l) => formatCount(l.appliedIndex) },
             { title: "Decisions", right: true, width: "120px", wide: true, cell: (l) => formatCount(l.decisions) },
           ]}
         />
@@ -80,5 +80,5 @@ function Cluster({ of: c }: { of: GetClusterResponse }) {
 }
 
 function leadText(logs: number[]) {
-  return logs.length > 0 ? `log ${logs.join(", ")}` : <span class="dim">none</span>;
+  return logs.length > 0 ? `group ${logs.join(", ")}` : <span class="dim">none</span>;
 }

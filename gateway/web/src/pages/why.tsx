@@ -16,14 +16,14 @@ import { Standing } from "../parts/traces";
 import { setQuery, useAddress } from "../router";
 import { sampling } from "../sampling";
 
-/** A trace id in, its decision out. */
+/** Looks up the sampling decision for a trace ID. */
 export function Why() {
   const asked = useAddress().query.get("trace") ?? "";
   const [text, setText] = useState(asked);
   const id = traceIdIn(asked);
   const decision = useLoad(id ? `decision ${id}` : "", (signal) => sampling.getDecision({ traceId: id }, { signal }));
-  // Sampling holds no spans: of a trace that is there, assembly tells how far it is.
-  const trace = useLoad(id ? `standing ${id}` : "", (signal) =>
+  // The sampling service stores no spans, so the trace state comes from assembly.
+  const trace = useLoad(id ? `trace summary ${id}` : "", (signal) =>
     assembly.getTrace({ traceId: id, summaryOnly: true }, { signal }),
   );
   const summary = trace.data?.summary;
@@ -34,25 +34,24 @@ export function Why() {
     trace.reload();
   };
   return (
-    <Section title="Why was this trace kept or dropped?">
+    <Section title="Sampling decision lookup">
       <form class="filters" onSubmit={find}>
         <Search
-          label="Trace id"
-          placeholder="A trace id, a traceparent, or what has one in it"
+          label="Trace ID"
+          placeholder="Trace ID, traceparent header or trace URL"
           value={text}
           onInput={setText}
         />
         <button type="submit" class="button">
-          Find out
+          Look up
         </button>
       </form>
-      {asked && !id && <Empty title="There is no trace id in that">It has 32 digits from 0 to f.</Empty>}
+      {asked && !id && <Empty title="Invalid trace ID">A trace ID has 32 hexadecimal digits.</Empty>}
       {id &&
         (decision.error && isNotFound(decision.error) ? (
           <>
-            <Empty title="No decision on this trace is known">
-              Its spans may still be waiting for the rest of them, or have never come; or it was decided so long ago
-              that it is forgotten. <a href={`/traces/${id}`}>See what is there of it</a>
+            <Empty title="No decision found">
+              The trace is still being assembled, was never received, or its decision has expired. <a href={`/traces/${id}`}>View trace</a>
             </Empty>
             {summary && (
               <dl class="figures">
@@ -78,30 +77,30 @@ function Answer({ of: d, summary }: { of: Decision; summary: TraceSummary | unde
         <Status tone={tone} soft>
           {word}
         </Status>
-        <strong>{d.reason || "It is older than all that is remembered."}</strong>
-        {kept && <a href={`/traces/${d.traceId}`}>Open the trace</a>}
+        <strong>{d.reason || "The trace is older than the decision retention period."}</strong>
+        {kept && <a href={`/traces/${d.traceId}`}>View trace</a>}
       </p>
-      {d.upgraded && <p class="dim">It was dropped first; then an error came, or a node had kept it already.</p>}
+      {d.upgraded && <p class="dim">Initially dropped, then kept because of a late error or a provisional decision.</p>}
       <dl class="figures">
         {summary ? <Standing of={summary} /> : <Judged completeness={d.completeness} />}
         {d.reason && (
           <>
-            <Figure label="Policy" note={d.policy ? "\u00a0" : "none chose it"}>
+            <Figure label="Policy" note={d.policy ? "\u00a0" : "no policy matched"}>
               {d.policy || "none"}
             </Figure>
             <Figure
               label="Threshold"
-              note={d.threshold ? `keeps ${formatShare(shareOf(d.threshold))} of such` : "\u00a0"}
+              note={d.threshold ? `${formatShare(shareOf(d.threshold))} sampling rate` : "\u00a0"}
             >
               {d.threshold || "–"}
             </Figure>
-            <Figure label="Adjusted count" note={kept ? "traces that it stands for" : "it is counted, not kept"}>
+            <Figure label="Adjusted count" note={kept ? "traces represented" : "counted but not stored"}>
               {formatShort(d.adjustedCount)}
             </Figure>
-            <Figure label="Epoch" note="of the policies">
+            <Figure label="Epoch" note="policy set revision">
               {formatCount(d.epoch)}
             </Figure>
-            <Figure label="Term" note="of the leader">
+            <Figure label="Term" note="Raft leader term">
               {formatCount(d.term)}
             </Figure>
             <Figure label="Decided" note={formatMoment(millis(d.decideTime)).slice(0, 19)}>
@@ -114,12 +113,12 @@ function Answer({ of: d, summary }: { of: Decision; summary: TraceSummary | unde
   );
 }
 
-/** The state of a trace that is not there, as it was when it was judged. */
+/** Completeness at decision time, for traces that are not stored. */
 function Judged({ completeness }: { completeness: Completeness }) {
   if (completeness === Completeness.UNSPECIFIED) return null;
   const complete = completeness === Completeness.COMPLETE;
   return (
-    <Figure label="State" note={`${completenessWords[completeness]} when it was judged`}>
+    <Figure label="State" note={`${completenessWords[completeness]} at decision time`}>
       <Status tone={complete ? "good" : "warn"}>{complete ? "Complete" : "Incomplete"}</Status>
     </Figure>
   );

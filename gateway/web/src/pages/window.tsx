@@ -9,32 +9,31 @@ const windows: [string, number][] = [
   ["1h", 3_600_000],
 ];
 
-/** How far back figures are counted, milliseconds; from the address. */
+/** Returns the statistics window from the URL, in milliseconds. */
 export function useWindow(): number {
   const chosen = useAddress().query.get("window");
   return windows.find(([id]) => id === chosen)?.[1] ?? 60_000;
 }
 
-/** The choice of the window. */
 export function WindowChoice() {
   const chosen = useAddress().query.get("window") ?? "1m";
   return (
     <Tabs
-      label="Figures over the last"
+      label="Time range"
       current={chosen}
       items={windows.map(([id]) => ({ id, label: id, href: withQuery({ window: id === "1m" ? undefined : id }) }))}
     />
   );
 }
 
-/** A filter as a token that can be taken away. */
+/** A removable chip for an active filter. */
 export function FilterToken({ name, value, query }: { name: string; value: string; query: string }) {
   return (
     <button
       type="button"
       class="token"
       onClick={() => setQuery({ [query]: undefined })}
-      title={`Remove the filter ${name}`}
+      title={`Remove ${name} filter`}
     >
       <span class="dim">{name}</span> {value} <span aria-hidden="true">×</span>
       <span class="sr">, remove</span>
@@ -48,7 +47,7 @@ const spans: [string, number][] = [
   ["24h", 24 * 3_600_000],
 ];
 
-/** The choice of how far back a search goes, and the bounds in force as tokens. */
+/** Time range presets, with chips for the active bounds. */
 export function Since({ label }: { label: string }) {
   const { query } = useAddress();
   return (

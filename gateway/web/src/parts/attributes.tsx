@@ -1,13 +1,13 @@
 import type { Attribute } from "../model/attributes";
 
-/** Where an attribute leads: to what has the same one, to what has not, and to all values that there are. */
+/** URL builders that filter for a value, exclude it, or group by its key. */
 export interface Leads {
   same: (a: Attribute) => string;
   other: (a: Attribute) => string;
   values: (a: Attribute) => string;
 }
 
-/** Attributes under a heading that folds them away. */
+/** A collapsible attribute list. */
 export function Attributes({ title, list, leads }: { title: string; list: readonly Attribute[]; leads?: Leads }) {
   return (
     <details class="attributes" open>
@@ -39,10 +39,10 @@ export function Attributes({ title, list, leads }: { title: string; list: readon
 function Led({ a, leads }: { a: Attribute; leads: Leads }) {
   return (
     <>
-      <a href={leads.same(a)} title={`Only with this ${a.key}`}>
+      <a href={leads.same(a)} title={`Filter for this ${a.key}`}>
         <code>{a.value}</code>
       </a>{" "}
-      <a href={leads.other(a)} title={`Without this ${a.key}`} aria-label={`Without this ${a.key}`} class="dim">
+      <a href={leads.other(a)} title={`Exclude this ${a.key}`} aria-label={`Exclude this ${a.key}`} class="dim">
         ≠
       </a>
     </>

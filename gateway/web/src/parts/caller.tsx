@@ -4,7 +4,7 @@ import { useLoad } from "../load";
 import { use, wanted } from "../token";
 import { Dialog } from "./dialog";
 
-/** Asks for a token when the gateway wants one. */
+/** Prompts for a token after an authentication failure. */
 export function SignIn() {
   const why = useCell(wanted);
   if (!why) return null;
@@ -17,11 +17,11 @@ export function SignIn() {
           use(String(new FormData(e.currentTarget).get("token")).trim());
         }}
       >
-        <p>The gateway says: {why}.</p>
+        <p>Authentication required: {why}.</p>
         <label>
           Token <input name="token" type="password" autocomplete="off" pattern="\s*[!-~]+\s*" required />
         </label>
-        <p class="dim">It is kept in this tab only.</p>
+        <p class="dim">The token is stored only in this browser tab.</p>
         <button type="submit" class="button is-primary">
           Sign in
         </button>
@@ -30,12 +30,12 @@ export function SignIn() {
   );
 }
 
-/** Says who one is, where tokens are wanted, and forgets the token at a click. */
+/** Shows the signed-in user, if authentication is enabled. Clicking signs out. */
 export function Caller() {
   const { name, role } = useLoad("caller", (signal) => caller.getCaller({}, { signal })).data ?? {};
   if (!name) return null;
   return (
-    <button type="button" class="button" title={`${name} may ${role}. Click to sign out.`} onClick={() => use("")}>
+    <button type="button" class="button" title={`Signed in as ${name} (role: ${role}). Click to sign out.`} onClick={() => use("")}>
       {name}
     </button>
   );

@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
 import { Icon } from "./icons";
 
-/** A modal dialog. The browser keeps the focus inside, and gives it back when it closes. */
+/** A native modal dialog. The browser traps focus and restores it on close. */
 export function Dialog({
   title,
   onClose,
@@ -22,7 +22,7 @@ export function Dialog({
     return () => dialog?.close();
   }, []);
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: for the pointer; Escape closes it by keyboard
+    // biome-ignore lint/a11y/useKeyWithClickEvents: Escape is the keyboard equivalent of a backdrop click
     <dialog
       ref={ref}
       class={wide ? "dialog is-wide" : "dialog"}

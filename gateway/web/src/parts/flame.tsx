@@ -7,14 +7,11 @@ import type { View } from "../model/timeline";
 
 const rowHeight = 21;
 const spare = 4;
-/** Share of the width below which frames are put together, about 4 pixels; and that below which a name says nothing. */
+/** Fractions of the viewport below which frames are merged (about 4 px) and labels are hidden. */
 const narrowest = 0.003;
 const readable = 0.03;
 
-/**
- * Whose work took the time, callers above what they called. Only the boxes in sight are in the document, so that it draws
- * 100 000 frames as fast as ten.
- */
+/** A top-down flame graph. Only visible boxes are rendered, so it scales to 100,000 frames. */
 export function FlameGraph({ flame }: { flame: Flame }) {
   const [view, setView] = useState<View>(wholeFlame(flame));
   const [top, setTop] = useState(0);
@@ -55,7 +52,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
     const box = boxes[i];
     if (!box) return;
     const whole = box.frames === 1 && { from: flame.left[box.row]!, to: flame.left[box.row]! + flame.total[box.row]! };
-    zoomTo(whole || box, box.depth); // a caller may reach out of the view: then it is a step back
+    zoomTo(whole || box, box.depth); // zooms out if the frame extends beyond the viewport
   };
   const whole = wholeFlame(flame);
   const zoomed = view.from !== whole.from || view.to !== whole.to;
@@ -74,7 +71,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
       <div class="flame-head">
         <p aria-hidden="true">{marked && <BoxText flame={flame} box={marked} />}</p>
         <button type="button" class="button" disabled={!zoomed} onClick={() => zoomTo(whole, 0)}>
-          Show all
+          Reset zoom
         </button>
       </div>
       <div
@@ -112,7 +109,7 @@ function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Vi
   const { service, operation } = flame.frames[box.row]!;
   const named = box.frames === 1 && box.to - box.from >= (view.to - view.from) * readable;
   return (
-    // biome-ignore lint/a11y/useFocusableInteractive: the tree has the focus and names its active box
+    // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
     <div
       id={`box-${id}`}
       data-box={id}
@@ -136,14 +133,14 @@ function BoxText({ flame, box }: { flame: Flame; box: Box }) {
   );
 }
 
-/** What a box is, and what it took. */
+/** Returns a box's name and timing summary. */
 function boxText(flame: Flame, box: Box): [string, string] {
   const took = (ms: number) => `${formatDuration(ms)} (${formatShare(ms / flame.length)})`;
   if (box.frames > 1)
-    return [`${formatCount(box.frames)} narrow ones`, `${took(box.to - box.from)}, zoom in to see them`];
+    return [`${formatCount(box.frames)} merged frames`, `${took(box.to - box.from)}, zoom in to expand`];
   const { service, operation, spans } = flame.frames[box.row]!;
   return [
     `${service} ${operation}`,
-    `${took(flame.total[box.row]!)} with what it called, ${took(flame.self[box.row]!)} itself, ${formatCount(spans)}×`,
+    `total ${took(flame.total[box.row]!)}, self ${took(flame.self[box.row]!)}, ${formatCount(spans)}×`,
   ];
 }

@@ -9,21 +9,21 @@ import { formatCount, formatRate } from "../model/number";
 const roomy: Spacing = { nodeWidth: 140, nodeHeight: 40, layerGap: 74, nodeGap: 12 };
 const dense: Spacing = { ...roomy, nodeHeight: 22, nodeGap: 4 };
 const manyBoxes = 40;
-const smallest = 0.78; // of its size; smaller its texts could not be read
+const smallest = 0.78; // labels are unreadable below this scale
 
-/** The data flow as a drawing. The box that a pointer or the focus is on shows the ways of its telemetry alone. */
+/** The data flow graph. Hovering over or focusing a node highlights the paths through it. */
 export function FlowGraph({
   picture,
   href,
 }: {
   picture: FlowPicture;
-  /** Where a box leads; undefined if nowhere. */
+  /** Returns a node's link target, if any. */
   href: (box: FlowBox) => string | undefined;
 }) {
   const { boxes, ways, ends } = picture;
   const spacing = boxes.length > manyBoxes ? dense : roomy;
   const [chosen, setChosen] = useState("");
-  // Rates change every few seconds, the shape hardly ever: it is laid out when it changes.
+  // Recompute the layout only when the topology changes, not on every rate update.
   const shape = JSON.stringify([boxes.map((b) => b.id), ways.map((w) => [w.client, w.server])]);
   const drawing = useMemo(
     () =>
@@ -130,7 +130,7 @@ function Box({
     );
   }
   return (
-    // biome-ignore lint/a11y/noInteractiveElementToNoninteractiveRole: it shows, and does nothing
+    // biome-ignore lint/a11y/noInteractiveElementToNoninteractiveRole: focus only highlights paths
     <g role="img" tabIndex={0} {...props}>
       <title>{label}</title>
       {content}
@@ -166,7 +166,7 @@ function Way({
   bends: Point[];
   to: Placed | undefined;
   spacing: Spacing;
-  /** Says its rate; the boxes of producers say that themselves. */
+  /** Whether to show the rate. Producers show it on the node instead. */
   labelled: boolean;
   lit: boolean;
 }) {
@@ -196,23 +196,22 @@ function Way({
   );
 }
 
-/** From a hair for nothing to 5 pixels for 100 000 items a second and more. */
+/** Scales logarithmically from 1.2 px when idle to 5 px at 100,000 items per second. */
 function strokeWidth(rate: number): number {
   return 1.2 + Math.min(3.8, Math.log10(1 + Math.max(0, rate)) * 0.76);
 }
 
-/** An edge in one line: "spans: 12.5/s, 3 000 since start, filter, lossy, forward". */
+/** Formats an edge: "spans: 12.5/s, 3 000 since startup, filter, lossy, forward". */
 export function edgeText(e: FlowEdge): string {
   return [
     `${typeWords[e.type]}: ${formatRate(e.itemsPerSecond)}`,
-    `${formatCount(e.items)} since start`,
+    `${formatCount(e.items)} since startup`,
     transformWords[e.transform],
     effectWords[e.effect],
     flowDirectionWords[e.direction][0],
   ].join(", ");
 }
 
-/** What the lines mean. */
 export function FlowLegend() {
   const line = (what: string, name: string) => (
     <li key={name}>

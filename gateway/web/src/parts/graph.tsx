@@ -7,7 +7,7 @@ import { nodeWords, type Tone } from "../model/words";
 
 const spacing = { nodeWidth: 178, nodeHeight: 40, layerGap: 64, nodeGap: 16 };
 
-/** The graph as a drawing; every node is a link to its service. */
+/** The service dependency graph. Each node links to its service page. */
 export function ServiceGraph({
   services,
   edges,

@@ -11,48 +11,48 @@ const groups: [string, [string[], string][]][] = [
       [["g", "l"], "Logs"],
       [["g", "a"], "Anomalies"],
       [["g", "r"], "Remediations"],
-      [["g", "v"], "Arrival"],
+      [["g", "v"], "Ingestion"],
       [["g", "p"], "Sampling"],
       [["g", "s"], "System"],
     ],
   ],
   [
-    "Everywhere",
+    "Global",
     [
       [["j"], "Next row"],
       [["k"], "Previous row"],
       [["Enter"], "Open"],
       [["/"], "Search"],
       [["Esc"], "Back to the list"],
-      [["d"], "Dark or light"],
-      [["?"], "This help"],
+      [["d"], "Toggle theme"],
+      [["?"], "Show shortcuts"],
     ],
   ],
   [
-    "In a trace",
+    "Trace timeline",
     [
       [["↓", "↑"], "Next or previous span"],
-      [["→", "←"], "Open or close a branch"],
-      [["[", "]"], "Close or open all branches"],
-      [["c"], "Show only the critical path in full colour"],
-      [["n", "N"], "Next or previous step of the critical path"],
+      [["→", "←"], "Expand or collapse"],
+      [["[", "]"], "Collapse or expand all"],
+      [["c"], "Highlight critical path"],
+      [["n", "N"], "Next or previous critical path span"],
       [["e", "E"], "Next or previous error"],
       [["w", "s"], "Zoom in or out"],
-      [["a", "f"], "Earlier or later"],
-      [["0"], "Whole trace"],
+      [["a", "f"], "Pan left or right"],
+      [["0"], "Reset zoom"],
     ],
   ],
   [
-    "In a flame graph",
+    "Flame graph",
     [
-      [["↓", "↑"], "What it called longest, or its caller"],
-      [["→", "←"], "Beside it"],
-      [["Enter"], "Zoom to it"],
-      [["0", "Esc"], "Show all"],
+      [["↓", "↑"], "Longest child or parent"],
+      [["→", "←"], "Next or previous frame"],
+      [["Enter"], "Zoom to frame"],
+      [["0", "Esc"], "Reset zoom"],
     ],
   ],
   [
-    "On a plan",
+    "Remediation plan",
     [
       [["a"], "Approve"],
       [["x"], "Reject"],
@@ -60,10 +60,9 @@ const groups: [string, [string[], string][]][] = [
   ],
 ];
 
-/** Every key, by where it works. */
 export function Help({ onClose }: { onClose: () => void }) {
   return (
-    <Dialog title="Keyboard" onClose={onClose} wide>
+    <Dialog title="Keyboard shortcuts" onClose={onClose} wide>
       <div class="help">
         {groups.map(([title, keys]) => (
           <section key={title}>

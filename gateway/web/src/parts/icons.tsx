@@ -8,7 +8,7 @@ const shapes = {
     </>
   ),
   overview: <path d="M2.5 2.5h4.6v6H2.5zM8.9 2.5h4.6v3.4H8.9zM8.9 7.6h4.6v5.9H8.9zM2.5 10.2h4.6v3.3H2.5z" />,
-  arrival: <path d="M8 1.8v7.4M4.9 6.3 8 9.4l3.1-3.1M2 9.6v4.2h12V9.6" />,
+  ingestion: <path d="M8 1.8v7.4M4.9 6.3 8 9.4l3.1-3.1M2 9.6v4.2h12V9.6" />,
   incident: <path d="M8 2.2 14.4 13.4H1.6ZM8 6.6v3.2M8 11.4v.1" />,
   map: (
     <path d="M3.5 3.5m-1.7 0a1.7 1.7 0 1 0 3.4 0a1.7 1.7 0 1 0-3.4 0M12.5 8m-1.7 0a1.7 1.7 0 1 0 3.4 0a1.7 1.7 0 1 0-3.4 0M3.5 12.5m-1.7 0a1.7 1.7 0 1 0 3.4 0a1.7 1.7 0 1 0-3.4 0M5.1 4.3l5.8 2.9M5.1 11.7l5.8-2.9" />
@@ -18,7 +18,7 @@ const shapes = {
   plan: <path d="M8 1.9 13.3 4v3.8c0 3-2.2 5.2-5.3 6.3-3.1-1.1-5.3-3.3-5.3-6.3V4ZM5.7 8l1.7 1.7L10.5 6.4" />,
   anomaly: <path d="M1.5 11.5h3l1.8-1.2L8.5 2.6l2 8.9 1.2-.9h2.8" />,
   sampling: <path d="M2 2.5h12L9.5 8v5.2l-3-1.6V8Z" />,
-  settings: (
+  system: (
     <path d="M2 4.5h5M11 4.5h3M9 4.5m-2 0a2 2 0 1 0 4 0a2 2 0 1 0-4 0M2 11.5h2M8 11.5h6M6 11.5m-2 0a2 2 0 1 0 4 0a2 2 0 1 0-4 0" />
   ),
   sun: (
@@ -42,7 +42,7 @@ const shapes = {
 
 export type IconName = keyof typeof shapes;
 
-/** A drawing next to a text that says the same; it is hidden from screen readers. */
+/** A decorative icon, hidden from screen readers. */
 export function Icon({ name }: { name: IconName }) {
   return (
     <svg class={`icon icon-${name}`} viewBox="0 0 16 16" width="16" height="16" aria-hidden="true" focusable="false">

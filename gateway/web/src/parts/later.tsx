@@ -3,8 +3,8 @@ import { useLoad } from "../load";
 import { Show } from "./states";
 
 /**
- * A component whose code is loaded when it is first shown: most visits do without it. Until then, and if it does not come,
- * around stands round what is shown instead.
+ * Returns a component whose code is loaded on first render. wrapFallback wraps the loading and error
+ * states.
  */
 export function later<P extends object>(
   name: string,
@@ -12,7 +12,7 @@ export function later<P extends object>(
   around: (instead: ComponentChildren) => ComponentChildren = (instead) => instead,
 ): (props: P) => ComponentChildren {
   return function Later(props: P) {
-    const loaded = useLoad(`code of ${name}`, code);
+    const loaded = useLoad(`module ${name}`, code);
     const Loaded = loaded.data;
     return Loaded ? <Loaded {...props} /> : around(<Show of={loaded}>{() => null}</Show>);
   };

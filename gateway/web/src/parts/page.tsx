@@ -4,7 +4,7 @@ import { formatAgo, formatClock, formatMoment } from "../model/time";
 import { useNow } from "../now";
 import { Icon } from "./icons";
 
-/** A page: where it is, its title, what can be done, and its content. */
+/** Page layout with a breadcrumb, title and actions. */
 export function Page({
   title,
   lead,
@@ -14,11 +14,11 @@ export function Page({
   children,
 }: {
   title: string;
-  /** In place of the plain title, for the headline. */
+  /** Replaces the title in the heading. */
   lead?: ComponentChildren;
   crumb?: { href: string; label: string };
   actions?: ComponentChildren;
-  /** The content scrolls by itself and takes all the height. */
+  /** Whether the content fills the height and handles its own scrolling. */
   fill?: boolean;
   children: ComponentChildren;
 }) {
@@ -48,7 +48,7 @@ export function Page({
   );
 }
 
-/** A part of a page under a heading. */
+/** A titled panel. */
 export function Section({
   title,
   note,
@@ -59,7 +59,7 @@ export function Section({
   title: string;
   note?: ComponentChildren;
   actions?: ComponentChildren;
-  /** Content reaches the edges of the box. */
+  /** Removes the content padding. */
   flush?: boolean;
   children: ComponentChildren;
 }) {
@@ -75,7 +75,7 @@ export function Section({
   );
 }
 
-/** One figure with what it is. */
+/** A labeled statistic. */
 export function Figure({
   label,
   children,
@@ -96,7 +96,7 @@ export function Figure({
   );
 }
 
-/** A figure that may not be known, which is not the same as 0: a dash in a table, or in full the word. */
+/** A number that may be unknown. Unknown values render as a dash, or as "unknown" if verbose is set. */
 export function Known({ of, show, full }: { of: number | undefined; show: (v: number) => string; full?: boolean }) {
   if (of !== undefined && Number.isFinite(of)) return show(of);
   if (full) return <span class="dim">unknown</span>;
@@ -108,7 +108,7 @@ export function Known({ of, show, full }: { of: number | undefined; show: (v: nu
   );
 }
 
-/** A moment: how long ago, with the exact time on hover. */
+/** A relative time, with the full timestamp in a tooltip. */
 export function Ago({ ms }: { ms: number }) {
   const now = useNow();
   if (!Number.isFinite(ms)) return <span class="dim">–</span>;
@@ -119,7 +119,7 @@ export function Ago({ ms }: { ms: number }) {
   );
 }
 
-/** A moment: time of day, with the exact time on hover. */
+/** A time of day, with the full timestamp in a tooltip. */
 export function Clock({ ms }: { ms: number }) {
   if (!Number.isFinite(ms)) return <span class="dim">–</span>;
   return (
@@ -129,7 +129,7 @@ export function Clock({ ms }: { ms: number }) {
   );
 }
 
-/** A value with a button that copies it. */
+/** A button that copies a value to the clipboard. */
 export function Copy({ value, label, shown }: { value: string; label: string; shown?: string }) {
   const [copied, setCopied] = useState(false);
   const copy = () => {
@@ -150,7 +150,7 @@ export function Copy({ value, label, shown }: { value: string; label: string; sh
   );
 }
 
-/** A choice of a few, as links, so that each has an address. */
+/** Tabs rendered as links, so that each has a URL. */
 export function Tabs({
   label,
   items,

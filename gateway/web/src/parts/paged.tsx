@@ -4,15 +4,15 @@ import { type Problem, problem } from "../api";
 import { Fault } from "./states";
 import { More } from "./table";
 
-/** One answer of a list: rows, and where the next ones begin; an empty token ends it. */
+/** One page of results. token is empty on the last page. */
 export interface Rows<T> {
   rows: T[];
   token: string;
 }
 
 /**
- * A list that grows by pages. When the first page is read anew so are the later ones, and the list changes at once: what a
- * person has opened stays open.
+ * A server-paginated list. When the first page refreshes, all loaded pages are refetched and
+ * replaced together, so the list stays expanded.
  */
 export function Paged<T>({
   first,
@@ -59,7 +59,7 @@ export function Paged<T>({
 
 const step = 100;
 
-/** A list that is here already, of which the page shows more when it is asked to. */
+/** Reveals an already loaded list in increments. */
 export function Gradual<T>({ rows, children }: { rows: readonly T[]; children: (rows: T[]) => ComponentChildren }) {
   const [shown, setShown] = useState(step);
   return (

@@ -5,7 +5,7 @@ import { storedName, storeName } from "../name";
 import { Dialog } from "./dialog";
 import { Fault } from "./states";
 
-/** Asks once more before something is done, and by whom. It closes when that is done, and else says why it is not. */
+/** Confirms an action and prompts for the user's name. Closes on success and shows the error on failure. */
 export function Sign({
   title,
   label,
@@ -14,7 +14,7 @@ export function Sign({
   children,
 }: {
   title: string;
-  /** Of the button that does it. */
+  /** Label of the submit button. */
   label: string;
   run: (name: string) => Promise<void>;
   onClose: () => void;
@@ -41,7 +41,7 @@ export function Sign({
       <form class="decide" onSubmit={submit}>
         {children}
         <label class="field">
-          Your name, for the audit
+          Your name (for the audit log)
           <input required maxLength={128} value={name} onInput={(e) => setName(e.currentTarget.value)} />
         </label>
         {fault && <Fault problem={fault} />}

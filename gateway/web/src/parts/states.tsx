@@ -4,7 +4,7 @@ import type { Loaded } from "../load";
 import { Icon } from "./icons";
 import { Mark } from "./status";
 
-/** Rows of grey while nothing has come yet. */
+/** A loading skeleton. */
 export function Loading({ rows = 6, label = "Loading" }: { rows?: number; label?: string }) {
   return (
     <div class="loading" role="status" aria-label={label}>
@@ -15,7 +15,7 @@ export function Loading({ rows = 6, label = "Loading" }: { rows?: number; label?
   );
 }
 
-/** Nothing there, and what to do about it. */
+/** An empty state with an optional hint. */
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
   return (
     <div class="empty">
@@ -25,7 +25,7 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-/** Why something could not be done: the code, and the message or the fields at fault, which it would only repeat. */
+/** Shows an error code with its field violations, or with its message if there are none. */
 export function Fault({ problem, onRetry }: { problem: Problem; onRetry?: () => void }) {
   return (
     <div class="fault" role="alert">
@@ -46,14 +46,14 @@ export function Fault({ problem, onRetry }: { problem: Problem; onRetry?: () => 
       </div>
       {onRetry && (
         <button type="button" class="button" onClick={onRetry}>
-          Try again
+          Retry
         </button>
       )}
     </div>
   );
 }
 
-/** The three ways of something that is read: not yet, not, and there. An old answer stays visible under a newer error. */
+/** Renders a query's loading, error or success state. Stale data stays visible after a failed refresh. */
 export function Show<T>({
   of,
   rows,
@@ -72,7 +72,7 @@ export function Show<T>({
   );
 }
 
-/** The search field of a page; "/" goes there. */
+/** A search box, focused by the "/" shortcut. */
 export function Search({
   label,
   value,
@@ -82,9 +82,9 @@ export function Search({
 }: {
   label: string;
   value: string;
-  /** With each letter. */
+  /** Called on every keystroke. */
   onInput?: (value: string) => void;
-  /** Once it is entered, for what is costly to look for. */
+  /** Called on Enter or blur. Use it for expensive searches. */
   onChange?: (value: string) => void;
   placeholder?: string;
 }) {

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { severity, type Tone } from "../model/words";
 
-// Each tone has a shape of its own, so that it can be told without its colour.
+// Distinct shapes keep the tones distinguishable without color.
 const shapes: Record<Tone, JSX.Element> = {
   good: <circle cx="6" cy="6" r="3.4" />,
   warn: <path d="M6 .9 11.4 10.6H.6Z" />,
@@ -10,7 +10,7 @@ const shapes: Record<Tone, JSX.Element> = {
   off: <path d="M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 0 0 0-8.8Zm0 1.3a3.1 3.1 0 1 1 0 6.2 3.1 3.1 0 0 1 0-6.2Z" />,
 };
 
-/** The mark of a tone alone; only where a text beside it says the same. */
+/** A decorative status icon. It must be accompanied by text. */
 export function Mark({ tone }: { tone: Tone }) {
   return (
     <svg class={`mark tone-${tone}`} viewBox="0 0 12 12" width="12" height="12" aria-hidden="true" focusable="false">
@@ -19,7 +19,7 @@ export function Mark({ tone }: { tone: Tone }) {
   );
 }
 
-/** A state as mark and word. */
+/** A status icon with a label. */
 export function Status({ tone, children, soft = false }: { tone: Tone; children: string; soft?: boolean }) {
   return (
     <span class={`status tone-${tone}${soft ? " is-soft" : ""}`}>

@@ -1,20 +1,19 @@
 import { type ComponentChildren, Fragment } from "preact";
 
-/** A column of a table. The first one names the row and holds its link. */
+/** A table column. The first column contains the row's link. */
 export interface Column<T> {
   title: string;
   cell: (row: T) => ComponentChildren;
-  /** Figures stand right. */
   right?: boolean;
-  /** CSS width; the column without one takes the rest. */
+  /** CSS width. A column without one takes the remaining space. */
   width?: string;
-  /** Not for narrow screens. */
+  /** Hides the column at viewport widths up to 900 px. */
   wide?: boolean;
-  /** Only for broad screens. */
+  /** Hides the column at viewport widths up to 1260 px. */
   broad?: boolean;
 }
 
-/** Rows that can be walked with j and k, and opened with Enter. */
+/** A table with keyboard navigation: j and k move between rows, and Enter opens one. */
 export function Table<T>({
   label,
   columns,
@@ -28,14 +27,14 @@ export function Table<T>({
   columns: Column<T>[];
   rows: readonly T[];
   id: (row: T) => string;
-  /** Where a row leads. */
+  /** Returns the row's link target. */
   href?: (row: T) => string;
-  /** Says in words what the link opens. */
+  /** Returns the accessible name of the row's link. */
   open?: (row: T) => string;
-  /** What stands under a row that is opened in place; nothing under the others. */
+  /** Returns the details of an expanded row, or a falsy value for a collapsed row. */
   below?: (row: T) => ComponentChildren;
 }) {
-  const room = (c: Column<T>) => (c.broad ? "broad" : c.wide ? "wide" : undefined);
+  const room = (c: Column<T>) => (c.broad ? "hide-medium" : c.wide ? "hide-small" : undefined);
   const className = (c: Column<T>) => [c.right && "right", room(c)].filter(Boolean).join(" ") || undefined;
   return (
     <div class="table-box">
@@ -86,7 +85,7 @@ export function Table<T>({
   );
 }
 
-/** The step to the next page of a list. */
+/** A button that loads the next page, if there is one. */
 export function More({ token, onMore, busy }: { token: string; onMore: () => void; busy: boolean }) {
   if (!token) return null;
   return (

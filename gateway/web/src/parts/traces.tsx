@@ -5,7 +5,7 @@ import { Clock, Figure } from "./page";
 import { Mark, Status } from "./status";
 import { Table } from "./table";
 
-/** How far a trace is, and in what condition. */
+/** A trace's completeness and lifecycle phase. */
 export function Standing({ of: s }: { of: TraceSummary | undefined }) {
   const [tone, word] = traceWords[s?.state ?? 0];
   const [phase, what] = phaseWords[s?.phase ?? 0];
@@ -17,7 +17,7 @@ export function Standing({ of: s }: { of: TraceSummary | undefined }) {
       </Figure>
       <Figure
         label="Phase"
-        note={[what, settled, s?.provisional && "not agreed with sampling yet"].filter(Boolean).join(", ")}
+        note={[what, settled, s?.provisional && "provisional decision"].filter(Boolean).join(", ")}
       >
         {phase}
       </Figure>
@@ -25,16 +25,15 @@ export function Standing({ of: s }: { of: TraceSummary | undefined }) {
   );
 }
 
-/** Rows of traces; a row answers most questions without being opened. */
 export function TraceTable({
   rows,
   href = (r) => `/traces/${r.traceId}`,
   ticks,
 }: {
   rows: TraceSummary[];
-  /** Where a row leads, if not to the trace. */
+  /** Overrides the default link to the trace page. */
   href?: (r: TraceSummary) => string;
-  /** Ids of the traces that are ticked, where they can be. */
+  /** Adds checkboxes for selecting traces by ID. */
   ticks?: { ticked: readonly string[]; onTick: (id: string) => void };
 }) {
   const longest = Math.max(...rows.map((r) => durationMillis(r.duration)), 1e-6);
@@ -100,13 +99,13 @@ export function TraceTable({
           },
         },
         {
-          title: "Kept by",
+          title: "Policy",
           width: "150px",
           broad: true,
           cell: (r) => (
             <span
               class="clip dim"
-              title={r.adjustedCount ? `stands for ${count(Math.round(r.adjustedCount), "trace")}` : undefined}
+              title={r.adjustedCount ? `represents ${count(Math.round(r.adjustedCount), "trace")}` : undefined}
             >
               {r.policy}
               {r.adjustedCount > 1 && ` ×${Math.round(r.adjustedCount)}`}

@@ -20,10 +20,7 @@ import type { Trace } from "../model/trace";
 const rowHeight = 26;
 const spare = 12;
 
-/**
- * The spans of a trace over time, as a tree. Only the rows in sight are in the document, so that a trace of many
- * thousand spans scrolls as one of ten.
- */
+/** The span timeline. Rows are virtualized so that traces with thousands of spans scroll smoothly. */
 export function Waterfall({
   trace,
   critical,
@@ -155,7 +152,7 @@ function Row({
   const service = trace.services[trace.service[row]!];
   const { span } = trace.sources[row]!;
   return (
-    // biome-ignore lint/a11y/useFocusableInteractive: the tree has the focus and names its active row
+    // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
     // biome-ignore lint/a11y/useKeyWithClickEvents: the tree handles the keys for its rows
     <div
       id={`span-${row}`}
@@ -186,7 +183,7 @@ function Row({
         )}
         {path.length > 0 && (
           <span class="sr">
-            {path.every((p) => p.doubt) ? " perhaps on the critical path" : " on the critical path"}
+            {path.every((p) => p.doubt) ? " possibly on the critical path" : " on the critical path"}
           </span>
         )}
       </span>
@@ -199,7 +196,7 @@ function Row({
           <span
             key={p.from}
             class={p.doubt ? "wf-critical is-doubtful" : "wf-critical"}
-            title={p.doubt ? `Perhaps: ${p.doubt}` : undefined}
+            title={p.doubt ? `Uncertain: ${p.doubt}` : undefined}
             style={{
               left: percent(view, p.from),
               width: `max(2px, ${((p.to - p.from) / (view.to - view.from)) * 100}%)`,
