@@ -7,53 +7,53 @@ import (
 	"time"
 )
 
-// Limits of the load, in user requests per second. The upper one is where one process stops being an honest model of a
-// fleet: the load generator and twelve services would queue for the same cores.
+// Load limits in requests per second. Above maxRate, the load generator and the services compete
+// for CPU and the simulated latencies become unrealistic.
 const (
 	minRate = 0.1
 	maxRate = 2000
 )
 
-// Config is what a user may choose about the shop.
+// Config configures the demo shop.
 type Config struct {
 	Endpoint       string        `name:"endpoint" default:"127.0.0.1:4317" placeholder:"HOST:PORT" help:"OTLP/gRPC endpoint to send telemetry to, without TLS."`
-	ControlAddress string        `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Where faults are switched over HTTP; port 0 takes a free one."`
+	ControlAddress string        `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Listen address of the fault injection HTTP API. Port 0 selects a free port."`
 	Rate           float64       `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
-	Fault          string        `name:"fault" default:"" help:"Fault to switch on: slow-leaf, failing-service, saturation, lost-context or retry-storm; none when empty."`
-	FaultTarget    string        `name:"fault-target" default:"" help:"Service that the fault befalls; the fault's own default when empty."`
-	FaultAfter     time.Duration `name:"fault-after" default:"60s" help:"How long after the start the fault is switched on, 0s to 24h."`
-	Seed           uint64        `name:"seed" default:"1" help:"Seed of latencies, journeys and arrivals."`
+	Fault          string        `name:"fault" default:"" help:"Fault to inject: slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
+	FaultTarget    string        `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
+	FaultAfter     time.Duration `name:"fault-after" default:"60s" help:"Delay before injecting the fault, 0s to 24h."`
+	Seed           uint64        `name:"seed" default:"1" help:"Random seed for latencies and generated requests."`
 }
 
-// Validate reports every fault of the configuration at once.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	var errs []error
 	if err := checkAddress(c.Endpoint); err != nil {
-		errs = append(errs, fmt.Errorf("endpoint: %w", err))
+		errs = append(errs, fmt.Errorf("endpoint %w", err))
 	}
 	if err := checkAddress(c.ControlAddress); err != nil {
-		errs = append(errs, fmt.Errorf("control-address: %w", err))
+		errs = append(errs, fmt.Errorf("control-address %w", err))
 	}
-	// Written so that NaN is refused as well.
+	// The negated form also rejects NaN.
 	if !(c.Rate >= minRate && c.Rate <= maxRate) {
-		errs = append(errs, fmt.Errorf("rate: %v, want %v to %v per second", c.Rate, minRate, maxRate))
+		errs = append(errs, fmt.Errorf("rate must be between %v and %v per second, got %v", minRate, maxRate, c.Rate))
 	}
 	if c.FaultAfter < 0 || c.FaultAfter > 24*time.Hour {
-		errs = append(errs, fmt.Errorf("fault-after: %v, want 0s to 24h", c.FaultAfter))
+		errs = append(errs, fmt.Errorf("fault-after must be between 0s and 24h, got %v", c.FaultAfter))
 	}
 	if c.Fault != "" {
-		if _, err := resolve(Kind(c.Fault), c.FaultTarget); err != nil {
+		if _, err := resolveTarget(Kind(c.Fault), c.FaultTarget); err != nil {
 			errs = append(errs, err)
 		}
 	} else if c.FaultTarget != "" {
-		errs = append(errs, fmt.Errorf("fault-target: %q without a fault, want empty", c.FaultTarget))
+		errs = append(errs, fmt.Errorf("fault-target %q requires fault to be set", c.FaultTarget))
 	}
 	return errors.Join(errs...)
 }
 
 func checkAddress(a string) error {
 	if _, port, err := net.SplitHostPort(a); err != nil || port == "" {
-		return fmt.Errorf("%q, want host:port", a)
+		return fmt.Errorf("must be host:port, got %q", a)
 	}
 	return nil
 }

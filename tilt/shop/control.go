@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// faultView is a fault in the control API's JSON.
+// faultView is the JSON representation of a fault.
 type faultView struct {
 	Kind        Kind       `json:"kind"`
-	Target      string     `json:"target"` // the one it has, or would have by default
+	Target      string     `json:"target"` // the default target while inactive
 	Active      bool       `json:"active"`
 	Since       *time.Time `json:"since,omitempty"`
 	Description string     `json:"description"`
 }
 
-// control is the HTTP API through which faults are switched.
+// control serves the fault injection HTTP API.
 type control struct {
-	faults *switchboard
+	faults *faultSet
 	log    *slog.Logger
 }
 
@@ -29,19 +29,19 @@ func (c *control) handler() http.Handler {
 	mux.HandleFunc("GET /{$}", c.help)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /faults", c.list)
-	mux.HandleFunc("PUT /faults/{kind}", c.switchOn)
-	mux.HandleFunc("DELETE /faults/{kind}", c.switchOff)
+	mux.HandleFunc("PUT /faults/{kind}", c.enable)
+	mux.HandleFunc("DELETE /faults/{kind}", c.disable)
 	return mux
 }
 
 func (c *control) help(w http.ResponseWriter, r *http.Request) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "The demo shop. Its faults are switched here:\n\n"+
+	fmt.Fprintf(&b, "Demo shop fault injection API:\n\n"+
 		"  curl http://%[1]s/faults\n"+
 		"  curl -X PUT http://%[1]s/faults/slow-leaf?target=stock-db\n"+
 		"  curl -X DELETE http://%[1]s/faults/slow-leaf\n\n", r.Host)
 	for _, f := range Faults() {
-		fmt.Fprintf(&b, "%s: %s.\n    target %s by default, or one of %s\n", f.Kind, f.Description, f.Target, strings.Join(f.Targets, ", "))
+		fmt.Fprintf(&b, "%s: %s.\n    default target: %s; valid targets: %s\n", f.Kind, f.Description, f.Target, strings.Join(f.Targets, ", "))
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	fmt.Fprint(w, b.String())
@@ -52,56 +52,56 @@ func (c *control) list(w http.ResponseWriter, _ *http.Request) {
 	for _, f := range Faults() {
 		views = append(views, c.view(f))
 	}
-	reply(w, http.StatusOK, views)
+	writeJSON(w, http.StatusOK, views)
 }
 
 func (c *control) view(f Fault) faultView {
 	v := faultView{Kind: f.Kind, Target: f.Target, Description: f.Description}
-	if o, on, _ := c.faults.get(f.Kind); on {
+	if o, active, _ := c.faults.get(f.Kind); active {
 		v.Active, v.Target, v.Since = true, o.target, &o.since
 	}
 	return v
 }
 
-func (c *control) switchOn(w http.ResponseWriter, r *http.Request) {
+func (c *control) enable(w http.ResponseWriter, r *http.Request) {
 	kind := Kind(r.PathValue("kind"))
-	target, err := resolve(kind, r.URL.Query().Get("target"))
+	target, err := resolveTarget(kind, r.URL.Query().Get("target"))
 	if err != nil {
-		refuse(w, err)
+		writeBadRequest(w, err)
 		return
 	}
 	c.faults.set(kind, target, time.Now())
-	c.log.Info("fault switched on", "fault", kind, "target", target)
-	c.show(w, kind)
+	c.log.Info("fault enabled", "fault", kind, "target", target)
+	c.writeFault(w, kind)
 }
 
-func (c *control) switchOff(w http.ResponseWriter, r *http.Request) {
+func (c *control) disable(w http.ResponseWriter, r *http.Request) {
 	kind := Kind(r.PathValue("kind"))
-	if _, err := resolve(kind, ""); err != nil {
-		refuse(w, err)
+	if _, err := resolveTarget(kind, ""); err != nil {
+		writeBadRequest(w, err)
 		return
 	}
 	c.faults.clear(kind)
-	c.log.Info("fault switched off", "fault", kind)
-	c.show(w, kind)
+	c.log.Info("fault disabled", "fault", kind)
+	c.writeFault(w, kind)
 }
 
-func (c *control) show(w http.ResponseWriter, kind Kind) {
+func (c *control) writeFault(w http.ResponseWriter, kind Kind) {
 	for _, f := range Faults() {
 		if f.Kind == kind {
-			reply(w, http.StatusOK, c.view(f))
+			writeJSON(w, http.StatusOK, c.view(f))
 		}
 	}
 }
 
-func refuse(w http.ResponseWriter, err error) {
-	reply(w, http.StatusBadRequest, map[string]string{"error": err.Error()})
+func writeBadRequest(w http.ResponseWriter, err error) {
+	writeJSON(w, http.StatusBadRequest, map[string]string{"error": err.Error()})
 }
 
-func reply(w http.ResponseWriter, status int, body any) {
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
-	_ = enc.Encode(body) // the client has gone
+	_ = enc.Encode(body) // fails only if the client disconnected
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFaultsAreSwitchedOverHTTP(t *testing.T) {
-	c := &control{newSwitchboard(), slog.New(slog.DiscardHandler)}
-	ask := func(method, path string) (int, string) {
+func TestControlTogglesFaults(t *testing.T) {
+	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
+	request := func(method, path string) (int, string) {
 		w := httptest.NewRecorder()
 		c.handler().ServeHTTP(w, httptest.NewRequest(method, path, nil))
 		return w.Code, w.Body.String()
 	}
 	list := func() map[Kind]faultView {
-		status, body := ask("GET", "/faults")
+		status, body := request("GET", "/faults")
 		require.Equal(t, 200, status)
 		var views []faultView
 		require.NoError(t, json.Unmarshal([]byte(body), &views))
@@ -35,26 +35,26 @@ func TestFaultsAreSwitchedOverHTTP(t *testing.T) {
 	require.False(t, list()[SlowLeaf].Active)
 	require.Equal(t, "stock-db", list()[SlowLeaf].Target)
 
-	status, _ := ask("PUT", "/faults/slow-leaf?target=search")
+	status, _ := request("PUT", "/faults/slow-leaf?target=search")
 	require.Equal(t, 200, status)
-	require.True(t, c.faults.hits(SlowLeaf, "search"))
+	require.True(t, c.faults.affects(SlowLeaf, "search"))
 	require.True(t, list()[SlowLeaf].Active)
 	require.Equal(t, "search", list()[SlowLeaf].Target)
 	require.NotNil(t, list()[SlowLeaf].Since)
 
-	status, _ = ask("DELETE", "/faults/slow-leaf")
+	status, _ = request("DELETE", "/faults/slow-leaf")
 	require.Equal(t, 200, status)
 	require.False(t, list()[SlowLeaf].Active)
 	require.Nil(t, list()[SlowLeaf].Since)
 }
 
-func TestBadFaultsAreRefusedWithWhatIsAllowed(t *testing.T) {
-	c := &control{newSwitchboard(), slog.New(slog.DiscardHandler)}
+func TestControlRejectsInvalidFaults(t *testing.T) {
+	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
 	for _, tc := range []struct{ method, path, want string }{
-		{"PUT", "/faults/flood", `fault: "flood", want one of slow-leaf, failing-service, saturation, lost-context, retry-storm`},
-		{"DELETE", "/faults/flood", `fault: "flood", want one of slow-leaf`},
-		{"PUT", "/faults/slow-leaf?target=warehouse", `fault-target: "warehouse", want for slow-leaf one of storefront, catalog`},
-		{"PUT", "/faults/lost-context?target=stock-db", `fault-target: "stock-db", want for lost-context one of storefront`},
+		{"PUT", "/faults/flood", `unknown fault "flood": must be one of slow-leaf, failing-service, saturation, lost-context, retry-storm`},
+		{"DELETE", "/faults/flood", `unknown fault "flood": must be one of slow-leaf`},
+		{"PUT", "/faults/slow-leaf?target=warehouse", `invalid fault-target "warehouse" for slow-leaf: must be one of storefront, catalog`},
+		{"PUT", "/faults/lost-context?target=stock-db", `invalid fault-target "stock-db" for lost-context: must be one of storefront`},
 	} {
 		t.Run(tc.method+" "+tc.path, func(t *testing.T) {
 			w := httptest.NewRecorder()
@@ -67,8 +67,8 @@ func TestBadFaultsAreRefusedWithWhatIsAllowed(t *testing.T) {
 	}
 }
 
-func TestTheControlPageExplainsEveryFault(t *testing.T) {
-	c := &control{newSwitchboard(), slog.New(slog.DiscardHandler)}
+func TestControlHelpListsFaults(t *testing.T) {
+	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
 	w := httptest.NewRecorder()
 	c.handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 	for _, f := range Faults() {
@@ -76,8 +76,8 @@ func TestTheControlPageExplainsEveryFault(t *testing.T) {
 	}
 }
 
-// ask returns the status that the URL answers with.
-func ask(t *testing.T, method, url string) int {
+// requestStatus sends a request and returns the response status code.
+func requestStatus(t *testing.T, method, url string) int {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
 	require.NoError(t, err)

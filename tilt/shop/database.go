@@ -14,23 +14,23 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// The wire of the database is HTTP because that is at hand; on both ends the spans are those of a database.
+// The simulated database uses HTTP as its transport, but both sides emit database spans.
 const (
 	queryPattern  = "POST /query"
 	summaryHeader = "Query-Summary"
 	databasePort  = 5432
 )
 
-// do sends the statement under a client span with the database conventions.
+// do sends the statement in a database client span.
 func (q query) do(ctx context.Context, s *service, _ job) error {
-	return s.persist(ctx, q.to, func(ctx context.Context) (err error) {
+	return s.callWithRetries(ctx, q.to, func(ctx context.Context) (err error) {
 		attrs := statementAttributes(q.summary)
 		start := time.Now()
 		ctx, span := s.tracer.Start(ctx, q.summary, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(start),
 			trace.WithAttributes(attrs...), trace.WithAttributes(semconv.ServerAddress(q.to), semconv.ServerPort(databasePort)))
 		defer func() {
-			conclude(span, err)
-			record(ctx, s.queried, start, err, attrs...)
+			endSpan(span, err)
+			record(ctx, s.dbClientDuration, start, err, attrs...)
 		}()
 
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+q.to+"/query", nil)
@@ -39,12 +39,12 @@ func (q query) do(ctx context.Context, s *service, _ job) error {
 		}
 		req.Header.Set(summaryHeader, q.summary)
 		s.propagator.Inject(ctx, propagation.HeaderCarrier(req.Header))
-		return roundTrip(s.plain, q.to, req)
+		return roundTrip(s.dbClient, q.to, req)
 	})
 }
 
-// answer serves statements, each under a server span with the database conventions.
-func (s *service) answer(hard context.Context) http.Handler {
+// queryHandler executes each statement in a database server span.
+func (s *service) queryHandler(abortCtx context.Context) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		summary := req.Header.Get(summaryHeader)
 		steps, known := s.database.statements[summary]
@@ -52,15 +52,15 @@ func (s *service) answer(hard context.Context) http.Handler {
 			http.Error(w, "unknown statement", http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := outlive(s.propagator.Extract(req.Context(), propagation.HeaderCarrier(req.Header)), hard)
+		ctx, cancel := detach(s.propagator.Extract(req.Context(), propagation.HeaderCarrier(req.Header)), abortCtx)
 		defer cancel()
 		attrs := append(statementAttributes(summary), semconv.DBNamespace(s.database.namespace))
 		start := time.Now()
 		ctx, span := s.tracer.Start(ctx, summary, trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(start),
 			trace.WithAttributes(attrs...), trace.WithAttributes(semconv.ServerAddress(s.name), semconv.ServerPort(databasePort)))
-		err := s.perform(ctx, steps, job{id: newOrder(s.dice)})
-		conclude(span, err)
-		record(ctx, s.answered, start, err, attrs...)
+		err := s.runSteps(ctx, steps, job{id: newOrder(s.rand)})
+		endSpan(span, err)
+		record(ctx, s.dbServerDuration, start, err, attrs...)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
@@ -77,8 +77,8 @@ func statementAttributes(summary string) []attribute.KeyValue {
 	}
 }
 
-// conclude ends a span with the status that its error asks for.
-func conclude(span trace.Span, err error) {
+// endSpan records err, if any, and ends the span.
+func endSpan(span trace.Span, err error) {
 	if err != nil {
 		span.SetAttributes(semconv.ErrorType(err))
 		span.SetStatus(codes.Error, err.Error())

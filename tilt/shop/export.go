@@ -19,21 +19,21 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Retry of a refused export: soon, so that a receiver that comes back is found quickly, and not for long, since the SDK
-// drops new telemetry once its queue is full of old.
+// Retries are frequent, to recover quickly, and short-lived, because the SDK drops new telemetry
+// while its queue is full.
 const (
 	exportTimeout = 10 * time.Second
-	retryFirst    = 500 * time.Millisecond
+	retryInitial  = 500 * time.Millisecond
 	retryMax      = 2 * time.Second
 )
 
-// dial opens the one connection that all services share. It does not wait for the endpoint, and it looks for one that is
-// away every two seconds, where gRPC's own back-off would grow to two minutes.
+// dial creates the connection shared by all services, without blocking. Reconnect backoff is capped
+// at retryMax instead of gRPC's default of two minutes.
 func dial(endpoint string) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient("passthrough:///"+endpoint,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: retryFirst, Multiplier: 1.6, Jitter: 0.2, MaxDelay: retryMax},
+			Backoff:           backoff.Config{BaseDelay: retryInitial, Multiplier: 1.6, Jitter: 0.2, MaxDelay: retryMax},
 			MinConnectTimeout: retryMax,
 		}))
 	if err != nil {
@@ -42,57 +42,56 @@ func dial(endpoint string) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-// exporters are the three ways out of one service.
+// exporters holds one service's exporter for each signal.
 type exporters struct {
 	spans   sdktrace.SpanExporter
 	metrics sdkmetric.Exporter
 	logs    sdklog.Exporter
 }
 
-// newExporters makes exporters that share conn and send.
-func newExporters(ctx context.Context, conn *grpc.ClientConn, send sender) (exporters, error) {
+func newExporters(ctx context.Context, conn *grpc.ClientConn, wrap exportWrapper) (exporters, error) {
 	spans, err := otlptracegrpc.New(ctx, otlptracegrpc.WithGRPCConn(conn), otlptracegrpc.WithTimeout(exportTimeout),
-		otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{Enabled: true, InitialInterval: retryFirst, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
+		otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{Enabled: true, InitialInterval: retryInitial, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
 	if err != nil {
 		return exporters{}, fmt.Errorf("trace exporter: %w", err)
 	}
 	metrics, err := otlpmetricgrpc.New(ctx, otlpmetricgrpc.WithGRPCConn(conn), otlpmetricgrpc.WithTimeout(exportTimeout),
-		otlpmetricgrpc.WithRetry(otlpmetricgrpc.RetryConfig{Enabled: true, InitialInterval: retryFirst, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
+		otlpmetricgrpc.WithRetry(otlpmetricgrpc.RetryConfig{Enabled: true, InitialInterval: retryInitial, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
 	if err != nil {
 		return exporters{}, fmt.Errorf("metric exporter: %w", err)
 	}
 	logs, err := otlploggrpc.New(ctx, otlploggrpc.WithGRPCConn(conn), otlploggrpc.WithTimeout(exportTimeout),
-		otlploggrpc.WithRetry(otlploggrpc.RetryConfig{Enabled: true, InitialInterval: retryFirst, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
+		otlploggrpc.WithRetry(otlploggrpc.RetryConfig{Enabled: true, InitialInterval: retryInitial, MaxInterval: retryMax, MaxElapsedTime: exportTimeout}))
 	if err != nil {
 		return exporters{}, fmt.Errorf("log exporter: %w", err)
 	}
-	return exporters{spanExporter{spans, send}, metricExporter{metrics, send}, logExporter{logs, send}}, nil
+	return exporters{spanExporter{spans, wrap}, metricExporter{metrics, wrap}, logExporter{logs, wrap}}, nil
 }
 
-// sender runs exports for all exporters of the shop.
-type sender func(ctx context.Context, export func(context.Context) error) error
+// exportWrapper intercepts every export call.
+type exportWrapper func(ctx context.Context, export func(context.Context) error) error
 
-// newSender returns a sender whose exports end with end, however the SDK retries them: an SDK that is shut down waits for
-// the export under way. It logs when telemetry stops or starts to arrive, and keeps the errors from the SDK's process-wide
-// handler, which would print each of a dozen services' every second.
-func newSender(end context.Context, log *slog.Logger, endpoint string) sender {
-	var mu sync.Mutex // guards lost
-	lost := false
+// newExportWrapper returns a wrapper that cancels exports when exportCtx is done; otherwise SDK
+// shutdown would wait for their retries. It logs only transitions between success and failure and
+// suppresses the errors, which the SDK's global handler would print for every service every second.
+func newExportWrapper(exportCtx context.Context, log *slog.Logger, endpoint string) exportWrapper {
+	var mu sync.Mutex // guards failing
+	failing := false
 	return func(ctx context.Context, export func(context.Context) error) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(end, cancel)()
+		defer context.AfterFunc(exportCtx, cancel)()
 		err := export(ctx)
 
 		mu.Lock()
-		changed := lost != (err != nil)
-		lost = err != nil
+		changed := failing != (err != nil)
+		failing = err != nil
 		mu.Unlock()
 		switch {
 		case changed && err != nil:
-			log.Warn("telemetry is not accepted, the shop goes on without", "server.address", endpoint, "error", err)
+			log.Warn("telemetry export failed, dropping data", "server.address", endpoint, "error", err)
 		case changed:
-			log.Info("telemetry is accepted", "server.address", endpoint)
+			log.Info("telemetry export recovered", "server.address", endpoint)
 		}
 		return nil
 	}
@@ -100,27 +99,27 @@ func newSender(end context.Context, log *slog.Logger, endpoint string) sender {
 
 type spanExporter struct {
 	sdktrace.SpanExporter
-	send sender
+	wrap exportWrapper
 }
 
 func (e spanExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
-	return e.send(ctx, func(ctx context.Context) error { return e.SpanExporter.ExportSpans(ctx, spans) })
+	return e.wrap(ctx, func(ctx context.Context) error { return e.SpanExporter.ExportSpans(ctx, spans) })
 }
 
 type metricExporter struct {
 	sdkmetric.Exporter
-	send sender
+	wrap exportWrapper
 }
 
 func (e metricExporter) Export(ctx context.Context, rm *metricdata.ResourceMetrics) error {
-	return e.send(ctx, func(ctx context.Context) error { return e.Exporter.Export(ctx, rm) })
+	return e.wrap(ctx, func(ctx context.Context) error { return e.Exporter.Export(ctx, rm) })
 }
 
 type logExporter struct {
 	sdklog.Exporter
-	send sender
+	wrap exportWrapper
 }
 
 func (e logExporter) Export(ctx context.Context, records []sdklog.Record) error {
-	return e.send(ctx, func(ctx context.Context) error { return e.Exporter.Export(ctx, records) })
+	return e.wrap(ctx, func(ctx context.Context) error { return e.Exporter.Export(ctx, records) })
 }

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Kind names a way in which a service can be broken.
+// Kind identifies a type of injectable fault.
 type Kind string
 
-// The faults. Faults describes them.
+// Fault kinds. See Faults for descriptions.
 const (
 	SlowLeaf       Kind = "slow-leaf"
 	FailingService Kind = "failing-service"
@@ -20,41 +20,41 @@ const (
 	RetryStorm     Kind = "retry-storm"
 )
 
-// How hard the faults hit.
+// Fault parameters.
 const (
-	slowBy       = 400 * time.Millisecond // median of what slow-leaf adds to each computation
-	failingShare = 0.5                    // of the requests that failing-service refuses
-	hastyTries   = 7                      // of retry-storm, before the one that is patient
-	hastyTimeout = 3 * time.Millisecond   // below what any callee needs in all but a few requests
+	slowLeafDelay = 400 * time.Millisecond // median delay added by slow-leaf
+	failureRatio  = 0.5                    // fraction of requests that fail under failing-service
+	stormAttempts = 7                      // short attempts under retry-storm, before one with the normal timeout
+	stormTimeout  = 3 * time.Millisecond   // shorter than almost all calls
 )
 
-// Fault is a kind of fault and the services it may befall.
+// Fault describes a fault kind and the services it can target.
 type Fault struct {
 	Kind        Kind
 	Description string
-	Target      string   // used when none is asked for
-	Targets     []string // all that may be asked for
+	Target      string   // default target
+	Targets     []string // valid targets
 }
 
-// Faults returns all kinds of fault, in the order in which help shows them.
+// Faults returns all supported faults in display order.
 func Faults() []Fault {
 	return []Fault{
-		{SlowLeaf, "each computation waits about 400 ms for a slow disk", "stock-db", namesWhere(func(spec) bool { return true })},
+		{SlowLeaf, "a slow disk adds about 400 ms to each operation", "stock-db", namesWhere(func(spec) bool { return true })},
 		{FailingService, "half of the requests fail with an internal error", "payment", namesWhere(func(spec) bool { return true })},
-		{Saturation, "something else uses up the cores, so requests queue for them", "pricing", namesWhere(func(spec) bool { return true })},
-		{LostContext, "outgoing calls and messages carry no trace context", "checkout", namesWhere(sends)},
-		{RetryStorm, "calls time out after 3 ms and are tried up to 8 times", "cart", namesWhere(asks)},
+		{Saturation, "background load saturates the CPU, so requests queue", "pricing", namesWhere(func(spec) bool { return true })},
+		{LostContext, "outgoing calls and messages carry no trace context", "checkout", namesWhere(propagatesContext)},
+		{RetryStorm, "calls time out after 3 ms and are tried up to 8 times", "cart", namesWhere(makesCalls)},
 	}
 }
 
-// sends reports whether the service can pass trace context on at all.
-func sends(sp spec) bool {
-	return asks(sp) || calls(sp.steps(), func(s step) bool { _, ok := s.(publish); return ok })
+// propagatesContext reports whether the service makes calls or publishes messages.
+func propagatesContext(sp spec) bool {
+	return makesCalls(sp) || containsStep(sp.steps(), func(s step) bool { _, ok := s.(publish); return ok })
 }
 
-// asks reports whether the service waits for answers of others.
-func asks(sp spec) bool {
-	return calls(sp.steps(), func(s step) bool {
+// makesCalls reports whether the service makes synchronous calls to other shop services.
+func makesCalls(sp spec) bool {
+	return containsStep(sp.steps(), func(s step) bool {
 		switch s.(type) {
 		case call, query:
 			return true
@@ -63,18 +63,18 @@ func asks(sp spec) bool {
 	})
 }
 
-func namesWhere(fits func(spec) bool) []string {
+func namesWhere(match func(spec) bool) []string {
 	var names []string
 	for _, sp := range topology() {
-		if fits(sp) {
+		if match(sp) {
 			names = append(names, sp.name)
 		}
 	}
 	return names
 }
 
-// resolve returns the service that a fault of the kind befalls when target is asked for; empty asks for the default.
-func resolve(kind Kind, target string) (string, error) {
+// resolveTarget validates a fault and its target. An empty target selects the fault's default.
+func resolveTarget(kind Kind, target string) (string, error) {
 	all := Faults()
 	i := slices.IndexFunc(all, func(f Fault) bool { return f.Kind == kind })
 	if i < 0 {
@@ -82,73 +82,72 @@ func resolve(kind Kind, target string) (string, error) {
 		for i, f := range all {
 			kinds[i] = string(f.Kind)
 		}
-		return "", fmt.Errorf("fault: %q, want one of %s", kind, strings.Join(kinds, ", "))
+		return "", fmt.Errorf("unknown fault %q: must be one of %s", kind, strings.Join(kinds, ", "))
 	}
 	if target == "" {
 		return all[i].Target, nil
 	}
 	if !slices.Contains(all[i].Targets, target) {
-		return "", fmt.Errorf("fault-target: %q, want for %s one of %s", target, kind, strings.Join(all[i].Targets, ", "))
+		return "", fmt.Errorf("invalid fault-target %q for %s: must be one of %s", target, kind, strings.Join(all[i].Targets, ", "))
 	}
 	return target, nil
 }
 
-// switchboard says which faults are on. Many goroutines may use it. A kind is on for one target at a time.
-type switchboard struct {
-	mu      sync.RWMutex // guards what follows
-	on      map[Kind]outage
+// faultSet tracks active faults, with at most one target per kind. It is safe for concurrent use.
+type faultSet struct {
+	mu      sync.RWMutex // guards the fields below
+	active  map[Kind]activeFault
 	changed chan struct{} // closed and replaced at every change
 }
 
-// outage is a fault that is on.
-type outage struct {
+type activeFault struct {
 	target string
 	since  time.Time
 }
 
-func newSwitchboard() *switchboard {
-	return &switchboard{on: map[Kind]outage{}, changed: make(chan struct{})}
+func newFaultSet() *faultSet {
+	return &faultSet{active: map[Kind]activeFault{}, changed: make(chan struct{})}
 }
 
-// hits reports whether the service suffers from a fault of the kind now.
-func (b *switchboard) hits(kind Kind, service string) bool {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	o, on := b.on[kind]
-	return on && o.target == service
+// affects reports whether the fault is active on the service.
+func (fs *faultSet) affects(kind Kind, service string) bool {
+	fs.mu.RLock()
+	defer fs.mu.RUnlock()
+	o, active := fs.active[kind]
+	return active && o.target == service
 }
 
-// get returns the outage of a kind, and a channel that is closed when any fault changes.
-func (b *switchboard) get(kind Kind) (o outage, on bool, changed <-chan struct{}) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	o, on = b.on[kind]
-	return o, on, b.changed
+// get returns a fault's state and a channel that is closed when any fault changes.
+func (fs *faultSet) get(kind Kind) (o activeFault, active bool, changed <-chan struct{}) {
+	fs.mu.RLock()
+	defer fs.mu.RUnlock()
+	o, active = fs.active[kind]
+	return o, active, fs.changed
 }
 
-// set switches a fault on, or moves it to another target.
-func (b *switchboard) set(kind Kind, target string, now time.Time) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if o, on := b.on[kind]; on && o.target == target {
+// set enables a fault or changes its target.
+func (fs *faultSet) set(kind Kind, target string, now time.Time) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if o, active := fs.active[kind]; active && o.target == target {
 		return
 	}
-	b.on[kind] = outage{target, now}
-	b.tell()
+	fs.active[kind] = activeFault{target, now}
+	fs.notify()
 }
 
-// clear switches a fault off.
-func (b *switchboard) clear(kind Kind) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if _, on := b.on[kind]; on {
-		delete(b.on, kind)
-		b.tell()
+// clear disables a fault.
+func (fs *faultSet) clear(kind Kind) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if _, active := fs.active[kind]; active {
+		delete(fs.active, kind)
+		fs.notify()
 	}
 }
 
-// tell wakes who waits for a change. The caller holds mu.
-func (b *switchboard) tell() {
-	close(b.changed)
-	b.changed = make(chan struct{})
+// notify wakes all waiters. The caller must hold mu.
+func (fs *faultSet) notify() {
+	close(fs.changed)
+	fs.changed = make(chan struct{})
 }

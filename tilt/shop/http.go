@@ -13,39 +13,41 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// upstreamError is a service's answer other than 2xx, as its caller sees it.
+// upstreamError is an HTTP error status returned by a dependency.
 type upstreamError struct {
 	service string
 	status  int
 }
 
-func (e *upstreamError) Error() string { return fmt.Sprintf("%s answered %d", e.service, e.status) }
+func (e *upstreamError) Error() string {
+	return fmt.Sprintf("%s returned status %d", e.service, e.status)
+}
 
-// handler serves the service's routes. Jobs end with hard, not with their request: a server does not notice that its
-// client has gone, and the work is done for nobody.
-func (s *service) handler(hard context.Context) http.Handler {
+// handler serves the service's routes. Jobs are canceled only by abortCtx, which models a server
+// that keeps working after its client disconnects.
+func (s *service) handler(abortCtx context.Context) http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.routes {
-		// Inside the mux, so that the route is known when the span starts.
-		mux.Handle(r.pattern, otelhttp.NewHandler(s.serve(hard, r), r.pattern, s.instrumentation()...))
+		// Instrument each route separately so that the pattern is known when the span starts.
+		mux.Handle(r.pattern, otelhttp.NewHandler(s.serve(abortCtx, r), r.pattern, s.instrumentation()...))
 	}
 	if s.database != nil {
-		mux.Handle(queryPattern, s.answer(hard))
+		mux.Handle(queryPattern, s.queryHandler(abortCtx))
 	}
 	return mux
 }
 
-func (s *service) serve(hard context.Context, r route) http.Handler {
+func (s *service) serve(abortCtx context.Context, r route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		ctx, cancel := outlive(req.Context(), hard)
+		ctx, cancel := detach(req.Context(), abortCtx)
 		defer cancel()
 		j := job{id: req.PathValue("id")}
 		if j.id == "" {
-			j.id = newOrder(s.dice)
+			j.id = newOrder(s.rand)
 		}
-		err := s.perform(ctx, r.steps, j)
+		err := s.runSteps(ctx, r.steps, j)
 		if err == nil {
-			fmt.Fprintf(w, "{\"id\":%q}\n", j.id) // the client's loss if it does not arrive
+			fmt.Fprintf(w, "{\"id\":%q}\n", j.id) // write errors mean that the client disconnected
 			return
 		}
 		status := statusOf(err)
@@ -56,17 +58,17 @@ func (s *service) serve(hard context.Context, r route) http.Handler {
 		case errors.As(err, &upstream):
 			s.log.ErrorContext(ctx, r.pattern+" failed: "+err.Error(), "service.peer.name", upstream.service)
 		case status == http.StatusGatewayTimeout:
-			s.log.ErrorContext(ctx, r.pattern+" failed: no answer in time", "error.message", err.Error())
+			s.log.ErrorContext(ctx, r.pattern+" failed: timeout", "error.message", err.Error())
 		}
 		http.Error(w, err.Error(), status)
 	})
 }
 
-// statusOf chooses the HTTP status for a failed job. An internal error has been logged where it happened.
+// statusOf maps a job error to an HTTP status.
 func statusOf(err error) int {
 	var upstream *upstreamError
 	switch {
-	case errors.Is(err, errAbsent):
+	case errors.Is(err, errNotFound):
 		return http.StatusNotFound
 	case errors.As(err, &upstream), errors.Is(err, errQueueFull):
 		return http.StatusBadGateway
@@ -77,20 +79,21 @@ func statusOf(err error) int {
 	}
 }
 
-// outlive returns a context with the values of ctx and the life of hard.
-func outlive(ctx, hard context.Context) (context.Context, context.CancelFunc) {
+// detach returns a context that has the values of ctx and is canceled by abortCtx.
+func detach(ctx, abortCtx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(hard, cancel)
+	stop := context.AfterFunc(abortCtx, cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
 func (c call) do(ctx context.Context, s *service, j job) error {
-	return s.persist(ctx, c.to, func(ctx context.Context) error {
-		return send(context.WithValue(ctx, patternKey{}, c.pattern), s.instrumented, c.to, c.pattern, j)
+	return s.callWithRetries(ctx, c.to, func(ctx context.Context) error {
+		return send(context.WithValue(ctx, patternKey{}, c.pattern), s.httpClient, c.to, c.pattern, j)
 	})
 }
 
-// send asks a service and discards what it says. The pattern's {id} becomes the job's.
+// send makes a request and discards the response body. {id} in the pattern is replaced by the job
+// ID.
 func send(ctx context.Context, client *http.Client, to, pattern string, j job) error {
 	method, path, _ := strings.Cut(pattern, " ")
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+to+strings.ReplaceAll(path, "{id}", j.id), nil)
@@ -104,11 +107,11 @@ func send(ctx context.Context, client *http.Client, to, pattern string, j job) e
 func roundTrip(client *http.Client, to string, req *http.Request) error {
 	res, err := client.Do(req)
 	if err != nil {
-		return fmt.Errorf("ask %s: %w", to, err)
+		return fmt.Errorf("call %s: %w", to, err)
 	}
 	defer res.Body.Close()
 	if _, err := io.Copy(io.Discard, res.Body); err != nil {
-		return fmt.Errorf("answer of %s: %w", to, err)
+		return fmt.Errorf("read response from %s: %w", to, err)
 	}
 	if res.StatusCode >= 400 {
 		return &upstreamError{to, res.StatusCode}
@@ -116,7 +119,7 @@ func roundTrip(client *http.Client, to string, req *http.Request) error {
 	return nil
 }
 
-// patternKey is the context key of the route that an outgoing request is meant for.
+// patternKey is the context key for the route pattern of an outgoing request.
 type patternKey struct{}
 
 func patternOf(ctx context.Context) string {
@@ -124,10 +127,10 @@ func patternOf(ctx context.Context) string {
 	return p
 }
 
-// templated is a transport that adds the route to the client span that otelhttp has started around it.
-type templated struct{ http.RoundTripper }
+// urlTemplateTransport adds url.template to the client span started by otelhttp.
+type urlTemplateTransport struct{ http.RoundTripper }
 
-func (t templated) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t urlTemplateTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	_, template, _ := strings.Cut(patternOf(r.Context()), " ")
 	trace.SpanFromContext(r.Context()).SetAttributes(semconv.URLTemplate(template))
 	return t.RoundTripper.RoundTrip(r)

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// Bounds of the load: users at the same time, and how long one waits for a page.
+// Limits on concurrent requests and their duration.
 const (
-	maxUsers     = 2000
-	userPatience = 10 * time.Second
+	maxInFlight    = 2000
+	requestTimeout = 10 * time.Second
 )
 
-// journey is one thing that users do, and which share of them does it.
-type journey struct {
-	pattern string
-	share   float64
-	subject func(*dice) string
+// scenario is a type of user request and its fraction of the traffic.
+type scenario struct {
+	pattern     string
+	probability float64
+	newID       func(*random) string
 }
 
-// journeys add up to one.
-func journeys() []journey {
-	return []journey{
+// scenarios returns the traffic mix. The probabilities sum to 1.
+func scenarios() []scenario {
+	return []scenario{
 		{"GET /home", 0.15, newItem},
 		{"GET /products/{id}", 0.25, newItem},
 		{"GET /search", 0.15, newItem},
@@ -33,60 +33,60 @@ func journeys() []journey {
 	}
 }
 
-// load is the users. It is an open loop: they come independently of how the shop fares, so a slow shop gets no relief, as
-// in reality, and latencies are not flattered by users who wait for each other.
-type load struct {
+// loadGenerator is open-loop: the request rate does not depend on response times, which avoids
+// coordinated omission.
+type loadGenerator struct {
 	rate   float64
-	dice   *dice
+	rand   *random
 	client *http.Client
 	log    *slog.Logger
 
-	present atomic.Int64 // users in the shop
+	inFlight atomic.Int64
 }
 
-// run lets users in, rate per second in a Poisson process, until ctx ends, and then waits for those who are in. They give
-// up with hard.
-func (l *load) run(ctx, hard context.Context) {
+// run starts requests as a Poisson process until ctx is done, then waits for those in flight.
+// abortCtx cancels them.
+func (l *loadGenerator) run(ctx, abortCtx context.Context) {
 	var users sync.WaitGroup
 	defer users.Wait()
 	full := false
 	for next := time.Now(); ; {
-		next = next.Add(l.dice.gap(l.rate))
+		next = next.Add(l.rand.interarrival(l.rate))
 		if behind := -time.Until(next); behind > time.Second {
-			next = next.Add(behind) // the machine slept: those users are gone
+			next = next.Add(behind) // skip requests missed during a stall
 		}
-		if pause(ctx, time.Until(next)) != nil {
+		if sleep(ctx, time.Until(next)) != nil {
 			return
 		}
-		if l.present.Load() >= maxUsers {
+		if l.inFlight.Load() >= maxInFlight {
 			if !full {
-				l.log.Warn("users turned away", "users", maxUsers)
+				l.log.Warn("concurrency limit reached, skipping requests", "users", maxInFlight)
 			}
 			full = true
 			continue
 		}
 		full = false
-		l.present.Add(1)
+		l.inFlight.Add(1)
 		users.Go(func() {
-			defer l.present.Add(-1)
-			l.visit(hard)
+			defer l.inFlight.Add(-1)
+			l.sendRequest(abortCtx)
 		})
 	}
 }
 
-// visit is one user's request. What comes of it is seen in the telemetry of the storefront; users send none.
-func (l *load) visit(ctx context.Context) {
+// sendRequest sends one uninstrumented request. The storefront's telemetry records the outcome.
+func (l *loadGenerator) sendRequest(ctx context.Context) {
 	j := l.choose()
-	ctx, cancel := context.WithTimeout(ctx, userPatience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_ = send(ctx, l.client, storefront, j.pattern, job{id: j.subject(l.dice)})
+	_ = send(ctx, l.client, storefront, j.pattern, job{id: j.newID(l.rand)})
 }
 
-func (l *load) choose() journey {
-	all := journeys()
-	at := float64(l.dice.below(1<<20)) / (1 << 20)
+func (l *loadGenerator) choose() scenario {
+	all := scenarios()
+	remaining := float64(l.rand.intN(1<<20)) / (1 << 20)
 	for _, j := range all {
-		if at -= j.share; at < 0 {
+		if remaining -= j.probability; remaining < 0 {
 			return j
 		}
 	}

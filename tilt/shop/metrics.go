@@ -10,25 +10,25 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 )
 
-// measure makes the instruments that otelhttp does not bring. The conventions give a duration to the client of a database
-// and to the consumer of a queue; the one of the database server itself has a name of our own.
-func (s *service) measure() error {
+// registerMetrics creates the instruments that otelhttp does not provide. The semantic conventions
+// define no database server duration, so db.server.operation.duration is a custom name.
+func (s *service) registerMetrics() error {
 	var errs []error
-	duration := func(name, of string) metric.Float64Histogram {
-		h, err := s.meter.Float64Histogram(name, metric.WithUnit("s"), metric.WithDescription("Duration of "+of+"."),
+	duration := func(name, description string) metric.Float64Histogram {
+		h, err := s.meter.Float64Histogram(name, metric.WithUnit("s"), metric.WithDescription("Duration of "+description+"."),
 			metric.WithExplicitBucketBoundaries(0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5))
 		errs = append(errs, err)
 		return h
 	}
-	s.queried = duration("db.client.operation.duration", "database client operations")
-	s.answered = duration("db.server.operation.duration", "statements")
-	s.processed = duration("messaging.process.duration", "processing a message")
+	s.dbClientDuration = duration("db.client.operation.duration", "database client operations")
+	s.dbServerDuration = duration("db.server.operation.duration", "statements")
+	s.processDuration = duration("messaging.process.duration", "processing a message")
 
 	cpu, err := s.meter.Float64ObservableGauge("process.cpu.utilization", metric.WithUnit("1"),
-		metric.WithDescription("Share of the service's cores in use since the last reading, 0 to 1."))
+		metric.WithDescription("Fraction of CPU capacity used since the last collection, from 0 to 1."))
 	errs = append(errs, err)
 	depth, err := s.meter.Int64ObservableGauge("messaging.queue.depth", metric.WithUnit("{message}"),
-		metric.WithDescription("Messages that wait to be consumed."))
+		metric.WithDescription("Number of messages waiting to be consumed."))
 	if err = errors.Join(append(errs, err)...); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *service) measure() error {
 	return err
 }
 
-// record adds the time since start to a histogram of durations in seconds.
+// record observes the time since start, in seconds.
 func record(ctx context.Context, h metric.Float64Histogram, start time.Time, err error, attrs ...attribute.KeyValue) {
 	if err != nil {
 		attrs = append(attrs, semconv.ErrorType(err))

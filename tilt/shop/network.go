@@ -8,14 +8,13 @@ import (
 	"time"
 )
 
-// network is the loopback between the services: a listener each, found by the service's name as a cluster's DNS would.
-// It is the http.RoundTripper of everybody.
+// network is an http.RoundTripper that resolves service names to loopback listeners.
 type network struct {
 	*http.Transport
 	listeners map[string]net.Listener
 }
 
-// newNetwork listens for every service that answers requests. close gives everything back.
+// newNetwork opens a listener for each service except queue consumers. The caller must call close.
 func newNetwork(specs []spec) (*network, error) {
 	n := &network{listeners: map[string]net.Listener{}}
 	for _, sp := range specs {
@@ -49,7 +48,7 @@ func newNetwork(specs []spec) (*network, error) {
 	return n, nil
 }
 
-// close closes listeners and idle connections. A server may have closed its listener before.
+// close closes idle connections and any listeners that are still open.
 func (n *network) close() {
 	for _, l := range n.listeners {
 		_ = l.Close()

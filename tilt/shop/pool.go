@@ -8,90 +8,91 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// A hog is a computation that has nothing to do with the service and competes with it for its workers. With four hogs for
-// each worker, three stand in the queue before whoever comes next.
+// CPU hogs compete with requests for workers. With four per worker, a new request queues behind
+// three.
 const (
 	hogsPerWorker = 4
-	hogHolds      = 40 * time.Millisecond
+	hogDuration   = 40 * time.Millisecond
 )
 
-// maxUtilization is what a pool reports when all its workers are busy: an operating system always keeps a little.
+// maxUtilization is reported when all workers are busy. The rest models operating system overhead.
 const maxUtilization = 0.97
 
-// pool is the computing capacity of a service: workers, and a first-come-first-served queue before them. It keeps the
-// account of how busy they are.
+// pool simulates a service's CPU as a set of workers with a FIFO queue, and tracks their
+// utilization.
 type pool struct {
-	workers int
-	idle    float64
-	slots   *semaphore.Weighted
+	workers         int
+	idleUtilization float64
+	slots           *semaphore.Weighted
 
-	mu    sync.Mutex // guards what follows
-	busy  int
-	spent time.Duration // worker time used until at
-	at    time.Time
-	// What the last reading of utilization saw.
-	readSpent time.Duration
-	readAt    time.Time
+	mu        sync.Mutex // guards the fields below
+	busy      int
+	busyTime  time.Duration // cumulative worker time as of updatedAt
+	updatedAt time.Time
+	// Snapshot from the previous call to utilization.
+	lastBusyTime time.Duration
+	lastReadAt   time.Time
 }
 
 func newPool(workers int, idle float64, now time.Time) *pool {
 	return &pool{
-		workers: workers, idle: idle, slots: semaphore.NewWeighted(int64(workers)),
-		at: now, readAt: now,
+		workers: workers, idleUtilization: idle, slots: semaphore.NewWeighted(int64(workers)),
+		updatedAt: now, lastReadAt: now,
 	}
 }
 
-// hold waits for a worker and keeps it for d. It returns the context's error when ctx ends first.
+// hold acquires a worker and occupies it for d. It returns ctx.Err() if ctx is done first.
 func (p *pool) hold(ctx context.Context, d time.Duration) error {
 	if err := p.slots.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer p.slots.Release(1)
-	p.shift(+1)
-	defer p.shift(-1)
-	return pause(ctx, d)
+	p.addBusy(+1)
+	defer p.addBusy(-1)
+	return sleep(ctx, d)
 }
 
-func (p *pool) shift(by int) {
+func (p *pool) addBusy(delta int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.settle(time.Now())
-	p.busy += by
+	p.accumulate(time.Now())
+	p.busy += delta
 }
 
-// settle brings spent up to now. The caller holds mu.
-func (p *pool) settle(now time.Time) {
-	p.spent += now.Sub(p.at) * time.Duration(p.busy)
-	p.at = now
+// accumulate advances busyTime to now. The caller must hold mu.
+func (p *pool) accumulate(now time.Time) {
+	p.busyTime += now.Sub(p.updatedAt) * time.Duration(p.busy)
+	p.updatedAt = now
 }
 
-// utilization returns the share of capacity used since it was last called, between idle and maxUtilization.
+// utilization returns the fraction of capacity used since the last call, scaled to the range from
+// idleUtilization to maxUtilization.
 func (p *pool) utilization(now time.Time) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.settle(now)
+	p.accumulate(now)
 	busy := 0.0
-	if capacity := now.Sub(p.readAt) * time.Duration(p.workers); capacity > 0 {
-		busy = min(1, float64(p.spent-p.readSpent)/float64(capacity))
+	if capacity := now.Sub(p.lastReadAt) * time.Duration(p.workers); capacity > 0 {
+		busy = min(1, float64(p.busyTime-p.lastBusyTime)/float64(capacity))
 	}
-	p.readSpent, p.readAt = p.spent, now
-	return p.idle + (maxUtilization-p.idle)*busy
+	p.lastBusyTime, p.lastReadAt = p.busyTime, now
+	return p.idleUtilization + (maxUtilization-p.idleUtilization)*busy
 }
 
-// overload lets hogs loose on the pool until ctx ends.
+// overload runs CPU hogs until ctx is done.
 func (p *pool) overload(ctx context.Context) {
 	var hogs sync.WaitGroup
 	for range hogsPerWorker * p.workers {
 		hogs.Go(func() {
-			for p.hold(ctx, hogHolds) == nil {
+			for p.hold(ctx, hogDuration) == nil {
 			}
 		})
 	}
 	hogs.Wait()
 }
 
-// pause waits for d or until ctx ends, and then returns the context's error.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep waits for d. It returns ctx.Err() if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}

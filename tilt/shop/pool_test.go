@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestMoreWorkThanWorkersQueues(t *testing.T) {
+func TestPoolQueuesExcessWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(2, 0.1, time.Now())
 		start := time.Now()
@@ -20,23 +20,23 @@ func TestMoreWorkThanWorkersQueues(t *testing.T) {
 			done.Go(func() { assert.NoError(t, p.hold(t.Context(), time.Second)) })
 		}
 		done.Wait()
-		require.Equal(t, 3*time.Second, time.Since(start), "six jobs of a second for two workers")
+		require.Equal(t, 3*time.Second, time.Since(start), "six 1s jobs on two workers")
 		require.InDelta(t, maxUtilization, p.utilization(time.Now()), 1e-9)
 	})
 }
 
-func TestUtilizationIsTheShareOfWorkerTimeSinceTheLastReading(t *testing.T) {
+func TestPoolUtilization(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(4, 0.1, time.Now())
 		require.NoError(t, p.hold(t.Context(), time.Second))
-		time.Sleep(time.Second) // of the bubble's clock
-		require.InDelta(t, 0.1+(maxUtilization-0.1)/8, p.utilization(time.Now()), 1e-9, "one of four, half of the time")
+		time.Sleep(time.Second) // advances the synctest clock
+		require.InDelta(t, 0.1+(maxUtilization-0.1)/8, p.utilization(time.Now()), 1e-9, "one of four workers busy half of the time")
 		time.Sleep(time.Second)
 		require.InDelta(t, 0.1, p.utilization(time.Now()), 1e-9)
 	})
 }
 
-func TestAnOverloadedPoolMakesWorkWaitButNotForEver(t *testing.T) {
+func TestPoolOverloadDelayIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(2, 0.1, time.Now())
 		ctx, stop := context.WithCancel(t.Context())
@@ -47,15 +47,15 @@ func TestAnOverloadedPoolMakesWorkWaitButNotForEver(t *testing.T) {
 		start := time.Now()
 		require.NoError(t, p.hold(t.Context(), 10*time.Millisecond))
 		waited := time.Since(start) - 10*time.Millisecond
-		require.GreaterOrEqual(t, waited, (hogsPerWorker-1)*hogHolds)
-		require.LessOrEqual(t, waited, hogsPerWorker*hogHolds)
+		require.GreaterOrEqual(t, waited, (hogsPerWorker-1)*hogDuration)
+		require.LessOrEqual(t, waited, hogsPerWorker*hogDuration)
 
 		stop()
 		hogs.Wait()
 	})
 }
 
-func TestWaitingForAWorkerEndsWithItsContext(t *testing.T) {
+func TestPoolHoldHonorsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(1, 0, time.Now())
 		var first sync.WaitGroup

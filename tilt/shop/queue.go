@@ -12,13 +12,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// queueDepth bounds the messages that wait. A message beyond it is refused: the publisher must not wait for a consumer.
+// queueDepth is the queue capacity. Publishing to a full queue fails instead of blocking.
 const queueDepth = 1000
 
-// errQueueFull is what a publisher hears when its message is refused.
 var errQueueFull = errors.New("queue full")
 
-// messagingSystem names the broker; there is no well-known name for a channel.
+// messagingSystem is a custom value; the semantic conventions have none for in-process queues.
 var messagingSystem = semconv.MessagingSystemKey.String("inprocess")
 
 // queue is one destination of the in-process broker.
@@ -27,7 +26,7 @@ type queue struct {
 	messages chan message
 }
 
-// message is a job under way, with the trace context of who sent it.
+// message is a queued job with its producer's trace context.
 type message struct {
 	headers propagation.MapCarrier
 	job     job
@@ -41,7 +40,7 @@ func newQueues() map[string]*queue {
 	return all
 }
 
-// do puts the job on the queue under a producer span, and is done.
+// do enqueues the job in a producer span.
 func (p publish) do(ctx context.Context, s *service, j job) error {
 	ctx, span := s.tracer.Start(ctx, "send "+p.queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
 		append(messageAttributes(p.queue, j), semconv.MessagingOperationTypeSend, semconv.MessagingOperationName("send"))...))
@@ -52,37 +51,37 @@ func (p publish) do(ctx context.Context, s *service, j job) error {
 	case s.queues[p.queue].messages <- m:
 	default:
 		err = errQueueFull
-		s.log.ErrorContext(ctx, "message refused by "+p.queue+": queue full", "messaging.destination.name", p.queue)
+		s.log.ErrorContext(ctx, "message rejected by "+p.queue+": queue full", "messaging.destination.name", p.queue)
 	}
-	conclude(span, err)
+	endSpan(span, err)
 	return err
 }
 
-// consume processes the messages of the service's queue, as many at a time as it has workers, until the queue is closed
-// and empty. Jobs end with hard.
-func (s *service) consume(hard context.Context) {
+// consume runs one consumer per worker until the queue is closed and drained. abortCtx cancels
+// jobs.
+func (s *service) consume(abortCtx context.Context) {
 	var consumers sync.WaitGroup
 	for range s.workers {
 		consumers.Go(func() {
 			for m := range s.queues[s.consumes.queue].messages {
-				s.process(hard, m)
+				s.process(abortCtx, m)
 			}
 		})
 	}
 	consumers.Wait()
 }
 
-// process does the job of one message under a consumer span: a child of the producer's, in its trace, which by then is
-// over for the user.
-func (s *service) process(hard context.Context, m message) {
-	ctx := s.propagator.Extract(hard, m.headers)
+// process handles a message in a consumer span. The span is a child of the producer span and
+// usually outlives the user request.
+func (s *service) process(abortCtx context.Context, m message) {
+	ctx := s.propagator.Extract(abortCtx, m.headers)
 	queue := s.consumes.queue
 	start := time.Now()
 	ctx, span := s.tracer.Start(ctx, "process "+queue, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(start),
 		trace.WithAttributes(append(messageAttributes(queue, m.job), semconv.MessagingOperationTypeProcess, semconv.MessagingOperationName("process"))...))
-	err := s.perform(ctx, s.consumes.steps, m.job)
-	conclude(span, err)
-	record(ctx, s.processed, start, err, messagingSystem, semconv.MessagingDestinationName(queue), semconv.MessagingOperationName("process"))
+	err := s.runSteps(ctx, s.consumes.steps, m.job)
+	endSpan(span, err)
+	record(ctx, s.processDuration, start, err, messagingSystem, semconv.MessagingDestinationName(queue), semconv.MessagingOperationName("process"))
 }
 
 func messageAttributes(queue string, j job) []attribute.KeyValue {

@@ -27,20 +27,20 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds every wait of these tests; only a broken shop meets it.
-const patience = 30 * time.Second
+// waitTimeout is reached only when a test fails.
+const waitTimeout = 30 * time.Second
 
-// receiver is an OTLP/gRPC endpoint that keeps what it is sent.
+// receiver is an OTLP/gRPC server that records all telemetry.
 type receiver struct {
 	coltraces.UnimplementedTraceServiceServer
 
 	address string
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	spans   []span
 	logs    []logRecord
-	metrics map[string]map[string]*metrics.Metric // by service, by name, the last
-	arrived chan struct{}                         // closed and replaced whenever something has come
+	metrics map[string]map[string]*metrics.Metric // latest value by service and metric name
+	arrived chan struct{}                         // closed and replaced on every export
 }
 
 type span struct {
@@ -56,7 +56,7 @@ func (s span) trace() string  { return hex.EncodeToString(s.TraceId) }
 func (s span) failed() bool   { return s.GetStatus().GetCode() == traces.Status_STATUS_CODE_ERROR }
 func (s span) isServer() bool { return s.Kind == traces.Span_SPAN_KIND_SERVER }
 func (s span) isClient() bool { return s.Kind == traces.Span_SPAN_KIND_CLIENT }
-func (s span) took() time.Duration {
+func (s span) duration() time.Duration {
 	return time.Duration(s.EndTimeUnixNano - s.StartTimeUnixNano)
 }
 
@@ -65,7 +65,7 @@ type logRecord struct {
 	service string
 }
 
-// listen starts a receiver on the address and stops it with the test.
+// listen starts a receiver that stops during test cleanup.
 func listen(t *testing.T, address string) *receiver {
 	t.Helper()
 	l, err := net.Listen("tcp", address)
@@ -85,12 +85,12 @@ func listen(t *testing.T, address string) *receiver {
 }
 
 func (r *receiver) Export(_ context.Context, req *coltraces.ExportTraceServiceRequest) (*coltraces.ExportTraceServiceResponse, error) {
-	r.take(func() {
+	r.update(func() {
 		for _, rs := range req.ResourceSpans {
-			res := texts(rs.Resource.Attributes)
+			res := attributeMap(rs.Resource.Attributes)
 			for _, ss := range rs.ScopeSpans {
 				for _, s := range ss.Spans {
-					r.spans = append(r.spans, span{s, res["service.name"], res, texts(s.Attributes)})
+					r.spans = append(r.spans, span{s, res["service.name"], res, attributeMap(s.Attributes)})
 				}
 			}
 		}
@@ -104,15 +104,15 @@ type metricService struct {
 }
 
 func (m metricService) Export(_ context.Context, req *colmetrics.ExportMetricsServiceRequest) (*colmetrics.ExportMetricsServiceResponse, error) {
-	m.r.take(func() {
+	m.r.update(func() {
 		for _, rm := range req.ResourceMetrics {
-			service := nameOf(rm.Resource)
+			service := serviceName(rm.Resource)
 			if m.r.metrics[service] == nil {
 				m.r.metrics[service] = map[string]*metrics.Metric{}
 			}
 			for _, sm := range rm.ScopeMetrics {
-				for _, one := range sm.Metrics {
-					m.r.metrics[service][one.Name] = one
+				for _, item := range sm.Metrics {
+					m.r.metrics[service][item.Name] = item
 				}
 			}
 		}
@@ -126,11 +126,11 @@ type logService struct {
 }
 
 func (l logService) Export(_ context.Context, req *collogs.ExportLogsServiceRequest) (*collogs.ExportLogsServiceResponse, error) {
-	l.r.take(func() {
+	l.r.update(func() {
 		for _, rl := range req.ResourceLogs {
 			for _, sl := range rl.ScopeLogs {
-				for _, one := range sl.LogRecords {
-					l.r.logs = append(l.r.logs, logRecord{one, nameOf(rl.Resource)})
+				for _, item := range sl.LogRecords {
+					l.r.logs = append(l.r.logs, logRecord{item, serviceName(rl.Resource)})
 				}
 			}
 		}
@@ -138,7 +138,7 @@ func (l logService) Export(_ context.Context, req *collogs.ExportLogsServiceRequ
 	return &collogs.ExportLogsServiceResponse{}, nil
 }
 
-func (r *receiver) take(add func()) {
+func (r *receiver) update(add func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	add()
@@ -146,13 +146,13 @@ func (r *receiver) take(add func()) {
 	r.arrived = make(chan struct{})
 }
 
-// wait returns when the receiver has what enough asks for.
-func (r *receiver) wait(t *testing.T, enough func(*receiver) bool) {
+// wait blocks until condition returns true.
+func (r *receiver) wait(t *testing.T, condition func(*receiver) bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
 		r.mu.Lock()
-		ok, arrived := enough(r), r.arrived
+		ok, arrived := condition(r), r.arrived
 		r.mu.Unlock()
 		if ok {
 			return
@@ -160,31 +160,31 @@ func (r *receiver) wait(t *testing.T, enough func(*receiver) bool) {
 		select {
 		case <-arrived:
 		case <-deadline:
-			require.FailNow(t, "the telemetry waited for has not come")
+			require.FailNow(t, "timed out waiting for telemetry")
 		}
 	}
 }
 
-// where returns the spans that fit.
-func (r *receiver) where(fits func(span) bool) []span {
+// where returns the matching spans.
+func (r *receiver) where(match func(span) bool) []span {
 	var found []span
 	for _, s := range r.spans {
-		if fits(s) {
+		if match(s) {
 			found = append(found, s)
 		}
 	}
 	return found
 }
 
-// quickly is the default configuration at more than twice the load, with a fault from the start if any.
-func quickly(endpoint string, fault Kind) Config {
+// testConfig returns a configuration with increased load and an optional, immediate fault.
+func testConfig(endpoint string, fault Kind) Config {
 	cfg := settings.Defaults[Config]()
 	cfg.Endpoint, cfg.ControlAddress, cfg.Rate = endpoint, "127.0.0.1:0", 50
 	cfg.Fault, cfg.FaultAfter = string(fault), 0
 	return cfg
 }
 
-// start runs a shop. The returned function closes it and waits until it has stopped.
+// start runs a shop. The returned function stops it and waits for shutdown.
 func start(t *testing.T, cfg Config) (s *Shop, stop func()) {
 	t.Helper()
 	s, err := New(cfg, slog.New(slog.DiscardHandler))
@@ -200,12 +200,12 @@ func start(t *testing.T, cfg Config) (s *Shop, stop func()) {
 	return s, stop
 }
 
-// visit runs a shop under a fault, or none, until a number of checkouts has been seen, closes it, and returns everything
-// it has sent.
-func visit(t *testing.T, fault Kind, checkouts int) *receiver {
+// runShop runs a shop until the given number of checkouts is received, stops it and returns its
+// telemetry.
+func runShop(t *testing.T, fault Kind, checkouts int) *receiver {
 	t.Helper()
 	r := listen(t, "127.0.0.1:0")
-	_, stop := start(t, quickly(r.address, fault))
+	_, stop := start(t, testConfig(r.address, fault))
 	r.wait(t, func(r *receiver) bool { return len(r.where(placesOrder)) >= checkouts })
 	stop()
 	return r
@@ -213,9 +213,9 @@ func visit(t *testing.T, fault Kind, checkouts int) *receiver {
 
 func placesOrder(s span) bool { return s.service == "checkout" && s.isServer() }
 
-func nameOf(r *resource.Resource) string { return texts(r.Attributes)["service.name"] }
+func serviceName(r *resource.Resource) string { return attributeMap(r.Attributes)["service.name"] }
 
-func texts(attrs []*common.KeyValue) map[string]string {
+func attributeMap(attrs []*common.KeyValue) map[string]string {
 	m := map[string]string{}
 	for _, kv := range attrs {
 		switch v := kv.Value.Value.(type) {

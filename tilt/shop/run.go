@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// serve starts a server for each service and one for control, in the group. The returned function stops them all, after
-// their requests, which end with hard at the latest.
-func (s *Shop) serve(hard context.Context, group *errgroup.Group) (shut func()) {
+// serve starts the service and control servers in group. The returned function shuts them down,
+// waiting for in-flight requests to finish or be canceled by abortCtx.
+func (s *Shop) serve(abortCtx context.Context, group *errgroup.Group) (shutdown func()) {
 	var servers []*http.Server
 	start := func(name string, l net.Listener, h http.Handler) {
 		srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
@@ -29,20 +29,21 @@ func (s *Shop) serve(hard context.Context, group *errgroup.Group) (shut func()) 
 	}
 	for _, svc := range s.services {
 		if svc.consumes == nil {
-			start(svc.name, s.net.listeners[svc.name], svc.handler(hard))
+			start(svc.name, s.net.listeners[svc.name], svc.handler(abortCtx))
 		}
 	}
 	start("control", s.control, (&control{s.faults, s.log}).handler())
 	return func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(hard), drainLimit+time.Second)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(abortCtx), drainTimeout+time.Second)
 		defer cancel()
 		var stopping sync.WaitGroup
 		for _, srv := range servers {
 			stopping.Go(func() {
-				// A connection that was dialled and never used counts as busy for five seconds, unless its client closes it.
+				// Shutdown waits five seconds for a connection that was never used, unless the
+				// client closes it.
 				s.net.CloseIdleConnections()
 				if srv.Shutdown(ctx) != nil {
-					_ = srv.Close() // only such connections are left: hard has ended every job
+					_ = srv.Close() // abortCtx canceled all jobs, so only unused connections remain
 				}
 			})
 		}
@@ -50,38 +51,38 @@ func (s *Shop) serve(hard context.Context, group *errgroup.Group) (shut func()) 
 	}
 }
 
-// consume starts the consumers of all queues. The returned function closes the queues, upstream first, each once the
-// consumers of the one before have nothing left to publish.
-func (s *Shop) consume(hard context.Context) (drain func()) {
-	idle := map[string]*sync.WaitGroup{}
+// consume starts all queue consumers. The returned function closes and drains the queues in order,
+// so no consumer publishes to a closed queue.
+func (s *Shop) consume(abortCtx context.Context) (drain func()) {
+	consumers := map[string]*sync.WaitGroup{}
 	for _, name := range queues() {
-		idle[name] = &sync.WaitGroup{}
+		consumers[name] = &sync.WaitGroup{}
 	}
 	for _, svc := range s.services {
 		if svc.consumes != nil {
-			idle[svc.consumes.queue].Go(func() { svc.consume(hard) })
+			consumers[svc.consumes.queue].Go(func() { svc.consume(abortCtx) })
 		}
 	}
 	return func() {
 		for _, name := range queues() {
 			close(s.queues[name].messages)
-			idle[name].Wait()
+			consumers[name].Wait()
 		}
 	}
 }
 
-// saturate keeps the target of a saturation overloaded for as long as it is on.
+// saturate overloads the target of the saturation fault while the fault is active.
 func (s *Shop) saturate(ctx context.Context) {
 	for ctx.Err() == nil {
-		o, on, changed := s.faults.get(Saturation)
-		until, stop := context.WithCancel(ctx)
+		o, active, changed := s.faults.get(Saturation)
+		loadCtx, stop := context.WithCancel(ctx)
 		var busy sync.WaitGroup
 		for _, svc := range s.services {
-			if on && svc.name == o.target {
-				busy.Go(func() { svc.pool.overload(until) })
+			if active && svc.name == o.target {
+				busy.Go(func() { svc.pool.overload(loadCtx) })
 			}
 		}
-		// Any fault's change ends the wait; when this one is the same the hogs are back within a moment.
+		// A change to any fault restarts the loop, briefly interrupting the load.
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -91,38 +92,39 @@ func (s *Shop) saturate(ctx context.Context) {
 	}
 }
 
-// breakLater switches on the fault that the configuration asks for, when its time has come.
-func (s *Shop) breakLater(ctx context.Context) {
-	if s.cfg.Fault == "" || pause(ctx, s.cfg.FaultAfter) != nil {
+// injectConfiguredFault enables cfg.Fault after cfg.FaultAfter.
+func (s *Shop) injectConfiguredFault(ctx context.Context) {
+	if s.cfg.Fault == "" || sleep(ctx, s.cfg.FaultAfter) != nil {
 		return
 	}
 	s.faults.set(Kind(s.cfg.Fault), s.target, time.Now())
-	s.log.Info("fault switched on", "fault", s.cfg.Fault, "target", s.target)
+	s.log.Info("fault enabled", "fault", s.cfg.Fault, "target", s.target)
 }
 
-// release sends the last telemetry and gives back what New took.
+// release flushes telemetry and frees the resources acquired by New.
 func (s *Shop) release() {
 	var flushing sync.WaitGroup
-	if s.cut != nil {
-		// Not the SDK's own deadline: it would leave its goroutines to their retries.
-		defer time.AfterFunc(flushLimit, s.cut).Stop()
-		defer s.cut()
+	if s.cancelExports != nil {
+		// Cancel the exports directly: a shutdown deadline would leak the SDK's retrying
+		// goroutines.
+		defer time.AfterFunc(flushTimeout, s.cancelExports).Stop()
+		defer s.cancelExports()
 	}
 	for _, svc := range s.services {
 		flushing.Go(func() {
 			if err := svc.shutdown(context.Background()); err != nil {
-				s.log.Warn("telemetry lost at the end", "service.name", svc.name, "error", err)
+				s.log.Warn("failed to flush telemetry on shutdown", "service.name", svc.name, "error", err)
 			}
 		})
 	}
 	flushing.Wait()
 	if s.conn != nil {
-		_ = s.conn.Close() // nothing is sent any more
+		_ = s.conn.Close() // all exports have finished
 	}
 	if s.net != nil {
 		s.net.close()
 	}
 	if s.control != nil {
-		_ = s.control.Close() // closed by its server, if that ran
+		_ = s.control.Close() // already closed if its server was started
 	}
 }

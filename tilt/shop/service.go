@@ -14,69 +14,68 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// callTimeout is how long a service waits for an answer.
+// callTimeout bounds calls between services.
 const callTimeout = 5 * time.Second
 
-// errAbsent says that what was asked for does not exist.
-var errAbsent = errors.New("no such product")
+var errNotFound = errors.New("no such product")
 
 // service is one running service of the shop.
 type service struct {
 	spec
 	*telemetry
-	log    *slog.Logger // its own, exported one
+	log    *slog.Logger // exports records over OTLP
 	pool   *pool
-	dice   *dice
-	faults *switchboard
+	rand   *random
+	faults *faultSet
 	queues map[string]*queue
 
-	instrumented *http.Client // its calls to other services
-	plain        *http.Client // transport of queries, which bring instrumentation of their own
+	httpClient *http.Client // for HTTP calls
+	dbClient   *http.Client // for database queries, which create their own spans
 
-	queried   metric.Float64Histogram // of the statements it sends
-	answered  metric.Float64Histogram // of the statements it answers
-	processed metric.Float64Histogram // of the messages it consumes
+	dbClientDuration metric.Float64Histogram
+	dbServerDuration metric.Float64Histogram
+	processDuration  metric.Float64Histogram
 }
 
-// neighbourhood is what all services of a shop share.
-type neighbourhood struct {
+// environment holds the dependencies shared by all services.
+type environment struct {
 	seed   uint64
 	net    *network
-	faults *switchboard
+	faults *faultSet
 	queues map[string]*queue
 }
 
-// newService starts the telemetry of a service, which must be shut down.
-func newService(sp spec, n neighbourhood, ex exporters) (*service, error) {
+// newService creates a service and starts its SDK. The caller must call shutdown.
+func newService(sp spec, env environment, ex exporters) (*service, error) {
 	s := &service{
-		spec: sp, dice: newDice(n.seed, sp.name), pool: newPool(sp.workers, sp.idle, time.Now()),
-		faults: n.faults, queues: n.queues,
+		spec: sp, rand: newRandom(env.seed, sp.name), pool: newPool(sp.workers, sp.idleUtilization, time.Now()),
+		faults: env.faults, queues: env.queues,
 	}
 	var err error
-	s.telemetry, err = newTelemetry(sp, s.dice, ex, func() bool { return !n.faults.hits(LostContext, sp.name) })
+	s.telemetry, err = newTelemetry(sp, s.rand, ex, func() bool { return !env.faults.affects(LostContext, sp.name) })
 	if err != nil {
 		return nil, err
 	}
 	s.log = s.logger()
-	s.plain = &http.Client{Transport: n.net}
-	s.instrumented = &http.Client{Transport: otelhttp.NewTransport(templated{n.net},
+	s.dbClient = &http.Client{Transport: env.net}
+	s.httpClient = &http.Client{Transport: otelhttp.NewTransport(urlTemplateTransport{env.net},
 		append(s.instrumentation(), otelhttp.WithSpanNameFormatter(func(_ string, r *http.Request) string { return patternOf(r.Context()) }))...)}
-	if err := s.measure(); err != nil {
-		return nil, fmt.Errorf("instruments of %s: %w", sp.name, err)
+	if err := s.registerMetrics(); err != nil {
+		return nil, fmt.Errorf("register metrics for %s: %w", sp.name, err)
 	}
 	return s, nil
 }
 
-// instrumentation keeps otelhttp away from the process-wide providers.
+// instrumentation makes otelhttp use the service's providers instead of the global ones.
 func (s *service) instrumentation() []otelhttp.Option {
 	return []otelhttp.Option{
 		otelhttp.WithTracerProvider(s.traces), otelhttp.WithMeterProvider(s.metrics), otelhttp.WithPropagators(s.propagator),
 	}
 }
 
-// perform does the steps of a job, unless the service refuses it because it is failing.
-func (s *service) perform(ctx context.Context, steps []step, j job) error {
-	if s.faults.hits(FailingService, s.name) && s.dice.chance(failingShare) {
+// runSteps executes a job, unless the failing-service fault aborts it.
+func (s *service) runSteps(ctx context.Context, steps []step, j job) error {
+	if s.faults.affects(FailingService, s.name) && s.rand.chance(failureRatio) {
 		return s.fail(ctx, j)
 	}
 	for _, st := range steps {
@@ -87,24 +86,25 @@ func (s *service) perform(ctx context.Context, steps []step, j job) error {
 	return nil
 }
 
-// compute holds a worker for a drawn time. A slow disk holds none: the core is free while it waits.
+// compute occupies a worker for a random duration. The slow-leaf delay models I/O, so it uses no
+// worker.
 func (s *service) compute(ctx context.Context, median time.Duration) error {
-	if s.faults.hits(SlowLeaf, s.name) {
-		if err := pause(ctx, s.dice.latency(slowBy)); err != nil {
+	if s.faults.affects(SlowLeaf, s.name) {
+		if err := sleep(ctx, s.rand.latency(slowLeafDelay)); err != nil {
 			return err
 		}
 	}
-	return s.pool.hold(ctx, s.dice.latency(median))
+	return s.pool.hold(ctx, s.rand.latency(median))
 }
 
-// internalError is what a failing service finds in itself.
+// internalError is the error injected by the failing-service fault.
 type internalError struct{ id string }
 
 func (e *internalError) Error() string {
 	return fmt.Sprintf("ledger entry %s: checksum mismatch", e.id)
 }
 
-// fail breaks the job off as a defect in the service itself would: with an exception on the span and an error in the log.
+// fail simulates an application bug: it records an exception on the span and logs an error.
 func (s *service) fail(ctx context.Context, j job) error {
 	err := &internalError{j.id}
 	span := trace.SpanFromContext(ctx)
@@ -114,22 +114,22 @@ func (s *service) fail(ctx context.Context, j job) error {
 	return err
 }
 
-// persist tries a call to another service: once with patience, or, in a retry storm, first several times with far too
-// little of it.
-func (s *service) persist(ctx context.Context, to string, try func(context.Context) error) error {
-	if s.faults.hits(RetryStorm, s.name) {
-		for range hastyTries {
-			err := within(ctx, hastyTimeout, try)
+// callWithRetries calls another service once with callTimeout. Under retry-storm, it first makes up
+// to stormAttempts attempts with stormTimeout.
+func (s *service) callWithRetries(ctx context.Context, to string, try func(context.Context) error) error {
+	if s.faults.affects(RetryStorm, s.name) {
+		for range stormAttempts {
+			err := withTimeout(ctx, stormTimeout, try)
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
-			s.log.WarnContext(ctx, "no answer from "+to+" after "+hastyTimeout.String()+", trying again", "service.peer.name", to)
+			s.log.WarnContext(ctx, "call to "+to+" timed out after "+stormTimeout.String()+", retrying", "service.peer.name", to)
 		}
 	}
-	return within(ctx, callTimeout, try)
+	return withTimeout(ctx, callTimeout, try)
 }
 
-func within(ctx context.Context, d time.Duration, try func(context.Context) error) error {
+func withTimeout(ctx context.Context, d time.Duration, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	return try(ctx)

@@ -13,40 +13,40 @@ import (
 	"google.golang.org/grpc"
 )
 
-// How long the end may take: for requests and messages under way, and then for the last telemetry.
+// Shutdown timeouts for in-flight work and for the final telemetry export.
 const (
-	drainLimit = 3 * time.Second
-	flushLimit = 3 * time.Second
+	drainTimeout = 3 * time.Second
+	flushTimeout = 3 * time.Second
 )
 
-// Shop is the demo shop. Make one with New; Run it once.
+// Shop is the demo application. Create it with New and call Run once.
 type Shop struct {
-	cfg      Config
-	target   string // of cfg.Fault
-	log      *slog.Logger
-	faults   *switchboard
-	queues   map[string]*queue
-	net      *network
-	control  net.Listener
-	conn     *grpc.ClientConn
-	services []*service
-	cut      context.CancelFunc // ends all exports
+	cfg           Config
+	target        string // resolved target of cfg.Fault
+	log           *slog.Logger
+	faults        *faultSet
+	queues        map[string]*queue
+	net           *network
+	control       net.Listener
+	conn          *grpc.ClientConn
+	services      []*service
+	cancelExports context.CancelFunc
 }
 
-// New validates the configuration, listens, and starts the SDKs of the services. Nothing answers or is sent before Run,
-// which also gives everything back. The endpoint need not be there.
+// New validates cfg, opens the listeners and starts each service's SDK. The caller must call Run,
+// which serves requests and releases these resources. The OTLP endpoint need not be reachable.
 func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("shop: %w", err)
 	}
-	s := &Shop{cfg: cfg, log: log, faults: newSwitchboard(), queues: newQueues()}
+	s := &Shop{cfg: cfg, log: log, faults: newFaultSet(), queues: newQueues()}
 	defer func() {
 		if err != nil {
 			s.release()
 		}
 	}()
 	if cfg.Fault != "" {
-		if s.target, err = resolve(Kind(cfg.Fault), cfg.FaultTarget); err != nil {
+		if s.target, err = resolveTarget(Kind(cfg.Fault), cfg.FaultTarget); err != nil {
 			return nil, fmt.Errorf("shop: %w", err)
 		}
 	}
@@ -59,16 +59,16 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if s.conn, err = dial(cfg.Endpoint); err != nil {
 		return nil, fmt.Errorf("shop: %w", err)
 	}
-	around := neighbourhood{seed: cfg.Seed, net: s.net, faults: s.faults, queues: s.queues}
-	end, cut := context.WithCancel(context.Background())
-	s.cut = cut
-	send := newSender(end, log, cfg.Endpoint)
+	env := environment{seed: cfg.Seed, net: s.net, faults: s.faults, queues: s.queues}
+	exportCtx, cancelExports := context.WithCancel(context.Background())
+	s.cancelExports = cancelExports
+	wrap := newExportWrapper(exportCtx, log, cfg.Endpoint)
 	for _, sp := range topology() {
-		ex, err := newExporters(context.Background(), s.conn, send)
+		ex, err := newExporters(context.Background(), s.conn, wrap)
 		if err != nil {
 			return nil, fmt.Errorf("shop: %s: %w", sp.name, err)
 		}
-		svc, err := newService(sp, around, ex)
+		svc, err := newService(sp, env, ex)
 		if err != nil {
 			return nil, fmt.Errorf("shop: %w", err)
 		}
@@ -77,31 +77,31 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	return s, nil
 }
 
-// ControlURL returns where faults are switched, for example "http://127.0.0.1:7070".
+// ControlURL returns the base URL of the fault injection API, such as "http://127.0.0.1:7070".
 func (s *Shop) ControlURL() string { return "http://" + s.control.Addr().String() }
 
-// Run opens the shop until ctx ends. Then it lets no more users in, finishes what is under way, sends the last telemetry,
-// and returns nil once everything has stopped. It returns an error when one of its servers fails.
+// Run generates traffic until ctx is done, then drains in-flight work, flushes telemetry and
+// returns nil. It returns an error if a server fails.
 func (s *Shop) Run(ctx context.Context) error {
 	defer s.release()
 	servers, ctx := errgroup.WithContext(ctx)
-	// hard ends what draining does not.
-	hard, abort := context.WithCancel(context.WithoutCancel(ctx))
+	// abortCtx cancels any work that remains after the drain timeout.
+	abortCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
-	context.AfterFunc(ctx, func() { time.AfterFunc(drainLimit, abort) })
+	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, abort) })
 
-	shut := s.serve(hard, servers)
-	drain := s.consume(hard)
-	users := &load{rate: s.cfg.Rate, dice: newDice(s.cfg.Seed, "users"), client: &http.Client{Transport: s.net}, log: s.log}
-	var open sync.WaitGroup
-	open.Go(func() { users.run(ctx, hard) })
-	open.Go(func() { s.saturate(ctx) })
-	open.Go(func() { s.breakLater(ctx) })
-	s.log.Info("shop open", "services", len(s.services), "rate", s.cfg.Rate, "server.address", s.cfg.Endpoint, "url.full", s.ControlURL())
+	shutdown := s.serve(abortCtx, servers)
+	drain := s.consume(abortCtx)
+	users := &loadGenerator{rate: s.cfg.Rate, rand: newRandom(s.cfg.Seed, "users"), client: &http.Client{Transport: s.net}, log: s.log}
+	var wg sync.WaitGroup
+	wg.Go(func() { users.run(ctx, abortCtx) })
+	wg.Go(func() { s.saturate(ctx) })
+	wg.Go(func() { s.injectConfiguredFault(ctx) })
+	s.log.Info("shop started", "services", len(s.services), "rate", s.cfg.Rate, "server.address", s.cfg.Endpoint, "url.full", s.ControlURL())
 
-	// Upstream first, so that every trace is whole: the users, the servers, then the queues they fill.
-	open.Wait()
-	shut()
+	// Stop the load, then the servers, then the queues, so that every trace is complete.
+	wg.Wait()
+	shutdown()
 	drain()
 	if err := servers.Wait(); err != nil {
 		return fmt.Errorf("shop: %w", err)

@@ -15,10 +15,10 @@ import (
 	traces "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-func TestACalmShopSendsWholeTraces(t *testing.T) {
-	r := visit(t, "", 25)
+func TestHealthyShopTelemetry(t *testing.T) {
+	r := runShop(t, "", 25)
 
-	t.Run("every service is seen under its own resource", func(t *testing.T) {
+	t.Run("each service has its own resource", func(t *testing.T) {
 		instances := map[string]string{}
 		for _, s := range r.spans {
 			require.Equal(t, "shop", s.resource["service.namespace"])
@@ -32,7 +32,7 @@ func TestACalmShopSendsWholeTraces(t *testing.T) {
 		require.Len(t, instances, len(topology()))
 	})
 
-	t.Run("every parent is there and of the same trace, and only users start one", func(t *testing.T) {
+	t.Run("traces are complete and start at the storefront", func(t *testing.T) {
 		byID := map[string]span{}
 		for _, s := range r.spans {
 			byID[s.id()] = s
@@ -51,7 +51,7 @@ func TestACalmShopSendsWholeTraces(t *testing.T) {
 		}
 	})
 
-	t.Run("an order goes through its services and on to the mail", func(t *testing.T) {
+	t.Run("checkout trace has the expected spans", func(t *testing.T) {
 		order := r.where(placesOrder)[0].trace()
 		var path []string
 		for _, s := range r.where(func(s span) bool { return s.trace() == order }) {
@@ -84,18 +84,18 @@ func TestACalmShopSendsWholeTraces(t *testing.T) {
 		}, path)
 	})
 
-	t.Run("consumers work after the request is over", func(t *testing.T) {
+	t.Run("consumers outlive the request", func(t *testing.T) {
 		ends := map[string]uint64{}
 		for _, s := range r.where(func(s span) bool { return s.service == storefront && s.isServer() }) {
 			ends[s.trace()] = s.EndTimeUnixNano
 		}
 		sent := r.where(func(s span) bool { return s.service == "mailer" })
 		late := r.where(func(s span) bool { return s.service == "mailer" && s.EndTimeUnixNano > ends[s.trace()] })
-		// Not all: a machine with other work may hold the answer up.
-		require.Greater(t, share(late, sent), 0.5)
+		// On a loaded machine, some responses finish after the consumer.
+		require.Greater(t, fraction(late, sent), 0.5)
 	})
 
-	t.Run("spans keep the semantic conventions", func(t *testing.T) {
+	t.Run("spans follow semantic conventions", func(t *testing.T) {
 		want := map[string][]string{
 			"storefront server": {"http.request.method", "url.path", "url.scheme", "http.response.status_code", "server.address", "http.route"},
 			"storefront client": {"http.request.method", "url.full", "url.template", "http.response.status_code", "server.address"},
@@ -113,29 +113,29 @@ func TestACalmShopSendsWholeTraces(t *testing.T) {
 		}
 	})
 
-	t.Run("nothing fails", func(t *testing.T) {
+	t.Run("no spans fail", func(t *testing.T) {
 		require.Empty(t, r.where(span.failed))
 	})
 
-	t.Run("logs carry the trace they belong to", func(t *testing.T) {
+	t.Run("logs have trace context", func(t *testing.T) {
 		known := map[string]bool{}
 		for _, s := range r.spans {
 			known[s.service+s.id()] = true
 		}
-		speakers := map[string]bool{}
+		loggingServices := map[string]bool{}
 		for _, l := range r.logs {
 			require.True(t, known[l.service+hexOf(l.SpanId)], l.Body.String())
-			require.NotContains(t, l.Body.GetStringValue(), "{", "placeholder left open")
-			speakers[l.service] = true
+			require.NotContains(t, l.Body.GetStringValue(), "{", "unexpanded placeholder")
+			loggingServices[l.service] = true
 		}
-		require.Len(t, speakers, len(topology()), "every service logs")
+		require.Len(t, loggingServices, len(topology()), "every service logs")
 	})
 
-	t.Run("every service tells how busy it is, and how long requests took", func(t *testing.T) {
+	t.Run("services report CPU and duration metrics", func(t *testing.T) {
 		for _, sp := range topology() {
 			cpu := r.metrics[sp.name]["process.cpu.utilization"].GetGauge().GetDataPoints()
 			require.Len(t, cpu, 1, sp.name)
-			require.GreaterOrEqual(t, cpu[0].GetAsDouble(), sp.idle)
+			require.GreaterOrEqual(t, cpu[0].GetAsDouble(), sp.idleUtilization)
 			require.LessOrEqual(t, cpu[0].GetAsDouble(), maxUtilization)
 			switch {
 			case sp.database != nil:
@@ -149,35 +149,35 @@ func TestACalmShopSendsWholeTraces(t *testing.T) {
 		}
 	})
 
-	t.Run("no message is lost at the end", func(t *testing.T) {
+	t.Run("shutdown drains the queues", func(t *testing.T) {
 		sent := len(r.where(func(s span) bool { return s.Kind == traces.Span_SPAN_KIND_PRODUCER }))
 		taken := len(r.where(func(s span) bool { return s.Kind == traces.Span_SPAN_KIND_CONSUMER }))
 		require.Equal(t, sent, taken)
 	})
 }
 
-func TestTheShopGoesOnWhileNobodyListens(t *testing.T) {
+func TestExportsAfterEndpointBecomesAvailable(t *testing.T) {
 	address := unusedAddress(t)
-	s, stop := start(t, quickly(address, ""))
-	require.Equal(t, http.StatusOK, ask(t, http.MethodGet, s.ControlURL()+"/healthz"))
+	s, stop := start(t, testConfig(address, ""))
+	require.Equal(t, http.StatusOK, requestStatus(t, http.MethodGet, s.ControlURL()+"/healthz"))
 
 	r := listen(t, address)
 	r.wait(t, func(r *receiver) bool { return len(r.where(placesOrder)) > 0 })
 	stop()
 }
 
-// That no retry of an export is left behind is goleak's to find.
-func TestTheShopClosesWhileNobodyListens(t *testing.T) {
-	s, stop := start(t, quickly(unusedAddress(t), ""))
-	require.Equal(t, http.StatusOK, ask(t, http.MethodGet, s.ControlURL()+"/healthz"))
+// goleak verifies that no export retries outlive the shop.
+func TestShutdownWithUnreachableEndpoint(t *testing.T) {
+	s, stop := start(t, testConfig(unusedAddress(t), ""))
+	require.Equal(t, http.StatusOK, requestStatus(t, http.MethodGet, s.ControlURL()+"/healthz"))
 	stop()
 }
 
-func TestAControlAddressInUseIsReported(t *testing.T) {
+func TestControlAddressInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
-	cfg := quickly("127.0.0.1:1", "")
+	cfg := testConfig("127.0.0.1:1", "")
 	cfg.ControlAddress = l.Addr().String()
 	_, err = New(cfg, slog.New(slog.DiscardHandler))
 	require.ErrorContains(t, err, "shop: control-address")

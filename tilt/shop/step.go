@@ -7,51 +7,50 @@ import (
 	"time"
 )
 
-// step is one thing a service does on behalf of a request, query or message. Steps run in order and the first error ends
-// the job.
+// step is one action in handling a job. Steps run in order until one fails.
 type step interface {
 	do(ctx context.Context, s *service, j job) error
 }
 
-// job is what a request, query or message is about.
+// job identifies the product or order that a request, query or message refers to.
 type job struct {
 	id string
 }
 
-// work computes: it waits for a worker of the service, then holds it for a drawn time.
+// work simulates CPU time by occupying a worker for a random duration.
 type work struct{ median time.Duration }
 
-// call sends an HTTP request to another service and fails with it. The job's id fills the pattern's {id}.
+// call sends an HTTP request to another service and propagates its error.
 type call struct{ to, pattern string }
 
-// query sends a statement to a database service, which finds it by its summary ("SELECT stock").
+// query sends a statement, identified by its summary ("SELECT stock"), to a database service.
 type query struct{ to, summary string }
 
-// outside sends a request to a host that nobody instruments. The host is simulated: it takes its time and answers 200.
-type outside struct {
+// externalCall simulates a successful request to an uninstrumented host.
+type externalCall struct {
 	host, pattern string
 	median        time.Duration
 }
 
-// publish hands the job to whoever consumes the queue and does not wait for it.
+// publish enqueues the job without waiting for a consumer.
 type publish struct{ queue string }
 
-// together runs its steps at the same time and fails with the first error, after all have ended.
-type together []step
+// parallel runs steps concurrently, waits for all of them and returns the first error.
+type parallel []step
 
-// absent finds, in the given share of jobs, that there is no such thing: the user hears 404, nothing is broken.
-type absent struct{ share float64 }
+// notFound ends the job with HTTP 404 with the given probability.
+type notFound struct{ probability float64 }
 
-// say logs in the given share of jobs. Placeholders of the text are filled in as fill explains.
-type say struct {
-	level slog.Level
-	share float64
-	text  string
+// emitLog writes a log record with the given probability. See expandTemplate for placeholders.
+type emitLog struct {
+	level       slog.Level
+	probability float64
+	text        string
 }
 
 func (w work) do(ctx context.Context, s *service, _ job) error { return s.compute(ctx, w.median) }
 
-func (t together) do(ctx context.Context, s *service, j job) error {
+func (t parallel) do(ctx context.Context, s *service, j job) error {
 	errs := make([]error, len(t))
 	var wg sync.WaitGroup
 	for i, st := range t {
@@ -66,32 +65,32 @@ func (t together) do(ctx context.Context, s *service, j job) error {
 	return nil
 }
 
-func (a absent) do(_ context.Context, s *service, _ job) error {
-	if s.dice.chance(a.share) {
-		return errAbsent
+func (a notFound) do(_ context.Context, s *service, _ job) error {
+	if s.rand.chance(a.probability) {
+		return errNotFound
 	}
 	return nil
 }
 
-func (l say) do(ctx context.Context, s *service, j job) error {
-	if s.dice.chance(l.share) {
-		text, attrs := fill(l.text, j, s.dice)
+func (l emitLog) do(ctx context.Context, s *service, j job) error {
+	if s.rand.chance(l.probability) {
+		text, attrs := expandTemplate(l.text, j, s.rand)
 		s.log.LogAttrs(ctx, l.level, text, attrs...)
 	}
 	return nil
 }
 
-// calls reports whether the steps reach another service in a way that fits.
-func calls(steps []step, fits func(step) bool) bool {
+// containsStep reports whether any step matches, including steps nested in parallel.
+func containsStep(steps []step, match func(step) bool) bool {
 	for _, st := range steps {
-		if t, ok := st.(together); ok && calls(t, fits) || fits(st) {
+		if t, ok := st.(parallel); ok && containsStep(t, match) || match(st) {
 			return true
 		}
 	}
 	return false
 }
 
-// steps returns all that the service may do, whatever the occasion.
+// steps returns the steps of all routes, statements and subscriptions.
 func (sp spec) steps() []step {
 	var all []step
 	for _, r := range sp.routes {

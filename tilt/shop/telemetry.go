@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// How often a service sends what it has, and the name under which its own instrumentation does so.
+// Export intervals and the instrumentation scope name.
 const (
 	batchDelay     = time.Second
 	metricInterval = 5 * time.Second
@@ -37,15 +37,15 @@ type telemetry struct {
 	propagator propagation.TextMapPropagator
 }
 
-// newTelemetry starts the SDK of a service on the given exporters; shutdown must be called. outgoing decides, at each
-// outgoing call, whether trace context goes with it.
-func newTelemetry(sp spec, d *dice, ex exporters, outgoing func() bool) (*telemetry, error) {
+// newTelemetry starts a service's SDK. The caller must call shutdown. Outgoing calls carry trace
+// context only while shouldInject returns true.
+func newTelemetry(sp spec, d *random, ex exporters, shouldInject func() bool) (*telemetry, error) {
 	res, err := resource.New(context.Background(), resource.WithTelemetrySDK(), resource.WithSchemaURL(semconv.SchemaURL),
 		resource.WithAttributes(
 			semconv.ServiceName(sp.name),
 			semconv.ServiceVersion(sp.version),
 			semconv.ServiceNamespace("shop"),
-			semconv.ServiceInstanceID(fmt.Sprintf("%s-%08x", sp.name, d.below(1<<32))),
+			semconv.ServiceInstanceID(fmt.Sprintf("%s-%08x", sp.name, d.intN(1<<32))),
 			semconv.DeploymentEnvironmentNameKey.String("demo"),
 		))
 	if err != nil {
@@ -58,19 +58,19 @@ func newTelemetry(sp spec, d *dice, ex exporters, outgoing func() bool) (*teleme
 			sdkmetric.WithReader(sdkmetric.NewPeriodicReader(ex.metrics, sdkmetric.WithInterval(metricInterval)))),
 		logs: sdklog.NewLoggerProvider(sdklog.WithResource(res),
 			sdklog.WithProcessor(sdklog.NewBatchProcessor(ex.logs, sdklog.WithExportInterval(batchDelay), sdklog.WithMaxQueueSize(8192)))),
-		propagator: leaky{propagation.TraceContext{}, outgoing},
+		propagator: conditionalPropagator{propagation.TraceContext{}, shouldInject},
 	}
 	t.tracer = t.traces.Tracer(scope)
 	t.meter = t.metrics.Meter(scope)
 	return t, nil
 }
 
-// logger returns the logger whose records are exported, with the trace context of the ctx they are logged under.
+// logger returns a logger that exports records over OTLP with their trace context.
 func (t *telemetry) logger() *slog.Logger {
 	return slog.New(otelslog.NewHandler(scope, otelslog.WithLoggerProvider(t.logs)))
 }
 
-// shutdown sends what is left and stops the SDK. It waits for both, or until ctx ends.
+// shutdown flushes and stops the SDK. It blocks until that completes or ctx is done.
 func (t *telemetry) shutdown(ctx context.Context) error {
 	var g errgroup.Group
 	var errs [3]error
@@ -81,14 +81,14 @@ func (t *telemetry) shutdown(ctx context.Context) error {
 	return errors.Join(errs[:]...)
 }
 
-// leaky is a propagator that loses the context of outgoing calls while keep says no.
-type leaky struct {
+// conditionalPropagator injects trace context only while shouldInject returns true.
+type conditionalPropagator struct {
 	propagation.TextMapPropagator
-	keep func() bool
+	shouldInject func() bool
 }
 
-func (l leaky) Inject(ctx context.Context, carrier propagation.TextMapCarrier) {
-	if l.keep() {
+func (l conditionalPropagator) Inject(ctx context.Context, carrier propagation.TextMapCarrier) {
+	if l.shouldInject() {
 		l.TextMapPropagator.Inject(ctx, carrier)
 	}
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheSameSeedDrawsTheSame(t *testing.T) {
-	a, b, other := newDice(7, "cart"), newDice(7, "cart"), newDice(7, "stock")
+func TestRandomIsDeterministic(t *testing.T) {
+	a, b, other := newRandom(7, "cart"), newRandom(7, "cart"), newRandom(7, "stock")
 	var same, different []time.Duration
 	for range 20 {
 		l := a.latency(time.Second)
 		require.Equal(t, l, b.latency(time.Second))
 		same, different = append(same, l), append(different, other.latency(time.Second))
 	}
-	require.NotEqual(t, same, different, "each service has a stream of its own")
+	require.NotEqual(t, same, different, "services must have independent streams")
 }
 
-func TestLatenciesHaveTheirMedianAndALongerTailAboveIt(t *testing.T) {
-	d := newDice(1, "any")
+func TestLatencyDistribution(t *testing.T) {
+	d := newRandom(1, "any")
 	draws := make([]time.Duration, 20_000)
 	for i := range draws {
 		draws[i] = d.latency(time.Second)
@@ -31,34 +31,34 @@ func TestLatenciesHaveTheirMedianAndALongerTailAboveIt(t *testing.T) {
 	require.LessOrEqual(t, draws[len(draws)-1], 8*time.Second)
 }
 
-func TestUsersComeAtTheRateAskedFor(t *testing.T) {
-	d := newDice(1, "users")
+func TestInterarrivalMatchesRate(t *testing.T) {
+	d := newRandom(1, "users")
 	var sum time.Duration
 	for range 20_000 {
-		sum += d.gap(20)
+		sum += d.interarrival(20)
 	}
 	require.InEpsilon(t, 20_000/20.0, sum.Seconds(), 0.03)
 }
 
-func TestJourneysAreTakenByTheirShare(t *testing.T) {
+func TestScenarioDistribution(t *testing.T) {
 	total := 0.0
-	for _, j := range journeys() {
-		total += j.share
+	for _, j := range scenarios() {
+		total += j.probability
 	}
 	require.InDelta(t, 1, total, 1e-9)
 
-	l := &load{dice: newDice(1, "users")}
+	l := &loadGenerator{rand: newRandom(1, "users")}
 	taken := map[string]int{}
 	for range 20_000 {
 		taken[l.choose().pattern]++
 	}
-	for _, j := range journeys() {
-		require.InEpsilon(t, j.share, float64(taken[j.pattern])/20_000, 0.05, j.pattern)
+	for _, j := range scenarios() {
+		require.InEpsilon(t, j.probability, float64(taken[j.pattern])/20_000, 0.05, j.pattern)
 	}
 }
 
-func TestPlaceholdersOfALogTextBecomeValuesAndAttributes(t *testing.T) {
-	text, attrs := fill("order {id} of {user}", job{id: "o-1"}, newDice(1, "any"))
+func TestExpandTemplate(t *testing.T) {
+	text, attrs := expandTemplate("order {id} of {user}", job{id: "o-1"}, newRandom(1, "any"))
 	require.Regexp(t, `^order o-1 of user-\d{5}$`, text)
 	require.Len(t, attrs, 2)
 	require.Equal(t, "shop.id", attrs[0].Key)

@@ -10,8 +10,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// do leaves a client span and nothing else: what the host did with the request nobody will know.
-func (o outside) do(ctx context.Context, s *service, _ job) error {
+// do emits only a client span, because the external host is not instrumented.
+func (o externalCall) do(ctx context.Context, s *service, _ job) error {
 	method, path, _ := strings.Cut(o.pattern, " ")
 	ctx, span := s.tracer.Start(ctx, o.pattern, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
 		semconv.HTTPRequestMethodKey.String(method),
@@ -19,12 +19,13 @@ func (o outside) do(ctx context.Context, s *service, _ job) error {
 		semconv.URLTemplate(path),
 		semconv.ServerAddress(o.host),
 		semconv.ServerPort(443),
-		// Since 1.39 service.peer.name; most backends still look for the old name.
+		// Semantic conventions 1.39 renamed this to service.peer.name, but most backends still use
+		// it.
 		attribute.String("peer.service", o.host),
 		semconv.ServicePeerName(o.host),
 	))
 	defer span.End()
-	if err := pause(ctx, s.dice.latency(o.median)); err != nil {
+	if err := sleep(ctx, s.rand.latency(o.median)); err != nil {
 		span.SetAttributes(semconv.ErrorType(err))
 		return err
 	}
