@@ -1,17 +1,24 @@
-// Package web holds the page of Triflow as it is embedded in the binary.
+// Package web embeds the Triflow web UI.
 //
-// The page is written in TypeScript under src/ and built into dist/, which is not committed. Only a build with the tag
-// web embeds it, so that the rest of Triflow builds with Go alone; Files tells the two apart.
+// The TypeScript sources in src/ are built into dist/, which is not committed. The UI is embedded
+// only with the web build tag, so the rest of Triflow builds without Node.js.
 //
-// In this folder, after `npm ci`: `npm run dev` serves the page with calls passed on to a Triflow at 127.0.0.1:8080 (or
-// TRIFLOW_URL), `npm run build` makes dist/, `npm test` tests src/model, `npm run e2e:mock` drives the built page in a
-// browser (/usr/bin/chromium, or CHROMIUM) against a stand-in for the gateway, and `npm run e2e` drives the page that
-// TRIFLOW_URL serves: it waits up to 120 s for an incident, opens its example trace and approves its plan. `npm run
-// e2e:arrival` does so for what arrives: its first test wants a Triflow that nobody has sent anything to, the others the
-// demo shop's telemetry.
+// After "npm ci", these commands are available in this directory:
 //
-// Every path of the page that is not a file (/traces/<id>, /incidents/<id>, …) is to be answered with index.html. The
-// page needs no more than this policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self';
-// connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'. Files under assets/ have the hash of
-// their content in their name and may be cached for ever; everything else must be revalidated.
+//	npm run dev          start a dev server that proxies to TRIFLOW_URL (default 127.0.0.1:8080)
+//	npm run build        build dist/
+//	npm test             run the unit tests
+//	npm run e2e:mock     run browser tests against a mock gateway
+//	npm run e2e          wait up to 120 s for an incident at TRIFLOW_URL and approve its plan
+//	npm run e2e:arrival  test the Ingestion page at TRIFLOW_URL; the first test needs an empty
+//	                     instance and the others need telemetry from the demo shop
+//
+// Browser tests use /usr/bin/chromium unless CHROMIUM is set.
+//
+// The server must respond to client-side routes such as /traces/<id> with index.html. Files in
+// assets/ have content-hashed names and are immutable; all others must be revalidated. The UI works
+// under this Content Security Policy:
+//
+//	default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self';
+//	base-uri 'none'; form-action 'self'; frame-ancestors 'none'
 package web

@@ -10,11 +10,11 @@ import (
 //go:embed all:dist
 var dist embed.FS
 
-// Files gives the built page, with index.html at its root, and true: this binary carries it.
+// Files returns the web UI, with index.html at its root, and reports whether it is embedded.
 func Files() (fs.FS, bool) {
 	files, err := fs.Sub(dist, "dist")
 	if err != nil {
-		return nil, false // only for an invalid name, and this one is constant
+		return nil, false // unreachable: "dist" is a valid path
 	}
 	return files, true
 }

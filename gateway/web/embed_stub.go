@@ -4,8 +4,8 @@ package web
 
 import "io/fs"
 
-// Files gives nil and false: this binary was built without the page. Run `npm run build` in this folder, then build
-// with -tags web.
+// Files returns nil and false because the web UI is not embedded. To embed it, run "npm run build"
+// in this directory and build with -tags web.
 func Files() (fs.FS, bool) {
 	return nil, false
 }

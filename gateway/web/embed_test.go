@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestABinaryWithoutThePageSaysSo(t *testing.T) {
+func TestFilesWithoutWebTag(t *testing.T) {
 	files, ok := Files()
 	require.False(t, ok)
 	require.Nil(t, files)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestABinaryWithThePageHoldsItsIndexAtTheRoot(t *testing.T) {
+func TestFilesContainIndex(t *testing.T) {
 	files, ok := Files()
 	require.True(t, ok)
 	index, err := fs.ReadFile(files, "index.html")
@@ -17,7 +17,7 @@ func TestABinaryWithThePageHoldsItsIndexAtTheRoot(t *testing.T) {
 	require.Contains(t, string(index), `<div id="app">`)
 }
 
-func TestThePageNeedsNoInlineScriptOrStyle(t *testing.T) {
+func TestIndexHasNoInlineScriptOrStyle(t *testing.T) {
 	files, _ := Files()
 	index, err := fs.ReadFile(files, "index.html")
 	require.NoError(t, err)

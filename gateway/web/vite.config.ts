@@ -1,13 +1,13 @@
 import { defineConfig } from "vite";
 
-// The page is served by the gateway from the same origin; in development vite passes calls on to a running Triflow.
+// The UI expects the API on its own origin, so the dev server proxies to a running Triflow.
 const triflow = process.env.TRIFLOW_URL ?? "http://127.0.0.1:8080";
 
 export default defineConfig({
   oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
   build: {
     target: "es2022",
-    // No inlined assets: the content security policy allows nothing but files of this origin.
+    // The Content Security Policy allows only same-origin files, so do not inline assets.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     reportCompressedSize: true,

@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config";
 
-// One browser at a time, and time for an incident to appear.
+// Run one browser at a time. The timeout allows for incident detection in the live tests.
 export default defineConfig({
   test: {
     include: ["e2e/*.test.ts"],

@@ -29,9 +29,9 @@ func TestANewcomerSendsByThePageAndFindsWhatWasRefused(t *testing.T) {
 	needed(t, "curl")
 	ports := freePorts(t, 2)
 	s := startAll(t, folder(t, "data"), "--ingestion-grpc", "127.0.0.1:"+ports[0], "--ingestion-http", "127.0.0.1:"+ports[1])
-	b.run(s, "e2e:arrival", "-t", "newcomer")
+	b.run(s, "e2e:arrival", "-t", "getting started")
 	startShop(t, s)
-	b.run(s, "e2e:arrival", "-t", "refused|data flow")
+	b.run(s, "e2e:arrival", "-t", "rejected|data flow")
 }
 
 // browser runs tests of the page in a real browser.

@@ -42,7 +42,7 @@ type shop struct {
 func startShop(t *testing.T, s *system) *shop {
 	t.Helper()
 	p := start(t, "shop", "--endpoint", s.otlp, "--control-address", "127.0.0.1:0")
-	return &shop{t: t, control: p.match(`shop open.*url.full=(\S+)`)[0]}
+	return &shop{t: t, control: p.match(`shop started.*url.full=(\S+)`)[0]}
 }
 
 // breakWith switches a fault on and gives the service that it befalls.

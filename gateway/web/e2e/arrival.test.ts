@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => browser?.close());
 
 test("getting started: the sample command sends a span", async () => {
-  const { page, faults } = await openPage(browser, new URL(url!).origin);
+  const { page, errors } = await openPage(browser, new URL(url!).origin);
   await page.goto("/ingestion");
   await page.getByText("No telemetry received yet").waitFor();
   const commands = page.locator(".commands pre");
@@ -27,11 +27,11 @@ test("getting started: the sample command sends a span", async () => {
     .getByRole("table", { name: "Senders" })
     .getByRole("row", { name: /my-service traces.* none / })
     .waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("shows the path, reason and payload of a rejected span", async () => {
-  const { page, faults } = await openPage(browser, new URL(url!).origin);
+  const { page, errors } = await openPage(browser, new URL(url!).origin);
   await sendFaultySpan("billing", "acme");
   await page.goto("/ingestion");
   const senders = page.getByRole("table", { name: "Senders" });
@@ -56,29 +56,29 @@ test("shows the path, reason and payload of a rejected span", async () => {
   await page.getByRole("row", { name: /acme.*1 span_id/ }).waitFor();
   await page.goto("/ingestion?view=destinations");
   await page.getByRole("row", { name: /assembly Spans/ }).waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("data flow connects producers to their destination", async () => {
-  const { page, faults } = await openPage(browser, new URL(url!).origin);
+  const { page, errors } = await openPage(browser, new URL(url!).origin);
   await page.goto("/ingestion?view=flow");
   await page.getByRole("link", { name: /^storefront, producer/ }).waitFor();
   await page.getByRole("link", { name: /^assembly, / }).focus();
-  const lit = page.locator(".flow-box.is-lit");
-  await lit.filter({ hasText: "storefront" }).waitFor();
-  await lit.filter({ hasText: "assembly" }).waitFor();
-  expect(await lit.filter({ hasText: /^logs/ }).count()).toBe(0);
+  const highlighted = page.locator(".flow-box.is-highlighted");
+  await highlighted.filter({ hasText: "storefront" }).waitFor();
+  await highlighted.filter({ hasText: "assembly" }).waitFor();
+  expect(await highlighted.filter({ hasText: /^logs/ }).count()).toBe(0);
   await page
     .getByRole("table", { name: "Edges" })
     .getByRole("row", { name: /storefront → traces/ })
     .waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 /** Sends one valid span and one whose ID is too short. */
 async function sendFaultySpan(service: string, tenant: string): Promise<void> {
   const settings = await (await fetch(`${url}/api/v1/config`)).json();
-  const door = settings.settings.find((s: { name: string }) => s.name === "ingestion-http").value;
+  const address = settings.settings.find((s: { name: string }) => s.name === "ingestion-http").value;
   const now = BigInt(Date.now()) * 1_000_000n;
   const span = (name: string, spanId: string) => ({
     name,
@@ -89,10 +89,10 @@ async function sendFaultySpan(service: string, tenant: string): Promise<void> {
   });
   const resource = { attributes: [{ key: "service.name", value: { stringValue: service } }] };
   const spans = [span("GET /good", "b7ad6b7169203331"), span("GET /faulty", "b7ad")];
-  const answer = await fetch(`http://${door}/v1/traces`, {
+  const response = await fetch(`http://${address}/v1/traces`, {
     method: "POST",
     headers: { "Content-Type": "application/json", "X-Scope-OrgID": tenant },
     body: JSON.stringify({ resourceSpans: [{ resource, scopeSpans: [{ spans }] }] }),
   });
-  expect(await answer.json()).toMatchObject({ partialSuccess: { rejectedSpans: "1" } });
+  expect(await response.json()).toMatchObject({ partialSuccess: { rejectedSpans: "1" } });
 }

@@ -10,29 +10,33 @@ export function startBrowser(): Promise<Browser> {
   });
 }
 
-export interface Watched {
+export interface MonitoredPage {
   page: Page;
   /** Script errors, CSP violations and cross-origin requests. */
-  faults: string[];
+  errors: string[];
 }
 
 /** Opens a blank page and collects its errors. */
-export async function openPage(browser: Browser, url: string, theme: "light" | "dark" = "light"): Promise<Watched> {
+export async function openPage(
+  browser: Browser,
+  url: string,
+  theme: "light" | "dark" = "light",
+): Promise<MonitoredPage> {
   const context = await browser.newContext({
     viewport: { width: 1400, height: 900 },
     colorScheme: theme,
     baseURL: url,
   });
   const page = await context.newPage();
-  const faults: string[] = [];
-  page.on("pageerror", (e) => faults.push(String(e)));
+  const errors: string[] = [];
+  page.on("pageerror", (e) => errors.push(String(e)));
   page.on("console", (m) => {
-    if (m.type() === "error" && !m.text().startsWith("Failed to load resource")) faults.push(m.text());
+    if (m.type() === "error" && !m.text().startsWith("Failed to load resource")) errors.push(m.text());
   });
   page.on("request", (r) => {
-    if (!r.url().startsWith(url) && !r.url().startsWith("data:")) faults.push(`request to ${r.url()}`);
+    if (!r.url().startsWith(url) && !r.url().startsWith("data:")) errors.push(`request to ${r.url()}`);
   });
-  return { page, faults };
+  return { page, errors };
 }
 
 /** Checks the current page against WCAG 2 A and AA and axe's best practices. */

@@ -3,9 +3,9 @@
 import { create } from "@bufbuild/protobuf";
 import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
 import { duration, timestamp } from "../src/model/time";
-import { arrivals } from "./arrivals";
-import { policies } from "./policies";
-import type { Answers } from "./server";
+import { ingestionHandlers } from "./ingestion-fixtures";
+import { samplingHandlers } from "./sampling-fixtures";
+import type { Handlers } from "./server";
 
 const start = Date.parse("2026-01-02T10:00:00Z");
 const at = (seconds: number) => timestamp(start + seconds * 1000);
@@ -117,7 +117,7 @@ function span(id: number, parent: number, name: string, from: number, to: number
   };
 }
 
-const under = (service: string, ...spans: ReturnType<typeof span>[]) => ({
+const resourceSpans = (service: string, ...spans: ReturnType<typeof span>[]) => ({
   resource: { attributes: [text("service.name", service)] },
   scopeSpans: [{ scope: { name: "shop" }, spans }],
 });
@@ -151,7 +151,7 @@ const record = {
 };
 
 /** Serves a plan that succeeds as soon as it is approved. */
-function plans(): Answers {
+function plans(): Handlers {
   let by = "";
   const plan = () => ({
     id: "r1",
@@ -193,11 +193,11 @@ function plans(): Answers {
 }
 
 /** Returns handlers for all services, with fresh state. */
-export function shop(): Answers {
+export function shopHandlers(): Handlers {
   return {
     ...plans(),
-    ...arrivals(),
-    ...policies(traceId),
+    ...ingestionHandlers(),
+    ...samplingHandlers(traceId),
     "AssemblyService/ListServices": () => ({ services }),
     "AssemblyService/GetService": () => ({
       service: services[0],
@@ -287,9 +287,9 @@ export function shop(): Answers {
     "AssemblyService/GetTrace": () => ({
       summary,
       resourceSpans: [
-        under("frontend", span(1, 0, "GET /cart", 0, 120)),
-        under("cart", span(2, 1, "cart.Get", 10, 110)),
-        under("cart-db", span(3, 2, "SELECT cart", 20, 100, true)),
+        resourceSpans("frontend", span(1, 0, "GET /cart", 0, 120)),
+        resourceSpans("cart", span(2, 1, "cart.Get", 10, 110)),
+        resourceSpans("cart-db", span(3, 2, "SELECT cart", 20, 100, true)),
       ],
       spanNotes: [{ place: 2 }, { place: 1, parent: 0 }, { place: 1, parent: 1 }],
       findings: [{ kind: 4, spanId: "03".repeat(8), detail: "Host clock is 2 ms behind." }],
@@ -392,7 +392,12 @@ export function shop(): Answers {
     }),
     "ConfigService/GetConfig": () => ({
       settings: [
-        { name: "assembly-trace-idle-timeout", value: "2s", default: "2s", help: "Idle time before a trace is flushed." },
+        {
+          name: "assembly-trace-idle-timeout",
+          value: "2s",
+          default: "2s",
+          help: "Idle time before a trace is flushed.",
+        },
       ],
     }),
   };

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openPage, startBrowser } from "./browser";
-import { handleIncident } from "./flow";
+import { handleIncident } from "./incident-workflow";
 
 const url = process.env.TRIFLOW_URL;
 let browser: Browser;
@@ -17,13 +17,13 @@ beforeAll(async () => {
 afterAll(() => browser?.close());
 
 test("investigates an incident and approves its plan", async () => {
-  const { page, faults } = await openPage(browser, new URL(url!).origin);
+  const { page, errors } = await openPage(browser, new URL(url!).origin);
   try {
     await handleIncident(page, 120_000);
-  } catch (thrown) {
+  } catch (caught) {
     const shot = join(await mkdtemp(join(tmpdir(), "triflow-")), "page.png");
     await page.screenshot({ path: shot, fullPage: true });
-    throw new Error(`failed at ${page.url()}, screenshot: ${shot}`, { cause: thrown });
+    throw new Error(`failed at ${page.url()}, screenshot: ${shot}`, { cause: caught });
   }
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });

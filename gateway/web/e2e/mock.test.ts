@@ -1,11 +1,11 @@
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { AggregateLogsRequest, SearchLogsRequest } from "../src/gen/triflow/logs/v1/logs_pb";
-import { senders } from "./arrivals";
 import { expectAccessible, openPage, startBrowser } from "./browser";
-import { shop, traceId } from "./fixtures";
-import { handleIncident } from "./flow";
-import { type Answers, type Mock, Refusal, startMock } from "./server";
+import { shopHandlers, traceId } from "./fixtures";
+import { handleIncident } from "./incident-workflow";
+import { senders } from "./ingestion-fixtures";
+import { type Handlers, type Mock, RpcError, startMock } from "./server";
 
 const paths = [
   "/",
@@ -47,19 +47,19 @@ afterAll(async () => {
 test.each(["light", "dark"] as const)(
   "all views are accessible and comply with the CSP in the %s theme",
   async (theme) => {
-    mock.answers = shop();
-    const { page, faults } = await openPage(browser, mock.url, theme);
+    mock.handlers = shopHandlers();
+    const { page, errors } = await openPage(browser, mock.url, theme);
     for (const path of paths) {
       await page.goto(path);
       await page.waitForFunction(() => !document.querySelector(".loading"));
-      await expectAccessible(page).catch((thrown) => faults.push(`${path}: ${(thrown as Error).message}`));
+      await expectAccessible(page).catch((caught) => errors.push(`${path}: ${(caught as Error).message}`));
     }
-    expect(faults).toEqual([]);
+    expect(errors).toEqual([]);
   },
 );
 
 test("views do not overflow narrow screens", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.setViewportSize({ width: 400, height: 800 });
   for (const path of paths.filter((p) => /^\/(ingestion|sampling|traces)/.test(p))) {
@@ -73,20 +73,20 @@ test("views do not overflow narrow screens", async () => {
 });
 
 test("all views render without data", async () => {
-  mock.answers = {};
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = {};
+  const { page, errors } = await openPage(browser, mock.url);
   for (const path of paths.filter((p) => !/^\/(incidents|remediations)\/./.test(p))) {
     await page.goto(path);
     await page.getByRole("heading", { level: 1 }).waitFor();
     await page.waitForFunction(() => !document.querySelector(".loading"));
   }
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("shows errors and recovers on retry", async () => {
-  mock.answers = {
+  mock.handlers = {
     "*": () => {
-      throw new Refusal("unavailable", "no leader yet");
+      throw new RpcError("unavailable", "no leader yet");
     },
   };
   const { page } = await openPage(browser, mock.url);
@@ -96,20 +96,20 @@ test("shows errors and recovers on retry", async () => {
   }
   await page.goto("/system");
   await page.getByRole("alert").first().waitFor();
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   await page.getByRole("button", { name: "Retry" }).first().click();
   await page.getByText("Balanced").waitFor();
 });
 
 test("investigates an incident and approves its plan", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await handleIncident(page, 10_000);
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("compares search results with a baseline", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces?status=error");
   await page.getByRole("link", { name: "Comparison" }).click();
@@ -136,13 +136,13 @@ test("compares search results with a baseline", async () => {
 });
 
 test("compares two selected traces", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/traces");
-  const ticks = page.getByRole("checkbox");
-  await ticks.first().check();
+  const checkboxes = page.getByRole("checkbox");
+  await checkboxes.first().check();
   await page.getByText("Select a second trace").waitFor();
-  await ticks.nth(1).check();
+  await checkboxes.nth(1).check();
   await page.getByRole("link", { name: "Compare traces" }).click();
   const rows = page.getByRole("table", { name: "Span comparison" }).locator("tbody tr");
   await rows.getByText("3 vs. 1").waitFor();
@@ -152,24 +152,24 @@ test("compares two selected traces", async () => {
   await page.getByRole("link", { name: "Change baseline" }).click();
   await page.getByRole("table", { name: "Traces" }).getByRole("link").first().click();
   await rows.first().waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("flame graph supports keyboard navigation, zoom and export", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto(`/traces/${traceId}`);
   await page.getByRole("link", { name: "Flame graph" }).click();
   const graph = page.getByRole("tree", { name: "Flame graph" });
-  const marked = () =>
+  const activeLabel = () =>
     graph.evaluate((tree) =>
       document.getElementById(tree.getAttribute("aria-activedescendant")!)?.getAttribute("aria-label"),
     );
   await graph.press("ArrowDown");
-  expect(await marked()).toBe("cart cart.Get: total 100 ms (83 %), self 20 ms (17 %), 1×");
+  expect(await activeLabel()).toBe("cart cart.Get: total 100 ms (83 %), self 20 ms (17 %), 1×");
   await graph.press("ArrowDown");
   await graph.press("ArrowRight");
-  expect(await marked()).toMatch(/^\d merged frames: /);
+  expect(await activeLabel()).toMatch(/^\d merged frames: /);
   await graph.press("Enter");
   await graph.getByRole("treeitem", { name: "SELECT item 0" }).waitFor();
   await graph.press("Escape");
@@ -177,11 +177,11 @@ test("flame graph supports keyboard navigation, zoom and export", async () => {
   expect(await graph.getByRole("treeitem", { name: /merged/ }).count()).toBe(0);
   const file = page.getByRole("link", { name: "pprof" });
   expect(await file.getAttribute("href")).toBe(`/api/v1/traces/${traceId}/flame-graph?format=FLAME_FORMAT_PPROF`);
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("shows trace phase and completeness in the list and detail views", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/traces");
   await page.getByRole("row", { name: /Incomplete amended/ }).waitFor();
@@ -193,23 +193,23 @@ test("shows trace phase and completeness in the list and detail views", async ()
 });
 
 test("execution order links violations to their spans", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto(`/traces/${traceId}?view=order`);
   const sections = page.getByRole("table", { name: "Execution order" }).locator("tbody tr");
   await sections.getByText("Parallel").waitFor();
   expect(await sections.count()).toBe(1);
-  const against = page.getByRole("region", { name: "Ordering violations" });
+  const violations = page.getByRole("region", { name: "Ordering violations" });
   for (const [i, name] of ["SELECT cart", "cart.Get"].entries()) {
-    await against.getByRole("link", { name: "View span" }).nth(i).click();
+    await violations.getByRole("link", { name: "View span" }).nth(i).click();
     await page.getByRole("region", { name }).waitFor();
     await page.goBack();
   }
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("shows service concurrency", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/services/cart");
   await page.getByText("peak 3").waitFor();
@@ -221,7 +221,7 @@ test("shows service concurrency", async () => {
 });
 
 test("labels and explains long-lived operations", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/services/cart");
   const operations = page.getByRole("region", { name: "Operations" });
@@ -231,8 +231,8 @@ test("labels and explains long-lived operations", async () => {
 });
 
 test("links control flow faults to traces and shows their state", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/traces");
   await page.getByRole("link", { name: "Control flow" }).click();
   const row = page.getByRole("table", { name: "Control faults" }).getByRole("row", { name: /frontend → cart/ });
@@ -242,12 +242,12 @@ test("links control flow faults to traces and shows their state", async () => {
   await flow.getByText("synchronous 2×, distributed 2×").waitFor();
   await flow.getByText("kept: an error").waitFor();
   expect(await flow.getByText("pending").count()).toBe(2);
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("shows a sender's rejections and unknown statistics", async () => {
-  mock.answers = shop();
-  const { page, faults } = await openPage(browser, mock.url);
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/ingestion");
   const senders = page.getByRole("table", { name: "Senders" });
   await senders.getByRole("row", { name: /cart.*18 trace_id, 2 span_id/ }).waitFor();
@@ -263,11 +263,11 @@ test("shows a sender's rejections and unknown statistics", async () => {
   expect(await sample.locator("pre").textContent()).toContain('\n  "name": "GET /cart",\n');
   await page.keyboard.press("Escape");
   await senders.waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("filters senders and keeps loaded pages on refresh", async () => {
-  mock.answers = { ...shop(), ...senders(130) };
+  mock.handlers = { ...shopHandlers(), ...senders(130) };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/ingestion");
   const rows = page.getByRole("table", { name: "Senders" }).locator("tbody tr");
@@ -275,7 +275,7 @@ test("filters senders and keeps loaded pages on refresh", async () => {
   await shown(100);
   await page.getByRole("button", { name: "Show more" }).click();
   await shown(130);
-  mock.answers = { ...shop(), ...senders(140) };
+  mock.handlers = { ...shopHandlers(), ...senders(140) };
   await shown(140); // automatic refresh
   await page.getByLabel("Signal").selectOption("logs");
   await page.getByRole("row", { name: /mailer/ }).waitFor();
@@ -286,9 +286,13 @@ test("filters senders and keeps loaded pages on refresh", async () => {
 
 test("warns about unreachable ingestion instances", async () => {
   const coverage = { collectors: 2, silent: ["10.0.0.2:7401"] };
-  const answers = shop();
-  const lacking = (method: string): Answers => ({ [method]: (r) => ({ ...answers[method]!(r), coverage }) });
-  mock.answers = { ...answers, ...lacking("IngestionService/GetLedger"), ...lacking("IngestionService/ListSenders") };
+  const handlers = shopHandlers();
+  const withCoverage = (method: string): Handlers => ({ [method]: (r) => ({ ...handlers[method]!(r), coverage }) });
+  mock.handlers = {
+    ...handlers,
+    ...withCoverage("IngestionService/GetLedger"),
+    ...withCoverage("IngestionService/ListSenders"),
+  };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/ingestion");
   const notice = page.getByText("1 of 2 ingestion instances unreachable");
@@ -296,62 +300,65 @@ test("warns about unreachable ingestion instances", async () => {
   await page.getByRole("table", { name: "Senders" }).getByRole("link", { name: /cart/ }).click();
   await page.getByText("10.0.0.2:7401").waitFor();
   await expectAccessible(page);
-  mock.answers = answers;
+  mock.handlers = handlers;
   await notice.waitFor({ state: "detached" });
 });
 
 test("labels limits as global or per instance", async () => {
-  const answers = shop();
+  const handlers = shopHandlers();
   const list = "IngestionService/ListTenants";
   const { page } = await openPage(browser, mock.url);
-  for (const together of [true, false]) {
-    mock.answers = { ...answers, [list]: (r) => ({ ...answers[list]!(r), together, coverage: { collectors: 2 } }) };
+  for (const globalLimits of [true, false]) {
+    mock.handlers = {
+      ...handlers,
+      [list]: (r) => ({ ...handlers[list]!(r), together: globalLimits, coverage: { collectors: 2 } }),
+    };
     await page.goto("/ingestion?view=tenants");
-    await page.getByRole("row", { name: together ? /acme.*global/ : /acme.*per instance/ }).waitFor();
+    await page.getByRole("row", { name: globalLimits ? /acme.*global/ : /acme.*per instance/ }).waitFor();
   }
 });
 
 test("highlights the paths through a focused data flow node", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/ingestion?view=flow");
   await page.getByRole("link", { name: /^mailer, producer/ }).focus();
-  const lit = page.locator(".flow .flow-box.is-lit");
-  expect(await lit.count()).toBe(3);
+  const highlighted = page.locator(".flow .flow-box.is-highlighted");
+  expect(await highlighted.count()).toBe(3);
   await page.getByRole("link", { name: /^cart, producer/ }).press("Enter");
   await page.getByRole("button", { name: /service cart/ }).waitFor();
 });
 
 test("looks up sampling decisions", async () => {
-  mock.answers = {
-    ...shop(),
+  mock.handlers = {
+    ...shopHandlers(),
     "AssemblyService/GetTrace": (request) => {
-      const { traceId: asked } = request as unknown as { traceId: string };
-      if (asked === traceId) throw new Refusal("not_found", "trace not found");
-      return { summary: { traceId: asked, state: 1, phase: 1 } };
+      const { traceId: requested } = request as unknown as { traceId: string };
+      if (requested === traceId) throw new RpcError("not_found", "trace not found");
+      return { summary: { traceId: requested, state: 1, phase: 1 } };
     },
   };
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling");
-  const why = page.getByRole("region", { name: "Sampling decision lookup" });
-  const ask = async (text: string) => {
-    await why.getByLabel("Trace ID").fill(text);
+  const lookup = page.getByRole("region", { name: "Sampling decision lookup" });
+  const lookUp = async (text: string) => {
+    await lookup.getByLabel("Trace ID").fill(text);
     await page.keyboard.press("Enter");
   };
-  await ask(`00-${traceId}-b7ad6b7169203331-01`);
-  await why.getByText("Dropped", { exact: true }).waitFor();
-  await why.getByText("exceeds the budget of policy rest").waitFor();
-  await why.getByText("25 % sampling rate").waitFor();
-  await why.getByText("root span missing at decision time").waitFor();
-  await ask("f".repeat(32));
-  await why.getByText("No decision found").waitFor();
-  await why.getByText("waiting for spans").waitFor();
-  await ask("checkout");
-  await why.getByText("Invalid trace ID").waitFor();
+  await lookUp(`00-${traceId}-b7ad6b7169203331-01`);
+  await lookup.getByText("Dropped", { exact: true }).waitFor();
+  await lookup.getByText("exceeds the budget of policy rest").waitFor();
+  await lookup.getByText("25 % sampling rate").waitFor();
+  await lookup.getByText("root span missing at decision time").waitFor();
+  await lookUp("f".repeat(32));
+  await lookup.getByText("No decision found").waitFor();
+  await lookup.getByText("waiting for spans").waitFor();
+  await lookUp("checkout");
+  await lookup.getByText("Invalid trace ID").waitFor();
 });
 
 test("policy editor shows inline errors and detects conflicts", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling");
   await page.getByRole("button", { name: "Edit policies" }).click();
@@ -378,7 +385,7 @@ test("policy editor shows inline errors and detects conflicts", async () => {
 });
 
 test("compares and promotes shadow policies", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/sampling?view=shadow");
   await page.getByRole("row", { name: /Kept by rest Dropped no policy .* 30 90/ }).waitFor();
@@ -392,16 +399,16 @@ test("compares and promotes shadow policies", async () => {
 });
 
 test("counts, expands and filters log records", async () => {
-  const asked: SearchLogsRequest[] = [];
-  const answers = shop();
-  mock.answers = {
-    ...answers,
+  const requests: SearchLogsRequest[] = [];
+  const handlers = shopHandlers();
+  mock.handlers = {
+    ...handlers,
     "LogsService/SearchLogs": (request) => {
-      asked.push(request as SearchLogsRequest);
-      return answers["LogsService/SearchLogs"]!(request);
+      requests.push(request as SearchLogsRequest);
+      return handlers["LogsService/SearchLogs"]!(request);
     },
   };
-  const { page, faults } = await openPage(browser, mock.url);
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto("/logs?from=2026-01-02T10:00:00Z&to=2026-01-02T10:10:00Z");
   await page.getByText("50 records in 10 min, errors: 2").waitFor();
   const row = page.getByRole("table", { name: "Log records" }).locator("a[data-row]");
@@ -409,32 +416,32 @@ test("counts, expands and filters log records", async () => {
   const record = page.getByRole("region", { name: "Record", exact: true });
   await record.getByText("SELECT 1").waitFor();
   await record.getByRole("link", { name: "cart-0" }).click();
-  await expect.poll(() => asked.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0"]);
+  await expect.poll(() => requests.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0"]);
   await record.getByRole("link", { name: "Exclude this db.statement" }).click();
-  await expect.poll(() => asked.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0", "db.statement!=SELECT 1"]);
+  await expect.poll(() => requests.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0", "db.statement!=SELECT 1"]);
   expect(await page.getByLabel("Attributes").inputValue()).toBe('k8s.pod.name=cart-0 db.statement!="SELECT 1"');
   await page.getByLabel("Search log messages").fill("lock");
   await page.keyboard.press("Enter");
-  await expect.poll(() => asked.at(-1)?.contains).toBe("lock");
+  await expect.poll(() => requests.at(-1)?.contains).toBe("lock");
   await page.locator(".histogram a").first().click();
-  await expect.poll(() => asked.at(-1)?.endTime?.seconds).toBe(BigInt(Date.parse("2026-01-02T10:00:10Z") / 1000));
+  await expect.poll(() => requests.at(-1)?.endTime?.seconds).toBe(BigInt(Date.parse("2026-01-02T10:00:10Z") / 1000));
   await row.click();
   await record.waitFor({ state: "detached" });
   await row.click();
   await record.getByRole("link", { name: "View trace" }).click();
   await page.getByRole("region", { name: "Trace logs" }).waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });
 
 test("groups logs by attribute and filters by value", async () => {
-  const asked: AggregateLogsRequest[] = [];
-  const answers = shop();
-  mock.answers = {
-    ...answers,
+  const requests: AggregateLogsRequest[] = [];
+  const handlers = shopHandlers();
+  mock.handlers = {
+    ...handlers,
     "LogsService/AggregateLogs": (request) => {
-      asked.push(request as AggregateLogsRequest);
-      const by = asked.at(-1)!.groupBy;
-      if (by.length > 1) return answers["LogsService/AggregateLogs"]!(request);
+      requests.push(request as AggregateLogsRequest);
+      const by = requests.at(-1)!.groupBy;
+      if (by.length > 1) return handlers["LogsService/AggregateLogs"]!(request);
       return {
         groups: [
           { values: ["cart-0"], count: 3n },
@@ -444,19 +451,19 @@ test("groups logs by attribute and filters by value", async () => {
       };
     },
   };
-  const { page, faults } = await openPage(browser, mock.url);
+  const { page, errors } = await openPage(browser, mock.url);
   await page.goto(`/logs?show=${"0e".repeat(16)}`);
   await page.getByRole("link", { name: "k8s.pod.name", exact: true }).click();
   const values = page.getByRole("region", { name: "By resource.k8s.pod.name" });
   await values.getByText("4 records have other values").waitFor();
   await values.getByText("38 %").waitFor();
   await values.getByRole("link", { name: "cart-0" }).click();
-  await expect.poll(() => asked.at(-1)?.logs?.attribute).toEqual(["k8s.pod.name=cart-0"]);
-  expect(faults).toEqual([]);
+  await expect.poll(() => requests.at(-1)?.logs?.attribute).toEqual(["k8s.pod.name=cart-0"]);
+  expect(errors).toEqual([]);
 });
 
 test("supports keyboard-only navigation", async () => {
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.goto("/");
   await page.getByRole("table", { name: "Services" }).waitFor();
@@ -476,23 +483,23 @@ test("supports keyboard-only navigation", async () => {
 });
 
 test("polls when live updates are unavailable", async () => {
-  mock.answers = {};
+  mock.handlers = {};
   mock.streams = false;
   const { page } = await openPage(browser, mock.url);
   await page.goto("/incidents");
   await page.getByText("No incidents").waitFor();
   await page.getByRole("status").getByText("Polling").waitFor();
-  mock.answers = shop();
+  mock.handlers = shopHandlers();
   await page.getByRole("table", { name: "Incidents" }).waitFor();
   mock.streams = true;
 });
 
 test("signs in with a token and signs out", async () => {
   let known = false;
-  mock.answers = {
-    ...shop(),
+  mock.handlers = {
+    ...shopHandlers(),
     "CallerService/GetCaller": () => {
-      if (!known) throw new Refusal("unauthenticated", "no token");
+      if (!known) throw new RpcError("unauthenticated", "no token");
       return { name: "ann", role: "operate" };
     },
   };

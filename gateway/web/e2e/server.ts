@@ -40,12 +40,12 @@ const services: DescService[] = [
 
 const dist = join(import.meta.dirname, "../dist");
 const types: Record<string, string> = { ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml" };
-const policy =
+const contentSecurityPolicy =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
   "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
 /** Thrown by a handler to return a Connect error. */
-export class Refusal extends Error {
+export class RpcError extends Error {
   constructor(
     readonly code: string,
     message: string,
@@ -57,12 +57,12 @@ export class Refusal extends Error {
 }
 
 /** Handlers by "ServiceName/Method", with "*" as a fallback. Other methods return an empty message. */
-export type Answers = Record<string, (request: Message) => object>;
+export type Handlers = Record<string, (request: Message) => object>;
 
 export interface Mock {
   url: string;
   /** May be replaced at any time. */
-  answers: Answers;
+  handlers: Handlers;
   /** Whether changes are streamed. */
   streams: boolean;
   close(): void;
@@ -70,15 +70,15 @@ export interface Mock {
 
 /** Starts on a free port of the loopback interface. */
 export async function startMock(): Promise<Mock> {
-  const mock: Mock = { url: "", answers: {}, streams: true, close: () => undefined };
+  const mock: Mock = { url: "", handlers: {}, streams: true, close: () => undefined };
   const server = createServer(async (req, res) => {
-    res.setHeader("Content-Security-Policy", policy);
+    res.setHeader("Content-Security-Policy", contentSecurityPolicy);
     const path = new URL(req.url ?? "/", "http://mock").pathname;
     if (!path.startsWith("/triflow.")) return serveFile(path, res);
     if (path.endsWith("/Watch") && !mock.streams) return void res.writeHead(404).end();
     const chunks: Buffer[] = [];
     for await (const chunk of req) chunks.push(chunk as Buffer);
-    answer(path, Buffer.concat(chunks), res, mock.answers);
+    handleRpc(path, Buffer.concat(chunks), res, mock.handlers);
   });
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   mock.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -99,7 +99,7 @@ async function serveFile(path: string, res: ServerResponse): Promise<void> {
   }
 }
 
-function answer(path: string, body: Buffer, res: ServerResponse, answers: Answers): void {
+function handleRpc(path: string, body: Buffer, res: ServerResponse, handlers: Handlers): void {
   const [, service, name] = path.split("/");
   const found = services.find((s) => s.typeName === service);
   const method = found?.methods.find((m) => m.name === name);
@@ -112,16 +112,16 @@ function answer(path: string, body: Buffer, res: ServerResponse, answers: Answer
     return;
   }
   try {
-    const make = answers[`${found.name}/${name}`] ?? answers["*"];
+    const handler = handlers[`${found.name}/${name}`] ?? handlers["*"];
     const message = create(
       method.output,
-      make?.(fromBinary(method.input, body)) as Record<string, unknown> | undefined,
+      handler?.(fromBinary(method.input, body)) as Record<string, unknown> | undefined,
     );
     res.setHeader("Content-Type", "application/proto").end(toBinary(method.output, message));
-  } catch (thrown) {
-    if (!(thrown instanceof Refusal)) throw thrown;
-    res.writeHead(thrown.code === "unavailable" ? 503 : 409, { "Content-Type": "application/json" });
-    res.end(JSON.stringify({ code: thrown.code, message: thrown.message, details: [badRequest(thrown.fields)] }));
+  } catch (caught) {
+    if (!(caught instanceof RpcError)) throw caught;
+    res.writeHead(caught.code === "unavailable" ? 503 : 409, { "Content-Type": "application/json" });
+    res.end(JSON.stringify({ code: caught.code, message: caught.message, details: [badRequest(caught.fields)] }));
   }
 }
 

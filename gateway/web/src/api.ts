@@ -4,6 +4,7 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
+import { withToken } from "./auth";
 import { AnomalyService } from "./gen/triflow/anomaly/v1/anomaly_pb";
 import { AssemblyService } from "./gen/triflow/assembly/v1/assembly_pb";
 import { DiagnosisService } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -11,7 +12,6 @@ import { CallerService, ConfigService, LiveService } from "./gen/triflow/gateway
 import { IngestionService } from "./gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "./gen/triflow/logs/v1/logs_pb";
 import { RemediationService } from "./gen/triflow/remediation/v1/remediation_pb";
-import { withToken } from "./token";
 
 // Binary encoding: in JSON a 10,000-span trace is three times larger and 64-bit timestamps become
 // strings.
@@ -28,7 +28,7 @@ export const live = createClient(LiveService, transport);
 export const caller = createClient(CallerService, transport);
 
 /** A failed RPC, prepared for display. */
-export interface Problem {
+export interface ApiError {
   /** The status code name, such as "not found". */
   code: string;
   /** The message of the google.rpc.Status. */
@@ -36,32 +36,37 @@ export interface Problem {
   /** Field violations from google.rpc.BadRequest. */
   fields: { field: string; description: string }[];
   /** Whether a retry may succeed. */
-  passing: boolean;
+  retryable: boolean;
 }
 
-const passingCodes = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Aborted, Code.ResourceExhausted]);
+const retryableCodes = new Set([Code.Unavailable, Code.DeadlineExceeded, Code.Aborted, Code.ResourceExhausted]);
 
 /** Converts any thrown value to an ApiError. */
-export function problem(thrown: unknown): Problem {
-  const err = ConnectError.from(thrown);
+export function toApiError(caught: unknown): ApiError {
+  const err = ConnectError.from(caught);
   if (err.code === Code.Unknown && err.cause instanceof TypeError) {
-    return { code: "connection failed", message: "Cannot reach Triflow. Check that it is running.", fields: [], passing: true };
+    return {
+      code: "connection failed",
+      message: "Cannot reach Triflow. Check that it is running.",
+      fields: [],
+      retryable: true,
+    };
   }
   return {
     code: (Code[err.code] ?? "Unknown").replace(/(?<=[a-z])[A-Z]/g, (c) => ` ${c}`).toLowerCase(),
     message: err.rawMessage || "no error message",
     fields: err.details.flatMap((d) => ("type" in d && d.type === "google.rpc.BadRequest" ? violations(d.value) : [])),
-    passing: passingCodes.has(err.code),
+    retryable: retryableCodes.has(err.code),
   };
 }
 
-export function isNotFound(p: Problem): boolean {
+export function isNotFound(p: ApiError): boolean {
   return p.code === "not found";
 }
 
 // Decodes google.rpc.BadRequest by hand, because it is the only google.rpc message the UI needs.
-function violations(bytes: Uint8Array): Problem["fields"] {
-  const out: Problem["fields"] = [];
+function violations(bytes: Uint8Array): ApiError["fields"] {
+  const out: ApiError["fields"] = [];
   try {
     const reader = new BinaryReader(bytes);
     while (reader.pos < reader.len) {
@@ -75,7 +80,7 @@ function violations(bytes: Uint8Array): Problem["fields"] {
   return out;
 }
 
-function violation(bytes: Uint8Array): Problem["fields"][number] {
+function violation(bytes: Uint8Array): ApiError["fields"][number] {
   const out = { field: "", description: "" };
   const reader = new BinaryReader(bytes);
   while (reader.pos < reader.len) {

@@ -1,13 +1,17 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { diagnosis, remediation } from "./api";
-import { useCell } from "./cell";
+import { CurrentUser, SignIn } from "./components/auth";
+import { Help } from "./components/help";
+import { Icon, type IconName } from "./components/icons";
+import { lazy } from "./components/lazy";
+import { Page } from "./components/page";
+import { Empty } from "./components/states";
 import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "./gen/triflow/remediation/v1/remediation_pb";
 import { moveRow, useKeys } from "./keys";
 import { liveState } from "./live";
-import { useLoad } from "./load";
 import { AnomaliesPage } from "./pages/anomalies";
 import { IncidentPage } from "./pages/incident";
 import { IncidentsPage } from "./pages/incidents";
@@ -16,67 +20,63 @@ import { MapPage } from "./pages/map";
 import { OverviewPage } from "./pages/overview";
 import { RemediationPage, RemediationsPage } from "./pages/remediations";
 import { ServicePage } from "./pages/service";
-import { SettingsPage } from "./pages/settings";
+import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
 import { TracesPage } from "./pages/traces";
-import { Caller, SignIn } from "./parts/caller";
-import { Help } from "./parts/help";
-import { Icon, type IconName } from "./parts/icons";
-import { later } from "./parts/later";
-import { Page } from "./parts/page";
-import { Empty } from "./parts/states";
-import { go, useAddress } from "./router";
+import { useQuery } from "./query";
+import { navigate, useRoute } from "./router";
+import { useStore } from "./store";
 import { isDark, theme, toggleTheme } from "./theme";
 
-interface Entry {
+interface NavItem {
   path: string;
   label: string;
   icon: IconName;
   key: string;
   /** First path segments for which this item is highlighted. */
-  under: string[];
+  prefixes: string[];
 }
 
-const entries: Entry[] = [
-  { path: "/", label: "Overview", icon: "overview", key: "o", under: ["services"] },
-  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", under: ["incidents"] },
-  { path: "/map", label: "Service map", icon: "map", key: "m", under: ["map"] },
-  { path: "/traces", label: "Traces", icon: "trace", key: "t", under: ["traces"] },
-  { path: "/logs", label: "Logs", icon: "log", key: "l", under: ["logs"] },
-  { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", under: ["anomalies"] },
-  { path: "/remediations", label: "Remediations", icon: "plan", key: "r", under: ["remediations"] },
-  { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", under: ["ingestion"] },
-  { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", under: ["sampling"] },
-  { path: "/system", label: "System", icon: "system", key: "s", under: ["system"] },
+const navItems: NavItem[] = [
+  { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
+  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents"] },
+  { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
+  { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
+  { path: "/logs", label: "Logs", icon: "log", key: "l", prefixes: ["logs"] },
+  { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", prefixes: ["anomalies"] },
+  { path: "/remediations", label: "Remediations", icon: "plan", key: "r", prefixes: ["remediations"] },
+  { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", prefixes: ["ingestion"] },
+  { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", prefixes: ["sampling"] },
+  { path: "/system", label: "System", icon: "system", key: "s", prefixes: ["system"] },
 ];
 
 /** The application shell: sidebar, routing and global shortcuts. */
 export function App() {
-  const { parts } = useAddress();
+  const { parts } = useRoute();
   const [help, setHelp] = useState(false);
   useKeys({
-    ...Object.fromEntries(entries.map((e) => [`g ${e.key}`, () => go(e.path)])),
+    ...Object.fromEntries(navItems.map((e) => [`g ${e.key}`, () => navigate(e.path)])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
     "?": () => setHelp(true),
     d: toggleTheme,
-    Escape: () => (parts.length > 1 ? go(`/${parts[0] === "services" ? "" : parts[0]}`) : false),
+    Escape: () => (parts.length > 1 ? navigate(`/${parts[0] === "services" ? "" : parts[0]}`) : false),
   });
   return (
     <div class="shell">
-      <a class="skip" href="#main">
+      <a class="skip-link" href="#main">
         Skip to content
       </a>
-      <Rail first={parts[0] ?? ""} onHelp={() => setHelp(true)} />
-      <Focused at={parts.join("/")}>{page(parts)}</Focused>
+      <Sidebar first={parts[0] ?? ""} onHelp={() => setHelp(true)} />
+      <MainRegion path={parts.join("/")}>{renderPage(parts)}</MainRegion>
       <SignIn />
       {help && <Help onClose={() => setHelp(false)} />}
     </div>
   );
 }
 
-function page([first = "", second, ...rest]: string[]): ComponentChildren {
+function renderPage([first = "", second, ...rest]: string[]): ComponentChildren {
   if (rest.length === 0) {
     switch (`${first}${second === undefined ? "" : "/*"}`) {
       case "":
@@ -102,14 +102,14 @@ function page([first = "", second, ...rest]: string[]): ComponentChildren {
       case "anomalies":
         return <AnomaliesPage />;
       case "ingestion":
-        return <ArrivalPage />;
+        return <IngestionPage />;
       case "ingestion/*":
         if (second === "sender") return <SenderPage />;
         break;
       case "sampling":
         return <SamplingPage />;
       case "system":
-        return <SettingsPage />;
+        return <SystemPage />;
     }
   }
   return (
@@ -121,20 +121,32 @@ function page([first = "", second, ...rest]: string[]): ComponentChildren {
   );
 }
 
-const under = (title: string) => (instead: ComponentChildren) => <Page title={title}>{instead}</Page>;
-const ArrivalPage = later("ingestion", async () => (await import("./pages/arrival")).ArrivalPage, under("Ingestion"));
-const SenderPage = later("sender", async () => (await import("./pages/arrival")).SenderPage, under("Ingestion"));
-const SamplingPage = later("sampling", async () => (await import("./pages/sampling")).SamplingPage, under("Sampling"));
+const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
+const IngestionPage = lazy(
+  "ingestion",
+  async () => (await import("./pages/ingestion")).IngestionPage,
+  pageFallback("Ingestion"),
+);
+const SenderPage = lazy(
+  "sender",
+  async () => (await import("./pages/ingestion")).SenderPage,
+  pageFallback("Ingestion"),
+);
+const SamplingPage = lazy(
+  "sampling",
+  async () => (await import("./pages/sampling")).SamplingPage,
+  pageFallback("Sampling"),
+);
 
 /** The main region. Resets focus and scroll position after navigation, as a page load would. */
-function Focused({ at, children }: { at: string; children: ComponentChildren }) {
+function MainRegion({ path, children }: { path: string; children: ComponentChildren }) {
   const main = useRef<HTMLElement>(null);
   const first = useRef(true);
   useEffect(() => {
     if (!first.current) main.current?.focus({ preventScroll: true });
     first.current = false;
     main.current?.scrollTo(0, 0);
-  }, [at]);
+  }, [path]);
   return (
     <main id="main" class="main" tabIndex={-1} ref={main}>
       {children}
@@ -142,16 +154,16 @@ function Focused({ at, children }: { at: string; children: ComponentChildren }) 
   );
 }
 
-function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
-  const open = useLoad(
+function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
+  const open = useQuery(
     "sidebar incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
-    { on: ChangeKind.INCIDENT },
+    { refreshOn: ChangeKind.INCIDENT },
   );
-  const proposed = useLoad(
+  const proposed = useQuery(
     "sidebar plans",
     (signal) => remediation.listRemediations({ state: RemediationState.PROPOSED, pageSize: 200 }, { signal }),
-    { on: ChangeKind.REMEDIATION },
+    { refreshOn: ChangeKind.REMEDIATION },
   );
   const counts: Record<string, [number, string]> = {
     "/incidents": [open.data?.incidents.length ?? 0, "open"],
@@ -164,26 +176,26 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
     pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [first, open.data, proposed.data]);
   return (
-    <header class="rail">
+    <header class="sidebar">
       <a class="brand" href="/">
         <Icon name="brand" />
         <span>Triflow</span>
       </a>
       <nav aria-label="Pages" ref={pages}>
-        {entries.map((e) => {
-          const current = e.path === "/" ? first === "" || e.under.includes(first) : e.under.includes(first);
-          const [n, what] = counts[e.path] ?? [0, ""];
+        {navItems.map((e) => {
+          const current = e.path === "/" ? first === "" || e.prefixes.includes(first) : e.prefixes.includes(first);
+          const [n, label] = counts[e.path] ?? [0, ""];
           return (
-            <a key={e.path} href={e.path} class="rail-link" aria-current={current ? "page" : undefined}>
+            <a key={e.path} href={e.path} class="sidebar-link" aria-current={current ? "page" : undefined}>
               <Icon name={e.icon} />
-              <span class="rail-label">{e.label}</span>
+              <span class="sidebar-label">{e.label}</span>
               {n > 0 ? (
-                <span class={`rail-count ${e.path === "/incidents" ? "is-bad" : "is-warn"}`} title={`${n} ${what}`}>
+                <span class={`sidebar-count ${e.path === "/incidents" ? "is-bad" : "is-warn"}`} title={`${n} ${label}`}>
                   {n}
-                  <span class="sr"> {what}</span>
+                  <span class="sr-only"> {label}</span>
                 </span>
               ) : (
-                <span class="rail-key" aria-hidden="true">
+                <span class="sidebar-key" aria-hidden="true">
                   g {e.key}
                 </span>
               )}
@@ -191,9 +203,9 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
           );
         })}
       </nav>
-      <div class="rail-foot">
-        <LiveSign />
-        <Caller />
+      <div class="sidebar-foot">
+        <LiveIndicator />
+        <CurrentUser />
         <ThemeButton />
         <button
           type="button"
@@ -209,8 +221,8 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
   );
 }
 
-function LiveSign() {
-  const state = useCell(liveState);
+function LiveIndicator() {
+  const state = useStore(liveState);
   const text = {
     connecting: ["Connecting", "Connecting to live updates"],
     live: ["Live", "Receiving live updates"],
@@ -225,7 +237,7 @@ function LiveSign() {
 }
 
 function ThemeButton() {
-  useCell(theme);
+  useStore(theme);
   const dark = isDark();
   return (
     <button

@@ -28,7 +28,7 @@ export function useKeys(bindings: Bindings): void {
 export function startKeys(): void {
   document.addEventListener("keydown", (e) => {
     if (e.defaultPrevented || e.metaKey || e.ctrlKey || e.altKey) return;
-    if (typing(e.target)) {
+    if (isTextInput(e.target)) {
       if (e.key === "Escape") (e.target as HTMLElement).blur();
       return;
     }
@@ -36,8 +36,8 @@ export function startKeys(): void {
     if (document.querySelector("dialog[open]")) return;
     const name = chord(e);
     for (let i = stack.length - 1; i >= 0; i--) {
-      const act = stack[i]!.current[name];
-      if (!act || act(e) === false) continue;
+      const handler = stack[i]!.current[name];
+      if (!handler || handler(e) === false) continue;
       e.preventDefault();
       return;
     }
@@ -55,7 +55,7 @@ function chord(e: KeyboardEvent): string {
   return e.key;
 }
 
-function typing(target: EventTarget | null): boolean {
+function isTextInput(target: EventTarget | null): boolean {
   if (!(target instanceof HTMLElement)) return false;
   if (target instanceof HTMLInputElement) return target.type !== "checkbox" && target.type !== "radio";
   return target instanceof HTMLTextAreaElement || target instanceof HTMLSelectElement || target.isContentEditable;
@@ -65,8 +65,8 @@ function typing(target: EventTarget | null): boolean {
 export function moveRow(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLElement>("main [data-row]")];
   if (rows.length === 0) return;
-  const at = rows.indexOf(document.activeElement as HTMLElement);
-  const next = at < 0 ? (step > 0 ? 0 : rows.length - 1) : Math.min(rows.length - 1, Math.max(0, at + step));
+  const index = rows.indexOf(document.activeElement as HTMLElement);
+  const next = index < 0 ? (step > 0 ? 0 : rows.length - 1) : Math.min(rows.length - 1, Math.max(0, index + step));
   rows[next]!.focus();
   rows[next]!.scrollIntoView({ block: "nearest" });
 }

@@ -5,11 +5,11 @@ import { startLive } from "./live";
 import { startNow } from "./now";
 import { startRouter } from "./router";
 import "./theme.css";
-import "./parts/frame.css";
-import "./parts/parts.css";
-import "./parts/shapes.css";
-import "./parts/dialog.css";
-import "./parts/drawings.css";
+import "./components/layout.css";
+import "./components/controls.css";
+import "./components/indicators.css";
+import "./components/dialog.css";
+import "./components/visualizations.css";
 import "./pages/pages.css";
 
 startRouter();

@@ -1,10 +1,10 @@
-import { cell, useCell } from "./cell";
+import { createStore, useStore } from "./store";
 
-const now = cell(Date.now());
+const now = createStore(Date.now());
 
 /** Returns the current time for relative timestamps and re-renders every five seconds. */
 export function useNow(): number {
-  return useCell(now);
+  return useStore(now);
 }
 
 /** Starts the clock. Call once. */

@@ -1,17 +1,17 @@
 // Client-side routing. The path selects the page and the query holds its state, so URLs can be
 // shared.
 
-import { cell, useCell } from "./cell";
+import { createStore, useStore } from "./store";
 
-export interface Address {
+export interface Route {
   /** Decoded path segments: /traces/ab → ["traces", "ab"]. */
   parts: string[];
   query: URLSearchParams;
 }
 
-const address = cell(read());
+const route = createStore(parseLocation());
 
-function read(): Address {
+function parseLocation(): Route {
   return {
     parts: location.pathname.split("/").filter(Boolean).map(decode),
     query: new URLSearchParams(location.search),
@@ -27,31 +27,31 @@ function decode(part: string): string {
 }
 
 /** Returns the current route and re-renders when it changes. */
-export function useAddress(): Address {
-  return useCell(address);
+export function useRoute(): Route {
+  return useStore(route);
 }
 
 /** Returns the view named by the "view" query parameter, or the first view. */
 export function useView<T extends { id: string }>(views: readonly T[]): T {
-  const asked = useAddress().query.get("view");
-  return views.find((v) => v.id === asked) ?? views[0]!;
+  const requested = useRoute().query.get("view");
+  return views.find((v) => v.id === requested) ?? views[0]!;
 }
 
-export function go(href: string): void {
+export function navigate(href: string): void {
   history.pushState(null, "", href);
-  address.set(read());
+  route.set(parseLocation());
 }
 
 /**
  * Updates query parameters; an empty value removes one. Use "replace" for frequent updates that
  * should not create history entries.
  */
-export function setQuery(changes: Record<string, string | undefined>, how: "push" | "replace" = "push"): void {
+export function setQuery(changes: Record<string, string | undefined>, mode: "push" | "replace" = "push"): void {
   const href = withQuery(changes);
   if (href === location.pathname + location.search) return;
-  if (how === "push") history.pushState(null, "", href);
+  if (mode === "push") history.pushState(null, "", href);
   else history.replaceState(null, "", href);
-  address.set(read());
+  route.set(parseLocation());
 }
 
 /** Returns the current URL with updated query parameters. */
@@ -73,13 +73,13 @@ export function href(path: string, query: Record<string, string | undefined> = {
 
 /** Intercepts history navigation and clicks on same-origin links. Call once. */
 export function startRouter(): void {
-  addEventListener("popstate", () => address.set(read()));
+  addEventListener("popstate", () => route.set(parseLocation()));
   document.addEventListener("click", (e) => {
     if (e.defaultPrevented || e.button !== 0 || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey) return;
     const link = (e.target as Element | null)?.closest?.("a");
     if (!link || link.origin !== location.origin || link.target || link.hasAttribute("download")) return;
     if (link.hash && link.pathname === location.pathname) return; // the skip link
     e.preventDefault();
-    go(link.pathname + link.search);
+    navigate(link.pathname + link.search);
   });
 }

@@ -1,4 +1,4 @@
-import { cell } from "./cell";
+import { createStore } from "./store";
 
 /** The user's preference; "system" follows the operating system. */
 export type Theme = "system" | "light" | "dark";
@@ -6,7 +6,7 @@ export type Theme = "system" | "light" | "dark";
 const storageKey = "triflow.theme";
 
 /** The active theme. public/theme.js applies the stored preference before the first paint. */
-export const theme = cell<Theme>((document.documentElement.dataset.theme as Theme | undefined) ?? "system");
+export const theme = createStore<Theme>((document.documentElement.dataset.theme as Theme | undefined) ?? "system");
 
 export function isDark(): boolean {
   return theme.get() === "dark" || (theme.get() === "system" && matchMedia("(prefers-color-scheme: dark)").matches);

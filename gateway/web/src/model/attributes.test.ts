@@ -7,11 +7,7 @@ const value = (v: AnyValue["value"]) => create(AnyValueSchema, { value: v });
 
 test.each([
   ["strings", value({ case: "stringValue", value: "a" }), "a"],
-  [
-    "large integers without precision loss",
-    value({ case: "intValue", value: 2n ** 60n }),
-    "1152921504606846976",
-  ],
+  ["large integers without precision loss", value({ case: "intValue", value: 2n ** 60n }), "1152921504606846976"],
   ["non-finite numbers", value({ case: "doubleValue", value: Number.NaN }), "NaN"],
   ["bytes as base64", value({ case: "bytesValue", value: Uint8Array.of(1, 255) }), "Af8="],
   ["missing values as null", undefined, "null"],

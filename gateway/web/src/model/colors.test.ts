@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { hueOf, hues } from "./colors";
+import { assignHues, hueCount } from "./colors";
 
 test("assigns distinct hues regardless of input order", () => {
-  const names = Array.from({ length: hues }, (_, i) => `service-${i}`);
-  const given = hueOf(names);
-  expect(new Set(given.values()).size).toBe(hues);
-  expect(hueOf([...names].reverse())).toEqual(given);
+  const names = Array.from({ length: hueCount }, (_, i) => `service-${i}`);
+  const assigned = assignHues(names);
+  expect(new Set(assigned.values()).size).toBe(hueCount);
+  expect(assignHues([...names].reverse())).toEqual(assigned);
 });

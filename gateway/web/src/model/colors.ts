@@ -1,17 +1,17 @@
 /** The number of service colors: CSS classes hue-0 to hue-11. */
-export const hues = 12;
+export const hueCount = 12;
 
 /**
  * Assigns hues by name hash, so that a service tends to keep its color across pages. Collisions take
  * the next free hue. Hues are reused once all are taken.
  */
-export function hueOf(names: readonly string[]): Map<string, number> {
+export function assignHues(names: readonly string[]): Map<string, number> {
   const out = new Map<string, number>();
   const taken = new Set<number>();
   for (const name of [...new Set(names)].sort()) {
-    if (taken.size === hues) taken.clear();
-    let hue = hash(name) % hues;
-    while (taken.has(hue)) hue = (hue + 1) % hues;
+    if (taken.size === hueCount) taken.clear();
+    let hue = hash(name) % hueCount;
+    while (taken.has(hue)) hue = (hue + 1) % hueCount;
     taken.add(hue);
     out.set(name, hue);
   }

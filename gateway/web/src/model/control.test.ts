@@ -2,12 +2,14 @@ import { readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ControlFlowSchema, FlowKind, GetControlFlowResponseSchema } from "../gen/triflow/assembly/v1/assembly_pb";
-import { causeWords, flowText } from "./control";
+import { controlCauseLabels, flowText } from "./control";
 
 test("every cause documented in the protobuf API has a label", () => {
-  const contract = readFileSync("../../proto/triflow/assembly/v1/assembly.proto", "utf8");
-  const doc = /((?: *\/\/.*\n)+) *string cause/.exec(contract)![1]!;
-  expect(doc.match(/[a-z]+(_[a-z]+)+|recursion|randomness|threshold/g)!.sort()).toEqual(Object.keys(causeWords).sort());
+  const proto = readFileSync("../../proto/triflow/assembly/v1/assembly.proto", "utf8");
+  const doc = /((?: *\/\/.*\n)+) *string cause/.exec(proto)![1]!;
+  expect(doc.match(/[a-z]+(_[a-z]+)+|recursion|randomness|threshold/g)!.sort()).toEqual(
+    Object.keys(controlCauseLabels).sort(),
+  );
 });
 
 test("lists flow kinds with their counts", () => {

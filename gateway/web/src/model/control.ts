@@ -6,17 +6,17 @@ import {
   FlowKind,
   type GetControlFlowResponse,
 } from "../gen/triflow/assembly/v1/assembly_pb";
-import type { Tone } from "./words";
+import type { Tone } from "./labels";
 
 /** Tone, label and description of each pattern. */
-export const patternWords: Record<ControlPattern, [Tone, string, string]> = {
+export const patternLabels: Record<ControlPattern, [Tone, string, string]> = {
   [ControlPattern.UNSPECIFIED]: ["off", "Unknown", ""],
   [ControlPattern.LOST_SIGNAL]: ["warn", "Lost signal", "missing parent or broken context propagation"],
   [ControlPattern.LOOP]: ["bad", "Loop", "an operation repeatedly triggers itself"],
   [ControlPattern.CONFLICT]: ["warn", "Conflict", "inconsistent sampling decisions"],
 };
 
-export const causeWords: Record<string, string> = {
+export const controlCauseLabels: Record<string, string> = {
   parent_missing: "parent missing",
   context_dropped: "context dropped",
   parent_cycle: "parent cycle",
@@ -36,7 +36,7 @@ export const causeWords: Record<string, string> = {
 };
 
 /** States in lifecycle order, with label and description. */
-export const stateWords: [ControlState, string, string][] = [
+export const stateLabels: [ControlState, string, string][] = [
   [ControlState.CREATE, "Create", "spans received"],
   [ControlState.SAMPLE, "Sample", "decision made"],
   [ControlState.PROPAGATE, "Propagate", "decision applied to all spans"],
@@ -44,7 +44,7 @@ export const stateWords: [ControlState, string, string][] = [
   [ControlState.TERMINATE, "Terminate", "acknowledged upstream"],
 ];
 
-const flowWords: Record<FlowKind, string> = {
+const flowLabels: Record<FlowKind, string> = {
   [FlowKind.UNSPECIFIED]: "unknown",
   [FlowKind.SYNCHRONOUS]: "synchronous",
   [FlowKind.MESSAGE_QUEUE]: "message queue",
@@ -55,5 +55,5 @@ const flowWords: Record<FlowKind, string> = {
 
 /** Lists flow kinds with span counts. Returns an empty string if the spans are no longer stored. */
 export function flowText(flow: Pick<GetControlFlowResponse, "flows">): string {
-  return flow.flows.map((f) => `${flowWords[f.kind]} ${f.spans}×`).join(", ");
+  return flow.flows.map((f) => `${flowLabels[f.kind]} ${f.spans}×`).join(", ");
 }

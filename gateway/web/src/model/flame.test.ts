@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { FlameFormat, FlameFrameSchema, StatusFilter } from "../gen/triflow/assembly/v1/assembly_pb";
-import { boxesOf, buildFlame, flameFile, ownTimes, stepBox, wholeFlame } from "./flame";
+import { adjacentBox, buildFlame, flameExportUrl, fullFlameViewport, selfTimes, visibleBoxes } from "./flame";
 import { duration } from "./time";
 
 const frame = (operation: string, depth: number, total: number, self: number) =>
@@ -21,7 +21,7 @@ const shop = buildFlame([
   frame("other", 0, 20, 0),
   frame("a", 1, 20, 20),
 ]);
-const names = (boxes: ReturnType<typeof boxesOf>) => boxes.map((b) => shop.frames[b.row]!.operation);
+const names = (boxes: ReturnType<typeof visibleBoxes>) => boxes.map((b) => shop.frames[b.row]!.operation);
 
 test("places sibling frames side by side below their parent", () => {
   expect(shop.length).toBe(100);
@@ -31,7 +31,7 @@ test("places sibling frames side by side below their parent", () => {
 });
 
 test("clips frames to the viewport", () => {
-  const boxes = boxesOf(shop, { from: 30, to: 70 }, 0.01);
+  const boxes = visibleBoxes(shop, { from: 30, to: 70 }, 0.01);
   expect(names(boxes)).toEqual(["root", "b", "c"]);
   expect(boxes.map((b) => [b.from, b.to])).toEqual(Array(3).fill([30, 70]));
 });
@@ -39,37 +39,37 @@ test("clips frames to the viewport", () => {
 test("merges 100,000 narrow frames and keeps them reachable by zooming", () => {
   const size = 100_000;
   const many = buildFlame([frame("root", 0, size, 0), ...Array(size).fill(frame("call", 1, 1, 1))]);
-  let view = wholeFlame(many);
-  for (let boxes = boxesOf(many, view, 0.01); boxes.at(-1)!.frames > 1; boxes = boxesOf(many, view, 0.01)) {
+  let view = fullFlameViewport(many);
+  for (let boxes = visibleBoxes(many, view, 0.01); boxes.at(-1)!.frames > 1; boxes = visibleBoxes(many, view, 0.01)) {
     expect(boxes.length).toBeLessThanOrEqual(102);
     expect(boxes.slice(1).reduce((sum, b) => sum + b.frames, 0)).toBe(Math.round(view.to - view.from));
     view = boxes.at(-1)!;
   }
-  expect(boxesOf(many, view, 0.01).at(-1)!.row).toBe(size);
+  expect(visibleBoxes(many, view, 0.01).at(-1)!.row).toBe(size);
 });
 
 test("arrow keys select the parent, widest child and neighbors", () => {
-  const boxes = boxesOf(shop, wholeFlame(shop), 0.01);
-  const from = (at: number) =>
-    ["ArrowUp", "ArrowDown", "ArrowLeft", "ArrowRight"].map((key) => stepBox(boxes, at, key));
+  const boxes = visibleBoxes(shop, fullFlameViewport(shop), 0.01);
+  const from = (index: number) =>
+    ["ArrowUp", "ArrowDown", "ArrowLeft", "ArrowRight"].map((key) => adjacentBox(boxes, index, key));
   expect(from(0)).toEqual([0, 2, 0, 4]);
   expect(from(2)).toEqual([0, 3, 1, 5]);
-  expect(stepBox(boxes, -1, "ArrowDown")).toBe(0);
+  expect(adjacentBox(boxes, -1, "ArrowDown")).toBe(0);
 });
 
 test("sums self time across call paths", () => {
-  const [first, second] = ownTimes(shop);
+  const [first, second] = selfTimes(shop);
   expect(first).toMatchObject({ operation: "a", self: 50, share: 0.5, spans: 2 });
   expect(second).toMatchObject({ operation: "c", self: 40 });
 });
 
 test("an empty graph has no boxes", () => {
   const none = buildFlame([]);
-  expect(boxesOf(none, wholeFlame(none), 0.01)).toEqual([]);
+  expect(visibleBoxes(none, fullFlameViewport(none), 0.01)).toEqual([]);
 });
 
 test("export URLs include the search filters", () => {
-  expect(flameFile({ traceId: "ab" }, FlameFormat.PPROF)).toBe(
+  expect(flameExportUrl({ traceId: "ab" }, FlameFormat.PPROF)).toBe(
     "/api/v1/traces/ab/flame-graph?format=FLAME_FORMAT_PPROF",
   );
   const traces = {
@@ -78,7 +78,7 @@ test("export URLs include the search filters", () => {
     minDuration: duration(250),
     attribute: ["a=1", "b=2"],
   };
-  expect(decodeURIComponent(flameFile({ traces }, FlameFormat.FOLDED))).toBe(
+  expect(decodeURIComponent(flameExportUrl({ traces }, FlameFormat.FOLDED))).toBe(
     "/api/v1/flame-graph?format=FLAME_FORMAT_FOLDED&traces.service=cart&traces.minDuration=0.250s" +
       "&traces.status=STATUS_FILTER_ERROR&traces.attribute=a=1&traces.attribute=b=2",
   );

@@ -3,7 +3,7 @@
 import { create, type MessageInitShape, toJson } from "@bufbuild/protobuf";
 import { FlameFormat, type FlameFrame, SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { durationMillis } from "./time";
-import type { View } from "./timeline";
+import type { Viewport } from "./timeline";
 
 /** Frames in pre-order, stored as parallel arrays. */
 export interface Flame {
@@ -46,7 +46,7 @@ export function buildFlame(frames: readonly FlameFrame[]): Flame {
   return f;
 }
 
-export function wholeFlame(f: Flame): View {
+export function fullFlameViewport(f: Flame): Viewport {
   return { from: 0, to: f.length };
 }
 
@@ -66,7 +66,7 @@ export interface Box {
  * Returns the visible boxes in pre-order. Siblings narrower than minFraction of the viewport are
  * merged and their descendants omitted, which bounds the number of boxes per level.
  */
-export function boxesOf(f: Flame, view: View, least: number): Box[] {
+export function visibleBoxes(f: Flame, view: Viewport, minFraction: number): Box[] {
   const out: Box[] = [];
   const width = view.to - view.from;
   for (let row = 0; row < f.frames.length; ) {
@@ -77,13 +77,18 @@ export function boxesOf(f: Flame, view: View, least: number): Box[] {
       continue;
     }
     const { depth } = f.frames[row]!;
-    if (to - from >= width * least) {
+    if (to - from >= width * minFraction) {
       out.push({ row, frames: 1, depth, from, to });
       row++;
       continue;
     }
     const last = out.at(-1);
-    if (last && last.depth === depth && last.to - last.from < width * least && f.parent[last.row] === f.parent[row]) {
+    if (
+      last &&
+      last.depth === depth &&
+      last.to - last.from < width * minFraction &&
+      f.parent[last.row] === f.parent[row]
+    ) {
       last.frames++;
       last.to = to;
     } else out.push({ row, frames: 1, depth, from, to });
@@ -96,17 +101,18 @@ export function boxesOf(f: Flame, view: View, least: number): Box[] {
  * Returns the index of the box selected by an arrow key: the parent, the widest child or a neighbor.
  * Moving down from -1 selects the widest root.
  */
-export function stepBox(boxes: readonly Box[], at: number, key: string): number {
-  const depth = boxes[at]?.depth ?? -1;
-  const near = (by: 1 | -1, wanted: number) => {
-    for (let i = at + by; i >= 0 && i < boxes.length; i += by) if (boxes[i]!.depth === wanted) return i;
-    return at;
+export function adjacentBox(boxes: readonly Box[], index: number, key: string): number {
+  const depth = boxes[index]?.depth ?? -1;
+  const findAtDepth = (direction: 1 | -1, targetDepth: number) => {
+    for (let i = index + direction; i >= 0 && i < boxes.length; i += direction)
+      if (boxes[i]!.depth === targetDepth) return i;
+    return index;
   };
-  if (key === "ArrowUp") return near(-1, depth - 1);
-  if (key === "ArrowLeft") return near(-1, depth);
-  if (key === "ArrowRight") return near(1, depth);
-  let [widest, length] = [at, 0];
-  for (let i = at + 1; i < boxes.length && boxes[i]!.depth > depth; i++) {
+  if (key === "ArrowUp") return findAtDepth(-1, depth - 1);
+  if (key === "ArrowLeft") return findAtDepth(-1, depth);
+  if (key === "ArrowRight") return findAtDepth(1, depth);
+  let [widest, length] = [index, 0];
+  for (let i = index + 1; i < boxes.length && boxes[i]!.depth > depth; i++) {
     const { from, to } = boxes[i]!;
     if (boxes[i]!.depth === depth + 1 && to - from > length) [widest, length] = [i, to - from];
   }
@@ -114,7 +120,7 @@ export function stepBox(boxes: readonly Box[], at: number, key: string): number 
 }
 
 /** An operation's self time, summed across call paths. */
-export interface OwnTime {
+export interface SelfTime {
   service: string;
   operation: string;
   /** Milliseconds; share is the fraction of total time. */
@@ -124,8 +130,8 @@ export interface OwnTime {
 }
 
 /** Returns operations by descending self time. */
-export function ownTimes(f: Flame): OwnTime[] {
-  const out = new Map<string, OwnTime>();
+export function selfTimes(f: Flame): SelfTime[] {
+  const out = new Map<string, SelfTime>();
   f.frames.forEach(({ service, operation, spans }, row) => {
     const key = `${service}\n${operation}`;
     const sum = out.get(key) ?? { service, operation, self: 0, share: 0, spans: 0 };
@@ -138,13 +144,13 @@ export function ownTimes(f: Flame): OwnTime[] {
 }
 
 /** The input of a flame graph: one trace or a search. */
-export type FlameOf = { traceId: string } | { traces: MessageInitShape<typeof SearchTracesRequestSchema> };
+export type FlameSource = { traceId: string } | { traces: MessageInitShape<typeof SearchTracesRequestSchema> };
 
 /** Returns the download URL for a flame graph. */
-export function flameFile(of: FlameOf, format: FlameFormat): string {
+export function flameExportUrl(source: FlameSource, format: FlameFormat): string {
   const query = new URLSearchParams({ format: `FLAME_FORMAT_${FlameFormat[format]}` });
-  if ("traceId" in of) return `/api/v1/traces/${of.traceId}/flame-graph?${query}`;
-  const search = toJson(SearchTracesRequestSchema, create(SearchTracesRequestSchema, of.traces)) as object;
+  if ("traceId" in source) return `/api/v1/traces/${source.traceId}/flame-graph?${query}`;
+  const search = toJson(SearchTracesRequestSchema, create(SearchTracesRequestSchema, source.traces)) as object;
   for (const [field, value] of Object.entries(search))
     for (const text of [value].flat()) query.append(`traces.${field}`, String(text));
   return `/api/v1/flame-graph?${query}`;

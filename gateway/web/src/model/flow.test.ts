@@ -7,7 +7,7 @@ import {
   FlowNodeSchema,
   FlowRole,
 } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { flowPicture, others, throughBox } from "./flow";
+import { buildFlowDiagram, collapsedId, connectedLinks } from "./flow";
 import { layout } from "./graph";
 
 const node = (id: string, role: FlowRole) => create(FlowNodeSchema, { id, name: id, role });
@@ -38,36 +38,37 @@ const edges = [
 ];
 
 test("counts outgoing items for producers and incoming items for other nodes", () => {
-  const { boxes } = flowPicture(nodes, [...edges, edge("service", "a", 1)], 10);
+  const { boxes } = buildFlowDiagram(nodes, [...edges, edge("service", "a", 1)], 10);
   const items = Object.fromEntries(boxes.map((b) => [b.id, Number(b.items)]));
   expect(items).toEqual({ a: 10, b: 30, c: 20, received: 60, filter: 60, service: 50, dropped: 10 });
 });
 
 test("collapses the smallest producers and preserves their totals", () => {
-  const { boxes, ways, ends, folded } = flowPicture(nodes, edges, 2);
-  expect(boxes.filter((b) => b.role === FlowRole.PRODUCER).map((b) => b.id)).toEqual(["b", others]);
-  const rest = boxes.find((b) => b.id === others)!;
+  const { boxes, links, pins, collapsed } = buildFlowDiagram(nodes, edges, 2);
+  expect(boxes.filter((b) => b.role === FlowRole.PRODUCER).map((b) => b.id)).toEqual(["b", collapsedId]);
+  const rest = boxes.find((b) => b.id === collapsedId)!;
   expect([Number(rest.items), rest.rate]).toEqual([30, 3]);
-  expect(folded.map((b) => b.id)).toEqual(["c", "a"]);
-  expect(ways.filter((w) => w.client === others).map((w) => [w.edges.length, w.rate])).toEqual([[2, 3]]);
-  expect(ends.get(others)).toBe("first");
+  expect(collapsed.map((b) => b.id)).toEqual(["c", "a"]);
+  expect(links.filter((w) => w.client === collapsedId).map((w) => [w.edges.length, w.rate])).toEqual([[2, 3]]);
+  expect(pins.get(collapsedId)).toBe("first");
 });
 
 test("merges parallel edges and keeps the strongest effect", () => {
   const both = [edge("filter", "service", 1, FlowEffect.ENRICHING), edge("filter", "service", 2, FlowEffect.LOSSY)];
-  const { ways } = flowPicture(nodes, [...both, edge("filter", "service", 3)], 10);
-  expect(ways.map((w) => [w.edges.length, w.effect])).toEqual([[3, FlowEffect.LOSSY]]);
+  const { links } = buildFlowDiagram(nodes, [...both, edge("filter", "service", 3)], 10);
+  expect(links.map((w) => [w.edges.length, w.effect])).toEqual([[3, FlowEffect.LOSSY]]);
 });
 
 test("ignores duplicate nodes and dangling edges", () => {
-  const { boxes, ways } = flowPicture([...nodes, node("received", FlowRole.STAGE)], [edge("a", "gone", 1)], 10);
+  const { boxes, links } = buildFlowDiagram([...nodes, node("received", FlowRole.STAGE)], [edge("a", "gone", 1)], 10);
   expect(boxes.length).toBe(nodes.length);
-  expect(ways).toEqual([]);
+  expect(links).toEqual([]);
 });
 
 test("finds upstream and downstream links", () => {
-  const { ways } = flowPicture(nodes, edges, 10);
-  const through = (id: string) => [...throughBox(ways, id)].sort().map((i) => `${ways[i]!.client} ${ways[i]!.server}`);
+  const { links } = buildFlowDiagram(nodes, edges, 10);
+  const through = (id: string) =>
+    [...connectedLinks(links, id)].sort().map((i) => `${links[i]!.client} ${links[i]!.server}`);
   expect(through("a")).toEqual(["a received", "received filter", "filter service", "filter dropped"]);
   expect(through("dropped")).toEqual(["a received", "b received", "c received", "received filter", "filter dropped"]);
   expect(through("nowhere")).toEqual([]);
@@ -78,19 +79,19 @@ test("lays out 200 producers without overlap", () => {
   const stages = ["traces", "logs", "metrics"].map((id) => node(id, FlowRole.STAGE));
   const all = [...producers, ...stages, node("service", FlowRole.SINK)];
   const flows = producers.flatMap((p) => stages.map((s) => edge(p.id, s.id, 1)));
-  const { boxes, ways, ends } = flowPicture(
+  const { boxes, links, pins } = buildFlowDiagram(
     all,
     [...flows, ...stages.map((s) => edge(s.id, "service", 200))],
     Number.POSITIVE_INFINITY,
   );
   const spacing = { nodeWidth: 100, nodeHeight: 20, layerGap: 50, nodeGap: 4 };
-  const drawing = layout(
+  const graph = layout(
     boxes.map((b) => b.id),
-    ways,
+    links,
     spacing,
-    ends,
+    pins,
   );
-  const column = [...drawing.nodes.values()].filter((n) => n.layer === 0).sort((a, b) => a.y - b.y);
+  const column = [...graph.nodes.values()].filter((n) => n.layer === 0).sort((a, b) => a.y - b.y);
   expect(column.length).toBe(200);
   column.slice(1).forEach((n, i) => {
     expect(n.y - column[i]!.y).toBeGreaterThanOrEqual(spacing.nodeHeight);

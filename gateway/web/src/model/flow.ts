@@ -1,7 +1,7 @@
 // View model of the data flow graph. Collapses small producers and merges parallel edges.
 
 import { type FlowEdge, FlowEffect, type FlowNode, FlowRole } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import type { Ends, Link } from "./graph";
+import type { LayerPins, Link } from "./graph";
 
 export interface FlowBox {
   id: string;
@@ -13,7 +13,7 @@ export interface FlowBox {
 }
 
 /** One or more edges between the same two boxes. client and server are box IDs. */
-export interface FlowWay extends Link {
+export interface FlowLink extends Link {
   edges: FlowEdge[];
   rate: number;
   /** The strongest effect among the edges: lossy, then enriching, then lossless. */
@@ -21,56 +21,56 @@ export interface FlowWay extends Link {
 }
 
 /** The graph before layout. */
-export interface FlowPicture {
+export interface FlowDiagram {
   boxes: FlowBox[];
-  ways: FlowWay[];
+  links: FlowLink[];
   /** Pins producers to the first layer and sinks to the last. */
-  ends: Ends;
+  pins: LayerPins;
   /** The collapsed producers, by descending item count. */
-  folded: FlowBox[];
+  collapsed: FlowBox[];
 }
 
 /** ID of the box for collapsed producers. It sorts after all server-assigned IDs. */
-export const others = "~others";
+export const collapsedId = "~others";
 
 /** Builds a diagram with at most maxProducers producer boxes, collapsing the smallest into one. */
-export function flowPicture(
+export function buildFlowDiagram(
   nodes: readonly FlowNode[],
   edges: readonly FlowEdge[],
-  mostProducers: number,
-): FlowPicture {
+  maxProducers: number,
+): FlowDiagram {
   const boxes = new Map<string, FlowBox>();
   for (const n of nodes) if (!boxes.has(n.id)) boxes.set(n.id, box(n.id, n.name, n.role));
-  for (const e of edges) count(boxes, e);
-  const folded = fold(boxes, mostProducers);
-  const small = new Set(folded.map((b) => b.id));
-  const ways = new Map<string, FlowWay>();
+  for (const e of edges) countEdge(boxes, e);
+  const collapsed = collapseProducers(boxes, maxProducers);
+  const small = new Set(collapsed.map((b) => b.id));
+  const links = new Map<string, FlowLink>();
   for (const e of edges) {
-    const [client, server] = [small.has(e.from) ? others : e.from, e.to];
+    const [client, server] = [small.has(e.from) ? collapsedId : e.from, e.to];
     if (!boxes.has(client) || !boxes.has(server)) continue;
     const key = JSON.stringify([client, server]);
-    const way = ways.get(key) ?? { client, server, edges: [], rate: 0, effect: FlowEffect.UNSPECIFIED };
-    ways.set(key, way);
-    way.edges.push(e);
-    way.rate += e.itemsPerSecond;
-    if (weight(e.effect) > weight(way.effect)) way.effect = e.effect;
+    const link = links.get(key) ?? { client, server, edges: [], rate: 0, effect: FlowEffect.UNSPECIFIED };
+    links.set(key, link);
+    link.edges.push(e);
+    link.rate += e.itemsPerSecond;
+    if (weight(e.effect) > weight(link.effect)) link.effect = e.effect;
   }
-  const ends = new Map<string, "first" | "last">();
+  const pins = new Map<string, "first" | "last">();
   for (const b of boxes.values()) {
-    if (b.role === FlowRole.PRODUCER) ends.set(b.id, "first");
-    if (b.role === FlowRole.SINK) ends.set(b.id, "last");
+    if (b.role === FlowRole.PRODUCER) pins.set(b.id, "first");
+    if (b.role === FlowRole.SINK) pins.set(b.id, "last");
   }
-  return { boxes: [...boxes.values()], ways: [...ways.values()], ends, folded };
+  return { boxes: [...boxes.values()], links: [...links.values()], pins, collapsed };
 }
 
 /** Returns the indexes of all links upstream or downstream of a box. */
-export function throughBox(ways: readonly FlowWay[], id: string): Set<number> {
+export function connectedLinks(links: readonly FlowLink[], id: string): Set<number> {
   const found = new Set<number>();
   const walk = (from: "client" | "server", to: "client" | "server") => {
     const seen = new Set([id]);
-    for (const at of seen)
-      ways.forEach((w, i) => {
-        if (w[from] !== at) return;
+    for (const node of seen)
+      links.forEach((w, i) => {
+        if (w[from] !== node) return;
         found.add(i);
         seen.add(w[to]);
       });
@@ -84,7 +84,7 @@ function box(id: string, name: string, role: FlowRole): FlowBox {
   return { id, name, role, rate: 0, items: 0n };
 }
 
-function count(boxes: Map<string, FlowBox>, e: FlowEdge) {
+function countEdge(boxes: Map<string, FlowBox>, e: FlowEdge) {
   const [from, to] = [boxes.get(e.from), boxes.get(e.to)];
   if (from?.role === FlowRole.PRODUCER) add(from, e.itemsPerSecond, e.items);
   if (to && to.role !== FlowRole.PRODUCER) add(to, e.itemsPerSecond, e.items);
@@ -99,17 +99,17 @@ function add(b: FlowBox, rate: number, items: bigint) {
  * Replaces the smallest producers with one box and returns them. Ranks by item count because rates
  * fluctuate.
  */
-function fold(boxes: Map<string, FlowBox>, most: number): FlowBox[] {
+function collapseProducers(boxes: Map<string, FlowBox>, limit: number): FlowBox[] {
   const producers = [...boxes.values()].filter((b) => b.role === FlowRole.PRODUCER);
-  if (producers.length <= most) return [];
+  if (producers.length <= limit) return [];
   producers.sort((a, b) => Number(b.items - a.items) || (a.id < b.id ? -1 : 1));
-  const small = producers.slice(most - 1);
-  const rest = box(others, `${small.length} more`, FlowRole.PRODUCER);
+  const small = producers.slice(limit - 1);
+  const rest = box(collapsedId, `${small.length} more`, FlowRole.PRODUCER);
   for (const b of small) {
     add(rest, b.rate, b.items);
     boxes.delete(b.id);
   }
-  boxes.set(others, rest);
+  boxes.set(collapsedId, rest);
   return small;
 }
 

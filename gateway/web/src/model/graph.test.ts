@@ -4,7 +4,7 @@ import { layout } from "./graph";
 const spacing = { nodeWidth: 100, nodeHeight: 40, layerGap: 50, nodeGap: 10 };
 
 test("places callers to the left of callees", () => {
-  const drawing = layout(
+  const graph = layout(
     ["db", "cart", "web"],
     [
       { client: "web", server: "cart" },
@@ -12,7 +12,7 @@ test("places callers to the left of callees", () => {
     ],
     spacing,
   );
-  const x = (n: string) => drawing.nodes.get(n)!.x;
+  const x = (n: string) => graph.nodes.get(n)!.x;
   expect(x("web")).toBeLessThan(x("cart"));
   expect(x("cart")).toBeLessThan(x("db"));
 });
@@ -32,12 +32,12 @@ test("is deterministic and avoids overlap", () => {
   const links = names.flatMap((n, i) =>
     [2 * i + 1, 2 * i + 2].filter((k) => k < 12).map((k) => ({ client: n, server: `s${k}` })),
   );
-  const drawing = layout(names, links, spacing);
-  const nodes = [...drawing.nodes.values()];
+  const graph = layout(names, links, spacing);
+  const nodes = [...graph.nodes.values()];
   for (const a of nodes)
     for (const b of nodes)
       if (a !== b && a.layer === b.layer) expect(Math.abs(a.y - b.y)).toBeGreaterThanOrEqual(spacing.nodeHeight);
-  expect(layout([...names].reverse(), links, spacing)).toEqual(drawing);
+  expect(layout([...names].reverse(), links, spacing)).toEqual(graph);
 });
 
 test("routes long edges around intermediate nodes", () => {
@@ -46,10 +46,10 @@ test("routes long edges around intermediate nodes", () => {
     { client: "b", server: "c" },
     { client: "a", server: "c" },
   ];
-  const drawing = layout(["a", "b", "c"], links, spacing);
-  expect(drawing.bends.map((b) => b.length)).toEqual([0, 0, 1]);
-  expect([...drawing.nodes.keys()].sort()).toEqual(["a", "b", "c"]);
-  const [bend, passed] = [drawing.bends[2]![0]!, drawing.nodes.get("b")!];
+  const graph = layout(["a", "b", "c"], links, spacing);
+  expect(graph.bends.map((b) => b.length)).toEqual([0, 0, 1]);
+  expect([...graph.nodes.keys()].sort()).toEqual(["a", "b", "c"]);
+  const [bend, passed] = [graph.bends[2]![0]!, graph.nodes.get("b")!];
   expect(bend.x).toBe(passed.x);
   expect(Math.abs(bend.y - passed.y)).toBeGreaterThan(spacing.nodeHeight / 2);
 });
@@ -65,7 +65,7 @@ test("bundles long edges with the same target", () => {
 });
 
 test("places pinned nodes in the first and last layers", () => {
-  const ends = new Map([
+  const pins = new Map([
     ["in", "first"],
     ["out", "last"],
     ["lost", "last"],
@@ -77,7 +77,7 @@ test("places pinned nodes in the first and last layers", () => {
     { client: "one", server: "lost" },
     { client: "out", server: "in" }, // back edge
   ];
-  const drawing = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, ends);
-  const layers = Object.fromEntries([...drawing.nodes].map(([n, p]) => [n, p.layer]));
+  const graph = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, pins);
+  const layers = Object.fromEntries([...graph.nodes].map(([n, p]) => [n, p.layer]));
   expect(layers).toEqual({ in: 0, one: 1, idle: 1, two: 2, out: 3, lost: 3 });
 });

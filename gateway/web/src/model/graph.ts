@@ -15,16 +15,16 @@ export interface Point {
 }
 
 /** Where a node is drawn; x and y are its centre. */
-export interface Placed extends Point {
+export interface PositionedNode extends Point {
   name: string;
   layer: number;
 }
 
 /** The drawing. */
-export interface Drawing {
+export interface GraphLayout {
   width: number;
   height: number;
-  nodes: Map<string, Placed>;
+  nodes: Map<string, PositionedNode>;
   /** For each link the centres of the gaps between nodes that it goes through, in its direction; most have none. */
   bends: Point[][];
 }
@@ -39,7 +39,7 @@ export interface Spacing {
 }
 
 /** Nodes that stand in the first or the last layer, whatever their links say. All others stand between them. */
-export type Ends = ReadonlyMap<string, "first" | "last">;
+export type LayerPins = ReadonlyMap<string, "first" | "last">;
 
 /** A link that points right. */
 interface Arc {
@@ -54,11 +54,11 @@ export function layout(
   names: readonly string[],
   links: readonly Link[],
   spacing: Spacing,
-  ends: Ends = new Map(),
-): Drawing {
+  pins: LayerPins = new Map(),
+): GraphLayout {
   const nodes = [...new Set(names)].sort();
-  const arcs = withoutCycles(nodes, links, ends);
-  const layers = assignLayers(nodes, arcs, ends);
+  const arcs = withoutCycles(nodes, links, pins);
+  const layers = assignLayers(nodes, arcs, pins);
   const { short, lanes } = splitLong(layers, arcs);
   const { width, height, places } = place(order(layers, short), short, spacing);
   return {
@@ -73,12 +73,12 @@ export function layout(
  * Turns round the links that run against the ends, and those that close a cycle in a depth-first walk, so that the rest of
  * the layout may assume that there are none.
  */
-function withoutCycles(nodes: string[], links: readonly Link[], ends: Ends): Arc[] {
+function withoutCycles(nodes: string[], links: readonly Link[], pins: LayerPins): Arc[] {
   const known = new Set(nodes);
   const usable = links
     .map((l, link) => ({ from: l.client, to: l.server, link }))
     .filter((a) => a.from !== a.to && known.has(a.from) && known.has(a.to))
-    .map((a) => (ends.get(a.from) === "last" || ends.get(a.to) === "first" ? { from: a.to, to: a.from, link: -1 } : a));
+    .map((a) => (pins.get(a.from) === "last" || pins.get(a.to) === "first" ? { from: a.to, to: a.from, link: -1 } : a));
   const out = groupBy(
     usable,
     (a) => a.from,
@@ -105,12 +105,12 @@ function withoutCycles(nodes: string[], links: readonly Link[], ends: Ends): Arc
 }
 
 /** Longest way from a source, so that every arc points right. */
-function assignLayers(nodes: string[], arcs: Arc[], ends: Ends): string[][] {
+function assignLayers(nodes: string[], arcs: Arc[], pins: LayerPins): string[][] {
   const out = outgoing(arcs);
   const waiting = new Map(nodes.map((n) => [n, 0]));
   for (const a of arcs) waiting.set(a.to, waiting.get(a.to)! + 1);
-  const start = [...ends.values()].includes("first") ? 1 : 0;
-  const layer = new Map(nodes.map((n) => [n, ends.get(n) === "first" ? 0 : start]));
+  const start = [...pins.values()].includes("first") ? 1 : 0;
+  const layer = new Map(nodes.map((n) => [n, pins.get(n) === "first" ? 0 : start]));
   const ready = nodes.filter((n) => waiting.get(n) === 0);
   for (let n = ready.shift(); n !== undefined; n = ready.shift()) {
     for (const to of out.get(n) ?? []) {
@@ -120,7 +120,7 @@ function assignLayers(nodes: string[], arcs: Arc[], ends: Ends): string[][] {
     }
   }
   const last = Math.max(start, ...layer.values());
-  for (const [n, end] of ends) if (end === "last" && layer.has(n)) layer.set(n, last);
+  for (const [n, end] of pins) if (end === "last" && layer.has(n)) layer.set(n, last);
   const layers: string[][] = Array.from({ length: last + 1 }, () => []);
   for (const n of nodes) layers[layer.get(n)!]!.push(n);
   return layers.filter((l) => l.length > 0);
@@ -197,8 +197,8 @@ function crossings(layers: string[][], arcs: Arc[]): number {
   const position = positions(layers);
   const layerOf = layersOf(layers);
   let n = 0;
-  const ends = (a: Arc) => [position.get(a.from)!, position.get(a.to)!] as const;
-  for (const group of groupBy(arcs, (a) => layerOf.get(a.from)!, ends).values())
+  const pins = (a: Arc) => [position.get(a.from)!, position.get(a.to)!] as const;
+  for (const group of groupBy(arcs, (a) => layerOf.get(a.from)!, pins).values())
     for (let i = 0; i < group.length; i++)
       for (let j = i + 1; j < group.length; j++)
         if ((group[i]![0] - group[j]![0]) * (group[i]![1] - group[j]![1]) < 0) n++;
@@ -222,7 +222,7 @@ function place(layers: string[][], arcs: Arc[], s: Spacing) {
   for (let round = 0; round < 8; round++) {
     for (const l of layers) align(l, center, neighbours[round % 2]!, room, height);
   }
-  const places = new Map<string, Placed>();
+  const places = new Map<string, PositionedNode>();
   layers.forEach((l, i) => {
     for (const name of l) {
       places.set(name, { name, layer: i, x: s.nodeWidth / 2 + i * (s.nodeWidth + s.layerGap), y: center.get(name)! });

@@ -1,24 +1,24 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { LogGroupSchema } from "../gen/triflow/logs/v1/logs_pb";
-import { bars, stepFor } from "./histogram";
+import { bars, bucketStep } from "./histogram";
 
 const hour = 3_600_000;
 
 test("chooses a step that yields at most 60 buckets", () => {
-  expect([1, 60_000, hour, hour + 1, 24 * hour, 30 * 24 * hour].map(stepFor)).toEqual([
+  expect([1, 60_000, hour, hour + 1, 24 * hour, 30 * 24 * hour].map(bucketStep)).toEqual([
     1000, 1000, 60_000, 120_000, 1_800_000, 43_200_000,
   ]);
-  expect(stepFor(365 * 24 * hour)).toBe(24 * hour);
+  expect(bucketStep(365 * 24 * hour)).toBe(24 * hour);
 });
 
 test("sums all severities in a bucket", () => {
   const group = (time: string, severity: string, count: bigint) =>
     create(LogGroupSchema, { values: [`2026-01-02T10:${time}:00Z`, severity], count });
   const found = [group("01", "info", 5n), group("00", "fatal", 1n), group("00", "error", 2n), group("00", "warn", 4n)];
-  const at = Date.parse("2026-01-02T10:00:00Z");
+  const time = Date.parse("2026-01-02T10:00:00Z");
   expect(bars(found)).toEqual([
-    { at, count: 7, errors: 3, warnings: 4 },
-    { at: at + 60_000, count: 5, errors: 0, warnings: 0 },
+    { time, count: 7, errors: 3, warnings: 4 },
+    { time: time + 60_000, count: 5, errors: 0, warnings: 0 },
   ]);
 });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { bounded, logFilters, logRequest } from "./logs";
+import { logFilters, logRequest, withTimeBounds } from "./logs";
 
 const now = Date.parse("2026-01-02T10:00:00Z");
 const hour = 3_600_000;
 
 test("builds a request from query parameters", () => {
-  const asked = logFilters(
+  const filters = logFilters(
     new URLSearchParams("service=cart&severity=17&attribute=a=1 b!=2&from=2026-01-02T10:00:00Z&to=x"),
   );
-  expect(logRequest(asked)).toMatchObject({
+  expect(logRequest(filters)).toMatchObject({
     service: "cart",
     minSeverityNumber: 17,
     attribute: ["a=1", "b!=2"],
@@ -23,5 +23,5 @@ test.each([
   ["to=2026-01-02T09:00:00Z", now - 2 * hour, now - hour],
   ["from=2026-01-02T11:00:00Z", now + hour, now + hour + 1],
 ])("query %j covers %d to %d", (query, from, to) => {
-  expect(bounded(logFilters(new URLSearchParams(query)), now)).toMatchObject({ from, to });
+  expect(withTimeBounds(logFilters(new URLSearchParams(query)), now)).toMatchObject({ from, to });
 });

@@ -34,7 +34,7 @@ export function logRequest({ from, to, ...others }: LogFilters) {
 const hour = 3_600_000;
 
 /** Fills in missing time bounds to limit the records scanned. The default range is one hour. */
-export function bounded(of: LogFilters, now: number): LogFilters & { from: number; to: number } {
-  const to = of.to ?? (of.from === undefined ? now : Math.max(now, of.from + 1));
-  return { ...of, from: of.from ?? to - hour, to };
+export function withTimeBounds(filters: LogFilters, now: number): LogFilters & { from: number; to: number } {
+  const to = filters.to ?? (filters.from === undefined ? now : Math.max(now, filters.from + 1));
+  return { ...filters, from: filters.from ?? to - hour, to };
 }

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { formatBytes, formatCount, formatRate, formatShare, formatShort, niceStep, ticks } from "./number";
+import { formatBytes, formatCount, formatPercent, formatRate, formatShort, niceStep, ticks } from "./number";
 
 test("never rounds a fraction to 0% or 100%", () => {
-  expect(formatShare(0)).toBe("0 %");
-  expect(formatShare(0.0001)).toBe("<0.1 %");
-  expect(formatShare(0.9999)).toBe(">99.9 %");
-  expect(formatShare(1)).toBe("100 %");
+  expect(formatPercent(0)).toBe("0 %");
+  expect(formatPercent(0.0001)).toBe("<0.1 %");
+  expect(formatPercent(0.9999)).toBe(">99.9 %");
+  expect(formatPercent(1)).toBe("100 %");
 });
 
 test("formats numbers, rates and counts", () => {

@@ -31,7 +31,7 @@ export function formatRate(perSecond: number): string {
 }
 
 /** Formats a fraction as a percentage. Only exact values appear as 0 % or 100 %. */
-export function formatShare(v: number): string {
+export function formatPercent(v: number): string {
   if (!Number.isFinite(v)) return "–";
   if (v > 0 && v < 0.001) return "<0.1 %";
   if (v < 1 && v > 0.999) return ">99.9 %";

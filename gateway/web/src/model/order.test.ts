@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { ResourceSpansSchema } from "../gen/opentelemetry/proto/trace/v1/trace_pb";
 import { FindingSchema, SectionSchema, SpanNoteSchema } from "../gen/triflow/assembly/v1/assembly_pb";
-import { sectionCalls, sectionRuns, sectionsOfSeveral, violator } from "./order";
+import { multiSpanSections, sectionBars, sectionCalls, violationRow } from "./order";
 import { buildTrace } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
@@ -24,7 +24,7 @@ const section = (...ids: number[]) => create(SectionSchema, { spanIds: ids.map(h
 
 test("omits single-span sections", () => {
   const [alone, two] = [section(1), section(2, 3)];
-  expect(sectionsOfSeveral({ sections: [alone, two] })).toEqual([two]);
+  expect(multiSpanSections({ sections: [alone, two] })).toEqual([two]);
 });
 
 test("groups calls by name and ignores unknown spans", () => {
@@ -37,20 +37,20 @@ test("groups calls by name and ignores unknown spans", () => {
 
 test("assigns each span to the first free track", () => {
   const t = trace(["a", 10, 30], ["b", 20, 50], ["c", 30, 50]);
-  expect(sectionRuns(t, section(1, 2, 3), 9, 4).map((r) => [r.from, r.length, r.track])).toEqual([
+  expect(sectionBars(t, section(1, 2, 3), 9, 4).map((r) => [r.from, r.length, r.track])).toEqual([
     [0, 0.5, 0],
     [0.25, 0.75, 1],
     [0.5, 0.5, 0],
   ]);
-  expect(sectionRuns(t, section(1, 2, 3), 2, 1).map((r) => r.track)).toEqual([0, 0]);
+  expect(sectionBars(t, section(1, 2, 3), 2, 1).map((r) => r.track)).toEqual([0, 0]);
 });
 
 test("resolves a violation by finding or by unique span name", () => {
   const t = trace(["get", 0, 10], ["put", 10, 20], ["get", 20, 30]);
   const detail = "unknown get: starts 2ms before its parent";
   const findings = [create(FindingSchema, { spanId: hexId(3), detail })];
-  const of = (violation: string) => violator(t, findings, violation);
-  expect(of(`${detail}; explained by clock skew`)).toBe(3);
-  expect(of("unknown put: has a link to unknown get, which begins later")).toBe(2);
-  expect(of("unknown get: has a link to unknown put, which begins later")).toBe(-1);
+  const resolve = (violation: string) => violationRow(t, findings, violation);
+  expect(resolve(`${detail}; explained by clock skew`)).toBe(3);
+  expect(resolve("unknown put: has a link to unknown get, which begins later")).toBe(2);
+  expect(resolve("unknown get: has a link to unknown put, which begins later")).toBe(-1);
 });

@@ -9,17 +9,14 @@ import {
 import type { Trace } from "./trace";
 
 /** Label and description of each section shape. */
-export const shapeWords: Record<SectionShape, [string, string]> = {
+export const shapeLabels: Record<SectionShape, [string, string]> = {
   [SectionShape.UNSPECIFIED]: ["Unknown", ""],
   [SectionShape.SEQUENTIAL]: ["Sequential", "each span ended before the next started"],
-  [SectionShape.CONCURRENT]: [
-    "Concurrent",
-    "the spans did not overlap but have no ordering dependency",
-  ],
+  [SectionShape.CONCURRENT]: ["Concurrent", "the spans did not overlap but have no ordering dependency"],
   [SectionShape.PARALLEL]: ["Parallel", "at least two spans overlapped"],
 };
 
-export function sectionsOfSeveral({ sections }: Pick<GetExecutionOrderResponse, "sections">): Section[] {
+export function multiSpanSections({ sections }: Pick<GetExecutionOrderResponse, "sections">): Section[] {
   return sections.filter((s) => s.spanIds.length > 1);
 }
 
@@ -41,7 +38,7 @@ export function sectionCalls(trace: Trace, section: Section): { row: number; tit
 }
 
 /** A span in a section's mini timeline. from and length are fractions of the section's duration. */
-export interface Run {
+export interface SpanBar {
   row: number;
   from: number;
   length: number;
@@ -49,32 +46,32 @@ export interface Run {
 }
 
 /** Lays out the first limit spans of a section. Overlapping spans use separate tracks while any are free. */
-export function sectionRuns(trace: Trace, section: Section, most: number, tracks: number): Run[] {
-  const rows = rowsOf(trace, section).slice(0, most);
+export function sectionBars(trace: Trace, section: Section, limit: number, tracks: number): SpanBar[] {
+  const rows = rowsOf(trace, section).slice(0, limit);
   const end = (row: number) => trace.start[row]! + trace.duration[row]!;
   const first = Math.min(...rows.map((row) => trace.start[row]!));
   const length = Math.max(...rows.map(end)) - first || 1;
-  const free: number[] = []; // end time of each track
+  const trackEnds: number[] = []; // end time of each track
   return rows.map((row) => {
-    const found = free.findIndex((at) => at <= trace.start[row]!);
-    const track = found >= 0 ? found : Math.min(free.length, tracks - 1);
-    free[track] = Math.max(free[track] ?? 0, end(row));
+    const found = trackEnds.findIndex((trackEnd) => trackEnd <= trace.start[row]!);
+    const track = found >= 0 ? found : Math.min(trackEnds.length, tracks - 1);
+    trackEnds[track] = Math.max(trackEnds[track] ?? 0, end(row));
     return { row, from: (trace.start[row]! - first) / length, length: trace.duration[row]! / length, track };
   });
 }
 
 function rowsOf(trace: Trace, section: Section): number[] {
-  return section.spanIds.map((id) => trace.rowOf.get(id) ?? -1).filter((row) => row >= 0);
+  return section.spanIds.map((id) => trace.rowByKey.get(id) ?? -1).filter((row) => row >= 0);
 }
 
 /**
  * Returns the row that a violation refers to, or -1 if it is ambiguous. Matches the start of the
  * message against finding details, then span titles.
  */
-export function violator(trace: Trace, findings: readonly Finding[], violation: string): number {
+export function violationRow(trace: Trace, findings: readonly Finding[], violation: string): number {
   const same = findings.filter((f) => f.detail && violation.startsWith(f.detail));
-  if (same.length > 0) return same.length === 1 ? (trace.rowOf.get(same[0]!.spanId) ?? -1) : -1;
-  const about = (_: string, row: number) => violation.startsWith(`${spanTitle(trace, row)}: `);
-  const row = trace.ids.findIndex(about);
-  return row === trace.ids.findLastIndex(about) ? row : -1;
+  if (same.length > 0) return same.length === 1 ? (trace.rowByKey.get(same[0]!.spanId) ?? -1) : -1;
+  const matches = (_: string, row: number) => violation.startsWith(`${spanTitle(trace, row)}: `);
+  const row = trace.ids.findIndex(matches);
+  return row === trace.ids.findLastIndex(matches) ? row : -1;
 }

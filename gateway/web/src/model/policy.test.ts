@@ -1,7 +1,7 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { PolicySchema, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
-import { choiceWords, kindsOf, policyText, shareOf, shareWords } from "./policy";
+import { adaptiveRates, describePolicy, describeRate, policyYaml, thresholdProbability } from "./policy";
 import { duration } from "./time";
 
 type Rule = MessageInitShape<typeof PolicySchema>["rule"];
@@ -48,8 +48,8 @@ test.each<[string, Rule]>([
     },
   ],
   ["traces matching an unknown rule type", { case: undefined }],
-])("describes a rule: %s", (words, rule) => {
-  expect(choiceWords(create(PolicySchema, { rule }))).toBe(words);
+])("describes a rule: %s", (description, rule) => {
+  expect(describePolicy(create(PolicySchema, { rule }))).toBe(description);
 });
 
 const set = create(PolicySetSchema, {
@@ -75,22 +75,26 @@ const set = create(PolicySetSchema, {
 });
 
 test("describes a policy's sampling rate and scope", () => {
-  expect(set.policies.map((p) => shareWords(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "none"]);
-  expect(choiceWords(set.policies[0]!)).toBe(
+  expect(set.policies.map((p) => describeRate(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "none"]);
+  expect(describePolicy(set.policies[0]!)).toBe(
     "traces with status error, involving cart, if no earlier policy matches",
   );
 });
 
 test("converts thresholds to probabilities in ascending order", () => {
-  expect(kindsOf(set)).toEqual([
-    { policy: "rest", key: ["db"], share: 0.25 },
-    { policy: "rest", key: ["cart", "GET /"], share: 0.75 },
+  expect(adaptiveRates(set)).toEqual([
+    { policy: "rest", key: ["db"], probability: 0.25 },
+    { policy: "rest", key: ["cart", "GET /"], probability: 0.75 },
   ]);
-  expect([shareOf("0"), shareOf("ff"), shareOf("")]).toEqual([1, 1 / 256, Number.NaN]);
+  expect([thresholdProbability("0"), thresholdProbability("ff"), thresholdProbability("")]).toEqual([
+    1,
+    1 / 256,
+    Number.NaN,
+  ]);
 });
 
 test("YAML omits output-only fields", () => {
-  expect(policyText(set)).toBe(`policies:
+  expect(policyYaml(set)).toBe(`policies:
   - name: errors
     status: {codes: [error]}
     service: cart
@@ -117,7 +121,7 @@ test("YAML shortens enum names but not attribute values", () => {
     { rule: { case: "attribute" as const, value: attribute } },
   ];
   const policies = [{ name: "a", rule: { case: "allOf" as const, value: { scope: 2, conditions } } }];
-  expect(policyText(create(PolicySetSchema, { policies }))).toBe(`policies:
+  expect(policyYaml(create(PolicySetSchema, { policies }))).toBe(`policies:
   - name: a
     all_of:
       conditions:

@@ -15,22 +15,22 @@ import {
   Scope,
   StatusCode,
 } from "../gen/triflow/sampling/v1/sampling_pb";
-import { formatBytes, formatShare, formatShort } from "./number";
+import { formatBytes, formatPercent, formatShort } from "./number";
 import { durationMillis, formatDuration } from "./time";
 import { toYaml } from "./yaml";
 
-const shownValues = 4;
+const maxValues = 4;
 
 /** Describes the traces that a policy matches. */
-export function choiceWords(p: Policy): string {
-  const rule = ruleWords(p.rule);
-  const words = rule === "" ? "all traces" : `traces ${rule}`;
+export function describePolicy(p: Policy): string {
+  const rule = describeRule(p.rule);
+  const text = rule === "" ? "all traces" : `traces ${rule}`;
   const service = p.service && `, involving ${p.service}`;
-  return words + service + (p.otherwise ? ", if no earlier policy matches" : "");
+  return text + service + (p.otherwise ? ", if no earlier policy matches" : "");
 }
 
 /** Returns a phrase that follows "traces", or an empty string if the rule matches every trace. */
-function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
+function describeRule(rule: Policy["rule"] | Condition["rule"]): string {
   switch (rule.case) {
     case "always":
     case "probabilistic":
@@ -38,30 +38,30 @@ function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
     case "status":
       return `with status ${rule.value.codes.map((c) => StatusCode[c].toLowerCase()).join(" or ")}`;
     case "latency":
-      return latencyWords(rule.value);
+      return describeLatency(rule.value);
     case "attribute":
-      return attributeWords(rule.value);
+      return describeAttribute(rule.value);
     case "spanCount": {
       const { min, max } = rule.value;
       return max ? `with ${min} to ${max} spans` : `with at least ${min} spans`;
     }
     case "traceState":
-      return `with ${rule.value.key}${valueWords(rule.value.values)} in tracestate`;
+      return `with ${rule.value.key}${describeValues(rule.value.values)} in tracestate`;
     case "traceFlags":
       return `with trace flags ${rule.value.flags.toString(16).padStart(2, "0")}`;
     case "span": {
       const { kind, operation, service } = rule.value;
-      const words = [kinds[kind], "span", operation, service && `in ${service}`];
-      return `with a ${words.filter(Boolean).join(" ")}`;
+      const text = [spanKinds[kind], "span", operation, service && `in ${service}`];
+      return `with a ${text.filter(Boolean).join(" ")}`;
     }
     case "root":
       return "with a root span";
     case "allOf":
-      return listWords(rule.value, " and ");
+      return describeConditions(rule.value, " and ");
     case "anyOf":
-      return listWords(rule.value, " or ");
+      return describeConditions(rule.value, " or ");
     case "noneOf":
-      return `not ${listWords(rule.value, " and not ")}`;
+      return `not ${describeConditions(rule.value, " and not ")}`;
     case "expression":
       return `matching ${rule.value.cel}`;
     default:
@@ -69,49 +69,49 @@ function ruleWords(rule: Policy["rule"] | Condition["rule"]): string {
   }
 }
 
-const kinds = ["", "internal", "server", "client", "producer", "consumer"];
+const spanKinds = ["", "internal", "server", "client", "producer", "consumer"];
 
-function latencyWords({ measure, min, max }: LatencyRule): string {
+function describeLatency({ measure, min, max }: LatencyRule): string {
   const below = max ? ` and less than ${formatDuration(durationMillis(max))}` : "";
   const time = `at least ${formatDuration(durationMillis(min))}${below}`;
   if (measure === LatencyMeasure.RANGE) return `that take ${time} end to end`;
   return `whose ${measure === LatencyMeasure.CRITICAL_PATH ? "critical path" : "root span"} takes ${time}`;
 }
 
-function attributeWords(r: AttributeRule): string {
+function describeAttribute(r: AttributeRule): string {
   const source =
     r.source === AttributeSource.UNSPECIFIED ? "" : `${AttributeSource[r.source].toLowerCase()} attribute `;
-  const wanted = valueWords([...r.values, ...r.patterns.map((p) => `/${p}/`)]);
+  const values = describeValues([...r.values, ...r.patterns.map((p) => `/${p}/`)]);
   const bounds = [r.min !== undefined && ` ≥ ${r.min}`, r.max !== undefined && ` ≤ ${r.max}`]
     .filter(Boolean)
     .join(" and");
-  return `${r.invert ? "without" : "with"} ${source}${r.key}${wanted}${wanted && bounds && " or"}${bounds}`;
+  return `${r.invert ? "without" : "with"} ${source}${r.key}${values}${values && bounds && " or"}${bounds}`;
 }
 
-function valueWords(values: string[]): string {
-  const more = values.length - shownValues;
-  const shown = more > 1 ? [...values.slice(0, shownValues), `${more} more`] : values;
+function describeValues(values: string[]): string {
+  const more = values.length - maxValues;
+  const shown = more > 1 ? [...values.slice(0, maxValues), `${more} more`] : values;
   return shown.length ? ` = ${shown.join(" or ")}` : "";
 }
 
-function listWords(list: ConditionList, joint: string): string {
+function describeConditions(list: ConditionList, separator: string): string {
   const parts = list.conditions.map((c) => {
-    const words = ruleWords(c.rule);
-    return c.rule.case?.endsWith("Of") ? `(${words})` : words;
+    const text = describeRule(c.rule);
+    return c.rule.case?.endsWith("Of") ? `(${text})` : text;
   });
   const scope = { [Scope.SPAN]: ", in the same span", [Scope.ROOT]: ", in the root span" }[list.scope as number] ?? "";
-  return parts.join(joint) + scope;
+  return parts.join(separator) + scope;
 }
 
 /** Describes the fraction or rate of matching traces that a policy keeps. */
-export function shareWords(p: Policy, budgets: readonly Budget[]): string {
-  if (p.rule.case === "probabilistic") return formatShare(p.rule.value.ratio);
+export function describeRate(p: Policy, budgets: readonly Budget[]): string {
+  if (p.rule.case === "probabilistic") return formatPercent(p.rule.value.ratio);
   switch (p.share.case) {
     case "ratio":
-      return formatShare(p.share.value);
+      return formatPercent(p.share.value);
     case "budget": {
       const name = p.share.value;
-      return budgetWords(budgets.find((b) => b.name === name));
+      return describeBudget(budgets.find((b) => b.name === name));
     }
     case "drop":
       return p.share.value ? "none" : "all";
@@ -120,7 +120,7 @@ export function shareWords(p: Policy, budgets: readonly Budget[]): string {
   }
 }
 
-function budgetWords(b: Budget | undefined): string {
+function describeBudget(b: Budget | undefined): string {
   switch (b?.target.case) {
     case "tracesPerSecond":
       return `${formatShort(b.target.value)} traces/s`;
@@ -129,30 +129,34 @@ function budgetWords(b: Budget | undefined): string {
     case "bytesPerSecond":
       return `${formatBytes(b.target.value)}/s`;
     case "ratio":
-      return `${formatShare(b.target.value)} overall`;
+      return `${formatPercent(b.target.value)} overall`;
     default:
       return "unknown budget";
   }
 }
 
 /** The adaptive sampling rate for one key of a budgeted policy. */
-export interface Kind {
+export interface AdaptiveRate {
   policy: string;
   /** Values of the policy's key fields; empty if it has none. */
   key: string[];
   /** Current sampling probability, from 0 to 1. */
-  share: number;
+  probability: number;
 }
 
 /**
  * Returns current rates in ascending order. Skips thresholds of removed policies, which linger for a
  * few seconds.
  */
-export function kindsOf(set: PolicySet): Kind[] {
+export function adaptiveRates(set: PolicySet): AdaptiveRate[] {
   const limited = new Set(set.policies.filter((p) => p.share.case === "budget").map((p) => p.name));
   return set.thresholds
     .filter((t) => limited.has(t.policy))
-    .map((t) => ({ policy: t.policy, key: t.key ? t.key.split("\u001f") : [], share: shareOf(t.threshold) }))
+    .map((t) => ({
+      policy: t.policy,
+      key: t.key ? t.key.split("\u001f") : [],
+      probability: thresholdProbability(t.threshold),
+    }))
     .sort((a, b) => a.share - b.share);
 }
 
@@ -160,20 +164,20 @@ export function kindsOf(set: PolicySet): Kind[] {
  * Converts a rejection threshold of 1 to 14 hex digits to a sampling probability. Returns NaN if it
  * is invalid.
  */
-export function shareOf(threshold: string): number {
+export function thresholdProbability(threshold: string): number {
   if (!/^[0-9a-f]{1,14}$/.test(threshold)) return Number.NaN;
   return 1 - Number.parseInt(threshold.padEnd(14, "0"), 16) / 2 ** 56;
 }
 
 /** Serializes a policy set as YAML, omitting output-only fields. */
-export function policyText(set: PolicySet): string {
+export function policyYaml(set: PolicySet): string {
   const json = toJson(PolicySetSchema, set, { useProtoFieldName: true }) as Record<string, unknown>;
   const { policies = [], budgets, upgrade_late_errors } = json;
-  return `${toYaml(JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shorten))}\n`;
+  return `${toYaml(JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shortenEnums))}\n`;
 }
 
 /** A JSON reviver that shortens enum names: STATUS_CODE_ERROR becomes error. */
-function shorten(field: string, value: unknown): unknown {
+function shortenEnums(field: string, value: unknown): unknown {
   const prefix = /^(?:STATUS_CODE|SCOPE|LATENCY_MEASURE|ATTRIBUTE_SOURCE)_/;
   const short = (v: unknown) => (typeof v === "string" ? v.replace(prefix, "").toLowerCase() : v);
   if (field === "codes" && Array.isArray(value)) return value.map(short);

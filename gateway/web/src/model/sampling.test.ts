@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { diffKind, diffLines, faultLines, traceIdIn } from "./sampling";
+import { diffKind, diffLines, errorsByLine, extractTraceId } from "./sampling";
 
 const id = "0af7651916cd43dd8448eb211c80319c";
 
@@ -10,15 +10,15 @@ test("extracts a trace ID from pasted text", () => {
     `00-${id}-b7ad6b7169203331-01`,
     `http://triflow/traces/${id}?span=1`,
   ])
-    expect(traceIdIn(text)).toBe(id);
-  for (const text of ["", id.slice(1), `${id}0`, "checkout"]) expect(traceIdIn(text)).toBeUndefined();
+    expect(extractTraceId(text)).toBe(id);
+  for (const text of ["", id.slice(1), `${id}0`, "checkout"]) expect(extractTraceId(text)).toBeUndefined();
 });
 
 test("groups validation errors by line", () => {
-  const problem = {
+  const toApiError = {
     code: "invalid argument",
     message: "",
-    passing: false,
+    retryable: false,
     fields: [
       { field: "content.policies[0].name", description: 'line 2: invalid name "A b"' },
       { field: "content.policies[0]", description: "line 2: rule is required" },
@@ -26,7 +26,7 @@ test("groups validation errors by line", () => {
       { field: "author", description: "must be at most 256 bytes" },
     ],
   };
-  expect([...faultLines(problem)]).toEqual([
+  expect([...errorsByLine(toApiError)]).toEqual([
     [2, 'invalid name "A b"; rule is required'],
     [7, 'unknown field "allways"'],
   ]);

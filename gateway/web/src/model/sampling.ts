@@ -1,18 +1,18 @@
 // Labels and parsing helpers for the Sampling page.
 
-import type { Problem } from "../api";
+import type { ApiError } from "../api";
 import { ConfigState } from "../gen/triflow/sampling/v1/agent_pb";
 import { Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
-import type { Tone } from "./words";
+import type { Tone } from "./labels";
 
-export const verdictWords: Record<Verdict, [Tone, string]> = {
+export const verdictLabels: Record<Verdict, [Tone, string]> = {
   [Verdict.UNSPECIFIED]: ["off", "Unknown"],
   [Verdict.KEEP]: ["good", "Kept"],
   [Verdict.DROP]: ["off", "Dropped"],
   [Verdict.FORGOTTEN]: ["off", "Expired"],
 };
 
-export const configWords: Record<ConfigState, [Tone, string]> = {
+export const configLabels: Record<ConfigState, [Tone, string]> = {
   [ConfigState.UNSPECIFIED]: ["off", "Not reported"],
   [ConfigState.OFFERED]: ["busy", "Pending"],
   [ConfigState.APPLYING]: ["busy", "Applying"],
@@ -21,12 +21,12 @@ export const configWords: Record<ConfigState, [Tone, string]> = {
 };
 
 /** Extracts a trace ID from text such as a traceparent header or a URL. */
-export function traceIdIn(text: string): string | undefined {
+export function extractTraceId(text: string): string | undefined {
   return /(?<![0-9a-f])[0-9a-f]{32}(?![0-9a-f])/i.exec(text)?.[0].toLowerCase();
 }
 
 /** Groups validation errors by 1-based line number, skipping errors without one. */
-export function faultLines(p: Problem | undefined): Map<number, string> {
+export function errorsByLine(p: ApiError | undefined): Map<number, string> {
   const found = new Map<number, string>();
   for (const { description } of p?.fields ?? []) {
     const [, line, text] = /\bline (\d+): (.*)/s.exec(description) ?? [];

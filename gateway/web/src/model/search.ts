@@ -20,9 +20,9 @@ function quoted(value: string): string {
 }
 
 /** Splits text into raw tokens, with the key and unquoted value of each key=value pair. */
-function words(text: string): [word: string, key?: string, value?: string][] {
+function tokenize(text: string): [word: string, key?: string, value?: string][] {
   const found = text.matchAll(/([^\s"=]+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))|"[^"]*"|\S+/g);
-  return Array.from(found, ([word, key, inner, plain]) => [word, key, inner?.replace(/\\(["\\])/g, "$1") ?? plain]);
+  return Array.from(found, ([token, key, inner, plain]) => [token, key, inner?.replace(/\\(["\\])/g, "$1") ?? plain]);
 }
 
 /** Appends an attribute filter. */
@@ -40,10 +40,10 @@ export function searchText(f: SearchFields): string {
 export function parseSearch(text: string): Record<string, string> {
   const out: Record<string, string> = {};
   const rest: string[] = [];
-  for (const [word, key, value] of words(text)) {
-    if (key === undefined) out.operation = word.replaceAll('"', "");
+  for (const [token, key, value] of tokenize(text)) {
+    if (key === undefined) out.operation = token.replaceAll('"', "");
     else if (searchKeys.includes(key) || timeKeys.includes(key)) out[key] = value!;
-    else rest.push(word);
+    else rest.push(token);
   }
   if (rest.length) out.attribute = rest.join(" ");
   return out;
@@ -51,5 +51,5 @@ export function parseSearch(text: string): Record<string, string> {
 
 /** Returns unquoted key=value pairs, as the API expects. */
 export function attributeList(text: string): string[] {
-  return words(text).map(([word, key, value]) => (key ? `${key}=${value}` : word));
+  return tokenize(text).map(([token, key, value]) => (key ? `${key}=${value}` : token));
 }

@@ -4,18 +4,18 @@ import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { RefusedCountSchema, SenderSchema } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import {
   batchesText,
-  refusedItems,
-  refusedText,
+  parseSenderKey,
+  parseSignal,
+  rejectedItems,
+  rejectionSummary,
   type SenderKey,
   senderId,
-  senderOf,
   senderQuery,
-  signalOf,
-  steadyOrder,
+  sortSenders,
 } from "./sender";
 import { timestamp } from "./time";
 
-const odd: SenderKey = {
+const specialChars: SenderKey = {
   signal: Signal.LOGS,
   tenant: "a & b",
   service: "käse/%2F?x=1",
@@ -25,20 +25,28 @@ const odd: SenderKey = {
 };
 
 test("a sender key round-trips through query parameters", () => {
-  const written = new URLSearchParams(senderQuery(odd)).toString();
-  expect(senderOf(new URLSearchParams(written))).toEqual(odd);
-  expect(senderOf(new URLSearchParams("signal=logs&service=a")).credential).toBe("");
+  const written = new URLSearchParams(senderQuery(specialChars)).toString();
+  expect(parseSenderKey(new URLSearchParams(written))).toEqual(specialChars);
+  expect(parseSenderKey(new URLSearchParams("signal=logs&service=a")).credential).toBe("");
 });
 
 test("distinct senders have distinct IDs", () => {
-  const ids = [odd, { ...odd, tenant: "a" }, { ...odd, credential: "1" }, { ...odd, signal: Signal.TRACES }].map(
-    senderId,
-  );
+  const ids = [
+    specialChars,
+    { ...specialChars, tenant: "a" },
+    { ...specialChars, credential: "1" },
+    { ...specialChars, signal: Signal.TRACES },
+  ].map(senderId);
   expect(new Set(ids).size).toBe(4);
 });
 
 test("parses unknown signals as unspecified", () => {
-  expect([signalOf("metrics"), signalOf(""), signalOf(null), signalOf("events")]).toEqual([Signal.METRICS, 0, 0, 0]);
+  expect([parseSignal("metrics"), parseSignal(""), parseSignal(null), parseSignal("events")]).toEqual([
+    Signal.METRICS,
+    0,
+    0,
+    0,
+  ]);
 });
 
 test("sorts active senders by name, ahead of idle senders", () => {
@@ -50,18 +58,18 @@ test("sorts active senders by name, ahead of idle senders", () => {
     ["cart", 98],
   ] as const;
   const rows = sent.map(([service, at]) => create(SenderSchema, { service, lastTime: timestamp(at * 1000) }));
-  expect(steadyOrder(rows).map((s) => s.service)).toEqual(["bank", "cart", "cart", "stock", "a"]);
-  expect(steadyOrder([])).toEqual([]);
+  expect(sortSenders(rows).map((s) => s.service)).toEqual(["bank", "cart", "cart", "stock", "a"]);
+  expect(sortSenders([])).toEqual([]);
 });
 
 test("lists rejection reasons by descending count", () => {
-  const refused = [
+  const rejected = [
     ["rate", 3n],
     ["trace_id", 12n],
   ] as const;
-  const counts = refused.map(([reason, items]) => create(RefusedCountSchema, { reason, items }));
-  expect(refusedText(counts)).toBe("12 trace_id, 3 rate");
-  expect(refusedItems(counts)).toBe(15n);
-  expect(refusedText([])).toBe("none");
+  const counts = rejected.map(([reason, items]) => create(RefusedCountSchema, { reason, items }));
+  expect(rejectionSummary(counts)).toBe("12 trace_id, 3 rate");
+  expect(rejectedItems(counts)).toBe(15n);
+  expect(rejectionSummary([])).toBe("none");
   expect([0n, 1n, 2n].map(batchesText)).toEqual(["0 batches", "1 batch", "2 batches"]);
 });

@@ -21,7 +21,7 @@ export function signalName(s: Signal): string {
 }
 
 /** Parses a signal name. Unknown names yield UNSPECIFIED. */
-export function signalOf(name: string | null): Signal {
+export function parseSignal(name: string | null): Signal {
   const found = Object.entries(signalNames).find(([, n]) => n !== "" && n === name);
   return found ? Number(found[0]) : Signal.UNSPECIFIED;
 }
@@ -30,10 +30,10 @@ export function senderQuery({ signal, tenant, service, sdk, address, credential 
   return { signal: signalName(signal), tenant, service, sdk, address, credential };
 }
 
-export function senderOf(query: URLSearchParams): SenderKey {
+export function parseSenderKey(query: URLSearchParams): SenderKey {
   const text = (key: string) => query.get(key) ?? "";
   return {
-    signal: signalOf(query.get("signal")),
+    signal: parseSignal(query.get("signal")),
     tenant: text("tenant"),
     service: text("service"),
     sdk: text("sdk"),
@@ -47,28 +47,28 @@ export function senderId(s: SenderKey): string {
   return JSON.stringify([s.signal, s.tenant, s.service, s.sdk, s.address, s.credential]);
 }
 
-const presentMillis = 60_000;
+const activeWindowMillis = 60_000;
 
 /**
  * Sorts senders active in the last minute by name, so that rows do not jump on refresh, followed by
  * the rest by recency. Ages are relative to the newest batch to avoid relying on the browser's
  * clock.
  */
-export function steadyOrder(rows: readonly Sender[]): Sender[] {
+export function sortSenders(rows: readonly Sender[]): Sender[] {
   const now = Math.max(...rows.map((s) => millis(s.lastTime)));
-  const rank = (s: Sender) => Math.max(0, now - millis(s.lastTime) - presentMillis);
+  const rank = (s: Sender) => Math.max(0, now - millis(s.lastTime) - activeWindowMillis);
   return [...rows].sort(
     (a, b) => rank(a) - rank(b) || (a.service < b.service ? -1 : a.service > b.service ? 1 : a.signal - b.signal),
   );
 }
 
-export function refusedItems(refused: readonly RefusedCount[]): bigint {
-  return refused.reduce((sum, r) => sum + r.items, 0n);
+export function rejectedItems(rejected: readonly RefusedCount[]): bigint {
+  return rejected.reduce((sum, r) => sum + r.items, 0n);
 }
 
 /** Lists rejection reasons by descending count: "12 trace_id, 3 rate", or "none". */
-export function refusedText(refused: readonly RefusedCount[]): string {
-  const sorted = [...refused].sort((a, b) => Number(b.items - a.items));
+export function rejectionSummary(rejected: readonly RefusedCount[]): string {
+  const sorted = [...rejected].sort((a, b) => Number(b.items - a.items));
   return sorted.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none";
 }
 

@@ -1,28 +1,28 @@
 // Time series formatting and chart data.
 
 import type { Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
-import { formatShare, formatShort } from "./number";
+import { formatPercent, formatShort } from "./number";
 import { formatDuration, millis } from "./time";
 
 /** Samples in time order. Times are epoch milliseconds. */
-export interface Line {
+export interface Samples {
   times: Float64Array;
   values: Float64Array;
 }
 
-export function line(points: SeriesPoints): Line {
+export function toSamples(points: SeriesPoints): Samples {
   return { times: Float64Array.from(points.times, millis), values: Float64Array.from(points.values) };
 }
 
 /** Formats a value. The names of Triflow's derived series imply a unit; other series are unitless. */
 export function formatValue(name: string, value: number): string {
   if (/\.(latency|self_time)\./.test(name)) return formatDuration(value * 1000);
-  if (name.endsWith(".ratio")) return formatShare(value);
+  if (name.endsWith(".ratio")) return formatPercent(value);
   if (name.endsWith(".rate")) return `${formatShort(value)}/s`;
   return formatShort(value);
 }
 
-const words: Record<string, string> = {
+const displayNames: Record<string, string> = {
   "service.request.rate": "Request rate",
   "service.error.ratio": "Error rate",
   "service.latency.p90": "Latency (p90)",
@@ -37,8 +37,8 @@ const words: Record<string, string> = {
 };
 
 /** Returns the display name of a series. OTLP metric names are returned unchanged. */
-export function seriesWords(name: string): string {
-  return words[name] ?? name;
+export function seriesTitle(name: string): string {
+  return displayNames[name] ?? name;
 }
 
 /** Returns the service ("cart") or edge ("cart → db") of a series, followed by its other labels. */
@@ -75,7 +75,7 @@ export function y(box: Box, value: number): number {
 }
 
 /** The box that holds all lines; it starts at 0 as none of our figures is negative by nature, but follows those that are. */
-export function fit(lines: Line[], width: number, height: number, extra: number[] = []): Box {
+export function fit(lines: Samples[], width: number, height: number, extra: number[] = []): Box {
   let [from, to, low, high] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0];
   for (const l of lines) {
     for (const t of l.times) {
@@ -97,7 +97,7 @@ export function fit(lines: Line[], width: number, height: number, extra: number[
 }
 
 /** SVG path of a line. A pause of more than three usual steps breaks it: nothing is drawn where nothing is known. */
-export function path(l: Line, box: Box): string {
+export function path(l: Samples, box: Box): string {
   const gap = usualStep(l.times) * 3;
   let out = "";
   for (let i = 0; i < l.times.length; i++) {
@@ -115,7 +115,7 @@ function usualStep(times: Float64Array): number {
 }
 
 /** Index of the point nearest to a time; −1 without points. */
-export function nearest(l: Line, time: number): number {
+export function nearest(l: Samples, time: number): number {
   let best = -1;
   for (let i = 0; i < l.times.length; i++) {
     if (best < 0 || Math.abs(l.times[i]! - time) < Math.abs(l.times[best]! - time)) best = i;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatAgo, formatDuration, parseDuration, timestamp } from "./time";
+import { formatDuration, formatRelativeTime, parseDuration, timestamp } from "./time";
 
 test.each([
   [0, "0"],
@@ -31,6 +31,6 @@ test("pre-epoch timestamps have non-negative nanos", () => {
 });
 
 test("formats past and future times", () => {
-  expect(formatAgo(0, 180_000)).toBe("3 min ago");
-  expect(formatAgo(180_000, 0)).toBe("in 3 min");
+  expect(formatRelativeTime(0, 180_000)).toBe("3 min ago");
+  expect(formatRelativeTime(180_000, 0)).toBe("in 3 min");
 });

@@ -70,28 +70,28 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** Formats the local time of day: "14:03:07". */
-export function formatClock(ms: number): string {
+export function formatTime(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
   const d = new Date(ms);
-  return `${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
+  return `${pad2(d.getHours())}:${pad2(d.getMinutes())}:${pad2(d.getSeconds())}`;
 }
 
-export function formatClockMillis(ms: number): string {
+export function formatTimeMillis(ms: number): string {
   if (!Number.isFinite(ms)) return "–";
-  return `${formatClock(ms)}.${String(new Date(ms).getMilliseconds()).padStart(3, "0")}`;
+  return `${formatTime(ms)}.${String(new Date(ms).getMilliseconds()).padStart(3, "0")}`;
 }
 
 /** Formats a full local timestamp: "2026-11-25 14:03:07.120 +01:00". */
-export function formatMoment(ms: number): string {
+export function formatTimestamp(ms: number): string {
   if (!Number.isFinite(ms)) return "unknown";
   const d = new Date(ms);
   const offset = -d.getTimezoneOffset();
-  const zone = `${offset < 0 ? "−" : "+"}${two(Math.floor(Math.abs(offset) / 60))}:${two(Math.abs(offset) % 60)}`;
-  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${formatClockMillis(ms)} ${zone}`;
+  const zone = `${offset < 0 ? "−" : "+"}${pad2(Math.floor(Math.abs(offset) / 60))}:${pad2(Math.abs(offset) % 60)}`;
+  return `${d.getFullYear()}-${pad2(d.getMonth() + 1)}-${pad2(d.getDate())} ${formatTimeMillis(ms)} ${zone}`;
 }
 
 /** Formats an approximate relative time: "now", "40 s ago", "in 3 min". */
-export function formatAgo(ms: number, now: number): string {
+export function formatRelativeTime(ms: number, now: number): string {
   if (!Number.isFinite(ms)) return "–";
   const gap = now - ms;
   if (Math.abs(gap) < 2000) return "now";
@@ -108,6 +108,6 @@ function coarse(ms: number): string {
   return hours < 48 ? `${hours} h` : `${Math.round(hours / 24)} d`;
 }
 
-function two(v: number): string {
+function pad2(v: number): string {
   return String(v).padStart(2, "0");
 }

@@ -35,37 +35,37 @@ export function branches(trace: Trace): Set<number> {
 }
 
 /** A time range in milliseconds, relative to the start of the trace. */
-export interface View {
+export interface Viewport {
   from: number;
   to: number;
 }
 
 /** Returns a viewport covering the trace, at least 1 µs wide to avoid division by zero. */
-export function wholeView(trace: Trace): View {
+export function fullViewport(trace: Trace): Viewport {
   return { from: 0, to: Math.max(trace.length, 0.001) };
 }
 
 /** Zooms around a point. The result stays within the trace and is at least 1 µs wide. */
-export function zoom(view: View, factor: number, around: number, whole: View): View {
-  const width = Math.min(whole.to - whole.from, Math.max(0.001, (view.to - view.from) * factor));
-  const share = (around - view.from) / (view.to - view.from);
-  return clamp({ from: around - share * width, to: around - share * width + width }, whole);
+export function zoom(view: Viewport, factor: number, center: number, bounds: Viewport): Viewport {
+  const width = Math.min(bounds.to - bounds.from, Math.max(0.001, (view.to - view.from) * factor));
+  const fraction = (center - view.from) / (view.to - view.from);
+  return clamp({ from: center - fraction * width, to: center - fraction * width + width }, bounds);
 }
 
 /** Pans by a fraction of the viewport's width, staying within the trace. */
-export function pan(view: View, share: number, whole: View): View {
-  const by = (view.to - view.from) * share;
-  return clamp({ from: view.from + by, to: view.to + by }, whole);
+export function pan(view: Viewport, fraction: number, bounds: Viewport): Viewport {
+  const delta = (view.to - view.from) * fraction;
+  return clamp({ from: view.from + delta, to: view.to + delta }, bounds);
 }
 
-function clamp(view: View, whole: View): View {
+function clamp(view: Viewport, bounds: Viewport): Viewport {
   const width = view.to - view.from;
-  const from = Math.min(Math.max(view.from, whole.from), whole.to - width);
+  const from = Math.min(Math.max(view.from, bounds.from), bounds.to - width);
   return { from, to: from + width };
 }
 
 /** Returns about count axis ticks at round offsets within the viewport. */
-export function timeTicks(view: View, count: number): number[] {
+export function timeTicks(view: Viewport, count: number): number[] {
   const step = niceStep((view.to - view.from) / count);
   const out: number[] = [];
   for (let i = Math.ceil(view.from / step); i * step < view.to; i++) out.push(i * step);
@@ -73,21 +73,21 @@ export function timeTicks(view: View, count: number): number[] {
 }
 
 /** A critical path segment, in milliseconds from the start of the trace. */
-export interface Stretch {
+export interface PathSegment {
   from: number;
   to: number;
   /** Why the segment is uncertain; empty if it is certain. */
-  doubt: string;
+  warning: string;
 }
 
 /** The critical path mapped to trace rows. */
 export interface CriticalRows {
   /** Segments by row, in time order. */
-  byRow: Map<number, Stretch[]>;
+  byRow: Map<number, PathSegment[]>;
   /** Rows in path order. */
   order: number[];
   /** Segments not covered by any span. */
-  gaps: Stretch[];
+  gaps: PathSegment[];
 }
 
 /** Maps segments to rows. Segments of unknown spans become gaps. */
@@ -96,18 +96,18 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
   const key = (id: string, service: string) => `${id} ${service}`; // client and server spans may share an ID
   const rows = new Map(trace.ids.map((id, row) => [key(id, trace.services[trace.service[row]!]!), row]));
   for (const s of segments) {
-    const row = rows.get(key(s.spanId, s.service)) ?? trace.rowOf.get(s.spanId);
-    const { ahead, shift } = (row !== undefined && trace.sources[row]) || { ahead: 0n, shift: 0n };
-    const from = Number(nanos(s.startTime) + ahead - shift - trace.baseNano) / 1e6; // segments use adjusted time
-    const stretch = { from, to: from + durationMillis(s.duration), doubt: s.doubt };
+    const row = rows.get(key(s.spanId, s.service)) ?? trace.rowByKey.get(s.spanId);
+    const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
+    const from = Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6; // segments use adjusted time
+    const segment = { from, to: from + durationMillis(s.duration), warning: s.doubt };
     if (row === undefined) {
-      out.gaps.push(stretch);
+      out.gaps.push(segment);
       continue;
     }
     out.order.push(row);
     const list = out.byRow.get(row);
-    if (list) list.push(stretch);
-    else out.byRow.set(row, [stretch]);
+    if (list) list.push(segment);
+    else out.byRow.set(row, [segment]);
   }
   return out;
 }

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { ResourceSpansSchema } from "../gen/opentelemetry/proto/trace/v1/trace_pb";
 import { SpanNoteSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import { ClockOffsetSchema } from "../gen/triflow/assembly/v1/clock_pb";
-import { criticalRows, positionOf, visibleRows, wholeView, zoom } from "./timeline";
-import { buildTrace, clocksDiffer } from "./trace";
+import { criticalRows, fullViewport, positionOf, visibleRows, zoom } from "./timeline";
+import { buildTrace, hasClockSkew } from "./trace";
 
 const id = (n: number) => new Uint8Array(8).fill(n);
 /** Base of the span times, in milliseconds. An offset of none yields an unset timestamp. */
@@ -42,8 +42,8 @@ test("sorts children by start time", () => {
 test("detects clock skew when the offset bounds exclude zero", () => {
   const clock = (lower: bigint, upper: bigint) =>
     create(ClockOffsetSchema, { lower: { seconds: lower }, upper: { seconds: upper } });
-  expect(clocksDiffer([clock(0n, 0n), clock(-1n, 2n), create(ClockOffsetSchema, {})])).toBe(false);
-  expect(clocksDiffer([clock(0n, 0n), clock(-2n, -1n)])).toBe(true);
+  expect(hasClockSkew([clock(0n, 0n), clock(-1n, 2n), create(ClockOffsetSchema, {})])).toBe(false);
+  expect(hasClockSkew([clock(0n, 0n), clock(-2n, -1n)])).toBe(true);
 });
 
 test("applies clock skew corrections", () => {
@@ -71,7 +71,7 @@ test("keeps separate rows for spans that share an ID", () => {
   const t = build(client, server, span(3, 2, 3, 4));
   expect(names(t)).toEqual(["s1", "s2", "s3"]);
   expect([...t.depth]).toEqual([0, 1, 2]);
-  expect(t.keys.map((key) => t.rowOf.get(key))).toEqual([0, 1, 2]);
+  expect(t.keys.map((key) => t.rowByKey.get(key))).toEqual([0, 1, 2]);
 });
 
 test("invalid timestamps neither extend the trace nor yield negative durations", () => {
@@ -91,7 +91,7 @@ test("invalid timestamps neither extend the trace nor yield negative durations",
 test("an empty trace has a non-empty viewport", () => {
   const t = build();
   expect(t.size).toBe(0);
-  expect(wholeView(t).to).toBeGreaterThan(0);
+  expect(fullViewport(t).to).toBeGreaterThan(0);
 });
 
 test("collapsing hides descendants and maps them to their ancestor", () => {
@@ -102,9 +102,9 @@ test("collapsing hides descendants and maps them to their ancestor", () => {
 });
 
 test("zooming stays inside the trace", () => {
-  const whole = { from: 0, to: 100 };
-  expect(zoom(whole, 0.5, 0, whole)).toEqual({ from: 0, to: 50 });
-  expect(zoom({ from: 0, to: 50 }, 10, 25, whole)).toEqual(whole);
+  const bounds = { from: 0, to: 100 };
+  expect(zoom(bounds, 0.5, 0, bounds)).toEqual({ from: 0, to: 50 });
+  expect(zoom({ from: 0, to: 50 }, 10, 25, bounds)).toEqual(bounds);
 });
 
 test("maps critical path segments to rows and gaps", () => {
@@ -116,20 +116,20 @@ test("maps critical path segments to rows and gaps", () => {
     doubt: from ? "clocks differ" : "",
   });
   const rows = criticalRows(t, [segment("01".repeat(8), 0), segment("", 10)] as never);
-  expect(rows.byRow.get(0)).toEqual([{ from: 0, to: 5, doubt: "" }]);
-  expect(rows.gaps).toEqual([{ from: 10, to: 15, doubt: "clocks differ" }]);
+  expect(rows.byRow.get(0)).toEqual([{ from: 0, to: 5, warning: "" }]);
+  expect(rows.gaps).toEqual([{ from: 10, to: 15, warning: "clocks differ" }]);
 });
 
 test("resolves shared span IDs on the critical path by service", () => {
   const sent = [span(1, 0, 0, 40).span, span(1, 0, 10, 30).span];
-  const of = (service: string, i: number) => ({
+  const resourceSpans = (service: string, i: number) => ({
     resource: {
       attributes: [{ key: "service.name", value: { value: { case: "stringValue" as const, value: service } } }],
     },
     scopeSpans: [{ spans: [sent[i]!] }],
   });
   const t = buildTrace(
-    [create(ResourceSpansSchema, of("front", 0)), create(ResourceSpansSchema, of("back", 1))],
+    [create(ResourceSpansSchema, resourceSpans("front", 0)), create(ResourceSpansSchema, resourceSpans("back", 1))],
     [create(SpanNoteSchema, {}), create(SpanNoteSchema, { parent: 0 })],
   );
   const segment = {

@@ -13,13 +13,13 @@ import { hex } from "./hex";
 import { durationMillis, nanos } from "./time";
 
 /** An OTLP span with its scope, resource and server annotations. */
-export interface Source {
+export interface SpanData {
   span: Span;
   scope: InstrumentationScope | undefined;
   resource: Resource | undefined;
   note: SpanNote | undefined;
   /** Nanoseconds by which the host's clock is ahead of the reference clock, or 0 if unknown. */
-  ahead: bigint;
+  clockOffset: bigint;
   /** The correction applied for display: clockOffset when adjusting for skew, otherwise 0. */
   shift: bigint;
 }
@@ -46,19 +46,19 @@ export interface Trace {
   /** 1 for error status. */
   error: Uint8Array;
   ids: string[];
-  sources: Source[];
+  sources: SpanData[];
   /** Names in order of first appearance by row. */
   services: string[];
   /** Row identifiers for URLs: the span ID, with a row suffix for duplicate IDs. */
   keys: string[];
-  rowOf: Map<string, number>;
+  rowByKey: Map<string, number>;
 }
 
 /** Clock skew handling: no skew detected, skew left uncorrected, or skew corrected. */
-export type Clocks = "none" | "raw" | "adjusted";
+export type SkewMode = "none" | "raw" | "adjusted";
 
 /** Reports whether any host's clock offset is known to be non-zero. */
-export function clocksDiffer(clocks: readonly ClockOffset[]): boolean {
+export function hasClockSkew(clocks: readonly ClockOffset[]): boolean {
   return clocks.some((c) => durationMillis(c.lower) > 0 || durationMillis(c.upper) < 0);
 }
 
@@ -66,57 +66,57 @@ export function clocksDiffer(clocks: readonly ClockOffset[]): boolean {
 export function buildTrace(
   resourceSpans: readonly ResourceSpans[],
   notes: readonly SpanNote[],
-  clocks: Clocks = "none",
+  clocks: SkewMode = "none",
 ): Trace {
   const sources = flatten(resourceSpans, notes, clocks);
   const parents = Int32Array.from(sources, (s) => s.note?.parent ?? -1);
   return columns(sources, parents, preorder(sources, parents));
 }
 
-function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNote[], clocks: Clocks): Source[] {
-  const out: Source[] = [];
+function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNote[], clocks: SkewMode): SpanData[] {
+  const out: SpanData[] = [];
   for (const rs of resourceSpans)
     for (const ss of rs.scopeSpans)
       for (const span of ss.spans) {
         const note = notes[out.length];
         const start = clocks !== "none" && note?.correctedStartTime;
-        const ahead = start ? span.startTimeUnixNano - nanos(start) : 0n;
+        const clockOffset = start ? span.startTimeUnixNano - nanos(start) : 0n;
         out.push({
           span,
           scope: ss.scope,
           resource: rs.resource,
           note,
-          ahead,
-          shift: clocks === "adjusted" ? ahead : 0n,
+          clockOffset,
+          shift: clocks === "adjusted" ? clockOffset : 0n,
         });
       }
   return out;
 }
 
 /** Returns the start time, falling back to the end time, or 0 if both are unset. */
-function startOf({ span, shift }: Source): bigint {
+function startOf({ span, shift }: SpanData): bigint {
   const sent = span.startTimeUnixNano || span.endTimeUnixNano;
   return sent && sent - shift;
 }
 
 /** Returns the end time, or 0 if it is unset. */
-function endOf({ span, shift }: Source): bigint {
+function endOf({ span, shift }: SpanData): bigint {
   return span.endTimeUnixNano && span.endTimeUnixNano - shift;
 }
 
-function preorder(sources: Source[], parents: Int32Array): number[] {
+function preorder(sources: SpanData[], parents: Int32Array): number[] {
   const children: number[][] = sources.map(() => []);
-  const tops: number[] = [];
+  const roots: number[] = [];
   parents.forEach((p, i) => {
-    (children[p] ?? tops).push(i);
+    (children[p] ?? roots).push(i);
   });
-  const timeless = 1n << 64n;
+  const sortLast = 1n << 64n;
   const byStart = (a: number, b: number) =>
-    compare(startOf(sources[a]!) || timeless, startOf(sources[b]!) || timeless) || a - b;
-  for (const c of [tops, ...children]) if (c.length > 1) c.sort(byStart);
+    compare(startOf(sources[a]!) || sortLast, startOf(sources[b]!) || sortLast) || a - b;
+  for (const c of [roots, ...children]) if (c.length > 1) c.sort(byStart);
 
   const order: number[] = [];
-  for (const stack = tops.reverse(); stack.length > 0; ) {
+  for (const stack = roots.reverse(); stack.length > 0; ) {
     const i = stack.pop()!;
     order.push(i);
     const c = children[i]!;
@@ -125,7 +125,7 @@ function preorder(sources: Source[], parents: Int32Array): number[] {
   return order;
 }
 
-function columns(sources: Source[], parents: Int32Array, order: number[]): Trace {
+function columns(sources: SpanData[], parents: Int32Array, order: number[]): Trace {
   const size = order.length;
   let [first, last] = [0n, 0n];
   for (const s of sources) {
@@ -155,7 +155,7 @@ function columns(sources: Source[], parents: Int32Array, order: number[]): Trace
     sources: order.map((i) => sources[i]!),
     services: [],
     keys: [],
-    rowOf: new Map(),
+    rowByKey: new Map(),
   };
   order.forEach((i, row) => {
     const { span, resource } = sources[i]!;
@@ -176,8 +176,8 @@ function columns(sources: Source[], parents: Int32Array, order: number[]): Trace
       resourceService.set(resource, service);
     }
     t.service[row] = service;
-    t.keys.push(t.rowOf.has(t.ids[row]!) ? `${t.ids[row]}.${row}` : t.ids[row]!);
-    t.rowOf.set(t.keys[row]!, row);
+    t.keys.push(t.rowByKey.has(t.ids[row]!) ? `${t.ids[row]}.${row}` : t.ids[row]!);
+    t.rowByKey.set(t.keys[row]!, row);
   });
   for (let row = size - 1; row >= 0; row--) if (t.parent[row]! >= 0) t.subtree[t.parent[row]!]! += t.subtree[row]!;
   t.services = [...services.keys()];
@@ -188,7 +188,7 @@ function compare(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-export function kindWord(kind: Span_SpanKind): string {
+export function spanKindLabel(kind: Span_SpanKind): string {
   switch (kind) {
     case Span_SpanKind.SERVER:
       return "server";

@@ -1,53 +1,54 @@
 import { config } from "../api";
+import { openWithToken } from "../auth";
+import { RelativeTime, Section } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
 import type { Agent } from "../gen/triflow/sampling/v1/agent_pb";
-import { useLoad } from "../load";
-import { configWords } from "../model/sampling";
+import { configLabels } from "../model/sampling";
 import { millis } from "../model/time";
-import { Ago, Section } from "../parts/page";
-import { Paged } from "../parts/paged";
-import { Empty, Show } from "../parts/states";
-import { Status } from "../parts/status";
-import { Table } from "../parts/table";
+import { useQuery } from "../query";
 import { agents } from "../sampling";
-import { follow } from "../token";
 
 /** Collectors and SDKs managed over OpAMP, with their configuration status. */
 export function Agents() {
-  const read = async (pageToken: string, signal?: AbortSignal) => {
+  const fetchPage = async (pageToken: string, signal?: AbortSignal) => {
     const r = await agents.listAgents({ pageToken }, { signal });
     return { rows: r.agents, token: r.nextPageToken, missing: r.missingNodeIds };
   };
-  const first = useLoad("agents", (signal) => read("", signal), { every: 5000 });
+  const first = useQuery("agents", (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   return (
     <Section title="Agents" flush note="Managed over OpAMP">
-      <Show of={first}>
+      <QueryView query={first}>
         {(data) => (
           <>
             {data.missing.length > 0 && (
               <p class="conflict">Partial results: no response from {data.missing.join(", ")}.</p>
             )}
             {data.rows.length === 0 ? (
-              <Nobody />
+              <NoAgents />
             ) : (
-              <Paged first={data} next={read}>
+              <Paged first={data} next={fetchPage}>
                 {(rows) => <AgentTable rows={rows} />}
               </Paged>
             )}
           </>
         )}
-      </Show>
+      </QueryView>
     </Section>
   );
 }
 
-function Nobody() {
-  const settings = useLoad("opamp address", (signal) => config.getConfig({}, { signal }));
+function NoAgents() {
+  const settings = useQuery("opamp address", (signal) => config.getConfig({}, { signal }));
   const address = settings.data?.settings.find((s) => s.name === "sampling-opamp")?.value;
   return (
     <Empty title="No agents connected">
       {address && (
         <p>
-          Connect agents to <code>ws://{address}/v1/opamp</code>. The document <code>agent.NAME</code> is sent to agents whose service.name is NAME.
+          Connect agents to <code>ws://{address}/v1/opamp</code>. The document <code>agent.NAME</code> is sent to agents
+          whose service.name is NAME.
         </p>
       )}
     </Empty>
@@ -66,7 +67,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           cell: (a) => (
             <span title={attributeText(a)}>
               <strong class="row-name">{a.attributes["service.name"] || a.instanceId}</strong>
-              <span class="second name">{a.attributes["host.name"] || a.instanceId.slice(0, 8)}</span>
+              <span class="secondary name">{a.attributes["host.name"] || a.instanceId.slice(0, 8)}</span>
             </span>
           ),
         },
@@ -75,7 +76,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           width: "22%",
           cell: (a) =>
             a.documents.length === 0 ? (
-              <span class="dim">none assigned</span>
+              <span class="muted">none assigned</span>
             ) : (
               <span class="links">
                 {a.documents.map((d) => (
@@ -85,7 +86,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
                     href={`/api/v1/documents/${d}`}
                     target="_blank"
                     rel="noreferrer"
-                    onClick={follow}
+                    onClick={openWithToken}
                   >
                     {d}
                   </a>
@@ -97,11 +98,11 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           title: "Configuration",
           width: "22%",
           cell: (a) => {
-            const [tone, word] = configWords[a.configState];
+            const [tone, label] = configLabels[a.configState];
             return (
               <>
-                <Status tone={tone}>{word}</Status>
-                {a.configError && <span class="second name tone-bad">{a.configError}</span>}
+                <Status tone={tone}>{label}</Status>
+                {a.configError && <span class="secondary name tone-bad">{a.configError}</span>}
               </>
             );
           },
@@ -109,22 +110,22 @@ function AgentTable({ rows }: { rows: Agent[] }) {
         {
           title: "Health",
           width: "16%",
-          wide: true,
+          hideSmall: true,
           cell: (a) => (
             <>
               <Status tone={a.healthy ? "good" : "warn"}>{a.healthy ? "Healthy" : "Unhealthy"}</Status>
-              {a.healthError && <span class="second name">{a.healthError}</span>}
+              {a.healthError && <span class="secondary name">{a.healthError}</span>}
             </>
           ),
         },
         {
           title: "Last seen",
-          right: true,
+          alignRight: true,
           width: "120px",
           cell: (a) => (
             <>
-              <Ago ms={millis(a.lastSeenTime)} />
-              <span class="second wide">{a.connected ? `via ${a.nodeId}` : "disconnected"}</span>
+              <RelativeTime ms={millis(a.lastSeenTime)} />
+              <span class="secondary hide-small">{a.connected ? `via ${a.nodeId}` : "disconnected"}</span>
             </>
           ),
         },

@@ -1,6 +1,6 @@
 // Entry point of the lazily loaded trace analysis views.
 
-export { Bottlenecks, Differences } from "./compare";
-export { FlamePart } from "./flame";
-export { OrderPart } from "./order";
-export { TwoPart } from "./two";
+export { Bottlenecks, Comparison } from "./compare";
+export { ExecutionOrderView } from "./execution-order";
+export { FlameView } from "./flame";
+export { TraceDiffView } from "./trace-diff";

@@ -1,5 +1,10 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { assembly } from "../api";
+import { Operation } from "../components/operation";
+import { Section } from "../components/page";
+import { IncrementalList } from "../components/paged";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
 import type { SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
 import type {
   CompareTracesResponse,
@@ -7,33 +12,39 @@ import type {
   FactDifference,
   GetBottlenecksResponse,
 } from "../gen/triflow/assembly/v1/compare_pb";
-import { useLoad } from "../load";
-import { callText, differenceText, earlier, factFilters, factText, longerBy, shiftText } from "../model/difference";
-import { formatShare, formatSigned } from "../model/number";
+import {
+  callText,
+  differenceText,
+  durationDelta,
+  factFilters,
+  factText,
+  shiftText,
+  withEarlierBaseline,
+} from "../model/comparison";
+import { pluralize } from "../model/labels";
+import { formatPercent, formatSigned } from "../model/number";
 import { durationMillis, formatDuration } from "../model/time";
-import { count } from "../model/words";
-import { Operation } from "../parts/operation";
-import { Section } from "../parts/page";
-import { Gradual } from "../parts/paged";
-import { Empty, Show } from "../parts/states";
-import { Table } from "../parts/table";
-import { setQuery, useAddress, withQuery } from "../router";
+import { useQuery } from "../query";
+import { setQuery, useRoute, withQuery } from "../router";
 
 type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
 
 /** Baseline options: other traces in the same time range, or the same search shifted back in time. */
-const against = [
+const baselines = [
   { id: "", label: "vs. other traces in this time range" },
   { id: "1h", label: "vs. one hour earlier", earlier: 3_600_000 },
   { id: "24h", label: "vs. one day earlier", earlier: 24 * 3_600_000 },
 ];
 
 /** Compares search results with a baseline. name uniquely identifies the search. */
-export function Differences({ name, search }: { name: string; search: Search }) {
-  const asked = useAddress().query.get("baseline") ?? "";
-  const by = against.find((a) => a.id === asked)?.earlier;
-  const compared = useLoad(`differences ${name} ${by}`, (signal) =>
-    assembly.compareTraces(by ? earlier(search, by, Date.now()) : { selected: search }, { signal }),
+export function Comparison({ name, search }: { name: string; search: Search }) {
+  const requested = useRoute().query.get("baseline") ?? "";
+  const offsetMillis = baselines.find((a) => a.id === requested)?.earlier;
+  const compared = useQuery(`differences ${name} ${offsetMillis}`, (signal) =>
+    assembly.compareTraces(
+      offsetMillis ? withEarlierBaseline(search, offsetMillis, Date.now()) : { selected: search },
+      { signal },
+    ),
   );
   return (
     <Section
@@ -42,9 +53,9 @@ export function Differences({ name, search }: { name: string; search: Search }) 
       note={compared.data && compareNote(compared.data)}
       actions={
         <label class="select">
-          <span class="sr">Baseline</span>
-          <select value={asked} onChange={(e) => setQuery({ baseline: e.currentTarget.value })}>
-            {against.map((a) => (
+          <span class="sr-only">Baseline</span>
+          <select value={requested} onChange={(e) => setQuery({ baseline: e.currentTarget.value })}>
+            {baselines.map((a) => (
               <option key={a.id} value={a.id}>
                 {a.label}
               </option>
@@ -53,22 +64,22 @@ export function Differences({ name, search }: { name: string; search: Search }) 
         </label>
       }
     >
-      <Show of={compared} rows={5}>
-        {(data) => <Found data={data} />}
-      </Show>
+      <QueryView query={compared} rows={5}>
+        {(data) => <ComparisonResults data={data} />}
+      </QueryView>
     </Section>
   );
 }
 
 function compareNote({ selected, baseline, duration }: CompareTracesResponse): string {
-  const sets = `${count(selected?.traces ?? 0, "trace")} vs. ${count(baseline?.traces ?? 0, "baseline trace")}`;
+  const sets = `${pluralize(selected?.traces ?? 0, "trace")} vs. ${pluralize(baseline?.traces ?? 0, "baseline trace")}`;
   return duration ? `${sets}; duration ${shiftText(duration)}` : sets;
 }
 
-function Found({ data }: { data: CompareTracesResponse }) {
+function ComparisonResults({ data }: { data: CompareTracesResponse }) {
   const shifts = [
-    ...data.times.map((s) => ({ ...s, what: shiftText(s) })),
-    ...data.calls.map((s) => ({ ...s, what: callText(s) })),
+    ...data.times.map((s) => ({ ...s, summary: shiftText(s) })),
+    ...data.calls.map((s) => ({ ...s, summary: callText(s) })),
   ];
   if (!data.baseline?.traces)
     return (
@@ -78,9 +89,7 @@ function Found({ data }: { data: CompareTracesResponse }) {
     );
   if (data.facts.length + shifts.length === 0)
     return (
-      <Empty title="No significant differences">
-        Detecting smaller differences requires more traces in both sets.
-      </Empty>
+      <Empty title="No significant differences">Detecting smaller differences requires more traces in both sets.</Empty>
     );
   return (
     <>
@@ -91,20 +100,21 @@ function Found({ data }: { data: CompareTracesResponse }) {
           rows={shifts}
           id={(s) => `${s.service} ${s.operation} ${s.$typeName}`}
           columns={[
-            { title: "Operation", cell: (s) => <Operation of={s} /> },
-            { title: "Per trace", right: true, width: "240px", cell: (s) => s.what },
+            { title: "Operation", cell: (s) => <Operation value={s} /> },
+            { title: "Per trace", alignRight: true, width: "240px", cell: (s) => s.summary },
             {
               title: "Effect size",
-              right: true,
+              alignRight: true,
               width: "150px",
-              wide: true,
+              hideSmall: true,
               cell: (s) => <Estimate text={differenceText(s.difference)} />,
             },
           ]}
         />
       )}
       <p class="table-note">
-        Ranges are 95 % confidence intervals. Effect size is the probability that a selected trace has a higher value than a baseline trace, minus the probability that it has a lower one. Correlation does not imply causation.
+        Ranges are 95 % confidence intervals. Effect size is the probability that a selected trace has a higher value
+        than a baseline trace, minus the probability that it has a lower one. Correlation does not imply causation.
       </p>
     </>
   );
@@ -114,12 +124,12 @@ function Estimate({ text: [value, interval] }: { text: [string, string] }) {
   return (
     <>
       {value}
-      <span class="second">{interval}</span>
+      <span class="secondary">{interval}</span>
     </>
   );
 }
 
-const plainest = 3;
+const maxVisibleFacts = 3;
 
 function FactLines({ facts }: { facts: Fact[] }) {
   return facts.map((f) => (
@@ -140,26 +150,26 @@ function Facts({ rows }: { rows: FactDifference[] }) {
           title: "Property",
           cell: (d) => (
             <>
-              <FactLines facts={d.facts.slice(0, plainest)} />
-              {d.facts.length > plainest && (
+              <FactLines facts={d.facts.slice(0, maxVisibleFacts)} />
+              {d.facts.length > maxVisibleFacts && (
                 <details>
-                  <summary>and {d.facts.length - plainest} more that always co-occur</summary>
-                  <FactLines facts={d.facts.slice(plainest)} />
+                  <summary>and {d.facts.length - maxVisibleFacts} more that always co-occur</summary>
+                  <FactLines facts={d.facts.slice(maxVisibleFacts)} />
                 </details>
               )}
-              {d.instead.length > 0 && <div class="second">Baseline: {d.instead.map(factText).join(", ")}</div>}
-              {d.otherValues > 0 && <div class="second">and {count(d.otherValues, "other value")}</div>}
+              {d.instead.length > 0 && <div class="secondary">Baseline: {d.instead.map(factText).join(", ")}</div>}
+              {d.otherValues > 0 && <div class="secondary">and {pluralize(d.otherValues, "other value")}</div>}
             </>
           ),
         },
-        { title: "Examples", width: "92px", cell: (d) => d.selected > 0 && <Examples of={d} /> },
-        { title: "Selected", right: true, width: "80px", cell: (d) => formatShare(d.selected) },
-        { title: "Baseline", right: true, width: "80px", cell: (d) => formatShare(d.baseline) },
+        { title: "Examples", width: "92px", cell: (d) => d.selected > 0 && <Examples difference={d} /> },
+        { title: "Selected", alignRight: true, width: "80px", cell: (d) => formatPercent(d.selected) },
+        { title: "Baseline", alignRight: true, width: "80px", cell: (d) => formatPercent(d.baseline) },
         {
           title: "Difference",
-          right: true,
+          alignRight: true,
           width: "150px",
-          wide: true,
+          hideSmall: true,
           cell: (d) => <Estimate text={differenceText(d.difference)} />,
         },
       ]}
@@ -168,12 +178,12 @@ function Facts({ rows }: { rows: FactDifference[] }) {
 }
 
 /** Links to the matching traces, if search can express the fact. */
-function Examples({ of }: { of: FactDifference }) {
-  const { query } = useAddress();
+function Examples({ difference }: { difference: FactDifference }) {
+  const { query } = useRoute();
   const [service, operation, status, attribute] = ["service", "operation", "status", "attribute"].map(
     (key) => query.get(key) ?? "",
   ) as [string, string, string, string];
-  for (const fact of of.facts) {
+  for (const fact of difference.facts) {
     const filters = factFilters(fact, { service, operation, status, attribute });
     if (filters) return <a href={withQuery({ view: undefined, ...filters })}>Traces</a>;
   }
@@ -182,62 +192,62 @@ function Examples({ of }: { of: FactDifference }) {
 
 /** Shows the operations that contribute most to the latency of the slowest traces. */
 export function Bottlenecks({ name, search }: { name: string; search: Search }) {
-  const found = useLoad(`bottlenecks ${name}`, (signal) => assembly.getBottlenecks({ traces: search }, { signal }));
-  const least = found.data?.slowDuration && durationMillis(found.data.slowDuration);
+  const found = useQuery(`bottlenecks ${name}`, (signal) => assembly.getBottlenecks({ traces: search }, { signal }));
+  const threshold = found.data?.slowDuration && durationMillis(found.data.slowDuration);
   return (
     <Section
       title="Bottlenecks"
       flush
       note={found.data && slowNote(found.data)}
       actions={
-        least !== undefined && (
-          <a href={withQuery({ view: undefined, min: `${least < 1 ? least : Math.floor(least)}ms` })}>
+        threshold !== undefined && (
+          <a href={withQuery({ view: undefined, min: `${threshold < 1 ? threshold : Math.floor(threshold)}ms` })}>
             View slow traces
           </a>
         )
       }
     >
-      <Show of={found} rows={5}>
+      <QueryView query={found} rows={5}>
         {({ bottlenecks }) =>
           bottlenecks.length === 0 ? (
             <Empty title="No matching traces" />
           ) : (
-            <Gradual rows={bottlenecks}>
+            <IncrementalList rows={bottlenecks}>
               {(rows) => (
                 <Table
                   label="Bottlenecks"
                   rows={rows}
                   id={(b) => `${b.service} ${b.operation}`}
                   columns={[
-                    { title: "Operation", cell: (b) => <Operation of={b} /> },
-                    { title: "Slow", right: true, width: "80px", cell: (b) => formatShare(b.slowShare) },
-                    { title: "Others", right: true, width: "80px", cell: (b) => formatShare(b.restShare) },
+                    { title: "Operation", cell: (b) => <Operation value={b} /> },
+                    { title: "Slow", alignRight: true, width: "80px", cell: (b) => formatPercent(b.slowShare) },
+                    { title: "Others", alignRight: true, width: "80px", cell: (b) => formatPercent(b.restShare) },
                     {
                       title: "Difference",
-                      right: true,
+                      alignRight: true,
                       width: "150px",
-                      wide: true,
+                      hideSmall: true,
                       cell: (b) => (
                         <Estimate text={differenceText({ value: b.difference, low: b.low, high: b.high })} />
                       ),
                     },
                     {
                       title: "Added time",
-                      right: true,
+                      alignRight: true,
                       width: "96px",
-                      cell: (b) => formatSigned(longerBy(b.slowTime, b.restTime), formatDuration),
+                      cell: (b) => formatSigned(durationDelta(b.slowTime, b.restTime), formatDuration),
                     },
                   ]}
                 />
               )}
-            </Gradual>
+            </IncrementalList>
           )
         }
-      </Show>
+      </QueryView>
     </Section>
   );
 }
 
 function slowNote({ traces, slow }: GetBottlenecksResponse): string {
-  return `Share of the critical path in the slowest ${slow?.traces ?? 0} of ${count(traces?.traces ?? 0, "trace")} vs. the others`;
+  return `Share of the critical path in the slowest ${slow?.traces ?? 0} of ${pluralize(traces?.traces ?? 0, "trace")} vs. the others`;
 }

@@ -1,25 +1,25 @@
 import { useState } from "preact/hooks";
 import { ingestion } from "../api";
+import { FlowGraph, FlowLegend } from "../components/flow";
+import { Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
 import { type FlowEdge, FlowRole, type GetDataFlowResponse } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { useLoad } from "../load";
-import { effectWords, flowDirectionWords, transformWords, typeWords } from "../model/arrival";
-import { type FlowBox, flowPicture, others } from "../model/flow";
+import { buildFlowDiagram, collapsedId, type FlowBox } from "../model/flow";
+import { effectLabels, flowDirectionLabels, transformLabels, typeLabels } from "../model/ingestion";
+import { pluralize } from "../model/labels";
 import { formatBytes, formatCount, formatRate } from "../model/number";
-import { count } from "../model/words";
-import { FlowGraph, FlowLegend } from "../parts/flow";
-import { Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Table } from "../parts/table";
-import { href, useAddress, withQuery } from "../router";
+import { useQuery } from "../query";
+import { href, useRoute, withQuery } from "../router";
 
-const mostProducers = 16;
-const edgesShown = 50;
+const maxProducers = 16;
+const edgePageSize = 50;
 
 /** Producers, stages and sinks as a graph and a table. */
 export function DataFlow() {
-  const loaded = useLoad("dataflow", (signal) => ingestion.getDataFlow({}, { signal }), { every: 5000 });
+  const result = useQuery("dataflow", (signal) => ingestion.getDataFlow({}, { signal }), { intervalMillis: 5000 });
   return (
-    <Show of={loaded} rows={12}>
+    <QueryView query={result} rows={12}>
       {(graph) =>
         graph.nodes.length === 0 ? (
           <Section title="Data flow">
@@ -27,44 +27,44 @@ export function DataFlow() {
           </Section>
         ) : (
           <>
-            <Drawing of={graph} />
-            <Edges of={graph} />
+            <FlowSection graph={graph} />
+            <Edges graph={graph} />
           </>
         )
       }
-    </Show>
+    </QueryView>
   );
 }
 
-function Drawing({ of: graph }: { of: GetDataFlowResponse }) {
-  const all = useAddress().query.get("producers") === "all";
-  const picture = flowPicture(graph.nodes, graph.edges, mostProducers);
+function FlowSection({ graph }: { graph: GetDataFlowResponse }) {
+  const all = useRoute().query.get("producers") === "all";
+  const diagram = buildFlowDiagram(graph.nodes, graph.edges, maxProducers);
   return (
     <>
       <Section title="Data flow" note="Items per second over the last 30 to 60 s">
-        <FlowGraph picture={picture} href={leadsTo} />
+        <FlowGraph diagram={diagram} href={nodeHref} />
         <FlowLegend />
       </Section>
-      {picture.folded.length > 0 && (
+      {diagram.collapsed.length > 0 && (
         <Section
           title="Other producers"
-          note={`${count(picture.folded.length, "producer")} with lower volume`}
+          note={`${pluralize(diagram.collapsed.length, "producer")} with lower volume`}
           actions={<a href={withQuery({ producers: all ? undefined : "all" })}>{all ? "Hide" : "Show"}</a>}
         >
-          {all && <Producers of={picture.folded} />}
+          {all && <Producers producers={diagram.collapsed} />}
         </Section>
       )}
     </>
   );
 }
 
-function Producers({ of }: { of: FlowBox[] }) {
+function Producers({ producers }: { producers: FlowBox[] }) {
   return (
     <ul class="producers">
-      {of.map((b) => (
+      {producers.map((b) => (
         <li key={b.id}>
-          <a href={leadsTo(b)}>{b.name}</a>
-          <span class="num dim">{formatRate(b.rate)}</span>
+          <a href={nodeHref(b)}>{b.name}</a>
+          <span class="num muted">{formatRate(b.rate)}</span>
         </li>
       ))}
     </ul>
@@ -72,8 +72,8 @@ function Producers({ of }: { of: FlowBox[] }) {
 }
 
 /** Returns the URL of a node's detail view, if it has one. */
-function leadsTo(box: FlowBox): string | undefined {
-  if (box.id === others) return withQuery({ producers: "all" });
+function nodeHref(box: FlowBox): string | undefined {
+  if (box.id === collapsedId) return withQuery({ producers: "all" });
   if (box.role === FlowRole.PRODUCER) return href("/ingestion", { service: box.name });
   if (box.id === "assembly/kept") return href("/traces");
   if (box.id === "assembly/sampled-out") return href("/sampling");
@@ -82,15 +82,15 @@ function leadsTo(box: FlowBox): string | undefined {
   return undefined;
 }
 
-function Edges({ of: graph }: { of: GetDataFlowResponse }) {
-  const [shown, setShown] = useState(edgesShown);
+function Edges({ graph }: { graph: GetDataFlowResponse }) {
+  const [shown, setShown] = useState(edgePageSize);
   const names = new Map(graph.nodes.map((n) => [n.id, n.name]));
   const rows = [...graph.edges].sort((a, b) => Number(b.items - a.items) || (a.from < b.from ? -1 : 1));
   // The API reports an unknown byte rate as 0.
-  const sized = rows.some((e) => e.bytesPerSecond > 0);
+  const hasByteRates = rows.some((e) => e.bytesPerSecond > 0);
   const bytes = (e: FlowEdge) => (e.bytesPerSecond > 0 ? `${formatBytes(e.bytesPerSecond)}/s` : "–");
   return (
-    <Section title="Edges" flush note={`${count(rows.length, "edge")}, sorted by item count`}>
+    <Section title="Edges" flush note={`${pluralize(rows.length, "edge")}, sorted by item count`}>
       <Table
         label="Edges"
         rows={rows.slice(0, shown)}
@@ -104,23 +104,23 @@ function Edges({ of: graph }: { of: GetDataFlowResponse }) {
               </span>
             ),
           },
-          { title: "Type", width: "120px", wide: true, cell: (e) => typeWords[e.type] },
-          { title: "Transform", width: "110px", cell: (e) => transformWords[e.transform] },
-          { title: "Effect", width: "100px", wide: true, cell: (e) => effectWords[e.effect] },
+          { title: "Type", width: "120px", hideSmall: true, cell: (e) => typeLabels[e.type] },
+          { title: "Transform", width: "110px", cell: (e) => transformLabels[e.transform] },
+          { title: "Effect", width: "100px", hideSmall: true, cell: (e) => effectLabels[e.effect] },
           {
             title: "Direction",
             width: "100px",
-            wide: true,
-            cell: (e) => <span title={flowDirectionWords[e.direction][1]}>{flowDirectionWords[e.direction][0]}</span>,
+            hideSmall: true,
+            cell: (e) => <span title={flowDirectionLabels[e.direction][1]}>{flowDirectionLabels[e.direction][0]}</span>,
           },
-          { title: "Rate", right: true, width: "96px", cell: (e) => formatRate(e.itemsPerSecond) },
-          ...(sized ? [{ title: "Bytes", right: true, width: "100px", wide: true, cell: bytes }] : []),
-          { title: "Items", right: true, width: "110px", cell: (e) => formatCount(e.items) },
+          { title: "Rate", alignRight: true, width: "96px", cell: (e) => formatRate(e.itemsPerSecond) },
+          ...(hasByteRates ? [{ title: "Bytes", alignRight: true, width: "100px", hideSmall: true, cell: bytes }] : []),
+          { title: "Items", alignRight: true, width: "110px", cell: (e) => formatCount(e.items) },
         ]}
       />
       {rows.length > shown && (
         <div class="more">
-          <button type="button" class="button" onClick={() => setShown(shown + 4 * edgesShown)}>
+          <button type="button" class="button" onClick={() => setShown(shown + 4 * edgePageSize)}>
             Show more
           </button>
         </div>

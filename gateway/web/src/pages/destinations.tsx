@@ -1,31 +1,37 @@
 import { ingestion } from "../api";
+import { RelativeTime, Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
 import type { Destination, Endpoint } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { useLoad } from "../load";
-import { breakerWords } from "../model/arrival";
+import { breakerLabels } from "../model/ingestion";
+import { signalLabels } from "../model/labels";
 import { formatBytes, formatCount } from "../model/number";
 import { millis } from "../model/time";
-import { signalWords } from "../model/words";
-import { Ago, Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Status } from "../parts/status";
-import { Table } from "../parts/table";
+import { useQuery } from "../query";
 
 /** Delivery progress per destination and the health of remote endpoints. */
 export function Destinations() {
-  const loaded = useLoad("destinations", (signal) => ingestion.listDestinations({}, { signal }), { every: 5000 });
+  const result = useQuery("destinations", (signal) => ingestion.listDestinations({}, { signal }), {
+    intervalMillis: 5000,
+  });
   return (
-    <Show of={loaded} rows={6}>
+    <QueryView query={result} rows={6}>
       {({ destinations }) => (
         <>
           <Section title="Destinations" flush note="Triflow services first">
             {destinations.length === 0 ? <Empty title="No destinations" /> : <Progress rows={destinations} />}
           </Section>
-          <Section title="Endpoints" flush note="Priority 0 is tried first; endpoints with equal priority are load balanced">
-            <Endpoints of={destinations} />
+          <Section
+            title="Endpoints"
+            flush
+            note="Priority 0 is tried first; endpoints with equal priority are load balanced"
+          >
+            <Endpoints destinations={destinations} />
           </Section>
         </>
       )}
-    </Show>
+    </QueryView>
   );
 }
 
@@ -41,38 +47,40 @@ function Progress({ rows }: { rows: Destination[] }) {
           cell: (d) => (
             <>
               <strong class="name">{d.name}</strong>
-              <span class="second">{signalWords[d.signal]}</span>
+              <span class="secondary">{signalLabels[d.signal]}</span>
             </>
           ),
         },
-        { title: "Processed", right: true, width: "120px", cell: (d) => formatCount(d.done) },
+        { title: "Processed", alignRight: true, width: "120px", cell: (d) => formatCount(d.done) },
         {
           title: "Backlog",
-          right: true,
+          alignRight: true,
           width: "120px",
           cell: (d) => (
             <>
               {formatCount(d.behindItems)}
-              <span class="second">{formatBytes(d.behindBytes)}</span>
+              <span class="secondary">{formatBytes(d.behindBytes)}</span>
             </>
           ),
         },
         {
           title: "Dropped",
-          right: true,
+          alignRight: true,
           width: "110px",
           cell: (d) => <span class={d.dropped > 0n ? "tone-bad strong" : undefined}>{formatCount(d.dropped)}</span>,
         },
-        { title: "Retries", right: true, width: "100px", wide: true, cell: (d) => formatCount(d.retries) },
+        { title: "Retries", alignRight: true, width: "100px", hideSmall: true, cell: (d) => formatCount(d.retries) },
       ]}
     />
   );
 }
 
-function Endpoints({ of: destinations }: { of: Destination[] }) {
+function Endpoints({ destinations }: { destinations: Destination[] }) {
   const rows = destinations.flatMap((d) => d.endpoints.map((endpoint) => ({ d, endpoint })));
   if (rows.length === 0) {
-    return <Empty title="No remote endpoints">Use --ingestion-routes to forward telemetry to other OTLP backends.</Empty>;
+    return (
+      <Empty title="No remote endpoints">Use --ingestion-routes to forward telemetry to other OTLP backends.</Empty>
+    );
   }
   return (
     <Table
@@ -85,15 +93,15 @@ function Endpoints({ of: destinations }: { of: Destination[] }) {
           cell: ({ d, endpoint: e }) => (
             <>
               <span class="name">{e.address}</span>
-              <span class="second">
-                {d.name}, {signalWords[d.signal].toLowerCase()},{" "}
+              <span class="secondary">
+                {d.name}, {signalLabels[d.signal].toLowerCase()},{" "}
                 {e.allShares > 0 ? `${e.shares} of ${e.allShares} partitions` : `priority ${e.priority}`}
               </span>
-              {e.lastError && <span class="second name tone-bad">{e.lastError}</span>}
+              {e.lastError && <span class="secondary name tone-bad">{e.lastError}</span>}
             </>
           ),
         },
-        { title: "Health", width: "130px", cell: ({ endpoint: e }) => <Health of={e} /> },
+        { title: "Health", width: "130px", cell: ({ endpoint: e }) => <Health endpoint={e} /> },
         {
           title: "Circuit breaker",
           width: "110px",
@@ -101,27 +109,27 @@ function Endpoints({ of: destinations }: { of: Destination[] }) {
             if (e.allShares > 0) {
               return null; // Triflow services have no circuit breaker
             }
-            const [tone, word] = breakerWords[e.breaker];
-            return <Status tone={tone}>{word}</Status>;
+            const [tone, label] = breakerLabels[e.breaker];
+            return <Status tone={tone}>{label}</Status>;
           },
         },
         {
           title: "Sent",
-          right: true,
+          alignRight: true,
           width: "96px",
-          wide: true,
+          hideSmall: true,
           cell: ({ endpoint: e }) => (
             <>
               {e.allShares === 0 && formatCount(e.sent)}
-              <span class="second">{formatCount(e.inFlight)} in flight</span>
+              <span class="secondary">{formatCount(e.inFlight)} in flight</span>
             </>
           ),
         },
         {
           title: "Failed",
-          right: true,
+          alignRight: true,
           width: "76px",
-          wide: true,
+          hideSmall: true,
           cell: ({ endpoint: e }) => e.allShares === 0 && formatCount(e.failed),
         },
       ]}
@@ -129,13 +137,13 @@ function Endpoints({ of: destinations }: { of: Destination[] }) {
   );
 }
 
-function Health({ of: e }: { of: Endpoint }) {
+function Health({ endpoint: e }: { endpoint: Endpoint }) {
   return (
     <>
       <Status tone={e.healthy ? "good" : "bad"}>{e.healthy ? "Healthy" : "Unhealthy"}</Status>
       {e.changedTime && (
-        <span class="second">
-          changed <Ago ms={millis(e.changedTime)} />
+        <span class="secondary">
+          changed <RelativeTime ms={millis(e.changedTime)} />
         </span>
       )}
     </>

@@ -1,14 +1,14 @@
 import { anomaly } from "../api";
+import { Chart } from "../components/chart";
+import { Empty, QueryView } from "../components/states";
 import type { Anomaly } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import type { Evidence, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { useLoad } from "../load";
-import { formatValue, line, sameSeries, seriesSubject, seriesWords } from "../model/series";
+import { formatValue, sameSeries, seriesSubject, seriesTitle, toSamples } from "../model/series";
 import { millis, timestamp } from "../model/time";
-import { Chart } from "../parts/chart";
-import { Empty, Show } from "../parts/states";
+import { useQuery } from "../query";
 import { href } from "../router";
 
-const around = 5 * 60_000;
+const paddingMillis = 5 * 60_000;
 
 /** Evidence for a cause, strongest first, with links to the underlying data. */
 export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; incident: Incident }) {
@@ -16,20 +16,20 @@ export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; inc
     <ul class="evidence">
       {evidence.map((e, i) => (
         <li key={i}>
-          <span>{e.statement}</span> <Lookup evidence={e} incident={incident} />
+          <span>{e.statement}</span> <EvidenceDetail evidence={e} incident={incident} />
         </li>
       ))}
     </ul>
   );
 }
 
-function Lookup({ evidence, incident }: { evidence: Evidence; incident: Incident }) {
+function EvidenceDetail({ evidence, incident }: { evidence: Evidence; incident: Incident }) {
   const { fact } = evidence;
   switch (fact.case) {
     case "trace":
       return <a href={`/traces/${fact.value.traceId}`}>Example trace {fact.value.traceId.slice(0, 8)}</a>;
     case "logTemplate": {
-      const from = new Date(millis(incident.startTime) - around).toISOString();
+      const from = new Date(millis(incident.startTime) - paddingMillis).toISOString();
       return (
         <>
           <code class="template">{fact.value.template}</code>{" "}
@@ -44,50 +44,55 @@ function Lookup({ evidence, incident }: { evidence: Evidence; incident: Incident
         </a>
       );
     case "series":
-      return <SeriesChart of={fact.value} />;
+      return <SeriesChart detected={fact.value} />;
     default:
       return null;
   }
 }
 
 /** Charts the series around an anomaly, highlighting the baseline and the anomalous period. */
-export function SeriesChart({ of }: { of: Anomaly }) {
-  const { series } = of;
-  const [from, last] = [millis(of.startTime), millis(of.endTime ?? of.lastTime)];
-  const loaded = useLoad(
-    `series of ${of.id}`,
+export function SeriesChart({ detected }: { detected: Anomaly }) {
+  const { series } = detected;
+  const [from, last] = [millis(detected.startTime), millis(detected.endTime ?? detected.lastTime)];
+  const result = useQuery(
+    `series of ${detected.id}`,
     async (signal) => {
       const service = series?.labels.service ?? series?.labels.server ?? "";
       const found = await anomaly.querySeries(
-        { name: series?.name, service, startTime: timestamp(from - around), endTime: timestamp(last + around) },
+        {
+          name: series?.name,
+          service,
+          startTime: timestamp(from - paddingMillis),
+          endTime: timestamp(last + paddingMillis),
+        },
         { signal },
       );
       return found.series.find((s) => sameSeries(s.series, series)) ?? null;
     },
-    { every: of.endTime ? undefined : 10_000 },
+    { intervalMillis: detected.endTime ? undefined : 10_000 },
   );
   if (!series) return null;
-  const words = `${seriesSubject(series)}: ${seriesWords(series.name)}`;
-  const gist = `${formatValue(series.name, of.value)}, expected ${formatValue(series.name, of.expected)}`;
+  const title = `${seriesSubject(series)}: ${seriesTitle(series.name)}`;
+  const summary = `${formatValue(series.name, detected.value)}, expected ${formatValue(series.name, detected.expected)}`;
   return (
     <figure class="series">
       <figcaption>
-        <strong>{words}</strong> <span class="dim">{gist}</span>
+        <strong>{title}</strong> <span class="muted">{summary}</span>
       </figcaption>
-      <Show of={loaded} rows={2}>
+      <QueryView query={result} rows={2}>
         {(points) =>
           points ? (
             <Chart
               name={series.name}
-              line={line(points)}
-              marks={{ expected: of.expected, scale: of.scale, from, to: last }}
-              label={`${words}. ${gist}`}
+              line={toSamples(points)}
+              marks={{ expected: detected.expected, scale: detected.scale, from, to: last }}
+              label={`${title}. ${summary}`}
             />
           ) : (
             <Empty title="Data is no longer retained" />
           )
         }
-      </Show>
+      </QueryView>
     </figure>
   );
 }

@@ -1,16 +1,16 @@
 import { ingestion } from "../api";
-import { FaultClass, type Fault as Found } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { useLoad } from "../load";
-import { faultWords } from "../model/arrival";
+import { RelativeTime, Section } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
+import { FaultClass, type Fault as IngestionFault } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import { faultLabels } from "../model/ingestion";
+import { signalLabels } from "../model/labels";
 import { formatCount } from "../model/number";
 import { millis } from "../model/time";
-import { signalWords } from "../model/words";
-import { Ago, Section } from "../parts/page";
-import { Paged } from "../parts/paged";
-import { Empty, Show } from "../parts/states";
-import { Status } from "../parts/status";
-import { Table } from "../parts/table";
-import { setQuery, useAddress } from "../router";
+import { useQuery } from "../query";
+import { setQuery, useRoute } from "../router";
 
 const classes = [
   FaultClass.CRASH,
@@ -18,50 +18,50 @@ const classes = [
   FaultClass.TIMING,
   FaultClass.RESPONSE,
   FaultClass.BYZANTINE,
-].map((c) => ({ class: c, name: faultWords[c][1].toLowerCase() }));
+].map((c) => ({ class: c, name: faultLabels[c][1].toLowerCase() }));
 
 /** Lists detected ingestion faults with their evidence. */
 export function Faults() {
-  const chosen = classes.find((c) => c.name === useAddress().query.get("class"));
-  const read = (pageToken: string, signal?: AbortSignal) =>
+  const selected = classes.find((c) => c.name === useRoute().query.get("class"));
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     ingestion
-      .listFaults({ class: chosen?.class, pageSize: 100, pageToken }, { signal })
+      .listFaults({ class: selected?.class, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.faults, token: r.nextPageToken }));
-  const key = `faults ${chosen?.name}`;
-  const first = useLoad(key, (signal) => read("", signal), { every: 5000 });
+  const key = `faults ${selected?.name}`;
+  const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
         <label class="field">
           Class
-          <select value={chosen?.name ?? ""} onChange={(e) => setQuery({ class: e.currentTarget.value })}>
+          <select value={selected?.name ?? ""} onChange={(e) => setQuery({ class: e.currentTarget.value })}>
             <option value="">Any</option>
             {classes.map((c) => (
               <option key={c.name} value={c.name}>
-                {faultWords[c.class][1]}: {faultWords[c.class][2]}
+                {faultLabels[c.class][1]}: {faultLabels[c.class][2]}
               </option>
             ))}
           </select>
         </label>
       </form>
       <Section title="Faults" flush note="Grouped by kind and source, newest first">
-        <Show of={first} rows={8}>
+        <QueryView query={first} rows={8}>
           {(data) =>
             data.rows.length === 0 ? (
-              <Empty title={chosen ? "No faults of this class" : "No faults"} />
+              <Empty title={selected ? "No faults of this class" : "No faults"} />
             ) : (
-              <Paged key={key} first={data} next={read}>
+              <Paged key={key} first={data} next={fetchPage}>
                 {(rows) => <FaultTable rows={rows} />}
               </Paged>
             )
           }
-        </Show>
+        </QueryView>
       </Section>
     </>
   );
 }
 
-function FaultTable({ rows }: { rows: Found[] }) {
+function FaultTable({ rows }: { rows: IngestionFault[] }) {
   return (
     <Table
       label="Faults"
@@ -72,11 +72,11 @@ function FaultTable({ rows }: { rows: Found[] }) {
           title: "Class",
           width: "126px",
           cell: (f) => {
-            const [tone, word, what] = faultWords[f.class];
+            const [tone, label, description] = faultLabels[f.class];
             return (
-              <span title={what}>
-                <Status tone={tone}>{word}</Status>
-                <span class="second">{f.kind}</span>
+              <span title={description}>
+                <Status tone={tone}>{label}</Status>
+                <span class="secondary">{f.kind}</span>
               </span>
             );
           },
@@ -86,31 +86,31 @@ function FaultTable({ rows }: { rows: Found[] }) {
           cell: (f) => (
             <>
               <strong class="name">{f.subject}</strong>
-              {f.signal !== 0 && `, ${signalWords[f.signal].toLowerCase()}`}
-              <span class="second name">{f.text}</span>
+              {f.signal !== 0 && `, ${signalLabels[f.signal].toLowerCase()}`}
+              <span class="secondary name">{f.text}</span>
             </>
           ),
         },
         {
           title: "Count",
-          right: true,
-          wide: true,
+          alignRight: true,
+          hideSmall: true,
           width: "100px",
           cell: (f) => (
             <>
-              {formatCount(f.count)}×{f.items > 0n && <span class="second">{formatCount(f.items)} items</span>}
+              {formatCount(f.count)}×{f.items > 0n && <span class="secondary">{formatCount(f.items)} items</span>}
             </>
           ),
         },
         {
           title: "Last seen",
-          right: true,
+          alignRight: true,
           width: "124px",
           cell: (f) => (
             <>
-              <Ago ms={millis(f.lastTime)} />
-              <span class="second wide">
-                first <Ago ms={millis(f.firstTime)} />
+              <RelativeTime ms={millis(f.lastTime)} />
+              <span class="secondary hide-small">
+                first <RelativeTime ms={millis(f.firstTime)} />
               </span>
             </>
           ),

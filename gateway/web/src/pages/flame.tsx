@@ -1,39 +1,39 @@
 import { useMemo } from "preact/hooks";
 import { assembly } from "../api";
+import { openWithToken } from "../auth";
+import { FlameGraph } from "../components/flame";
+import { Operation } from "../components/operation";
+import { Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
 import { FlameFormat, type GetFlameGraphResponse } from "../gen/triflow/assembly/v1/assembly_pb";
-import { useLoad } from "../load";
-import { buildFlame, type FlameOf, flameFile, ownTimes } from "../model/flame";
-import { formatCount, formatShare } from "../model/number";
+import { buildFlame, type FlameSource, flameExportUrl, selfTimes } from "../model/flame";
+import { pluralize } from "../model/labels";
+import { formatCount, formatPercent } from "../model/number";
 import { formatDuration } from "../model/time";
-import { count } from "../model/words";
-import { FlameGraph } from "../parts/flame";
-import { Operation } from "../parts/operation";
-import { Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Table } from "../parts/table";
-import { follow } from "../token";
+import { useQuery } from "../query";
 
-const files: [FlameFormat, string, string][] = [
+const exportFormats: [FlameFormat, string, string][] = [
   [FlameFormat.PPROF, "pprof", "pb.gz"],
   [FlameFormat.SPEEDSCOPE, "speedscope", "speedscope.json"],
   [FlameFormat.FOLDED, "folded", "folded.txt"],
 ];
-const operations = 25;
+const maxOperations = 25;
 
 /** The flame graph of a trace or a search. name uniquely identifies the request. */
-export function FlamePart({ of, name }: { of: FlameOf; name: string }) {
-  const loaded = useLoad(`flame ${name}`, (signal) => assembly.getFlameGraph(of, { signal }));
+export function FlameView({ source, name }: { source: FlameSource; name: string }) {
+  const result = useQuery(`flame ${name}`, (signal) => assembly.getFlameGraph(source, { signal }));
   return (
-    <Show of={loaded} rows={10}>
-      {(data) => <Graph data={data} of={of} />}
-    </Show>
+    <QueryView query={result} rows={10}>
+      {(data) => <Graph data={data} source={source} />}
+    </QueryView>
   );
 }
 
-function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
+function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSource }) {
   const flame = useMemo(() => buildFlame(data.frames), [data]);
-  const own = useMemo(() => ownTimes(flame), [flame]);
-  const single = "traceId" in of;
+  const totals = useMemo(() => selfTimes(flame), [flame]);
+  const single = "traceId" in source;
   if (flame.length === 0)
     return (
       <Section title="Flame graph">
@@ -47,14 +47,14 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
         note={
           single
             ? "Time is divided among concurrent spans"
-            : `Newest ${count(data.traces, "trace")}${data.more ? " (limit reached)" : ""}, weighted by adjusted count`
+            : `Newest ${pluralize(data.traces, "trace")}${data.more ? " (limit reached)" : ""}, weighted by adjusted count`
         }
-        actions={files.map(([format, label, ending]) => (
+        actions={exportFormats.map(([format, label, extension]) => (
           <a
             key={label}
-            href={flameFile(of, format)}
-            download={`${single ? of.traceId : "traces"}.${ending}`}
-            onClick={follow}
+            href={flameExportUrl(source, format)}
+            download={`${single ? source.traceId : "traces"}.${extension}`}
+            onClick={openWithToken}
           >
             {label}
           </a>
@@ -65,16 +65,16 @@ function Graph({ data, of }: { data: GetFlameGraphResponse; of: FlameOf }) {
       <Section title="Self time" flush note="By operation, excluding child spans">
         <Table
           label="Self time"
-          rows={own.slice(0, operations)}
+          rows={totals.slice(0, maxOperations)}
           id={(o) => `${o.service} ${o.operation}`}
           columns={[
             {
               title: "Operation",
-              cell: (o) => <Operation of={o} />,
+              cell: (o) => <Operation value={o} />,
             },
-            { title: "Spans", right: true, width: "100px", cell: (o) => formatCount(o.spans) },
-            { title: "Self time", right: true, width: "120px", cell: (o) => formatDuration(o.self) },
-            { title: "Share", right: true, width: "100px", cell: (o) => formatShare(o.share) },
+            { title: "Spans", alignRight: true, width: "100px", cell: (o) => formatCount(o.spans) },
+            { title: "Self time", alignRight: true, width: "120px", cell: (o) => formatDuration(o.self) },
+            { title: "Share", alignRight: true, width: "100px", cell: (o) => formatPercent(o.share) },
           ]}
         />
       </Section>

@@ -1,12 +1,12 @@
 import { diagnosis, remediation } from "../api";
+import { Page, RelativeTime, Section, Stat, TimeOfDay } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Confidence } from "../components/status";
 import type { Cause, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { useLoad } from "../load";
+import { causeLabels, pluralize } from "../model/labels";
 import { formatDuration, millis } from "../model/time";
-import { causeWords, count } from "../model/words";
-import { Ago, Clock, Figure, Page, Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Confidence } from "../parts/status";
+import { useQuery } from "../query";
 import { AnomalyTable } from "./anomalies";
 import { EvidenceList } from "./evidence";
 import { IncidentStatus } from "./incidents";
@@ -14,14 +14,14 @@ import { Plan } from "./plan";
 
 /** Incident details: ranked causes, evidence, remediation plans and timeline. */
 export function IncidentPage({ id }: { id: string }) {
-  const loaded = useLoad(
+  const result = useQuery(
     `incident ${id}`,
     async (signal) => (await diagnosis.getIncident({ id }, { signal })).incident!,
-    { on: ChangeKind.INCIDENT },
+    { refreshOn: ChangeKind.INCIDENT },
   );
   return (
-    <Page title={loaded.data?.title ?? "Incident"} crumb={{ href: "/incidents", label: "Incidents" }}>
-      <Show of={loaded}>{(incident) => <Content incident={incident} />}</Show>
+    <Page title={result.data?.title ?? "Incident"} breadcrumb={{ href: "/incidents", label: "Incidents" }}>
+      <QueryView query={result}>{(incident) => <Content incident={incident} />}</QueryView>
     </Page>
   );
 }
@@ -29,19 +29,19 @@ export function IncidentPage({ id }: { id: string }) {
 function Content({ incident }: { incident: Incident }) {
   return (
     <>
-      <dl class="figures">
-        <Figure label="State">
+      <dl class="stats">
+        <Stat label="State">
           <IncidentStatus state={incident.state} />
-        </Figure>
-        <Figure label="Start" note={<Clock ms={millis(incident.startTime)} />}>
-          <Ago ms={millis(incident.startTime)} />
-        </Figure>
-        <Figure label="Duration">
+        </Stat>
+        <Stat label="Start" note={<TimeOfDay ms={millis(incident.startTime)} />}>
+          <RelativeTime ms={millis(incident.startTime)} />
+        </Stat>
+        <Stat label="Duration">
           {incident.endTime ? formatDuration(millis(incident.endTime) - millis(incident.startTime)) : "Ongoing"}
-        </Figure>
-        <Figure label="Affected" note={<ServiceLinks names={incident.services} />}>
-          {count(incident.services.length, "service")}
-        </Figure>
+        </Stat>
+        <Stat label="Affected" note={<ServiceLinks names={incident.services} />}>
+          {pluralize(incident.services.length, "service")}
+        </Stat>
       </dl>
       <Causes causes={incident.causes} incident={incident} />
       <Plans incident={incident.id} />
@@ -81,14 +81,14 @@ function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
               <div class="cause-head">
                 <h3>
                   <a href={`/services/${encodeURIComponent(c.service)}`}>{c.service}</a>{" "}
-                  <span title={causeWords[c.kind][1]}>{causeWords[c.kind][0].toLowerCase()}</span>
+                  <span title={causeLabels[c.kind][1]}>{causeLabels[c.kind][0].toLowerCase()}</span>
                 </h3>
                 <Confidence value={c.confidence} />
               </div>
               <p>{c.explanation}</p>
               {c.evidence.length > 0 && (
                 <details open={i === 0}>
-                  <summary>{count(c.evidence.length, "piece", "pieces")} of evidence</summary>
+                  <summary>{pluralize(c.evidence.length, "piece", "pieces")} of evidence</summary>
                   <EvidenceList evidence={c.evidence} incident={incident} />
                 </details>
               )}
@@ -97,7 +97,7 @@ function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
           {rest > 0.005 && (
             <li class="cause is-rest">
               <div class="cause-head">
-                <span class="dim">Other or unknown cause</span>
+                <span class="muted">Other or unknown cause</span>
                 <Confidence value={rest} />
               </div>
             </li>
@@ -109,13 +109,13 @@ function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
 }
 
 function Plans({ incident }: { incident: string }) {
-  const plans = useLoad(
+  const plans = useQuery(
     `plans of ${incident}`,
     (signal) => remediation.listRemediations({ incidentId: incident, pageSize: 20 }, { signal }),
-    { on: ChangeKind.REMEDIATION },
+    { refreshOn: ChangeKind.REMEDIATION },
   );
   return (
-    <Show of={plans} rows={3}>
+    <QueryView query={plans} rows={3}>
       {(data) =>
         data.remediations.length === 0 ? (
           <Section title="Plan">
@@ -125,6 +125,6 @@ function Plans({ incident }: { incident: string }) {
           data.remediations.map((r) => <Plan key={r.id} id={r.id} />)
         )
       }
-    </Show>
+    </QueryView>
   );
 }

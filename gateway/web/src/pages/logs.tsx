@@ -1,23 +1,23 @@
 import { logs } from "../api";
+import { Page, RelativeTime, Section, Tabs, TimeOfDay } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView, Search } from "../components/states";
+import { Severity } from "../components/status";
+import { Table } from "../components/table";
 import type { LogRecord, LogTemplate } from "../gen/triflow/logs/v1/logs_pb";
-import { useLoad } from "../load";
 import { logFilters, logRequest } from "../model/logs";
 import { formatCount, formatRate } from "../model/number";
 import { millis } from "../model/time";
-import { Ago, Clock, Page, Section, Tabs } from "../parts/page";
-import { Paged } from "../parts/paged";
-import { Empty, Search, Show } from "../parts/states";
-import { Severity } from "../parts/status";
-import { Table } from "../parts/table";
-import { href, setQuery, useAddress, withQuery } from "../router";
-import { LogCounts } from "./counts";
-import { LogHistogram } from "./histogram";
-import { RecordDetail } from "./record";
-import { FilterToken, Since } from "./window";
+import { useQuery } from "../query";
+import { href, setQuery, useRoute, withQuery } from "../router";
+import { FilterChip, TimeRangePicker } from "./filters";
+import { LogCounts } from "./log-counts";
+import { RecordDetail } from "./log-record";
+import { LogHistogram } from "./log-volume";
 
 /** Log records, or the templates mined from them. */
 export function LogsPage() {
-  const { query } = useAddress();
+  const { query } = useRoute();
   const view = query.get("view") === "templates" ? "templates" : "records";
   const tabs = ["records", "templates"].map((id) => ({
     id,
@@ -37,7 +37,7 @@ export function LogsPage() {
 }
 
 function FilterBar({ records }: { records: boolean }) {
-  const { query } = useAddress();
+  const { query } = useRoute();
   return (
     <form class="filters" onSubmit={(e) => e.preventDefault()}>
       {records && (
@@ -70,37 +70,37 @@ function FilterBar({ records }: { records: boolean }) {
           <option value="17">Error and above</option>
         </select>
       </label>
-      {records && <Since label="Time range" />}
+      {records && <TimeRangePicker label="Time range" />}
       {["tenant", "template", "trace"].map(
-        (k) => query.get(k) && <FilterToken key={k} name={k} value={query.get(k)!} query={k} />,
+        (k) => query.get(k) && <FilterChip key={k} name={k} value={query.get(k)!} query={k} />,
       )}
     </form>
   );
 }
 
 function Records() {
-  const { query } = useAddress();
-  const of = logFilters(query);
-  const name = JSON.stringify(of);
+  const { query } = useRoute();
+  const filters = logFilters(query);
+  const name = JSON.stringify(filters);
   const by = query.get("by");
-  const read = (pageToken: string, signal?: AbortSignal) =>
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     logs
-      .searchLogs({ ...logRequest(of), pageSize: 100, pageToken }, { signal })
+      .searchLogs({ ...logRequest(filters), pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.logs, token: r.nextPageToken }));
-  const first = useLoad(`logs ${name}`, (signal) => read("", signal));
+  const first = useQuery(`logs ${name}`, (signal) => fetchPage("", signal));
   return (
     <>
-      <LogHistogram of={of} />
-      {by && <LogCounts by={by} of={of} />}
+      <LogHistogram filters={filters} />
+      {by && <LogCounts by={by} filters={filters} />}
       <Section title="Records" flush note="Newest first">
-        <Show of={first} rows={10}>
+        <QueryView query={first} rows={10}>
           {(data) =>
             data.rows.length === 0 && !data.token ? (
               <Empty title="No matching logs">
                 <a href="/logs">Clear filters</a>
               </Empty>
             ) : (
-              <Paged key={name} first={data} next={read}>
+              <Paged key={name} first={data} next={fetchPage}>
                 {(rows) =>
                   rows.length > 0 ? (
                     <LogTable rows={rows} />
@@ -111,7 +111,7 @@ function Records() {
               </Paged>
             )
           }
-        </Show>
+        </QueryView>
       </Section>
     </>
   );
@@ -119,18 +119,18 @@ function Records() {
 
 /** A table of log records in which one row can be expanded. */
 export function LogTable({ rows }: { rows: LogRecord[] }) {
-  const shown = useAddress().query.get("show");
+  const expandedId = useRoute().query.get("show");
   return (
     <Table
       label="Log records"
       rows={rows}
       id={(r) => r.id}
-      href={(r) => withQuery({ show: r.id === shown ? undefined : r.id })}
-      below={(r) => r.id === shown && <RecordDetail id={r.id} />}
+      href={(r) => withQuery({ show: r.id === expandedId ? undefined : r.id })}
+      renderDetails={(r) => r.id === expandedId && <RecordDetail id={r.id} />}
       columns={[
-        { title: "Time", width: "96px", cell: (r) => <Clock ms={millis(r.time)} /> },
+        { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
-        { title: "Service", width: "150px", wide: true, cell: (r) => r.service },
+        { title: "Service", width: "150px", hideSmall: true, cell: (r) => r.service },
         { title: "Body", cell: (r) => <span class="body">{r.body || r.eventName}</span> },
         {
           title: "Trace",
@@ -148,24 +148,26 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
 }
 
 function Templates({ service, severity }: { service: string; severity: number }) {
-  const read = (pageToken: string, signal?: AbortSignal) =>
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     logs
       .listTemplates({ service, minSeverityNumber: severity, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.templates, token: r.nextPageToken }));
-  const first = useLoad(`templates ${service} ${severity}`, (signal) => read("", signal), { every: 10_000 });
+  const first = useQuery(`templates ${service} ${severity}`, (signal) => fetchPage("", signal), {
+    intervalMillis: 10_000,
+  });
   return (
     <Section title="Templates" flush note="Sorted by count; <*> marks a variable">
-      <Show of={first} rows={10}>
+      <QueryView query={first} rows={10}>
         {(data) =>
           data.rows.length === 0 ? (
             <Empty title="No matching templates" />
           ) : (
-            <Paged first={data} next={read}>
+            <Paged first={data} next={fetchPage}>
               {(rows) => <TemplateTable rows={rows} />}
             </Paged>
           )
         }
-      </Show>
+      </QueryView>
     </Section>
   );
 }
@@ -180,10 +182,16 @@ function TemplateTable({ rows }: { rows: LogTemplate[] }) {
       columns={[
         { title: "Template", cell: (t) => <code class="body">{t.template}</code> },
         { title: "Service", width: "150px", cell: (t) => t.service },
-        { title: "Severity", width: "92px", wide: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
-        { title: "Records", right: true, width: "100px", cell: (t) => formatCount(t.count) },
-        { title: "Rate", right: true, width: "90px", wide: true, cell: (t) => formatRate(t.rate) },
-        { title: "First seen", right: true, width: "110px", wide: true, cell: (t) => <Ago ms={millis(t.firstTime)} /> },
+        { title: "Severity", width: "92px", hideSmall: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
+        { title: "Records", alignRight: true, width: "100px", cell: (t) => formatCount(t.count) },
+        { title: "Rate", alignRight: true, width: "90px", hideSmall: true, cell: (t) => formatRate(t.rate) },
+        {
+          title: "First seen",
+          alignRight: true,
+          width: "110px",
+          hideSmall: true,
+          cell: (t) => <RelativeTime ms={millis(t.firstTime)} />,
+        },
       ]}
     />
   );

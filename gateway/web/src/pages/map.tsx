@@ -1,17 +1,17 @@
 import { assembly, diagnosis } from "../api";
+import { ServiceGraph } from "../components/graph";
+import { Page, Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { useLoad } from "../load";
+import { healthLabels } from "../model/labels";
 import { duration } from "../model/time";
-import { healthWords } from "../model/words";
-import { ServiceGraph } from "../parts/graph";
-import { Page, Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { useWindow, WindowChoice } from "./window";
+import { useQuery } from "../query";
+import { useWindow, WindowPicker } from "./filters";
 
 export function MapPage() {
   return (
-    <Page title="Service map" actions={<WindowChoice />}>
+    <Page title="Service map" actions={<WindowPicker />}>
       <GraphSection />
     </Page>
   );
@@ -20,7 +20,7 @@ export function MapPage() {
 /** The service dependency graph, colored by health. */
 export function GraphSection() {
   const windowMillis = useWindow();
-  const loaded = useLoad(
+  const result = useQuery(
     `graph ${windowMillis}`,
     async (signal) => {
       const [graph, states] = await Promise.all([
@@ -29,11 +29,11 @@ export function GraphSection() {
       ]);
       return { graph, states: new Map(states.states.map((s) => [s.service, s.state])) };
     },
-    { on: ChangeKind.INCIDENT, every: 10_000 },
+    { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
   );
   return (
     <Section title="Service graph" note="Calls flow left to right; dashed lines are asynchronous">
-      <Show of={loaded}>
+      <QueryView query={result}>
         {({ graph, states }) =>
           graph.services.length === 0 ? (
             <Empty title="No calls in this time range" />
@@ -41,11 +41,11 @@ export function GraphSection() {
             <ServiceGraph
               services={graph.services}
               edges={graph.edges}
-              state={(name) => healthWords[states.get(name) ?? HealthState.UNSPECIFIED]}
+              state={(name) => healthLabels[states.get(name) ?? HealthState.UNSPECIFIED]}
             />
           )
         }
-      </Show>
+      </QueryView>
     </Section>
   );
 }

@@ -1,5 +1,9 @@
 import { useState } from "preact/hooks";
 import { remediation } from "../api";
+import { RelativeTime, Section, TimeOfDay } from "../components/page";
+import { QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import {
   type AuditEntry,
@@ -8,51 +12,47 @@ import {
   type Step,
 } from "../gen/triflow/remediation/v1/remediation_pb";
 import { useKeys } from "../keys";
-import { useLoad } from "../load";
-import { formatShare } from "../model/number";
+import { actionLabels, causeLabels, remediationLabels } from "../model/labels";
+import { formatPercent } from "../model/number";
 import { millis } from "../model/time";
-import { actionWords, causeWords, remediationWords } from "../model/words";
-import { Ago, Clock, Section } from "../parts/page";
-import { Show } from "../parts/states";
-import { Status } from "../parts/status";
-import { Table } from "../parts/table";
-import { Decide } from "./decide";
+import { useQuery } from "../query";
+import { ReviewDialog } from "./review-dialog";
 
 /** A remediation plan with its dry run, approval controls and audit log. */
 export function Plan({ id }: { id: string }) {
-  const loaded = useLoad(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
-    on: ChangeKind.REMEDIATION,
+  const result = useQuery(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
+    refreshOn: ChangeKind.REMEDIATION,
   });
   return (
-    <Show of={loaded} rows={4}>
+    <QueryView query={result} rows={4}>
       {(data) => (
         <>
-          <Proposal plan={data.remediation!} onDecided={loaded.reload} />
+          <Proposal plan={data.remediation!} onDecided={result.reload} />
           <Audit entries={data.audit} />
         </>
       )}
-    </Show>
+    </QueryView>
   );
 }
 
 function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => void }) {
-  const [asked, setAsked] = useState<"approve" | "reject">();
+  const [pendingAction, setPendingAction] = useState<"approve" | "reject">();
   const open = plan.state === RemediationState.PROPOSED;
-  const [tone, word] = remediationWords[plan.state];
-  const ask = (what: "approve" | "reject") => () => (open ? setAsked(what) : false);
-  useKeys({ a: ask("approve"), x: ask("reject") });
+  const [tone, label] = remediationLabels[plan.state];
+  const confirmAction = (action: "approve" | "reject") => () => (open ? setPendingAction(action) : false);
+  useKeys({ a: confirmAction("approve"), x: confirmAction("reject") });
   return (
     <Section
       title="Plan"
       note={
         <>
           <a href={`/remediations/${plan.id}`}>{plan.playbook}</a> for {plan.service},{" "}
-          {causeWords[plan.causeKind][0].toLowerCase()} with {formatShare(plan.confidence)} confidence
+          {causeLabels[plan.causeKind][0].toLowerCase()} with {formatPercent(plan.confidence)} confidence
         </>
       }
       actions={
         <Status tone={tone} soft>
-          {word}
+          {label}
         </Status>
       }
     >
@@ -64,31 +64,38 @@ function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => voi
       <div class="plan-foot">
         {open ? (
           <>
-            <button type="button" class="button is-primary" onClick={() => setAsked("approve")}>
+            <button type="button" class="button is-primary" onClick={() => setPendingAction("approve")}>
               Approve plan
             </button>
-            <button type="button" class="button" onClick={() => setAsked("reject")}>
+            <button type="button" class="button" onClick={() => setPendingAction("reject")}>
               Reject plan
             </button>
-            <span class="dim">
-              Requires approval. Expires <Ago ms={millis(plan.expireTime)} />.
+            <span class="muted">
+              Requires approval. Expires <RelativeTime ms={millis(plan.expireTime)} />.
             </span>
           </>
         ) : (
-          plan.decidedBy && <span class="dim">Reviewed by {plan.decidedBy}</span>
+          plan.decidedBy && <span class="muted">Reviewed by {plan.decidedBy}</span>
         )}
       </div>
-      {asked && <Decide what={asked} plan={plan} onClose={() => setAsked(undefined)} onDecided={onDecided} />}
+      {pendingAction && (
+        <ReviewDialog
+          action={pendingAction}
+          plan={plan}
+          onClose={() => setPendingAction(undefined)}
+          onDecided={onDecided}
+        />
+      )}
     </Section>
   );
 }
 
 /** A step's action, parameters, dry run and result. */
 export function PlanStep({ step }: { step: Step }) {
-  const [name, meaning] = actionWords[step.kind];
+  const [name, description] = actionLabels[step.kind];
   return (
     <li>
-      <h3 title={meaning}>{name}</h3>
+      <h3 title={description}>{name}</h3>
       <dl class="parameters">
         {Object.entries(step.parameters)
           .sort()
@@ -130,8 +137,13 @@ function Audit({ entries }: { entries: AuditEntry[] }) {
           { title: "Event", width: "150px", cell: (e) => e.event.replaceAll("_", " ") },
           { title: "Actor", width: "150px", cell: (e) => e.actor },
           { title: "Details", cell: (e) => e.detail },
-          { title: "Hash", width: "110px", wide: true, cell: (e) => <code title={e.hash}>{e.hash.slice(0, 8)}</code> },
-          { title: "Time", right: true, width: "92px", cell: (e) => <Clock ms={millis(e.time)} /> },
+          {
+            title: "Hash",
+            width: "110px",
+            hideSmall: true,
+            cell: (e) => <code title={e.hash}>{e.hash.slice(0, 8)}</code>,
+          },
+          { title: "Time", alignRight: true, width: "92px", cell: (e) => <TimeOfDay ms={millis(e.time)} /> },
         ]}
       />
     </Section>

@@ -1,19 +1,19 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { RelativeTime, Section } from "../components/page";
+import { Empty } from "../components/states";
+import { Confidence } from "../components/status";
+import { Table } from "../components/table";
 import type { Document } from "../gen/triflow/sampling/v1/document_pb";
 import type { Policy, PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
-import { formatCount, formatShare } from "../model/number";
-import { choiceWords, type Kind, kindsOf, shareWords } from "../model/policy";
+import { formatCount, formatPercent } from "../model/number";
+import { type AdaptiveRate, adaptiveRates, describePolicy, describeRate } from "../model/policy";
 import { millis } from "../model/time";
-import { Ago, Section } from "../parts/page";
-import { Empty } from "../parts/states";
-import { Confidence } from "../parts/status";
-import { Table } from "../parts/table";
 
-const fewKinds = 8;
+const collapsedRows = 8;
 
 /** The active sampling policies and their adaptive rates. */
-export function PoliciesInForce({
+export function ActivePolicies({
   set,
   version,
   onEdit,
@@ -30,7 +30,7 @@ export function PoliciesInForce({
         flush
         note={
           <>
-            Epoch {formatCount(set.epoch)}, updated <Ago ms={millis(set.updateTime)} />
+            Epoch {formatCount(set.epoch)}, updated <RelativeTime ms={millis(set.updateTime)} />
             {version?.author && ` by ${version.author}`}. If several policies match, the highest sampling rate applies.
           </>
         }
@@ -44,7 +44,7 @@ export function PoliciesInForce({
       >
         <PolicyTable set={set} />
       </Section>
-      <Kinds of={kindsOf(set)} />
+      <AdaptiveRates rates={adaptiveRates(set)} />
     </>
   );
 }
@@ -58,56 +58,56 @@ export function PolicyTable({ set }: { set: PolicySet }) {
       id={(p) => p.name}
       columns={[
         { title: "Policy", width: "20%", cell: (p) => <code class="row-name">{p.name}</code> },
-        { title: "Matches", cell: (p) => <span class="name">{choiceWords(p)}</span> },
-        { title: "Keeps", width: "220px", cell: (p) => <Keeps of={p} set={set} /> },
+        { title: "Matches", cell: (p) => <span class="name">{describePolicy(p)}</span> },
+        { title: "Keeps", width: "220px", cell: (p) => <PolicyRate policy={p} set={set} /> },
         {
           title: "Expires",
           width: "110px",
-          wide: true,
-          cell: (p) => (p.expireTime ? <Ago ms={millis(p.expireTime)} /> : <span class="dim">never</span>),
+          hideSmall: true,
+          cell: (p) => (p.expireTime ? <RelativeTime ms={millis(p.expireTime)} /> : <span class="muted">never</span>),
         },
       ]}
     />
   );
 }
 
-function Keeps({ of: p, set }: { of: Policy; set: PolicySet }) {
-  const shares = kindsOf(set).filter((k) => k.policy === p.name);
-  const [least, most] = [shares[0], shares.at(-1)].map((k) => k && formatShare(k.share));
-  let second: ComponentChildren;
-  if (p.share.case === "drop" && p.share.value) second = "overrides other policies";
+function PolicyRate({ policy: p, set }: { policy: Policy; set: PolicySet }) {
+  const rates = adaptiveRates(set).filter((k) => k.policy === p.name);
+  const [min, max] = [rates[0], rates.at(-1)].map((k) => k && formatPercent(k.probability));
+  let detail: ComponentChildren;
+  if (p.share.case === "drop" && p.share.value) detail = "overrides other policies";
   if (p.share.case === "budget") {
-    const now = least && `, currently ${least === most ? least : `${least} – ${most}`}`;
-    second = `${p.share.value}${now ?? ""}`;
+    const now = min && `, currently ${min === max ? min : `${min} – ${max}`}`;
+    detail = `${p.share.value}${now ?? ""}`;
   }
   return (
     <>
-      {shareWords(p, set.budgets)}
-      {second && <span class="second">{second}</span>}
+      {describeRate(p, set.budgets)}
+      {detail && <span class="secondary">{detail}</span>}
     </>
   );
 }
 
 /** The current sampling rate for each budget key. */
-function Kinds({ of: kinds }: { of: Kind[] }) {
+function AdaptiveRates({ rates }: { rates: AdaptiveRate[] }) {
   const [all, setAll] = useState(false);
-  if (kinds.length === 0) return null;
+  if (rates.length === 0) return null;
   return (
     <Section title="Adaptive sampling rates" flush note="By key, lowest first">
       <Table
         label="Adaptive sampling rates"
-        rows={all ? kinds : kinds.slice(0, fewKinds)}
+        rows={all ? rates : rates.slice(0, collapsedRows)}
         id={(k) => `${k.policy} ${k.key.join("\u001f")}`}
         columns={[
           { title: "Key", cell: (k) => <span class="name">{k.key.join(" · ") || "all matching traces"}</span> },
           { title: "Policy", width: "20%", cell: (k) => <code class="row-name">{k.policy}</code> },
-          { title: "Sampling rate", width: "220px", cell: (k) => <Confidence value={k.share} /> },
+          { title: "Sampling rate", width: "220px", cell: (k) => <Confidence value={k.probability} /> },
         ]}
       />
-      {!all && kinds.length > fewKinds && (
+      {!all && rates.length > collapsedRows && (
         <div class="more">
           <button type="button" class="button" onClick={() => setAll(true)}>
-            Show all {kinds.length}
+            Show all {rates.length}
           </button>
         </div>
       )}

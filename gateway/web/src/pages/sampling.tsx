@@ -1,19 +1,19 @@
 import { create } from "@bufbuild/protobuf";
 import { useState } from "preact/hooks";
+import { Page, Tabs } from "../components/page";
+import { QueryView } from "../components/states";
 import { type PolicySet, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
-import { useLoad } from "../load";
-import { policyText } from "../model/policy";
-import { Page, Tabs } from "../parts/page";
-import { Show } from "../parts/states";
-import { go, href, useAddress } from "../router";
+import { policyYaml } from "../model/policy";
+import { useQuery } from "../query";
+import { href, navigate, useRoute } from "../router";
 import { documents, sampling } from "../sampling";
 import { Agents } from "./agents";
-import { Editor } from "./editor";
-import { PoliciesInForce } from "./policies";
-import { Trial } from "./trial";
-import { Versions } from "./versions";
-import { Voters } from "./voters";
-import { Why } from "./why";
+import { ClusterView } from "./cluster";
+import { DecisionLookup } from "./decision-lookup";
+import { ActivePolicies } from "./policies";
+import { PolicyEditor } from "./policy-editor";
+import { Versions } from "./policy-versions";
+import { ShadowPolicies } from "./shadow";
 import "./sampling.css";
 
 const tabs = ["policies", "shadow", "cluster", "agents"].map((id) => ({
@@ -30,13 +30,13 @@ export interface Draft {
 
 /** Sampling decisions, active and shadow policies, cluster status and agents. */
 export function SamplingPage() {
-  const asked = useAddress().query.get("view");
-  const view = tabs.find((t) => t.id === asked)?.id ?? "policies";
+  const requested = useRoute().query.get("view");
+  const view = tabs.find((t) => t.id === requested)?.id ?? "policies";
   const [draft, setDraft] = useState<Draft>();
   return (
     <Page title="Sampling" actions={<Tabs label="View" current={view} items={tabs} />}>
       {view === "cluster" ? (
-        <Voters />
+        <ClusterView />
       ) : view === "agents" ? (
         <Agents />
       ) : (
@@ -55,41 +55,41 @@ function Policies({
   draft: Draft | undefined;
   onDraft: (draft: Draft | undefined) => void;
 }) {
-  const loaded = useLoad(
+  const result = useQuery(
     "policies",
     async (signal) => (await sampling.getPolicySet({}, { signal })).policySet ?? create(PolicySetSchema),
-    { every: 10_000 },
+    { intervalMillis: 10_000 },
   );
-  const { etag } = loaded.data ?? {};
-  const versions = useLoad(view === "policies" && etag ? `versions ${etag}` : "", (signal) =>
+  const { etag } = result.data ?? {};
+  const versions = useQuery(view === "policies" && etag ? `versions ${etag}` : "", (signal) =>
     documents.listDocumentVersions({ name: "policies" }, { signal }),
   );
-  const edit = (from: PolicySet, inForce: PolicySet) => {
-    onDraft({ text: policyText(from), etag: inForce.etag });
-    if (view === "shadow") go("/sampling");
+  const edit = (from: PolicySet, activeSet: PolicySet) => {
+    onDraft({ text: policyYaml(from), etag: activeSet.etag });
+    if (view === "shadow") navigate("/sampling");
   };
   return (
     <>
-      {view === "policies" && <Why />}
-      <Show of={loaded}>
+      {view === "policies" && <DecisionLookup />}
+      <QueryView query={result}>
         {(set) =>
           view === "shadow" ? (
-            <Trial inForce={set} onEdit={(trial) => edit(trial, set)} onChange={loaded.reload} />
+            <ShadowPolicies activeSet={set} onEdit={(trial) => edit(trial, set)} onChange={result.reload} />
           ) : (
             <>
-              {draft && <Editor inForce={set} draft={draft} onDraft={onDraft} onChange={loaded.reload} />}
-              <PoliciesInForce
+              {draft && <PolicyEditor activeSet={set} draft={draft} onDraft={onDraft} onChange={result.reload} />}
+              <ActivePolicies
                 set={set}
                 version={versions.data?.versions[0]}
                 onEdit={draft ? undefined : () => edit(set, set)}
               />
-              <Show of={versions} rows={3}>
-                {(data) => <Versions of={data.versions} onChange={loaded.reload} />}
-              </Show>
+              <QueryView query={versions} rows={3}>
+                {(data) => <Versions versions={data.versions} onChange={result.reload} />}
+              </QueryView>
             </>
           )
         }
-      </Show>
+      </QueryView>
     </>
   );
 }

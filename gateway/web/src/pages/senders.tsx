@@ -1,51 +1,59 @@
 import { ingestion } from "../api";
+import { OptionalNumber, RelativeTime, Section } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView } from "../components/states";
+import { type Column, Table } from "../components/table";
 import type { Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
-import { useLoad } from "../load";
-import { formatCount, formatShare } from "../model/number";
-import { batchesText, refusedText, senderId, senderQuery, signalName, signalOf, steadyOrder } from "../model/sender";
+import { formatCount, formatPercent } from "../model/number";
+import {
+  batchesText,
+  parseSignal,
+  rejectionSummary,
+  senderId,
+  senderQuery,
+  signalName,
+  sortSenders,
+} from "../model/sender";
 import { durationMillis, formatDuration, millis } from "../model/time";
-import { Ago, Known, Section } from "../parts/page";
-import { Paged } from "../parts/paged";
-import { Empty, Show } from "../parts/states";
-import { type Column, Table } from "../parts/table";
-import { href, setQuery, useAddress } from "../router";
-import { HowToSend } from "./sending";
-import { FilterToken } from "./window";
+import { useQuery } from "../query";
+import { href, setQuery, useRoute } from "../router";
+import { FilterChip } from "./filters";
+import { GettingStarted } from "./getting-started";
 
 /** Lists senders, one row per service, signal, SDK and address. */
 export function Senders() {
-  const { query } = useAddress();
+  const { query } = useRoute();
   const filter = {
-    signal: signalOf(query.get("signal")),
+    signal: parseSignal(query.get("signal")),
     tenant: query.get("tenant") ?? "",
     service: query.get("service") ?? "",
   };
   const key = `senders ${JSON.stringify(filter)}`;
-  const read = (pageToken: string, signal?: AbortSignal) =>
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     ingestion
       .listSenders({ ...filter, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.forgotten }));
-  const first = useLoad(key, (signal) => read("", signal), { every: 5000 });
+  const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   const filtered = filter.signal !== 0 || filter.tenant !== "" || filter.service !== "";
   return (
     <>
       <Filters />
       <Section title="Senders" flush note={note(first.data?.forgotten)}>
-        <Show of={first} rows={10}>
+        <QueryView query={first} rows={10}>
           {(data) =>
             data.rows.length > 0 ? (
-              <Paged key={key} first={data} next={read}>
-                {(rows) => <SenderTable rows={steadyOrder(rows)} />}
+              <Paged key={key} first={data} next={fetchPage}>
+                {(rows) => <SenderTable rows={sortSenders(rows)} />}
               </Paged>
             ) : filtered ? (
               <Empty title="No matching senders">
                 <a href="/ingestion">Clear filters</a>
               </Empty>
             ) : (
-              <HowToSend />
+              <GettingStarted />
             )
           }
-        </Show>
+        </QueryView>
       </Section>
     </>
   );
@@ -57,8 +65,10 @@ function note(forgotten: bigint | undefined): string {
 }
 
 function Filters() {
-  const { query } = useAddress();
-  const tenants = useLoad("sender tenants", (signal) => ingestion.listTenants({}, { signal }), { every: 30_000 });
+  const { query } = useRoute();
+  const tenants = useQuery("sender tenants", (signal) => ingestion.listTenants({}, { signal }), {
+    intervalMillis: 30_000,
+  });
   const [signal, tenant, service] = ["signal", "tenant", "service"].map((k) => query.get(k) ?? "");
   const names = new Set([...(tenants.data?.tenants.map((t) => t.name) ?? []), tenant].filter(Boolean));
   return (
@@ -87,17 +97,17 @@ function Filters() {
         Service
         <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
       </label>
-      {service && <FilterToken name="service" value={service} query="service" />}
+      {service && <FilterChip name="service" value={service} query="service" />}
     </form>
   );
 }
 
-const share = (title: string, of: (s: Sender) => number | undefined): Column<Sender> => ({
+const percentColumn = (title: string, value: (s: Sender) => number | undefined): Column<Sender> => ({
   title,
-  right: true,
-  broad: true,
+  alignRight: true,
+  hideMedium: true,
   width: "86px",
-  cell: (s) => <Known of={of(s)} show={formatShare} />,
+  cell: (s) => <OptionalNumber value={value(s)} format={formatPercent} />,
 });
 
 function SenderTable({ rows }: { rows: Sender[] }) {
@@ -113,7 +123,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           cell: (s) => (
             <>
               <strong class="name">{s.service}</strong>
-              <span class="second">
+              <span class="secondary">
                 {signalName(s.signal)}
                 {s.sdk && `, ${s.sdk}`}
               </span>
@@ -123,11 +133,11 @@ function SenderTable({ rows }: { rows: Sender[] }) {
         {
           title: "Source",
           width: "128px",
-          wide: true,
+          hideSmall: true,
           cell: (s) => (
             <>
               <span class="name">{s.address}</span>
-              <span class="second">
+              <span class="secondary">
                 {s.tenant}
                 {s.credential && `, key ${s.credential}`}
               </span>
@@ -136,40 +146,42 @@ function SenderTable({ rows }: { rows: Sender[] }) {
         },
         {
           title: "Accepted",
-          right: true,
+          alignRight: true,
           width: "90px",
           cell: (s) => (
             <>
               {formatCount(s.accepted)}
-              <span class="second wide">{batchesText(s.batches)}</span>
+              <span class="secondary hide-small">{batchesText(s.batches)}</span>
             </>
           ),
         },
         {
           title: "Rejected",
           width: "120px",
-          cell: (s) => <span class={s.refused.length ? "tone-bad strong" : "dim"}>{refusedText(s.refused)}</span>,
+          cell: (s) => (
+            <span class={s.refused.length ? "tone-bad strong" : "muted"}>{rejectionSummary(s.refused)}</span>
+          ),
         },
-        { title: "Lag", right: true, width: "100px", wide: true, cell: (s) => <Lag of={s} /> },
-        share("Complete", (s) => s.quality?.completeness),
-        share("Accurate", (s) => s.quality?.accuracy),
+        { title: "Lag", alignRight: true, width: "100px", hideSmall: true, cell: (s) => <Lag sender={s} /> },
+        percentColumn("Complete", (s) => s.quality?.completeness),
+        percentColumn("Accurate", (s) => s.quality?.accuracy),
         {
           title: "Delay",
-          right: true,
-          broad: true,
+          alignRight: true,
+          hideMedium: true,
           width: "76px",
-          cell: (s) => <Known of={s.quality?.timelinessSeconds} show={(v) => formatDuration(v * 1000)} />,
+          cell: (s) => <OptionalNumber value={s.quality?.timelinessSeconds} format={(v) => formatDuration(v * 1000)} />,
         },
-        share("Consistent", (s) => s.quality?.consistency),
+        percentColumn("Consistent", (s) => s.quality?.consistency),
         {
           title: "Last batch",
-          right: true,
+          alignRight: true,
           width: "116px",
           cell: (s) => (
             <>
-              <Ago ms={millis(s.lastTime)} />
-              <span class="second wide">
-                first <Ago ms={millis(s.firstTime)} />
+              <RelativeTime ms={millis(s.lastTime)} />
+              <span class="secondary hide-small">
+                first <RelativeTime ms={millis(s.firstTime)} />
               </span>
             </>
           ),
@@ -179,12 +191,12 @@ function SenderTable({ rows }: { rows: Sender[] }) {
   );
 }
 
-function Lag({ of: { lag } }: { of: Sender }) {
+function Lag({ sender: { lag } }: { sender: Sender }) {
   const known = lag !== undefined && lag.items > 0n;
   return (
     <>
-      <Known of={known ? durationMillis(lag.p50) : undefined} show={formatDuration} />
-      {known && <span class="second">p99 {formatDuration(durationMillis(lag.p99))}</span>}
+      <OptionalNumber value={known ? durationMillis(lag.p50) : undefined} format={formatDuration} />
+      {known && <span class="secondary">p99 {formatDuration(durationMillis(lag.p99))}</span>}
     </>
   );
 }

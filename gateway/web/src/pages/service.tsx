@@ -1,49 +1,49 @@
 import { anomaly, assembly, diagnosis } from "../api";
+import { Chart } from "../components/chart";
+import { Page, RelativeTime, Section, Stat } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
 import type { Edge, GetServiceResponse, Operation, Red } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { useLoad } from "../load";
-import { formatRate, formatShare, formatShort } from "../model/number";
-import { line, seriesWords } from "../model/series";
+import { healthLabels, nodeLabels } from "../model/labels";
+import { formatPercent, formatRate, formatShort } from "../model/number";
+import { seriesTitle, toSamples } from "../model/series";
 import { duration, durationMillis, formatDuration, millis, timestamp } from "../model/time";
-import { healthWords, nodeWords } from "../model/words";
-import { Chart } from "../parts/chart";
-import { Ago, Figure, Page, Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Status } from "../parts/status";
-import { Table } from "../parts/table";
+import { useQuery } from "../query";
 import { href } from "../router";
-import { useWindow, WindowChoice } from "./window";
+import { useWindow, WindowPicker } from "./filters";
 
 const charted = ["service.request.rate", "service.error.ratio", "service.latency.p90"];
 
 /** RED metrics, operations, callers and dependencies of a service. */
 export function ServicePage({ name }: { name: string }) {
   const windowMillis = useWindow();
-  const loaded = useLoad(
+  const result = useQuery(
     `service ${name} ${windowMillis}`,
     (signal) => assembly.getService({ service: name, window: duration(windowMillis) }, { signal }),
-    { every: 5000 },
+    { intervalMillis: 5000 },
   );
   return (
-    <Page title={name} crumb={{ href: "/", label: "Services" }} actions={<WindowChoice />}>
+    <Page title={name} breadcrumb={{ href: "/", label: "Services" }} actions={<WindowPicker />}>
       <State name={name} />
-      <Show of={loaded}>{(data) => <Content name={name} data={data} />}</Show>
+      <QueryView query={result}>{(data) => <Content name={name} data={data} />}</QueryView>
     </Page>
   );
 }
 
 function State({ name }: { name: string }) {
-  const states = useLoad("service states", (signal) => diagnosis.listServiceStates({}, { signal }), {
-    on: ChangeKind.INCIDENT,
-    every: 10_000,
+  const states = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }), {
+    refreshOn: ChangeKind.INCIDENT,
+    intervalMillis: 10_000,
   });
   const state = states.data?.states.find((s) => s.service === name);
-  const [tone, word] = healthWords[state?.state ?? HealthState.UNSPECIFIED];
+  const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
   return (
     <p class="state-line">
       <Status tone={tone} soft>
-        {word}
+        {label}
       </Status>
       {state?.reason && <span>{state.reason}</span>}
       {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
@@ -55,20 +55,20 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
   const red = data.service?.red;
   return (
     <>
-      <dl class="figures">
-        <Figure label="Kind">{nodeWords[data.service?.kind ?? 0]}</Figure>
-        <Figure label="Rate">{formatRate(red?.rate ?? Number.NaN)}</Figure>
-        <Figure label="Errors">{formatShare(red?.errorRatio ?? Number.NaN)}</Figure>
-        <Figure label="p50">{formatDuration(durationMillis(red?.p50))}</Figure>
-        <Figure label="p90">{formatDuration(durationMillis(red?.p90))}</Figure>
-        <Figure label="p99">{formatDuration(durationMillis(red?.p99))}</Figure>
-        <Figure label="Concurrency" note={`peak ${formatShort(red?.peakConcurrency ?? Number.NaN)}`}>
+      <dl class="stats">
+        <Stat label="Kind">{nodeLabels[data.service?.kind ?? 0]}</Stat>
+        <Stat label="Rate">{formatRate(red?.rate ?? Number.NaN)}</Stat>
+        <Stat label="Errors">{formatPercent(red?.errorRatio ?? Number.NaN)}</Stat>
+        <Stat label="p50">{formatDuration(durationMillis(red?.p50))}</Stat>
+        <Stat label="p90">{formatDuration(durationMillis(red?.p90))}</Stat>
+        <Stat label="p99">{formatDuration(durationMillis(red?.p99))}</Stat>
+        <Stat label="Concurrency" note={`peak ${formatShort(red?.peakConcurrency ?? Number.NaN)}`}>
           {formatShort(red?.meanConcurrency ?? Number.NaN)}
-        </Figure>
-        <Figure label="Utilization">{formatShare(red?.utilisation ?? Number.NaN)}</Figure>
-        <Figure label="Last span">
-          <Ago ms={millis(data.service?.lastSeenTime)} />
-        </Figure>
+        </Stat>
+        <Stat label="Utilization">{formatPercent(red?.utilisation ?? Number.NaN)}</Stat>
+        <Stat label="Last span">
+          <RelativeTime ms={millis(data.service?.lastSeenTime)} />
+        </Stat>
       </dl>
       <Charts name={name} />
       <Section
@@ -106,39 +106,53 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
               ...redColumns<Operation>((o) => o.red),
               {
                 title: "Concurrency",
-                right: true,
+                alignRight: true,
                 width: "104px",
                 cell: (o) => formatShort(o.red?.meanConcurrency ?? Number.NaN),
               },
-              { title: "Utilization", right: true, width: "92px", cell: (o) => formatShare(o.red?.utilisation ?? Number.NaN) },
+              {
+                title: "Utilization",
+                alignRight: true,
+                width: "92px",
+                cell: (o) => formatPercent(o.red?.utilisation ?? Number.NaN),
+              },
             ]}
           />
         )}
       </Section>
-      <div class="pair">
-        <Edges title="Callers" edges={data.callers} other={(e) => e.client} none="No callers in this time range" />
-        <Edges title="Dependencies" edges={data.callees} other={(e) => e.server} none="No dependencies in this time range" />
+      <div class="two-columns">
+        <Edges title="Callers" edges={data.callers} peer={(e) => e.client} emptyTitle="No callers in this time range" />
+        <Edges
+          title="Dependencies"
+          edges={data.callees}
+          peer={(e) => e.server}
+          emptyTitle="No dependencies in this time range"
+        />
       </div>
     </>
   );
 }
 
 function Charts({ name }: { name: string }) {
-  const series = useLoad(
+  const series = useQuery(
     `service series ${name}`,
     (signal) => anomaly.querySeries({ service: name, startTime: timestamp(Date.now() - 20 * 60_000) }, { signal }),
-    { every: 10_000 },
+    { intervalMillis: 10_000 },
   );
   return (
-    <Show of={series} rows={3}>
+    <QueryView query={series} rows={3}>
       {(data) => (
         <div class="charts">
           {charted.map((n) => {
             const found = data.series.find((s) => s.series?.name === n && s.series.labels.service === name);
             return (
-              <Section key={n} title={seriesWords(n)}>
+              <Section key={n} title={seriesTitle(n)}>
                 {found ? (
-                  <Chart name={n} line={line(found)} label={`${seriesWords(n)} of ${name} over the last 20 minutes`} />
+                  <Chart
+                    name={n}
+                    line={toSamples(found)}
+                    label={`${seriesTitle(n)} of ${name} over the last 20 minutes`}
+                  />
                 ) : (
                   <Empty title="No data" />
                 )}
@@ -147,37 +161,37 @@ function Charts({ name }: { name: string }) {
           })}
         </div>
       )}
-    </Show>
+    </QueryView>
   );
 }
 
 function Edges({
   title,
   edges,
-  other,
-  none,
+  peer,
+  emptyTitle,
 }: {
   title: string;
   edges: Edge[];
-  other: (e: Edge) => string;
-  none: string;
+  peer: (e: Edge) => string;
+  emptyTitle: string;
 }) {
   return (
     <Section title={title} flush>
       {edges.length === 0 ? (
-        <Empty title={none} />
+        <Empty title={emptyTitle} />
       ) : (
         <Table
           label={title}
           rows={edges}
-          id={other}
-          href={(e) => `/services/${encodeURIComponent(other(e))}`}
+          id={peer}
+          href={(e) => `/services/${encodeURIComponent(peer(e))}`}
           columns={[
             {
               title: "Service",
               cell: (e) => (
                 <span class="name">
-                  {other(e)}
+                  {peer(e)}
                   {e.asynchronous && <span class="tag">async</span>}
                 </span>
               ),
@@ -192,10 +206,15 @@ function Edges({
 
 function redColumns<T>(red: (row: T) => Red | undefined) {
   return [
-    { title: "Rate", right: true, width: "84px", cell: (r: T) => formatRate(red(r)?.rate ?? Number.NaN) },
-    { title: "Errors", right: true, width: "76px", cell: (r: T) => formatShare(red(r)?.errorRatio ?? Number.NaN) },
-    { title: "p50", right: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p50)) },
-    { title: "p90", right: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p90)) },
-    { title: "p99", right: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p99)) },
+    { title: "Rate", alignRight: true, width: "84px", cell: (r: T) => formatRate(red(r)?.rate ?? Number.NaN) },
+    {
+      title: "Errors",
+      alignRight: true,
+      width: "76px",
+      cell: (r: T) => formatPercent(red(r)?.errorRatio ?? Number.NaN),
+    },
+    { title: "p50", alignRight: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p50)) },
+    { title: "p90", alignRight: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p90)) },
+    { title: "p99", alignRight: true, width: "80px", cell: (r: T) => formatDuration(durationMillis(red(r)?.p99)) },
   ];
 }

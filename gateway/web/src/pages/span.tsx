@@ -1,8 +1,8 @@
+import { Attributes } from "../components/attributes";
+import { CopyButton, Section } from "../components/page";
 import { attributes } from "../model/attributes";
 import { formatDuration } from "../model/time";
-import { kindWord, type Trace } from "../model/trace";
-import { Attributes } from "../parts/attributes";
-import { Copy, Section } from "../parts/page";
+import { spanKindLabel, type Trace } from "../model/trace";
 
 export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number; onClose: () => void }) {
   const { span, resource, scope, note } = trace.sources[row]!;
@@ -16,13 +16,15 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
         </button>
       }
     >
-      <p class="dim">
-        {trace.services[trace.service[row]!]} · {kindWord(span.kind)} · {formatDuration(trace.duration[row]!)} · starts at{" "}
-        {formatDuration(trace.start[row]!)}
+      <p class="muted">
+        {trace.services[trace.service[row]!]} · {spanKindLabel(span.kind)} · {formatDuration(trace.duration[row]!)} ·
+        starts at {formatDuration(trace.start[row]!)}
       </p>
-      <Copy value={trace.ids[row]!} label="span ID" />
+      <CopyButton value={trace.ids[row]!} label="span ID" />
       {note && note.qualityFlags.length > 0 && (
-        <p class="tone-warn">Data quality warnings: {note.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
+        <p class="tone-warn">
+          Data quality warnings: {note.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}
+        </p>
       )}
       {trace.error[row] === 1 && <p class="tone-bad strong">{span.status?.message || "Error status"}</p>}
       <Attributes title="Attributes" list={attributes(span.attributes)} />
@@ -36,7 +38,7 @@ export function SpanDetail({ trace, row, onClose }: { trace: Trace; row: number;
       )}
       <Attributes title="Resource" list={attributes(resource?.attributes ?? [])} />
       {scope?.name && (
-        <p class="dim">
+        <p class="muted">
           Instrumentation scope: {scope.name} {scope.version}
         </p>
       )}

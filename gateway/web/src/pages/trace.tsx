@@ -1,31 +1,31 @@
 import { useMemo, useState } from "preact/hooks";
 import { assembly, logs } from "../api";
+import { openWithToken } from "../auth";
+import { lazy } from "../components/lazy";
+import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
+import { TraceStateStats } from "../components/traces";
+import { Waterfall } from "../components/waterfall";
 import {
   CriticalPathStatus,
   type GetCriticalPathResponse,
   type GetTraceResponse,
 } from "../gen/triflow/assembly/v1/assembly_pb";
-import { useLoad } from "../load";
-import { formatShare } from "../model/number";
-import { durationMillis, formatDuration, formatMoment, millis } from "../model/time";
+import { findingLabels } from "../model/labels";
+import { formatPercent } from "../model/number";
+import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
 import { criticalRows } from "../model/timeline";
-import { buildTrace, clocksDiffer } from "../model/trace";
-import { findingWords } from "../model/words";
-import { later } from "../parts/later";
-import { Copy, Figure, Page, Section, Tabs } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Table } from "../parts/table";
-import { Standing } from "../parts/traces";
-import { Waterfall } from "../parts/waterfall";
-import { setQuery, useAddress, useView, withQuery } from "../router";
-import { follow } from "../token";
-import { ControlFlow } from "./control";
+import { buildTrace, hasClockSkew } from "../model/trace";
+import { useQuery } from "../query";
+import { setQuery, useRoute, useView, withQuery } from "../router";
+import { ControlFlow } from "./control-flow";
 import { LogTable } from "./logs";
 import { SpanDetail } from "./span";
 
-const FlamePart = later("flame graph", async () => (await import("./analysis")).FlamePart);
-const OrderPart = later("execution order", async () => (await import("./analysis")).OrderPart);
-const TwoPart = later("trace diff", async () => (await import("./analysis")).TwoPart);
+const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
+const ExecutionOrderView = lazy("execution order", async () => (await import("./analysis")).ExecutionOrderView);
+const TraceDiffView = lazy("trace diff", async () => (await import("./analysis")).TraceDiffView);
 
 const views = [
   { id: "", label: "Timeline" },
@@ -37,41 +37,41 @@ const views = [
 /** Trace details: timeline, critical path, logs and analysis tabs. */
 export function TracePage({ id }: { id: string }) {
   const view = useView(views).id;
-  const trace = useLoad(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
-  const path = useLoad(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
+  const trace = useQuery(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
+  const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
   const summary = trace.data?.summary;
   const title = summary ? `${summary.rootService || "no root"} ${summary.rootOperation}` : `Trace ${id.slice(0, 8)}`;
   return (
     <Page
       title={title}
-      crumb={{ href: "/traces", label: "Traces" }}
+      breadcrumb={{ href: "/traces", label: "Traces" }}
       actions={
         <>
-          <Copy value={id} label="trace ID" shown={id.slice(0, 8)} />
+          <CopyButton value={id} label="trace ID" text={id.slice(0, 8)} />
           <a class="button" href={`/sampling?trace=${id}`}>
             Sampling decision
           </a>
-          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={follow}>
+          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={openWithToken}>
             Raw JSON
           </a>
         </>
       }
     >
-      <Show of={trace} rows={10}>
+      <QueryView query={trace} rows={10}>
         {(data) => (
           <>
             <Summary data={data} path={path.data} />
             <Tabs label="View" current={view} items={views.map((v) => ({ ...v, href: withQuery({ view: v.id }) }))} />
             {view === "" && <Timeline data={data} path={path.data} />}
-            {view === "order" && <OrderPart id={id} data={data} />}
-            {view === "diff" && <TwoPart id={id} summary={data.summary} />}
+            {view === "order" && <ExecutionOrderView id={id} data={data} />}
+            {view === "diff" && <TraceDiffView id={id} summary={data.summary} />}
           </>
         )}
-      </Show>
-      {view === "flame" && <FlamePart name={id} of={{ traceId: id }} />}
+      </QueryView>
+      {view === "flame" && <FlameView name={id} source={{ traceId: id }} />}
       {view === "" && (
         <>
-          {path.error && trace.data && <Show of={path}>{() => null}</Show>}
+          {path.error && trace.data && <QueryView query={path}>{() => null}</QueryView>}
           <ControlFlow id={id} />
           <TraceLogs id={id} />
         </>
@@ -83,12 +83,12 @@ export function TracePage({ id }: { id: string }) {
 function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const [onlyPath, setOnlyPath] = useState(false);
   const [aligned, setAligned] = useState(true);
-  const differ = clocksDiffer(data.summary?.clocks ?? []);
-  const clocks = !differ ? "none" : aligned ? "adjusted" : "raw";
+  const skewed = hasClockSkew(data.summary?.clocks ?? []);
+  const clocks = !skewed ? "none" : aligned ? "adjusted" : "raw";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
-  const chosen = useAddress().query.get("span") ?? "";
-  const row = trace.rowOf.get(chosen) ?? -1;
+  const selected = useRoute().query.get("span") ?? "";
+  const row = trace.rowByKey.get(selected) ?? -1;
   const choose = (r: number) => setQuery({ span: trace.keys[r] }, "replace");
   return (
     <>
@@ -97,7 +97,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           <ul class="findings">
             {data.findings.map((f) => (
               <li key={`${f.kind} ${f.spanId}`}>
-                <strong>{findingWords[f.kind]}</strong> {f.detail}
+                <strong>{findingLabels[f.kind]}</strong> {f.detail}
                 {f.explainedByClocks && "; explained by clock skew"}
               </li>
             ))}
@@ -115,7 +115,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           }
           actions={
             <>
-              {differ && (
+              {skewed && (
                 <label class="check" title="Correct timestamps using host clock offsets estimated from calls">
                   <input type="checkbox" checked={aligned} onChange={(e) => setAligned(e.currentTarget.checked)} />
                   Adjust clock skew
@@ -149,11 +149,11 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
               },
               {
                 title: "Self time",
-                right: true,
+                alignRight: true,
                 width: "120px",
                 cell: (s) => formatDuration(durationMillis(s.duration)),
               },
-              { title: "Share", right: true, width: "100px", cell: (s) => formatShare(s.share) },
+              { title: "Share", alignRight: true, width: "100px", cell: (s) => formatPercent(s.share) },
             ]}
           />
         </Section>
@@ -165,46 +165,40 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
   return (
-    <dl class="figures">
-      <Figure label="Duration">{formatDuration(durationMillis(s?.duration))}</Figure>
-      <Standing of={s} />
-      <Figure
+    <dl class="stats">
+      <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
+      <TraceStateStats summary={s} />
+      <Stat
         label="Spans"
         note={
           s &&
           s.missingSpanCount > 0 &&
-          `at least ${s.missingSpanCount} missing, ${formatShare(s.completeness)} received`
+          `at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received`
         }
       >
         {s?.spanCount ?? "–"}
-      </Figure>
-      <Figure label="Errors" note={s?.error}>
+      </Stat>
+      <Stat label="Errors" note={s?.error}>
         {s?.errorCount ?? "–"}
-      </Figure>
-      <Figure label="Services">{s?.services.length ?? "–"}</Figure>
-      <Figure label="Critical path" note={path?.reason}>
+      </Stat>
+      <Stat label="Services">{s?.services.length ?? "–"}</Stat>
+      <Stat label="Critical path" note={path?.reason}>
         {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
-      </Figure>
-      <Figure label="Start" note={formatMoment(millis(s?.startTime)).slice(0, 10)}>
-        {formatMoment(millis(s?.startTime)).slice(11, 23)}
-      </Figure>
+      </Stat>
+      <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
+        {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
+      </Stat>
     </dl>
   );
 }
 
 function TraceLogs({ id }: { id: string }) {
-  const found = useLoad(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
+  const found = useQuery(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
   return (
     <Section title="Trace logs" flush>
-      <Show of={found} rows={3}>
-        {(data) =>
-          data.logs.length === 0 ? (
-            <Empty title="No logs for this trace" />
-          ) : (
-            <LogTable rows={data.logs} />
-          )
-        }
-      </Show>
+      <QueryView query={found} rows={3}>
+        {(data) => (data.logs.length === 0 ? <Empty title="No logs for this trace" /> : <LogTable rows={data.logs} />)}
+      </QueryView>
     </Section>
   );
 }

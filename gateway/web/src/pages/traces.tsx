@@ -1,24 +1,24 @@
 import { useEffect, useState } from "preact/hooks";
 import { assembly } from "../api";
+import { lazy } from "../components/lazy";
+import { Page, Section, Tabs } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView, Search } from "../components/states";
+import { TraceTable } from "../components/traces";
 import { StatusFilter } from "../gen/triflow/assembly/v1/assembly_pb";
-import { useLoad } from "../load";
 import { attributeList, parseSearch, searchKeys, searchText } from "../model/search";
 import { duration, parseDuration, timestamp } from "../model/time";
-import { later } from "../parts/later";
-import { Page, Section, Tabs } from "../parts/page";
-import { Paged } from "../parts/paged";
-import { Empty, Search, Show } from "../parts/states";
-import { TraceTable } from "../parts/traces";
-import { go, setQuery, useAddress, useView, withQuery } from "../router";
-import { ControlFaults } from "./control";
-import { Since } from "./window";
+import { useQuery } from "../query";
+import { navigate, setQuery, useRoute, useView, withQuery } from "../router";
+import { ControlFaults } from "./control-flow";
+import { TimeRangePicker } from "./filters";
 
 const statuses: Record<string, StatusFilter> = { ok: StatusFilter.OK, error: StatusFilter.ERROR };
 const pageSize = 50;
 
 /** Reads the search filters from the URL. */
 function useFilters() {
-  const { query } = useAddress();
+  const { query } = useRoute();
   const text = (key: string) => query.get(key) ?? "";
   return {
     service: text("service"),
@@ -71,11 +71,11 @@ export function TracesPage() {
   );
 }
 
-const Differences = later("comparison", async () => (await import("./analysis")).Differences);
-const Bottlenecks = later("bottlenecks", async () => (await import("./analysis")).Bottlenecks);
-const FlamePart = later("flame graph", async () => (await import("./analysis")).FlamePart);
+const Comparison = lazy("comparison", async () => (await import("./analysis")).Comparison);
+const Bottlenecks = lazy("bottlenecks", async () => (await import("./analysis")).Bottlenecks);
+const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
 
-const looks = [
+const resultViews = [
   { id: "", label: "List" },
   { id: "comparison", label: "Comparison" },
   { id: "bottlenecks", label: "Bottlenecks" },
@@ -85,7 +85,7 @@ const looks = [
 /** Searches live and kept traces. The analysis tabs cover kept traces only. */
 function TraceSearch() {
   const filters = useFilters();
-  const look = useView(looks).id;
+  const resultView = useView(resultViews).id;
   const name = JSON.stringify(filters);
   const search = { ...request(filters), pageSize: 0, pageToken: "" };
   return (
@@ -93,28 +93,28 @@ function TraceSearch() {
       <FilterBar filters={filters} />
       <Tabs
         label="Result view"
-        current={look}
-        items={looks.map((l) => ({ ...l, href: withQuery({ view: l.id }) }))}
+        current={resultView}
+        items={resultViews.map((l) => ({ ...l, href: withQuery({ view: l.id }) }))}
       />
-      {look === "comparison" && <Differences name={name} search={search} />}
-      {look === "bottlenecks" && <Bottlenecks name={name} search={search} />}
-      {look === "flame" && <FlamePart name={name} of={{ traces: search }} />}
-      {look === "" && <TraceList filters={filters} />}
+      {resultView === "comparison" && <Comparison name={name} search={search} />}
+      {resultView === "bottlenecks" && <Bottlenecks name={name} search={search} />}
+      {resultView === "flame" && <FlameView name={name} source={{ traces: search }} />}
+      {resultView === "" && <TraceList filters={filters} />}
     </>
   );
 }
 
 function TraceList({ filters }: { filters: Filters }) {
   const key = `traces ${JSON.stringify(filters)}`;
-  const read = (token: string, signal?: AbortSignal) =>
+  const fetchPage = (token: string, signal?: AbortSignal) =>
     assembly
       .searchTraces(request(filters, token), { signal })
       .then((r) => ({ rows: r.traces, token: r.nextPageToken, moreOpen: r.moreOpen }));
-  const first = useLoad(key, (signal) => read("", signal));
-  const [ticked, setTicked] = useState<string[]>([]);
-  const onTick = (id: string) =>
-    setTicked(ticked.includes(id) ? ticked.filter((t) => t !== id) : [...ticked.slice(-1), id]);
-  const [one, other] = ticked;
+  const first = useQuery(key, (signal) => fetchPage("", signal));
+  const [selectedIds, setSelectedIds] = useState<string[]>([]);
+  const onToggle = (id: string) =>
+    setSelectedIds(selectedIds.includes(id) ? selectedIds.filter((t) => t !== id) : [...selectedIds.slice(-1), id]);
+  const [firstId, secondId] = selectedIds;
   return (
     <Section
       title={filters.state === "all" ? "Live and kept traces" : "Kept traces"}
@@ -122,12 +122,12 @@ function TraceList({ filters }: { filters: Filters }) {
       note={`Newest first${first.data?.moreOpen ? "; some live traces are not shown" : ""}`}
       actions={
         <>
-          {other ? (
-            <a class="button" href={`/traces/${one}?view=diff&with=${other}`}>
+          {secondId ? (
+            <a class="button" href={`/traces/${firstId}?view=diff&with=${secondId}`}>
               Compare traces
             </a>
           ) : (
-            one && <span class="section-note">Select a second trace to compare</span>
+            firstId && <span class="section-note">Select a second trace to compare</span>
           )}
           <button type="button" class="button" onClick={first.reload}>
             Refresh
@@ -135,25 +135,25 @@ function TraceList({ filters }: { filters: Filters }) {
         </>
       }
     >
-      <Show of={first} rows={10}>
+      <QueryView query={first} rows={10}>
         {(data) =>
           data.rows.length === 0 ? (
             <Empty title="No matching traces">
               <a href="/traces">Clear filters</a>. Traces dropped by sampling are not searchable.
             </Empty>
           ) : (
-            <Paged key={key} first={data} next={read}>
-              {(rows) => <TraceTable rows={rows} ticks={{ ticked, onTick }} />}
+            <Paged key={key} first={data} next={fetchPage}>
+              {(rows) => <TraceTable rows={rows} selection={{ selectedIds, onToggle }} />}
             </Paged>
           )
         }
-      </Show>
+      </QueryView>
     </Section>
   );
 }
 
 function FilterBar({ filters }: { filters: Filters }) {
-  const services = useLoad("trace services", (signal) =>
+  const services = useQuery("trace services", (signal) =>
     assembly.listServices({ window: duration(3_600_000) }, { signal }),
   );
   const [text, setText] = useState(searchText(filters));
@@ -165,7 +165,7 @@ function FilterBar({ filters }: { filters: Filters }) {
       onSubmit={(e) => {
         e.preventDefault();
         const id = /^[0-9a-f]{32}$/i.exec(text.trim());
-        if (id) go(`/traces/${id[0].toLowerCase()}`);
+        if (id) navigate(`/traces/${id[0].toLowerCase()}`);
         else setQuery({ ...Object.fromEntries(searchKeys.map((k) => [k, undefined])), ...parseSearch(text) });
       }}
     >
@@ -176,7 +176,7 @@ function FilterBar({ filters }: { filters: Filters }) {
         placeholder="operation=checkout min=200ms http.route=/cart, or a trace ID"
       />
       <label class="select">
-        <span class="sr">Service</span>
+        <span class="sr-only">Service</span>
         <select value={filters.service} onChange={(e) => setQuery({ service: e.currentTarget.value })}>
           <option value="">All services</option>
           {[...new Set([...(services.data?.services.map((s) => s.name) ?? []), filters.service])]
@@ -189,7 +189,7 @@ function FilterBar({ filters }: { filters: Filters }) {
         </select>
       </label>
       <label class="select">
-        <span class="sr">Status</span>
+        <span class="sr-only">Status</span>
         <select value={filters.status} onChange={(e) => setQuery({ status: e.currentTarget.value })}>
           <option value="">Any status</option>
           <option value="error">With errors</option>
@@ -197,13 +197,13 @@ function FilterBar({ filters }: { filters: Filters }) {
         </select>
       </label>
       <label class="select">
-        <span class="sr">State</span>
+        <span class="sr-only">State</span>
         <select value={filters.state} onChange={(e) => setQuery({ state: e.currentTarget.value })}>
           <option value="">Kept</option>
           <option value="all">Live and kept</option>
         </select>
       </label>
-      <Since label="Time range" />
+      <TimeRangePicker label="Time range" />
     </form>
   );
 }

@@ -1,0 +1,55 @@
+// Bearer token authentication. The token is kept in sessionStorage, so it is scoped to the tab.
+
+import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
+import { createStore } from "./store";
+
+const storageKey = "triflow.token";
+
+/** The gateway's authentication error. A non-empty value opens the sign-in dialog. */
+export const authError = createStore("");
+
+/** Returns the Authorization header, or no headers if there is no token. */
+export function authorization(): Record<string, string> {
+  const token = sessionStorage.getItem(storageKey);
+  return token ? { Authorization: `Bearer ${token}` } : {};
+}
+
+/** Stores or clears the token, then reloads to discard data fetched as the previous user. */
+export function setToken(token: string): void {
+  if (token) sessionStorage.setItem(storageKey, token);
+  else sessionStorage.removeItem(storageKey);
+  location.reload();
+}
+
+/** Adds the token to every request and records authentication failures. */
+export const withToken: Interceptor = (next) => async (request) => {
+  for (const [name, value] of Object.entries(authorization())) request.header.set(name, value);
+  try {
+    return await next(request);
+  } catch (caught) {
+    const error = ConnectError.from(caught);
+    const lacksReadAccess = error.code === Code.PermissionDenied && request.method.name === "GetCaller";
+    if (error.code === Code.Unauthenticated || lacksReadAccess) authError.set(error.rawMessage);
+    throw caught;
+  }
+};
+
+/** Opens or downloads an API link with the token, which a plain navigation would not send. */
+export async function openWithToken(event: MouseEvent): Promise<void> {
+  const headers = authorization();
+  const link = event.currentTarget as HTMLAnchorElement;
+  if (!headers.Authorization) return;
+  event.preventDefault();
+  const response = await fetch(link.href, { headers });
+  if (response.status === 401) return authError.set("the token is no longer valid");
+  if (!response.ok) return window.alert(await response.text());
+  const file = URL.createObjectURL(await response.blob());
+  if (!link.download) {
+    window.open(file, "_blank", "noreferrer");
+    return;
+  }
+  const save = document.createElement("a");
+  save.href = file;
+  save.download = link.download;
+  save.click();
+}

@@ -1,0 +1,87 @@
+import { Dialog } from "./dialog";
+
+const groups: [string, [string[], string][]][] = [
+  [
+    "Go to",
+    [
+      [["g", "o"], "Overview"],
+      [["g", "i"], "Incidents"],
+      [["g", "m"], "Service map"],
+      [["g", "t"], "Traces"],
+      [["g", "l"], "Logs"],
+      [["g", "a"], "Anomalies"],
+      [["g", "r"], "Remediations"],
+      [["g", "v"], "Ingestion"],
+      [["g", "p"], "Sampling"],
+      [["g", "s"], "System"],
+    ],
+  ],
+  [
+    "Global",
+    [
+      [["j"], "Next row"],
+      [["k"], "Previous row"],
+      [["Enter"], "Open"],
+      [["/"], "Search"],
+      [["Esc"], "Back to the list"],
+      [["d"], "Toggle theme"],
+      [["?"], "Show shortcuts"],
+    ],
+  ],
+  [
+    "Trace timeline",
+    [
+      [["↓", "↑"], "Next or previous span"],
+      [["→", "←"], "Expand or collapse"],
+      [["[", "]"], "Collapse or expand all"],
+      [["c"], "Highlight critical path"],
+      [["n", "N"], "Next or previous critical path span"],
+      [["e", "E"], "Next or previous error"],
+      [["w", "s"], "Zoom in or out"],
+      [["a", "f"], "Pan left or right"],
+      [["0"], "Reset zoom"],
+    ],
+  ],
+  [
+    "Flame graph",
+    [
+      [["↓", "↑"], "Longest child or parent"],
+      [["→", "←"], "Next or previous frame"],
+      [["Enter"], "Zoom to frame"],
+      [["0", "Esc"], "Reset zoom"],
+    ],
+  ],
+  [
+    "Remediation plan",
+    [
+      [["a"], "Approve"],
+      [["x"], "Reject"],
+    ],
+  ],
+];
+
+export function Help({ onClose }: { onClose: () => void }) {
+  return (
+    <Dialog title="Keyboard shortcuts" onClose={onClose} wide>
+      <div class="help">
+        {groups.map(([title, keys]) => (
+          <section key={title}>
+            <h3>{title}</h3>
+            <dl>
+              {keys.map(([names, description]) => (
+                <div key={description}>
+                  <dt>
+                    {names.map((n) => (
+                      <kbd key={n}>{n}</kbd>
+                    ))}
+                  </dt>
+                  <dd>{description}</dd>
+                </div>
+              ))}
+            </dl>
+          </section>
+        ))}
+      </div>
+    </Dialog>
+  );
+}

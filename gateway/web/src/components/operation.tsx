@@ -1,0 +1,9 @@
+/** A service and operation name. An empty service denotes time not covered by any span. */
+export function Operation({ value }: { value: { service: string; operation: string } }) {
+  if (!value.service) return <span class="muted">idle time</span>;
+  return (
+    <>
+      <strong>{value.service}</strong> {value.operation}
+    </>
+  );
+}

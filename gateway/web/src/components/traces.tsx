@@ -1,0 +1,137 @@
+import { TracePhase, type TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
+import { phaseLabels, pluralize, traceLabels } from "../model/labels";
+import { durationMillis, formatDuration, formatTime, millis } from "../model/time";
+import { Stat, TimeOfDay } from "./page";
+import { Status, StatusIcon } from "./status";
+import { Table } from "./table";
+
+/** A trace's completeness and lifecycle phase. */
+export function TraceStateStats({ summary: s }: { summary: TraceSummary | undefined }) {
+  const [tone, label] = traceLabels[s?.state ?? 0];
+  const [phase, description] = phaseLabels[s?.phase ?? 0];
+  const flushTime = s?.settleTime && formatTime(millis(s.settleTime));
+  return (
+    <>
+      <Stat label="State" note={s?.incompleteReason}>
+        <Status tone={tone}>{label}</Status>
+      </Stat>
+      <Stat
+        label="Phase"
+        note={[description, flushTime, s?.provisional && "provisional decision"].filter(Boolean).join(", ")}
+      >
+        {phase}
+      </Stat>
+    </>
+  );
+}
+
+export function TraceTable({
+  rows,
+  href = (r) => `/traces/${r.traceId}`,
+  selection,
+}: {
+  rows: TraceSummary[];
+  /** Overrides the default link to the trace page. */
+  href?: (r: TraceSummary) => string;
+  /** Adds checkboxes for selecting traces by ID. */
+  selection?: { selectedIds: readonly string[]; onToggle: (id: string) => void };
+}) {
+  const longest = Math.max(...rows.map((r) => durationMillis(r.duration)), 1e-6);
+  return (
+    <Table
+      label="Traces"
+      rows={rows}
+      id={(r) => r.traceId}
+      href={href}
+      columns={[
+        {
+          title: "Trace",
+          cell: (r) => (
+            <span class="trace-name">
+              <strong>{r.rootService || "no root"}</strong> <span>{r.rootOperation}</span>
+              {r.error && (
+                <span class="trace-error">
+                  <StatusIcon tone="bad" /> {r.error}
+                </span>
+              )}
+            </span>
+          ),
+        },
+        {
+          title: "Duration",
+          width: "190px",
+          cell: (r) => (
+            <span class="duration">
+              <span class="num">{formatDuration(durationMillis(r.duration))}</span>
+              <span class="duration-bar" aria-hidden="true">
+                <span style={{ width: `${Math.max(1, (durationMillis(r.duration) / longest) * 100)}%` }} />
+              </span>
+            </span>
+          ),
+        },
+        { title: "Spans", alignRight: true, width: "72px", cell: (r) => r.spanCount },
+        {
+          title: "Errors",
+          alignRight: true,
+          width: "68px",
+          cell: (r) => <span class={r.errorCount ? "tone-bad strong" : "muted"}>{r.errorCount}</span>,
+        },
+        {
+          title: "Services",
+          alignRight: true,
+          width: "76px",
+          hideMedium: true,
+          cell: (r) => <span title={r.services.join(", ")}>{r.services.length}</span>,
+        },
+        {
+          title: "State",
+          width: "126px",
+          hideMedium: true,
+          cell: (r) => {
+            const [tone, label] = traceLabels[r.state];
+            const [phase, description] = phaseLabels[r.phase];
+            return (
+              <span title={[r.incompleteReason, description].filter(Boolean).join("; ")}>
+                <Status tone={tone}>{label}</Status>
+                {r.phase === TracePhase.AMENDED && <span class="secondary">{phase.toLowerCase()}</span>}
+              </span>
+            );
+          },
+        },
+        {
+          title: "Policy",
+          width: "150px",
+          hideMedium: true,
+          cell: (r) => (
+            <span
+              class="clip muted"
+              title={r.adjustedCount ? `represents ${pluralize(Math.round(r.adjustedCount), "trace")}` : undefined}
+            >
+              {r.policy}
+              {r.adjustedCount > 1 && ` ×${Math.round(r.adjustedCount)}`}
+            </span>
+          ),
+        },
+        { title: "Start", alignRight: true, width: "86px", cell: (r) => <TimeOfDay ms={millis(r.startTime)} /> },
+        ...(selection
+          ? [
+              {
+                title: "Compare",
+                alignRight: true,
+                width: "80px",
+                hideSmall: true,
+                cell: (r: TraceSummary) => (
+                  <input
+                    type="checkbox"
+                    aria-label={`Compare trace ${r.traceId}`}
+                    checked={selection.selectedIds.includes(r.traceId)}
+                    onChange={() => selection.onToggle(r.traceId)}
+                  />
+                ),
+              },
+            ]
+          : []),
+      ]}
+    />
+  );
+}

@@ -1,0 +1,81 @@
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { DurationSchema, TimestampSchema } from "@bufbuild/protobuf/wkt";
+import { expect, test } from "vitest";
+import {
+  AlignedSpansSchema,
+  CompareTwoTracesResponseSchema,
+  FactKind,
+  FactSchema,
+} from "../gen/triflow/assembly/v1/compare_pb";
+import { differenceText, differingSpans, factFilters, factText, withEarlierBaseline } from "./comparison";
+import { duration, millis, timestamp } from "./time";
+
+test("formats each fact kind", () => {
+  const format = (f: MessageInitShape<typeof FactSchema>) => factText(create(FactSchema, { service: "cart", ...f }));
+  expect(format({ kind: FactKind.SERVICE })).toBe("present");
+  expect(format({ kind: FactKind.OPERATION, name: "get" })).toBe("get");
+  expect(format({ kind: FactKind.FAILURE, name: "get", value: "no cart" })).toBe("get fails: no cart");
+  expect(format({ kind: FactKind.SPAN_ATTRIBUTE, name: "flag" })).toBe("flag=any");
+  expect(format({ kind: FactKind.RESOURCE_ATTRIBUTE, name: "host", value: "" })).toBe("host=");
+  expect(format({ kind: FactKind.PATH, name: "get", callers: [{ service: "web", operation: "GET /" }] })).toBe(
+    "web GET / › get",
+  );
+});
+
+const length = (ms: number) => create(DurationSchema, duration(ms));
+
+test("shifts the baseline time range and preserves its length", () => {
+  const bounds = (r: ReturnType<typeof withEarlierBaseline>) =>
+    [r.selected, r.baseline].flatMap((s) => [millis(s.startTime), millis(s.endTime)]);
+  expect(bounds(withEarlierBaseline({}, 100, 1000))).toEqual([900, 1000, 800, 900]);
+  const range = {
+    startTime: create(TimestampSchema, timestamp(500)),
+    endTime: create(TimestampSchema, timestamp(700)),
+  };
+  expect(bounds(withEarlierBaseline(range, 300, 1000))).toEqual([500, 700, 200, 400]);
+});
+
+test("converts a fact to filters unless they conflict with the search", () => {
+  const filters = { service: "", operation: "", status: "", attribute: "" };
+  const fact = (f: MessageInitShape<typeof FactSchema>) => create(FactSchema, { service: "cart", name: "host", ...f });
+  const host = fact({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" });
+  expect(factFilters(host, { ...filters, service: "web", attribute: "a=1" })).toEqual({ attribute: 'a=1 host="db 3"' });
+  expect(factFilters(fact({ kind: FactKind.RESOURCE_ATTRIBUTE }), filters)).toBeUndefined();
+  const service = fact({ kind: FactKind.SERVICE });
+  expect(factFilters(service, filters)).toEqual({ service: "cart" });
+  expect(factFilters(service, { ...filters, service: "web" })).toBeUndefined();
+  expect(factFilters(service, { ...filters, status: "error" })).toBeUndefined(); // would match only errors in cart
+});
+
+test("formats an estimate with its confidence interval", () => {
+  expect(differenceText({ value: -0.2, low: -0.3, high: 0.05 })).toEqual(["−20 %", "−30 % to +5 %"]);
+  expect(differenceText({ value: 0.0001, low: -0.0002, high: 0.01 })).toEqual(["0 %", "0 % to +1 %"]);
+});
+
+test("keeps differing spans and their ancestors", () => {
+  const span = (operation: string, depth: number, rest: MessageInitShape<typeof AlignedSpansSchema> = {}) =>
+    create(AlignedSpansSchema, {
+      operation,
+      depth,
+      count: 1,
+      otherCount: 1,
+      pathTime: length(10),
+      otherPathTime: length(10),
+      ...rest,
+    });
+  const compared = create(CompareTwoTracesResponseSchema, {
+    duration: duration(1000),
+    otherDuration: duration(900),
+    spans: [
+      span("root", 0),
+      span("unchanged", 1),
+      span("caller", 1),
+      span("repeated", 2, { otherCount: 3 }),
+      span("slightly longer", 2, { pathTime: length(12) }),
+      span("longer", 1, { pathTime: length(90) }),
+      span("unchanged child", 2),
+      span("other root", 0),
+    ],
+  });
+  expect(differingSpans(compared).map((s) => s.operation)).toEqual(["root", "caller", "repeated", "longer"]);
+});

@@ -1,0 +1,123 @@
+// Helpers for trace comparison.
+
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { TimestampSchema } from "@bufbuild/protobuf/wkt";
+import { SearchTracesRequestSchema } from "../gen/triflow/assembly/v1/assembly_pb";
+import {
+  type AlignedSpans,
+  type CallShift,
+  type CompareTwoTracesResponse,
+  type Difference,
+  type Fact,
+  FactKind,
+  type TimeShift,
+} from "../gen/triflow/assembly/v1/compare_pb";
+import { formatPercent, formatShort, formatSigned } from "./number";
+import { withAttribute } from "./search";
+import { durationMillis, formatDuration, millis, timestamp } from "./time";
+
+/** Formats a fact without its service name. */
+export function factText(f: Fact): string {
+  switch (f.kind) {
+    case FactKind.SERVICE:
+      return "present";
+    case FactKind.FAILURE:
+      return f.value ? `${f.name} fails: ${f.value}` : `${f.name} fails`;
+    case FactKind.EVENT:
+      return `event ${f.name}`;
+    case FactKind.PATH:
+      return [...f.callers.map((c) => `${c.service} ${c.operation}`), f.name].join(" › ");
+    case FactKind.OPERATION:
+      return f.name;
+    default:
+      return `${f.name}=${f.value ?? "any"}`;
+  }
+}
+
+type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
+
+/** Returns a search and a baseline shifted back by offsetMillis, which is also the default range length. */
+export function withEarlierBaseline(search: Search, offsetMillis: number, now: number) {
+  const request = create(SearchTracesRequestSchema, search);
+  const end = request.endTime ? millis(request.endTime) : now;
+  const start = request.startTime ? millis(request.startTime) : end - offsetMillis;
+  const between = (from: number, to: number) => ({
+    ...request,
+    startTime: create(TimestampSchema, timestamp(from)),
+    endTime: create(TimestampSchema, timestamp(to)),
+  });
+  return { selected: between(start, end), baseline: between(start - offsetMillis, end - offsetMillis) };
+}
+
+type Filters = Record<"service" | "operation" | "status" | "attribute", string>;
+
+const maxFactValueLength = 256; // the server truncates longer fact values
+
+/**
+ * Returns the filters that narrow a search to traces with the fact, or undefined if search cannot
+ * express it.
+ */
+export function factFilters(f: Fact, filters: Filters): Partial<Filters> | undefined {
+  const unscoped = !filters.service && !filters.operation; // each takes one value and scopes the status filter
+  switch (f.kind) {
+    case FactKind.SERVICE:
+      return unscoped && !filters.status ? { service: f.service } : undefined;
+    case FactKind.OPERATION:
+      return unscoped ? { operation: f.name, ...(filters.status ? {} : { service: f.service }) } : undefined;
+    case FactKind.FAILURE:
+      return unscoped ? { service: f.service, operation: f.name, status: "error" } : undefined;
+    case FactKind.EVENT:
+    case FactKind.PATH:
+      return undefined;
+    default:
+      if (!f.value || f.value.length >= maxFactValueLength) return undefined;
+      return { attribute: withAttribute(filters.attribute, f.name, f.value) };
+  }
+}
+
+/** Formats an estimate and its confidence interval. */
+export function differenceText(d: Pick<Difference, "value" | "low" | "high"> | undefined): [string, string] {
+  const share = (v: number) => formatSigned(Math.abs(v) < 0.001 ? 0 : v, formatPercent);
+  return d ? [share(d.value), `${share(d.low)} to ${share(d.high)}`] : ["–", ""];
+}
+
+/** Formats a duration against its baseline: "70 ms vs. 20 ms". */
+export function shiftText(s: TimeShift): string {
+  return `${formatDuration(durationMillis(s.selected))} vs. ${formatDuration(durationMillis(s.baseline))}`;
+}
+
+export function callText(s: CallShift): string {
+  return `${formatShort(s.selected)} vs. ${formatShort(s.baseline)} calls`;
+}
+
+/** Subtracts two durations and returns milliseconds. A missing duration counts as zero. */
+export function durationDelta(selected: TimeShift["selected"], baseline: TimeShift["selected"]): number {
+  return (durationMillis(selected) || 0) - (durationMillis(baseline) || 0);
+}
+
+const minSignificantFraction = 0.01; // fraction of the longer trace's duration
+
+/** Returns the spans that differ between two traces, with their ancestors. */
+export function differingSpans(compared: CompareTwoTracesResponse): AlignedSpans[] {
+  const longest = Math.max(durationMillis(compared.duration) || 0, durationMillis(compared.otherDuration) || 0);
+  const differs = (s: AlignedSpans) =>
+    s.count !== s.otherCount ||
+    s.moved ||
+    Math.abs(durationDelta(s.pathTime, s.otherPathTime)) > minSignificantFraction * longest;
+  let includedDepth = 0; // depth of the last included span; a shallower predecessor is its ancestor
+  return compared.spans
+    .toReversed()
+    .filter((s) => {
+      const included = s.depth < includedDepth || differs(s);
+      if (included) includedDepth = s.depth;
+      return included;
+    })
+    .reverse();
+}
+
+/** Describes a structural difference, or returns an empty string if there is none. */
+export function alignedText(s: AlignedSpans): string {
+  if (s.otherCount === 0) return "only in this trace";
+  if (s.count === 0) return "only in baseline";
+  return s.moved ? "different parent" : "";
+}

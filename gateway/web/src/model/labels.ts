@@ -1,0 +1,114 @@
+// Display labels for API enums.
+
+import { Direction } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
+import { CauseKind, HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
+import { ActionKind, RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
+import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
+
+/** A status category. Each has its own color and icon shape. */
+export type Tone = "good" | "warn" | "bad" | "busy" | "off";
+
+export const healthLabels: Record<HealthState, [Tone, string]> = {
+  [HealthState.UNSPECIFIED]: ["off", "Unknown"],
+  [HealthState.HEALTHY]: ["good", "Healthy"],
+  [HealthState.DEGRADED]: ["warn", "Degraded"],
+  [HealthState.FAILING]: ["bad", "Failing"],
+};
+
+export const causeLabels: Record<CauseKind, [string, string]> = {
+  [CauseKind.UNSPECIFIED]: ["Unknown", "unknown failure type"],
+  [CauseKind.SLOW]: ["Slow", "self time increased"],
+  [CauseKind.FAILING]: ["Failing", "errors originate in this service"],
+  [CauseKind.SATURATED]: ["Saturated", "a resource is exhausted"],
+  [CauseKind.CONTEXT_LOST]: ["Context lost", "trace context is not propagated"],
+  [CauseKind.RETRY_STORM]: ["Retry storm", "excessive retries to a dependency"],
+  [CauseKind.TRAFFIC]: ["Traffic", "external request rate changed"],
+};
+
+export const remediationLabels: Record<RemediationState, [Tone, string]> = {
+  [RemediationState.UNSPECIFIED]: ["off", "Unknown"],
+  [RemediationState.PROPOSED]: ["warn", "Awaiting approval"],
+  [RemediationState.APPROVED]: ["busy", "Approved"],
+  [RemediationState.RUNNING]: ["busy", "Running"],
+  [RemediationState.SUCCEEDED]: ["good", "Succeeded"],
+  [RemediationState.FAILED]: ["bad", "Failed"],
+  [RemediationState.REJECTED]: ["off", "Rejected"],
+  [RemediationState.EXPIRED]: ["off", "Expired"],
+};
+
+export const traceLabels: Record<TraceState, [Tone, string]> = {
+  [TraceState.UNSPECIFIED]: ["off", "Unknown"],
+  [TraceState.OPEN]: ["busy", "Live"],
+  [TraceState.COMPLETE]: ["good", "Complete"],
+  [TraceState.INCOMPLETE]: ["warn", "Incomplete"],
+};
+
+/** Completeness of a trace at decision time. */
+export const completenessLabels: Record<Completeness, string> = {
+  [Completeness.UNSPECIFIED]: "",
+  [Completeness.COMPLETE]: "no spans missing",
+  [Completeness.NO_ROOT]: "root span missing",
+  [Completeness.NO_PARENT]: "parent spans missing",
+  [Completeness.NO_ROOT_NO_PARENT]: "root and parent spans missing",
+};
+
+/** Label and description of each lifecycle phase. */
+export const phaseLabels: Record<TracePhase, [string, string]> = {
+  [TracePhase.UNSPECIFIED]: ["Unknown", ""],
+  [TracePhase.OPEN]: ["Live", "waiting for spans"],
+  [TracePhase.SETTLED]: ["Flushed", "sampled and stored"],
+  [TracePhase.AMENDED]: ["Amended", "late spans added"],
+};
+
+export const nodeLabels: Record<NodeKind, string> = {
+  [NodeKind.UNSPECIFIED]: "node",
+  [NodeKind.SERVICE]: "service",
+  [NodeKind.DATABASE]: "database",
+  [NodeKind.QUEUE]: "queue",
+  [NodeKind.EXTERNAL]: "external",
+};
+
+export const actionLabels: Record<ActionKind, [string, string]> = {
+  [ActionKind.UNSPECIFIED]: ["Unknown action", ""],
+  [ActionKind.WEBHOOK]: ["Call a webhook", "POST a signed JSON body to an allowlisted URL"],
+  [ActionKind.SAMPLING_BOOST]: ["Keep all traces", "Add a temporary sampling policy for the service"],
+};
+
+export const findingLabels: Record<FindingKind, string> = {
+  [FindingKind.UNSPECIFIED]: "Unknown issue",
+  [FindingKind.ORPHAN]: "Missing parent",
+  [FindingKind.SEVERAL_ROOTS]: "Multiple roots",
+  [FindingKind.CYCLE]: "Cycle",
+  [FindingKind.STARTS_BEFORE_PARENT]: "Starts before its parent",
+  [FindingKind.NEGATIVE_DURATION]: "Negative duration",
+  [FindingKind.MISSING_START]: "No start time",
+  [FindingKind.MISSING_END]: "No end time",
+};
+
+export const signalLabels: Record<Signal, string> = {
+  [Signal.UNSPECIFIED]: "Unknown",
+  [Signal.TRACES]: "Spans",
+  [Signal.LOGS]: "Log records",
+  [Signal.METRICS]: "Metric points",
+};
+
+export function directionLabel(d: Direction): string {
+  return d === Direction.DOWN ? "fell" : "rose";
+}
+
+/** Returns the tone and short name of an OTLP severity number. */
+export function severity(number: number): [Tone, string] {
+  if (number >= 21) return ["bad", "FATAL"];
+  if (number >= 17) return ["bad", "ERROR"];
+  if (number >= 13) return ["warn", "WARN"];
+  if (number >= 9) return ["off", "INFO"];
+  if (number >= 5) return ["off", "DEBUG"];
+  return ["off", number >= 1 ? "TRACE" : "–"];
+}
+
+/** "1 span", "3 spans". */
+export function pluralize(n: number, singular: string, plural = `${singular}s`): string {
+  return `${n} ${n === 1 ? singular : plural}`;
+}

@@ -1,0 +1,168 @@
+import { assembly } from "../api";
+import { RelativeTime, Section, Stat } from "../components/page";
+import { Paged } from "../components/paged";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
+import { type ControlFault, ControlPattern } from "../gen/triflow/assembly/v1/assembly_pb";
+import { controlCauseLabels, flowText, patternLabels, stateLabels } from "../model/control";
+import { formatCount } from "../model/number";
+import { formatTime, millis, timestamp } from "../model/time";
+import { useQuery } from "../query";
+import { setQuery, useRoute } from "../router";
+import { FilterChip, TimeRangePicker } from "./filters";
+
+const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPattern.CONFLICT].map((pattern) => ({
+  pattern,
+  name: patternLabels[pattern][1].toLowerCase(),
+}));
+
+/** Lists control flow faults, grouped by location. */
+export function ControlFaults() {
+  const { query } = useRoute();
+  const selected = patterns.find((p) => p.name === query.get("pattern"));
+  const service = query.get("service") ?? "";
+  const bound = (name: string) => {
+    const ms = Date.parse(query.get(name) ?? "");
+    return Number.isFinite(ms) ? timestamp(ms) : undefined;
+  };
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
+    assembly
+      .listControlFaults(
+        {
+          pattern: selected?.pattern,
+          service,
+          startTime: bound("from"),
+          endTime: bound("to"),
+          pageSize: 50,
+          pageToken,
+        },
+        { signal },
+      )
+      .then((r) => ({ rows: r.faults, token: r.nextPageToken }));
+  const key = `control faults ${selected?.name} ${service} ${query.get("from")} ${query.get("to")}`;
+  const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
+  return (
+    <>
+      <form class="filters" onSubmit={(e) => e.preventDefault()}>
+        <label class="field">
+          Pattern
+          <select value={selected?.name ?? ""} onChange={(e) => setQuery({ pattern: e.currentTarget.value })}>
+            <option value="">Any</option>
+            {patterns.map((p) => (
+              <option key={p.name} value={p.name}>
+                {patternLabels[p.pattern][1]}: {patternLabels[p.pattern][2]}
+              </option>
+            ))}
+          </select>
+        </label>
+        {service && <FilterChip name="service" value={service} query="service" />}
+        <TimeRangePicker label="Time range" />
+      </form>
+      <Section title="Control flow" flush note="Faults across all traces, newest first">
+        <QueryView query={first} rows={8}>
+          {(data) =>
+            data.rows.length === 0 ? (
+              <Empty title="No control flow faults">No lost signals, loops or sampling conflicts were detected.</Empty>
+            ) : (
+              <Paged key={key} first={data} next={fetchPage}>
+                {(rows) => <ControlFaultTable rows={rows} />}
+              </Paged>
+            )
+          }
+        </QueryView>
+      </Section>
+    </>
+  );
+}
+
+function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
+  return (
+    <Table
+      label="Control faults"
+      rows={rows}
+      id={(f) => `${f.cause} ${f.client} ${f.service} ${f.operation}`}
+      columns={[
+        {
+          title: "Pattern",
+          width: "170px",
+          cell: (f) => {
+            const [tone, label, description] = patternLabels[f.pattern];
+            return (
+              <span title={description}>
+                <Status tone={tone}>{label}</Status>
+                <span class="secondary">{controlCauseLabels[f.cause] ?? f.cause}</span>
+              </span>
+            );
+          },
+        },
+        {
+          title: "Location and latest evidence",
+          cell: (f) => (
+            <>
+              <span class="name">
+                {f.client && f.client !== f.service && `${f.client} → `}
+                <a href={`/services/${encodeURIComponent(f.service)}`}>
+                  <strong>{f.service}</strong>
+                </a>{" "}
+                {f.operation}
+              </span>
+              <span class="secondary name">{f.detail}</span>
+            </>
+          ),
+        },
+        {
+          title: "Traces",
+          width: "170px",
+          cell: (f) => (
+            <span class="links">
+              {f.traceIds.map((id) => (
+                <a key={id} href={`/traces/${id}`} title={id}>
+                  <code>{id.slice(0, 8)}</code>
+                </a>
+              ))}
+            </span>
+          ),
+        },
+        { title: "Count", alignRight: true, hideSmall: true, width: "80px", cell: (f) => `${formatCount(f.count)}×` },
+        {
+          title: "Last seen",
+          alignRight: true,
+          width: "124px",
+          cell: (f) => (
+            <>
+              <RelativeTime ms={millis(f.lastTime)} />
+              <span class="secondary hide-small">
+                first <RelativeTime ms={millis(f.firstTime)} />
+              </span>
+            </>
+          ),
+        },
+      ]}
+    />
+  );
+}
+
+/** The control flow state transitions of one trace. */
+export function ControlFlow({ id }: { id: string }) {
+  const flow = useQuery(`control ${id}`, (signal) => assembly.getControlFlow({ traceId: id }, { signal }));
+  return (
+    <Section title="Control flow" note={flow.data && flowText(flow.data)}>
+      <QueryView query={flow} rows={2}>
+        {(data) => (
+          <dl class="stats">
+            {stateLabels.map(([state, label, description], i) => {
+              const move = data.moves[i];
+              const at = millis(move?.time);
+              return (
+                <Stat key={state} label={label} note={move?.detail || description}>
+                  {Number.isFinite(at) ? formatTime(at) : move ? "done" : <span class="muted">pending</span>}
+                </Stat>
+              );
+            })}
+          </dl>
+        )}
+      </QueryView>
+    </Section>
+  );
+}

@@ -1,0 +1,46 @@
+import { useState } from "preact/hooks";
+import { config } from "../api";
+import { CopyButton } from "../components/page";
+import { Empty } from "../components/states";
+import { otlpEndpoints, sdkCommand, spanCommand } from "../model/getting-started";
+import { useQuery } from "../query";
+
+/** Empty state with commands for sending telemetry to this instance. */
+export function GettingStarted() {
+  const settings = useQuery("receiver settings", (signal) => config.getConfig({}, { signal }));
+  const [span] = useState(() => ({ at: Date.now(), traceId: randomHex(16), spanId: randomHex(8) }));
+  const setting = (name: string) => settings.data?.settings.find((s) => s.name === name)?.value;
+  // Wait for the configuration so that the user cannot copy a wrong address.
+  if (settings.loading) return <Empty title="No telemetry received yet" />;
+  const endpoints = otlpEndpoints(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
+  const security = { tls: Boolean(setting("tls-cert-file")), token: Boolean(setting("access")) };
+  return (
+    <Empty title="No telemetry received yet">
+      <ol class="commands">
+        <Command description="Configure your OpenTelemetry SDK before starting the application:">
+          {sdkCommand(endpoints, security)}
+        </Command>
+        <Command description="Or send a test span:">
+          {spanCommand(endpoints, security, span.at, span.traceId, span.spanId)}
+        </Command>
+      </ol>
+      <p>Data appears within a few seconds. Rejected items are listed on the Ingestion page.</p>
+    </Empty>
+  );
+}
+
+function Command({ description, children }: { description: string; children: string }) {
+  return (
+    <li>
+      <div class="command-head">
+        <span>{description}</span>
+        <CopyButton value={children} label="command" text="copy" />
+      </div>
+      <pre>{children}</pre>
+    </li>
+  );
+}
+
+function randomHex(bytes: number): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (b) => b.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,89 @@
+import type { ComponentChildren } from "preact";
+import { ingestion } from "../api";
+import { Page, RelativeTime, Stat, Tabs } from "../components/page";
+import { PartialResultsWarning } from "../components/partial-results";
+import { ErrorAlert } from "../components/states";
+import type { SignalLedger } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import { signalLabels } from "../model/labels";
+import { formatCount } from "../model/number";
+import { rejectedItems } from "../model/sender";
+import { millis } from "../model/time";
+import { useQuery } from "../query";
+import { href, useView } from "../router";
+import { DataFlow } from "./dataflow";
+import { Destinations } from "./destinations";
+import { Faults } from "./faults";
+import { Senders } from "./senders";
+import { Tenants } from "./tenants";
+
+export { SenderPage } from "./sender";
+
+const views: { id: string; label: string; show: () => ComponentChildren }[] = [
+  { id: "senders", label: "Senders", show: () => <Senders /> },
+  { id: "flow", label: "Data flow", show: () => <DataFlow /> },
+  { id: "destinations", label: "Destinations", show: () => <Destinations /> },
+  { id: "tenants", label: "Tenants", show: () => <Tenants /> },
+  { id: "faults", label: "Faults", show: () => <Faults /> },
+];
+
+/** Ingestion status: senders, data flow, destinations, tenants and faults. */
+export function IngestionPage() {
+  const view = useView(views);
+  const tabs = views.map(({ id, label }) => ({
+    id,
+    label,
+    href: href("/ingestion", { view: id === "senders" ? "" : id }),
+  }));
+  return (
+    <Page title="Ingestion" actions={<Tabs label="View" current={view.id} items={tabs} />}>
+      <IngestionStats />
+      {view.show()}
+    </Page>
+  );
+}
+
+/** Totals per signal and the latest fault. Renders placeholders while loading to avoid layout shift. */
+function IngestionStats() {
+  const ledger = useQuery("ingestion ledger", (signal) => ingestion.getLedger({}, { signal }), {
+    intervalMillis: 5000,
+  });
+  const faults = useQuery("ingestion fault", (signal) => ingestion.listFaults({ pageSize: 1 }, { signal }), {
+    intervalMillis: 5000,
+  });
+  const latest = faults.data?.faults[0];
+  return (
+    <>
+      {ledger.error && <ErrorAlert error={ledger.error} onRetry={ledger.reload} />}
+      <PartialResultsWarning coverage={ledger.data?.coverage} />
+      <dl class="stats">
+        {[1, 2, 3].map((signal) => (
+          <Accepted key={signal} signal={signal} ledger={ledger.data?.signals.find((s) => s.signal === signal)} />
+        ))}
+        <Stat label="Latest fault" note={latest ? `${latest.kind}, ${latest.subject}` : "\u00a0"}>
+          {latest ? <RelativeTime ms={millis(latest.lastTime)} /> : faults.data ? "none" : "–"}
+        </Stat>
+      </dl>
+    </>
+  );
+}
+
+function Accepted({ signal, ledger }: { signal: keyof typeof signalLabels; ledger: SignalLedger | undefined }) {
+  const rejected = rejectedItems(ledger?.refused ?? []);
+  return (
+    <Stat
+      label={`${signalLabels[signal]} accepted`}
+      note={
+        ledger ? (
+          <>
+            <span class={rejected > 0n ? "tone-bad" : undefined}>{formatCount(rejected)} rejected</span>,{" "}
+            {formatCount(ledger.backlog)} queued{ledger.lost > 0n && `, ${formatCount(ledger.lost)} lost`}
+          </>
+        ) : (
+          "\u00a0"
+        )
+      }
+    >
+      {ledger ? formatCount(ledger.accepted) : "–"}
+    </Stat>
+  );
+}

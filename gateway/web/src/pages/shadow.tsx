@@ -1,0 +1,186 @@
+import { useState } from "preact/hooks";
+import { type ApiError, isNotFound, toApiError } from "../api";
+import { ConfirmDialog } from "../components/confirm-dialog";
+import { RelativeTime, Section, Stat } from "../components/page";
+import { Empty, ErrorAlert, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
+import type { GetTrialResponse, PolicySet, TrialCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
+import { formatCount, formatPercent } from "../model/number";
+import { policyYaml } from "../model/policy";
+import { verdictLabels } from "../model/sampling";
+import { changedFirst, summarizeShadow } from "../model/shadow";
+import { millis } from "../model/time";
+import { useQuery } from "../query";
+import { navigate } from "../router";
+import { documents, sampling } from "../sampling";
+import { PolicyTable } from "./policies";
+
+/** Compares shadow policies with the active policies on live traffic. */
+export function ShadowPolicies({
+  activeSet,
+  onEdit,
+  onChange,
+}: {
+  activeSet: PolicySet;
+  onEdit: (from: PolicySet) => void;
+  onChange: () => void;
+}) {
+  const result = useQuery(`shadow ${activeSet.trial?.etag}`, (signal) => sampling.getTrial({}, { signal }), {
+    intervalMillis: 5000,
+  });
+  const none = result.error ? isNotFound(result.error) : result.data && !result.data.policySet;
+  if (none) {
+    return (
+      <Empty title="No shadow policies">
+        Shadow policies are evaluated on live traffic without affecting sampling decisions.
+        <button type="button" class="button" onClick={() => onEdit(activeSet)}>
+          Create shadow policies
+        </button>
+      </Empty>
+    );
+  }
+  return (
+    <QueryView query={result}>
+      {(shadow) =>
+        shadow.policySet && (
+          <>
+            <ShadowResults
+              shadow={shadow}
+              set={shadow.policySet}
+              activeSet={activeSet}
+              onEdit={onEdit}
+              onChange={onChange}
+            />
+            <Section title="Shadow policies" flush>
+              <PolicyTable set={shadow.policySet} />
+            </Section>
+          </>
+        )
+      }
+    </QueryView>
+  );
+}
+
+function ShadowResults({
+  shadow,
+  set,
+  activeSet,
+  onEdit,
+  onChange,
+}: {
+  shadow: GetTrialResponse;
+  set: PolicySet;
+  activeSet: PolicySet;
+  onEdit: (from: PolicySet) => void;
+  onChange: () => void;
+}) {
+  const [confirming, setConfirming] = useState<{ etag: string }>();
+  const [error, setError] = useState<ApiError>();
+  const summary = summarizeShadow(shadow.counts);
+  const end = async () => {
+    await sampling.updateTrial({});
+    onChange();
+  };
+  const promote = async (author: string) => {
+    const { etag = "" } = confirming ?? {};
+    await documents.updateDocument({
+      name: "policies",
+      etag,
+      content: policyYaml(set),
+      author,
+      comment: "Promoted from shadow mode",
+    });
+    await end();
+    navigate("/sampling");
+  };
+  return (
+    <>
+      <div class="shadow-head">
+        <p>
+          Started <RelativeTime ms={millis(shadow.startTime)} />, {formatCount(summary.traces)} traces evaluated
+          {millis(activeSet.updateTime) > millis(shadow.startTime) && "; the active policies have changed since then"}
+        </p>
+        <button type="button" class="button" onClick={() => end().catch((caught) => setError(toApiError(caught)))}>
+          Stop evaluation
+        </button>
+        <button type="button" class="button" onClick={() => onEdit(set)}>
+          Edit
+        </button>
+        <button type="button" class="button is-primary" onClick={() => setConfirming({ etag: activeSet.etag })}>
+          Promote to active
+        </button>
+      </div>
+      {error && <ErrorAlert error={error} />}
+      <dl class="stats">
+        <Stat label="Kept by active" note="of all spans">
+          {formatPercent(summary.activeRatio)}
+        </Stat>
+        <Stat label="Kept by shadow" note="of all spans">
+          {formatPercent(summary.shadowRatio)}
+        </Stat>
+        <Stat label="Active only" note="traces the shadow policies would drop">
+          {formatCount(summary.activeOnly)}
+        </Stat>
+        <Stat label="Shadow only" note="traces the active policies drop">
+          {formatCount(summary.shadowOnly)}
+        </Stat>
+      </dl>
+      <Section title="Decisions" flush note="Differences first">
+        {shadow.counts.length === 0 ? (
+          <Empty title="No traces evaluated yet">Results appear after a few seconds.</Empty>
+        ) : (
+          <CountTable rows={changedFirst(shadow.counts)} />
+        )}
+      </Section>
+      {confirming && (
+        <ConfirmDialog
+          title="Promote the shadow policies?"
+          label="Apply"
+          onConfirm={promote}
+          onClose={() => setConfirming(undefined)}
+        >
+          <p>
+            This replaces all active policies and stops the evaluation. The previous version remains in the history.
+          </p>
+        </ConfirmDialog>
+      )}
+    </>
+  );
+}
+
+function CountTable({ rows }: { rows: TrialCount[] }) {
+  return (
+    <Table
+      label="Decisions"
+      rows={rows}
+      id={(c) => JSON.stringify([c.verdict, c.policy, c.trialVerdict, c.trialPolicy])}
+      columns={[
+        { title: "Active", cell: (c) => <DecisionCell verdict={c.verdict} policy={c.policy} /> },
+        { title: "Shadow", cell: (c) => <DecisionCell verdict={c.trialVerdict} policy={c.trialPolicy} /> },
+        { title: "Traces", alignRight: true, width: "110px", cell: (c) => formatCount(c.traces) },
+        { title: "Spans", alignRight: true, width: "110px", hideSmall: true, cell: (c) => formatCount(c.spans) },
+        {
+          title: "Example",
+          width: "120px",
+          cell: (c) =>
+            c.exampleTraceId && (
+              <a href={`/sampling?trace=${c.exampleTraceId}`} title={c.exampleTraceId}>
+                <code>{c.exampleTraceId.slice(0, 8)}</code>
+              </a>
+            ),
+        },
+      ]}
+    />
+  );
+}
+
+function DecisionCell({ verdict, policy }: { verdict: Verdict; policy: string }) {
+  const [tone, label] = verdictLabels[verdict];
+  return (
+    <>
+      <Status tone={tone}>{label}</Status>
+      <span class="secondary name">{policy ? `by ${policy}` : "no policy matched"}</span>
+    </>
+  );
+}

@@ -1,8 +1,0 @@
-import { useEffect, useRef } from "preact/hooks";
-
-/** Returns a ref whose element scrolls into view on mount. */
-export function useInSight() {
-  const ref = useRef<HTMLDivElement>(null);
-  useEffect(() => ref.current?.scrollIntoView({ block: "start" }), []);
-  return ref;
-}
