@@ -1,5 +1,6 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { parse } from "yaml";
 import { PolicySchema, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
 import { adaptiveRates, describePolicy, describeRate, policyYaml, thresholdProbability } from "./policy";
 import { duration } from "./time";
@@ -129,4 +130,24 @@ test("YAML shortens enum names but not attribute values", () => {
         - attribute: {key: code, values: [SCOPE_SPAN], source: event}
       scope: span
 `);
+});
+
+const yamlWithValues = (values: string[]) =>
+  policyYaml(create(PolicySetSchema, { policies: [{ rule: { case: "attribute", value: { values } } }] }));
+
+test.each(["", "true", "No", "12", "1.5", "a: b", "a #b", "- a", "2026-01-01", "~", "*x", "\u0085", 'a "b"\n'])(
+  "YAML preserves the string %j",
+  (value) => {
+    for (const version of ["1.1", "1.2"] as const)
+      expect(parse(yamlWithValues([value]), { version }).policies[0].attribute.values).toEqual([value]);
+  },
+);
+
+test("YAML escapes Unicode line breaks", () => {
+  expect(yamlWithValues(["\u0085", "a\u2028b"])).toContain('["\\u0085", "a\\u2028b"]');
+});
+
+test("YAML puts each item of a long list on its own line", () => {
+  const values = Array.from({ length: 30 }, (_, i) => `value-${i}`);
+  expect(yamlWithValues(values).match(/^ +- value-/gm)).toHaveLength(30);
 });

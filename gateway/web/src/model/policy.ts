@@ -1,6 +1,7 @@
 // Descriptions and YAML serialization of sampling policies.
 
 import { toJson } from "@bufbuild/protobuf";
+import { Document, isScalar, isSeq, visit } from "yaml";
 import {
   type AttributeRule,
   AttributeSource,
@@ -17,7 +18,6 @@ import {
 } from "../gen/triflow/sampling/v1/sampling_pb";
 import { formatBytes, formatPercent, formatShort } from "./number";
 import { durationMillis, formatDuration } from "./time";
-import { toYaml } from "./yaml";
 
 const maxValues = 4;
 
@@ -157,7 +157,7 @@ export function adaptiveRates(set: PolicySet): AdaptiveRate[] {
       key: t.key ? t.key.split("\u001f") : [],
       probability: thresholdProbability(t.threshold),
     }))
-    .sort((a, b) => a.share - b.share);
+    .sort((a, b) => a.probability - b.probability);
 }
 
 /**
@@ -169,11 +169,30 @@ export function thresholdProbability(threshold: string): number {
   return 1 - Number.parseInt(threshold.padEnd(14, "0"), 16) / 2 ** 56;
 }
 
+// The server's YAML parser rejects these characters or treats them as line breaks unless escaped.
+const needsEscape = /[\u007f-\u009f\u2028\u2029\ufeff\ufffe\uffff]/g;
+
 /** Serializes a policy set as YAML, omitting output-only fields. */
 export function policyYaml(set: PolicySet): string {
   const json = toJson(PolicySetSchema, set, { useProtoFieldName: true }) as Record<string, unknown>;
   const { policies = [], budgets, upgrade_late_errors } = json;
-  return `${toYaml(JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shortenEnums))}\n`;
+  const editable = JSON.parse(JSON.stringify({ policies, budgets, upgrade_late_errors }), shortenEnums);
+  // Also quote strings such as "no" that a YAML 1.1 parser would read as another type.
+  const document = new Document(editable, { compat: "yaml-1.1" });
+  const isFlat = (node: unknown) => isScalar(node) || (isSeq(node) && node.items.every(isScalar));
+  // Keep short, flat values on one line.
+  visit(document, {
+    Collection(key, node) {
+      const flat = isSeq(node) ? isFlat(node) : node.items.every((pair) => isFlat(pair.value));
+      node.flow = key === "value" && flat && JSON.stringify(node).length < 100;
+    },
+    Scalar(_, node) {
+      if (String(node.value).search(needsEscape) >= 0) node.type = "QUOTE_DOUBLE";
+    },
+  });
+  return document
+    .toString({ flowCollectionPadding: false, lineWidth: 0 })
+    .replace(needsEscape, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /** A JSON reviver that shortens enum names: STATUS_CODE_ERROR becomes error. */
