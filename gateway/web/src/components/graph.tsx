@@ -1,3 +1,4 @@
+import { useMemo } from "preact/hooks";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { curve } from "../model/curve";
 import { layout, type Point, type PositionedNode } from "../model/graph";
@@ -17,11 +18,10 @@ export function ServiceGraph({
   edges: Edge[];
   state: (name: string) => [Tone, string];
 }) {
-  const graph = layout(
-    services.map((s) => s.name),
-    edges,
-    spacing,
-  );
+  const names = services.map((s) => s.name);
+  // Recompute the layout only when the topology changes, not on every refresh.
+  const topology = JSON.stringify([names, edges.map((e) => [e.client, e.server])]);
+  const graph = useMemo(() => layout(names, edges, spacing), [topology]);
   const place = (name: string) => graph.nodes.get(name);
   const width = Math.max(graph.width, spacing.nodeWidth);
   return (

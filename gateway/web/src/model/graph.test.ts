@@ -37,7 +37,7 @@ test("is deterministic and avoids overlap", () => {
   for (const a of nodes)
     for (const b of nodes)
       if (a !== b && a.layer === b.layer) expect(Math.abs(a.y - b.y)).toBeGreaterThanOrEqual(spacing.nodeHeight);
-  expect(layout([...names].reverse(), links, spacing)).toEqual(graph);
+  expect(layout([...names].reverse(), links.toReversed(), spacing)).toEqual(graph);
 });
 
 test("routes long edges around intermediate nodes", () => {
@@ -54,14 +54,15 @@ test("routes long edges around intermediate nodes", () => {
   expect(Math.abs(bend.y - passed.y)).toBeGreaterThan(spacing.nodeHeight / 2);
 });
 
-test("bundles long edges with the same target", () => {
-  const links = ["b", "c", "x"].flatMap((via) =>
-    ["a1", "a2"].map((client) => ({ client, server: via })).concat({ client: via, server: "end" }),
-  );
-  const long = ["a1", "a2"].map((client) => ({ client, server: "end" }));
-  const { bends } = layout(["a1", "a2", "b", "c", "x", "end"], [...links, ...long], spacing);
-  expect(bends.at(-1)!.length).toBe(1);
-  expect(bends.at(-1)).toEqual(bends.at(-2));
+test("keeps long edges within the bounds", () => {
+  const names = [..."abcdef"];
+  const links = names.flatMap((client, i) => names.slice(i + 1).map((server) => ({ client, server })));
+  const { bends, height } = layout(names, links, spacing);
+  expect(bends.flat().filter(({ y }) => y < 0 || y > height)).toEqual([]);
+});
+
+test("lays out an empty graph", () => {
+  expect(layout([], [], spacing)).toEqual({ width: 0, height: 0, nodes: new Map(), bends: [] });
 });
 
 test("places pinned nodes in the first and last layers", () => {

@@ -1,5 +1,5 @@
 import { assembly, diagnosis } from "../api";
-import { ServiceGraph } from "../components/graph";
+import { lazy } from "../components/lazy";
 import { Page, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -8,6 +8,8 @@ import { healthLabels } from "../model/labels";
 import { duration } from "../model/time";
 import { useQuery } from "../query";
 import { useWindow, WindowPicker } from "./filters";
+
+const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
 
 export function MapPage() {
   return (
