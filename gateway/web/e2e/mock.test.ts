@@ -1,5 +1,5 @@
 import type { Browser } from "playwright-core";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { AggregateLogsRequest, SearchLogsRequest } from "../src/gen/triflow/logs/v1/logs_pb";
 import { expectAccessible, openPage, startBrowser } from "./browser";
 import { shopHandlers, traceId } from "./fixtures";
@@ -38,6 +38,9 @@ let mock: Mock;
 beforeAll(async () => {
   [browser, mock] = await Promise.all([startBrowser(), startMock()]);
 });
+
+// Open pages keep polling the shared mock, which would affect later tests.
+afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
 
 afterAll(async () => {
   mock?.close();
@@ -131,7 +134,7 @@ test("compares search results with a baseline", async () => {
   await page.getByText("+45 % to +72 %").waitFor();
   await page.goBack();
   await fact.getByRole("link", { name: "Traces" }).click();
-  expect(await page.getByLabel("Search traces").inputValue()).toBe("host.name=db-3");
+  await expect.poll(() => page.getByLabel("Search traces").inputValue()).toBe("host.name=db-3");
   await page.getByRole("table", { name: "Traces" }).waitFor();
 });
 
@@ -205,6 +208,20 @@ test("execution order links violations to their spans", async () => {
     await page.getByRole("region", { name }).waitFor();
     await page.goBack();
   }
+  expect(errors).toEqual([]);
+});
+
+test("charts show values on hover and follow the theme", async () => {
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
+  await page.goto("/incidents/i1");
+  const chart = page.getByRole("img", { name: /^cart: Latency/ });
+  await chart.locator(".u-over").hover();
+  await chart.getByText(/^200 ms at /).waitFor();
+  const pixels = () => chart.locator("canvas").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
+  const light = await pixels();
+  await page.keyboard.press("d");
+  await expect.poll(async () => (await pixels()) !== light).toBe(true);
   expect(errors).toEqual([]);
 });
 
@@ -324,7 +341,7 @@ test("highlights the paths through a focused data flow node", async () => {
   await page.goto("/ingestion?view=flow");
   await page.getByRole("link", { name: /^mailer, producer/ }).focus();
   const highlighted = page.locator(".flow .flow-box.is-highlighted");
-  expect(await highlighted.count()).toBe(3);
+  await expect.poll(() => highlighted.count()).toBe(3);
   await page.getByRole("link", { name: /^cart, producer/ }).press("Enter");
   await page.getByRole("button", { name: /service cart/ }).waitFor();
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatBytes, formatCount, formatPercent, formatRate, formatShort, niceStep, ticks } from "./number";
+import { formatBytes, formatCount, formatPercent, formatRate, formatShort, niceStep } from "./number";
 
 test("never rounds a fraction to 0% or 100%", () => {
   expect(formatPercent(0)).toBe("0 %");
@@ -17,7 +17,6 @@ test("formats numbers, rates and counts", () => {
 
 test("axis steps are round numbers", () => {
   expect(niceStep(0.3)).toBe(0.5);
-  expect(ticks(0, 10, 4)).toEqual([0, 5, 10]);
 });
 
 test("formats byte sizes", () => {

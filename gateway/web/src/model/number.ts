@@ -48,16 +48,6 @@ function trim(v: number): string {
   return String(Number(v.toPrecision(3)));
 }
 
-/** Round values from 0 or below to max or above for an axis with about `count` steps. */
-export function ticks(min: number, max: number, count: number): number[] {
-  const step = niceStep((max - min) / Math.max(1, count));
-  if (!(step > 0)) return [min];
-  const out: number[] = [];
-  for (let i = Math.ceil(min / step - 1e-9); i * step <= max + step * 1e-9; i++)
-    out.push(Number((i * step).toPrecision(12)));
-  return out;
-}
-
 /** Rounds v up to 1, 2 or 5 times a power of ten. */
 export function niceStep(v: number): number {
   if (!(v > 0) || !Number.isFinite(v)) return 0;

@@ -1,10 +1,14 @@
 import { expect, test } from "vitest";
-import { fit, formatValue, nearest, path } from "./series";
+import { chartData, formatValue, valueRange } from "./series";
 
-const line = { times: Float64Array.of(0, 10, 20, 100, 110), values: Float64Array.of(1, 2, 3, 4, 5) };
+const samples = { times: Float64Array.of(0, 10, 20, 100, 110), values: Float64Array.of(1, 2, 3, 4, 5) };
 
-test("nothing is drawn where nothing is known", () => {
-  expect(path(line, fit([line], 100, 50)).match(/M/g)).toHaveLength(2);
+test("breaks the line at gaps", () => {
+  expect(chartData(samples)).toEqual([
+    [0, 10, 20, 90, 100, 110],
+    [1, 2, 3, null, 4, 5],
+  ]);
+  expect(chartData({ times: new Float64Array(), values: new Float64Array() })).toEqual([[], []]);
 });
 
 test("infers the unit from the series name", () => {
@@ -13,7 +17,8 @@ test("infers the unit from the series name", () => {
   expect(formatValue("queue.depth", 3)).toBe("3");
 });
 
-test("the nearest point of no points is none", () => {
-  expect(nearest(line, 96)).toBe(3);
-  expect(nearest({ times: new Float64Array(), values: new Float64Array() }, 1)).toBe(-1);
+test("the value range includes zero and is never empty", () => {
+  expect(valueRange(50, 100)).toEqual([0, 106]);
+  expect(valueRange(-100, -50)).toEqual([-100, 6]);
+  expect(valueRange(0, 0)).toEqual([0, 1.06]);
 });

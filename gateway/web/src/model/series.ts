@@ -56,69 +56,29 @@ export function sameSeries(a: Series | undefined, b: Series | undefined): boolea
   return keys.length === Object.keys(b.labels).length && keys.every((k) => a.labels[k] === b.labels[k]);
 }
 
-/** A box of width × height that shows times [from, to] and values [low, high]. */
-export interface Box {
-  width: number;
-  height: number;
-  from: number;
-  to: number;
-  low: number;
-  high: number;
+/** Returns a y-axis range that includes zero and all given values, with some headroom. */
+export function valueRange(...values: number[]): [number, number] {
+  const finite = values.filter(Number.isFinite);
+  const [min, max] = [Math.min(0, ...finite), Math.max(0, ...finite)];
+  return [min, min + (max - min || 1) * 1.06];
 }
 
-export function x(box: Box, time: number): number {
-  return box.to > box.from ? ((time - box.from) / (box.to - box.from)) * box.width : 0;
-}
-
-export function y(box: Box, value: number): number {
-  return box.high > box.low ? box.height - ((value - box.low) / (box.high - box.low)) * box.height : box.height / 2;
-}
-
-/** The box that holds all lines; it starts at 0 as none of our figures is negative by nature, but follows those that are. */
-export function fit(lines: Samples[], width: number, height: number, extra: number[] = []): Box {
-  let [from, to, low, high] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0, 0];
-  for (const l of lines) {
-    for (const t of l.times) {
-      if (t < from) from = t;
-      if (t > to) to = t;
+/** Returns uPlot columns. A null breaks the line at each gap longer than three median intervals. */
+export function chartData({ times, values }: Samples): [number[], (number | null)[]] {
+  const intervals = times
+    .slice(1)
+    .map((time, i) => time - times[i]!)
+    .sort();
+  const median = intervals[intervals.length >> 1] ?? 0;
+  const xs: number[] = [];
+  const ys: (number | null)[] = [];
+  times.forEach((time, i) => {
+    if (i > 0 && time - times[i - 1]! > 3 * median) {
+      xs.push(time - median);
+      ys.push(null);
     }
-    for (const v of l.values) {
-      if (v < low) low = v;
-      if (v > high) high = v;
-    }
-  }
-  for (const v of extra) {
-    if (v < low) low = v;
-    if (v > high) high = v;
-  }
-  if (from > to) [from, to] = [0, 1];
-  if (low === high) high = low + 1;
-  return { width, height, from, to, low, high: high + (high - low) * 0.06 };
-}
-
-/** SVG path of a line. A pause of more than three usual steps breaks it: nothing is drawn where nothing is known. */
-export function path(l: Samples, box: Box): string {
-  const gap = usualStep(l.times) * 3;
-  let out = "";
-  for (let i = 0; i < l.times.length; i++) {
-    const joined = i > 0 && l.times[i]! - l.times[i - 1]! <= gap;
-    out += `${joined ? "L" : "M"}${x(box, l.times[i]!).toFixed(1)} ${y(box, l.values[i]!).toFixed(1)}`;
-  }
-  return out;
-}
-
-function usualStep(times: Float64Array): number {
-  if (times.length < 2) return Number.POSITIVE_INFINITY;
-  const steps = times.slice(1).map((t, i) => t - times[i]!);
-  steps.sort();
-  return steps[steps.length >> 1]!;
-}
-
-/** Index of the point nearest to a time; −1 without points. */
-export function nearest(l: Samples, time: number): number {
-  let best = -1;
-  for (let i = 0; i < l.times.length; i++) {
-    if (best < 0 || Math.abs(l.times[i]! - time) < Math.abs(l.times[best]! - time)) best = i;
-  }
-  return best;
+    xs.push(time);
+    ys.push(Number.isFinite(values[i]) ? values[i]! : null);
+  });
+  return [xs, ys];
 }

@@ -84,8 +84,8 @@ export function SeriesChart({ detected }: { detected: Anomaly }) {
           points ? (
             <Chart
               name={series.name}
-              line={toSamples(points)}
-              marks={{ expected: detected.expected, scale: detected.scale, from, to: last }}
+              samples={toSamples(points)}
+              annotation={{ expected: detected.expected, scale: detected.scale, from, to: last }}
               label={`${title}. ${summary}`}
             />
           ) : (

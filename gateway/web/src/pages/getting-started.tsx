@@ -13,7 +13,7 @@ export function GettingStarted() {
   // Wait for the configuration so that the user cannot copy a wrong address.
   if (settings.loading) return <Empty title="No telemetry received yet" />;
   const endpoints = otlpEndpoints(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
-  const security = { tls: Boolean(setting("tls-cert-file")), token: Boolean(setting("access")) };
+  const security = { tls: Boolean(setting("tls-cert-file")), token: Boolean(setting("auth-file")) };
   return (
     <Empty title="No telemetry received yet">
       <ol class="commands">

@@ -213,7 +213,7 @@ function Services({
           title: "Rate trend",
           width: "116px",
           hideMedium: true,
-          cell: (r) => <Sparkline line={trends?.get(r.service.name)?.rate} />,
+          cell: (r) => <Sparkline samples={trends?.get(r.service.name)?.rate} />,
         },
         {
           title: "Errors",
@@ -238,7 +238,7 @@ function Services({
           title: "p90 trend",
           width: "116px",
           hideMedium: true,
-          cell: (r) => <Sparkline line={trends?.get(r.service.name)?.latency} tone={healthTone(r.state)} />,
+          cell: (r) => <Sparkline samples={trends?.get(r.service.name)?.latency} tone={healthTone(r.state)} />,
         },
         { title: "Reason", cell: (r) => <span class="clip muted">{r.state?.reason}</span>, hideMedium: true },
       ]}

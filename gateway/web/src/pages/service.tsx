@@ -150,7 +150,7 @@ function Charts({ name }: { name: string }) {
                 {found ? (
                   <Chart
                     name={n}
-                    line={toSamples(found)}
+                    samples={toSamples(found)}
                     label={`${seriesTitle(n)} of ${name} over the last 20 minutes`}
                   />
                 ) : (

@@ -1,0 +1,148 @@
+// Time series charts drawn with uPlot. Import them through chart.tsx.
+import { useEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
+import "uplot/dist/uPlot.min.css";
+import { chartData, formatValue, type Samples, valueRange } from "../model/series";
+import { formatTime } from "../model/time";
+import { theme } from "../theme";
+
+/** The baseline and time range of an anomaly. */
+export interface Annotation {
+  expected: number;
+  /** Typical deviation from the expected value. The shaded band covers ±3 times this. */
+  scale: number;
+  /** The anomalous period, in epoch milliseconds. */
+  from: number;
+  to: number;
+}
+
+/** A small trend line without axes. tone is a CSS class that sets its color. */
+export function Sparkline({ samples, tone = "" }: { samples: Samples | undefined; tone?: string }) {
+  const ref = usePlot(
+    samples,
+    { axes: [{ show: false }, { show: false }], cursor: { show: false }, padding: [1, 0, 1, 0] },
+    [tone],
+  );
+  return <div ref={ref} class={`sparkline ${tone}`} aria-hidden="true" />;
+}
+
+/** A line chart that shows values on hover. The series name determines the unit. */
+export function Chart({
+  name,
+  samples,
+  annotation,
+  label,
+}: {
+  name: string;
+  samples: Samples;
+  annotation?: Annotation;
+  label: string;
+}) {
+  const [readout, setReadout] = useState("");
+  const axis: uPlot.Axis = {
+    stroke: (u) => cssValue(u, "--text-muted"),
+    font: "11px system-ui, sans-serif",
+    ticks: { show: false },
+  };
+  const showReadout = (u: uPlot) => {
+    const [time, value] = u.data.map((column) => column[u.cursor.idx ?? -1]);
+    setReadout(time == null || value == null ? "" : `${formatValue(name, value)} at ${formatTime(time)}`);
+  };
+  const ref = usePlot(
+    samples,
+    {
+      axes: [
+        { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map(formatTime) },
+        {
+          ...axis,
+          size: 56,
+          space: 22,
+          grid: { stroke: (u) => cssValue(u, "--line"), width: 1 },
+          values: (_, ticks) => ticks.map((v) => formatValue(name, v)),
+        },
+      ],
+      scales: { y: { range: (_, min, max) => valueRange(min, max, annotation?.expected ?? 0) } },
+      cursor: { y: false, drag: { x: false, y: false } },
+      hooks: { setCursor: [showReadout], drawAxes: [(u) => annotation && drawAnnotation(u, annotation)] },
+    },
+    [name, JSON.stringify(annotation)],
+  );
+  return (
+    <div class="chart" role="img" aria-label={label}>
+      <div ref={ref} class="chart-plot" />
+      <span class="chart-readout">{readout}</span>
+    </div>
+  );
+}
+
+/** Mounts a plot that fills the referenced element. It is recreated only when deps change. */
+function usePlot(samples: Samples | undefined, options: Partial<uPlot.Options>, deps: unknown[]) {
+  const ref = useRef<HTMLDivElement>(null);
+  const plot = useRef<uPlot>(undefined);
+  useEffect(() => {
+    const element = ref.current!;
+    const size = () => ({ width: element.clientWidth, height: element.clientHeight });
+    const u = new uPlot(
+      {
+        ...size(),
+        ms: 1,
+        legend: { show: false },
+        series: [{}, { stroke: (u) => cssValue(u, "color"), width: 1.4, points: { show: false } }],
+        scales: { y: { range: (_, min, max) => valueRange(min, max) } },
+        ...options,
+      },
+      [[], []],
+      element,
+    );
+    plot.current = u;
+    const observer = new ResizeObserver(() => u.setSize(size()));
+    observer.observe(element);
+    // A canvas does not follow CSS, so redraw when the selected or system theme changes.
+    const redraw = () => u.redraw();
+    const unsubscribe = theme.subscribe(redraw);
+    const systemTheme = matchMedia("(prefers-color-scheme: dark)");
+    systemTheme.addEventListener("change", redraw);
+    return () => {
+      systemTheme.removeEventListener("change", redraw);
+      unsubscribe();
+      observer.disconnect();
+      u.destroy();
+    };
+  }, deps);
+  useEffect(() => {
+    plot.current?.setData(samples ? chartData(samples) : [[], []]);
+  }, [samples, ...deps]);
+  return ref;
+}
+
+function cssValue(u: uPlot, property: string): string {
+  return getComputedStyle(u.root).getPropertyValue(property);
+}
+
+function drawAnnotation(u: uPlot, { expected, scale, from, to }: Annotation): void {
+  const { ctx } = u;
+  const { left, top, width, height } = u.bbox;
+  const x = (time: number) => u.valToPos(time, "x", true);
+  const y = (value: number) => u.valToPos(value, "y", true);
+  ctx.save();
+  ctx.beginPath();
+  ctx.rect(left, top, width, height);
+  ctx.clip();
+
+  ctx.globalAlpha = 0.13;
+  ctx.fillStyle = cssValue(u, "--bad");
+  ctx.fillRect(x(from), top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), height);
+  ctx.fillStyle = cssValue(u, "--good");
+  const bandTop = y(expected + 3 * scale);
+  ctx.fillRect(left, bandTop, width, y(expected - 3 * scale) - bandTop);
+
+  ctx.globalAlpha = 1;
+  ctx.strokeStyle = cssValue(u, "--good");
+  ctx.lineWidth = uPlot.pxRatio;
+  ctx.setLineDash([4 * uPlot.pxRatio]);
+  ctx.beginPath();
+  ctx.moveTo(left, y(expected));
+  ctx.lineTo(left + width, y(expected));
+  ctx.stroke();
+  ctx.restore();
+}
