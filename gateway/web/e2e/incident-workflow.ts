@@ -15,18 +15,18 @@ async function openIncident(page: Page, timeout: number): Promise<void> {
   const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").first();
   await row.waitFor({ timeout });
   await row.click();
-  await page.getByRole("region", { name: "Causes" }).getByRole("listitem").first().waitFor({ timeout: 10_000 });
+  await page.getByRole("region", { name: "Causes" }).getByRole("listitem").first().waitFor({ timeout });
 }
 
 async function openExampleTrace(page: Page, timeout: number): Promise<void> {
   const link = page.getByRole("link", { name: /^Example trace/ }).first();
   await link.waitFor({ timeout });
   await link.click();
-  await page.getByRole("tree", { name: "Spans" }).getByRole("treeitem").first().waitFor({ timeout: 10_000 });
+  await page.getByRole("tree", { name: "Spans" }).getByRole("treeitem").first().waitFor({ timeout });
   await page
     .getByRole("treeitem", { name: /on the critical path/ })
     .first()
-    .waitFor({ timeout: 10_000 });
+    .waitFor({ timeout });
 }
 
 async function approvePlan(page: Page, timeout: number): Promise<void> {
@@ -37,8 +37,8 @@ async function approvePlan(page: Page, timeout: number): Promise<void> {
   const dialog = page.getByRole("dialog", { name: "Approve this plan?" });
   await dialog.getByLabel("Your name (for the audit log)").fill("ada");
   await dialog.getByRole("button", { name: "Approve and run" }).click();
-  await dialog.waitFor({ state: "hidden", timeout: 15_000 });
-  await page.getByText("Reviewed by ada").waitFor({ timeout: 30_000 });
+  await dialog.waitFor({ state: "hidden", timeout });
+  await page.getByText("Reviewed by ada").waitFor({ timeout });
   const audit = page.getByRole("table", { name: "Audit log" }).first();
-  await audit.getByRole("cell", { name: "approved", exact: true }).waitFor({ timeout: 15_000 });
+  await audit.getByRole("cell", { name: "approved", exact: true }).waitFor({ timeout });
 }

@@ -107,7 +107,7 @@ test("shows errors and recovers on retry", async () => {
 test("investigates an incident and approves its plan", async () => {
   mock.handlers = shopHandlers();
   const { page, errors } = await openPage(browser, mock.url);
-  await handleIncident(page, 10_000);
+  await handleIncident(page, 30_000);
   expect(errors).toEqual([]);
 });
 

@@ -187,7 +187,8 @@ export function policyYaml(set: PolicySet): string {
       node.flow = key === "value" && flat && JSON.stringify(node).length < 100;
     },
     Scalar(_, node) {
-      if (String(node.value).search(needsEscape) >= 0) node.type = "QUOTE_DOUBLE";
+      // Parsers disagree on punctuation such as "?" in unquoted flow scalars.
+      if (typeof node.value === "string" && /[^\w./-]/.test(node.value)) node.type = "QUOTE_DOUBLE";
     },
   });
   return document

@@ -74,7 +74,7 @@ function Policies({
       <QueryView query={result}>
         {(set) =>
           view === "shadow" ? (
-            <ShadowPolicies activeSet={set} onEdit={(trial) => edit(trial, set)} onChange={result.reload} />
+            <ShadowPolicies activeSet={set} onEdit={(shadow) => edit(shadow, set)} onChange={result.reload} />
           ) : (
             <>
               {draft && <PolicyEditor activeSet={set} draft={draft} onDraft={onDraft} onChange={result.reload} />}

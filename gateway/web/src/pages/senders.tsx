@@ -147,7 +147,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
         {
           title: "Accepted",
           alignRight: true,
-          width: "90px",
+          width: "108px",
           cell: (s) => (
             <>
               {formatCount(s.accepted)}
@@ -157,7 +157,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
         },
         {
           title: "Rejected",
-          width: "120px",
+          width: "104px",
           cell: (s) => (
             <span class={s.refused.length ? "tone-bad strong" : "muted"}>{rejectionSummary(s.refused)}</span>
           ),
@@ -169,7 +169,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           title: "Delay",
           alignRight: true,
           hideMedium: true,
-          width: "76px",
+          width: "84px",
           cell: (s) => <OptionalNumber value={s.quality?.timelinessSeconds} format={(v) => formatDuration(v * 1000)} />,
         },
         percentColumn("Consistent", (s) => s.quality?.consistency),

@@ -14,13 +14,13 @@ export function Tenants() {
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
-        {({ tenants, together, coverage }) =>
+        {({ tenants, together: globalLimits, coverage }) =>
           tenants.length === 0 ? (
             <Empty title="No tenants" />
           ) : (
             <TenantTable
               rows={tenants}
-              limitScope={coverage && coverage.collectors > 1 ? (together ? "global" : "per instance") : ""}
+              limitScope={coverage && coverage.collectors > 1 ? (globalLimits ? "global" : "per instance") : ""}
             />
           )
         }
