@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { type Browser, chromium, type Page } from "playwright-core";
 
-/** Starts Debian's chromium, or the one that CHROMIUM names. */
+/** Launches Chromium. The CHROMIUM environment variable overrides the executable path. */
 export function startBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
@@ -10,36 +10,39 @@ export function startBrowser(): Promise<Browser> {
   });
 }
 
-/** A page together with what went wrong on it. */
-export interface Watched {
+export interface MonitoredPage {
   page: Page;
-  /** Errors of scripts, refusals by the policy, and requests to other origins. */
-  faults: string[];
+  /** Script errors, CSP violations and cross-origin requests. */
+  errors: string[];
 }
 
-/** Opens an empty page that notes its faults. */
-export async function openPage(browser: Browser, url: string, theme: "light" | "dark" = "light"): Promise<Watched> {
+/** Opens a blank page and collects its errors. */
+export async function openPage(
+  browser: Browser,
+  url: string,
+  theme: "light" | "dark" = "light",
+): Promise<MonitoredPage> {
   const context = await browser.newContext({
     viewport: { width: 1400, height: 900 },
     colorScheme: theme,
     baseURL: url,
   });
   const page = await context.newPage();
-  const faults: string[] = [];
-  page.on("pageerror", (e) => faults.push(String(e)));
+  const errors: string[] = [];
+  page.on("pageerror", (e) => errors.push(String(e)));
   page.on("console", (m) => {
-    if (m.type() === "error" && !m.text().startsWith("Failed to load resource")) faults.push(m.text());
+    if (m.type() === "error" && !m.text().startsWith("Failed to load resource")) errors.push(m.text());
   });
   page.on("request", (r) => {
-    if (!r.url().startsWith(url) && !r.url().startsWith("data:")) faults.push(`request to ${r.url()}`);
+    if (!r.url().startsWith(url) && !r.url().startsWith("data:")) errors.push(`request to ${r.url()}`);
   });
-  return { page, faults };
+  return { page, errors };
 }
 
-/** Checks the page as it stands against WCAG 2 A and AA and axe's best practices. */
+/** Checks the current page against WCAG 2 A and AA and axe's best practices. */
 export async function expectAccessible(page: Page): Promise<void> {
   const source = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-  await page.evaluate(source); // evaluation by the debugger is not subject to the page's policy
+  await page.evaluate(source); // evaluation through the debugger bypasses the CSP
   const violations = await page.evaluate(async () => {
     const { axe } = window as unknown as { axe: { run(): Promise<AxeResults> } };
     const found = await axe.run();

@@ -1,4 +1,4 @@
-// A stand-in for the gateway: the built page under the gateway's policy, and answers from fixtures over Connect.
+// A mock gateway that serves the built UI with the production CSP, and fixtures over Connect.
 
 import { readFile } from "node:fs/promises";
 import { createServer, type ServerResponse } from "node:http";
@@ -40,30 +40,29 @@ const services: DescService[] = [
 
 const dist = join(import.meta.dirname, "../dist");
 const types: Record<string, string> = { ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml" };
-const policy =
+const contentSecurityPolicy =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
   "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-/** A refusal instead of an answer. */
-export class Refusal extends Error {
+/** Thrown by a handler to return a Connect error. */
+export class RpcError extends Error {
   constructor(
     readonly code: string,
     message: string,
-    /** What is wrong with which field. */
+    /** Violation descriptions by field. */
     readonly fields: Record<string, string> = {},
   ) {
     super(message);
   }
 }
 
-/** Answers by "ServiceName/Method"; what is not in it is answered with an empty message. */
-export type Answers = Record<string, (request: Message) => object>;
+/** Handlers by "ServiceName/Method", with "*" as a fallback. Other methods return an empty message. */
+export type Handlers = Record<string, (request: Message) => object>;
 
-/** A running stand-in. */
 export interface Mock {
   url: string;
   /** May be replaced at any time. */
-  answers: Answers;
+  handlers: Handlers;
   /** Whether changes are streamed. */
   streams: boolean;
   close(): void;
@@ -71,15 +70,15 @@ export interface Mock {
 
 /** Starts on a free port of the loopback interface. */
 export async function startMock(): Promise<Mock> {
-  const mock: Mock = { url: "", answers: {}, streams: true, close: () => undefined };
+  const mock: Mock = { url: "", handlers: {}, streams: true, close: () => undefined };
   const server = createServer(async (req, res) => {
-    res.setHeader("Content-Security-Policy", policy);
+    res.setHeader("Content-Security-Policy", contentSecurityPolicy);
     const path = new URL(req.url ?? "/", "http://mock").pathname;
     if (!path.startsWith("/triflow.")) return serveFile(path, res);
     if (path.endsWith("/Watch") && !mock.streams) return void res.writeHead(404).end();
     const chunks: Buffer[] = [];
     for await (const chunk of req) chunks.push(chunk as Buffer);
-    answer(path, Buffer.concat(chunks), res, mock.answers);
+    handleRpc(path, Buffer.concat(chunks), res, mock.handlers);
   });
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   mock.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -91,7 +90,7 @@ export async function startMock(): Promise<Mock> {
 }
 
 async function serveFile(path: string, res: ServerResponse): Promise<void> {
-  const file = extname(path) ? path : "/index.html"; // every other path is a view of the page
+  const file = extname(path) ? path : "/index.html"; // paths without an extension are client-side routes
   try {
     const content = await readFile(join(dist, file));
     res.setHeader("Content-Type", types[extname(file)] ?? "text/html; charset=utf-8").end(content);
@@ -100,7 +99,7 @@ async function serveFile(path: string, res: ServerResponse): Promise<void> {
   }
 }
 
-function answer(path: string, body: Buffer, res: ServerResponse, answers: Answers): void {
+function handleRpc(path: string, body: Buffer, res: ServerResponse, handlers: Handlers): void {
   const [, service, name] = path.split("/");
   const found = services.find((s) => s.typeName === service);
   const method = found?.methods.find((m) => m.name === name);
@@ -113,20 +112,20 @@ function answer(path: string, body: Buffer, res: ServerResponse, answers: Answer
     return;
   }
   try {
-    const make = answers[`${found.name}/${name}`] ?? answers["*"];
+    const handler = handlers[`${found.name}/${name}`] ?? handlers["*"];
     const message = create(
       method.output,
-      make?.(fromBinary(method.input, body)) as Record<string, unknown> | undefined,
+      handler?.(fromBinary(method.input, body)) as Record<string, unknown> | undefined,
     );
     res.setHeader("Content-Type", "application/proto").end(toBinary(method.output, message));
-  } catch (thrown) {
-    if (!(thrown instanceof Refusal)) throw thrown;
-    res.writeHead(thrown.code === "unavailable" ? 503 : 409, { "Content-Type": "application/json" });
-    res.end(JSON.stringify({ code: thrown.code, message: thrown.message, details: [badRequest(thrown.fields)] }));
+  } catch (caught) {
+    if (!(caught instanceof RpcError)) throw caught;
+    res.writeHead(caught.code === "unavailable" ? 503 : 409, { "Content-Type": "application/json" });
+    res.end(JSON.stringify({ code: caught.code, message: caught.message, details: [badRequest(caught.fields)] }));
   }
 }
 
-/** A google.rpc.BadRequest as Connect has the details of an error. */
+/** Encodes a google.rpc.BadRequest as a Connect error detail. */
 function badRequest(fields: Record<string, string>): object {
   const message = new BinaryWriter();
   for (const [field, description] of Object.entries(fields))
@@ -134,7 +133,7 @@ function badRequest(fields: Record<string, string>): object {
   return { type: "google.rpc.BadRequest", value: Buffer.from(message.finish()).toString("base64") };
 }
 
-// One message in Connect's envelope, one byte of flags and four of length; then the stream stays open.
+// Sends one Connect envelope (1 flag byte, 4 length bytes, message) and leaves the stream open.
 function watch(res: ServerResponse): void {
   const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { kind: ChangeKind.RESYNC }));
   const head = Buffer.alloc(5);

@@ -1,13 +1,17 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { diagnosis, remediation } from "./api";
-import { useCell } from "./cell";
+import { CurrentUser, SignIn } from "./components/auth";
+import { Help } from "./components/help";
+import { Icon, type IconName } from "./components/icons";
+import { lazy } from "./components/lazy";
+import { Page } from "./components/page";
+import { Empty } from "./components/states";
 import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "./gen/triflow/remediation/v1/remediation_pb";
 import { moveRow, useKeys } from "./keys";
 import { liveState } from "./live";
-import { useLoad } from "./load";
 import { AnomaliesPage } from "./pages/anomalies";
 import { IncidentPage } from "./pages/incident";
 import { IncidentsPage } from "./pages/incidents";
@@ -16,67 +20,63 @@ import { MapPage } from "./pages/map";
 import { OverviewPage } from "./pages/overview";
 import { RemediationPage, RemediationsPage } from "./pages/remediations";
 import { ServicePage } from "./pages/service";
-import { SettingsPage } from "./pages/settings";
+import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
 import { TracesPage } from "./pages/traces";
-import { Caller, SignIn } from "./parts/caller";
-import { Help } from "./parts/help";
-import { Icon, type IconName } from "./parts/icons";
-import { later } from "./parts/later";
-import { Page } from "./parts/page";
-import { Empty } from "./parts/states";
-import { go, useAddress } from "./router";
+import { useQuery } from "./query";
+import { navigate, useRoute } from "./router";
+import { useStore } from "./store";
 import { isDark, theme, toggleTheme } from "./theme";
 
-interface Entry {
+interface NavItem {
   path: string;
   label: string;
   icon: IconName;
   key: string;
-  /** First path parts of the pages under it. */
-  under: string[];
+  /** First path segments for which this item is highlighted. */
+  prefixes: string[];
 }
 
-const entries: Entry[] = [
-  { path: "/", label: "Overview", icon: "overview", key: "o", under: ["services"] },
-  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", under: ["incidents"] },
-  { path: "/map", label: "Service map", icon: "map", key: "m", under: ["map"] },
-  { path: "/traces", label: "Traces", icon: "trace", key: "t", under: ["traces"] },
-  { path: "/logs", label: "Logs", icon: "log", key: "l", under: ["logs"] },
-  { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", under: ["anomalies"] },
-  { path: "/remediations", label: "Remediations", icon: "plan", key: "r", under: ["remediations"] },
-  { path: "/arrival", label: "Arrival", icon: "arrival", key: "v", under: ["arrival"] },
-  { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", under: ["sampling"] },
-  { path: "/settings", label: "System", icon: "settings", key: "s", under: ["settings"] },
+const navItems: NavItem[] = [
+  { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
+  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents"] },
+  { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
+  { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
+  { path: "/logs", label: "Logs", icon: "log", key: "l", prefixes: ["logs"] },
+  { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", prefixes: ["anomalies"] },
+  { path: "/remediations", label: "Remediations", icon: "plan", key: "r", prefixes: ["remediations"] },
+  { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", prefixes: ["ingestion"] },
+  { path: "/sampling", label: "Sampling", icon: "sampling", key: "p", prefixes: ["sampling"] },
+  { path: "/system", label: "System", icon: "system", key: "s", prefixes: ["system"] },
 ];
 
-/** The frame round every page, and the choice of the page by the address. */
+/** The application shell: sidebar, routing and global shortcuts. */
 export function App() {
-  const { parts } = useAddress();
+  const { parts } = useRoute();
   const [help, setHelp] = useState(false);
   useKeys({
-    ...Object.fromEntries(entries.map((e) => [`g ${e.key}`, () => go(e.path)])),
+    ...Object.fromEntries(navItems.map((e) => [`g ${e.key}`, () => navigate(e.path)])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
     "?": () => setHelp(true),
     d: toggleTheme,
-    Escape: () => (parts.length > 1 ? go(`/${parts[0] === "services" ? "" : parts[0]}`) : false),
+    Escape: () => (parts.length > 1 ? navigate(`/${parts[0] === "services" ? "" : parts[0]}`) : false),
   });
   return (
     <div class="shell">
-      <a class="skip" href="#main">
+      <a class="skip-link" href="#main">
         Skip to content
       </a>
-      <Rail first={parts[0] ?? ""} onHelp={() => setHelp(true)} />
-      <Focused at={parts.join("/")}>{page(parts)}</Focused>
+      <Sidebar first={parts[0] ?? ""} onHelp={() => setHelp(true)} />
+      <MainRegion path={parts.join("/")}>{renderPage(parts)}</MainRegion>
       <SignIn />
       {help && <Help onClose={() => setHelp(false)} />}
     </div>
   );
 }
 
-function page([first = "", second, ...rest]: string[]): ComponentChildren {
+function renderPage([first = "", second, ...rest]: string[]): ComponentChildren {
   if (rest.length === 0) {
     switch (`${first}${second === undefined ? "" : "/*"}`) {
       case "":
@@ -101,40 +101,52 @@ function page([first = "", second, ...rest]: string[]): ComponentChildren {
         return <RemediationPage key={second} id={second!} />;
       case "anomalies":
         return <AnomaliesPage />;
-      case "arrival":
-        return <ArrivalPage />;
-      case "arrival/*":
+      case "ingestion":
+        return <IngestionPage />;
+      case "ingestion/*":
         if (second === "sender") return <SenderPage />;
         break;
       case "sampling":
         return <SamplingPage />;
-      case "settings":
-        return <SettingsPage />;
+      case "system":
+        return <SystemPage />;
     }
   }
   return (
     <Page title="Not found">
-      <Empty title="There is no such page">
+      <Empty title="Page not found">
         <a href="/">Go to the overview</a>, or press <kbd>g</kbd> <kbd>o</kbd>.
       </Empty>
     </Page>
   );
 }
 
-const under = (title: string) => (instead: ComponentChildren) => <Page title={title}>{instead}</Page>;
-const ArrivalPage = later("arrivals", async () => (await import("./pages/arrival")).ArrivalPage, under("Arrival"));
-const SenderPage = later("a sender", async () => (await import("./pages/arrival")).SenderPage, under("Arrival"));
-const SamplingPage = later("sampling", async () => (await import("./pages/sampling")).SamplingPage, under("Sampling"));
+const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
+const IngestionPage = lazy(
+  "ingestion",
+  async () => (await import("./pages/ingestion")).IngestionPage,
+  pageFallback("Ingestion"),
+);
+const SenderPage = lazy(
+  "sender",
+  async () => (await import("./pages/ingestion")).SenderPage,
+  pageFallback("Ingestion"),
+);
+const SamplingPage = lazy(
+  "sampling",
+  async () => (await import("./pages/sampling")).SamplingPage,
+  pageFallback("Sampling"),
+);
 
-/** The main region. After a step to another page the focus is at its start, as it would be after loading a document. */
-function Focused({ at, children }: { at: string; children: ComponentChildren }) {
+/** The main region. Resets focus and scroll position after navigation, as a page load would. */
+function MainRegion({ path, children }: { path: string; children: ComponentChildren }) {
   const main = useRef<HTMLElement>(null);
   const first = useRef(true);
   useEffect(() => {
     if (!first.current) main.current?.focus({ preventScroll: true });
     first.current = false;
     main.current?.scrollTo(0, 0);
-  }, [at]);
+  }, [path]);
   return (
     <main id="main" class="main" tabIndex={-1} ref={main}>
       {children}
@@ -142,47 +154,48 @@ function Focused({ at, children }: { at: string; children: ComponentChildren }) 
   );
 }
 
-function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
-  const open = useLoad(
-    "rail incidents",
+function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
+  const open = useQuery(
+    "sidebar incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
-    { on: ChangeKind.INCIDENT },
+    { refreshOn: ChangeKind.INCIDENT },
   );
-  const proposed = useLoad(
-    "rail plans",
+  const proposed = useQuery(
+    "sidebar plans",
     (signal) => remediation.listRemediations({ state: RemediationState.PROPOSED, pageSize: 200 }, { signal }),
-    { on: ChangeKind.REMEDIATION },
+    { refreshOn: ChangeKind.REMEDIATION },
   );
   const counts: Record<string, [number, string]> = {
     "/incidents": [open.data?.incidents.length ?? 0, "open"],
-    "/remediations": [proposed.data?.remediations.length ?? 0, "to approve"],
+    "/remediations": [proposed.data?.remediations.length ?? 0, "awaiting approval"],
   };
   const pages = useRef<HTMLElement>(null);
   useEffect(() => {
-    // Narrow screens have no room for all pages: the present one must be among those in sight, also when counts appear.
+    // The navigation scrolls on narrow screens. Keep the current item visible, even when badges
+    // shift it.
     pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
   }, [first, open.data, proposed.data]);
   return (
-    <header class="rail">
+    <header class="sidebar">
       <a class="brand" href="/">
         <Icon name="brand" />
         <span>Triflow</span>
       </a>
       <nav aria-label="Pages" ref={pages}>
-        {entries.map((e) => {
-          const current = e.path === "/" ? first === "" || e.under.includes(first) : e.under.includes(first);
-          const [n, what] = counts[e.path] ?? [0, ""];
+        {navItems.map((e) => {
+          const current = e.path === "/" ? first === "" || e.prefixes.includes(first) : e.prefixes.includes(first);
+          const [n, label] = counts[e.path] ?? [0, ""];
           return (
-            <a key={e.path} href={e.path} class="rail-link" aria-current={current ? "page" : undefined}>
+            <a key={e.path} href={e.path} class="sidebar-link" aria-current={current ? "page" : undefined}>
               <Icon name={e.icon} />
-              <span class="rail-label">{e.label}</span>
+              <span class="sidebar-label">{e.label}</span>
               {n > 0 ? (
-                <span class={`rail-count ${e.path === "/incidents" ? "is-bad" : "is-warn"}`} title={`${n} ${what}`}>
+                <span class={`sidebar-count ${e.path === "/incidents" ? "is-bad" : "is-warn"}`} title={`${n} ${label}`}>
                   {n}
-                  <span class="sr"> {what}</span>
+                  <span class="sr-only"> {label}</span>
                 </span>
               ) : (
-                <span class="rail-key" aria-hidden="true">
+                <span class="sidebar-key" aria-hidden="true">
                   g {e.key}
                 </span>
               )}
@@ -190,9 +203,9 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
           );
         })}
       </nav>
-      <div class="rail-foot">
-        <LiveSign />
-        <Caller />
+      <div class="sidebar-foot">
+        <LiveIndicator />
+        <CurrentUser />
         <ThemeButton />
         <button
           type="button"
@@ -208,12 +221,12 @@ function Rail({ first, onHelp }: { first: string; onHelp: () => void }) {
   );
 }
 
-function LiveSign() {
-  const state = useCell(liveState);
+function LiveIndicator() {
+  const state = useStore(liveState);
   const text = {
-    connecting: ["Connecting", "Opening the stream of changes"],
-    live: ["Live", "Changes come as they happen"],
-    polling: ["Polling", "The stream of changes is closed; reading again every 5 s"],
+    connecting: ["Connecting", "Connecting to live updates"],
+    live: ["Live", "Receiving live updates"],
+    polling: ["Polling", "Live updates are unavailable. Refreshing every 5 s."],
   }[state];
   return (
     <span class={`live is-${state}`} role="status" title={text[1]}>
@@ -224,7 +237,7 @@ function LiveSign() {
 }
 
 function ThemeButton() {
-  useCell(theme);
+  useStore(theme);
   const dark = isDark();
   return (
     <button

@@ -1,8 +1,11 @@
-// The keyboard. Single keys, and "g" followed by a letter, as long as nobody is typing.
+// Keyboard shortcuts: single keys and "g" chords. Disabled while a text input has focus.
 
 import { useEffect, useRef } from "preact/hooks";
 
-/** What a key does, by the name that KeyboardEvent.key gives; "g o" is g, then o. Returning false passes the key on. */
+/**
+ * Handlers by KeyboardEvent.key; "g o" means g, then o. A handler returns false to leave the event
+ * unhandled.
+ */
 export type Bindings = Record<string, (e: KeyboardEvent) => unknown>;
 
 const stack: { current: Bindings }[] = [];
@@ -11,7 +14,7 @@ let pendingSince = 0;
 
 const chordMillis = 1200;
 
-/** Binds keys while the component is shown. The latest bindings come first, so a page overrides the shell. */
+/** Binds keys while the component is mounted. The most recently mounted bindings take precedence. */
 export function useKeys(bindings: Bindings): void {
   const ref = useRef(bindings);
   ref.current = bindings;
@@ -21,11 +24,11 @@ export function useKeys(bindings: Bindings): void {
   }, []);
 }
 
-/** Starts listening. Call once. */
+/** Installs the keydown listener. Call once. */
 export function startKeys(): void {
   document.addEventListener("keydown", (e) => {
     if (e.defaultPrevented || e.metaKey || e.ctrlKey || e.altKey) return;
-    if (typing(e.target)) {
+    if (isTextInput(e.target)) {
       if (e.key === "Escape") (e.target as HTMLElement).blur();
       return;
     }
@@ -33,8 +36,8 @@ export function startKeys(): void {
     if (document.querySelector("dialog[open]")) return;
     const name = chord(e);
     for (let i = stack.length - 1; i >= 0; i--) {
-      const act = stack[i]!.current[name];
-      if (!act || act(e) === false) continue;
+      const handler = stack[i]!.current[name];
+      if (!handler || handler(e) === false) continue;
       e.preventDefault();
       return;
     }
@@ -52,7 +55,7 @@ function chord(e: KeyboardEvent): string {
   return e.key;
 }
 
-function typing(target: EventTarget | null): boolean {
+function isTextInput(target: EventTarget | null): boolean {
   if (!(target instanceof HTMLElement)) return false;
   if (target instanceof HTMLInputElement) return target.type !== "checkbox" && target.type !== "radio";
   return target instanceof HTMLTextAreaElement || target instanceof HTMLSelectElement || target.isContentEditable;
@@ -62,8 +65,8 @@ function typing(target: EventTarget | null): boolean {
 export function moveRow(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLElement>("main [data-row]")];
   if (rows.length === 0) return;
-  const at = rows.indexOf(document.activeElement as HTMLElement);
-  const next = at < 0 ? (step > 0 ? 0 : rows.length - 1) : Math.min(rows.length - 1, Math.max(0, at + step));
+  const index = rows.indexOf(document.activeElement as HTMLElement);
+  const next = index < 0 ? (step > 0 ? 0 : rows.length - 1) : Math.min(rows.length - 1, Math.max(0, index + step));
   rows[next]!.focus();
   rows[next]!.scrollIntoView({ block: "nearest" });
 }

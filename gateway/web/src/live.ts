@@ -1,21 +1,20 @@
-// When to read again. The server's stream of changes says so; while there is none, the page asks every few seconds.
+// Change notifications from the server, with a polling fallback.
 
 import { live as client } from "./api";
-import { cell } from "./cell";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
+import { createStore } from "./store";
 
-/** How changes reach the page. */
 export type LiveState = "connecting" | "live" | "polling";
 
-/** The state of the stream, for the sign in the corner. */
-export const liveState = cell<LiveState>("connecting");
+/** The state of the notification stream, shown in the sidebar. */
+export const liveState = createStore<LiveState>("connecting");
 
 type Listener = (kind: ChangeKind, id: string) => void;
 
 const listeners = new Set<Listener>();
 
 const pollMillis = 5000;
-const longestPauseMillis = 30_000;
+const maxBackoffMillis = 30_000;
 
 /** Calls the listener on every change until the returned function is called. */
 export function onChange(listener: Listener): () => void {
@@ -23,30 +22,30 @@ export function onChange(listener: Listener): () => void {
   return () => listeners.delete(listener);
 }
 
-/** Says that something may have changed, without the server. */
-export function announce(kind: ChangeKind, id: string): void {
+/** Notifies all listeners of a change. */
+export function notifyChange(kind: ChangeKind, id: string): void {
   for (const l of [...listeners]) l(kind, id);
 }
 
-/** Watches for ever. A stream that ends is opened again after 1 s, 2 s, … 30 s; until then changes are polled for. */
+/** Opens the stream. While it is down, polls and reconnects with exponential backoff from 1 s to 30 s. */
 export function startLive(): void {
-  let pause = 1000;
+  let backoff = 1000;
   setInterval(() => {
-    if (liveState.get() === "polling" && !document.hidden) announce(ChangeKind.RESYNC, "");
+    if (liveState.get() === "polling" && !document.hidden) notifyChange(ChangeKind.RESYNC, "");
   }, pollMillis);
   const watch = async () => {
     try {
       for await (const change of client.watch({})) {
         liveState.set("live");
-        pause = 1000;
-        announce(change.kind, change.id);
+        backoff = 1000;
+        notifyChange(change.kind, change.id);
       }
     } catch {
-      // The state says it; what is read next shows the error itself if the server is gone.
+      // Fall back to polling. If the server is down, the next request displays the error.
     }
     liveState.set("polling");
-    setTimeout(watch, pause);
-    pause = Math.min(pause * 2, longestPauseMillis);
+    setTimeout(watch, backoff);
+    backoff = Math.min(backoff * 2, maxBackoffMillis);
   };
   void watch();
 }

@@ -1,17 +1,17 @@
-// The address is the state of the page: a path for the page, a query for what it shows. Whoever has the address sees the same.
+// Client-side routing. The path selects the page and the query holds its state, so URLs can be
+// shared.
 
-import { cell, useCell } from "./cell";
+import { createStore, useStore } from "./store";
 
-/** A parsed address. */
-export interface Address {
-  /** Decoded parts of the path: /traces/ab → ["traces", "ab"]. */
+export interface Route {
+  /** Decoded path segments: /traces/ab → ["traces", "ab"]. */
   parts: string[];
   query: URLSearchParams;
 }
 
-const address = cell(read());
+const route = createStore(parseLocation());
 
-function read(): Address {
+function parseLocation(): Route {
   return {
     parts: location.pathname.split("/").filter(Boolean).map(decode),
     query: new URLSearchParams(location.search),
@@ -22,40 +22,39 @@ function decode(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {
-    return part; // a stray % is not worth an error page
+    return part; // tolerate malformed percent-encoding
   }
 }
 
-/** The present address; draws again when it changes. */
-export function useAddress(): Address {
-  return useCell(address);
+/** Returns the current route and re-renders when it changes. */
+export function useRoute(): Route {
+  return useStore(route);
 }
 
-/** The view that the query asks for, of those that there are; else the first. */
+/** Returns the view named by the "view" query parameter, or the first view. */
 export function useView<T extends { id: string }>(views: readonly T[]): T {
-  const asked = useAddress().query.get("view");
-  return views.find((v) => v.id === asked) ?? views[0]!;
+  const requested = useRoute().query.get("view");
+  return views.find((v) => v.id === requested) ?? views[0]!;
 }
 
-/** Goes to a path with query. */
-export function go(href: string): void {
+export function navigate(href: string): void {
   history.pushState(null, "", href);
-  address.set(read());
+  route.set(parseLocation());
 }
 
 /**
- * Changes parts of the query; an empty value takes the key away. By default it makes a step that Back undoes; "replace"
- * is for what changes while one drags or types.
+ * Updates query parameters; an empty value removes one. Use "replace" for frequent updates that
+ * should not create history entries.
  */
-export function setQuery(changes: Record<string, string | undefined>, how: "push" | "replace" = "push"): void {
+export function setQuery(changes: Record<string, string | undefined>, mode: "push" | "replace" = "push"): void {
   const href = withQuery(changes);
   if (href === location.pathname + location.search) return;
-  if (how === "push") history.pushState(null, "", href);
+  if (mode === "push") history.pushState(null, "", href);
   else history.replaceState(null, "", href);
-  address.set(read());
+  route.set(parseLocation());
 }
 
-/** The present address with parts of the query changed, for a link. */
+/** Returns the current URL with updated query parameters. */
 export function withQuery(changes: Record<string, string | undefined>): string {
   const query = new URLSearchParams(location.search);
   for (const [key, value] of Object.entries(changes)) {
@@ -66,21 +65,21 @@ export function withQuery(changes: Record<string, string | undefined>): string {
   return location.pathname + (text ? `?${text}` : "");
 }
 
-/** An address from a path and a query; empty values are left out. */
+/** Builds a URL from a path and query parameters, omitting empty values. */
 export function href(path: string, query: Record<string, string | undefined> = {}): string {
   const text = new URLSearchParams(Object.entries(query).filter((kv): kv is [string, string] => !!kv[1])).toString();
   return path + (text ? `?${text}` : "");
 }
 
-/** Starts listening to the history and to clicks on the page's own links. Call once. */
+/** Intercepts history navigation and clicks on same-origin links. Call once. */
 export function startRouter(): void {
-  addEventListener("popstate", () => address.set(read()));
+  addEventListener("popstate", () => route.set(parseLocation()));
   document.addEventListener("click", (e) => {
     if (e.defaultPrevented || e.button !== 0 || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey) return;
     const link = (e.target as Element | null)?.closest?.("a");
     if (!link || link.origin !== location.origin || link.target || link.hasAttribute("download")) return;
     if (link.hash && link.pathname === location.pathname) return; // the skip link
     e.preventDefault();
-    go(link.pathname + link.search);
+    navigate(link.pathname + link.search);
   });
 }

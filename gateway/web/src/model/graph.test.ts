@@ -3,8 +3,8 @@ import { layout } from "./graph";
 
 const spacing = { nodeWidth: 100, nodeHeight: 40, layerGap: 50, nodeGap: 10 };
 
-test("callers stand left of what they call", () => {
-  const drawing = layout(
+test("places callers to the left of callees", () => {
+  const graph = layout(
     ["db", "cart", "web"],
     [
       { client: "web", server: "cart" },
@@ -12,12 +12,12 @@ test("callers stand left of what they call", () => {
     ],
     spacing,
   );
-  const x = (n: string) => drawing.nodes.get(n)!.x;
+  const x = (n: string) => graph.nodes.get(n)!.x;
   expect(x("web")).toBeLessThan(x("cart"));
   expect(x("cart")).toBeLessThan(x("db"));
 });
 
-test("a cycle, a call to itself and an unknown node do not stop the drawing", () => {
+test("tolerates cycles, self-loops and unknown nodes", () => {
   const links = [
     { client: "a", server: "b" },
     { client: "b", server: "a" },
@@ -27,45 +27,46 @@ test("a cycle, a call to itself and an unknown node do not stop the drawing", ()
   expect([...layout(["a", "b"], links, spacing).nodes.keys()].sort()).toEqual(["a", "b"]);
 });
 
-test("no two nodes overlap, and the same graph gets the same drawing", () => {
+test("is deterministic and avoids overlap", () => {
   const names = Array.from({ length: 12 }, (_, i) => `s${i}`);
   const links = names.flatMap((n, i) =>
     [2 * i + 1, 2 * i + 2].filter((k) => k < 12).map((k) => ({ client: n, server: `s${k}` })),
   );
-  const drawing = layout(names, links, spacing);
-  const nodes = [...drawing.nodes.values()];
+  const graph = layout(names, links, spacing);
+  const nodes = [...graph.nodes.values()];
   for (const a of nodes)
     for (const b of nodes)
       if (a !== b && a.layer === b.layer) expect(Math.abs(a.y - b.y)).toBeGreaterThanOrEqual(spacing.nodeHeight);
-  expect(layout([...names].reverse(), links, spacing)).toEqual(drawing);
+  expect(layout([...names].reverse(), links.toReversed(), spacing)).toEqual(graph);
 });
 
-test("a link over a layer goes round the nodes in it", () => {
+test("routes long edges around intermediate nodes", () => {
   const links = [
     { client: "a", server: "b" },
     { client: "b", server: "c" },
     { client: "a", server: "c" },
   ];
-  const drawing = layout(["a", "b", "c"], links, spacing);
-  expect(drawing.bends.map((b) => b.length)).toEqual([0, 0, 1]);
-  expect([...drawing.nodes.keys()].sort()).toEqual(["a", "b", "c"]);
-  const [bend, passed] = [drawing.bends[2]![0]!, drawing.nodes.get("b")!];
+  const graph = layout(["a", "b", "c"], links, spacing);
+  expect(graph.bends.map((b) => b.length)).toEqual([0, 0, 1]);
+  expect([...graph.nodes.keys()].sort()).toEqual(["a", "b", "c"]);
+  const [bend, passed] = [graph.bends[2]![0]!, graph.nodes.get("b")!];
   expect(bend.x).toBe(passed.x);
   expect(Math.abs(bend.y - passed.y)).toBeGreaterThan(spacing.nodeHeight / 2);
 });
 
-test("links to one node run together where they pass over a layer", () => {
-  const links = ["b", "c", "x"].flatMap((via) =>
-    ["a1", "a2"].map((client) => ({ client, server: via })).concat({ client: via, server: "end" }),
-  );
-  const long = ["a1", "a2"].map((client) => ({ client, server: "end" }));
-  const { bends } = layout(["a1", "a2", "b", "c", "x", "end"], [...links, ...long], spacing);
-  expect(bends.at(-1)!.length).toBe(1);
-  expect(bends.at(-1)).toEqual(bends.at(-2));
+test("keeps long edges within the bounds", () => {
+  const names = [..."abcdef"];
+  const links = names.flatMap((client, i) => names.slice(i + 1).map((server) => ({ client, server })));
+  const { bends, height } = layout(names, links, spacing);
+  expect(bends.flat().filter(({ y }) => y < 0 || y > height)).toEqual([]);
 });
 
-test("nodes that are told to stand first or last do, and all others stand between them", () => {
-  const ends = new Map([
+test("lays out an empty graph", () => {
+  expect(layout([], [], spacing)).toEqual({ width: 0, height: 0, nodes: new Map(), bends: [] });
+});
+
+test("places pinned nodes in the first and last layers", () => {
+  const pins = new Map([
     ["in", "first"],
     ["out", "last"],
     ["lost", "last"],
@@ -75,9 +76,9 @@ test("nodes that are told to stand first or last do, and all others stand betwee
     { client: "one", server: "two" },
     { client: "two", server: "out" },
     { client: "one", server: "lost" },
-    { client: "out", server: "in" }, // runs back
+    { client: "out", server: "in" }, // back edge
   ];
-  const drawing = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, ends);
-  const layers = Object.fromEntries([...drawing.nodes].map(([n, p]) => [n, p.layer]));
+  const graph = layout(["in", "one", "two", "idle", "out", "lost"], links, spacing, pins);
+  const layers = Object.fromEntries([...graph.nodes].map(([n, p]) => [n, p.layer]));
   expect(layers).toEqual({ in: 0, one: 1, idle: 1, two: 2, out: 3, lost: 3 });
 });

@@ -1,13 +1,14 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
+import { parse } from "yaml";
 import { PolicySchema, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
-import { choiceWords, kindsOf, policyText, shareOf, shareWords } from "./policy";
+import { adaptiveRates, describePolicy, describeRate, policyYaml, thresholdProbability } from "./policy";
 import { duration } from "./time";
 
 type Rule = MessageInitShape<typeof PolicySchema>["rule"];
 
 test.each<[string, Rule]>([
-  ["every trace", { case: "always", value: {} }],
+  ["all traces", { case: "always", value: {} }],
   ["traces with status error or unset", { case: "status", value: { codes: [3, 1] } }],
   ["traces whose root span takes at least 2 s", { case: "latency", value: { min: duration(2000) } }],
   [
@@ -24,13 +25,13 @@ test.each<[string, Rule]>([
     "traces with id = a or b or c or d or 2 more",
     { case: "attribute", value: { key: "id", values: ["a", "b", "c", "d", "e", "f"] } },
   ],
-  ["traces of at least 9 spans", { case: "spanCount", value: { min: 9 } }],
-  ["traces with a server span of cart", { case: "span", value: { service: "cart", kind: 2 } }],
+  ["traces with at least 9 spans", { case: "spanCount", value: { min: 9 } }],
+  ["traces with a server span in cart", { case: "span", value: { service: "cart", kind: 2 } }],
   ["traces with trace flags 01", { case: "traceFlags", value: { flags: 1 } }],
   ["traces with release = canary in tracestate", { case: "traceState", value: { key: "release", values: ["canary"] } }],
-  ["traces for which trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
+  ["traces matching trace.has_root", { case: "expression", value: { cel: "trace.has_root" } }],
   [
-    "traces whose root came and (neither of 1 to 3 spans), all in one span",
+    "traces with a root span and (not with 1 to 3 spans), in the same span",
     {
       case: "allOf",
       value: {
@@ -47,9 +48,9 @@ test.each<[string, Rule]>([
       },
     },
   ],
-  ["traces of a kind that this page does not know", { case: undefined }],
-])("a rule is said in words: %s", (words, rule) => {
-  expect(choiceWords(create(PolicySchema, { rule }))).toBe(words);
+  ["traces matching an unknown rule type", { case: undefined }],
+])("describes a rule: %s", (description, rule) => {
+  expect(describePolicy(create(PolicySchema, { rule }))).toBe(description);
 });
 
 const set = create(PolicySetSchema, {
@@ -74,23 +75,27 @@ const set = create(PolicySetSchema, {
   etag: "x",
 });
 
-test("a policy says how much it keeps, and what limits it", () => {
-  expect(set.policies.map((p) => shareWords(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "nothing"]);
-  expect(choiceWords(set.policies[0]!)).toBe(
-    "traces with status error, with a span of cart, if no policy above chooses it",
+test("describes a policy's sampling rate and scope", () => {
+  expect(set.policies.map((p) => describeRate(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "none"]);
+  expect(describePolicy(set.policies[0]!)).toBe(
+    "traces with status error, involving cart, if no earlier policy matches",
   );
 });
 
-test("thresholds are told as shares, the lowest first", () => {
-  expect(kindsOf(set)).toEqual([
-    { policy: "rest", key: ["db"], share: 0.25 },
-    { policy: "rest", key: ["cart", "GET /"], share: 0.75 },
+test("converts thresholds to probabilities in ascending order", () => {
+  expect(adaptiveRates(set)).toEqual([
+    { policy: "rest", key: ["db"], probability: 0.25 },
+    { policy: "rest", key: ["cart", "GET /"], probability: 0.75 },
   ]);
-  expect([shareOf("0"), shareOf("ff"), shareOf("")]).toEqual([1, 1 / 256, Number.NaN]);
+  expect([thresholdProbability("0"), thresholdProbability("ff"), thresholdProbability("")]).toEqual([
+    1,
+    1 / 256,
+    Number.NaN,
+  ]);
 });
 
-test("the text to edit has what a person sets, and nothing else", () => {
-  expect(policyText(set)).toBe(`policies:
+test("YAML omits output-only fields", () => {
+  expect(policyYaml(set)).toBe(`policies:
   - name: errors
     status: {codes: [error]}
     service: cart
@@ -110,14 +115,14 @@ budgets:
 `);
 });
 
-test("enums have their short names in the text, and values stay as they are", () => {
+test("YAML shortens enum names but not attribute values", () => {
   const attribute = { key: "code", values: ["SCOPE_SPAN"], source: 4 };
   const conditions = [
     { rule: { case: "latency" as const, value: { min: duration(2000), measure: 3 } } },
     { rule: { case: "attribute" as const, value: attribute } },
   ];
   const policies = [{ name: "a", rule: { case: "allOf" as const, value: { scope: 2, conditions } } }];
-  expect(policyText(create(PolicySetSchema, { policies }))).toBe(`policies:
+  expect(policyYaml(create(PolicySetSchema, { policies }))).toBe(`policies:
   - name: a
     all_of:
       conditions:
@@ -125,4 +130,24 @@ test("enums have their short names in the text, and values stay as they are", ()
         - attribute: {key: code, values: [SCOPE_SPAN], source: event}
       scope: span
 `);
+});
+
+const yamlWithValues = (values: string[]) =>
+  policyYaml(create(PolicySetSchema, { policies: [{ rule: { case: "attribute", value: { values } } }] }));
+
+test.each(["", "true", "No", "12", "1.5", "a: b", "a #b", "- a", "2026-01-01", "~", "*x", "\u0085", 'a "b"\n'])(
+  "YAML preserves the string %j",
+  (value) => {
+    for (const version of ["1.1", "1.2"] as const)
+      expect(parse(yamlWithValues([value]), { version }).policies[0].attribute.values).toEqual([value]);
+  },
+);
+
+test("YAML escapes Unicode line breaks", () => {
+  expect(yamlWithValues(["\u0085", "a\u2028b"])).toContain('["\\u0085", "a\\u2028b"]');
+});
+
+test("YAML puts each item of a long list on its own line", () => {
+  const values = Array.from({ length: 30 }, (_, i) => `value-${i}`);
+  expect(yamlWithValues(values).match(/^ +- value-/gm)).toHaveLength(30);
 });

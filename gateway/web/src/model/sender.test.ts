@@ -4,18 +4,18 @@ import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { RefusedCountSchema, SenderSchema } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import {
   batchesText,
-  refusedItems,
-  refusedText,
+  parseSenderKey,
+  parseSignal,
+  rejectedItems,
+  rejectionSummary,
   type SenderKey,
   senderId,
-  senderOf,
   senderQuery,
-  signalOf,
-  steadyOrder,
+  sortSenders,
 } from "./sender";
 import { timestamp } from "./time";
 
-const odd: SenderKey = {
+const specialChars: SenderKey = {
   signal: Signal.LOGS,
   tenant: "a & b",
   service: "käse/%2F?x=1",
@@ -24,24 +24,32 @@ const odd: SenderKey = {
   credential: "",
 };
 
-test("a sender comes back from its address as it was", () => {
-  const written = new URLSearchParams(senderQuery(odd)).toString();
-  expect(senderOf(new URLSearchParams(written))).toEqual(odd);
-  expect(senderOf(new URLSearchParams("signal=logs&service=a")).credential).toBe("");
+test("a sender key round-trips through query parameters", () => {
+  const written = new URLSearchParams(senderQuery(specialChars)).toString();
+  expect(parseSenderKey(new URLSearchParams(written))).toEqual(specialChars);
+  expect(parseSenderKey(new URLSearchParams("signal=logs&service=a")).credential).toBe("");
 });
 
-test("senders that differ in any part differ", () => {
-  const ids = [odd, { ...odd, tenant: "a" }, { ...odd, credential: "1" }, { ...odd, signal: Signal.TRACES }].map(
-    senderId,
-  );
+test("distinct senders have distinct IDs", () => {
+  const ids = [
+    specialChars,
+    { ...specialChars, tenant: "a" },
+    { ...specialChars, credential: "1" },
+    { ...specialChars, signal: Signal.TRACES },
+  ].map(senderId);
   expect(new Set(ids).size).toBe(4);
 });
 
-test("what is no signal selects none", () => {
-  expect([signalOf("metrics"), signalOf(""), signalOf(null), signalOf("events")]).toEqual([Signal.METRICS, 0, 0, 0]);
+test("parses unknown signals as unspecified", () => {
+  expect([parseSignal("metrics"), parseSignal(""), parseSignal(null), parseSignal("events")]).toEqual([
+    Signal.METRICS,
+    0,
+    0,
+    0,
+  ]);
 });
 
-test("who sends now keeps his place, and who was silent comes later", () => {
+test("sorts active senders by name, ahead of idle senders", () => {
   const sent = [
     ["a", 10],
     ["cart", 99],
@@ -50,18 +58,18 @@ test("who sends now keeps his place, and who was silent comes later", () => {
     ["cart", 98],
   ] as const;
   const rows = sent.map(([service, at]) => create(SenderSchema, { service, lastTime: timestamp(at * 1000) }));
-  expect(steadyOrder(rows).map((s) => s.service)).toEqual(["bank", "cart", "cart", "stock", "a"]);
-  expect(steadyOrder([])).toEqual([]);
+  expect(sortSenders(rows).map((s) => s.service)).toEqual(["bank", "cart", "cart", "stock", "a"]);
+  expect(sortSenders([])).toEqual([]);
 });
 
-test("what was refused is told by reason, most first", () => {
-  const refused = [
+test("lists rejection reasons by descending count", () => {
+  const rejected = [
     ["rate", 3n],
     ["trace_id", 12n],
   ] as const;
-  const counts = refused.map(([reason, items]) => create(RefusedCountSchema, { reason, items }));
-  expect(refusedText(counts)).toBe("12 trace_id, 3 rate");
-  expect(refusedItems(counts)).toBe(15n);
-  expect(refusedText([])).toBe("none");
+  const counts = rejected.map(([reason, items]) => create(RefusedCountSchema, { reason, items }));
+  expect(rejectionSummary(counts)).toBe("12 trace_id, 3 rate");
+  expect(rejectedItems(counts)).toBe(15n);
+  expect(rejectionSummary([])).toBe("none");
   expect([0n, 1n, 2n].map(batchesText)).toEqual(["0 batches", "1 batch", "2 batches"]);
 });

@@ -1,7 +1,6 @@
-// A trace as columns in pre-order: the parent of a span comes before it, and its subtree is the run of rows after it.
-//
-// What hangs under what is told by the service, in the notes, so that the page shows the same tree as everybody else: every
-// span has one row, whatever came. An orphan, and the span at which a cycle is cut, stands at the top level.
+// A columnar trace in pre-order: each span is directly followed by its descendants. Parent links
+// come from the server, so the UI shows the same tree as other API clients. Orphans and spans at
+// which a cycle was broken become roots.
 
 import type { InstrumentationScope } from "../gen/opentelemetry/proto/common/v1/common_pb";
 import type { Resource } from "../gen/opentelemetry/proto/resource/v1/resource_pb";
@@ -13,112 +12,111 @@ import { attribute } from "./attributes";
 import { hex } from "./hex";
 import { durationMillis, nanos } from "./time";
 
-/** A span as it came, with what it came under and what the service says of it. */
-export interface Source {
+/** An OTLP span with its scope, resource and server annotations. */
+export interface SpanData {
   span: Span;
   scope: InstrumentationScope | undefined;
   resource: Resource | undefined;
   note: SpanNote | undefined;
-  /** Nanoseconds by which the clock of its host is ahead of the trace's, 0 where that is not known. */
-  ahead: bigint;
-  /** The same where times are shown on one clock; else 0. */
+  /** Nanoseconds by which the host's clock is ahead of the reference clock, or 0 if unknown. */
+  clockOffset: bigint;
+  /** The correction applied for display: clockOffset when adjusting for skew, otherwise 0. */
   shift: bigint;
 }
 
-/** Columns over the spans of a trace; row i of one belongs to row i of the others. */
+/** The spans of a trace as parallel arrays, indexed by row. */
 export interface Trace {
   size: number;
-  /** Earliest time of a span, nanoseconds since the epoch; and the same in milliseconds, for showing it. */
+  /** The earliest span timestamp, in epoch nanoseconds (baseNano) and milliseconds (base). */
   baseNano: bigint;
   base: number;
   /** Latest end minus earliest start, milliseconds. */
   length: number;
-  /** Milliseconds after base; 0 for a span without any time. */
+  /** Milliseconds after base, or 0 for a span without timestamps. */
   start: Float64Array;
-  /** Milliseconds; 0 when the span's times do not give one. */
+  /** Milliseconds, or 0 if the timestamps are missing or invalid. */
   duration: Float64Array;
-  /** Row of the parent; −1 at the top level. */
+  /** Row of the parent, or -1 for a root. */
   parent: Int32Array;
   depth: Int32Array;
-  /** Rows of the subtree, itself included. */
+  /** Subtree size, including the span itself. */
   subtree: Int32Array;
   /** Index into services. */
   service: Int32Array;
   /** 1 for error status. */
   error: Uint8Array;
   ids: string[];
-  sources: Source[];
+  sources: SpanData[];
   /** Names in order of first appearance by row. */
   services: string[];
-  /** What names a row in an address: its span's id, with the row besides where an earlier one has the id too. */
+  /** Row identifiers for URLs: the span ID, with a row suffix for duplicate IDs. */
   keys: string[];
-  /** Row by key. */
-  rowOf: Map<string, number>;
+  rowByKey: Map<string, number>;
 }
 
-/** The clocks of a trace's hosts: they agree; they differ, and times are shown as they were sent; or on one clock. */
-export type Clocks = "agree" | "as sent" | "aligned";
+/** Clock skew handling: no skew detected, skew left uncorrected, or skew corrected. */
+export type SkewMode = "none" | "raw" | "adjusted";
 
-/** Tells whether the clocks of a trace's hosts differ for certain. */
-export function clocksDiffer(clocks: readonly ClockOffset[]): boolean {
+/** Reports whether any host's clock offset is known to be non-zero. */
+export function hasClockSkew(clocks: readonly ClockOffset[]): boolean {
   return clocks.some((c) => durationMillis(c.lower) > 0 || durationMillis(c.upper) < 0);
 }
 
-/** Builds the columns. notes are of the spans in their order, and lead every span to the top level. */
+/** Builds a trace. notes must be in span order and their parent links must be acyclic. */
 export function buildTrace(
   resourceSpans: readonly ResourceSpans[],
   notes: readonly SpanNote[],
-  clocks: Clocks = "agree",
+  clocks: SkewMode = "none",
 ): Trace {
   const sources = flatten(resourceSpans, notes, clocks);
   const parents = Int32Array.from(sources, (s) => s.note?.parent ?? -1);
   return columns(sources, parents, preorder(sources, parents));
 }
 
-function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNote[], clocks: Clocks): Source[] {
-  const out: Source[] = [];
+function flatten(resourceSpans: readonly ResourceSpans[], notes: readonly SpanNote[], clocks: SkewMode): SpanData[] {
+  const out: SpanData[] = [];
   for (const rs of resourceSpans)
     for (const ss of rs.scopeSpans)
       for (const span of ss.spans) {
         const note = notes[out.length];
-        const start = clocks !== "agree" && note?.correctedStartTime;
-        const ahead = start ? span.startTimeUnixNano - nanos(start) : 0n;
+        const start = clocks !== "none" && note?.correctedStartTime;
+        const clockOffset = start ? span.startTimeUnixNano - nanos(start) : 0n;
         out.push({
           span,
           scope: ss.scope,
           resource: rs.resource,
           note,
-          ahead,
-          shift: clocks === "aligned" ? ahead : 0n,
+          clockOffset,
+          shift: clocks === "adjusted" ? clockOffset : 0n,
         });
       }
   return out;
 }
 
-/** The start of a span, or else its end; 0 for one without any time. */
-function startOf({ span, shift }: Source): bigint {
+/** Returns the start time, falling back to the end time, or 0 if both are unset. */
+function startOf({ span, shift }: SpanData): bigint {
   const sent = span.startTimeUnixNano || span.endTimeUnixNano;
   return sent && sent - shift;
 }
 
-/** The end of a span; 0 without one. */
-function endOf({ span, shift }: Source): bigint {
+/** Returns the end time, or 0 if it is unset. */
+function endOf({ span, shift }: SpanData): bigint {
   return span.endTimeUnixNano && span.endTimeUnixNano - shift;
 }
 
-function preorder(sources: Source[], parents: Int32Array): number[] {
+function preorder(sources: SpanData[], parents: Int32Array): number[] {
   const children: number[][] = sources.map(() => []);
-  const tops: number[] = [];
+  const roots: number[] = [];
   parents.forEach((p, i) => {
-    (children[p] ?? tops).push(i);
+    (children[p] ?? roots).push(i);
   });
-  const timeless = 1n << 64n;
+  const sortLast = 1n << 64n;
   const byStart = (a: number, b: number) =>
-    compare(startOf(sources[a]!) || timeless, startOf(sources[b]!) || timeless) || a - b;
-  for (const c of [tops, ...children]) if (c.length > 1) c.sort(byStart);
+    compare(startOf(sources[a]!) || sortLast, startOf(sources[b]!) || sortLast) || a - b;
+  for (const c of [roots, ...children]) if (c.length > 1) c.sort(byStart);
 
   const order: number[] = [];
-  for (const stack = tops.reverse(); stack.length > 0; ) {
+  for (const stack = roots.reverse(); stack.length > 0; ) {
     const i = stack.pop()!;
     order.push(i);
     const c = children[i]!;
@@ -127,7 +125,7 @@ function preorder(sources: Source[], parents: Int32Array): number[] {
   return order;
 }
 
-function columns(sources: Source[], parents: Int32Array, order: number[]): Trace {
+function columns(sources: SpanData[], parents: Int32Array, order: number[]): Trace {
   const size = order.length;
   let [first, last] = [0n, 0n];
   for (const s of sources) {
@@ -157,7 +155,7 @@ function columns(sources: Source[], parents: Int32Array, order: number[]): Trace
     sources: order.map((i) => sources[i]!),
     services: [],
     keys: [],
-    rowOf: new Map(),
+    rowByKey: new Map(),
   };
   order.forEach((i, row) => {
     const { span, resource } = sources[i]!;
@@ -178,8 +176,8 @@ function columns(sources: Source[], parents: Int32Array, order: number[]): Trace
       resourceService.set(resource, service);
     }
     t.service[row] = service;
-    t.keys.push(t.rowOf.has(t.ids[row]!) ? `${t.ids[row]}.${row}` : t.ids[row]!);
-    t.rowOf.set(t.keys[row]!, row);
+    t.keys.push(t.rowByKey.has(t.ids[row]!) ? `${t.ids[row]}.${row}` : t.ids[row]!);
+    t.rowByKey.set(t.keys[row]!, row);
   });
   for (let row = size - 1; row >= 0; row--) if (t.parent[row]! >= 0) t.subtree[t.parent[row]!]! += t.subtree[row]!;
   t.services = [...services.keys()];
@@ -190,8 +188,7 @@ function compare(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** A span's kind in a word. */
-export function kindWord(kind: Span_SpanKind): string {
+export function spanKindLabel(kind: Span_SpanKind): string {
   switch (kind) {
     case Span_SpanKind.SERVER:
       return "server";

@@ -1,27 +1,28 @@
 import { assembly, diagnosis } from "../api";
+import { lazy } from "../components/lazy";
+import { Page, Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { useLoad } from "../load";
+import { healthLabels } from "../model/labels";
 import { duration } from "../model/time";
-import { healthWords } from "../model/words";
-import { ServiceGraph } from "../parts/graph";
-import { Page, Section } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { useWindow, WindowChoice } from "./window";
+import { useQuery } from "../query";
+import { useWindow, WindowPicker } from "./filters";
 
-/** Who calls whom, over the chosen window. */
+const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
+
 export function MapPage() {
   return (
-    <Page title="Service map" actions={<WindowChoice />}>
+    <Page title="Service map" actions={<WindowPicker />}>
       <GraphSection />
     </Page>
   );
 }
 
-/** The service graph with the state of every service. */
+/** The service dependency graph, colored by health. */
 export function GraphSection() {
   const windowMillis = useWindow();
-  const loaded = useLoad(
+  const result = useQuery(
     `graph ${windowMillis}`,
     async (signal) => {
       const [graph, states] = await Promise.all([
@@ -30,23 +31,23 @@ export function GraphSection() {
       ]);
       return { graph, states: new Map(states.states.map((s) => [s.service, s.state])) };
     },
-    { on: ChangeKind.INCIDENT, every: 10_000 },
+    { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
   );
   return (
-    <Section title="Service graph" note="callers left of what they call; dashed lines are not waited for">
-      <Show of={loaded}>
+    <Section title="Service graph" note="Calls flow left to right; dashed lines are asynchronous">
+      <QueryView query={result}>
         {({ graph, states }) =>
           graph.services.length === 0 ? (
-            <Empty title="No calls in this window" />
+            <Empty title="No calls in this time range" />
           ) : (
             <ServiceGraph
               services={graph.services}
               edges={graph.edges}
-              state={(name) => healthWords[states.get(name) ?? HealthState.UNSPECIFIED]}
+              state={(name) => healthLabels[states.get(name) ?? HealthState.UNSPECIFIED]}
             />
           )
         }
-      </Show>
+      </QueryView>
     </Section>
   );
 }

@@ -1,37 +1,37 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { RelativeTime, Section } from "../components/page";
+import { Empty } from "../components/states";
+import { Confidence } from "../components/status";
+import { Table } from "../components/table";
 import type { Document } from "../gen/triflow/sampling/v1/document_pb";
 import type { Policy, PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
-import { formatCount, formatShare } from "../model/number";
-import { choiceWords, type Kind, kindsOf, shareWords } from "../model/policy";
+import { formatCount, formatPercent } from "../model/number";
+import { type AdaptiveRate, adaptiveRates, describePolicy, describeRate } from "../model/policy";
 import { millis } from "../model/time";
-import { Ago, Section } from "../parts/page";
-import { Empty } from "../parts/states";
-import { Confidence } from "../parts/status";
-import { Table } from "../parts/table";
 
-const fewKinds = 8;
+const collapsedRows = 8;
 
-/** The policies by which traces are judged now, and what their budgets come to. */
-export function PoliciesInForce({
+/** The active sampling policies and their adaptive rates. */
+export function ActivePolicies({
   set,
   version,
   onEdit,
 }: {
   set: PolicySet;
-  /** Who wrote it; not known yet without. */
+  /** The current document version; undefined while loading. */
   version: Document | undefined;
   onEdit: (() => void) | undefined;
 }) {
   return (
     <>
       <Section
-        title="Policies in force"
+        title="Active policies"
         flush
         note={
           <>
-            epoch {formatCount(set.epoch)}, changed <Ago ms={millis(set.updateTime)} />
-            {version?.author && ` by ${version.author}`}; of those that choose a trace, the one that keeps most decides
+            Epoch {formatCount(set.epoch)}, updated <RelativeTime ms={millis(set.updateTime)} />
+            {version?.author && ` by ${version.author}`}. If several policies match, the highest sampling rate applies.
           </>
         }
         actions={
@@ -44,14 +44,13 @@ export function PoliciesInForce({
       >
         <PolicyTable set={set} />
       </Section>
-      <Kinds of={kindsOf(set)} />
+      <AdaptiveRates rates={adaptiveRates(set)} />
     </>
   );
 }
 
-/** A line for each policy of a set. */
 export function PolicyTable({ set }: { set: PolicySet }) {
-  if (set.policies.length === 0) return <Empty title="No policy">Every trace is dropped.</Empty>;
+  if (set.policies.length === 0) return <Empty title="No policies">All traces are dropped.</Empty>;
   return (
     <Table
       label="Policies"
@@ -59,56 +58,56 @@ export function PolicyTable({ set }: { set: PolicySet }) {
       id={(p) => p.name}
       columns={[
         { title: "Policy", width: "20%", cell: (p) => <code class="row-name">{p.name}</code> },
-        { title: "Chooses", cell: (p) => <span class="name">{choiceWords(p)}</span> },
-        { title: "Keeps", width: "220px", cell: (p) => <Keeps of={p} set={set} /> },
+        { title: "Matches", cell: (p) => <span class="name">{describePolicy(p)}</span> },
+        { title: "Keeps", width: "220px", cell: (p) => <PolicyRate policy={p} set={set} /> },
         {
-          title: "Until",
+          title: "Expires",
           width: "110px",
-          wide: true,
-          cell: (p) => (p.expireTime ? <Ago ms={millis(p.expireTime)} /> : <span class="dim">for ever</span>),
+          hideSmall: true,
+          cell: (p) => (p.expireTime ? <RelativeTime ms={millis(p.expireTime)} /> : <span class="muted">never</span>),
         },
       ]}
     />
   );
 }
 
-function Keeps({ of: p, set }: { of: Policy; set: PolicySet }) {
-  const shares = kindsOf(set).filter((k) => k.policy === p.name);
-  const [least, most] = [shares[0], shares.at(-1)].map((k) => k && formatShare(k.share));
-  let second: ComponentChildren;
-  if (p.share.case === "drop" && p.share.value) second = "whatever others say";
+function PolicyRate({ policy: p, set }: { policy: Policy; set: PolicySet }) {
+  const rates = adaptiveRates(set).filter((k) => k.policy === p.name);
+  const [min, max] = [rates[0], rates.at(-1)].map((k) => k && formatPercent(k.probability));
+  let detail: ComponentChildren;
+  if (p.share.case === "drop" && p.share.value) detail = "overrides other policies";
   if (p.share.case === "budget") {
-    const now = least && `, now ${least === most ? least : `${least} – ${most}`}`;
-    second = `${p.share.value}${now ?? ""}`;
+    const now = min && `, currently ${min === max ? min : `${min} – ${max}`}`;
+    detail = `${p.share.value}${now ?? ""}`;
   }
   return (
     <>
-      {shareWords(p, set.budgets)}
-      {second && <span class="second">{second}</span>}
+      {describeRate(p, set.budgets)}
+      {detail && <span class="secondary">{detail}</span>}
     </>
   );
 }
 
-/** What is kept now of each kind of traces that shares a budget. */
-function Kinds({ of: kinds }: { of: Kind[] }) {
+/** The current sampling rate for each budget key. */
+function AdaptiveRates({ rates }: { rates: AdaptiveRate[] }) {
   const [all, setAll] = useState(false);
-  if (kinds.length === 0) return null;
+  if (rates.length === 0) return null;
   return (
-    <Section title="What budgets allow now" flush note="by kind of traces, those that lose most first">
+    <Section title="Adaptive sampling rates" flush note="By key, lowest first">
       <Table
-        label="Kinds"
-        rows={all ? kinds : kinds.slice(0, fewKinds)}
+        label="Adaptive sampling rates"
+        rows={all ? rates : rates.slice(0, collapsedRows)}
         id={(k) => `${k.policy} ${k.key.join("\u001f")}`}
         columns={[
-          { title: "Kind", cell: (k) => <span class="name">{k.key.join(" · ") || "all that it chooses"}</span> },
+          { title: "Key", cell: (k) => <span class="name">{k.key.join(" · ") || "all matching traces"}</span> },
           { title: "Policy", width: "20%", cell: (k) => <code class="row-name">{k.policy}</code> },
-          { title: "Kept now", width: "220px", cell: (k) => <Confidence value={k.share} /> },
+          { title: "Sampling rate", width: "220px", cell: (k) => <Confidence value={k.probability} /> },
         ]}
       />
-      {!all && kinds.length > fewKinds && (
+      {!all && rates.length > collapsedRows && (
         <div class="more">
           <button type="button" class="button" onClick={() => setAll(true)}>
-            Show all {kinds.length}
+            Show all {rates.length}
           </button>
         </div>
       )}

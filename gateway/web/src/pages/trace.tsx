@@ -1,77 +1,77 @@
 import { useMemo, useState } from "preact/hooks";
 import { assembly, logs } from "../api";
+import { openWithToken } from "../auth";
+import { lazy } from "../components/lazy";
+import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
+import { TraceStateStats } from "../components/traces";
+import { Waterfall } from "../components/waterfall";
 import {
   CriticalPathStatus,
   type GetCriticalPathResponse,
   type GetTraceResponse,
 } from "../gen/triflow/assembly/v1/assembly_pb";
-import { useLoad } from "../load";
-import { formatShare } from "../model/number";
-import { durationMillis, formatDuration, formatMoment, millis } from "../model/time";
+import { findingLabels } from "../model/labels";
+import { formatPercent } from "../model/number";
+import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
 import { criticalRows } from "../model/timeline";
-import { buildTrace, clocksDiffer } from "../model/trace";
-import { findingWords } from "../model/words";
-import { later } from "../parts/later";
-import { Copy, Figure, Page, Section, Tabs } from "../parts/page";
-import { Empty, Show } from "../parts/states";
-import { Table } from "../parts/table";
-import { Standing } from "../parts/traces";
-import { Waterfall } from "../parts/waterfall";
-import { setQuery, useAddress, useView, withQuery } from "../router";
-import { follow } from "../token";
-import { ControlFlow } from "./control";
+import { buildTrace, hasClockSkew } from "../model/trace";
+import { useQuery } from "../query";
+import { setQuery, useRoute, useView, withQuery } from "../router";
+import { ControlFlow } from "./control-flow";
 import { LogTable } from "./logs";
 import { SpanDetail } from "./span";
 
-const FlamePart = later("flame graph", async () => (await import("./analysis")).FlamePart);
-const OrderPart = later("order of execution", async () => (await import("./analysis")).OrderPart);
-const TwoPart = later("comparison of two", async () => (await import("./analysis")).TwoPart);
+const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
+const ExecutionOrderView = lazy("execution order", async () => (await import("./analysis")).ExecutionOrderView);
+const TraceDiffView = lazy("trace diff", async () => (await import("./analysis")).TraceDiffView);
 
 const views = [
   { id: "", label: "Timeline" },
   { id: "flame", label: "Flame graph" },
-  { id: "order", label: "Order" },
-  { id: "two", label: "Compare" },
+  { id: "order", label: "Execution order" },
+  { id: "diff", label: "Compare" },
 ];
 
-/** One trace: its spans over time with the critical path, and the logs written in it; or one of the closer looks at it. */
+/** Trace details: timeline, critical path, logs and analysis tabs. */
 export function TracePage({ id }: { id: string }) {
   const view = useView(views).id;
-  const trace = useLoad(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
-  const path = useLoad(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
+  const trace = useQuery(`trace ${id}`, (signal) => assembly.getTrace({ traceId: id }, { signal }));
+  const path = useQuery(`path ${id}`, (signal) => assembly.getCriticalPath({ traceId: id }, { signal }));
   const summary = trace.data?.summary;
   const title = summary ? `${summary.rootService || "no root"} ${summary.rootOperation}` : `Trace ${id.slice(0, 8)}`;
   return (
     <Page
       title={title}
-      crumb={{ href: "/traces", label: "Traces" }}
+      breadcrumb={{ href: "/traces", label: "Traces" }}
       actions={
         <>
-          <Copy value={id} label="trace id" shown={id.slice(0, 8)} />
+          <CopyButton value={id} label="trace ID" text={id.slice(0, 8)} />
           <a class="button" href={`/sampling?trace=${id}`}>
             Sampling decision
           </a>
-          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={follow}>
+          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={openWithToken}>
             Raw JSON
           </a>
         </>
       }
     >
-      <Show of={trace} rows={10}>
+      <QueryView query={trace} rows={10}>
         {(data) => (
           <>
             <Summary data={data} path={path.data} />
             <Tabs label="View" current={view} items={views.map((v) => ({ ...v, href: withQuery({ view: v.id }) }))} />
             {view === "" && <Timeline data={data} path={path.data} />}
-            {view === "order" && <OrderPart id={id} data={data} />}
-            {view === "two" && <TwoPart id={id} summary={data.summary} />}
+            {view === "order" && <ExecutionOrderView id={id} data={data} />}
+            {view === "diff" && <TraceDiffView id={id} summary={data.summary} />}
           </>
         )}
-      </Show>
-      {view === "flame" && <FlamePart name={id} of={{ traceId: id }} />}
+      </QueryView>
+      {view === "flame" && <FlameView name={id} source={{ traceId: id }} />}
       {view === "" && (
         <>
-          {path.error && trace.data && <Show of={path}>{() => null}</Show>}
+          {path.error && trace.data && <QueryView query={path}>{() => null}</QueryView>}
           <ControlFlow id={id} />
           <TraceLogs id={id} />
         </>
@@ -83,22 +83,22 @@ export function TracePage({ id }: { id: string }) {
 function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const [onlyPath, setOnlyPath] = useState(false);
   const [aligned, setAligned] = useState(true);
-  const differ = clocksDiffer(data.summary?.clocks ?? []);
-  const clocks = !differ ? "agree" : aligned ? "aligned" : "as sent";
+  const skewed = hasClockSkew(data.summary?.clocks ?? []);
+  const clocks = !skewed ? "none" : aligned ? "adjusted" : "raw";
   const trace = useMemo(() => buildTrace(data.resourceSpans, data.spanNotes, clocks), [data, clocks]);
   const critical = useMemo(() => criticalRows(trace, path?.segments ?? []), [trace, path]);
-  const chosen = useAddress().query.get("span") ?? "";
-  const row = trace.rowOf.get(chosen) ?? -1;
+  const selected = useRoute().query.get("span") ?? "";
+  const row = trace.rowByKey.get(selected) ?? -1;
   const choose = (r: number) => setQuery({ span: trace.keys[r] }, "replace");
   return (
     <>
       {data.findings.length > 0 && (
-        <Section title="Findings" note="what is wrong with the trace's structure">
+        <Section title="Warnings" note="Structural problems in this trace">
           <ul class="findings">
             {data.findings.map((f) => (
               <li key={`${f.kind} ${f.spanId}`}>
-                <strong>{findingWords[f.kind]}</strong> {f.detail}
-                {f.explainedByClocks && "; the clocks of the two hosts explain it"}
+                <strong>{findingLabels[f.kind]}</strong> {f.detail}
+                {f.explainedByClocks && "; explained by clock skew"}
               </li>
             ))}
           </ul>
@@ -110,20 +110,20 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           flush
           note={
             critical.order.length > 0
-              ? "the red line is the critical path, dashed where it may not be so"
-              : "no critical path is known"
+              ? "The red line marks the critical path; dashed segments are uncertain"
+              : "Critical path unavailable"
           }
           actions={
             <>
-              {differ && (
-                <label class="check" title="Correct the times by what calls tell of the clocks of hosts">
+              {skewed && (
+                <label class="check" title="Correct timestamps using host clock offsets estimated from calls">
                   <input type="checkbox" checked={aligned} onChange={(e) => setAligned(e.currentTarget.checked)} />
-                  On one clock
+                  Adjust clock skew
                 </label>
               )}
               <label class="check">
                 <input type="checkbox" checked={onlyPath} onChange={(e) => setOnlyPath(e.currentTarget.checked)} />
-                Fade the rest
+                Highlight critical path
               </label>
             </>
           }
@@ -133,7 +133,7 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
         {row >= 0 && <SpanDetail trace={trace} row={row} onClose={() => setQuery({ span: undefined }, "replace")} />}
       </div>
       {path && path.shares.length > 0 && (
-        <Section title="Critical path" flush note="by operation, largest first">
+        <Section title="Critical path" flush note="By operation, longest first">
           <Table
             label="Critical path"
             rows={path.shares}
@@ -148,12 +148,12 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
                 ),
               },
               {
-                title: "Own time",
-                right: true,
+                title: "Self time",
+                alignRight: true,
                 width: "120px",
                 cell: (s) => formatDuration(durationMillis(s.duration)),
               },
-              { title: "Share", right: true, width: "100px", cell: (s) => formatShare(s.share) },
+              { title: "Share", alignRight: true, width: "100px", cell: (s) => formatPercent(s.share) },
             ]}
           />
         </Section>
@@ -165,46 +165,40 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
 function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPathResponse | undefined }) {
   const s = data.summary;
   return (
-    <dl class="figures">
-      <Figure label="Duration">{formatDuration(durationMillis(s?.duration))}</Figure>
-      <Standing of={s} />
-      <Figure
+    <dl class="stats">
+      <Stat label="Duration">{formatDuration(durationMillis(s?.duration))}</Stat>
+      <TraceStateStats summary={s} />
+      <Stat
         label="Spans"
         note={
           s &&
           s.missingSpanCount > 0 &&
-          `${s.missingSpanCount} or more are missing, ${formatShare(s.completeness)} came`
+          `at least ${s.missingSpanCount} missing, ${formatPercent(s.completeness)} received`
         }
       >
         {s?.spanCount ?? "–"}
-      </Figure>
-      <Figure label="Errors" note={s?.error}>
+      </Stat>
+      <Stat label="Errors" note={s?.error}>
         {s?.errorCount ?? "–"}
-      </Figure>
-      <Figure label="Services">{s?.services.length ?? "–"}</Figure>
-      <Figure label="Critical path" note={path?.reason}>
+      </Stat>
+      <Stat label="Services">{s?.services.length ?? "–"}</Stat>
+      <Stat label="Critical path" note={path?.reason}>
         {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
-      </Figure>
-      <Figure label="Start" note={formatMoment(millis(s?.startTime)).slice(0, 10)}>
-        {formatMoment(millis(s?.startTime)).slice(11, 23)}
-      </Figure>
+      </Stat>
+      <Stat label="Start" note={formatTimestamp(millis(s?.startTime)).slice(0, 10)}>
+        {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
+      </Stat>
     </dl>
   );
 }
 
 function TraceLogs({ id }: { id: string }) {
-  const found = useLoad(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
+  const found = useQuery(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
   return (
-    <Section title="Logs of this trace" flush>
-      <Show of={found} rows={3}>
-        {(data) =>
-          data.logs.length === 0 ? (
-            <Empty title="No log record carries this trace's id" />
-          ) : (
-            <LogTable rows={data.logs} />
-          )
-        }
-      </Show>
+    <Section title="Trace logs" flush>
+      <QueryView query={found} rows={3}>
+        {(data) => (data.logs.length === 0 ? <Empty title="No logs for this trace" /> : <LogTable rows={data.logs} />)}
+      </QueryView>
     </Section>
   );
 }
