@@ -18,16 +18,16 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// load is a request of spans as large as they are in the field: about 470 bytes, ten attributes, an event in one of
-// five, an error in one of fifty, from four resources of twelve attributes.
-func load(t testing.TB, spans int) []byte {
+// traceLoad returns a request of realistic spans: about 470 bytes and ten attributes each, 20% with
+// an event and 2% with an error, from four resources with twelve attributes.
+func traceLoad(t testing.TB, spans int) []byte {
 	m := &collectorv1.ExportTraceServiceRequest{}
 	for i := range 4 {
 		m.ResourceSpans = append(m.ResourceSpans, &tracev1.ResourceSpans{Resource: shop(i), ScopeSpans: []*tracev1.ScopeSpans{{Scope: httpScope()}}})
 	}
 	for i := range spans {
 		group := m.ResourceSpans[i%4].ScopeSpans[0]
-		group.Spans = append(group.Spans, typical(uint64(i)))
+		group.Spans = append(group.Spans, typicalSpan(uint64(i)))
 	}
 	return encode(t, m)
 }
@@ -45,7 +45,7 @@ func httpScope() *commonv1.InstrumentationScope {
 	return &commonv1.InstrumentationScope{Name: "net/http", Version: "0.72.0"}
 }
 
-func typical(i uint64) *tracev1.Span {
+func typicalSpan(i uint64) *tracev1.Span {
 	const start = 1767225600000000123
 	s := &tracev1.Span{
 		TraceId: binary.BigEndian.AppendUint64([]byte("\x9f\x1bTRACE\xff"), i/8), SpanId: binary.BigEndian.AppendUint64(nil, ^i), ParentSpanId: []byte("\xf0parent\x01"),
@@ -63,20 +63,19 @@ func typical(i uint64) *tracev1.Span {
 		s.Events = []*tracev1.Span_Event{{TimeUnixNano: start + i, Name: "cache.miss", Attributes: []*commonv1.KeyValue{text("cache.key", fmt.Sprintf("order:%06d", i))}}}
 	}
 	if i%50 == 0 {
-		s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "upstream answered 503"}
+		s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "upstream returned 503"}
 	}
 	return s
 }
 
-// logLoad and metricLoad are requests of log records and of data points, as large as they are in the field, from the
-// resources of load.
+// logLoad returns a request of realistic log records from the resources of traceLoad.
 func logLoad(t testing.TB, records int) []byte {
 	m := &collectorlogsv1.ExportLogsServiceRequest{}
 	for i := range 4 {
 		m.ResourceLogs = append(m.ResourceLogs, &logsv1.ResourceLogs{Resource: shop(i), ScopeLogs: []*logsv1.ScopeLogs{{Scope: httpScope()}}})
 	}
 	for i := range uint64(records) {
-		group, s := m.ResourceLogs[i%4].ScopeLogs[0], typical(i)
+		group, s := m.ResourceLogs[i%4].ScopeLogs[0], typicalSpan(i)
 		group.LogRecords = append(group.LogRecords, &logsv1.LogRecord{
 			TimeUnixNano: s.StartTimeUnixNano, ObservedTimeUnixNano: s.EndTimeUnixNano, SeverityNumber: 9, SeverityText: "INFO", Flags: 1,
 			Body:    text("", fmt.Sprintf("order %06d of user-%08x is paid, 3 items leave the store in Frankfurt today", i, i*2654435761)).Value,
@@ -86,7 +85,7 @@ func logLoad(t testing.TB, records int) []byte {
 	return encode(t, m)
 }
 
-// metricLoad has a hundred points a metric: a sum and a histogram in turn.
+// metricLoad returns alternating sums and histograms with 100 data points each.
 func metricLoad(t testing.TB, points int) []byte {
 	m := &collectormetricsv1.ExportMetricsServiceRequest{}
 	for i := range 4 {
@@ -95,7 +94,7 @@ func metricLoad(t testing.TB, points int) []byte {
 	for from := 0; from < points; from += 100 {
 		sum, wait := &metricsv1.Sum{AggregationTemporality: 2, IsMonotonic: true}, &metricsv1.Histogram{AggregationTemporality: 2}
 		for i := from; i < min(from+100, points); i++ {
-			s := typical(uint64(i))
+			s := typicalSpan(uint64(i))
 			if from/100%2 == 0 {
 				sum.DataPoints = append(sum.DataPoints, &metricsv1.NumberDataPoint{
 					StartTimeUnixNano: s.StartTimeUnixNano, TimeUnixNano: s.EndTimeUnixNano, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: int64(i)}, Attributes: s.Attributes[:4],
@@ -117,7 +116,7 @@ func metricLoad(t testing.TB, points int) []byte {
 	return encode(t, m)
 }
 
-// BenchmarkRequest is what is done at the door.
+// BenchmarkRequest measures the validation done by the receiver.
 func BenchmarkRequest(b *testing.B) {
 	var r otlp.Request
 	perItem(b, func(s otlp.Signal, body []byte) error {
@@ -127,7 +126,7 @@ func BenchmarkRequest(b *testing.B) {
 	})
 }
 
-// BenchmarkView is what is done behind it, by level.
+// BenchmarkView measures the scans done by downstream services, at each level.
 func BenchmarkView(b *testing.B) {
 	var traces otlp.Traces
 	var logs otlp.Logs
@@ -163,14 +162,14 @@ func BenchmarkSplit(b *testing.B) {
 	})
 }
 
-// BenchmarkProtobuf is what the generated code of the protocol takes to read the same.
+// BenchmarkProtobuf measures the generated protobuf decoder, for comparison.
 func BenchmarkProtobuf(b *testing.B) {
 	perItem(b, func(s otlp.Signal, body []byte) error { return proto.Unmarshal(body, message(s)) })
 }
 
-// perItem does something with requests of each signal, small and large.
+// perItem benchmarks do with small and large requests of each signal.
 func perItem(b *testing.B, do func(otlp.Signal, []byte) error) {
-	for s, load := range []func(testing.TB, int) []byte{load, logLoad, metricLoad} {
+	for s, load := range []func(testing.TB, int) []byte{traceLoad, logLoad, metricLoad} {
 		for _, items := range []int{50, 512, 8192} {
 			b.Run(fmt.Sprintf("%s/%d", otlp.Signal(s), items), func(b *testing.B) {
 				body := load(b, items)
@@ -183,6 +182,25 @@ func perItem(b *testing.B, do func(otlp.Signal, []byte) error) {
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(items), "ns/item")
 				b.ReportMetric(float64(len(body))/float64(items), "B/item")
 			})
+		}
+	}
+}
+
+// BenchmarkJSONRequest measures transcoding and validating an OTLP/JSON request of 512 spans.
+func BenchmarkJSONRequest(b *testing.B) {
+	body, err := otlp.AppendJSON(nil, otlp.SignalTraces, traceLoad(b, 512))
+	if err != nil {
+		b.Fatal(err)
+	}
+	var r otlp.Request
+	var out []byte
+	b.ReportAllocs()
+	for b.Loop() {
+		if out, _, err = otlp.Transcode(out[:0], otlp.SignalTraces, body, limit); err != nil {
+			b.Fatal(err)
+		}
+		if err := r.Scan(otlp.SignalTraces, out, nil); err != nil {
+			b.Fatal(err)
 		}
 	}
 }

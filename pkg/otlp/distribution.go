@@ -8,19 +8,20 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Extremes gives the smallest and the largest value of a histogram or exponential histogram, each nothing if it is not
-// said.
+// MinMax returns the minimum and maximum of a histogram or exponential histogram. Either may be
+// unset.
 func (m *Metrics) Extremes(p *Point) (low, high Number) {
 	at := m.layoutOf(p)
-	for c := over(m.Bytes, p.Raw); c.next(); {
+	for c := wire.NewCursor(m.Bytes, p.Raw); c.Next(); {
 		switch {
-		case c.typ != wireFixed64:
-		case c.num == at.low:
-			low = Number{c.val, ValueDouble}
-		case c.num == at.high:
-			high = Number{c.val, ValueDouble}
+		case c.Type != wire.Fixed64:
+		case c.Num == at.low:
+			low = Number{c.Val, ValueDouble}
+		case c.Num == at.high:
+			high = Number{c.Val, ValueDouble}
 		}
 	}
 	return low, high
@@ -30,28 +31,28 @@ func (m *Metrics) Extremes(p *Point) (low, high Number) {
 func (m *Metrics) BucketCounts(p *Point) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		if m.Metrics[p.Metric].Kind == MetricHistogram {
-			numbers(m.BytesOf(p.Raw), 6, wireFixed64, yield)
+			eachNumber(m.BytesOf(p.Raw), 6, wire.Fixed64, yield)
 		}
 	}
 }
 
-// Bounds yields the upper bounds of all buckets of a histogram but the last, which has none.
+// Bounds yields the explicit bucket bounds of a histogram.
 func (m *Metrics) Bounds(p *Point) iter.Seq[float64] {
 	return func(yield func(float64) bool) {
 		if m.Metrics[p.Metric].Kind == MetricHistogram {
-			numbers(m.BytesOf(p.Raw), 7, wireFixed64, func(bits uint64) bool { return yield(math.Float64frombits(bits)) })
+			eachNumber(m.BytesOf(p.Raw), 7, wire.Fixed64, func(bits uint64) bool { return yield(math.Float64frombits(bits)) })
 		}
 	}
 }
 
-// Exponential has the buckets of a point of an exponential histogram. Bucket i of a side, counted from its Offset, has
-// the values above b^i up to b^(i+1), with b = 2^(2^-Scale).
+// Exponential is a view of the buckets of an exponential histogram point. The bucket with index i
+// covers (b^i, b^(i+1)], where b = 2^(2^-Scale).
 type Exponential struct {
 	Scale int32
-	// ZeroCount counts the values that are not further from zero than ZeroThreshold.
+	// ZeroCount is the number of values whose magnitude is at most ZeroThreshold.
 	ZeroCount     uint64
 	ZeroThreshold float64
-	// Positive and Negative are the values above and, by their absolute value, below.
+	// Negative values are bucketed by absolute value.
 	Positive, Negative Buckets
 }
 
@@ -61,67 +62,66 @@ type Buckets struct {
 	Offset int32
 
 	point []byte
-	side  uint32 // number of its field in the point
+	side  uint32 // field number within point
 }
 
-// Exponential views the buckets of a point of an exponential histogram; of others it is the zero value.
+// Exponential returns the buckets of p, or the zero value if p is of another kind.
 func (m *Metrics) Exponential(p *Point) (e Exponential) {
 	if m.Metrics[p.Metric].Kind != MetricExponential {
 		return e
 	}
 	b := m.BytesOf(p.Raw)
 	e.Positive, e.Negative = Buckets{point: b, side: 8}, Buckets{point: b, side: 9}
-	for c := (cursor{b: b, end: len(b)}); c.next(); {
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 6<<3 | wireVarint:
-			e.Scale = zigzag(c.val)
-		case 7<<3 | wireFixed64:
-			e.ZeroCount = c.val
-		case 8<<3 | wireBytes:
-			e.Positive.shift(c.value())
-		case 9<<3 | wireBytes:
-			e.Negative.shift(c.value())
-		case 14<<3 | wireFixed64:
-			e.ZeroThreshold = math.Float64frombits(c.val)
+	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 6<<3 | wire.Varint:
+			e.Scale = zigzag(c.Val)
+		case 7<<3 | wire.Fixed64:
+			e.ZeroCount = c.Val
+		case 8<<3 | wire.Bytes:
+			e.Positive.readOffset(c.Value())
+		case 9<<3 | wire.Bytes:
+			e.Negative.readOffset(c.Value())
+		case 14<<3 | wire.Fixed64:
+			e.ZeroThreshold = math.Float64frombits(c.Val)
 		}
 	}
 	return e
 }
 
-// shift reads the offset that a Buckets message says.
-func (s *Buckets) shift(b []byte) {
-	for c := (cursor{b: b, end: len(b)}); c.next(); {
-		if c.num == 1 && c.typ == wireVarint {
-			s.Offset = zigzag(c.val)
+func (s *Buckets) readOffset(b []byte) {
+	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
+		if c.Num == 1 && c.Type == wire.Varint {
+			s.Offset = zigzag(c.Val)
 		}
 	}
 }
 
-// Counts yields the counts of the buckets, from that at Offset on.
+// Counts yields the bucket counts, starting at index Offset.
 func (s Buckets) Counts() iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for c := (cursor{b: s.point, end: len(s.point)}); c.next(); {
-			if c.num == s.side && c.typ == wireBytes && !numbers(c.value(), 2, wireVarint, yield) {
+		for c := (wire.Cursor{Buf: s.point, End: len(s.point)}); c.Next(); {
+			if c.Num == s.side && c.Type == wire.Bytes && !eachNumber(c.Value(), 2, wire.Varint, yield) {
 				return
 			}
 		}
 	}
 }
 
-// Quantiles yields the quantiles of a summary, each from 0 to 1 with its value.
+// Quantiles yields the quantiles (0 to 1) of a summary and their values.
 func (m *Metrics) Quantiles(p *Point) iter.Seq2[float64, float64] {
 	return func(yield func(quantile, value float64) bool) {
 		if m.Metrics[p.Metric].Kind != MetricSummary {
 			return
 		}
-		for c := over(m.Bytes, p.Raw); c.next(); {
-			if c.num != 6 || c.typ != wireBytes {
+		for c := wire.NewCursor(m.Bytes, p.Raw); c.Next(); {
+			if c.Num != 6 || c.Type != wire.Bytes {
 				continue
 			}
 			var at [3]uint64
-			for q := over(m.Bytes, c.at()); q.next(); {
-				if (q.num == 1 || q.num == 2) && q.typ == wireFixed64 {
-					at[q.num] = q.val
+			for q := wire.NewCursor(m.Bytes, c.Range()); q.Next(); {
+				if (q.Num == 1 || q.Num == 2) && q.Type == wire.Fixed64 {
+					at[q.Num] = q.Val
 				}
 			}
 			if !yield(math.Float64frombits(at[1]), math.Float64frombits(at[2])) {
@@ -131,12 +131,12 @@ func (m *Metrics) Quantiles(p *Point) iter.Seq2[float64, float64] {
 	}
 }
 
-// Exemplar is a view of one measurement that stands for others.
+// Exemplar is a view of an OTLP exemplar.
 type Exemplar struct {
-	// Trace and Span are where it was measured; zero if that is not said, or not in ids of the right length.
+	// Trace and Span are zero if absent or of the wrong length.
 	Trace id.Trace
 	Span  id.Span
-	// Time is in ns since 1970.
+	// Time is in Unix nanoseconds.
 	Time  uint64
 	Value Number
 	// Raw is the Exemplar message.
@@ -147,8 +147,8 @@ type Exemplar struct {
 func (m *Metrics) Exemplars(p *Point) iter.Seq[Exemplar] {
 	return func(yield func(Exemplar) bool) {
 		num := m.layoutOf(p).exemplars
-		for c := over(m.Bytes, p.Raw); c.next(); {
-			if c.num == num && c.typ == wireBytes && !yield(m.exemplar(c.at())) {
+		for c := wire.NewCursor(m.Bytes, p.Raw); c.Next(); {
+			if c.Num == num && c.Type == wire.Bytes && !yield(m.exemplar(c.Range())) {
 				return
 			}
 		}
@@ -157,40 +157,41 @@ func (m *Metrics) Exemplars(p *Point) iter.Seq[Exemplar] {
 
 func (m *Metrics) exemplar(at Range) Exemplar {
 	e := Exemplar{Raw: at}
-	for c := over(m.Bytes, at); c.next(); {
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 2<<3 | wireFixed64:
-			e.Time = c.val
-		case 3<<3 | wireFixed64:
-			e.Value = Number{c.val, ValueDouble}
-		case 4<<3 | wireBytes:
-			copyID(e.Span[:], c.value())
-		case 5<<3 | wireBytes:
-			copyID(e.Trace[:], c.value())
-		case 6<<3 | wireFixed64:
-			e.Value = Number{c.val, ValueInt}
+	for c := wire.NewCursor(m.Bytes, at); c.Next(); {
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 2<<3 | wire.Fixed64:
+			e.Time = c.Val
+		case 3<<3 | wire.Fixed64:
+			e.Value = Number{c.Val, ValueDouble}
+		case 4<<3 | wire.Bytes:
+			copyID(e.Span[:], c.Value())
+		case 5<<3 | wire.Bytes:
+			copyID(e.Trace[:], c.Value())
+		case 6<<3 | wire.Fixed64:
+			e.Value = Number{c.Val, ValueInt}
 		}
 	}
 	return e
 }
 
-// ExemplarAttrs yields the attributes of an exemplar that its point has not; the keys are part of m.Bytes.
+// ExemplarAttrs yields the filtered attributes of an exemplar. The keys alias m.Bytes.
 func (m *Metrics) ExemplarAttrs(e *Exemplar) iter.Seq2[[]byte, Value] {
 	return attrs(m.Bytes, e.Raw, 7)
 }
 
-// numbers yields all numbers of a list in the message b, packed or not, and tells whether more are wanted.
-func numbers(b []byte, num uint32, wire uint8, yield func(uint64) bool) bool {
-	for c := (cursor{b: b, end: len(b)}); c.next(); {
+// eachNumber calls yield for each element of the repeated field num in b, packed or not. It returns
+// false if yield does.
+func eachNumber(b []byte, num uint32, wireType uint8, yield func(uint64) bool) bool {
+	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
 		switch {
-		case c.num != num:
-		case c.typ == wire:
-			if !yield(c.val) {
+		case c.Num != num:
+		case c.Type == wireType:
+			if !yield(c.Val) {
 				return false
 			}
-		case c.typ == wireBytes:
-			for v := c.value(); len(v) > 0; {
-				x, n := number(v, wire)
+		case c.Type == wire.Bytes:
+			for v := c.Value(); len(v) > 0; {
+				x, n := consumeNumber(v, wireType)
 				if n < 0 || !yield(x) {
 					return n < 0
 				}
@@ -201,10 +202,11 @@ func numbers(b []byte, num uint32, wire uint8, yield func(uint64) bool) bool {
 	return true
 }
 
-// number reads the first number of a packed list and how many bytes it takes, negative if there is none.
-func number(b []byte, wire uint8) (uint64, int) {
-	if wire == wireVarint {
-		return uvarint(b, 0)
+// consumeNumber returns the first element of a packed list and its size, which is negative on
+// error.
+func consumeNumber(b []byte, wireType uint8) (uint64, int) {
+	if wireType == wire.Varint {
+		return wire.Uvarint(b, 0)
 	}
 	if len(b) < 8 {
 		return 0, -1

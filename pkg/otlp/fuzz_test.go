@@ -21,7 +21,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// message gives an empty export request of a signal.
+// message returns an empty export request for s.
 func message(s otlp.Signal) proto.Message {
 	switch s {
 	case otlp.SignalLogs:
@@ -32,7 +32,7 @@ func message(s otlp.Signal) proto.Message {
 	return &collectorv1.ExportTraceServiceRequest{}
 }
 
-func FuzzWhatIsTakenIsWhatProtobufReads(f *testing.F) {
+func FuzzScanMatchesProtobuf(f *testing.F) {
 	good := samples(f)
 	for _, b := range [][]byte{
 		good[0], good[1], good[2],
@@ -48,23 +48,23 @@ func FuzzWhatIsTakenIsWhatProtobufReads(f *testing.F) {
 			f.Add(s, b)
 		}
 	}
-	f.Fuzz(func(t *testing.T, signal uint8, b []byte) { requireAgrees(t, otlp.Signal(signal%3), b) })
+	f.Fuzz(func(t *testing.T, signal uint8, b []byte) { requireMatchesProtobuf(t, otlp.Signal(signal%3), b) })
 }
 
-func TestARequestWithAFewBytesChangedIsTakenAsProtobufReadsIt(t *testing.T) {
-	goods := samples(t)
+func TestMutatedRequestMatchesProtobuf(t *testing.T) {
+	valid := samples(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		signal := otlp.Signal(rapid.IntRange(0, 2).Draw(rt, "signal"))
-		b := slices.Clone(goods[rapid.IntRange(0, 2).Draw(rt, "sample")])
+		b := slices.Clone(valid[rapid.IntRange(0, 2).Draw(rt, "sample")])
 		for range rapid.IntRange(1, 3).Draw(rt, "changes") {
 			at := rapid.IntRange(0, len(b)-1).Draw(rt, "at")
 			b[at] = rapid.Byte().Draw(rt, "byte")
 		}
-		requireAgrees(rt, signal, b[:rapid.IntRange(len(b)-3, len(b)).Draw(rt, "length")])
+		requireMatchesProtobuf(rt, signal, b[:rapid.IntRange(len(b)-3, len(b)).Draw(rt, "length")])
 	})
 }
 
-// samples gives a request of each signal without fault.
+// samples returns a valid request for each signal.
 func samples(t testing.TB) [3][]byte {
 	attributes := []*commonv1.KeyValue{text("key", "größe"), {Key: "deep", Value: nested(4)}}
 	link := &tracev1.Span_Link{TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567"), TraceState: "a=b"}
@@ -92,27 +92,27 @@ func samples(t testing.TB) [3][]byte {
 	}
 }
 
-// requireAgrees holds what this package makes of b against what protobuf makes of it.
-func requireAgrees(t require.TestingT, s otlp.Signal, b []byte) {
+// requireMatchesProtobuf compares this package with the generated decoder on b.
+func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 	var r otlp.Request
 	want := message(s)
 	err := r.Scan(s, b, nil)
-	requireSameFaults(t, &r, err)
+	requireSameViolations(t, &r, err)
 	if err != nil {
-		if !strings.Contains(err.Error(), "given twice") && !strings.Contains(err.Error(), "second kind") && !strings.Contains(err.Error(), "more than") { // protobuf would merge or count on
-			require.Error(t, proto.Unmarshal(b, want), "refused as a whole: %v", err)
+		if !strings.Contains(err.Error(), "duplicate field") && !strings.Contains(err.Error(), "multiple data types") && !strings.Contains(err.Error(), "more than") { // protobuf accepts these
+			require.Error(t, proto.Unmarshal(b, want), "request rejected: %v", err)
 		}
 		return
 	}
 	kept := r.Kept()
 	require.NoError(t, proto.Unmarshal(kept, want))
-	refusals, repairs := r.Refusals(), r.Repairs()
+	rejections, repairs := r.Refusals(), r.Repairs()
 	text := r.Message(len(b)%2 == 0)
 	require.True(t, utf8.ValidString(text))
 	require.LessOrEqual(t, len(text), otlp.MaxMessage)
-	require.Equal(t, len(refusals)+len(repairs) == 0, text == "")
-	if len(refusals) == 0 {
-		requireOnlyMended(t, s, b, repairs, want)
+	require.Equal(t, len(rejections)+len(repairs) == 0, text == "")
+	if len(rejections) == 0 {
+		requireOnlyRepaired(t, s, b, repairs, want)
 	}
 	if text == "" {
 		require.Equal(t, b, kept)
@@ -122,15 +122,14 @@ func requireAgrees(t require.TestingT, s otlp.Signal, b []byte) {
 	require.NoError(t, again.Scan(s, kept, nil))
 	require.Empty(t, again.Message(false))
 	require.Equal(t, r.Items-r.Refused, again.Items)
-	for _, refusal := range refusals {
-		require.NotEmpty(t, refusal.Text)
+	for _, rejection := range rejections {
+		require.NotEmpty(t, rejection.Text)
 	}
 	requireSameViews(t, want, kept)
 }
 
-// requireOnlyMended holds what is kept of b, of which nothing was refused, against what protobuf reads in b and the
-// repairs done to that.
-func requireOnlyMended(t require.TestingT, s otlp.Signal, b []byte, repairs []otlp.Repair, kept proto.Message) {
+// requireOnlyRepaired checks that kept differs from b only by the expected repairs.
+func requireOnlyRepaired(t require.TestingT, s otlp.Signal, b []byte, repairs []otlp.Repair, kept proto.Message) {
 	texts := slices.ContainsFunc(repairs, func(r otlp.Repair) bool { return r.Kind == otlp.RepairUTF8 })
 	want := message(s)
 	err := proto.Unmarshal(b, want)
@@ -139,12 +138,12 @@ func requireOnlyMended(t require.TestingT, s otlp.Signal, b []byte, repairs []ot
 		return
 	}
 	if m, ok := want.(*collectorv1.ExportTraceServiceRequest); ok {
-		mendIDs(m)
+		repairIDs(m)
 	}
 	require.True(t, proto.Equal(want, kept), "want %v\ngot %v", want, kept)
 }
 
-func mendIDs(m *collectorv1.ExportTraceServiceRequest) {
+func repairIDs(m *collectorv1.ExportTraceServiceRequest) {
 	zeros := func(b []byte) bool { return len(bytes.Trim(b, "\x00")) == 0 }
 	for _, r := range m.GetResourceSpans() {
 		for _, g := range r.GetScopeSpans() {
@@ -161,9 +160,9 @@ func mendIDs(m *collectorv1.ExportTraceServiceRequest) {
 }
 
 // items counts the spans, records or points of a request.
-func items(m proto.Message) int { return len(takeApart(m.ProtoReflect()).items) }
+func items(m proto.Message) int { return len(flatten(m.ProtoReflect()).items) }
 
-// requireSameHead reads the head of a span again that a scan found to be ordered.
+// requireSameHead checks that ScanHead agrees with a full scan.
 func requireSameHead(t require.TestingT, v *otlp.Traces, s *otlp.Span) {
 	if !s.Ordered {
 		return
@@ -174,7 +173,7 @@ func requireSameHead(t require.TestingT, v *otlp.Traces, s *otlp.Span) {
 	require.Equal(t, want, again)
 }
 
-// requireSameSpans holds the view of b against what protobuf decoded from it.
+// requireSameSpans compares the view of b with its decoded form m.
 func requireSameSpans(t require.TestingT, m *collectorv1.ExportTraceServiceRequest, b []byte) {
 	var view otlp.Traces
 	require.NoError(t, view.Scan(b, otlp.LevelFields))

@@ -5,12 +5,15 @@ import (
 	"math"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Range is a piece of the bytes that were scanned. The zero Range is a field that was absent.
-type Range struct{ Off, Len uint32 }
+// Range is a byte range within a scanned request. The zero Range denotes an absent field.
+type Range = wire.Range
 
-// Group is a ResourceSpans, a ScopeSpans, or what they are called for other signals.
+// Group is a view of a ResourceSpans or ScopeSpans, or of the equivalent for logs and metrics.
 type Group struct {
 	// Parent is the index of the resource that a scope belongs to.
 	Parent int32
@@ -19,35 +22,34 @@ type Group struct {
 	// Schema is the URL of the schema.
 	Schema Range
 
-	frame frame
-	keys  Keys // of a resource
+	header header
+	keys   Keys // resources only
 }
 
-// Groups are the resources and scopes of a request: what the views of all signals have in common.
+// Groups holds the resources and scopes of a request. The views of all signals embed it.
 type Groups struct {
-	// Bytes is what was scanned.
+	// Bytes is the scanned request.
 	Bytes []byte
 	// Resources and Scopes are in the order of the request.
 	Resources, Scopes []Group
 
-	root  frame
+	root  header
 	level Level
 }
 
-// UnknownService stands for a service that does not say its name.
+// UnknownService is the service name of a resource without service.name.
 const UnknownService = "unknown_service"
 
-// Clone gives a copy that stays as it is when the view is used for another request. It shares Bytes.
+// Clone returns a copy that remains valid when the view is reused. It shares Bytes.
 func (g *Groups) Clone() Groups {
 	c := *g
-	both := slices.Concat(g.Resources, g.Scopes) // one piece of memory, as many copies may be held for long
+	both := slices.Concat(g.Resources, g.Scopes) // one allocation, because many clones may be retained
 	n := len(g.Resources)
 	c.Resources, c.Scopes = both[:n:n], both[n:]
 	return c
 }
 
-// BytesOf gives the bytes of r: nil when the field was absent, not nil when it was there and empty. They are part of
-// g.Bytes.
+// BytesOf returns the subslice of g.Bytes at r. It is nil only if the field was absent.
 func (g *Groups) BytesOf(r Range) []byte {
 	if r == (Range{}) {
 		return nil
@@ -55,10 +57,10 @@ func (g *Groups) BytesOf(r Range) []byte {
 	return g.Bytes[r.Off : r.Off+r.Len : r.Off+r.Len]
 }
 
-// Text gives the bytes of r as a string of their own.
+// Text returns a copy of the bytes at r.
 func (g *Groups) Text(r Range) string { return string(g.BytesOf(r)) }
 
-// Service gives the service.name of a resource, as a string of its own, or UnknownService.
+// Service returns a copy of the resource's service.name, or UnknownService.
 func (g *Groups) Service(resource int32) string {
 	if v, ok := g.ResourceAttr(resource, "service.name"); ok {
 		if s := v.Text(); s != "" {
@@ -77,17 +79,17 @@ func (g *Groups) ResourceAttr(resource int32, key string) (Value, bool) {
 	return findAttr(g.Bytes, r.Self, 1, key)
 }
 
-// ResourceAttrs yields the attributes of a resource; the keys are part of g.Bytes.
+// ResourceAttrs yields the attributes of a resource. The keys alias g.Bytes.
 func (g *Groups) ResourceAttrs(resource int32) iter.Seq2[[]byte, Value] {
 	return attrs(g.Bytes, g.Resources[resource].Self, 1)
 }
 
-// ScopeName gives the name of a scope, as a string of its own.
+// ScopeName returns a copy of the scope's name.
 func (g *Groups) ScopeName(scope int32) string {
 	name := Range{}
-	for c := over(g.Bytes, g.Scopes[scope].Self); c.next(); {
-		if c.num == 1 && c.typ == wireBytes {
-			name = c.at()
+	for c := wire.NewCursor(g.Bytes, g.Scopes[scope].Self); c.Next(); {
+		if c.Num == 1 && c.Type == wire.Bytes {
+			name = c.Range()
 		}
 	}
 	return g.Text(name)
@@ -98,99 +100,99 @@ func (g *Groups) ScopeAttr(scope int32, key string) (Value, bool) {
 	return findAttr(g.Bytes, g.Scopes[scope].Self, 3, key)
 }
 
-// items is the view that Groups is part of.
-type items interface {
-	// add views what lies at rng: an item of a scope, or a metric.
-	add(scope int32, rng Range) (at int, bad reason)
-	// count tells how many items there are so far.
+// itemView is the signal-specific part of a view.
+type itemView interface {
+	// add scans the span, log record or metric at rng.
+	add(scope int32, rng Range) (at int, status wire.Status)
+	// count returns the number of items scanned so far.
 	count() int
-	// blame gives all items from an index on a fault of what is around them.
-	blame(from int, f Fault)
+	// invalidate applies a container's violation to the items at index from and later.
+	invalidate(from int, f Fault)
 }
 
-// ScopeAttrs yields the attributes of a scope; the keys are part of g.Bytes.
+// ScopeAttrs yields the attributes of a scope. The keys alias g.Bytes.
 func (g *Groups) ScopeAttrs(scope int32) iter.Seq2[[]byte, Value] {
 	return attrs(g.Bytes, g.Scopes[scope].Self, 3)
 }
 
-// scan makes g a view of b, an export request whose outermost message is root, and gives v what is in the scopes.
-func (g *Groups) scan(root messageID, b []byte, level Level, v items) error {
+// scan indexes the export request b of type root and passes the children of each scope to v.
+func (g *Groups) scan(root schema.MessageID, b []byte, level Level, v itemView) error {
 	*g = Groups{Bytes: b, Resources: g.Resources[:0], Scopes: g.Scopes[:0], level: level}
 	if len(b) > math.MaxInt32 {
-		return malformed(b, root, 0, tooBig)
+		return malformed(b, root, 0, wire.TooLarge)
 	}
-	g.root = frameOf(root, Range{Len: uint32(len(b))})
-	c := cursor{b: b, end: len(b)}
-	for c.next() {
-		if c.num != 1 || c.typ != wireBytes {
+	g.root = newHeader(root, Range{Len: uint32(len(b))})
+	c := wire.Cursor{Buf: b, End: len(b)}
+	for c.Next() {
+		if c.Num != 1 || c.Type != wire.Bytes {
 			continue
 		}
-		g.root.hold(&c)
-		if at, bad := g.group(schema[root].fields[1].of, 0, c.at(), v); bad != framed {
-			return malformed(b, root, at, bad)
+		g.root.addChild(&c)
+		if at, status := g.group(schema.Messages[root].Fields[1].Message, 0, c.Range(), v); status != wire.OK {
+			return malformed(b, root, at, status)
 		}
 	}
-	if c.bad != framed {
-		return malformed(b, root, c.start, c.bad)
+	if c.Status != wire.OK {
+		return malformed(b, root, c.Start, c.Status)
 	}
 	return nil
 }
 
-// group views a resource or a scope with what is in it: the fields of both have the same numbers, in all signals.
-func (g *Groups) group(id messageID, parent int32, rng Range, v items) (int, reason) {
+// group scans a resource group or scope group. Both use the same field numbers in all signals.
+func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView) (int, wire.Status) {
 	list := &g.Scopes
-	if schema[id].role == source {
+	if schema.Messages[id].Role == schema.RoleSource {
 		list = &g.Resources
 	}
-	index, from, fault := int32(len(*list)), v.count(), Fault(0)
+	index, from, violation := int32(len(*list)), v.count(), Fault(0)
 	*list = append(*list, Group{})
-	found := Group{Parent: parent, frame: frameOf(id, rng)}
-	c := over(g.Bytes, rng)
-	for c.next() {
-		if c.typ != wireBytes {
+	found := Group{Parent: parent, header: newHeader(id, rng)}
+	c := wire.NewCursor(g.Bytes, rng)
+	for c.Next() {
+		if c.Type != wire.Bytes {
 			continue
 		}
-		at, bad := c.start, framed
-		switch c.num {
+		at, status := c.Start, wire.OK
+		switch c.Num {
 		case 1:
 			if found.Self != (Range{}) {
-				return c.start, givenTwice
+				return c.Start, wire.DuplicateField
 			}
-			found.Self = c.at()
+			found.Self = c.Range()
 			if list == &g.Resources {
-				found.keys = keysOf(g.Bytes, found.Self, 1)
+				found.keys = newKeyFilter(g.Bytes, found.Self, 1)
 			}
 			if g.level == LevelAll {
 				var f Fault
-				f, at, bad = judge(g.Bytes, schema[id].fields[1].of, c.at())
-				fault = worse(fault, f)
+				f, at, status = findViolation(g.Bytes, schema.Messages[id].Fields[1].Message, c.Range())
+				violation = worse(violation, f)
 			}
 		case 2:
-			found.frame.hold(&c)
+			found.header.addChild(&c)
 			if list == &g.Resources {
-				at, bad = g.group(schema[id].fields[2].of, index, c.at(), v)
+				at, status = g.group(schema.Messages[id].Fields[2].Message, index, c.Range(), v)
 			} else {
-				at, bad = v.add(index, c.at())
+				at, status = v.add(index, c.Range())
 			}
 		case 3:
-			found.Schema = c.at()
-			if g.level == LevelAll && !utf8.Valid(c.value()) {
-				fault = worse(fault, FaultUTF8)
+			found.Schema = c.Range()
+			if g.level == LevelAll && !utf8.Valid(c.Value()) {
+				violation = worse(violation, FaultUTF8)
 			}
 		}
-		if bad != framed {
-			return at, bad
+		if status != wire.OK {
+			return at, status
 		}
 	}
 	(*list)[index] = found
-	if fault != 0 {
-		v.blame(from, fault)
+	if violation != 0 {
+		v.invalidate(from, violation)
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// worse gives the fault that counts of an old one and a new one: any before none, and any before texts, which can be
-// mended.
+// worse returns the more severe violation. ViolationUTF8 is the least severe because it is
+// repairable.
 func worse(old, f Fault) Fault {
 	if f == 0 || f == FaultUTF8 && old != 0 {
 		return old

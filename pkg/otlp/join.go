@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Join gives one request with all that is in several of one signal, in their order. It says the same as all of them sent
-// one after another: nothing is left out, groups without items neither, and neighbours whose resources, scopes and
-// metrics say the same come under one. Only the framing down to the items is looked at; the error wraps a *Malformed.
+// Join concatenates requests of one signal. It preserves order and empty groups, and merges
+// adjacent groups with identical resources, scopes and metrics. Items are not validated. The error
+// wraps a *MalformedError.
 func Join(s Signal, requests ...[]byte) ([]byte, error) {
 	size := 0
 	for _, b := range requests {
@@ -16,147 +19,147 @@ func Join(s Signal, requests ...[]byte) ([]byte, error) {
 	}
 	w := Writer{out: make([]byte, 0, size)}
 	for i, b := range requests {
-		c := carrier{b: b, to: &w}
-		if err := c.carry(s); err != nil {
+		c := copier{b: b, to: &w}
+		if err := c.copyRequest(s); err != nil {
 			return nil, fmt.Errorf("request %d: %w", i, err)
 		}
 	}
 	return w.Bytes(), nil
 }
 
-// Bounds is what a request may have at most. A zero is no bound.
+// Limits is the maximum size of a request. Zero means unlimited.
 type Bounds struct{ Items, Bytes int }
 
-// Part is a request that was cut out of a larger one.
+// Part is one of the requests returned by Split.
 type Part struct {
 	Bytes []byte
 	Items int
 }
 
-// Split gives a request in parts within bounds, each with the resources, scopes and metrics of its items; Join makes
-// one of them again. What is around items is written once a part: bounds that are small beside it cost that much more
-// memory. One item that is larger than most.Bytes with what is around it is a part of its own. A request within bounds
-// is given as it is. The error is a *Malformed.
-func Split(s Signal, b []byte, most Bounds) ([]Part, error) {
-	count := carrier{b: b}
-	if err := count.carry(s); err != nil {
+// Split divides a request into parts within limit; Join reverses it. Each part repeats the
+// resources, scopes and metrics of its items, so small limits increase the total size. An item that
+// exceeds limit.Bytes on its own gets its own part. A request within the limits is returned without
+// copying. The error is a *MalformedError.
+func Split(s Signal, b []byte, limit Bounds) ([]Part, error) {
+	count := copier{b: b}
+	if err := count.copyRequest(s); err != nil {
 		return nil, err
 	}
-	if (most.Items <= 0 || count.items <= most.Items) && (most.Bytes <= 0 || len(b) <= most.Bytes) {
+	if (limit.Items <= 0 || count.items <= limit.Items) && (limit.Bytes <= 0 || len(b) <= limit.Bytes) {
 		return []Part{{b, count.items}}, nil
 	}
-	c := carrier{b: b, to: new(Writer), most: most}
-	if err := c.carry(s); err != nil {
+	c := copier{b: b, to: new(Writer), limit: limit}
+	if err := c.copyRequest(s); err != nil {
 		return nil, err
 	}
-	c.cut()
+	c.finishPart()
 	return c.parts, nil
 }
 
-// carrier walks a request down to its items and puts all of it into a writer.
-type carrier struct {
-	b     []byte
-	to    *Writer // nil to count only
-	most  Bounds  // of a part; zero for all in one
-	parts []Part
-	root  frame
-	path  []under // to where the walk is
-	items int     // in the writer, or counted
-	begun bool    // something is in the writer
-	there bool    // the groups of path are open in it
+// copier copies the groups and items of a request to a Writer.
+type copier struct {
+	b       []byte
+	to      *Writer // nil to count only
+	limit   Bounds  // per part
+	parts   []Part
+	root    header
+	path    []pathGroup // groups enclosing the current position
+	items   int         // in the current part, or in total when counting
+	started bool        // the writer is not empty
+	entered bool        // the groups of path are open in the writer
 }
 
-func (c *carrier) carry(s Signal) error {
+func (c *copier) copyRequest(s Signal) error {
 	root := s.root()
 	if len(c.b) > math.MaxInt32 {
-		return malformed(c.b, root, 0, tooBig)
+		return malformed(c.b, root, 0, wire.TooLarge)
 	}
 	all := Range{Len: uint32(len(c.b))}
-	at, bad := c.frame(root, all, &c.root)
-	if bad == framed {
-		at, bad = c.inside(&c.root)
+	at, status := c.scanHeader(root, all, &c.root)
+	if status == wire.OK {
+		at, status = c.copyChildren(&c.root)
 	}
-	if bad != framed {
-		return malformed(c.b, root, at, bad)
+	if status != wire.OK {
+		return malformed(c.b, root, at, status)
 	}
 	return nil
 }
 
-// frame finds out what the message at rng says beside what is in it.
-func (c *carrier) frame(id messageID, rng Range, f *frame) (int, reason) {
-	*f = frameOf(id, rng)
-	field := over(c.b, rng)
-	for field.next() {
-		if !id.leads(&field) {
+// scanHeader locates the header of the container at rng.
+func (c *copier) scanHeader(id schema.MessageID, rng Range, f *header) (int, wire.Status) {
+	*f = newHeader(id, rng)
+	field := wire.NewCursor(c.b, rng)
+	for field.Next() {
+		if !id.IsChild(&field) {
 			continue
 		}
-		f.hold(&field)
-		if id == metric {
+		f.addChild(&field)
+		if id == schema.Metric {
 			if f.kind != MetricNone {
-				return field.start, f.kind.again(field.num)
+				return field.Start, f.kind.duplicateError(field.Num)
 			}
-			f.kind = MetricKind(field.num)
+			f.kind = MetricKind(field.Num)
 		}
 	}
-	return field.start, field.bad
+	return field.Start, field.Status
 }
 
-// inside carries what is in the group with a frame, or the group alone if there is nothing in it.
-func (c *carrier) inside(f *frame) (int, reason) {
+// copyChildren copies the children of a group, or only its header if it is empty.
+func (c *copier) copyChildren(f *header) (int, wire.Status) {
 	if f.empty() {
 		c.put(nil)
 	}
-	field := over(c.b, f.all)
-	for field.next() {
+	field := wire.NewCursor(c.b, f.all)
+	for field.Next() {
 		switch {
-		case !f.id.leads(&field):
-		case schema[schema[f.id].fields[field.num].of].role == item:
+		case !f.id.IsChild(&field):
+		case schema.Messages[schema.Messages[f.id].Fields[field.Num].Message].Role == schema.RoleItem:
 			c.put(&field)
 		default:
-			g := under{num: field.num}
-			at, bad := c.frame(schema[f.id].fields[field.num].of, field.at(), &g.frame)
-			if bad != framed {
-				return at, bad
+			g := pathGroup{num: field.Num}
+			at, status := c.scanHeader(schema.Messages[f.id].Fields[field.Num].Message, field.Range(), &g.header)
+			if status != wire.OK {
+				return at, status
 			}
-			c.path, c.there = append(c.path, g), false
-			if at, bad = c.inside(&g.frame); bad != framed {
-				return at, bad
+			c.path, c.entered = append(c.path, g), false
+			if at, status = c.copyChildren(&g.header); status != wire.OK {
+				return at, status
 			}
-			c.path, c.there = c.path[:len(c.path)-1], false
+			c.path, c.entered = c.path[:len(c.path)-1], false
 		}
 	}
-	return 0, framed
+	return 0, wire.OK
 }
 
-// put writes the field of an item, or none, where the walk is; into the next part if this one is full.
-func (c *carrier) put(field *cursor) {
+// put writes an item, or an empty group if field is nil. It starts a new part if the current one is
+// full.
+func (c *copier) put(field *wire.Cursor) {
 	var b []byte
 	items := 0
 	if field != nil {
-		b, items = c.b[field.start:field.pos], 1
+		b, items = c.b[field.Start:field.Pos], 1
 	}
 	if c.to == nil {
 		c.items += items
 		return
 	}
-	if field == nil && c.begun && c.to.shared(c.b, c.path) == len(c.path) {
-		c.to.say(c.b, &c.root) // a group that has nothing in it is there as one that is open and has
+	if field == nil && c.started && c.to.shared(c.b, c.path) == len(c.path) {
+		c.to.addRootFields(c.b, &c.root) // the empty group merges into the identical open group
 		return
 	}
-	if c.begun && (c.most.Items > 0 && c.items+items > c.most.Items ||
-		c.most.Bytes > 0 && c.to.sizeWith(c.b, &c.root, c.path, len(b)) > c.most.Bytes) {
-		c.cut()
+	if c.started && (c.limit.Items > 0 && c.items+items > c.limit.Items ||
+		c.limit.Bytes > 0 && c.to.sizeWith(c.b, &c.root, c.path, len(b)) > c.limit.Bytes) {
+		c.finishPart()
 	}
-	if !c.there {
+	if !c.entered {
 		c.to.enter(c.b, &c.root, c.path)
-		c.there = true
+		c.entered = true
 	}
 	c.to.out = append(c.to.out, b...)
-	c.items, c.begun = c.items+items, true
+	c.items, c.started = c.items+items, true
 }
 
-// cut finishes a part.
-func (c *carrier) cut() {
+func (c *copier) finishPart() {
 	c.parts = append(c.parts, Part{bytes.Clone(c.to.Bytes()), c.items})
-	c.items, c.begun, c.there = 0, false, false
+	c.items, c.started, c.entered = 0, false, false
 }

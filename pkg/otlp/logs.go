@@ -5,18 +5,20 @@ import (
 	"iter"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
 // LogRecord is a view of one log record.
 type LogRecord struct {
-	// Trace and Span are zero for a record that belongs to none.
+	// Trace and Span are zero if the record has no trace context.
 	Trace id.Trace
 	Span  id.Span
-	// Time and Observed are in ns since 1970, as sent; 0 is not said.
+	// Time and Observed are in Unix nanoseconds, or 0 if unset.
 	Time, Observed uint64
 	// Body is an AnyValue; see Logs.Body.
 	Body Range
-	// SeverityText and EventName are texts.
+	// SeverityText and EventName locate strings.
 	SeverityText, EventName Range
 	// Raw is the LogRecord message, without its tag and length.
 	Raw Range
@@ -26,43 +28,43 @@ type LogRecord struct {
 	Resource, Scope int32
 	// Attrs counts the attributes.
 	Attrs uint32
-	// Severity is the number of OTLP, 1 to 24; 0 is not said, and one above 255 is read as 0.
+	// Severity is the OTLP SeverityNumber (1 to 24), or 0 if unset or above 255.
 	Severity uint8
-	// Fault is zero, or the first reason found why the record is no good.
+	// Violation is the first violation found, or zero.
 	Fault Fault
 }
 
-// Impossible tells that the record says neither when it happened nor when it was observed.
-func (l *LogRecord) Impossible() bool { return times{end: cmp.Or(l.Time, l.Observed)}.impossible() }
+// InvalidTimes reports whether both timestamps are unset.
+func (l *LogRecord) Impossible() bool { return times{end: cmp.Or(l.Time, l.Observed)}.invalid() }
 
-// Logs is a view of an ExportLogsServiceRequest or a LogsData: they are the same on the wire. The zero value is ready
-// for Scan. One goroutine at a time may scan; many may read.
+// Logs is a view of an ExportLogsServiceRequest or the wire-compatible LogsData. The zero value is
+// ready to use. Concurrent reads are safe, but Scan requires exclusive access.
 type Logs struct {
 	Groups
 	// Records has every log record, in order.
 	Records []LogRecord
 }
 
-// Scan makes l a view of b, which must not change while l is used. The error is a *Malformed.
+// Scan indexes b, which must not change while l is in use. The error is a *MalformedError.
 func (l *Logs) Scan(b []byte, level Level) error {
 	l.Records = l.Records[:0]
-	return l.scan(logsRequest, b, level, l)
+	return l.scan(schema.LogsRequest, b, level, l)
 }
 
-func (l *Logs) add(scope int32, rng Range) (int, reason) {
+func (l *Logs) add(scope int32, rng Range) (int, wire.Status) {
 	l.Records = append(l.Records, LogRecord{Raw: rng, Resource: int32(len(l.Resources)) - 1, Scope: scope})
 	return l.Records[len(l.Records)-1].scan(l.Bytes, l.level)
 }
 
 func (l *Logs) count() int { return len(l.Records) }
 
-func (l *Logs) blame(from int, f Fault) {
+func (l *Logs) invalidate(from int, f Fault) {
 	for i := from; i < len(l.Records); i++ {
 		l.Records[i].Fault = worse(l.Records[i].Fault, f)
 	}
 }
 
-// Body gives what a record says, which may be of any kind.
+// Body returns the body of r.
 func (l *Logs) Body(r *LogRecord) Value { return ValueOf(l.BytesOf(r.Body)) }
 
 // RecordAttr finds an attribute of a record. It allocates nothing.
@@ -70,45 +72,45 @@ func (l *Logs) RecordAttr(r *LogRecord, key string) (Value, bool) {
 	return findAttr(l.Bytes, r.Raw, 6, key)
 }
 
-// RecordAttrs yields the attributes of a record; the keys are part of l.Bytes.
+// RecordAttrs yields the attributes of a record. The keys alias l.Bytes.
 func (l *Logs) RecordAttrs(r *LogRecord) iter.Seq2[[]byte, Value] {
 	return attrs(l.Bytes, r.Raw, 6)
 }
 
-// scan fills l from the message at l.Raw. Of a field that is given twice the last counts, as in protobuf.
-func (l *LogRecord) scan(b []byte, level Level) (int, reason) {
+// scan decodes the message at l.Raw. As in protobuf, the last occurrence of a field wins.
+func (l *LogRecord) scan(b []byte, level Level) (int, wire.Status) {
 	traceLen, spanLen := 0, 0
-	c := over(b, l.Raw)
-	for c.next() {
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 1<<3 | wireFixed64:
-			l.Time = c.val
-		case 2<<3 | wireVarint:
-			l.Severity = small(c.val)
-		case 3<<3 | wireBytes:
-			l.SeverityText = c.at()
-		case 5<<3 | wireBytes:
-			l.Body = c.at()
-		case 6<<3 | wireBytes:
-			l.Attrs += 1 + c.more()
-		case 8<<3 | wireFixed32:
-			l.Flags = uint32(c.val)
-		case 9<<3 | wireBytes:
-			traceLen = copyID(l.Trace[:], c.value())
-		case 10<<3 | wireBytes:
-			spanLen = copyID(l.Span[:], c.value())
-		case 11<<3 | wireFixed64:
-			l.Observed = c.val
-		case 12<<3 | wireBytes:
-			l.EventName = c.at()
+	c := wire.NewCursor(b, l.Raw)
+	for c.Next() {
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 1<<3 | wire.Fixed64:
+			l.Time = c.Val
+		case 2<<3 | wire.Varint:
+			l.Severity = enumByte(c.Val)
+		case 3<<3 | wire.Bytes:
+			l.SeverityText = c.Range()
+		case 5<<3 | wire.Bytes:
+			l.Body = c.Range()
+		case 6<<3 | wire.Bytes:
+			l.Attrs += 1 + c.SkipRun()
+		case 8<<3 | wire.Fixed32:
+			l.Flags = uint32(c.Val)
+		case 9<<3 | wire.Bytes:
+			traceLen = copyID(l.Trace[:], c.Value())
+		case 10<<3 | wire.Bytes:
+			spanLen = copyID(l.Span[:], c.Value())
+		case 11<<3 | wire.Fixed64:
+			l.Observed = c.Val
+		case 12<<3 | wire.Bytes:
+			l.EventName = c.Range()
 		}
 	}
 	switch {
-	case c.bad != framed || level == LevelFraming:
+	case c.Status != wire.OK || level == LevelFraming:
 	case level == LevelAll:
 		var at int
-		l.Fault, at, c.bad = judge(b, logRecord, l.Raw)
-		return at, c.bad
+		l.Fault, at, c.Status = findViolation(b, schema.LogRecord, l.Raw)
+		return at, c.Status
 	case traceLen != 0 && traceLen != len(l.Trace):
 		l.Fault = FaultTraceID
 	case spanLen != 0 && spanLen != len(l.Span):
@@ -116,10 +118,10 @@ func (l *LogRecord) scan(b []byte, level Level) (int, reason) {
 	case !validText(b, l.SeverityText) || !validText(b, l.EventName):
 		l.Fault = FaultUTF8
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// copyID takes an id over if it has the right length, and zeros if not. It gives the length that it has.
+// copyID copies from to dst if their lengths match and clears dst otherwise. It returns len(from).
 func copyID(dst, from []byte) int {
 	if len(from) == len(dst) {
 		copy(dst, from)

@@ -30,7 +30,7 @@ func logsOf(records ...*logsv1.LogRecord) *collectorlogsv1.ExportLogsServiceRequ
 	}}}
 }
 
-func TestAViewOfLogsShowsWhatARecordSays(t *testing.T) {
+func TestLogsScan(t *testing.T) {
 	var v otlp.Logs
 	require.NoError(t, v.Scan(encode(t, logsOf(lowDisk(), &logsv1.LogRecord{ObservedTimeUnixNano: 7}, &logsv1.LogRecord{})), otlp.LevelAll))
 	require.Len(t, v.Records, 3)

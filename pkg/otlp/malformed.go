@@ -3,16 +3,20 @@ package otlp
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Malformed is the error for bytes that are not a protobuf message of the expected type. All of the request is lost
-// with it, since nothing behind the fault can be told apart.
+// MalformedError reports input that is not a protobuf message of the expected type. The entire
+// request is rejected, because field boundaries after the error are unknown.
 type Malformed struct {
-	// Path leads to the field, as "resource_spans[0].scope_spans[2].spans[1].name"; empty at the outermost level.
+	// Path identifies the field, such as "resource_spans[0].scope_spans[2]". It is empty at the top
+	// level.
 	Path string
-	// Offset is the byte at which the field begins, from 0.
+	// Offset is the byte offset of the field.
 	Offset int
-	reason reason
+	reason wire.Status
 }
 
 func (m *Malformed) Error() string {
@@ -22,37 +26,37 @@ func (m *Malformed) Error() string {
 	return fmt.Sprintf("%s: %s at byte %d", m.Path, m.reason, m.Offset)
 }
 
-func malformed(b []byte, root messageID, at int, r reason) error {
-	return &Malformed{Path: pathTo(cursor{b: b, end: len(b)}, root, 0, at), Offset: at, reason: r}
+func malformed(b []byte, root schema.MessageID, at int, r wire.Status) error {
+	return &Malformed{Path: pathTo(wire.Cursor{Buf: b, End: len(b)}, root, 0, at), Offset: at, reason: r}
 }
 
-// pathTo names the field that begins at the given offset. It walks down from the outermost message again, so that
-// scanning need not remember where it is: from c, before which there are so many resources.
-func pathTo(c cursor, root messageID, resources, offset int) string {
+// pathTo returns the path of the field at offset. It rescans from the top-level cursor c, so that
+// the hot path need not track paths. resources is the number of resources before c.
+func pathTo(c wire.Cursor, root schema.MessageID, resources, offset int) string {
 	var path []byte
-	b, m := c.b, &schema[root]
+	b, m := c.Buf, &schema.Messages[root]
 	seen := [32]int{1: resources}
 	for {
-		if !c.next() && (c.bad == framed || c.start != offset) {
+		if !c.Next() && (c.Status == wire.OK || c.Start != offset) {
 			return string(path)
 		}
-		f := m.field(c.num)
-		if offset > c.start && (offset >= c.pos || f == nil) {
-			if c.num < uint32(len(seen)) {
-				seen[c.num]++
+		f := m.Field(c.Num)
+		if offset > c.Start && (offset >= c.Pos || f == nil) {
+			if c.Num < uint32(len(seen)) {
+				seen[c.Num]++
 			}
 			continue
 		}
-		path = appendField(path, f, c.num, seen)
-		if offset == c.start || f.kind != kindMessage || c.typ != wireBytes {
+		path = appendField(path, f, c.Num, seen)
+		if offset == c.Start || f.Kind != schema.KindMessage || c.Type != wire.Bytes {
 			return string(path)
 		}
-		m, seen = &schema[f.of], [32]int{}
-		c = over(b, c.at())
+		m, seen = &schema.Messages[f.Message], [32]int{}
+		c = wire.NewCursor(b, c.Range())
 	}
 }
 
-func appendField(path []byte, f *field, num uint32, seen [32]int) []byte {
+func appendField(path []byte, f *schema.Field, num uint32, seen [32]int) []byte {
 	if num == 0 {
 		return path
 	}
@@ -62,8 +66,8 @@ func appendField(path []byte, f *field, num uint32, seen [32]int) []byte {
 	if f == nil {
 		return strconv.AppendUint(append(path, "field "...), uint64(num), 10)
 	}
-	path = append(path, f.name...)
-	if f.list {
+	path = append(path, f.Name...)
+	if f.Repeated {
 		path = strconv.AppendInt(append(path, '['), int64(seen[num]), 10)
 		path = append(path, ']')
 	}

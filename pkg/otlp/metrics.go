@@ -3,12 +3,15 @@ package otlp
 import (
 	"iter"
 	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// MetricKind says what the points of a metric are. Its numbers are those of the fields of Metric.
+// MetricKind is the data type of a metric. Its values are the field numbers in the Metric message.
 type MetricKind uint8
 
-// The kinds of metrics. A metric without data, or with data of a kind that is new, is of MetricNone and has no points.
+// Metric kinds. A metric with missing or unknown data is MetricNone and has no points.
 const (
 	MetricNone        MetricKind = 0
 	MetricGauge       MetricKind = 5
@@ -18,146 +21,149 @@ const (
 	MetricSummary     MetricKind = 11
 )
 
-// Numbers of OTLP's AggregationTemporality.
+// OTLP AggregationTemporality values.
 const (
 	TemporalityDelta      uint8 = 1
 	TemporalityCumulative uint8 = 2
 )
 
-// Metric is a view of one metric: what its points have in common.
+// Metric is a view of one metric.
 type Metric struct {
-	// Name, Description and Unit are texts.
+	// Name, Description and Unit locate strings.
 	Name, Description, Unit Range
 	// Raw is the Metric message, without its tag and length.
 	Raw Range
 	// Resource and Scope are indexes into the Metrics that this view belongs to.
 	Resource, Scope int32
-	// Points counts its data points, of which First is the index of the first one in Metrics.Points.
+	// First and Points are the start index and length of the metric's range in Metrics.Points.
 	First, Points int32
 	Kind          MetricKind
-	// Temporality is the number of OTLP, and 0 where it is not said; a number above 255 is read as 0.
+	// Temporality is the OTLP enum value, or 0 if unset or above 255.
 	Temporality uint8
-	// Monotonic tells that a sum never falls.
+	// Monotonic is set for a sum that never decreases.
 	Monotonic bool
 
-	frame, data frame
+	header, data header
 }
 
-// Metrics is a view of an ExportMetricsServiceRequest or a MetricsData: they are the same on the wire. The zero value is
-// ready for Scan. One goroutine at a time may scan; many may read.
+// Metrics is a view of an ExportMetricsServiceRequest or the wire-compatible MetricsData. The zero
+// value is ready to use. Concurrent reads are safe, but Scan requires exclusive access.
 type Metrics struct {
 	Groups
-	// Metrics has every metric, and Points the data points of all of them, in order.
+	// Metrics and Points are in request order.
 	Metrics []Metric
 	Points  []Point
 }
 
-// Scan makes m a view of b, which must not change while m is used. The error is a *Malformed.
+// Scan indexes b, which must not change while m is in use. The error is a *MalformedError.
 func (m *Metrics) Scan(b []byte, level Level) error {
 	m.Metrics, m.Points = m.Metrics[:0], m.Points[:0]
-	return m.scan(metricsRequest, b, level, m)
+	return m.scan(schema.MetricsRequest, b, level, m)
 }
 
-// PointsOf gives the points of a metric: a part of m.Points.
-func (m *Metrics) PointsOf(of *Metric) []Point { return m.Points[of.First : of.First+of.Points] }
+// PointsOf returns the points of a metric as a subslice of m.Points.
+func (m *Metrics) PointsOf(metric *Metric) []Point {
+	return m.Points[metric.First : metric.First+metric.Points]
+}
 
-// Metadata yields the attributes of a metric itself; the keys are part of m.Bytes.
-func (m *Metrics) Metadata(of *Metric) iter.Seq2[[]byte, Value] { return attrs(m.Bytes, of.Raw, 12) }
+// Metadata yields the metadata of a metric. The keys alias m.Bytes.
+func (m *Metrics) Metadata(metric *Metric) iter.Seq2[[]byte, Value] {
+	return attrs(m.Bytes, metric.Raw, 12)
+}
 
 func (m *Metrics) count() int { return len(m.Points) }
 
-func (m *Metrics) blame(from int, f Fault) {
+func (m *Metrics) invalidate(from int, f Fault) {
 	for i := from; i < len(m.Points); i++ {
 		m.Points[i].Fault = worse(m.Points[i].Fault, f)
 	}
 }
 
-// add views the metric at rng, with its points.
-func (m *Metrics) add(scope int32, rng Range) (int, reason) {
-	of := Metric{Raw: rng, Resource: int32(len(m.Resources)) - 1, Scope: scope, First: int32(len(m.Points)), frame: frameOf(metric, rng)}
-	fault := Fault(0)
-	c := over(m.Bytes, of.Raw)
-	for c.next() {
-		if c.typ != wireBytes {
+func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
+	metric := Metric{Raw: rng, Resource: int32(len(m.Resources)) - 1, Scope: scope, First: int32(len(m.Points)), header: newHeader(schema.Metric, rng)}
+	violation := Fault(0)
+	c := wire.NewCursor(m.Bytes, metric.Raw)
+	for c.Next() {
+		if c.Type != wire.Bytes {
 			continue
 		}
-		at, bad := c.start, framed
-		switch c.num {
+		at, status := c.Start, wire.OK
+		switch c.Num {
 		case 1:
-			of.Name = c.at()
+			metric.Name = c.Range()
 		case 2:
-			of.Description = c.at()
+			metric.Description = c.Range()
 		case 3:
-			of.Unit = c.at()
+			metric.Unit = c.Range()
 		case 5, 7, 9, 10, 11:
-			if of.Kind != MetricNone {
-				return c.start, of.Kind.again(c.num)
+			if metric.Kind != MetricNone {
+				return c.Start, metric.Kind.duplicateError(c.Num)
 			}
-			at, bad = m.addData(&of, &c)
+			at, status = m.addData(&metric, &c)
 		}
-		if bad == framed && m.level == LevelAll {
+		if status == wire.OK && m.level == LevelAll {
 			var f Fault
-			f, at, bad = m.judgeHead(&c)
-			fault = worse(fault, f)
+			f, at, status = m.validateHeaderField(&c)
+			violation = worse(violation, f)
 		}
-		if bad != framed {
-			return at, bad
+		if status != wire.OK {
+			return at, status
 		}
 	}
-	m.Metrics = append(m.Metrics, of)
-	if m.level == LevelFields && !(validText(m.Bytes, of.Name) && validText(m.Bytes, of.Description) && validText(m.Bytes, of.Unit)) {
-		fault = FaultUTF8
+	m.Metrics = append(m.Metrics, metric)
+	if m.level == LevelFields && !(validText(m.Bytes, metric.Name) && validText(m.Bytes, metric.Description) && validText(m.Bytes, metric.Unit)) {
+		violation = FaultUTF8
 	}
-	if fault != 0 {
-		m.blame(int(of.First), fault)
+	if violation != 0 {
+		m.invalidate(int(metric.First), violation)
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// judgeHead looks at LevelAll into what the field that c is at says of a metric.
-func (m *Metrics) judgeHead(c *cursor) (f Fault, at int, bad reason) {
+// validateHeaderField validates the name, description, unit or metadata at c.
+func (m *Metrics) validateHeaderField(c *wire.Cursor) (f Fault, at int, status wire.Status) {
 	switch {
-	case c.num == 12:
-		return judge(m.Bytes, keyValue, c.at())
-	case c.num < 4 && !utf8.Valid(c.value()):
-		return FaultUTF8, 0, framed
+	case c.Num == 12:
+		return findViolation(m.Bytes, schema.KeyValue, c.Range())
+	case c.Num < 4 && !utf8.Valid(c.Value()):
+		return FaultUTF8, 0, wire.OK
 	}
-	return 0, 0, framed
+	return 0, 0, wire.OK
 }
 
-// addData views what holds the points of a metric.
-func (m *Metrics) addData(of *Metric, field *cursor) (int, reason) {
-	of.frame.hold(field)
-	of.Kind = MetricKind(field.num)
-	of.frame.kind = of.Kind
-	of.data = frameOf(of.Kind.data(), field.at())
-	c := over(m.Bytes, field.at())
-	for c.next() {
+// addData scans the data field of a metric.
+func (m *Metrics) addData(metric *Metric, field *wire.Cursor) (int, wire.Status) {
+	metric.header.addChild(field)
+	metric.Kind = MetricKind(field.Num)
+	metric.header.kind = metric.Kind
+	metric.data = newHeader(metric.Kind.data(), field.Range())
+	c := wire.NewCursor(m.Bytes, field.Range())
+	for c.Next() {
 		switch {
-		case c.num == 1 && c.typ == wireBytes:
-			of.data.hold(&c)
-			of.Points++
-			m.Points = append(m.Points, Point{Raw: c.at(), Metric: int32(len(m.Metrics))})
-			if at, bad := m.Points[len(m.Points)-1].scan(m.Bytes, of.Kind, m.level); bad != framed {
-				return at, bad
+		case c.Num == 1 && c.Type == wire.Bytes:
+			metric.data.addChild(&c)
+			metric.Points++
+			m.Points = append(m.Points, Point{Raw: c.Range(), Metric: int32(len(m.Metrics))})
+			if at, status := m.Points[len(m.Points)-1].scan(m.Bytes, metric.Kind, m.level); status != wire.OK {
+				return at, status
 			}
-		case c.num == 2 && c.typ == wireVarint && of.Kind != MetricGauge && of.Kind != MetricSummary:
-			of.Temporality = small(c.val)
-		case c.num == 3 && c.typ == wireVarint && of.Kind == MetricSum:
-			of.Monotonic = c.val != 0
+		case c.Num == 2 && c.Type == wire.Varint && metric.Kind != MetricGauge && metric.Kind != MetricSummary:
+			metric.Temporality = enumByte(c.Val)
+		case c.Num == 3 && c.Type == wire.Varint && metric.Kind == MetricSum:
+			metric.Monotonic = c.Val != 0
 		}
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// again is why a metric with data of kind k may have none in a field.
-func (k MetricKind) again(num uint32) reason {
+// duplicateError returns the error for data field num in a metric that already has kind k.
+func (k MetricKind) duplicateError(num uint32) wire.Status {
 	if num == uint32(k) {
-		return givenTwice
+		return wire.DuplicateField
 	}
-	return secondKind
+	return wire.MultipleDataTypes
 }
 
-// data is the message that holds points of kind k, and point what one of them is.
-func (k MetricKind) data() messageID  { return schema[metric].fields[k].of }
-func (k MetricKind) point() messageID { return schema[k.data()].fields[1].of }
+// data and point return the message types of k's data field and data points.
+func (k MetricKind) data() schema.MessageID  { return schema.Messages[schema.Metric].Fields[k].Message }
+func (k MetricKind) point() schema.MessageID { return schema.Messages[k.data()].Fields[1].Message }

@@ -21,7 +21,7 @@ func metricsOf(metrics ...*metricsv1.Metric) *collectormetricsv1.ExportMetricsSe
 	}}}
 }
 
-// everyKind gives a metric of each kind, with a point that has all that it may have.
+// everyKind returns a fully populated metric of each kind.
 func everyKind() []*metricsv1.Metric {
 	attributes := []*commonv1.KeyValue{text("http.route", "/cart"), integer("shard", 3)}
 	exemplars := []*metricsv1.Exemplar{
@@ -58,7 +58,7 @@ func everyKind() []*metricsv1.Metric {
 	}
 }
 
-func TestAViewOfMetricsShowsWhatPointsOfEveryKindSay(t *testing.T) {
+func TestMetricsScan(t *testing.T) {
 	m := metricsOf(everyKind()...)
 	b := encode(t, m)
 	var v otlp.Metrics
@@ -90,9 +90,9 @@ func TestAViewOfMetricsShowsWhatPointsOfEveryKindSay(t *testing.T) {
 	require.Empty(t, v.PointsOf(&v.Metrics[5]))
 }
 
-func TestAMetricWithDataOfTwoKindsIsRefused(t *testing.T) {
+func TestRejectsMetricWithTwoDataFields(t *testing.T) {
 	body := wrap([]byte("\x0a\x01m\x2a\x02\x0a\x00\x3a\x02\x0a\x00"), 2, 2, 1)
-	const want = "resource_metrics[0].scope_metrics[0].metrics[0].sum: a second kind of data, want one at byte 13"
+	const want = "resource_metrics[0].scope_metrics[0].metrics[0].sum: metric has multiple data types at byte 13"
 	require.EqualError(t, new(otlp.Request).Scan(otlp.SignalMetrics, body, nil), want)
 	require.EqualError(t, new(otlp.Metrics).Scan(body, otlp.LevelFraming), want)
 	_, err := otlp.Split(otlp.SignalMetrics, body, otlp.Bounds{})
@@ -101,7 +101,7 @@ func TestAMetricWithDataOfTwoKindsIsRefused(t *testing.T) {
 	require.EqualError(t, err, "request 1: "+want)
 }
 
-func TestTheListsOfAHistogramMayComeUnpacked(t *testing.T) {
+func TestUnpackedHistogramFields(t *testing.T) {
 	fixed := func(num byte, low byte) []byte { return []byte{num<<3 | 1, low, 0, 0, 0, 0, 0, 0, 0} }
 	point := slices.Concat(fixed(6, 4), []byte("\x32\x08\x05\x00\x00\x00\x00\x00\x00\x00"), fixed(7, 0), fixed(4, 9))
 	exponential := []byte("\x42\x02\x10\x02\x42\x04\x12\x02\x03\x04\x42\x02\x08\x03\x21\x09\x00\x00\x00\x00\x00\x00\x00")

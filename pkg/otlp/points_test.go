@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// point is what the data points of all kinds have in the published protocol.
+// point is implemented by all generated data point types.
 type point interface {
 	GetStartTimeUnixNano() uint64
 	GetTimeUnixNano() uint64
@@ -20,7 +20,7 @@ type point interface {
 	GetAttributes() []*commonv1.KeyValue
 }
 
-// requireSameData holds what a view shows of a metric against what protobuf decoded.
+// requireSameData compares the view of a metric with its decoded form.
 func requireSameData(t require.TestingT, want *metricsv1.Metric, v *otlp.Metrics, got *otlp.Metric) {
 	temporality, monotonic := metricsv1.AggregationTemporality(0), false
 	kind, n := otlp.MetricNone, 0
@@ -74,9 +74,9 @@ func requireSamePoint(t require.TestingT, want point, v *otlp.Metrics, got *otlp
 	require.Len(t, want.GetAttributes(), i)
 }
 
-func requireSameNumbers(t require.TestingT, want []*metricsv1.NumberDataPoint, v *otlp.Metrics, of *otlp.Metric) {
+func requireSameNumbers(t require.TestingT, want []*metricsv1.NumberDataPoint, v *otlp.Metrics, parent *otlp.Metric) {
 	for i, p := range want {
-		got := &v.PointsOf(of)[i]
+		got := &v.PointsOf(parent)[i]
 		requireSamePoint(t, p, v, got)
 		f, isNumber := got.Value.Float()
 		n, isInt := got.Value.Int()
@@ -140,10 +140,10 @@ func requireSameSummary(t require.TestingT, want *metricsv1.SummaryDataPoint, v 
 	require.Len(t, want.GetQuantileValues(), i)
 }
 
-func requireSameExemplars(t require.TestingT, want []*metricsv1.Exemplar, v *otlp.Metrics, of *otlp.Point) {
-	require.Equal(t, uint32(len(want)), of.Exemplars)
+func requireSameExemplars(t require.TestingT, want []*metricsv1.Exemplar, v *otlp.Metrics, parent *otlp.Point) {
+	require.Equal(t, uint32(len(want)), parent.Exemplars)
 	i := 0
-	for got := range v.Exemplars(of) {
+	for got := range v.Exemplars(parent) {
 		e := want[i]
 		i++
 		require.Equal(t, e.GetTimeUnixNano(), got.Time)

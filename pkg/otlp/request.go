@@ -3,176 +3,180 @@ package otlp
 import (
 	"math"
 	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
 // Signal is a kind of telemetry.
 type Signal uint8
 
-// The signals of OTLP that are stable.
+// The stable OTLP signals.
 const (
 	SignalTraces Signal = iota
 	SignalLogs
 	SignalMetrics
 )
 
-// String is the word in the path and in the names of metrics.
+// String returns the name used in URL paths and metrics.
 func (s Signal) String() string { return [...]string{"traces", "logs", "metrics"}[s] }
 
-// root is the export request of a signal.
-func (s Signal) root() messageID {
-	return [...]messageID{tracesRequest, logsRequest, metricsRequest}[s]
+// root returns the type of the signal's export request.
+func (s Signal) root() schema.MessageID {
+	return [...]schema.MessageID{schema.TracesRequest, schema.LogsRequest, schema.MetricsRequest}[s]
 }
 
-// Request checks an export request of any signal before it is taken in. The zero value is ready for Scan; a used one
-// keeps its memory. One goroutine uses it.
+// Request validates an incoming export request of any signal. The zero value is ready to use, and
+// buffers are reused across scans. It is not safe for concurrent use.
 type Request struct {
-	// Signal and Bytes are what was scanned.
+	// Signal and Bytes are the arguments of the last Scan.
 	Signal Signal
 	Bytes  []byte
-	// Items counts the spans, log records or data points found, and Refused those of them that are faulty.
+	// Items is the total number of spans, log records or data points, including the Rejected ones.
 	Items, Refused int
 
 	edits     []edit
-	mender    *mender // that has done them, or nil
-	marks     []Mark
+	sanitizer *sanitizer // nil until the edits are applied
+	itemErrs  []Mark
 	sources   []Source
 	sequences []Sequence
-	source    *Source // that is being walked
+	source    *Source // being scanned
 }
 
-// Mark is an item that Transcode could not read: it stands in the transcoded bytes as far as it was read.
+// ItemError describes an item that could not be transcoded. The transcoded request contains a
+// possibly incomplete placeholder for it.
 type Mark struct {
-	// Item counts the items of the request, from 0.
+	// Item is the index of the item within the request.
 	Item int
-	// Path, in the names of protobuf, and Text say where and what the fault is.
+	// Path locates the invalid field, using protobuf field names, and Text describes the problem.
 	Path, Text string
 	Fault      Fault
 }
 
-// Scan walks all of b down to the last attribute. Faulty items are counted and left out of Kept; what can be mended is
-// mended there. marks lists, in order, the items that are known to be faulty already. b must not change while r is
-// used. The error is a *Malformed: the framing is bad, so that nothing of b can be trusted, or there is more to note of
-// b than MaxFaults or MaxSources.
-func (r *Request) Scan(s Signal, b []byte, marks []Mark) error {
-	*r = Request{Signal: s, Bytes: b, edits: r.edits[:0], marks: marks, sources: r.sources[:0], sequences: r.sequences[:0]}
+// Scan validates all of b and records the rejections and repairs for Sanitized. itemErrs lists, in
+// order, items already known to be invalid. b must not change while r is in use. Scan returns a
+// *MalformedError if b is not valid protobuf or exceeds MaxViolations or MaxSources.
+func (r *Request) Scan(s Signal, b []byte, itemErrs []Mark) error {
+	*r = Request{Signal: s, Bytes: b, edits: r.edits[:0], itemErrs: itemErrs, sources: r.sources[:0], sequences: r.sequences[:0]}
 	if len(b) > math.MaxInt32 {
-		return malformed(b, s.root(), 0, tooBig)
+		return malformed(b, s.root(), 0, wire.TooLarge)
 	}
-	at, bad := r.walk(s.root(), Range{Len: uint32(len(b))}, 0)
-	if bad != framed {
-		return malformed(b, s.root(), at, bad)
+	at, status := r.walk(s.root(), Range{Len: uint32(len(b))}, 0)
+	if status != wire.OK {
+		return malformed(b, s.root(), at, status)
 	}
-	r.settle()
+	r.finishSources()
 	return nil
 }
 
-// walk goes through the container at rng, whose field begins at start.
-func (r *Request) walk(id messageID, rng Range, start int) (int, reason) {
-	m := &schema[id]
-	if m.role == source {
+// walk validates the container at rng, whose tag is at start.
+func (r *Request) walk(id schema.MessageID, rng Range, start int) (int, wire.Status) {
+	m := &schema.Messages[id]
+	if m.Role == schema.RoleSource {
 		if len(r.sources) == MaxSources {
-			return start, tooManySources
+			return start, wire.TooManySources
 		}
 		r.openSource(start)
 		r.source.Bytes = int(rng.Off+rng.Len) - start
 	}
 	items, edits := r.Items, len(r.edits)
 	found := edit{start: uint32(start), end: rng.Off + rng.Len}
-	once, first := uint32(0), true
-	c := over(r.Bytes, rng)
-	for c.next() {
-		f := m.field(c.num)
-		if f == nil || f.kind.wire() != c.typ {
+	seen, first := uint32(0), true
+	c := wire.NewCursor(r.Bytes, rng)
+	for c.Next() {
+		f := m.Field(c.Num)
+		if f == nil || f.Kind.WireType() != c.Type {
 			continue
 		}
-		if f.kind == kindMessage && !f.list {
+		if f.Kind == schema.KindMessage && !f.Repeated {
 			switch {
-			case once&(1<<c.num) != 0:
-				return c.start, givenTwice
-			case once&id.oneof() != 0: // protobuf would read the last of them, and items taken would be lost
-				return c.start, secondKind
+			case seen&(1<<c.Num) != 0:
+				return c.Start, wire.DuplicateField
+			case seen&id.Oneof() != 0: // protobuf would keep only the last one and lose accepted items
+				return c.Start, wire.MultipleDataTypes
 			}
-			once |= 1 << c.num
+			seen |= 1 << c.Num
 		}
-		at, bad := c.start, framed
+		at, status := c.Start, wire.OK
 		switch {
-		case f.kind == kindText:
-			if !utf8.Valid(c.value()) {
-				bad = r.edit(edit{start: uint32(c.start), end: uint32(c.pos)})
+		case f.Kind == schema.KindString:
+			if !utf8.Valid(c.Value()) {
+				status = r.addEdit(edit{start: uint32(c.Start), end: uint32(c.Pos)})
 			}
-		case f.kind != kindMessage:
-		case schema[f.of].role == item:
-			at, bad = r.item(f.of, c.at(), c.start)
-			if first && f.of == span {
-				r.noteSequence(c.value())
+		case f.Kind != schema.KindMessage:
+		case schema.Messages[f.Message].Role == schema.RoleItem:
+			at, status = r.item(f.Message, c.Range(), c.Start)
+			if first && f.Message == schema.Span {
+				r.recordSequence(c.Value())
 			}
 			first = false
-		case schema[f.of].role != part:
-			at, bad = r.walk(f.of, c.at(), c.start)
+		case schema.Messages[f.Message].Role != schema.RolePart:
+			at, status = r.walk(f.Message, c.Range(), c.Start)
 		default:
-			at, bad = r.part(f.of, &c, &found)
+			at, status = r.headerField(f.Message, &c, &found)
 		}
-		if bad != framed {
-			return at, bad
+		if status != wire.OK {
+			return at, status
 		}
 	}
-	if c.bad == framed && found.fault != 0 {
+	if c.Status == wire.OK && found.violation != 0 {
 		found.items = uint32(r.Items - items)
 		r.edits = r.edits[:edits]
-		return start, r.edit(found)
+		return start, r.addEdit(found)
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// part checks the message that c is at, which says something of all the items around it: its fault is theirs.
-func (r *Request) part(id messageID, c *cursor, around *edit) (int, reason) {
-	if id == resource && r.source.quickResource(r.Bytes, c.at()) {
-		return 0, framed
+// headerField validates the resource, scope or metadata at c. A violation rejects the enclosing
+// container.
+func (r *Request) headerField(id schema.MessageID, c *wire.Cursor, parent *edit) (int, wire.Status) {
+	if id == schema.Resource && r.source.fastResource(r.Bytes, c.Range()) {
+		return 0, wire.OK
 	}
-	in := check(r.Bytes, id, c.at(), 0)
+	result := validate(r.Bytes, id, c.Range(), 0)
 	switch {
-	case in.bad != framed:
-		return in.at, in.bad
-	case in.fault != 0:
-		if around.fault == 0 {
-			around.fault, around.at = in.fault, uint32(max(in.at, c.start))
+	case result.status != wire.OK:
+		return result.at, result.status
+	case result.violation != 0:
+		if parent.violation == 0 {
+			parent.violation, parent.at = result.violation, uint32(max(result.at, c.Start))
 		}
-	case in.mend != 0:
-		return c.start, r.edit(edit{start: uint32(c.start), end: uint32(c.pos)})
+	case result.repairs != 0:
+		return c.Start, r.addEdit(edit{start: uint32(c.Start), end: uint32(c.Pos)})
 	}
-	return 0, framed
+	return 0, wire.OK
 }
 
-// item checks the item at rng, whose field begins at start.
-func (r *Request) item(id messageID, rng Range, start int) (int, reason) {
+// item validates the item at rng, whose tag is at start.
+func (r *Request) item(id schema.MessageID, rng Range, start int) (int, wire.Status) {
 	ordinal := r.Items
 	r.Items++
 	r.source.Items++
-	marked := len(r.marks) > 0 && r.marks[0].Item == ordinal
-	if id == span && !marked {
-		if t, ok := quickSpan(r.Bytes[rng.Off : rng.Off+rng.Len]); ok {
-			r.source.note(span, t)
-			return 0, framed
+	hasError := len(r.itemErrs) > 0 && r.itemErrs[0].Item == ordinal
+	if id == schema.Span && !hasError {
+		if t, ok := fastSpan(r.Bytes[rng.Off : rng.Off+rng.Len]); ok {
+			r.source.recordTimes(schema.Span, t)
+			return 0, wire.OK
 		}
 	}
 	found := edit{start: uint32(start), end: rng.Off + rng.Len, at: uint32(start), items: 1}
-	if marked {
-		found.mark, found.fault = &r.marks[0], r.marks[0].Fault
-		r.marks = r.marks[1:]
-		return start, r.edit(found)
+	if hasError {
+		found.itemErr, found.violation = &r.itemErrs[0], r.itemErrs[0].Fault
+		r.itemErrs = r.itemErrs[1:]
+		return start, r.addEdit(found)
 	}
-	in := inspect(r.Bytes, id, rng)
-	if in.bad != framed {
-		return in.at, in.bad
+	result := validateItem(r.Bytes, id, rng)
+	if result.status != wire.OK {
+		return result.at, result.status
 	}
-	if in.fault != 0 {
-		found.fault, found.at = in.fault, uint32(max(in.at, start))
-		return start, r.edit(found)
+	if result.violation != 0 {
+		found.violation, found.at = result.violation, uint32(max(result.at, start))
+		return start, r.addEdit(found)
 	}
-	r.source.note(id, in.when())
-	if in.mend != 0 {
+	r.source.recordTimes(id, result.timestamps())
+	if result.repairs != 0 {
 		found.items = 0
-		return start, r.edit(found)
+		return start, r.addEdit(found)
 	}
-	return 0, framed
+	return 0, wire.OK
 }

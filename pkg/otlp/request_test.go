@@ -17,7 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// wrap puts bytes into a field, from the inside out.
+// wrap nests b in length-delimited fields, innermost first.
 func wrap(b []byte, fields ...protowire.Number) []byte {
 	for _, f := range fields {
 		b = protowire.AppendBytes(protowire.AppendTag(nil, f, protowire.BytesType), b)
@@ -33,17 +33,17 @@ func nested(depth int) *commonv1.AnyValue {
 	return v
 }
 
-// oneBadSpan gives a request of three spans, of which the middle one was changed.
+// oneBadSpan returns a request of three spans, with change applied to the second.
 func oneBadSpan(change func(*tracev1.Span)) *collectorv1.ExportTraceServiceRequest {
 	m := checkout()
 	spans := m.ResourceSpans[0].ScopeSpans[0]
-	bad := proto.CloneOf(spans.Spans[0])
-	change(bad)
-	spans.Spans = []*tracev1.Span{spans.Spans[0], bad, spans.Spans[0]}
+	invalid := proto.CloneOf(spans.Spans[0])
+	change(invalid)
+	spans.Spans = []*tracev1.Span{spans.Spans[0], invalid, spans.Spans[0]}
 	return m
 }
 
-func TestAFaultySpanIsRefusedAloneAndNamed(t *testing.T) {
+func TestRejectsOnlyInvalidSpan(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*tracev1.Span)
 		fault  otlp.Fault
@@ -52,10 +52,10 @@ func TestAFaultySpanIsRefusedAloneAndNamed(t *testing.T) {
 	}{
 		"no trace id":    {func(s *tracev1.Span) { s.TraceId = nil }, otlp.FaultTraceID, ".trace_id", "missing, want 16 bytes"},
 		"short trace id": {func(s *tracev1.Span) { s.TraceId = s.TraceId[:7] }, otlp.FaultTraceID, ".trace_id", "7 bytes, want 16"},
-		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.FaultTraceID, ".trace_id", "all zero, want an id"},
+		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.FaultTraceID, ".trace_id", "must not be all zero"},
 		"no span id":     {func(s *tracev1.Span) { s.SpanId = nil }, otlp.FaultSpanID, ".span_id", "missing, want 8 bytes"},
 		"long span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 9) }, otlp.FaultSpanID, ".span_id", "9 bytes, want 8"},
-		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.FaultSpanID, ".span_id", "all zero, want an id"},
+		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.FaultSpanID, ".span_id", "must not be all zero"},
 		"long parent id": {func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 16) }, otlp.FaultParentID, ".parent_span_id", "16 bytes, want 8"},
 		"deep value":     {func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth + 1) }, otlp.FaultDepth, ".attributes[0].value", "values nested deeper than 64"},
 		"many events":    {func(s *tracev1.Span) { s.Events = make([]*tracev1.Span_Event, otlp.MaxCount+1); fill(s.Events) }, otlp.FaultCount, ".events[16384]", "more than 16384 elements"},
@@ -68,7 +68,7 @@ func TestAFaultySpanIsRefusedAloneAndNamed(t *testing.T) {
 			if c.fault == otlp.FaultCount {
 				path = "resource_spans[0].scope_spans[0].spans[1].events[16382]" // after two attributes
 			}
-			require.Equal(t, []otlp.Refusal{{Fault: c.fault, Items: 1, Path: path, Text: c.text}}, unplaced(r.Refusals()))
+			require.Equal(t, []otlp.Refusal{{Fault: c.fault, Items: 1, Path: path, Text: c.text}}, withoutRanges(r.Refusals()))
 
 			want := oneBadSpan(c.change)
 			spans := want.ResourceSpans[0].ScopeSpans[0]
@@ -78,12 +78,12 @@ func TestAFaultySpanIsRefusedAloneAndNamed(t *testing.T) {
 	}
 }
 
-// unplaced leaves out where the items lie.
-func unplaced(refusals []otlp.Refusal) []otlp.Refusal {
-	for i := range refusals {
-		refusals[i].Item = otlp.Range{}
+// withoutRanges clears Rejection.Item.
+func withoutRanges(rejections []otlp.Refusal) []otlp.Refusal {
+	for i := range rejections {
+		rejections[i].Item = otlp.Range{}
 	}
-	return refusals
+	return rejections
 }
 
 func fill(events []*tracev1.Span_Event) {
@@ -99,15 +99,15 @@ func requireMessage(t *testing.T, want proto.Message, b []byte) {
 	require.True(t, proto.Equal(want, got), "want %v\ngot %v", want, got)
 }
 
-func TestWhatIsOddButLegalIsTaken(t *testing.T) {
+func TestAcceptsUnusualValidSpans(t *testing.T) {
 	for name, change := range map[string]func(*tracev1.Span){
-		"a root":                     func(s *tracev1.Span) { s.ParentSpanId = nil },
-		"the end before the start":   func(s *tracev1.Span) { s.EndTimeUnixNano = s.StartTimeUnixNano - 1 },
-		"no times":                   func(s *tracev1.Span) { s.StartTimeUnixNano, s.EndTimeUnixNano = 0, 0 },
-		"an enum of a newer version": func(s *tracev1.Span) { s.Kind = 99 },
-		"an unknown field":           func(s *tracev1.Span) { s.ProtoReflect().SetUnknown(wrap([]byte("new"), 99)) },
-		"values as deep as may be":   func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth) },
-		"text beyond ASCII":          func(s *tracev1.Span) { s.Attributes[0].Key = "größe" },
+		"a root":                   func(s *tracev1.Span) { s.ParentSpanId = nil },
+		"the end before the start": func(s *tracev1.Span) { s.EndTimeUnixNano = s.StartTimeUnixNano - 1 },
+		"no times":                 func(s *tracev1.Span) { s.StartTimeUnixNano, s.EndTimeUnixNano = 0, 0 },
+		"unknown enum value":       func(s *tracev1.Span) { s.Kind = 99 },
+		"an unknown field":         func(s *tracev1.Span) { s.ProtoReflect().SetUnknown(wrap([]byte("new"), 99)) },
+		"maximum depth":            func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth) },
+		"non-ASCII key":            func(s *tracev1.Span) { s.Attributes[0].Key = "größe" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := encode(t, oneBadSpan(change))
@@ -119,7 +119,7 @@ func TestWhatIsOddButLegalIsTaken(t *testing.T) {
 	}
 }
 
-func TestAFaultOfLogsAndMetricsIsNamedByItsField(t *testing.T) {
+func TestLogAndMetricViolationPaths(t *testing.T) {
 	for name, c := range map[string]struct {
 		signal     otlp.Signal
 		body       []byte
@@ -139,7 +139,7 @@ func TestAFaultOfLogsAndMetricsIsNamedByItsField(t *testing.T) {
 			}}}})),
 			"resource_metrics[0].scope_metrics[0].metrics[0].sum.data_points[1].exemplars[1].filtered_attributes[1].value", `metric "m": values nested deeper than 64`,
 		},
-		"what heads the points": {
+		"metric metadata": {
 			otlp.SignalMetrics, encode(t, metricsOf(&metricsv1.Metric{}, &metricsv1.Metric{
 				Name: "m", Metadata: []*commonv1.KeyValue{{Value: nested(65)}}, Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{{}}}},
 			})),
@@ -154,13 +154,13 @@ func TestAFaultOfLogsAndMetricsIsNamedByItsField(t *testing.T) {
 	}
 }
 
-// mapOf gives a map with a value.
+// mapOf returns a map that contains v.
 func mapOf(v *commonv1.AnyValue) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: &commonv1.KeyValueList{Values: []*commonv1.KeyValue{{Key: "k", Value: v}}}}}
 }
 
-func TestAPlainPairAtTheDeepestLevelIsTooDeep(t *testing.T) {
-	for depth, refused := range map[int]int{otlp.MaxDepth: 0, otlp.MaxDepth + 1: 1} {
+func TestFastPathRespectsMaxDepth(t *testing.T) {
+	for depth, rejected := range map[int]int{otlp.MaxDepth: 0, otlp.MaxDepth + 1: 1} {
 		v := text("", "leaf").Value
 		for range depth - 1 {
 			v = mapOf(v)
@@ -168,28 +168,28 @@ func TestAPlainPairAtTheDeepestLevelIsTooDeep(t *testing.T) {
 		body := encode(t, logsOf(&logsv1.LogRecord{Body: v}))
 		var r otlp.Request
 		require.NoError(t, r.Scan(otlp.SignalLogs, body, nil))
-		require.Equal(t, refused, r.Refused)
+		require.Equal(t, rejected, r.Refused)
 		_, err := otlp.AppendJSON(nil, otlp.SignalLogs, r.Kept())
 		require.NoError(t, err)
 	}
 }
 
-func TestBadFramingRefusesTheRequestAndSaysWhere(t *testing.T) {
+func TestMalformedRequestErrors(t *testing.T) {
 	good := encode(t, checkout())
 	for _, c := range []struct {
 		name string
 		body []byte
 		err  string
 	}{
-		{"cut off", good[:len(good)-9], "resource_spans[0]: a length runs past the end of its message at byte 0"},
-		{"garbage behind", append(good[:len(good):len(good)], 0xff), "a varint is cut off or longer than 10 bytes at byte"},
-		{"a field number of zero", []byte{0x02, 0x00}, "a field number is outside 1 to 536870911 at byte 0"},
-		{"a wire type that is none", []byte{0x0f}, "resource_spans[0]: a wire type is none of protobuf at byte 0"},
-		{"a group that is not closed", []byte{0x9b, 0x06}, "field 99: a group is not closed at byte 0"},
-		{"a length inside of a span", wrap([]byte{0x0a, 0x7f}, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].trace_id: a length runs past the end of its message at byte 6"},
-		{"a length inside of an attribute", wrap([]byte{0x12, 0x01, 0x0a}, 9, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].attributes[0].value.string_value: a varint is cut off or longer than 10 bytes at byte 10"},
-		{"two resources", wrap([]byte{0x0a, 0x00, 0x0a, 0x00}, 1), "resource_spans[0].resource: given twice, want at most once at byte 4"},
-		{"text", []byte("hello"), "field 13: a wire type is none of protobuf at byte 2"},
+		{"truncated", good[:len(good)-9], "resource_spans[0]: length exceeds the enclosing message at byte 0"},
+		{"trailing garbage", append(good[:len(good):len(good)], 0xff), "truncated or overlong varint at byte"},
+		{"a field number of zero", []byte{0x02, 0x00}, "field number must be between 1 and 536870911 at byte 0"},
+		{"invalid wire type", []byte{0x0f}, "resource_spans[0]: invalid wire type at byte 0"},
+		{"a group that is not closed", []byte{0x9b, 0x06}, "field 99: unterminated group at byte 0"},
+		{"a length inside of a span", wrap([]byte{0x0a, 0x7f}, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].trace_id: length exceeds the enclosing message at byte 6"},
+		{"a length inside of an attribute", wrap([]byte{0x12, 0x01, 0x0a}, 9, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].attributes[0].value.string_value: truncated or overlong varint at byte 10"},
+		{"two resources", wrap([]byte{0x0a, 0x00, 0x0a, 0x00}, 1), "resource_spans[0].resource: duplicate field at byte 4"},
+		{"text", []byte("hello"), "field 13: invalid wire type at byte 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var r otlp.Request
@@ -201,7 +201,7 @@ func TestBadFramingRefusesTheRequestAndSaysWhere(t *testing.T) {
 	}
 }
 
-func TestALogRecordIsTheItemOfLogs(t *testing.T) {
+func TestRejectsOnlyInvalidLogRecords(t *testing.T) {
 	m := &collectorlogsv1.ExportLogsServiceRequest{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{
 		LogRecords: []*logsv1.LogRecord{
 			{Body: nested(3)},
@@ -218,13 +218,13 @@ func TestALogRecordIsTheItemOfLogs(t *testing.T) {
 		{Fault: otlp.FaultTraceID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[1].trace_id", Text: "5 bytes, want 16"},
 		{Fault: otlp.FaultSpanID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[3].span_id", Text: "4 bytes, want 8"},
 		{Fault: otlp.FaultDepth, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[4].body", Text: "values nested deeper than 64"},
-	}, unplaced(r.Refusals()))
+	}, withoutRanges(r.Refusals()))
 	records := m.ResourceLogs[0].ScopeLogs[0]
 	records.LogRecords = []*logsv1.LogRecord{records.LogRecords[0], records.LogRecords[2]}
 	requireMessage(t, m, r.Kept())
 }
 
-func TestADataPointIsTheItemOfMetrics(t *testing.T) {
+func TestRejectsOnlyInvalidDataPoints(t *testing.T) {
 	gauge := &metricsv1.Metric{Name: "lb.limit", Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{
 		DataPoints: []*metricsv1.NumberDataPoint{{}, {Attributes: []*commonv1.KeyValue{{Key: "a", Value: nested(65)}}}, {}},
 	}}}
@@ -246,15 +246,15 @@ func TestADataPointIsTheItemOfMetrics(t *testing.T) {
 			Fault: otlp.FaultBuckets, Items: 1, Path: "resource_metrics[0].scope_metrics[0].metrics[1].histogram.data_points[1].bucket_counts",
 			Text: `metric "lb.wait": 2 bucket counts, want 3 for 2 bounds`,
 		},
-	}, unplaced(r.Refusals()))
+	}, withoutRanges(r.Refusals()))
 	gauge.GetGauge().DataPoints = gauge.GetGauge().DataPoints[:2]
 	gauge.GetGauge().DataPoints[1] = &metricsv1.NumberDataPoint{}
 	points.DataPoints = append(points.DataPoints[:1], points.DataPoints[2:]...)
 	requireMessage(t, m, r.Kept())
 }
 
-func TestNothingIsAllocatedOnceTheSlicesHaveGrown(t *testing.T) {
-	bodies := [][]byte{load(t, 512), logLoad(t, 512), metricLoad(t, 512)}
+func TestScanDoesNotAllocate(t *testing.T) {
+	bodies := [][]byte{traceLoad(t, 512), logLoad(t, 512), metricLoad(t, 512)}
 	var r otlp.Request
 	var traces otlp.Traces
 	var logs otlp.Logs

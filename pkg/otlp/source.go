@@ -4,47 +4,52 @@ import (
 	"bytes"
 	"math/bits"
 	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Source is what one resource sent in a request: who it says it is, and what can be told of its items.
+// Source holds the identity and item statistics of one resource in a request.
 type Source struct {
-	// Service is the service.name, and the SDK fields are telemetry.sdk.*: parts of Request.Bytes if they are UTF-8,
-	// mended copies if not, nil for what is not said or no text.
+	// The service.name and telemetry.sdk.* attributes, or nil if absent or not strings. They alias
+	// Request.Bytes unless they needed UTF-8 repair.
 	Service, SDKLanguage, SDKName, SDKVersion []byte
-	// Items counts the items, and Refused those of them that are faulty.
+	// Items is the total number of items, including the Rejected ones.
 	Items, Refused int
-	// Bytes are those of its ResourceSpans, ResourceLogs or ResourceMetrics, with the tag, as they came.
+	// Bytes is the received size of the resource group, including its tag.
 	Bytes int
-	// Fault is the first fault of those refused; Request.RefusalsOf tells more.
+	// Violation is that of the first rejected item; see Request.SourceRejections.
 	Fault Fault
-	// Timed counts the items, refused ones not, that say when they happened: a span when it ended, a log record its time
-	// or else when it was observed, a data point its time.
+	// Timestamped counts accepted items with a timestamp: the end time of a span, the time or
+	// observed time of a log record, or the time of a data point.
 	Timed int
-	// Earliest and Latest are the bounds of those times, in ns since 1970; 0 with none.
+	// Earliest and Latest bound those timestamps, in Unix nanoseconds. They are 0 if there are
+	// none.
 	Earliest, Latest uint64
-	// Impossible counts the items that end before they start, or say no time at all, and the spans without a start.
+	// InvalidTimes counts items that have no timestamp or end before they start, and spans without
+	// a start time.
 	Impossible int
-	// Sequences are the marks that the SDK processor of Triflow left.
+	// Sequences are the sequence ranges added by the Triflow SDK span processor.
 	Sequences []Sequence
 
-	start           int    // of its field in Request.Bytes
-	sumHigh, sumLow uint64 // of the times
-	marks           int    // Sequences, while they may still move
+	start           int    // offset in Request.Bytes
+	sumHigh, sumLow uint64 // 128-bit sum of the timestamps
+	numSequences    int    // length of Sequences, which is set after the scan
 }
 
-// Sequence says which numbers of a stream of spans a batch covers.
+// Sequence is the range of span sequence numbers covered by a batch.
 type Sequence struct {
-	// Stream is the id of the stream: text, a part of Request.Bytes.
+	// Stream is the stream ID. It aliases Request.Bytes.
 	Stream []byte
-	// First is the number of the first span, from 1, and Count is how many numbers without a gap there are, at least 1.
+	// First is the first sequence number and Count the length of the range. Both are at least 1.
 	First, Count uint64
 }
 
-// Sources gives one Source for each ResourceSpans, ResourceLogs or ResourceMetrics, in order. They are valid until the
-// next Scan.
+// Sources returns one Source per resource, in request order. The result is valid until the next
+// Scan.
 func (r *Request) Sources() []Source { return r.sources }
 
-// Mean is the mean of the times, in ns since 1970, or 0 with none.
+// MeanTime returns the mean timestamp in Unix nanoseconds, or 0 if there is none.
 func (s *Source) Mean() uint64 {
 	if s.Timed == 0 {
 		return 0
@@ -53,37 +58,36 @@ func (s *Source) Mean() uint64 {
 	return mean
 }
 
-// openSource begins the next source, whose field begins at start.
 func (r *Request) openSource(start int) {
 	r.sources = append(r.sources, Source{start: start})
 	r.source = &r.sources[len(r.sources)-1]
 }
 
-// settle tells every source what was found of it, once nothing moves any more.
-func (r *Request) settle() {
+// finishSources assigns rejections and sequences to their sources once the slices have stopped
+// growing.
+func (r *Request) finishSources() {
 	for i := range r.edits {
 		e := &r.edits[i]
 		r.Refused += int(e.items)
-		if e.fault == 0 {
+		if e.violation == 0 {
 			continue
 		}
 		s := &r.sources[e.source]
 		s.Refused += int(e.items)
 		if s.Fault == 0 {
-			s.Fault = e.fault
+			s.Fault = e.violation
 		}
 	}
 	from := 0
 	for i := range r.sources {
 		s := &r.sources[i]
-		s.Sequences = r.sequences[from : from+s.marks : from+s.marks]
-		from += s.marks
+		s.Sequences = r.sequences[from : from+s.numSequences : from+s.numSequences]
+		from += s.numSequences
 	}
 }
 
-// note counts the times of an item.
-func (s *Source) note(id messageID, t times) {
-	if t.impossible() || id == span && t.start == 0 {
+func (s *Source) recordTimes(id schema.MessageID, t times) {
+	if t.invalid() || id == schema.Span && t.start == 0 {
 		s.Impossible++
 	}
 	if t.end == 0 {
@@ -97,54 +101,53 @@ func (s *Source) note(id messageID, t times) {
 	s.sumLow, s.sumHigh = low, s.sumHigh+carry
 }
 
-// quickResource reads who sent from the Resource at rng, and tells whether it has neither faults nor anything to mend:
-// if not, or if that takes a closer look, check says more.
-func (s *Source) quickResource(b []byte, rng Range) bool {
-	elements, fine := 0, true
-	c := over(b, rng)
-	for c.next() {
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 1<<3 | wireBytes: // attributes
-			kv := c.value()
+// fastResource reads the identity from the Resource at rng. It returns true if the resource is
+// valid and needs no repair, and false if validate must decide.
+func (s *Source) fastResource(b []byte, rng Range) bool {
+	elements, valid := 0, true
+	c := wire.NewCursor(b, rng)
+	for c.Next() {
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 1<<3 | wire.Bytes: // attributes
+			kv := c.Value()
 			s.identify(kv)
 			elements++
-			fine = fine && finePair(kv)
-		case 2<<3 | wireVarint: // dropped_attributes_count
+			valid = valid && validKeyValue(kv)
+		case 2<<3 | wire.Varint: // dropped_attributes_count
 		default:
-			fine = false
+			valid = false
 		}
 	}
-	return fine && c.bad == framed && elements <= MaxCount
+	return valid && c.Status == wire.OK && elements <= MaxCount
 }
 
-// identify reads an attribute of the resource; of equal ones the first counts.
+// identify records an identifying attribute. The first of duplicate keys wins.
 func (s *Source) identify(kv []byte) {
-	if len(kv) < 2 || kv[0] == 1<<3|wireBytes && !named(int(kv[1])) {
+	if len(kv) < 2 || kv[0] == 1<<3|wire.Bytes && !isIdentityKeyLen(int(kv[1])) {
 		return
 	}
-	key, text := textPair(kv)
+	key, text := splitStringAttr(kv)
 	if into := s.field(key); into != nil && *into == nil && len(text) > 0 {
-		*into = validUTF8(text)
+		*into = toValidUTF8(text)
 	}
 }
 
-// textPair splits a KeyValue whose value is text; that of another kind is nil. Of the usual form it is read where it
-// lies.
-func textPair(kv []byte) (key, text []byte) {
-	if v := 2 + int(kv[1]); kv[0] == 1<<3|wireBytes && v < 0x82 && len(kv) >= v+4 && len(kv)-v < 0x82 &&
-		kv[v] == 2<<3|wireBytes && int(kv[v+1]) == len(kv)-v-2 && kv[v+2] == uint8(ValueString)<<3|wireBytes && int(kv[v+3]) == len(kv)-v-4 {
+// splitStringAttr returns the key and string value of a KeyValue. The value is nil for other types.
+func splitStringAttr(kv []byte) (key, text []byte) {
+	if v := 2 + int(kv[1]); kv[0] == 1<<3|wire.Bytes && v < 0x82 && len(kv) >= v+4 && len(kv)-v < 0x82 &&
+		kv[v] == 2<<3|wire.Bytes && int(kv[v+1]) == len(kv)-v-2 && kv[v+2] == uint8(ValueString)<<3|wire.Bytes && int(kv[v+3]) == len(kv)-v-4 {
 		return kv[2:v], kv[v+4:]
 	}
-	key, v := pair(kv)
-	if k, _, b := v.find(); k == ValueString {
+	key, v := splitKeyValue(kv)
+	if k, _, b := v.decode(); k == ValueString {
 		text = b
 	}
 	return key, text
 }
 
-// named tells whether a key that identify looks for has n bytes: encoders write the key first, so that most attributes
-// are passed over by this alone.
-func named(n int) bool {
+// isIdentityKeyLen reports whether any identifying key is n bytes long. This rules out most
+// attributes without decoding them.
+func isIdentityKeyLen(n int) bool {
 	return n == len("service.name") || n == len("telemetry.sdk.name") || n == len("telemetry.sdk.version") || n == len("telemetry.sdk.language")
 }
 
@@ -162,24 +165,24 @@ func (s *Source) field(key []byte) *[]byte {
 	return nil
 }
 
-// noteSequence finds the mark of the SDK processor on the first span of a scope.
-func (r *Request) noteSequence(span []byte) {
+// recordSequence reads the SDK's sequence attributes from the first span of a scope.
+func (r *Request) recordSequence(span []byte) {
 	const prefix = "triflow.sequence."
 	var found Sequence
-	for c := (cursor{b: span, end: len(span)}); c.next(); {
-		if c.num != 9 || c.typ != wireBytes {
+	for c := (wire.Cursor{Buf: span, End: len(span)}); c.Next(); {
+		if c.Num != 9 || c.Type != wire.Bytes {
 			continue
 		}
-		kv := c.value()
-		if len(kv) < 2+len(prefix) || kv[0] == 1<<3|wireBytes && (kv[1] < 22 || kv[1] > 23) {
+		kv := c.Value()
+		if len(kv) < 2+len(prefix) || kv[0] == 1<<3|wire.Bytes && (kv[1] < 22 || kv[1] > 23) {
 			continue
 		}
-		key, v := pair(kv)
+		key, v := splitKeyValue(kv)
 		name, ok := bytes.CutPrefix(key, []byte(prefix))
 		if !ok {
 			continue
 		}
-		switch k, n, text := v.find(); {
+		switch k, n, text := v.decode(); {
 		case k == ValueString && string(name) == "stream":
 			found.Stream = text
 		case k == ValueInt && string(name) == "first":
@@ -192,5 +195,5 @@ func (r *Request) noteSequence(span []byte) {
 		return
 	}
 	r.sequences = append(r.sequences, found)
-	r.source.marks++
+	r.source.numSequences++
 }

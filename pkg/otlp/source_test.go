@@ -24,14 +24,14 @@ func scanned(t *testing.T, s otlp.Signal, m proto.Message) *otlp.Request {
 	return &r
 }
 
-// span gives a good span with times.
+// span returns a valid span with the given timestamps.
 func span(start, end uint64, attributes ...*commonv1.KeyValue) *tracev1.Span {
 	return &tracev1.Span{
 		TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567"), StartTimeUnixNano: start, EndTimeUnixNano: end, Attributes: attributes,
 	}
 }
 
-func TestASourceSaysWhoSentAndHowItsItemsAre(t *testing.T) {
+func TestSourceStatistics(t *testing.T) {
 	m := &collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{
 		{
 			Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{
@@ -58,7 +58,7 @@ func TestASourceSaysWhoSentAndHowItsItemsAre(t *testing.T) {
 	require.Equal(t, []uint64{9, 40, 23}, []uint64{got[0].Earliest, got[0].Latest, got[0].Mean()})
 	require.Equal(t, otlp.FaultTraceID, got[0].Fault)
 
-	require.Nil(t, got[1].Service, "a number is no name")
+	require.Nil(t, got[1].Service, "a numeric service.name is ignored")
 	require.Nil(t, got[1].SDKName)
 	require.Equal(t, []int{3, 1, 2, 0}, []int{got[1].Items, got[1].Refused, got[1].Timed, got[1].Impossible})
 	require.Equal(t, uint64(1<<63+1), got[1].Mean(), "the sum of the times does not overflow")
@@ -67,16 +67,16 @@ func TestASourceSaysWhoSentAndHowItsItemsAre(t *testing.T) {
 	require.Equal(t, []int{0, 0, 0, 0}, []int{got[2].Items, got[2].Refused, got[2].Timed, got[2].Impossible})
 	require.Equal(t, []uint64{0, 0, 0}, []uint64{got[2].Earliest, got[2].Latest, got[2].Mean()})
 
-	refusals := r.RefusalsOf(1)
-	require.Len(t, refusals, 1)
-	require.Equal(t, "resource_spans[1].scope_spans[0].spans[0].span_id", refusals[0].Path)
-	item := refusals[0].Item
+	rejections := r.RefusalsOf(1)
+	require.Len(t, rejections, 1)
+	require.Equal(t, "resource_spans[1].scope_spans[0].spans[0].span_id", rejections[0].Path)
+	item := rejections[0].Item
 	requireMessage(t, m.ResourceSpans[1].ScopeSpans[0].Spans[0], r.Bytes[item.Off:item.Off+item.Len])
 	require.Empty(t, r.RefusalsOf(2))
 }
 
-func TestASpanMustSayWhenItBeganAndWhenItEnded(t *testing.T) {
-	linked := func(s *tracev1.Span) *tracev1.Span { // is not of the usual form
+func TestSpanInvalidTimes(t *testing.T) {
+	linked := func(s *tracev1.Span) *tracev1.Span { // links bypass the fast path
 		s.Links = []*tracev1.Span_Link{{TraceId: s.GetTraceId(), SpanId: s.GetSpanId()}}
 		return s
 	}
@@ -92,7 +92,7 @@ func TestASpanMustSayWhenItBeganAndWhenItEnded(t *testing.T) {
 	}
 }
 
-func TestTheTimeOfALogRecordIsWhenItWasObservedIfItSaysNoOther(t *testing.T) {
+func TestLogTimeFallsBackToObservedTime(t *testing.T) {
 	r := scanned(t, otlp.SignalLogs, &collectorlogsv1.ExportLogsServiceRequest{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{
 		LogRecords: []*logsv1.LogRecord{{TimeUnixNano: 5}, {ObservedTimeUnixNano: 7}, {TimeUnixNano: 6, ObservedTimeUnixNano: 9}, {}},
 	}}}}})
@@ -101,7 +101,7 @@ func TestTheTimeOfALogRecordIsWhenItWasObservedIfItSaysNoOther(t *testing.T) {
 	require.Equal(t, []uint64{5, 7, 6}, []uint64{s.Earliest, s.Latest, s.Mean()})
 }
 
-func TestADataPointMayNotEndBeforeItStarts(t *testing.T) {
+func TestDataPointInvalidTimes(t *testing.T) {
 	r := scanned(t, otlp.SignalMetrics, &collectormetricsv1.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{
 		Metrics: []*metricsv1.Metric{{Name: "m", Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{
 			{TimeUnixNano: 5}, {StartTimeUnixNano: 1, TimeUnixNano: 7}, {StartTimeUnixNano: 9, TimeUnixNano: 8}, {},
@@ -112,7 +112,7 @@ func TestADataPointMayNotEndBeforeItStarts(t *testing.T) {
 	require.Equal(t, []uint64{5, 8}, []uint64{s.Earliest, s.Latest})
 }
 
-func TestTheMarkOfTheSDKIsFoundOnTheFirstSpanOfAScope(t *testing.T) {
+func TestSequenceOnFirstSpanOfScope(t *testing.T) {
 	mark := func(stream string, first, count int64) []*commonv1.KeyValue {
 		return []*commonv1.KeyValue{
 			text("http.route", "/cart"), text("triflow.sequence.stream", stream), integer("triflow.sequence.first", first), integer("triflow.sequence.count", count),

@@ -5,9 +5,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Numbers of OTLP's SpanKind and StatusCode.
+// OTLP SpanKind and StatusCode values.
 const (
 	KindInternal uint8 = 1
 	KindServer   uint8 = 2
@@ -19,60 +21,60 @@ const (
 	StatusError uint8 = 2
 )
 
-// scan fills s from the message at s.Raw. Of a field that is given twice the last counts, as in protobuf.
-func (s *Span) scan(b []byte, level Level) (int, reason) {
+// scan decodes the message at s.Raw. As in protobuf, the last occurrence of a field wins.
+func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 	traceLen, spanLen, parentLen, last := 0, 0, 0, uint32(0)
-	s.Keys, s.Ordered = Keys{low: known}, true
-	c := over(b, s.Raw)
-	if n := s.quickHead(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); n > 0 {
-		s.Trace, traceLen, spanLen, last = id.Trace(b[c.pos+2:]), len(s.Trace), len(s.ID), lastOfHead
-		c.pos += n
+	s.Keys, s.Ordered = Keys{low: filterInitialized}, true
+	c := wire.NewCursor(b, s.Raw)
+	if n := s.fastHead(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); n > 0 {
+		s.Trace, traceLen, spanLen, last = id.Trace(b[c.Pos+2:]), len(s.Trace), len(s.ID), lastHeadField
+		c.Pos += n
 	}
-	for c.next() {
-		if c.num <= lastOfHead {
-			s.Ordered = s.Ordered && c.num > last
+	for c.Next() {
+		if c.Num <= lastHeadField {
+			s.Ordered = s.Ordered && c.Num > last
 		}
-		last = min(c.num, lastOfHead+1)
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 1<<3 | wireBytes:
-			traceLen = copyID(s.Trace[:], c.value())
-		case 2<<3 | wireBytes:
-			spanLen = copyID(s.ID[:], c.value())
-		case 3<<3 | wireBytes:
-			s.State = c.at()
-		case 4<<3 | wireBytes:
-			parentLen = copyID(s.Parent[:], c.value())
-		case 5<<3 | wireBytes:
-			s.Name = c.at()
-		case 6<<3 | wireVarint:
-			s.Kind = small(c.val)
-		case 7<<3 | wireFixed64:
-			s.Start = c.val
-		case 8<<3 | wireFixed64:
-			s.End = c.val
-		case 9<<3 | wireBytes:
-			if level == LevelFraming { // who reads only once has no use for them
-				s.Attrs += 1 + c.more()
+		last = min(c.Num, lastHeadField+1)
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 1<<3 | wire.Bytes:
+			traceLen = copyID(s.Trace[:], c.Value())
+		case 2<<3 | wire.Bytes:
+			spanLen = copyID(s.ID[:], c.Value())
+		case 3<<3 | wire.Bytes:
+			s.State = c.Range()
+		case 4<<3 | wire.Bytes:
+			parentLen = copyID(s.Parent[:], c.Value())
+		case 5<<3 | wire.Bytes:
+			s.Name = c.Range()
+		case 6<<3 | wire.Varint:
+			s.Kind = enumByte(c.Val)
+		case 7<<3 | wire.Fixed64:
+			s.Start = c.Val
+		case 8<<3 | wire.Fixed64:
+			s.End = c.Val
+		case 9<<3 | wire.Bytes:
+			if level == LevelFraming { // single-pass readers do not need the key filter
+				s.Attrs += 1 + c.SkipRun()
 				s.Keys = Keys{}
 			} else {
-				s.Attrs += c.keys(&s.Keys)
+				s.Attrs += s.Keys.addRun(&c)
 			}
-		case 11<<3 | wireBytes:
+		case 11<<3 | wire.Bytes:
 			s.Events++
-		case 13<<3 | wireBytes:
+		case 13<<3 | wire.Bytes:
 			s.Links++
-		case 15<<3 | wireBytes:
-			if at, bad := s.scanStatus(b, c.at()); bad != framed {
-				return at, bad
+		case 15<<3 | wire.Bytes:
+			if at, status := s.scanStatus(b, c.Range()); status != wire.OK {
+				return at, status
 			}
-		case 16<<3 | wireFixed32:
-			s.Flags = uint32(c.val)
+		case 16<<3 | wire.Fixed32:
+			s.Flags = uint32(c.Val)
 		}
 	}
 	switch {
-	case c.bad != framed || level == LevelFraming:
+	case c.Status != wire.OK || level == LevelFraming:
 	case level == LevelAll:
-		return s.judge(b)
+		return s.validate(b)
 	case traceLen != len(s.Trace) || s.Trace.IsZero():
 		s.Fault = FaultTraceID
 	case spanLen != len(s.ID) || s.ID.IsZero():
@@ -82,66 +84,66 @@ func (s *Span) scan(b []byte, level Level) (int, reason) {
 	case !validText(b, s.Name) || !validText(b, s.State):
 		s.Fault = FaultUTF8
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// lastOfHead is the number of the field that ends the head of a span, its end time.
-const lastOfHead = 8
+// lastHeadField is the field number of end_time_unix_nano. The fields up to it are the span's head.
+const lastHeadField = 8
 
-// Head reads the head of a span again, of which Raw is known, and which was found to be Ordered: its ids, but for the trace's, its
-// state, name, kind and times. It reads no bytes beyond.
+// ScanHead decodes only the span ID, parent ID, tracestate, name, kind and timestamps from s.Raw.
+// An earlier scan must have reported the span as Ordered.
 func (g *Groups) Head(s *Span) {
-	if s.quickHead(g.Bytes[s.Raw.Off:s.Raw.Off+s.Raw.Len]) > 0 {
+	if s.fastHead(g.Bytes[s.Raw.Off:s.Raw.Off+s.Raw.Len]) > 0 {
 		return
 	}
-	for c := over(g.Bytes, s.Raw); c.next() && c.num <= lastOfHead; {
-		switch uint64(c.num)<<3 | uint64(c.typ) {
-		case 2<<3 | wireBytes:
-			copyID(s.ID[:], c.value())
-		case 3<<3 | wireBytes:
-			s.State = c.at()
-		case 4<<3 | wireBytes:
-			copyID(s.Parent[:], c.value())
-		case 5<<3 | wireBytes:
-			s.Name = c.at()
-		case 6<<3 | wireVarint:
-			s.Kind = small(c.val)
-		case 7<<3 | wireFixed64:
-			s.Start = c.val
-		case 8<<3 | wireFixed64:
-			s.End = c.val
+	for c := wire.NewCursor(g.Bytes, s.Raw); c.Next() && c.Num <= lastHeadField; {
+		switch uint64(c.Num)<<3 | uint64(c.Type) {
+		case 2<<3 | wire.Bytes:
+			copyID(s.ID[:], c.Value())
+		case 3<<3 | wire.Bytes:
+			s.State = c.Range()
+		case 4<<3 | wire.Bytes:
+			copyID(s.Parent[:], c.Value())
+		case 5<<3 | wire.Bytes:
+			s.Name = c.Range()
+		case 6<<3 | wire.Varint:
+			s.Kind = enumByte(c.Val)
+		case 7<<3 | wire.Fixed64:
+			s.Start = c.Val
+		case 8<<3 | wire.Fixed64:
+			s.End = c.Val
 		}
 	}
 }
 
-// quickHead reads a head in which nothing is left out but the state and the parent, and no text is long, as in nearly all
-// spans, and tells its length; 0 if the head is another.
-func (s *Span) quickHead(b []byte) int {
+// fastHead decodes a typical head, which has short strings and omits at most the tracestate and
+// parent ID. It returns the number of bytes read, or 0 for any other layout.
+func (s *Span) fastHead(b []byte) int {
 	const ids = 2 + 16 + 2 + 8
-	if len(b) < ids+2 || b[0] != 1<<3|wireBytes || b[1] != 16 || b[18] != 2<<3|wireBytes || b[19] != 8 {
+	if len(b) < ids+2 || b[0] != 1<<3|wire.Bytes || b[1] != 16 || b[18] != 2<<3|wire.Bytes || b[19] != 8 {
 		return 0
 	}
 	var state, name Range
 	var parent id.Span
 	p := ids
-	if b[p] == 3<<3|wireBytes && b[p+1] < 0x80 {
-		state = Range{s.Raw.Off + uint32(p) + 2, uint32(b[p+1])}
+	if b[p] == 3<<3|wire.Bytes && b[p+1] < 0x80 {
+		state = Range{Off: s.Raw.Off + uint32(p) + 2, Len: uint32(b[p+1])}
 		p += 2 + int(b[p+1])
 	}
-	if len(b)-p >= 2+8+2 && b[p] == 4<<3|wireBytes && b[p+1] == 8 {
+	if len(b)-p >= 2+8+2 && b[p] == 4<<3|wire.Bytes && b[p+1] == 8 {
 		parent = id.Span(b[p+2 : p+10])
 		p += 2 + 8
 	}
-	if len(b)-p < 2 || b[p] != 5<<3|wireBytes || b[p+1] >= 0x80 {
+	if len(b)-p < 2 || b[p] != 5<<3|wire.Bytes || b[p+1] >= 0x80 {
 		return 0
 	}
-	name = Range{s.Raw.Off + uint32(p) + 2, uint32(b[p+1])}
+	name = Range{Off: s.Raw.Off + uint32(p) + 2, Len: uint32(b[p+1])}
 	p += 2 + int(b[p+1])
 	if len(b)-p < 2+9+9 {
 		return 0
 	}
 	rest := b[p : p+2+9+9]
-	if rest[0] != 6<<3 || rest[1] >= 0x80 || rest[2] != 7<<3|wireFixed64 || rest[11] != 8<<3|wireFixed64 {
+	if rest[0] != 6<<3 || rest[1] >= 0x80 || rest[2] != 7<<3|wire.Fixed64 || rest[11] != 8<<3|wire.Fixed64 {
 		return 0
 	}
 	s.ID, s.State, s.Parent, s.Name, s.Kind = id.Span(b[20:28]), state, parent, name, rest[1]
@@ -149,28 +151,28 @@ func (s *Span) quickHead(b []byte) int {
 	return p + len(rest)
 }
 
-// judge finds what Request would find.
-func (s *Span) judge(b []byte) (at int, bad reason) {
-	if _, ok := quickSpan(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); !ok {
-		s.Fault, at, bad = judge(b, span, s.Raw)
+// validate applies the same checks as Request.
+func (s *Span) validate(b []byte) (at int, status wire.Status) {
+	if _, ok := fastSpan(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); !ok {
+		s.Fault, at, status = findViolation(b, schema.Span, s.Raw)
 	}
-	return at, bad
+	return at, status
 }
 
 func validText(b []byte, r Range) bool { return utf8.Valid(b[r.Off : r.Off+r.Len]) }
 
-func (s *Span) scanStatus(b []byte, r Range) (int, reason) {
-	c := over(b, r)
-	for c.next() {
-		if c.num == 3 && c.typ == wireVarint {
-			s.Status = small(c.val)
+func (s *Span) scanStatus(b []byte, r Range) (int, wire.Status) {
+	c := wire.NewCursor(b, r)
+	for c.Next() {
+		if c.Num == 3 && c.Type == wire.Varint {
+			s.Status = enumByte(c.Val)
 		}
 	}
-	return c.start, c.bad
+	return c.Start, c.Status
 }
 
-// small reads an enum of OTLP; the bytes keep what does not fit.
-func small(v uint64) uint8 {
+// enumByte narrows an enum value, mapping values above 255 to 0.
+func enumByte(v uint64) uint8 {
 	if uint32(v) > 255 {
 		return 0
 	}

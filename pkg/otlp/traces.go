@@ -4,62 +4,64 @@ import (
 	"iter"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
 // Span is a view of one span.
 type Span struct {
 	Trace id.Trace
 	ID    id.Span
-	// Parent is zero for a root; an id of zeros on the wire means the same.
+	// Parent is zero for a root span.
 	Parent id.Span
-	// Start and End are in ns since 1970, as sent.
+	// Start and End are in Unix nanoseconds.
 	Start, End uint64
-	// Name and State (the W3C tracestate) are texts.
+	// Name and TraceState locate strings.
 	Name, State Range
 	// Raw is the Span message, without its tag and length.
 	Raw Range
-	// Flags are the W3C trace flags in the low 8 bits; bits 8 and 9 tell whether the parent is remote.
+	// Flags holds the W3C trace flags in bits 0-7 and the remote parent flags in bits 8 and 9.
 	Flags uint32
 	// Resource and Scope are indexes into the Traces that this view belongs to.
 	Resource, Scope int32
-	// Keys tells which attributes there may be.
+	// Keys is a filter of the attribute keys.
 	Keys Keys
-	// Attrs, Events and Links count what the span carries.
+	// Attrs, Events and Links are element counts.
 	Attrs, Events, Links uint32
-	// Kind and Status are the numbers of OTLP; a number above 255 is read as 0.
+	// Kind and Status are OTLP enum values, or 0 if above 255.
 	Kind, Status uint8
-	// Ordered tells that the fields up to its end time come first, each once at most, in the order of their numbers, as encoders
-	// write them. Head can read those.
+	// Ordered is set if the fields up to the end time come first, in field number order and without
+	// duplicates, as ScanHead requires.
 	Ordered bool
-	// Fault is zero, or the first reason found why the span is no good.
+	// Violation is the first violation found, or zero.
 	Fault Fault
 }
 
-// Impossible tells that the span ends before it starts, or does not say one of the two.
-func (s *Span) Impossible() bool { return s.Start == 0 || times{s.Start, s.End}.impossible() }
+// InvalidTimes reports whether a timestamp is unset or the span ends before it starts.
+func (s *Span) Impossible() bool { return s.Start == 0 || times{s.Start, s.End}.invalid() }
 
-// Traces is a view of an ExportTraceServiceRequest or a TracesData: they are the same on the wire. The zero value is
-// ready for Scan. One goroutine at a time may scan; many may read.
+// Traces is a view of an ExportTraceServiceRequest or the wire-compatible TracesData. The zero
+// value is ready to use. Concurrent reads are safe, but Scan requires exclusive access.
 type Traces struct {
 	Groups
 	// Spans has every span, in order.
 	Spans []Span
 }
 
-// Scan makes t a view of b, which must not change while t is used. The error is a *Malformed.
+// Scan indexes b, which must not change while t is in use. The error is a *MalformedError.
 func (t *Traces) Scan(b []byte, level Level) error {
 	t.Spans = t.Spans[:0]
-	return t.scan(tracesRequest, b, level, t)
+	return t.scan(schema.TracesRequest, b, level, t)
 }
 
-func (t *Traces) add(scope int32, rng Range) (int, reason) {
+func (t *Traces) add(scope int32, rng Range) (int, wire.Status) {
 	t.Spans = append(t.Spans, Span{Raw: rng, Resource: int32(len(t.Resources)) - 1, Scope: scope})
 	return t.Spans[len(t.Spans)-1].scan(t.Bytes, t.level)
 }
 
 func (t *Traces) count() int { return len(t.Spans) }
 
-func (t *Traces) blame(from int, f Fault) {
+func (t *Traces) invalidate(from int, f Fault) {
 	for i := from; i < len(t.Spans); i++ {
 		t.Spans[i].Fault = worse(t.Spans[i].Fault, f)
 	}
@@ -73,23 +75,85 @@ func (t *Traces) SpanAttr(s *Span, key string) (Value, bool) {
 	return findAttr(t.Bytes, s.Raw, 9, key)
 }
 
-// SpanAttrs yields the attributes of a span; the keys are part of t.Bytes.
+// SpanAttrs yields the attributes of a span. The keys alias t.Bytes.
 func (t *Traces) SpanAttrs(s *Span) iter.Seq2[[]byte, Value] {
 	return attrs(t.Bytes, s.Raw, 9)
 }
 
-// StatusMessage gives the message of the status of a span, as a string of its own.
+// StatusMessage returns a copy of the span's status message.
 func (t *Traces) StatusMessage(s *Span) string {
 	message := Range{}
-	for c := over(t.Bytes, s.Raw); c.next(); {
-		if c.num != 15 || c.typ != wireBytes {
+	for c := wire.NewCursor(t.Bytes, s.Raw); c.Next(); {
+		if c.Num != 15 || c.Type != wire.Bytes {
 			continue
 		}
-		for m := over(t.Bytes, c.at()); m.next(); {
-			if m.num == 2 && m.typ == wireBytes {
-				message = m.at()
+		for m := wire.NewCursor(t.Bytes, c.Range()); m.Next(); {
+			if m.Num == 2 && m.Type == wire.Bytes {
+				message = m.Range()
 			}
 		}
 	}
 	return t.Text(message)
+}
+
+// EventOrLink is a view of a span event or a span link.
+type Detail struct {
+	// Name and Time (Unix nanoseconds) are set for events only.
+	Name Range
+	Time uint64
+	// Raw is the encoded message.
+	Raw Range
+
+	attrs uint32 // field number of the attributes
+}
+
+// Events yields the events of a span.
+func (t *Traces) Events(s *Span) iter.Seq[Detail] { return t.eventsOrLinks(s, 11, 3) }
+
+// Links yields the links of a span.
+func (t *Traces) Links(s *Span) iter.Seq[Detail] { return t.eventsOrLinks(s, 13, 4) }
+
+func (t *Traces) eventsOrLinks(s *Span, num, attrs uint32) iter.Seq[Detail] {
+	return func(yield func(Detail) bool) {
+		for c := wire.NewCursor(t.Bytes, s.Raw); c.Next(); {
+			if c.Num != num || c.Type != wire.Bytes {
+				continue
+			}
+			p := Detail{Raw: c.Range(), attrs: attrs}
+			for m := wire.NewCursor(t.Bytes, p.Raw); num == 11 && m.Next(); {
+				switch {
+				case m.Num == 1 && m.Type == wire.Fixed64:
+					p.Time = m.Val
+				case m.Num == 2 && m.Type == wire.Bytes:
+					p.Name = m.Range()
+				}
+			}
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// LinkTarget returns the IDs of the linked span. An ID of the wrong length is returned as zero.
+func (t *Traces) Linked(link Detail) (trace id.Trace, span id.Span) {
+	for c := wire.NewCursor(t.Bytes, link.Raw); c.Next(); {
+		switch {
+		case c.Num == 1 && c.Type == wire.Bytes && len(c.Value()) == len(trace):
+			trace = id.Trace(c.Value())
+		case c.Num == 2 && c.Type == wire.Bytes && len(c.Value()) == len(span):
+			span = id.Span(c.Value())
+		}
+	}
+	return trace, span
+}
+
+// EventOrLinkAttr looks up an attribute of an event or link.
+func (t *Traces) DetailAttr(p Detail, key string) (Value, bool) {
+	return findAttr(t.Bytes, p.Raw, p.attrs, key)
+}
+
+// EventOrLinkAttrs yields the attributes of an event or link. The keys alias t.Bytes.
+func (t *Traces) DetailAttrs(p Detail) iter.Seq2[[]byte, Value] {
+	return attrs(t.Bytes, p.Raw, p.attrs)
 }

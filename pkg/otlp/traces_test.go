@@ -49,7 +49,7 @@ func encode(t testing.TB, m proto.Message) []byte {
 	return b
 }
 
-func TestAScanFindsWhatASpanSays(t *testing.T) {
+func TestTracesScan(t *testing.T) {
 	var view otlp.Traces
 	require.NoError(t, view.Scan(encode(t, checkout()), otlp.LevelFields))
 
@@ -79,12 +79,12 @@ func TestAScanFindsWhatASpanSays(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestASpanIsWrittenWithAnotherTracestateAndNothingElseChanged(t *testing.T) {
-	for _, was := range []string{"", "a=b", strings.Repeat("a=b,", 100)} {
-		in := &collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{
-			{TraceId: bytes.Repeat([]byte{1}, 16), SpanId: bytes.Repeat([]byte{2}, 8), TraceState: was, Name: "GET", EndTimeUnixNano: 7},
+func TestWriterReplacesTraceState(t *testing.T) {
+	for _, previous := range []string{"", "a=b", strings.Repeat("a=b,", 100)} {
+		result := &collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{
+			{TraceId: bytes.Repeat([]byte{1}, 16), SpanId: bytes.Repeat([]byte{2}, 8), TraceState: previous, Name: "GET", EndTimeUnixNano: 7},
 		}}}}}}
-		b, err := proto.Marshal(in)
+		b, err := proto.Marshal(result)
 		require.NoError(t, err)
 		var v otlp.Traces
 		require.NoError(t, v.Scan(b, otlp.LevelAll))
@@ -93,19 +93,19 @@ func TestASpanIsWrittenWithAnotherTracestateAndNothingElseChanged(t *testing.T) 
 		var got collectorv1.ExportTraceServiceRequest
 		written := bytes.Clone(w.Bytes())
 		require.NoError(t, proto.Unmarshal(written, &got))
-		in.ResourceSpans[0].ScopeSpans[0].Spans[0].TraceState = "ot=th:8"
-		require.True(t, proto.Equal(in, &got), "%v", &got)
-		require.Len(t, written, proto.Size(in))
+		result.ResourceSpans[0].ScopeSpans[0].Spans[0].TraceState = "ot=th:8"
+		require.True(t, proto.Equal(result, &got), "%v", &got)
+		require.Len(t, written, proto.Size(result))
 	}
 }
 
-func TestEventsLinksAndScopesAreFoundWithTheirAttributes(t *testing.T) {
-	of := func(key, value string) []*commonv1.KeyValue { return []*commonv1.KeyValue{text(key, value)} }
+func TestEventLinkAndScopeAttributes(t *testing.T) {
+	attrs := func(key, value string) []*commonv1.KeyValue { return []*commonv1.KeyValue{text(key, value)} }
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
-		Scope: &commonv1.InstrumentationScope{Name: "net", Attributes: of("a", "scope")},
+		Scope: &commonv1.InstrumentationScope{Name: "net", Attributes: attrs("a", "scope")},
 		Spans: []*tracev1.Span{{
-			Attributes: of("a", "span"), Events: []*tracev1.Span_Event{{Name: "first", TimeUnixNano: 7}, {Name: "second", Attributes: of("a", "event")}},
-			Links: []*tracev1.Span_Link{{Attributes: of("a", "link")}},
+			Attributes: attrs("a", "span"), Events: []*tracev1.Span_Event{{Name: "first", TimeUnixNano: 7}, {Name: "second", Attributes: attrs("a", "event")}},
+			Links: []*tracev1.Span_Link{{Attributes: attrs("a", "link")}},
 		}},
 	}}}}})
 	require.NoError(t, err)

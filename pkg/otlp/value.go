@@ -5,15 +5,18 @@ import (
 	"iter"
 	"math"
 	"strconv"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
 // Value is a view of an AnyValue. The zero Value is the empty one.
 type Value struct{ raw []byte }
 
-// ValueOf views the bytes of an AnyValue message.
+// ValueOf returns a view of an encoded AnyValue.
 func ValueOf(b []byte) Value { return Value{b} }
 
-// ValueKind says what a Value holds. Its numbers are those of the fields of AnyValue.
+// ValueKind is the type of a Value. Its values are the field numbers in AnyValue.
 type ValueKind uint8
 
 // The kinds of Value.
@@ -28,53 +31,53 @@ const (
 	ValueBytes  ValueKind = 7
 )
 
-// find gives the member that is set: the last one, as in protobuf.
-func (v Value) find() (k ValueKind, bits uint64, b []byte) {
-	// Most are a short string and nothing else.
-	if r := v.raw; len(r) > 1 && r[0] == 1<<3|wireBytes && r[1] < 0x80 && int(r[1]) == len(r)-2 {
+// decode returns the oneof member that is set. As in protobuf, the last one wins.
+func (v Value) decode() (k ValueKind, bits uint64, b []byte) {
+	// Fast path: a single short string.
+	if r := v.raw; len(r) > 1 && r[0] == 1<<3|wire.Bytes && r[1] < 0x80 && int(r[1]) == len(r)-2 {
 		return ValueString, 0, r[2:]
 	}
-	c := cursor{b: v.raw, end: len(v.raw)}
-	for c.next() {
-		f := schema[anyValue].field(c.num)
-		if f == nil || c.num > uint32(ValueBytes) || f.kind.wire() != c.typ {
+	c := wire.Cursor{Buf: v.raw, End: len(v.raw)}
+	for c.Next() {
+		f := schema.Messages[schema.AnyValue].Field(c.Num)
+		if f == nil || c.Num > uint32(ValueBytes) || f.Kind.WireType() != c.Type {
 			continue
 		}
-		k, bits, b = ValueKind(c.num), c.val, nil
-		if c.typ == wireBytes {
-			b = c.value()
+		k, bits, b = ValueKind(c.Num), c.Val, nil
+		if c.Type == wire.Bytes {
+			b = c.Value()
 		}
 	}
 	return k, bits, b
 }
 
-// Kind tells what v holds.
+// Kind returns the type of v.
 func (v Value) Kind() ValueKind {
-	k, _, _ := v.find()
+	k, _, _ := v.decode()
 	return k
 }
 
-// Bytes gives the content of a string or bytes value, without a copy, and whether v is one.
+// Bytes returns the content without copying and reports whether v is a string or bytes.
 func (v Value) Bytes() ([]byte, bool) {
-	k, _, b := v.find()
+	k, _, b := v.decode()
 	return b, k == ValueString || k == ValueBytes
 }
 
-// Chars gives the content of a string value, without a copy, and whether v is one.
+// StringBytes returns the content without copying and reports whether v is a string.
 func (v Value) Chars() ([]byte, bool) {
-	k, _, b := v.find()
+	k, _, b := v.decode()
 	return b, k == ValueString
 }
 
-// Int gives an int value, and whether v is one.
+// Int returns the value and reports whether v is an integer.
 func (v Value) Int() (int64, bool) {
-	k, bits, _ := v.find()
+	k, bits, _ := v.decode()
 	return int64(bits), k == ValueInt
 }
 
-// Float gives a double or an int value as a number, and whether v is one.
+// Float returns the value and reports whether v is a double or an integer.
 func (v Value) Float() (float64, bool) {
-	switch k, bits, _ := v.find(); k {
+	switch k, bits, _ := v.decode(); k {
 	case ValueDouble:
 		return math.Float64frombits(bits), true
 	case ValueInt:
@@ -83,22 +86,22 @@ func (v Value) Float() (float64, bool) {
 	return 0, false
 }
 
-// Bool gives a bool value, and whether v is one.
+// Bool returns the value and reports whether v is a bool.
 func (v Value) Bool() (value, ok bool) {
-	k, bits, _ := v.find()
+	k, bits, _ := v.decode()
 	return bits != 0, k == ValueBool
 }
 
-// Text gives v as text of its own: a string as it is, a number or bool in its shortest form, bytes in base64, an
-// array or map as JSON, nothing for the empty value.
+// Text formats v as a new string: numbers in their shortest form, bytes as base64, arrays and maps
+// as JSON, and the empty value as "".
 func (v Value) Text() string {
-	var room [64]byte // for most there is one allocation
-	return string(v.AppendText(room[:0]))
+	var buf [64]byte // avoids a second allocation for short values
+	return string(v.AppendText(buf[:0]))
 }
 
-// AppendText appends what Text gives.
+// AppendText appends the result of Text to dst.
 func (v Value) AppendText(dst []byte) []byte {
-	k, bits, b := v.find()
+	k, bits, b := v.decode()
 	switch k {
 	case ValueEmpty:
 		return dst
@@ -112,8 +115,9 @@ func (v Value) AppendText(dst []byte) []byte {
 	return v.appendJSON(dst, 0)
 }
 
-// Literals gives the forms in which a value with this text may lie in the bytes of a request: as the text, or as the bytes that it is the
-// base64 of. There are none for what may also be a number, a bool, a list or a map.
+// Literals returns byte sequences for prefiltering encoded data: a Value whose Text is text
+// contains at least one of them. It returns nil if the value could be empty, a number, a bool, an
+// array or a map.
 func Literals(text string) [][]byte {
 	if _, err := strconv.ParseFloat(text, 64); err == nil || text == "" || text == "true" || text == "false" || text[0] == '[' || text[0] == '{' {
 		return nil
@@ -125,15 +129,15 @@ func Literals(text string) [][]byte {
 	return forms
 }
 
-// appendJSON writes v as plain JSON. Doubles that JSON has no number for are written as strings.
+// appendJSON appends v as plain JSON. NaN and infinities become strings.
 func (v Value) appendJSON(dst []byte, depth int) []byte {
 	if depth > MaxDepth {
 		return append(dst, "null"...)
 	}
-	k, bits, b := v.find()
+	k, bits, b := v.decode()
 	switch k {
 	case ValueString:
-		return appendJSONText(dst, b)
+		return appendJSONString(dst, b)
 	case ValueBool:
 		return strconv.AppendBool(dst, bits != 0)
 	case ValueInt:
@@ -148,18 +152,18 @@ func (v Value) appendJSON(dst []byte, depth int) []byte {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), b), '"')
 	case ValueArray:
 		dst = append(dst, '[')
-		for c := (cursor{b: b, end: len(b)}); c.next(); {
-			if c.num == 1 && c.typ == wireBytes {
-				dst = Value{c.value()}.appendJSON(comma(dst, '['), depth+1)
+		for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
+			if c.Num == 1 && c.Type == wire.Bytes {
+				dst = Value{c.Value()}.appendJSON(appendComma(dst, '['), depth+1)
 			}
 		}
 		return append(dst, ']')
 	case ValueMap:
 		dst = append(dst, '{')
-		for c := (cursor{b: b, end: len(b)}); c.next(); {
-			if c.num == 1 && c.typ == wireBytes {
-				key, value := pair(c.value())
-				dst = append(appendJSONText(comma(dst, '{'), key), ':')
+		for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
+			if c.Num == 1 && c.Type == wire.Bytes {
+				key, value := splitKeyValue(c.Value())
+				dst = append(appendJSONString(appendComma(dst, '{'), key), ':')
 				dst = value.appendJSON(dst, depth+1)
 			}
 		}
@@ -168,61 +172,60 @@ func (v Value) appendJSON(dst []byte, depth int) []byte {
 	return append(dst, "null"...)
 }
 
-// comma separates elements, unless the list was only just opened.
-func comma(dst []byte, open byte) []byte {
+// appendComma appends a separator unless dst ends with the opening delimiter.
+func appendComma(dst []byte, open byte) []byte {
 	if dst[len(dst)-1] == open {
 		return dst
 	}
 	return append(dst, ',')
 }
 
-// pair splits a KeyValue.
-func pair(b []byte) (key []byte, v Value) {
-	// Encoders write the key, then the value, and nothing else.
-	if len(b) > 2 && b[0] == 1<<3|wireBytes && b[1] < 0x80 {
-		if end := 2 + int(b[1]); end < len(b) && b[end] == 2<<3|wireBytes {
-			if size, at := quickLength(b, end+1); size == len(b)-at {
+func splitKeyValue(b []byte) (key []byte, v Value) {
+	// Fast path: one key followed by one value.
+	if len(b) > 2 && b[0] == 1<<3|wire.Bytes && b[1] < 0x80 {
+		if end := 2 + int(b[1]); end < len(b) && b[end] == 2<<3|wire.Bytes {
+			if size, at := wire.ShortLength(b, end+1); size == len(b)-at {
 				return b[2:end], Value{b[at:]}
 			}
 		}
 	}
-	for c := (cursor{b: b, end: len(b)}); c.next(); {
+	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
 		switch {
-		case c.num == 1 && c.typ == wireBytes:
-			key = c.value()
-		case c.num == 2 && c.typ == wireBytes:
-			v = Value{c.value()}
+		case c.Num == 1 && c.Type == wire.Bytes:
+			key = c.Value()
+		case c.Num == 2 && c.Type == wire.Bytes:
+			v = Value{c.Value()}
 		}
 	}
 	return key, v
 }
 
-// findAttr finds the KeyValue with a key among the fields with a number of the message at r; the first of several.
+// findAttr returns the first attribute with the given key in field num of the message at r.
 func findAttr(b []byte, r Range, num uint32, key string) (Value, bool) {
-	c := over(b, r)
-	for c.next() {
-		if c.num != num || c.typ != wireBytes {
+	c := wire.NewCursor(b, r)
+	for c.Next() {
+		if c.Num != num || c.Type != wire.Bytes {
 			continue
 		}
-		kv := c.value()
-		// Encoders write the key first: most are passed over by its length alone.
-		if len(kv) > 1 && kv[0] == 1<<3|wireBytes && kv[1] < 0x80 && int(kv[1]) != len(key) {
+		kv := c.Value()
+		// The key normally comes first, so its length rules out most attributes.
+		if len(kv) > 1 && kv[0] == 1<<3|wire.Bytes && kv[1] < 0x80 && int(kv[1]) != len(key) {
 			continue
 		}
-		if k, v := pair(kv); string(k) == key {
+		if k, v := splitKeyValue(kv); string(k) == key {
 			return v, true
 		}
 	}
 	return Value{}, false
 }
 
-// attrs yields the KeyValues among the fields with a number of the message at r.
+// attrs yields the attributes in field num of the message at r.
 func attrs(b []byte, r Range, num uint32) iter.Seq2[[]byte, Value] {
 	return func(yield func([]byte, Value) bool) {
-		c := over(b, r)
-		for c.next() {
-			if c.num == num && c.typ == wireBytes {
-				if k, v := pair(c.value()); !yield(k, v) {
+		c := wire.NewCursor(b, r)
+		for c.Next() {
+			if c.Num == num && c.Type == wire.Bytes {
+				if k, v := splitKeyValue(c.Value()); !yield(k, v) {
 					return
 				}
 			}

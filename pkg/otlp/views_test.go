@@ -15,8 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// faults gives the fault of each item that a view at a level finds.
-func faults(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Fault, err error) {
+// violations returns the violation of each item at the given level.
+func violations(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Fault, err error) {
 	switch s {
 	case otlp.SignalTraces:
 		var v otlp.Traces
@@ -40,43 +40,43 @@ func faults(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Fault, err er
 	return out, err
 }
 
-// requireSameFaults holds what the views find, at each level, against what Request found.
-func requireSameFaults(t require.TestingT, r *otlp.Request, scanned error) {
+// requireSameViolations compares the views at each level with r.
+func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 	if scanned != nil && strings.Contains(scanned.Error(), "more than") {
 		return
 	}
-	all, err := faults(r.Signal, r.Bytes, otlp.LevelAll)
-	if err != nil { // of a faulty item Request looks no further than its first fault, a view to its end
+	all, err := violations(r.Signal, r.Bytes, otlp.LevelAll)
+	if err != nil { // Request stops at an item's first violation, whereas a view reads the entire item
 		require.True(t, scanned != nil || r.Refused > 0, "%v", err)
 		return
 	}
 	require.NoError(t, scanned)
-	refused, texts := 0, 0
+	rejected, texts := 0, 0
 	for _, f := range all {
 		switch f {
 		case 0:
 		case otlp.FaultUTF8:
 			texts++
 		default:
-			refused++
+			rejected++
 		}
 	}
-	require.Equal(t, []int{r.Items, r.Refused}, []int{len(all), refused})
+	require.Equal(t, []int{r.Items, r.Refused}, []int{len(all), rejected})
 	if r.Refused == 0 {
 		require.True(t, texts == 0 || slices.ContainsFunc(r.Repairs(), func(r otlp.Repair) bool { return r.Kind == otlp.RepairUTF8 }))
 	}
-	fields, err := faults(r.Signal, r.Bytes, otlp.LevelFields)
+	fields, err := violations(r.Signal, r.Bytes, otlp.LevelFields)
 	require.NoError(t, err)
-	framing, err := faults(r.Signal, r.Bytes, otlp.LevelFraming)
+	framing, err := violations(r.Signal, r.Bytes, otlp.LevelFraming)
 	require.NoError(t, err)
 	require.Len(t, framing, len(all))
 	for i := range all {
 		require.Zero(t, framing[i])
-		require.True(t, fields[i] == 0 || all[i] != 0, "item %d: %v at LevelFields, no fault at LevelAll", i, fields[i])
+		require.True(t, fields[i] == 0 || all[i] != 0, "item %d: %v at LevelFields, but valid at LevelAll", i, fields[i])
 	}
 }
 
-// requireSameViews holds the view of b, which has no fault, against what protobuf decoded from it.
+// requireSameViews compares the view of the valid request b with its decoded form m.
 func requireSameViews(t require.TestingT, m proto.Message, b []byte) {
 	switch m := m.(type) {
 	case *collectorv1.ExportTraceServiceRequest:
@@ -110,7 +110,7 @@ func requireSameRecords(t require.TestingT, m *collectorlogsv1.ExportLogsService
 				if n := uint32(want.GetSeverityNumber()); n <= 255 {
 					require.Equal(t, n, uint32(got.Severity))
 				}
-				if once(view.BytesOf(got.Raw), 5) {
+				if atMostOnce(view.BytesOf(got.Raw), 5) {
 					require.Equal(t, want.Body != nil, view.BytesOf(got.Body) != nil)
 					requireSameValue(t, want.GetBody(), view.Body(got))
 				}
@@ -146,10 +146,10 @@ func requireSamePoints(t require.TestingT, m *collectormetricsv1.ExportMetricsSe
 
 // requireSameItems checks that two requests have the same items in the same order, under the same groups.
 func requireSameItems(t require.TestingT, s otlp.Signal, got, want []byte) {
-	require.Equal(t, of(t, s, want).items, of(t, s, got).items)
+	require.Equal(t, flattenAll(t, s, want).items, flattenAll(t, s, got).items)
 }
 
-// asID gives an id as a view does: zeros for none.
+// asID returns b, or zeros if b has the wrong length.
 func asID(b []byte, size int) []byte {
 	if len(b) != size {
 		return make([]byte, size)
@@ -157,8 +157,8 @@ func asID(b []byte, size int) []byte {
 	return b
 }
 
-// once tells that a field is in a message at most once: of a message that comes in parts a view shows the last.
-func once(b []byte, num protowire.Number) bool {
+// atMostOnce reports whether field num has no duplicates, which views do not merge.
+func atMostOnce(b []byte, num protowire.Number) bool {
 	times := 0
 	for len(b) > 0 {
 		got, typ, n := protowire.ConsumeTag(b)
@@ -174,7 +174,7 @@ func once(b []byte, num protowire.Number) bool {
 func requireSameValue(t require.TestingT, want *commonv1.AnyValue, got otlp.Value) {
 	text, ok := got.Bytes()
 	number, isInt := got.Int()
-	truth, isBool := got.Bool()
+	boolean, isBool := got.Bool()
 	switch v := want.GetValue().(type) {
 	case *commonv1.AnyValue_StringValue:
 		require.Equal(t, otlp.ValueString, got.Kind())
@@ -186,7 +186,7 @@ func requireSameValue(t require.TestingT, want *commonv1.AnyValue, got otlp.Valu
 		require.True(t, isInt)
 		require.Equal(t, v.IntValue, number)
 	case *commonv1.AnyValue_BoolValue:
-		require.Equal(t, []bool{true, v.BoolValue}, []bool{isBool, truth})
+		require.Equal(t, []bool{true, v.BoolValue}, []bool{isBool, boolean})
 	case *commonv1.AnyValue_DoubleValue:
 		f, _ := got.Float()
 		requireSameFloat(t, v.DoubleValue, f)

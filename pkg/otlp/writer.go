@@ -4,91 +4,93 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// Writer joins items into a request: spans, log records or data points, of one signal at a time. The zero value is
-// ready. It copies what it is given; one goroutine uses it.
+// Writer builds an export request from copies of items of one signal. Consecutive items with
+// identical resources, scopes and metrics share a group. Unknown fields are preserved.
 //
-// Neighbours whose resources, scopes and metrics say the same come under one. Whatever this version of OTLP does not
-// know, in an item or around it, goes along.
+// The zero value is ready to use. A Writer is not safe for concurrent use.
 type Writer struct {
 	out  []byte
 	open []openGroup // outermost first
-	// tail has what the requests themselves say, which this version of OTLP does not know. It comes last.
+	// tail holds the unknown top-level fields of the source requests, which are written last.
 	tail   []byte
-	latest int // where the latest of it begins
+	latest int // offset of the most recent addition to tail
 }
 
-// openGroup is a message that is not finished.
+// openGroup is a container whose length is not yet known.
 type openGroup struct {
-	num   uint32 // of its field
-	kind  MetricKind
-	start int // of its content in out: first its frame, then what is in it
-	frame int // bytes of the frame
+	num       uint32 // field number
+	kind      MetricKind
+	start     int // offset in out of the header, which precedes the children
+	headerLen int
 }
 
-// room is how many bytes are kept for the length of an open message. One of another size moves what is behind it.
-const room = 2
+// lengthBytes is the space reserved for a length prefix. Any other size requires moving the
+// content.
+const lengthBytes = 2
 
-// under is the frame of a group; num is the field of the message above that it belongs to.
-type under struct {
-	frame
+// pathGroup is a group's header and its field number in the parent message.
+type pathGroup struct {
+	header
 	num uint32
 }
 
-// Grow makes room for so many bytes more, so that a large request is not moved while it grows.
+// Grow reserves capacity for n more bytes.
 func (w *Writer) Grow(n int) { w.out = slices.Grow(w.out, n) }
 
-// AddSpan appends a span of v. Of s, Raw and Scope are read.
-func (w *Writer) AddSpan(v *Traces, s *Span) { w.addIn(&v.Groups, s.Scope, s.Raw) }
+// AddSpan appends a span of v. It uses only s.Raw and s.Scope.
+func (w *Writer) AddSpan(v *Traces, s *Span) { w.addToScope(&v.Groups, s.Scope, s.Raw) }
 
-// AddSpanWithState appends a span of v that says state as its tracestate. Of s, Raw, Scope and State are read.
+// AddSpanWithTraceState is like AddSpan but replaces the tracestate. It also uses s.TraceState.
 func (w *Writer) AddSpanWithState(v *Traces, s *Span, state []byte) {
 	w.enterScope(&v.Groups, s.Scope)
-	w.out = append(protowire.AppendTag(w.out, 2, protowire.BytesType), "01"[:room]...)
+	w.out = append(protowire.AppendTag(w.out, 2, protowire.BytesType), "01"[:lengthBytes]...)
 	start := len(w.out)
-	w.out = fixLength(appendBytes(v.AppendStateless(w.out, s), spanState, state), start, room)
+	w.out = wire.FixLength(wire.AppendBytes(v.AppendStateless(w.out, s), traceStateField, state), start, lengthBytes)
 }
 
-// AppendStateless appends the bytes of a span without its tracestate. Of s, Raw and State are read.
+// AppendWithoutTraceState appends the encoded span without its tracestate. It uses only s.Raw and
+// s.TraceState.
 func (v *Traces) AppendStateless(dst []byte, s *Span) []byte {
 	if s.State.Len == 0 {
 		return append(dst, v.BytesOf(s.Raw)...)
 	}
-	for c := over(v.Bytes, s.Raw); c.next(); {
-		if c.num != spanState {
-			dst = append(dst, v.Bytes[c.start:c.pos]...)
+	for c := wire.NewCursor(v.Bytes, s.Raw); c.Next(); {
+		if c.Num != traceStateField {
+			dst = append(dst, v.Bytes[c.Start:c.Pos]...)
 		}
 	}
 	return dst
 }
 
-// spanState is the number of Span.trace_state.
-const spanState = 3
+const traceStateField = 3
 
-// AddRecord appends a log record of v. Of r, Raw and Scope are read.
-func (w *Writer) AddRecord(v *Logs, r *LogRecord) { w.addIn(&v.Groups, r.Scope, r.Raw) }
+// AddRecord appends a log record of v. It uses only r.Raw and r.Scope.
+func (w *Writer) AddRecord(v *Logs, r *LogRecord) { w.addToScope(&v.Groups, r.Scope, r.Raw) }
 
-// addIn appends what is in a scope.
-func (w *Writer) addIn(g *Groups, scope int32, raw Range) {
+func (w *Writer) addToScope(g *Groups, scope int32, raw Range) {
 	w.enterScope(g, scope)
-	w.out = appendBytes(w.out, 2, g.BytesOf(raw))
+	w.out = wire.AppendBytes(w.out, 2, g.BytesOf(raw))
 }
 
 func (w *Writer) enterScope(g *Groups, scope int32) {
 	s := &g.Scopes[scope]
-	w.enter(g.Bytes, &g.root, []under{{g.Resources[s.Parent].frame, 1}, {s.frame, 2}})
+	w.enter(g.Bytes, &g.root, []pathGroup{{g.Resources[s.Parent].header, 1}, {s.header, 2}})
 }
 
-// AddPoint appends a data point of v. Of p, Raw and Metric are read.
+// AddPoint appends a data point of v. It uses only p.Raw and p.Metric.
 func (w *Writer) AddPoint(v *Metrics, p *Point) {
 	m := &v.Metrics[p.Metric]
 	s := &v.Scopes[m.Scope]
-	w.enter(v.Bytes, &v.root, []under{{v.Resources[s.Parent].frame, 1}, {s.frame, 2}, {m.frame, 2}, {m.data, uint32(m.Kind)}})
-	w.out = appendBytes(w.out, 1, v.BytesOf(p.Raw))
+	w.enter(v.Bytes, &v.root, []pathGroup{{v.Resources[s.Parent].header, 1}, {s.header, 2}, {m.header, 2}, {m.data, uint32(m.Kind)}})
+	w.out = wire.AppendBytes(w.out, 1, v.BytesOf(p.Raw))
 }
 
-// Bytes gives the request with all that was added, and resets the writer, which may not be used while the bytes are.
+// Bytes returns the request and resets the writer. The result is valid until the writer is used
+// again.
 func (w *Writer) Bytes() []byte {
 	w.leave(0)
 	out := append(w.out, w.tail...)
@@ -96,98 +98,73 @@ func (w *Writer) Bytes() []byte {
 	return out
 }
 
-// enter opens the groups of a path, outermost first, as far as they are not open. All of it lies in b.
-func (w *Writer) enter(b []byte, root *frame, path []under) {
-	w.say(b, root)
+// enter opens the groups of path that are not open yet. The headers refer to b.
+func (w *Writer) enter(b []byte, root *header, path []pathGroup) {
+	w.addRootFields(b, root)
 	shared := w.shared(b, path)
 	w.leave(shared)
 	for i := range path[shared:] {
 		g := &path[shared+i]
-		w.out = append(protowire.AppendTag(w.out, protowire.Number(g.num), protowire.BytesType), "01"[:room]...)
+		w.out = append(protowire.AppendTag(w.out, protowire.Number(g.num), protowire.BytesType), "01"[:lengthBytes]...)
 		start := len(w.out)
 		w.out = g.appendTo(w.out, b)
-		w.open = append(w.open, openGroup{num: g.num, kind: g.kind, start: start, frame: len(w.out) - start})
+		w.open = append(w.open, openGroup{num: g.num, kind: g.kind, start: start, headerLen: len(w.out) - start})
 	}
 }
 
-// say adds what a request says beside its groups.
-func (w *Writer) say(b []byte, root *frame) {
-	if w.news(b, root) > 0 {
+// addRootFields records the unknown top-level fields of a request.
+func (w *Writer) addRootFields(b []byte, root *header) {
+	if w.newRootBytes(b, root) > 0 {
 		w.latest = len(w.tail)
 		w.tail = root.appendTo(w.tail, b)
 	}
 }
 
-// news is the size of what a request says beside its groups, 0 if the one before it said the same.
-func (w *Writer) news(b []byte, root *frame) int {
-	if root.is(b, w.tail[w.latest:]) {
+// newRootBytes returns the size of a request's unknown top-level fields, or 0 if they repeat the
+// previous ones.
+func (w *Writer) newRootBytes(b []byte, root *header) int {
+	if root.equal(b, w.tail[w.latest:]) {
 		return 0
 	}
 	return root.size(b)
 }
 
-// shared counts the groups of a path that are open.
-func (w *Writer) shared(b []byte, path []under) int {
+// shared returns the length of the prefix of path that is already open.
+func (w *Writer) shared(b []byte, path []pathGroup) int {
 	n := 0
 	for ; n < min(len(path), len(w.open)); n++ {
-		if o := &w.open[n]; o.num != path[n].num || o.kind != path[n].kind || !path[n].is(b, w.out[o.start:o.start+o.frame]) {
+		if o := &w.open[n]; o.num != path[n].num || o.kind != path[n].kind || !path[n].equal(b, w.out[o.start:o.start+o.headerLen]) {
 			break
 		}
 	}
 	if 0 < n && n < len(path) && path[n-1].kind != MetricNone {
-		n-- // a metric has its data once
+		n-- // a metric has only one data field
 	}
 	return n
 }
 
-// leave finishes the groups that are open, but for the n outermost.
+// leave closes all but the n outermost groups.
 func (w *Writer) leave(n int) {
 	for ; len(w.open) > n; w.open = w.open[:len(w.open)-1] {
-		w.out = fixLength(w.out, w.open[len(w.open)-1].start, room)
+		w.out = wire.FixLength(w.out, w.open[len(w.open)-1].start, lengthBytes)
 	}
 }
 
-// sizeWith is the size of the request if n bytes more are added under a path.
-func (w *Writer) sizeWith(b []byte, root *frame, path []under, n int) int {
+// sizeWith returns the size that the request would have after adding n bytes under path.
+func (w *Writer) sizeWith(b []byte, root *header, path []pathGroup, n int) int {
 	shared, more := w.shared(b, path), n
 	for i := len(path) - 1; i >= shared; i-- {
-		more = sizeField(path[i].num, path[i].size(b)+more)
+		more = wire.SizeField(path[i].num, path[i].size(b)+more)
 	}
-	grown := 0 // by what is finished, as lengths do not take the room that was kept for them
+	grown := 0 // includes the difference between actual and reserved length prefixes
 	for i := len(w.open) - 1; i >= 0; i-- {
 		if i == shared-1 {
 			grown += more
 		}
-		grown += protowire.SizeVarint(uint64(len(w.out)-w.open[i].start+grown)) - room
+		grown += protowire.SizeVarint(uint64(len(w.out)-w.open[i].start+grown)) - lengthBytes
 	}
 	if shared == 0 {
 		grown += more
 	}
-	return len(w.out) + grown + len(w.tail) + w.news(b, root)
-}
-
-// sizeField is the size of a field of n bytes.
-func sizeField(num uint32, n int) int {
-	return protowire.SizeTag(protowire.Number(num)) + protowire.SizeBytes(n)
-}
-
-// fixLength writes the length of b[start:] before it, where there is room for so many bytes of it, and moves b[start:]
-// if they are too few or too many.
-func fixLength(b []byte, start, room int) []byte {
-	n := len(b) - start
-	if more := protowire.SizeVarint(uint64(n)) - room; more != 0 {
-		b = append(b, "0123456789"[:max(more, 0)]...)
-		copy(b[start+more:], b[start:start+n])
-		b = b[:start+more+n]
-	}
-	protowire.AppendVarint(b[:start-room], uint64(n))
-	return b
-}
-
-func appendHead(dst []byte, num protowire.Number, n int) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(dst, num, protowire.BytesType), uint64(n))
-}
-
-func appendBytes(dst []byte, num protowire.Number, b []byte) []byte {
-	return append(appendHead(dst, num, len(b)), b...)
+	return len(w.out) + grown + len(w.tail) + w.newRootBytes(b, root)
 }

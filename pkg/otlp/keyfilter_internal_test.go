@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestKeysNeverDenyAnAttributeThatIsThere(t *testing.T) {
+func TestKeyFilterHasNoFalseNegatives(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var b []byte
 		var keys []string
@@ -18,28 +18,28 @@ func TestKeysNeverDenyAnAttributeThatIsThere(t *testing.T) {
 			key := rapid.StringN(0, 8, 200).Draw(rt, "key")
 			kv, err := proto.Marshal(&commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: rapid.String().Draw(rt, "value")}}})
 			require.NoError(t, err)
-			if rapid.Bool().Draw(rt, "key again") { // protobuf takes the last of several
+			if rapid.Bool().Draw(rt, "key again") { // the last occurrence wins
 				key = rapid.String().Draw(rt, "other key")
 				kv = protowire.AppendString(protowire.AppendTag(kv, 1, protowire.BytesType), key)
 			}
 			b, keys = protowire.AppendBytes(protowire.AppendTag(b, 9, protowire.BytesType), kv), append(keys, key)
 		}
 		all := Range{Len: uint32(len(b))}
-		may := keysOf(b, all, 9)
+		filter := newKeyFilter(b, all, 9)
 		for _, key := range append(keys, "http.request.method") {
-			if _, there := findAttr(b, all, 9, key); there {
-				require.True(t, may.May(key), "key %q", key)
+			if _, found := findAttr(b, all, 9, key); found {
+				require.True(t, filter.May(key), "key %q", key)
 			}
 		}
 	})
 }
 
-func TestKeysDenyMostOfWhatIsNotThere(t *testing.T) {
+func TestKeyFilterFalsePositiveRate(t *testing.T) {
 	usual := []string{
 		"http.request.method", "url.path", "server.address", "server.port", "user.id", "user_agent.original", "network.peer.address",
 		"thread.name", "http.response.status_code", "shop.region",
 	}
-	k := Keys{low: known}
+	k := Keys{low: filterInitialized}
 	for _, key := range usual {
 		b := keyBits(key)
 		k.low, k.high = k.low|b.low, k.high|b.high

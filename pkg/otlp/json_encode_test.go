@@ -65,7 +65,7 @@ func everyValue() *collectorlogsv1.ExportLogsServiceRequest {
 	}}}}}}}
 }
 
-func TestARequestIsWrittenInOTLPJSON(t *testing.T) {
+func TestAppendJSON(t *testing.T) {
 	b, err := otlp.AppendJSON([]byte("> "), otlp.SignalLogs, encode(t, everyValue()))
 	require.NoError(t, err)
 	require.Equal(t, `> {"resourceLogs":[{"scopeLogs":[{"logRecords":[{"timeUnixNano":"18446744073709551615","severityNumber":17,"body":{"arrayValue":{"values":[`+
@@ -73,7 +73,7 @@ func TestARequestIsWrittenInOTLPJSON(t *testing.T) {
 		`{"bytesValue":"AP8="},{"kvlistValue":{"values":[{"key":"k"}]}},{}]}},"flags":1,"traceId":"30313233343536373839616263646566"}]}]}]}`, string(b))
 }
 
-func TestWhatIsWrittenIsWhatTheCollectorWrites(t *testing.T) {
+func TestAppendJSONMatchesCollector(t *testing.T) {
 	traces := checkout()
 	traces.ResourceSpans = traces.ResourceSpans[:1]
 	for signal, c := range map[otlp.Signal]struct {
@@ -97,18 +97,18 @@ func TestWhatIsWrittenIsWhatTheCollectorWrites(t *testing.T) {
 	}
 }
 
-// parsed reads JSON, without the members that say no more than a missing one.
+// parsed decodes JSON and removes members with default values.
 func parsed(t *testing.T, b []byte) any {
 	var v any
 	require.NoError(t, json.Unmarshal(b, &v), string(b))
-	return spare(v)
+	return dropDefaults(v)
 }
 
-func spare(v any) any {
+func dropDefaults(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for k, member := range v {
-			if v[k] = spare(member); v[k] == nil {
+			if v[k] = dropDefaults(member); v[k] == nil {
 				delete(v, k)
 			}
 		}
@@ -117,7 +117,7 @@ func spare(v any) any {
 		}
 	case []any:
 		for i := range v {
-			v[i] = spare(v[i])
+			v[i] = dropDefaults(v[i])
 		}
 	case string:
 		if v == "" || v == "0" {
@@ -135,7 +135,7 @@ func spare(v any) any {
 	return v
 }
 
-func TestAnItemThatIsRefusedCanBeShown(t *testing.T) {
+func TestAppendItemJSON(t *testing.T) {
 	for name, c := range map[string]struct {
 		signal  otlp.Signal
 		request []byte
@@ -147,7 +147,7 @@ func TestAnItemThatIsRefusedCanBeShown(t *testing.T) {
 			}}}}}}),
 			`{"traceId":"0102ab","name":"GET /cart","kind":3}`,
 		},
-		"a span that is empty": {
+		"an empty span": {
 			otlp.SignalTraces, encode(t, &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{{}}}}}}}), `{}`,
 		},
 		"a container": {
@@ -178,17 +178,17 @@ func TestAnItemThatIsRefusedCanBeShown(t *testing.T) {
 	require.Equal(t, `{}`, string(otlp.AppendItemJSON(nil, otlp.Message{}, []byte("x"), 100)))
 }
 
-func TestAnItemIsCutAtARune(t *testing.T) {
+func TestAppendItemJSONTruncatesAtRune(t *testing.T) {
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, encode(t, &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
 		Spans: []*tracev1.Span{{Name: strings.Repeat("é😀", 1000)}},
 	}}}}}), nil))
 	at := r.Refusals()[0].Item
-	item, of := r.Bytes[at.Off:at.Off+at.Len], r.MessageAt(at)
-	whole := string(otlp.AppendItemJSON(nil, of, item, 1<<20))
-	require.True(t, json.Valid([]byte(whole)))
+	item, typ := r.Bytes[at.Off:at.Off+at.Len], r.MessageAt(at)
+	full := string(otlp.AppendItemJSON(nil, typ, item, 1<<20))
+	require.True(t, json.Valid([]byte(full)))
 	for limit := range 100 {
-		got := string(otlp.AppendItemJSON([]byte("> "), of, item, limit))
+		got := string(otlp.AppendItemJSON([]byte("> "), typ, item, limit))
 		require.True(t, utf8.ValidString(got))
 		require.LessOrEqual(t, len(got), limit+2)
 		if limit < 3 {
@@ -196,20 +196,20 @@ func TestAnItemIsCutAtARune(t *testing.T) {
 			continue
 		}
 		require.Greater(t, len(got)+utf8.UTFMax, limit+2)
-		require.True(t, strings.HasPrefix("> "+whole, strings.TrimSuffix(got, "…")), got)
+		require.True(t, strings.HasPrefix("> "+full, strings.TrimSuffix(got, "…")), got)
 		require.True(t, strings.HasSuffix(got, "…"), got)
 	}
-	require.Equal(t, whole, string(otlp.AppendItemJSON(nil, of, item, len(whole))))
+	require.Equal(t, full, string(otlp.AppendItemJSON(nil, typ, item, len(full))))
 }
 
-func TestWhatIsGivenInPartsIsWrittenAsProtobufReadsIt(t *testing.T) {
+func TestAppendJSONMergesDuplicateFields(t *testing.T) {
 	span := func(fields string) []byte { return wrap([]byte(fields), 2, 2, 1) }
 	for name, c := range map[string]struct{ fields, want string }{
 		"two names":          {"\x2a\x01a\x2a\x01b", `{"name":"b"}`},
 		"two statuses":       {"\x7a\x02\x18\x02\x7a\x03\x12\x01m", `{"status":{"message":"m","code":2}}`},
 		"two kinds of value": {"\x4a\x09\x12\x07\x0a\x03abc\x18\x05", `{"attributes":[{"value":{"intValue":"5"}}]}`},
 		"another wire type":  {"\x28\x01\x2a\x01a", `{"name":"a"}`},
-		"a number beyond":    {"\x30\xff\xff\xff\xff\x0f\x50\x81\x80\x80\x80\x10", `{"kind":-1,"droppedAttributesCount":1}`},
+		"integer overflow":   {"\x30\xff\xff\xff\xff\x0f\x50\x81\x80\x80\x80\x10", `{"kind":-1,"droppedAttributesCount":1}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := otlp.AppendJSON(nil, otlp.SignalTraces, span(c.fields))
@@ -219,7 +219,7 @@ func TestWhatIsGivenInPartsIsWrittenAsProtobufReadsIt(t *testing.T) {
 	}
 }
 
-func TestMapsAsDeepAsTheyMayBeAreWrittenAndReadBack(t *testing.T) {
+func TestJSONRoundTripAtMaxDepth(t *testing.T) {
 	v := &commonv1.AnyValue{}
 	for range otlp.MaxDepth - 1 {
 		v = &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: &commonv1.KeyValueList{Values: []*commonv1.KeyValue{{Value: v}}}}}
@@ -228,13 +228,13 @@ func TestMapsAsDeepAsTheyMayBeAreWrittenAndReadBack(t *testing.T) {
 	want.ResourceLogs[0].ScopeLogs[0].LogRecords[0].Body = v
 	js, err := otlp.AppendJSON(nil, otlp.SignalLogs, encode(t, want))
 	require.NoError(t, err)
-	back, marks, err := otlp.Transcode(nil, otlp.SignalLogs, js, limit)
+	back, itemErrs, err := otlp.Transcode(nil, otlp.SignalLogs, js, limit)
 	require.NoError(t, err)
-	require.Empty(t, marks)
+	require.Empty(t, itemErrs)
 	requireMessage(t, want, back)
 }
 
-func TestARequestThatCannotBeWrittenWholeSaysWhere(t *testing.T) {
+func TestAppendJSONErrors(t *testing.T) {
 	logs := func(v *commonv1.AnyValue) []byte {
 		return encode(t, &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: []*logsv1.LogRecord{{Body: v}}}}}}})
 	}
@@ -243,17 +243,17 @@ func TestARequestThatCannotBeWrittenWholeSaysWhere(t *testing.T) {
 	_, err = otlp.AppendJSON(nil, otlp.SignalLogs, logs(nested(66)))
 	require.ErrorContains(t, err, "values nested deeper than 64 at byte")
 	for want, b := range map[string]string{
-		"resource_logs[0].scope_logs[0]: a length runs past the end of its message at byte 2": "\x0a\x03\x12\x09\x12",
-		"a varint is cut off or longer than 10 bytes at byte 0":                               "\xff",
+		"resource_logs[0].scope_logs[0]: length exceeds the enclosing message at byte 2": "\x0a\x03\x12\x09\x12",
+		"truncated or overlong varint at byte 0":                                         "\xff",
 	} {
 		_, err = otlp.AppendJSON(nil, otlp.SignalLogs, []byte(b))
 		require.EqualError(t, err, want)
 	}
 	_, err = otlp.AppendJSON(nil, otlp.SignalMetrics, wrap([]byte("\x32\x03abc"), 1, 9, 2, 2, 1))
-	require.ErrorContains(t, err, "bucket_counts[0]: a packed list does not end with a number at byte")
+	require.ErrorContains(t, err, "bucket_counts[0]: truncated packed field at byte")
 }
 
-func FuzzARequestInJSONAndBackIsTheSame(f *testing.F) {
+func FuzzJSONRoundTrip(f *testing.F) {
 	f.Add(uint8(0), encode(f, checkout()))
 	f.Add(uint8(1), encode(f, everyValue()))
 	f.Add(uint8(2), encode(f, everyPoint()))
@@ -267,9 +267,9 @@ func FuzzARequestInJSONAndBackIsTheSame(f *testing.F) {
 			return
 		}
 		require.True(t, json.Valid(js))
-		back, marks, err := otlp.Transcode(nil, s, js, 1<<30)
+		back, itemErrs, err := otlp.Transcode(nil, s, js, 1<<30)
 		require.NoError(t, err)
-		if decoded != nil || len(marks) > 0 { // not UTF-8, or an id that JSON refuses
+		if decoded != nil || len(itemErrs) > 0 { // invalid UTF-8 or an invalid ID
 			return
 		}
 		got := message(s)
@@ -278,7 +278,7 @@ func FuzzARequestInJSONAndBackIsTheSame(f *testing.F) {
 	})
 }
 
-func FuzzAnyItemCanBeShown(f *testing.F) {
+func FuzzAppendItemJSON(f *testing.F) {
 	f.Add(uint8(0), encode(f, checkout()), 100)
 	f.Add(uint8(2), encode(f, everyPoint()), 30)
 	f.Add(uint8(0), []byte("\x0a\x08\x12\x02\x12\x00\x1a\x02\xffx"), 5)
@@ -288,15 +288,15 @@ func FuzzAnyItemCanBeShown(f *testing.F) {
 		if r.Scan(otlp.Signal(signal%3), b, nil) != nil {
 			return
 		}
-		for _, refusal := range r.Refusals() {
-			of := r.MessageAt(refusal.Item)
-			require.NotZero(t, of)
-			item := b[refusal.Item.Off : refusal.Item.Off+refusal.Item.Len]
-			got := otlp.AppendItemJSON(nil, of, item, limit)
+		for _, rejection := range r.Refusals() {
+			typ := r.MessageAt(rejection.Item)
+			require.NotZero(t, typ)
+			item := b[rejection.Item.Off : rejection.Item.Off+rejection.Item.Len]
+			got := otlp.AppendItemJSON(nil, typ, item, limit)
 			require.LessOrEqual(t, len(got), limit)
 			require.True(t, utf8.Valid(got))
 			for cut := range item {
-				otlp.AppendItemJSON(nil, of, item[:cut], limit)
+				otlp.AppendItemJSON(nil, typ, item[:cut], limit)
 			}
 		}
 	})

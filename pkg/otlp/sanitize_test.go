@@ -18,28 +18,28 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// bad stands for bytes that are not UTF-8: they cannot be encoded, so that a test puts them in afterwards. mended is
-// what becomes of them.
+// bad is a placeholder for invalid UTF-8, which proto.Marshal rejects. repaired is its sanitized
+// form.
 const (
-	bad    = "{BAD}"
-	mended = "\uFFFD{}"
+	bad      = "{BAD}"
+	repaired = "\uFFFD{}"
 )
 
-// spoiled encodes m with bytes that are not UTF-8 where it says bad: two runs of them are longer than one character.
-func spoiled(t *testing.T, m proto.Message) []byte {
+// encodeInvalidUTF8 encodes m and replaces each placeholder with a run of invalid bytes.
+func encodeInvalidUTF8(t *testing.T, m proto.Message) []byte {
 	return bytes.ReplaceAll(encode(t, m), []byte(bad), []byte("\xff\xc3\xe9{}"))
 }
 
 func quality() *commonv1.KeyValue { return text(otlp.QualityKey, otlp.QualityInvalidUTF8) }
 
-func TestAFaultThatCanBeMendedCostsOnlyWhatIsFaulty(t *testing.T) {
+func TestSpanRepairs(t *testing.T) {
 	link := &tracev1.Span_Link{TraceId: []byte("0123456789abcdef"), SpanId: []byte("01234567"), TraceState: "a=b"}
 	without := func(change func(l *tracev1.Span_Link)) *tracev1.Span_Link {
 		l := proto.CloneOf(link)
 		change(l)
 		return l
 	}
-	utf8 := otlp.Repair{Kind: otlp.RepairUTF8, Count: 1, Text: "not UTF-8, bad bytes replaced by U+FFFD"}
+	utf8 := otlp.Repair{Kind: otlp.RepairUTF8, Count: 1, Text: "invalid UTF-8 replaced with U+FFFD"}
 	for name, c := range map[string]struct {
 		before, after func(*tracev1.Span)
 		repair        otlp.Repair
@@ -55,40 +55,40 @@ func TestAFaultThatCanBeMendedCostsOnlyWhatIsFaulty(t *testing.T) {
 				}
 			},
 			func(s *tracev1.Span) { s.Links = []*tracev1.Span_Link{link, link} },
-			otlp.Repair{Kind: otlp.RepairLink, Count: 4, Text: "no trace and span id that are not zero, link left out"},
+			otlp.Repair{Kind: otlp.RepairLink, Count: 4, Text: "invalid or all-zero ID, link removed"},
 			".links[1]",
 		},
-		"a parent of zeros": {
+		"all-zero parent ID": {
 			func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 8) },
 			func(s *tracev1.Span) { s.ParentSpanId = nil },
-			otlp.Repair{Kind: otlp.RepairParentID, Count: 1, Text: "all zero, left out"},
+			otlp.Repair{Kind: otlp.RepairParentID, Count: 1, Text: "all zero, removed"},
 			".parent_span_id",
 		},
 		"a name": {
 			func(s *tracev1.Span) { s.Name = "GET " + bad },
-			func(s *tracev1.Span) { s.Name = "GET " + mended; s.Attributes = append(s.Attributes, quality()) },
+			func(s *tracev1.Span) { s.Name = "GET " + repaired; s.Attributes = append(s.Attributes, quality()) },
 			utf8, ".name",
 		},
-		"a text deep in a value": {
+		"nested string": {
 			func(s *tracev1.Span) { s.Attributes[0].Value = list(map[string]string{"a" + bad: "ok"}) },
 			func(s *tracev1.Span) {
-				s.Attributes[0].Value = list(map[string]string{"a" + mended: "ok"})
+				s.Attributes[0].Value = list(map[string]string{"a" + repaired: "ok"})
 				s.Attributes = append(s.Attributes, quality())
 			},
 			utf8, ".attributes[0].value.array_value.values[0].kvlist_value.values[0].key",
 		},
-		"a quality that came": {
+		"existing quality attribute": {
 			func(s *tracev1.Span) {
 				s.TraceState = bad
 				s.Attributes = append([]*commonv1.KeyValue{text(otlp.QualityKey, "good")}, s.Attributes...)
 			},
-			func(s *tracev1.Span) { s.TraceState = mended; s.Attributes = append(s.Attributes, quality()) },
+			func(s *tracev1.Span) { s.TraceState = repaired; s.Attributes = append(s.Attributes, quality()) },
 			utf8, ".trace_state",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
-			require.NoError(t, r.Scan(otlp.SignalTraces, spoiled(t, oneBadSpan(c.before)), nil))
+			require.NoError(t, r.Scan(otlp.SignalTraces, encodeInvalidUTF8(t, oneBadSpan(c.before)), nil))
 			require.Equal(t, []int{3, 0}, []int{r.Items, r.Refused})
 			c.repair.Path = "resource_spans[0].scope_spans[0].spans[1]" + c.path
 			require.Equal(t, []otlp.Repair{c.repair}, r.Repairs())
@@ -103,7 +103,7 @@ func firstOf(message string) string {
 	return before
 }
 
-// list gives an array of a map.
+// list returns an array that contains m.
 func list(m map[string]string) *commonv1.AnyValue {
 	kvs := &commonv1.KeyValueList{}
 	for k, v := range m {
@@ -113,7 +113,7 @@ func list(m map[string]string) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{inner}}}}
 }
 
-func TestEveryTextOfALogIsMended(t *testing.T) {
+func TestRepairsAllLogStrings(t *testing.T) {
 	logs := func(s string, marked ...*commonv1.KeyValue) *collectorlogsv1.ExportLogsServiceRequest {
 		return &collectorlogsv1.ExportLogsServiceRequest{ResourceLogs: []*logsv1.ResourceLogs{{
 			Resource: &resourcev1.Resource{
@@ -131,16 +131,16 @@ func TestEveryTextOfALogIsMended(t *testing.T) {
 		}}}
 	}
 	var r otlp.Request
-	require.NoError(t, r.Scan(otlp.SignalLogs, spoiled(t, logs(bad)), nil))
+	require.NoError(t, r.Scan(otlp.SignalLogs, encodeInvalidUTF8(t, logs(bad)), nil))
 	require.Equal(t, []int{2, 0}, []int{r.Items, r.Refused})
-	require.Equal(t, mended, string(r.Sources()[0].Service))
-	requireMessage(t, logs(mended, quality()), r.Kept())
+	require.Equal(t, repaired, string(r.Sources()[0].Service))
+	requireMessage(t, logs(repaired, quality()), r.Kept())
 	require.Equal(t, []otlp.Repair{{
-		Kind: otlp.RepairUTF8, Count: 14, Path: "resource_logs[0].resource.attributes[0].value.string_value", Text: "not UTF-8, bad bytes replaced by U+FFFD",
+		Kind: otlp.RepairUTF8, Count: 14, Path: "resource_logs[0].resource.attributes[0].value.string_value", Text: "invalid UTF-8 replaced with U+FFFD",
 	}}, r.Repairs())
 }
 
-func TestEveryTextOfAMetricIsMended(t *testing.T) {
+func TestRepairsAllMetricStrings(t *testing.T) {
 	metrics := func(s string, marked ...*commonv1.KeyValue) *collectormetricsv1.ExportMetricsServiceRequest {
 		attributes := append([]*commonv1.KeyValue{text(s, "v")}, marked...)
 		return &collectormetricsv1.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{
@@ -155,14 +155,14 @@ func TestEveryTextOfAMetricIsMended(t *testing.T) {
 		}}}}}
 	}
 	var r otlp.Request
-	require.NoError(t, r.Scan(otlp.SignalMetrics, spoiled(t, metrics(bad)), nil))
+	require.NoError(t, r.Scan(otlp.SignalMetrics, encodeInvalidUTF8(t, metrics(bad)), nil))
 	require.Equal(t, []int{5, 0}, []int{r.Items, r.Refused})
-	requireMessage(t, metrics(mended, quality()), r.Kept())
+	requireMessage(t, metrics(repaired, quality()), r.Kept())
 }
 
-func TestASpanWithoutRoomForTheMarkIsRefused(t *testing.T) {
+func TestRejectsSpanWithoutRoomForQualityKey(t *testing.T) {
 	var r otlp.Request
-	body := spoiled(t, oneBadSpan(func(s *tracev1.Span) {
+	body := encodeInvalidUTF8(t, oneBadSpan(func(s *tracev1.Span) {
 		s.Name, s.Attributes = bad, nil
 		s.Events = make([]*tracev1.Span_Event, otlp.MaxCount)
 		fill(s.Events)
@@ -172,7 +172,7 @@ func TestASpanWithoutRoomForTheMarkIsRefused(t *testing.T) {
 	require.Empty(t, r.Repairs())
 }
 
-func TestOfParentsThatAreGivenTwiceTheLastCounts(t *testing.T) {
+func TestLastParentIDWins(t *testing.T) {
 	good := encode(t, span(1, 2))
 	zero, parent := wrap(make([]byte, 8), 4), wrap([]byte("abcdefgh"), 4)
 	for name, c := range map[string]struct {

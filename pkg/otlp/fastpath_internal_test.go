@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-func FuzzTheQuickPathTakesNothingThatTheSchemaDoesNot(f *testing.F) {
+func FuzzFastPathMatchesSchema(f *testing.F) {
 	ids := "\x0a\x100123456789abcdef\x12\x0801234567"
 	for _, rest := range []string{
 		"", "\x22\x08abcdefgh\x2a\x01n\x30\x02", "\x39aaaaaaaa\x41bbbbbbbb", "\x85\x01\x01\x01\x00\x00", "\x7a\x04\x12\x02no",
@@ -17,14 +20,14 @@ func FuzzTheQuickPathTakesNothingThatTheSchemaDoesNot(f *testing.F) {
 		f.Add([]byte(ids + rest))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		quick, ok := quickSpan(b)
+		quick, ok := fastSpan(b)
 		if !ok {
 			return
 		}
-		require.Equal(t, finding{times: quick}, check(b, span, Range{Len: uint32(len(b))}, 0))
+		require.Equal(t, validation{times: quick}, validate(b, schema.Span, Range{Len: uint32(len(b))}, 0))
 		s := Span{Raw: Range{Len: uint32(len(b))}}
-		_, bad := s.scan(b, LevelFields)
-		require.Equal(t, framed, bad)
+		_, status := s.scan(b, LevelFields)
+		require.Equal(t, wire.OK, status)
 		require.Equal(t, quick, times{s.Start, s.End})
 	})
 }

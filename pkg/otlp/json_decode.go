@@ -1,0 +1,362 @@
+package otlp
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/triflow/triflow/pkg/jsonscan"
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
+)
+
+// ErrTooLarge reports that a transcoded request exceeds its limit. A smaller request may succeed.
+var ErrTooLarge = errors.New("request too large")
+
+// MaxItemErrors is the maximum number of invalid items in a transcoded request.
+const MaxMarks = 1 << 16
+
+// maxJSONDepth limits JSON nesting. It allows four levels for each of MaxDepth nested maps, plus
+// the enclosing messages.
+const maxJSONDepth = 4*MaxDepth + 64
+
+// itemErrorBytes is the approximate size of an ItemError, excluding its strings.
+const itemErrorBytes = 64
+
+// Transcode converts an OTLP/JSON export request to protobuf and appends it to dst. It accepts
+// lowerCamelCase and snake_case keys, quoted and unquoted integers, hex IDs in either case, and
+// enum numbers and names. Unknown keys are ignored.
+//
+// Items with invalid values are listed in itemErrs, which the caller passes to Request.Scan. An
+// error rejects the entire request. It wraps ErrTooLarge if the output and itemErrs together exceed
+// limit bytes.
+func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, itemErrs []Mark, err error) {
+	t := transcoder{out: dst, start: len(dst), limit: limit}
+	err = jsonscan.Read(body, maxJSONDepth, func(scanner *jsonscan.Scanner) {
+		t.Scanner = scanner
+		t.message(s.root(), 0)
+		if top := schema.Messages[s.root()].Field(1).Name; t.hasKeys && !t.hasKnownKey {
+			t.Fail("not a %s export request: no known fields, want %q", s, JSONPath(top))
+		}
+	})
+	var status *jsonscan.Error
+	if errors.As(err, &status) {
+		status.Path = JSONPath(t.pathText())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return t.out, t.itemErrs, nil
+}
+
+// JSONPath converts the field names in path from snake_case to lowerCamelCase.
+func JSONPath(path string) string {
+	out := make([]byte, 0, len(path))
+	for i := 0; i < len(path); i++ {
+		if path[i] == '_' && i+1 < len(path) && path[i+1] >= 'a' && path[i+1] <= 'z' {
+			i++
+			out = append(out, path[i]-'a'+'A')
+			continue
+		}
+		out = append(out, path[i])
+	}
+	return string(out)
+}
+
+type transcoder struct {
+	*jsonscan.Scanner
+	out        []byte
+	start      int // offset of the request in out
+	limit      int // maximum bytes of output and item errors
+	path       []pathElement
+	valueDepth int // length of path at the outermost AnyValue
+	itemErrs   []Mark
+	errBytes   int // size of itemErrs
+
+	items                int  // index of the current item
+	inItem, invalid      bool // invalid: the current item already has an error
+	hasKnownKey, hasKeys bool // describe the top-level object
+}
+
+type pathElement struct {
+	field *schema.Field
+	index int
+}
+
+// message transcodes an object. depth is the number of enclosing AnyValues.
+func (t *transcoder) message(id schema.MessageID, depth int) {
+	if id == schema.AnyValue {
+		if depth++; depth == 1 {
+			t.valueDepth = len(t.path)
+		}
+		if depth > MaxDepth {
+			path := t.path
+			t.path = t.path[:t.valueDepth] // report the outermost value
+			t.reject(FaultDepth, fmt.Sprintf("values nested deeper than %d", MaxDepth))
+			t.path = path
+			t.Skip()
+			return
+		}
+	}
+	if t.Peek() != '{' {
+		t.wrongType("an object")
+		return
+	}
+	m := &schema.Messages[id]
+	if m.Role == schema.RoleItem {
+		t.inItem, t.invalid = true, false
+		defer func() { t.items, t.inItem = t.items+1, false }()
+	}
+	outermost := t.Depth() == 0
+	t.Object(func(key []byte) {
+		num := m.Lookup(key)
+		if outermost {
+			t.hasKnownKey, t.hasKeys = t.hasKnownKey || num > 0, true
+		}
+		if num == 0 {
+			t.Skip()
+			return
+		}
+		f := &m.Fields[num]
+		t.path = append(t.path, pathElement{field: f})
+		switch {
+		case t.isNull():
+			t.Literal()
+		case !f.Repeated:
+			t.field(f, protowire.Number(num), depth)
+		case t.Peek() != '[':
+			t.wrongType("an array")
+		default:
+			t.Array(func(i int) {
+				t.path[len(t.path)-1].index = i
+				t.field(f, protowire.Number(num), depth)
+			})
+		}
+		t.path = t.path[:len(t.path)-1]
+	})
+}
+
+func (t *transcoder) isNull() bool { return t.Peek() == 'n' }
+
+// field reads one value of a field.
+func (t *transcoder) field(f *schema.Field, num protowire.Number, depth int) {
+	switch f.Kind {
+	case schema.KindMessage:
+		t.out = protowire.AppendTag(t.out, num, protowire.BytesType)
+		start := len(t.out)
+		t.message(f.Message, depth)
+		t.out = wire.FixLength(t.out, start, 0)
+	case schema.KindString:
+		if s, ok := t.quoted("a string"); ok {
+			t.bytes(num, s)
+		}
+	case schema.KindBytes:
+		if s, ok := t.quoted("a base64 string"); ok {
+			if b, ok := fromBase64(s); ok {
+				t.bytes(num, b)
+			} else {
+				t.reject(FaultValue, fmt.Sprintf("%s, want base64", quoteShort(s)))
+			}
+		}
+	case schema.KindID:
+		t.id(f, num)
+	case schema.KindDouble:
+		if v, ok := t.double(); ok {
+			t.out = protowire.AppendFixed64(protowire.AppendTag(t.out, num, protowire.Fixed64Type), math.Float64bits(v))
+		}
+	default:
+		if v, ok := t.integer(f); ok {
+			t.appendNumber(f.Kind, num, v)
+		}
+	}
+	t.reserve(0)
+}
+
+func (t *transcoder) bytes(num protowire.Number, b []byte) {
+	t.reserve(len(b))
+	t.out = wire.AppendBytes(t.out, num, b)
+}
+
+// wrongType skips and rejects a value of the wrong type.
+func (t *transcoder) wrongType(want string) {
+	got, start := t.Kind(), t.Pos()
+	t.Skip()
+	if !t.inItem {
+		t.FailAt(start, "%s, want %s", got, want)
+	}
+	t.reject(FaultValue, got+", want "+want)
+}
+
+// reject records the first error of the current item. Outside an item it fails the request.
+func (t *transcoder) reject(f Fault, text string) {
+	if !t.inItem {
+		t.Fail("%s", text)
+	}
+	if t.invalid {
+		return
+	}
+	m := Mark{Item: t.items, Path: t.pathText(), Text: text, Fault: f}
+	t.errBytes += itemErrorBytes + len(m.Path) + len(m.Text)
+	t.reserve(0)
+	if len(t.itemErrs) == MaxMarks {
+		t.Stop(tooLargeError(fmt.Sprintf("more than %d items are invalid", MaxMarks)))
+	}
+	t.itemErrs, t.invalid = append(t.itemErrs, m), true
+}
+
+// reserve fails the request if n more bytes would exceed the limit.
+func (t *transcoder) reserve(n int) {
+	if len(t.out)-t.start+t.errBytes+n > t.limit {
+		t.Stop(tooLargeError(fmt.Sprintf("more than %d bytes as protobuf, at byte %d of the JSON", t.limit, t.Pos())))
+	}
+}
+
+type tooLargeError string
+
+func (e tooLargeError) Error() string { return ErrTooLarge.Error() + ": " + string(e) }
+func (e tooLargeError) Unwrap() error { return ErrTooLarge }
+
+func (t *transcoder) pathText() string {
+	var b strings.Builder
+	for i, s := range t.path {
+		if i > 0 {
+			b.WriteByte('.')
+		}
+		b.WriteString(s.field.Name)
+		if s.field.Repeated {
+			fmt.Fprintf(&b, "[%d]", s.index)
+		}
+	}
+	return b.String()
+}
+
+func (t *transcoder) appendNumber(k schema.Kind, num protowire.Number, v uint64) {
+	t.out = protowire.AppendTag(t.out, num, protowire.Type(k.WireType()))
+	switch k.WireType() {
+	case wire.Fixed64:
+		t.out = protowire.AppendFixed64(t.out, v)
+	case wire.Fixed32:
+		t.out = protowire.AppendFixed32(t.out, uint32(v))
+	default:
+		if k == schema.KindSint32 {
+			v = protowire.EncodeZigZag(int64(v))
+		}
+		t.out = protowire.AppendVarint(t.out, v)
+	}
+}
+
+// id reads a hex ID. An invalid link or exemplar ID is omitted without rejecting the item.
+func (t *transcoder) id(f *schema.Field, num protowire.Number) {
+	s, ok := t.quoted("a hex string")
+	if !ok {
+		return
+	}
+	b := make([]byte, hex.DecodedLen(len(s)))
+	_, err := hex.Decode(b, s)
+	switch {
+	case err == nil && (f.Size == 0 || len(b) == int(f.Size) || len(b) == 0):
+		t.bytes(num, b)
+	case f.Size != 0:
+		t.reject(idViolation(f), fmt.Sprintf("%s, want %d hex digits", quoteShort(s), 2*f.Size))
+	}
+}
+
+// quoted reads a string and rejects any other type.
+func (t *transcoder) quoted(want string) ([]byte, bool) {
+	if t.Peek() != '"' {
+		t.wrongType(want)
+		return nil, false
+	}
+	return t.Text(), true
+}
+
+func (t *transcoder) double() (float64, bool) {
+	var text string
+	switch c := t.Peek(); {
+	case c == '"':
+		text = string(t.Text())
+		switch text {
+		case "NaN":
+			return math.NaN(), true
+		case "Infinity":
+			return math.Inf(1), true
+		case "-Infinity":
+			return math.Inf(-1), true
+		}
+	case c == '-' || c >= '0' && c <= '9':
+		text = string(t.Literal())
+	default:
+		t.wrongType("a number")
+		return 0, false
+	}
+	v, err := strconv.ParseFloat(text, 64)
+	if err != nil || !jsonscan.IsNumber([]byte(text)) {
+		t.reject(FaultValue, fmt.Sprintf("%s, want a double", quoteShort([]byte(text))))
+		return 0, false
+	}
+	return v, true
+}
+
+// integer reads a bool, an enum or an integer, as the bits of a varint or fixed field.
+func (t *transcoder) integer(f *schema.Field) (uint64, bool) {
+	var text string
+	switch c := t.Peek(); {
+	case f.Kind == schema.KindBool:
+		if c != 't' && c != 'f' {
+			t.wrongType("true or false")
+			return 0, false
+		}
+		if string(t.Literal()) == "true" {
+			return 1, true
+		}
+		return 0, true
+	case c == '"':
+		text = string(t.Text())
+		if f.Kind == schema.KindEnum {
+			return t.enumName(f, text)
+		}
+	case c == '-' || c >= '0' && c <= '9':
+		text = string(t.Literal())
+	default:
+		t.wrongType("an integer")
+		return 0, false
+	}
+	low, high := f.Kind.Limits()
+	if v, ok := jsonscan.Integer(text, low, high); ok {
+		return v, true
+	}
+	t.reject(FaultValue, fmt.Sprintf("%s, want an integer from %d to %d", quoteShort([]byte(text)), low, high))
+	return 0, false
+}
+
+func (t *transcoder) enumName(f *schema.Field, name string) (uint64, bool) {
+	for v, known := range f.Enum {
+		if known == name {
+			return uint64(v), true
+		}
+	}
+	t.reject(FaultValue, fmt.Sprintf("%s, want a known enum name or a number", quoteShort([]byte(name))))
+	return 0, false
+}
+
+// fromBase64 accepts the standard and URL alphabets, with or without padding, like protojson.
+func fromBase64(s []byte) ([]byte, bool) {
+	text := strings.TrimRight(string(s), "=")
+	text = strings.NewReplacer("-", "+", "_", "/").Replace(text)
+	b, err := base64.RawStdEncoding.DecodeString(text)
+	return b, err == nil
+}
+
+// quoteShort quotes s for an error message, or returns its length if it is long.
+func quoteShort(s []byte) string {
+	if len(s) > 48 {
+		return fmt.Sprintf("%d characters", len(s))
+	}
+	return strconv.Quote(string(s))
+}

@@ -1,0 +1,98 @@
+package otlp
+
+import (
+	"github.com/triflow/triflow/pkg/otlp/internal/schema"
+	"github.com/triflow/triflow/pkg/otlp/internal/wire"
+)
+
+// Violation is the reason for rejecting a single span, log record or data point. The zero value
+// means that the item is valid.
+type Fault uint8
+
+const (
+	// ViolationTraceID is a trace ID that is not 16 bytes long, or is required and all zero.
+	FaultTraceID Fault = iota + 1
+	// ViolationSpanID is a span ID that is not 8 bytes long, or is required and all zero.
+	FaultSpanID
+	// ViolationParentID is a parent span ID that is neither empty nor 8 bytes long.
+	FaultParentID
+	// ViolationUTF8 is a string with invalid UTF-8. Only views report it; Request repairs the
+	// string.
+	FaultUTF8
+	// ViolationDepth is a value nested deeper than MaxDepth.
+	FaultDepth
+	// ViolationCount is a message with more than MaxElements repeated elements.
+	FaultCount
+	// ViolationBuckets is a histogram whose buckets disagree with its bounds or count.
+	FaultBuckets
+	// ViolationValue is a JSON value of the wrong type or out of range.
+	FaultValue
+)
+
+// MaxDepth is the maximum nesting depth of AnyValues.
+const MaxDepth = 64
+
+// MaxElements limits the combined length of a message's repeated fields, such as the attributes,
+// events and links of a span.
+const MaxCount = 1 << 14
+
+// MaxViolations limits the rejections and repairs per request, and thereby the memory used to track
+// them. Adjacent items with the same violation count once.
+const MaxFaults = 1 << 16
+
+// MaxSources is the maximum number of resources per request.
+const MaxSources = 1 << 16
+
+// String returns the name used in metrics and the API.
+func (f Fault) String() string {
+	switch f {
+	case FaultTraceID:
+		return "trace_id"
+	case FaultSpanID:
+		return "span_id"
+	case FaultParentID:
+		return "parent_id"
+	case FaultUTF8:
+		return "utf8"
+	case FaultDepth:
+		return "depth"
+	case FaultCount:
+		return "count"
+	case FaultBuckets:
+		return "buckets"
+	case FaultValue:
+		return "value"
+	}
+	return "none"
+}
+
+// idViolation returns the violation for an invalid value of the ID field f.
+func idViolation(f *schema.Field) Fault {
+	return [...]Fault{schema.TraceID: FaultTraceID, schema.SpanID: FaultSpanID, schema.ParentID: FaultParentID}[f.IDType]
+}
+
+// Level selects how thoroughly a view validates. Each level includes the checks of the previous one
+// and is slower. Malformed protobuf in the inspected part fails the scan; an invalid item is only
+// flagged.
+type Level uint8
+
+const (
+	// LevelFraming checks only the wire format of items and their direct fields, and flags no
+	// items. Use it for data that Request has validated.
+	LevelFraming Level = iota
+	// LevelFields also checks the IDs and strings that the view exposes. Timestamps are never a
+	// violation; see the InvalidTimes methods.
+	LevelFields
+	// LevelAll flags every item that Request would reject or that has invalid UTF-8, in the item
+	// itself or in its resource, scope or metric.
+	LevelAll
+)
+
+// findViolation validates a message at LevelAll.
+func findViolation(b []byte, id schema.MessageID, rng Range) (f Fault, at int, status wire.Status) {
+	result := validateItem(b, id, rng)
+	if result.violation == 0 && result.repairs.has(RepairUTF8) {
+		result.violation = FaultUTF8
+	}
+	return result.violation, result.at, result.status
+}
