@@ -1,5 +1,4 @@
-// Package id holds the identifiers of telemetry as types, so that a swapped argument does not compile, and makes
-// ids for records that sort by time.
+// Package id defines trace and span ID types and generates time-ordered record IDs.
 package id
 
 import (
@@ -9,13 +8,13 @@ import (
 	"time"
 )
 
-// Trace is a W3C trace id; the zero value is invalid.
+// Trace is a W3C trace ID. The zero value is invalid.
 type Trace [16]byte
 
-// Span is a W3C span id; the zero value is invalid, and as a parent it means "none".
+// Span is a W3C span ID. The zero value is invalid, or means no parent.
 type Span [8]byte
 
-// ParseTrace reads 32 hex digits in either case. An id of zeros is an error.
+// ParseTrace parses 32 hex digits in either case. It rejects an all-zero ID.
 func ParseTrace(s string) (Trace, error) {
 	var t Trace
 	if err := parse(t[:], s); err != nil {
@@ -24,7 +23,7 @@ func ParseTrace(s string) (Trace, error) {
 	return t, nil
 }
 
-// ParseSpan reads 16 hex digits in either case. An id of zeros is an error.
+// ParseSpan parses 16 hex digits in either case. It rejects an all-zero ID.
 func ParseSpan(s string) (Span, error) {
 	var p Span
 	if err := parse(p[:], s); err != nil {
@@ -45,16 +44,16 @@ func parse(dst []byte, s string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("all zero, want an id")
+	return fmt.Errorf("must not be all zero")
 }
 
-// String gives 32 lower-case hex digits.
+// String returns 32 lowercase hex digits.
 func (t Trace) String() string { return hex.EncodeToString(t[:]) }
 
-// IsZero tells that there is no id.
+// IsZero reports whether t is unset.
 func (t Trace) IsZero() bool { return t == Trace{} }
 
-// Compare orders trace ids by their bytes.
+// Compare orders trace IDs like bytes.Compare.
 func (t Trace) Compare(u Trace) int {
 	a, b := binary.BigEndian.Uint64(t[:8]), binary.BigEndian.Uint64(u[:8])
 	if a == b {
@@ -69,14 +68,14 @@ func (t Trace) Compare(u Trace) int {
 	return 0
 }
 
-// String gives 16 lower-case hex digits.
+// String returns 16 lowercase hex digits.
 func (p Span) String() string { return hex.EncodeToString(p[:]) }
 
-// IsZero tells that there is no id.
+// IsZero reports whether p is unset.
 func (p Span) IsZero() bool { return p == Span{} }
 
-// New makes an id that sorts by time as text: the time in UTC to the millisecond, and 32 bits of the given randomness
-// to tell ids of one millisecond apart.
+// New returns an ID that sorts lexically by time: a UTC timestamp with millisecond precision,
+// followed by random in hex.
 func New(now time.Time, random uint32) string {
 	return fmt.Sprintf("%s-%08x", now.UTC().Format("20060102T150405.000"), random)
 }

@@ -9,28 +9,30 @@ import (
 )
 
 const (
-	// burst is how much of a budget may be saved up. A shorter one would cut what only comes unevenly.
+	// burst is how long unused budget accumulates. A shorter period would throttle traffic that is
+	// merely uneven.
 	burst = 10 * time.Second
-	// burstTraces is the same of a budget that is a ratio.
+	// burstTraces is the burst size of a ratio budget.
 	burstTraces = 1000
-	// least is what is allowed at any time, so that no trace is dropped for certain.
-	least = time.Millisecond
+	// minAllowance is the budget that is always available, so that no trace has probability zero.
+	minAllowance = time.Millisecond
 )
 
-// unit is what a budget counts.
-type unit uint8
+// budgetUnit is the quantity that a budget limits.
+type budgetUnit uint8
 
 const (
-	perTrace unit = iota
+	perTrace budgetUnit = iota
 	perSpan
 	perByte
-	ofMatching
+	ratioOfMatched
 )
 
-// budget is a target of kept traces, spans or bytes a second, or of kept traces for each that matches.
+// budget is a target rate of kept traces, spans or bytes per second, or a ratio of the matching
+// traces.
 type budget struct {
 	name   string
-	unit   unit
+	unit   budgetUnit
 	amount float64
 }
 
@@ -44,52 +46,53 @@ func (b *budget) cost(t *Trace) float64 {
 	return 1
 }
 
-// purse is what is left of a budget. The zero value is a full one.
-type purse struct {
-	spent float64 // of what may be saved up
-	at    time.Time
+// tokenBucket tracks the remaining allowance of a budget. The zero value is full.
+type tokenBucket struct {
+	spent   float64
+	updated time.Time
 }
 
-// allow gives what may be spent now, more than 0, where traces that stand for matched came.
-func (p *purse) allow(b *budget, share float64, now time.Time, matched float64) float64 {
-	if b.unit == ofMatching {
+// allow refills the bucket and returns the available amount, which is always positive. matched is
+// the adjusted count of the batch.
+func (p *tokenBucket) allow(b *budget, share float64, now time.Time, matched float64) float64 {
+	if b.unit == ratioOfMatched {
 		p.spent -= b.amount * matched
 		return max(burstTraces-p.spent, b.amount)
 	}
 	rate := b.amount * share
-	if passed := now.Sub(p.at); passed > 0 {
+	if passed := now.Sub(p.updated); passed > 0 {
 		p.spent = max(0, p.spent-rate*passed.Seconds())
-		p.at = now
+		p.updated = now
 	}
-	return max(rate*burst.Seconds()-p.spent, rate*least.Seconds())
+	return max(rate*burst.Seconds()-p.spent, rate*minAllowance.Seconds())
 }
 
-// claim says that a trace wants a part of a budget.
+// claim records that a trace matched a policy with a budget.
 type claim struct {
 	trace  int
 	policy int
 	budget int
-	key    *key
+	key    *keyState
 }
 
-// key is what matched one key of a policy since it was last reported, and the threshold that it has.
-type key struct {
+// keyState holds the threshold of one policy key and its traffic since the last report.
+type keyState struct {
 	name                 keyName
 	threshold            threshold.Threshold
 	traces, spans, bytes float64
 }
 
-// count adds a trace. One that an SDK had sampled stands for more, of which the key's threshold can drop only so many as it
-// asks for: counting all of them would reserve a part of the budget for traces that never came.
-func (k *key) count(t *Trace) {
+// count adds a trace, weighted by upstream sampling. The weight is capped by the key's threshold,
+// to avoid reserving budget for traces that never arrive.
+func (k *keyState) count(t *Trace) {
 	n := min(t.Incoming, k.threshold).AdjustedCount()
 	k.traces += n
 	k.spans += n * float64(t.Count)
 	k.bytes += n * float64(t.Bytes)
 }
 
-// share gives the traces that claim budget b their thresholds.
-func (m *Memory) share(b int, now time.Time, traces []Trace) {
+// applyBudget assigns thresholds to the traces that claim budget b.
+func (m *Memory) applyBudget(b int, now time.Time, traces []Trace) {
 	budget, matched := &m.set.budgets[b], 0.0
 	m.items = m.items[:0]
 	for _, c := range m.claims {
@@ -106,11 +109,11 @@ func (m *Memory) share(b int, now time.Time, traces []Trace) {
 	if matched == 0 {
 		return
 	}
-	purse := &m.purses[b]
-	cut, spent := limit.Find(m.items, purse.allow(budget, m.shareOrAll(), now, matched))
-	purse.spent += spent
-	if budget.unit == ofMatching {
-		purse.spent = max(0, purse.spent)
+	bucket := &m.buckets[b]
+	cut, spent := limit.Find(m.items, bucket.allow(budget, m.effectiveShare(), now, matched))
+	bucket.spent += spent
+	if budget.unit == ratioOfMatched {
+		bucket.spent = max(0, bucket.spent)
 	}
 	for _, c := range m.claims {
 		if c.budget == b {
@@ -120,32 +123,32 @@ func (m *Memory) share(b int, now time.Time, traces []Trace) {
 	}
 }
 
-func (m *Memory) shareOrAll() float64 {
+func (m *Memory) effectiveShare() float64 {
 	if m.Share > 0 {
 		return m.Share
 	}
 	return 1
 }
 
-// keyOf gives the key of a trace for a policy.
-func (m *Memory) keyOf(p *policy, t *Trace) *key {
-	m.text = p.appendKey(m.text[:0], t)
-	if k, known := m.keys[keyName{p.name, string(m.text)}]; known {
+// keyOf returns the state of the trace's key under p, creating it if necessary.
+func (m *Memory) keyOf(p *policy, t *Trace) *keyState {
+	m.keyBuf = p.appendKey(m.keyBuf[:0], t)
+	if k, known := m.keys[keyName{p.name, string(m.keyBuf)}]; known {
 		return k
 	}
-	name := keyName{p.name, string(m.text)}
+	name := keyName{p.name, string(m.keyBuf)}
 	if m.counts[p.name] >= maxKeys {
 		if name.key = OtherKeys; m.keys[name] != nil {
 			return m.keys[name]
 		}
 	}
-	k := &key{name: name, threshold: m.set.threshold(name)}
+	k := &keyState{name: name, threshold: m.set.threshold(name)}
 	m.keys[name] = k
 	m.counts[p.name]++
 	return k
 }
 
-// Traffic gives what matched the policies with a budget since it was last asked, and forgets the keys that had nothing.
+// Traffic returns and resets the per-key traffic of policies with a budget. It evicts idle keys.
 func (m *Memory) Traffic() []*samplingv1.KeyTraffic {
 	var list []*samplingv1.KeyTraffic
 	for name, k := range m.keys {

@@ -21,65 +21,65 @@ const (
 	maxFlags      = 255
 )
 
-// test tells whether a condition holds of a trace; in the scope of a span, of its span at.
-type test func(t *Trace, at int) bool
+// predicate evaluates a condition on a trace. In span scope, at is the index of the span.
+type predicate func(t *Trace, at int) bool
 
-// scope is what a condition is compiled for.
+// scope selects whether a condition applies to a trace or to a single span.
 type scope uint8
 
 const (
-	wholeTrace scope = iota
-	oneSpan
+	traceScope scope = iota
+	spanScope
 )
 
-// compiler turns rules into tests and notes what is wrong with them.
+// compiler compiles rules to predicates and collects validation errors.
 type compiler struct {
-	faults   []Fault
-	language *language // made for the first expression
-	depth    int
+	errs  []Fault
+	env   *celEnv // created on first use
+	depth int
 }
 
-func (c *compiler) fault(path, format string, args ...any) {
-	c.faults = append(c.faults, Fault{path, fmt.Sprintf(format, args...)})
+func (c *compiler) errorf(path, format string, args ...any) {
+	c.errs = append(c.errs, Fault{path, fmt.Sprintf(format, args...)})
 }
 
-// rule compiles the member that is set of the oneof "rule" of a Policy or a Condition, which have the same ones.
-func (c *compiler) rule(path string, m proto.Message, in scope) test {
+// rule compiles the "rule" oneof, which Policy and Condition define identically.
+func (c *compiler) rule(path string, m proto.Message, sc scope) predicate {
 	name, rule := ruleOf(m)
 	if rule == nil {
-		c.fault(path, "no rule that is known, want one")
+		c.errorf(path, "rule is missing or unknown")
 		return nil
 	}
 	path += "." + name
 	switch r := rule.(type) {
 	case *samplingv1.StatusRule:
-		return c.status(path+".codes", r.GetCodes(), in)
+		return c.status(path+".codes", r.GetCodes(), sc)
 	case *samplingv1.LatencyRule:
-		return c.latency(path, r, in)
+		return c.latency(path, r, sc)
 	case *samplingv1.AttributeRule:
-		return c.attribute(path, r, in)
+		return c.attribute(path, r, sc)
 	case *samplingv1.SpanCountRule:
 		return c.spanCount(path, r)
 	case *samplingv1.TraceStateRule:
-		return c.traceState(path, r, in)
+		return c.traceState(path, r, sc)
 	case *samplingv1.TraceFlagsRule:
-		return c.traceFlags(path, r.GetFlags(), in)
+		return c.traceFlags(path, r.GetFlags(), sc)
 	case *samplingv1.SpanRule:
-		return c.span(path, r, in)
+		return c.span(path, r, sc)
 	case *samplingv1.RootRule:
-		if in == oneSpan {
+		if sc == spanScope {
 			return func(t *Trace, at int) bool { return t.Spans.Root() == at }
 		}
 		return func(t *Trace, _ int) bool { return t.Spans.Root() >= 0 }
 	case *samplingv1.ConditionList:
-		return c.list(path, name, r, in)
+		return c.list(path, name, r, sc)
 	case *samplingv1.ExpressionRule:
-		return c.expression(path+".cel", r.GetCel(), in)
+		return c.expression(path+".cel", r.GetCel(), sc)
 	}
 	return func(*Trace, int) bool { return true } // always and probabilistic
 }
 
-// ruleOf gives the member of the oneof "rule" that is set, with its name; nil without.
+// ruleOf returns the name and value of the "rule" oneof, or nil if it is unset.
 func ruleOf(m proto.Message) (string, proto.Message) {
 	r := m.ProtoReflect()
 	field := r.WhichOneof(r.Descriptor().Oneofs().ByName("rule"))
@@ -89,9 +89,9 @@ func ruleOf(m proto.Message) (string, proto.Message) {
 	return string(field.Name()), r.Get(field).Message().Interface()
 }
 
-// some makes of a test of a span one that fits the scope: in that of the trace, some span has to pass.
-func some(in scope, passes test) test {
-	if in == oneSpan {
+// anySpan adapts a span predicate to a scope. In trace scope, any span may satisfy it.
+func anySpan(sc scope, passes predicate) predicate {
+	if sc == spanScope {
 		return passes
 	}
 	return func(t *Trace, _ int) bool {
@@ -104,49 +104,49 @@ func some(in scope, passes test) test {
 	}
 }
 
-func (c *compiler) list(path, kind string, r *samplingv1.ConditionList, in scope) test {
+func (c *compiler) list(path, kind string, r *samplingv1.ConditionList, sc scope) predicate {
 	if n := len(r.GetConditions()); n < 1 || n > maxConditions {
-		c.fault(path+".conditions", "%d conditions, want 1 to %d", n, maxConditions)
+		c.errorf(path+".conditions", "%d conditions, want 1 to %d", n, maxConditions)
 		return nil
 	}
 	if c.depth++; c.depth > maxDepth {
-		c.fault(path, "nested deeper than %d", maxDepth)
+		c.errorf(path, "nested deeper than %d", maxDepth)
 		return nil
 	}
 	defer func() { c.depth-- }()
-	within := in
+	within := sc
 	switch r.GetScope() {
 	case samplingv1.Scope_SCOPE_UNSPECIFIED:
 	case samplingv1.Scope_SCOPE_TRACE:
-		within = wholeTrace
+		within = traceScope
 	case samplingv1.Scope_SCOPE_SPAN, samplingv1.Scope_SCOPE_ROOT:
-		within = oneSpan
+		within = spanScope
 	default:
-		c.fault(path+".scope", "%v, want TRACE, SPAN or ROOT", r.GetScope())
+		c.errorf(path+".scope", "%v, want TRACE, SPAN or ROOT", r.GetScope())
 	}
-	tests := make([]test, len(r.GetConditions()))
+	predicates := make([]predicate, len(r.GetConditions()))
 	for i, condition := range r.GetConditions() {
-		tests[i] = c.rule(fmt.Sprintf("%s.conditions[%d]", path, i), condition, within)
+		predicates[i] = c.rule(fmt.Sprintf("%s.conditions[%d]", path, i), condition, within)
 	}
-	holds := join(kind, tests)
+	matches := combine(kind, predicates)
 	switch r.GetScope() {
 	case samplingv1.Scope_SCOPE_SPAN:
-		return some(wholeTrace, holds)
+		return anySpan(traceScope, matches)
 	case samplingv1.Scope_SCOPE_ROOT:
 		return func(t *Trace, _ int) bool {
 			root := t.Spans.Root()
-			return root >= 0 && holds(t, root)
+			return root >= 0 && matches(t, root)
 		}
 	}
-	return holds
+	return matches
 }
 
-// join makes one test of several.
-func join(kind string, tests []test) test {
-	stop := kind != "all_of" // what ends the search: a condition that holds, or one that does not
+// combine implements all_of, any_of and none_of.
+func combine(kind string, predicates []predicate) predicate {
+	stop := kind != "all_of" // the result that short-circuits
 	return func(t *Trace, at int) bool {
-		for _, holds := range tests {
-			if holds(t, at) == stop {
+		for _, matches := range predicates {
+			if matches(t, at) == stop {
 				return kind == "any_of"
 			}
 		}
@@ -154,19 +154,19 @@ func join(kind string, tests []test) test {
 	}
 }
 
-func (c *compiler) status(path string, codes []samplingv1.StatusCode, in scope) test {
+func (c *compiler) status(path string, codes []samplingv1.StatusCode, sc scope) predicate {
 	if len(codes) == 0 {
-		c.fault(path, "none, want at least one")
+		c.errorf(path, "must not be empty")
 	}
 	var wanted [otlp.StatusError + 1]bool
 	for i, code := range codes {
 		if code < samplingv1.StatusCode_STATUS_CODE_UNSET || code > samplingv1.StatusCode_STATUS_CODE_ERROR {
-			c.fault(fmt.Sprintf("%s[%d]", path, i), "%v, want UNSET, OK or ERROR", code)
+			c.errorf(fmt.Sprintf("%s[%d]", path, i), "%v, want UNSET, OK or ERROR", code)
 			continue
 		}
 		wanted[code-1] = true
 	}
-	if in == oneSpan {
+	if sc == spanScope {
 		return func(t *Trace, at int) bool {
 			_, s := t.Spans.At(at)
 			return wanted[worse(0, s.Status)]
@@ -175,57 +175,57 @@ func (c *compiler) status(path string, codes []samplingv1.StatusCode, in scope) 
 	return func(t *Trace, _ int) bool { return wanted[worse(0, t.Status)] }
 }
 
-func (c *compiler) latency(path string, r *samplingv1.LatencyRule, in scope) test {
+func (c *compiler) latency(path string, r *samplingv1.LatencyRule, sc scope) predicate {
 	lowest, highest := c.duration(path+".min", r.GetMin()), time.Duration(1<<63-1)
 	if lowest <= 0 {
-		c.fault(path+".min", "%v, want more than 0s", lowest)
+		c.errorf(path+".min", "%v, want more than 0s", lowest)
 	}
 	if r.GetMax() != nil {
 		if highest = c.duration(path+".max", r.GetMax()); highest <= lowest {
-			c.fault(path+".max", "%v, want more than min, which is %v", highest, lowest)
+			c.errorf(path+".max", "%v, want more than min (%v)", highest, lowest)
 		}
 	}
-	fits := func(d time.Duration) bool { return d >= lowest && (d < highest || r.GetMax() == nil) }
-	if in == oneSpan {
+	inRange := func(d time.Duration) bool { return d >= lowest && (d < highest || r.GetMax() == nil) }
+	if sc == spanScope {
 		return func(t *Trace, at int) bool {
 			_, s := t.Spans.At(at)
-			return fits(length(s.Start, s.End))
+			return inRange(elapsed(s.Start, s.End))
 		}
 	}
 	switch r.GetMeasure() {
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_UNSPECIFIED, samplingv1.LatencyMeasure_LATENCY_MEASURE_ROOT:
-		return func(t *Trace, _ int) bool { return fits(t.Root) }
+		return func(t *Trace, _ int) bool { return inRange(t.Root) }
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE:
-		return func(t *Trace, _ int) bool { return fits(t.Range) }
+		return func(t *Trace, _ int) bool { return inRange(t.Range) }
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH:
-		// No path is longer than the range, so the path is looked for only where it can matter.
-		return func(t *Trace, _ int) bool { return t.Range >= lowest && fits(t.Spans.CriticalPath()) }
+		// The range bounds the critical path and is cheaper, so check it first.
+		return func(t *Trace, _ int) bool { return t.Range >= lowest && inRange(t.Spans.CriticalPath()) }
 	}
-	c.fault(path+".measure", "%v, want ROOT, RANGE or CRITICAL_PATH", r.GetMeasure())
+	c.errorf(path+".measure", "%v, want ROOT, RANGE or CRITICAL_PATH", r.GetMeasure())
 	return nil
 }
 
-// duration reads one; none is 0.
+// duration validates d. Nil is 0.
 func (c *compiler) duration(path string, d *durationpb.Duration) time.Duration {
 	if d != nil && d.CheckValid() != nil {
-		c.fault(path, "%d s and %d ns, want a valid duration", d.GetSeconds(), d.GetNanos())
+		c.errorf(path, "%d s and %d ns, want a valid duration", d.GetSeconds(), d.GetNanos())
 	}
 	return d.AsDuration()
 }
 
-func (c *compiler) spanCount(path string, r *samplingv1.SpanCountRule) test {
+func (c *compiler) spanCount(path string, r *samplingv1.SpanCountRule) predicate {
 	lowest, highest := int(r.GetMin()), int(r.GetMax())
 	if highest != 0 && highest < lowest {
-		c.fault(path+".max", "%d, want at least min, which is %d, or 0", highest, lowest)
+		c.errorf(path+".max", "%d, want at least min (%d), or 0", highest, lowest)
 	}
 	return func(t *Trace, _ int) bool { return t.Count >= lowest && (highest == 0 || t.Count <= highest) }
 }
 
-func (c *compiler) traceState(path string, r *samplingv1.TraceStateRule, in scope) test {
-	c.size(path+".key", r.GetKey())
-	c.values(path+".values", r.GetValues())
+func (c *compiler) traceState(path string, r *samplingv1.TraceStateRule, sc scope) predicate {
+	c.checkKey(path+".key", r.GetKey())
+	c.checkValues(path+".values", r.GetValues())
 	key, values := r.GetKey(), r.GetValues()
-	return some(in, func(t *Trace, at int) bool {
+	return anySpan(sc, func(t *Trace, at int) bool {
 		v, s := t.Spans.At(at)
 		if s.State.Len == 0 {
 			return false
@@ -239,25 +239,25 @@ func (c *compiler) traceState(path string, r *samplingv1.TraceStateRule, in scop
 	})
 }
 
-func (c *compiler) traceFlags(path string, flags uint32, in scope) test {
+func (c *compiler) traceFlags(path string, flags uint32, sc scope) predicate {
 	if flags < 1 || flags > maxFlags {
-		c.fault(path+".flags", "%d, want 1 to %d", flags, maxFlags)
+		c.errorf(path+".flags", "%d, want 1 to %d", flags, maxFlags)
 	}
-	return some(in, func(t *Trace, at int) bool {
+	return anySpan(sc, func(t *Trace, at int) bool {
 		_, s := t.Spans.At(at)
 		return s.Flags&flags == flags
 	})
 }
 
-func (c *compiler) span(path string, r *samplingv1.SpanRule, in scope) test {
+func (c *compiler) span(path string, r *samplingv1.SpanRule, sc scope) predicate {
 	service, operation, kind := r.GetService(), r.GetOperation(), uint8(min(r.GetKind(), maxFlags))
 	if service == "" && operation == "" && kind == 0 {
-		c.fault(path, "neither service, operation nor kind, want at least one")
+		c.errorf(path, "service, operation or kind is required")
 	}
 	if kind > otlp.KindConsumer {
-		c.fault(path+".kind", "%d, want 1 to %d", r.GetKind(), otlp.KindConsumer)
+		c.errorf(path+".kind", "%d, want 1 to %d", r.GetKind(), otlp.KindConsumer)
 	}
-	return some(in, func(t *Trace, at int) bool {
+	return anySpan(sc, func(t *Trace, at int) bool {
 		if service != "" && t.Spans.Service(at) != service {
 			return false
 		}
@@ -269,14 +269,14 @@ func (c *compiler) span(path string, r *samplingv1.SpanRule, in scope) test {
 	})
 }
 
-func (c *compiler) size(path, key string) {
+func (c *compiler) checkKey(path, key string) {
 	if n := len(key); n < 1 || n > maxKeyBytes {
-		c.fault(path, "%d bytes, want 1 to %d", n, maxKeyBytes)
+		c.errorf(path, "%d bytes, want 1 to %d", n, maxKeyBytes)
 	}
 }
 
-func (c *compiler) values(path string, values []string) {
+func (c *compiler) checkValues(path string, values []string) {
 	if n := len(values); n > maxValues {
-		c.fault(path, "%d values, want at most %d", n, maxValues)
+		c.errorf(path, "%d values, want at most %d", n, maxValues)
 	}
 }

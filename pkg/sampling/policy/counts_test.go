@@ -16,7 +16,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// shop is traffic to draw from: one trace of each kind, with its summary and a weight.
+// shop generates traffic from one template trace per service.
 type shop struct {
 	kinds []policy.Trace
 	class []string
@@ -31,7 +31,8 @@ func newShop(t testing.TB) *shop {
 	return s
 }
 
-// draw gives a trace, and the classes to count it by: most are of the web, few of pay, some fail, some had been sampled.
+// draw returns a random trace and its class. Services are skewed, and some traces fail or were
+// sampled upstream.
 func (s *shop) draw(rng *rand.Rand) (policy.Trace, string) {
 	kind := 0
 	if u := rng.Float64(); u > 0.98 {
@@ -44,47 +45,49 @@ func (s *shop) draw(rng *rand.Rand) (policy.Trace, string) {
 	if rng.Float64() < 0.05 {
 		t.Status, class = otlp.StatusError, class+" failed"
 	}
-	if rng.Float64() < 0.3 { // an SDK kept one of four
+	if rng.Float64() < 0.3 { // sampled upstream at 25%
 		t.Incoming, class = 3<<54, class+" sampled"
 	}
 	t.Randomness = threshold.Randomness(uint64(t.Incoming) + rng.Uint64N(1<<56-uint64(t.Incoming)))
 	return t, class
 }
 
-// tally compares what is estimated from kept traces with what there was.
-type tally struct{ truth, estimate, variance map[string]float64 }
+// estimates compares the counts estimated from kept traces with the true counts.
+type estimates struct{ truth, estimate, variance map[string]float64 }
 
-func newTally() tally { return tally{map[string]float64{}, map[string]float64{}, map[string]float64{}} }
+func newEstimates() estimates {
+	return estimates{map[string]float64{}, map[string]float64{}, map[string]float64{}}
+}
 
-func (c tally) add(class string, t *policy.Trace, o policy.Outcome) {
+func (c estimates) add(class string, t *policy.Trace, o policy.Outcome) {
 	n, in := o.Threshold.AdjustedCount(), t.Incoming.AdjustedCount()
-	for _, of := range []string{class, "all"} {
-		c.truth[of] += in
-		// A trace that stands for in is kept with probability in/n, and then stands for n.
-		c.variance[of] += in * (n - in)
+	for _, key := range []string{class, "all"} {
+		c.truth[key] += in
+		// A trace with weight in is kept with probability in/n, and then has weight n.
+		c.variance[key] += in * (n - in)
 		if o.Keep {
-			c.estimate[of] += n
+			c.estimate[key] += n
 		}
 	}
 }
 
-// Counting 1/p for each kept trace must give the number of traces, in every class, though the policies overlap. The
-// letting-through of losers to other rules is what biases others.
-func TestKeptTracesEstimateAllTracesWithoutBias(t *testing.T) {
-	cart := share("cart", 0.25)
+// The sum of 1/p over kept traces must estimate the total of every class, even when policies
+// overlap.
+func TestAdjustedCountsAreUnbiased(t *testing.T) {
+	cart := probabilistic("cart", 0.25)
 	cart.Service = "cart"
 	slow := latency(&samplingv1.LatencyRule{Min: seconds(1)})
 	slow.Share = &samplingv1.Policy_Ratio{Ratio: 0.5}
-	set := compile(t, setOf(share("base", 0.03125), cart, errors("errors"), slow))
+	set := compile(t, setOf(probabilistic("base", 0.03125), cart, errors("errors"), slow))
 	shop, rng := newShop(t), rand.New(rand.NewPCG(1, 1))
 	var m policy.Memory
-	all, squares, variance := newTally(), 0.0, 0.0
+	all, squares, variance := newEstimates(), 0.0, 0.0
 	const seeds = 1000
 	for range seeds {
-		one := newTally()
+		one := newEstimates()
 		for range 100 {
 			tr, class := shop.draw(rng)
-			o := set.Judge(&m, noon, []policy.Trace{tr})[0]
+			o := set.Judge(&m, testTime, []policy.Trace{tr})[0]
 			one.add(class, &tr, o)
 			all.add(class, &tr, o)
 		}
@@ -98,26 +101,26 @@ func TestKeptTracesEstimateAllTracesWithoutBias(t *testing.T) {
 	require.InEpsilon(t, variance, squares, 0.15, "the variance is Σ n·(n/p − n)")
 }
 
-// Several policies, some with a budget, a load that grows tenfold and falls again, thresholds that a controller sets from what
-// matched a while ago: the estimates stay those of all traffic, and the budget holds.
-func TestCountsStayRightWithBudgetsWhileTheLoadChanges(t *testing.T) {
+// Estimates must stay unbiased and the budget must hold during a tenfold load spike, with
+// thresholds derived from stale traffic.
+func TestCountsAreUnbiasedUnderChangingLoad(t *testing.T) {
 	const budget, runs, length = 40.0, 120, 60
 	m := &samplingv1.PolicySet{
 		Budgets: []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: budget}}},
 		Policies: []*samplingv1.Policy{
 			budgeted(always("rest"), "b", "service"), errors("errors"),
-			latency(&samplingv1.LatencyRule{Min: seconds(1.5)}), share("base", 0.01),
+			latency(&samplingv1.LatencyRule{Min: seconds(1.5)}), probabilistic("base", 0.01),
 		},
 	}
 	m.Policies[1].Share = &samplingv1.Policy_Ratio{Ratio: 0.5}
 	shop := newShop(t)
-	all, squares := newTally(), map[string]float64{}
+	all, squares := newEstimates(), map[string]float64{}
 	kept := 0
 	for seed := range uint64(runs) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		var memory policy.Memory
+		var state policy.Memory
 		m.Thresholds = nil
-		set, one := compile(t, m), newTally()
+		set, one := compile(t, m), newEstimates()
 		for second := range length {
 			load := 60
 			if second > 20 && second < 40 {
@@ -127,7 +130,7 @@ func TestCountsStayRightWithBudgetsWhileTheLoadChanges(t *testing.T) {
 			for i := range batch {
 				batch[i], classes[i] = shop.draw(rng)
 			}
-			for i, o := range set.Judge(&memory, noon.Add(time.Duration(second)*time.Second), batch) {
+			for i, o := range set.Judge(&state, testTime.Add(time.Duration(second)*time.Second), batch) {
 				one.add(classes[i], &batch[i], o)
 				all.add(classes[i], &batch[i], o)
 				if o.Keep && o.Policy == "rest" {
@@ -135,7 +138,7 @@ func TestCountsStayRightWithBudgetsWhileTheLoadChanges(t *testing.T) {
 				}
 			}
 			if second%5 == 4 {
-				m.Thresholds = control(memory.Traffic(), 5*budget)
+				m.Thresholds = control(state.Traffic(), 5*budget)
 				set = compile(t, m)
 			}
 		}
@@ -144,7 +147,7 @@ func TestCountsStayRightWithBudgetsWhileTheLoadChanges(t *testing.T) {
 		}
 	}
 	for class, want := range all.truth {
-		// The runs are independent, whatever limits do to the traces of one.
+		// Runs are independent, although the limiter correlates the traces within a run.
 		require.InDelta(t, want, all.estimate[class], 4*math.Sqrt(squares[class])+1e-6, class)
 	}
 	require.InEpsilon(t, all.truth["all"], all.estimate["all"], 0.01)
@@ -153,7 +156,7 @@ func TestCountsStayRightWithBudgetsWhileTheLoadChanges(t *testing.T) {
 	require.Greater(t, float64(kept), runs*length*budget*0.5)
 }
 
-// control stands in for the controller of the cluster: the same share of the budget for each key, from its last traffic.
+// control is a simple adaptive controller that divides the budget equally among keys.
 func control(traffic []*samplingv1.KeyTraffic, budget float64) []*samplingv1.KeyThreshold {
 	var list []*samplingv1.KeyThreshold
 	for _, k := range traffic {
@@ -165,14 +168,14 @@ func control(traffic []*samplingv1.KeyTraffic, budget float64) []*samplingv1.Key
 	return list
 }
 
-func TestALargerShareNeverDropsATraceThatWasKept(t *testing.T) {
+func TestHigherRatioKeepsSuperset(t *testing.T) {
 	shop := newShop(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		small := rapid.Float64Range(1e-6, 1).Draw(rt, "small")
 		large := rapid.Float64Range(small, 1).Draw(rt, "large")
 		tr, _ := shop.draw(rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), 2)))
-		before := judge(compile(t, setOf(errors("errors"), share("base", small))), tr)
-		after := judge(compile(t, setOf(errors("errors"), share("base", large))), tr)
+		before := evaluate(compile(t, setOf(errors("errors"), probabilistic("base", small))), tr)
+		after := evaluate(compile(t, setOf(errors("errors"), probabilistic("base", large))), tr)
 		require.LessOrEqual(rt, after.Threshold, before.Threshold)
 		require.True(rt, after.Keep || !before.Keep)
 		require.GreaterOrEqual(rt, after.Threshold, tr.Incoming)

@@ -12,30 +12,31 @@ import (
 
 const (
 	maxExpressionBytes = 4096
-	// maxCost bounds the evaluation of an expression on one trace, in CEL's units, of which a comparison takes about one.
+	// maxCost limits one evaluation, in CEL cost units. A comparison costs about 1.
 	maxCost = 100_000
-	// maxRegexp bounds the program of a regular expression that comes out of a span, in instructions.
+	// maxRegexp limits the instructions of a regular expression built from span data.
 	maxRegexp = 1000
 )
 
-// language compiles expressions.
+// celEnv compiles CEL expressions with these variables:
 //
 //	trace   duration, root_duration, critical_path, status, span_count, has_root, services
-//	root    the root span; without one, what asks for it does not hold
-//	spans   list of all spans: spans.exists(s, s.service == "cart" && s.status == "error")
-//	span    the span at hand, in the scope of a span or the root
+//	root    the root span; an error if there is none
+//	spans   all spans: spans.exists(s, s.service == "cart" && s.status == "error")
+//	span    the current span, in span or root scope
 //
-// fields.go has the fields of each. An expression that fails, as on an attribute that is not there, does not hold.
-type language struct {
-	ofTrace, ofSpan *cel.Env
+// fields.go defines their fields. An expression that fails, for example on a missing attribute,
+// does not match.
+type celEnv struct {
+	trace, span *cel.Env
 }
 
-func newLanguage() (*language, error) {
+func newCELEnv() (*celEnv, error) {
 	registry, err := types.NewRegistry()
 	if err != nil {
 		return nil, err
 	}
-	ofTrace, err := cel.NewEnv(
+	traceEnv, err := cel.NewEnv(
 		cel.CustomTypeProvider(&provider{registry, fields()}),
 		cel.CustomTypeAdapter(registry),
 		cel.Variable("trace", traceType),
@@ -49,38 +50,38 @@ func newLanguage() (*language, error) {
 	if err != nil {
 		return nil, err
 	}
-	ofSpan, err := ofTrace.Extend(cel.Variable("span", spanType))
-	return &language{ofTrace, ofSpan}, err
+	spanEnv, err := traceEnv.Extend(cel.Variable("span", spanType))
+	return &celEnv{traceEnv, spanEnv}, err
 }
 
-func (c *compiler) expression(path, text string, in scope) test {
+func (c *compiler) expression(path, text string, sc scope) predicate {
 	if n := len(text); n < 1 || n > maxExpressionBytes {
-		c.fault(path, "%d bytes, want 1 to %d", n, maxExpressionBytes)
+		c.errorf(path, "%d bytes, want 1 to %d", n, maxExpressionBytes)
 		return nil
 	}
-	if c.language == nil {
-		l, err := newLanguage()
+	if c.env == nil {
+		l, err := newCELEnv()
 		if err != nil {
-			c.fault(path, "set up expressions: %v", err)
+			c.errorf(path, "set up expressions: %v", err)
 			return nil
 		}
-		c.language = l
+		c.env = l
 	}
-	program, err := c.language.compile(text, in)
+	program, err := c.env.compile(text, sc)
 	if err != nil {
-		c.fault(path, "%q: %v", text, err)
+		c.errorf(path, "%q: %v", text, err)
 		return nil
 	}
 	return func(t *Trace, at int) bool {
-		v, _, err := program.Eval(&names{t, at})
+		v, _, err := program.Eval(&activation{t, at})
 		return err == nil && v == types.True
 	}
 }
 
-func (l *language) compile(text string, in scope) (cel.Program, error) {
-	env := l.ofTrace
-	if in == oneSpan {
-		env = l.ofSpan
+func (l *celEnv) compile(text string, sc scope) (cel.Program, error) {
+	env := l.trace
+	if sc == spanScope {
+		env = l.span
 	}
 	tree, issues := env.Compile(text)
 	if issues.Err() != nil {
@@ -93,14 +94,14 @@ func (l *language) compile(text string, in scope) (cel.Program, error) {
 	return env.Program(tree, cel.EvalOptions(cel.OptOptimize), cel.CostLimit(maxCost))
 }
 
-// names are the variables of an expression.
-type names struct {
+// activation binds the variables of an expression.
+type activation struct {
 	trace *Trace
 	at    int
 }
 
-// ResolveName gives the value of a variable.
-func (n *names) ResolveName(name string) (any, bool) {
+// ResolveName implements cel.Activation.
+func (n *activation) ResolveName(name string) (any, bool) {
 	switch name {
 	case "trace":
 		return object{traceType, n.trace}, true
@@ -120,33 +121,33 @@ func (n *names) ResolveName(name string) (any, bool) {
 	return nil, false
 }
 
-// Parent is nil: there are no other variables.
-func (n *names) Parent() cel.Activation { return nil }
+// Parent implements cel.Activation.
+func (n *activation) Parent() cel.Activation { return nil }
 
-// provider knows the types of our variables beside those of CEL.
+// provider adds the Trace, Span and Event types to CEL's registry.
 type provider struct {
 	*types.Registry
 	fields map[string]map[string]field
 }
 
 func (p *provider) FindStructType(name string) (*types.Type, bool) {
-	if _, ours := p.fields[name]; ours {
+	if _, custom := p.fields[name]; custom {
 		return types.NewTypeTypeWithParam(types.NewObjectType(name)), true
 	}
 	return p.Registry.FindStructType(name)
 }
 
-func (p *provider) FindStructFieldType(name, of string) (*types.FieldType, bool) {
-	all, ours := p.fields[name]
-	if !ours {
-		return p.Registry.FindStructFieldType(name, of)
+func (p *provider) FindStructFieldType(name, fieldName string) (*types.FieldType, bool) {
+	all, custom := p.fields[name]
+	if !custom {
+		return p.Registry.FindStructFieldType(name, fieldName)
 	}
-	f, ok := all[of]
+	f, ok := all[fieldName]
 	if !ok {
 		return nil, false
 	}
 	return &types.FieldType{
-		Type:    f.of,
+		Type:    f.typ,
 		IsSet:   func(any) bool { return true },
 		GetFrom: func(target any) (any, error) { return f.get(target), nil },
 	}, true

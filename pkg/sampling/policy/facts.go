@@ -16,24 +16,24 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Fault is one thing that is wrong with a message.
+// FieldError describes an invalid field of a message.
 type Fault struct {
-	// Path of the field, from the message on: "policies[2].latency.min".
+	// Path locates the field, such as "policies[2].latency.min".
 	Path string
-	// What came and what is wanted.
+	// Text describes the problem.
 	Text string
 }
 
-// FromFacts makes a Trace of what somebody else says of it, and keeps a reference to the message.
+// FromFacts builds a Trace from a client-supplied summary. The Trace retains m.
 //
-// A policy that looks into spans is shown some that fit the facts: the root and one of each service, with the first value of
-// each attribute on the first of them, the second on the second, as the span's own and as its resource's. So what has to be
-// on one span is judged by a guess; for what the facts do not tell, nothing is there.
+// Policies that inspect spans see synthetic ones: the root and one span per service. The nth value
+// of each attribute is set on the nth span and on its resource. Span-scoped conditions are
+// therefore approximate, and fields that the summary lacks are unset.
 func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
-	var faults []Fault
+	var errs []Fault
 	check := func(path string, err error) {
 		if err != nil {
-			faults = append(faults, Fault{path, err.Error()})
+			errs = append(errs, Fault{path, err.Error()})
 		}
 	}
 	trace, err := id.ParseTrace(m.GetTraceId())
@@ -41,7 +41,7 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
 	t := Trace{
 		ID: trace, Randomness: threshold.OfTrace(trace), Status: uint8(max(m.GetStatus()-1, 0)),
 		Root: m.GetRootDuration().AsDuration(), Range: m.GetRangeDuration().AsDuration(),
-		Count: int(m.GetSpanCount()), Bytes: int(m.GetSizeBytes()), Spans: &supposed{facts: m},
+		Count: int(m.GetSpanCount()), Bytes: int(m.GetSizeBytes()), Spans: &syntheticSpans{facts: m},
 	}
 	if rv := m.GetRandomness(); rv != "" {
 		t.Randomness, err = threshold.ParseRandomness(rv)
@@ -51,9 +51,9 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
 		t.Incoming, err = threshold.Parse(th)
 		check("incoming_threshold", err)
 	}
-	bound := func(path string, n, most int) {
-		if n > most {
-			faults = append(faults, Fault{path, fmt.Sprintf("%d, want at most %d", n, most)})
+	bound := func(path string, n, upper int) {
+		if n > upper {
+			errs = append(errs, Fault{path, fmt.Sprintf("%d, want at most %d", n, upper)})
 		}
 	}
 	bound("services", len(m.GetServices()), maxFacts)
@@ -61,44 +61,44 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
 	for i, a := range m.GetAttributes()[:min(len(m.GetAttributes()), maxFacts)] {
 		bound(fmt.Sprintf("attributes[%d].values", i), len(a.GetValues()), maxFactValues)
 	}
-	return t, faults
+	return t, errs
 }
 
-// What facts may have at most: each value is looked for in a span of its own.
+// Limits on TraceFacts, which bound the number and size of the synthetic spans.
 const maxFacts, maxFactValues = 256, 64
 
-// supposed are spans that fit facts, made when they are first looked at.
-type supposed struct {
+// syntheticSpans lazily builds spans that are consistent with facts.
+type syntheticSpans struct {
 	facts *samplingv1.TraceFacts
 	view  otlp.Traces
-	made  bool
+	built bool
 }
 
-func (s *supposed) Len() int { return len(s.spans().Spans) }
+func (s *syntheticSpans) Len() int { return len(s.spans().Spans) }
 
-func (s *supposed) At(i int) (*otlp.Traces, *otlp.Span) {
+func (s *syntheticSpans) At(i int) (*otlp.Traces, *otlp.Span) {
 	v := s.spans()
 	return v, &v.Spans[i]
 }
 
-func (s *supposed) Service(i int) string { return s.view.Service(s.view.Spans[i].Resource) }
+func (s *syntheticSpans) Service(i int) string { return s.view.Service(s.view.Spans[i].Resource) }
 
-func (s *supposed) Root() int {
+func (s *syntheticSpans) Root() int {
 	if s.facts.GetRootDuration() == nil {
 		return -1
 	}
 	return 0
 }
 
-func (s *supposed) CriticalPath() time.Duration {
+func (s *syntheticSpans) CriticalPath() time.Duration {
 	return s.facts.GetCriticalPathDuration().AsDuration()
 }
 
-func (s *supposed) spans() *otlp.Traces {
-	if s.made {
+func (s *syntheticSpans) spans() *otlp.Traces {
+	if s.built {
 		return &s.view
 	}
-	s.made = true
+	s.built = true
 	services := slices.DeleteFunc(slices.Clone(s.facts.GetServices()), func(name string) bool { return name == s.facts.GetRootService() })
 	if s.Root() == 0 || len(services) == 0 {
 		services = slices.Insert(services, 0, s.facts.GetRootService())
@@ -113,7 +113,7 @@ func (s *supposed) spans() *otlp.Traces {
 		data.ResourceSpans = append(data.ResourceSpans, s.span(i, service))
 	}
 	b, err := proto.Marshal(data)
-	if err == nil { // text that is not UTF-8 does not come out of a message
+	if err == nil { // strings from a decoded message are valid UTF-8
 		err = s.view.Scan(b, otlp.LevelFraming)
 	}
 	if err != nil {
@@ -122,8 +122,8 @@ func (s *supposed) spans() *otlp.Traces {
 	return &s.view
 }
 
-// span makes number i, in a resource of its own.
-func (s *supposed) span(i int, service string) *tracev1.ResourceSpans {
+// span builds span i with its own resource.
+func (s *syntheticSpans) span(i int, service string) *tracev1.ResourceSpans {
 	span := &tracev1.Span{StartTimeUnixNano: 1, EndTimeUnixNano: 1}
 	if i == 0 && s.Root() == 0 {
 		span.Name = s.facts.GetRootOperation()

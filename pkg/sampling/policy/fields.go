@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// The types of what an expression can name.
+// CEL types of the variables.
 var (
 	traceType      = cel.ObjectType("Trace")
 	spanType       = cel.ObjectType("Span")
@@ -22,95 +22,95 @@ var (
 	attributesType = cel.MapType(cel.StringType, cel.DynType)
 )
 
-// field is one of a type: the value for an object of it.
+// field is the type and accessor of a CEL object field.
 type field struct {
-	of  *cel.Type
+	typ *cel.Type
 	get func(object any) ref.Val
 }
 
-// fields gives those of each type.
+// fields returns the fields by type name and field name.
 func fields() map[string]map[string]field {
-	ofTrace := func(of *cel.Type, get func(*Trace) ref.Val) field {
-		return field{of, func(o any) ref.Val { return get(o.(*Trace)) }}
+	traceField := func(typ *cel.Type, get func(*Trace) ref.Val) field {
+		return field{typ, func(o any) ref.Val { return get(o.(*Trace)) }}
 	}
-	ofSpan := func(of *cel.Type, get func(*spanView) ref.Val) field {
-		return field{of, func(o any) ref.Val { return get(o.(*spanView)) }}
+	spanField := func(typ *cel.Type, get func(*spanView) ref.Val) field {
+		return field{typ, func(o any) ref.Val { return get(o.(*spanView)) }}
 	}
 	return map[string]map[string]field{
 		traceType.TypeName(): {
-			"duration":      ofTrace(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Range} }),
-			"root_duration": ofTrace(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Root} }),
-			"critical_path": ofTrace(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Spans.CriticalPath()} }),
-			"status":        ofTrace(cel.StringType, func(t *Trace) ref.Val { return word(t.Status, "unset", "ok", "error") }),
-			"span_count":    ofTrace(cel.IntType, func(t *Trace) ref.Val { return types.Int(t.Count) }),
-			"has_root":      ofTrace(cel.BoolType, func(t *Trace) ref.Val { return types.Bool(t.Spans.Root() >= 0) }),
-			"services": ofTrace(cel.ListType(cel.StringType), func(t *Trace) ref.Val {
+			"duration":      traceField(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Range} }),
+			"root_duration": traceField(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Root} }),
+			"critical_path": traceField(cel.DurationType, func(t *Trace) ref.Val { return types.Duration{Duration: t.Spans.CriticalPath()} }),
+			"status":        traceField(cel.StringType, func(t *Trace) ref.Val { return enumName(t.Status, "unset", "ok", "error") }),
+			"span_count":    traceField(cel.IntType, func(t *Trace) ref.Val { return types.Int(t.Count) }),
+			"has_root":      traceField(cel.BoolType, func(t *Trace) ref.Val { return types.Bool(t.Spans.Root() >= 0) }),
+			"services": traceField(cel.ListType(cel.StringType), func(t *Trace) ref.Val {
 				return types.NewStringList(types.DefaultTypeAdapter, services(t.Spans))
 			}),
 		},
 		spanType.TypeName(): {
-			"name":        ofSpan(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.Name)) }),
-			"service":     ofSpan(cel.StringType, func(s *spanView) ref.Val { return types.String(s.of.Spans.Service(s.at)) }),
-			"duration":    ofSpan(cel.DurationType, func(s *spanView) ref.Val { return types.Duration{Duration: length(s.span.Start, s.span.End)} }),
-			"is_root":     ofSpan(cel.BoolType, func(s *spanView) ref.Val { return types.Bool(s.of.Spans.Root() == s.at) }),
-			"trace_state": ofSpan(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.State)) }),
-			"flags":       ofSpan(cel.IntType, func(s *spanView) ref.Val { return types.Int(s.span.Flags) }),
-			"status":      ofSpan(cel.StringType, func(s *spanView) ref.Val { return word(s.span.Status, "unset", "ok", "error") }),
-			"status_message": ofSpan(cel.StringType, func(s *spanView) ref.Val {
+			"name":        spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.Name)) }),
+			"service":     spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.trace.Spans.Service(s.index)) }),
+			"duration":    spanField(cel.DurationType, func(s *spanView) ref.Val { return types.Duration{Duration: elapsed(s.span.Start, s.span.End)} }),
+			"is_root":     spanField(cel.BoolType, func(s *spanView) ref.Val { return types.Bool(s.trace.Spans.Root() == s.index) }),
+			"trace_state": spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.State)) }),
+			"flags":       spanField(cel.IntType, func(s *spanView) ref.Val { return types.Int(s.span.Flags) }),
+			"status":      spanField(cel.StringType, func(s *spanView) ref.Val { return enumName(s.span.Status, "unset", "ok", "error") }),
+			"status_message": spanField(cel.StringType, func(s *spanView) ref.Val {
 				return types.String(s.view.StatusMessage(&s.span))
 			}),
-			"kind": ofSpan(cel.StringType, func(s *spanView) ref.Val {
-				return word(s.span.Kind, "unspecified", "internal", "server", "client", "producer", "consumer")
+			"kind": spanField(cel.StringType, func(s *spanView) ref.Val {
+				return enumName(s.span.Kind, "unspecified", "internal", "server", "client", "producer", "consumer")
 			}),
-			"attributes": ofSpan(attributesType, func(s *spanView) ref.Val {
+			"attributes": spanField(attributesType, func(s *spanView) ref.Val {
 				return &attributes{
 					find: func(key string) (otlp.Value, bool) { return s.view.SpanAttr(&s.span, key) },
 					all:  func() iter.Seq2[[]byte, otlp.Value] { return s.view.SpanAttrs(&s.span) },
 				}
 			}),
-			"resource": ofSpan(attributesType, func(s *spanView) ref.Val {
+			"resource": spanField(attributesType, func(s *spanView) ref.Val {
 				return &attributes{
 					find: func(key string) (otlp.Value, bool) { return s.view.ResourceAttr(s.span.Resource, key) },
 					all:  func() iter.Seq2[[]byte, otlp.Value] { return s.view.ResourceAttrs(s.span.Resource) },
 				}
 			}),
-			"events": ofSpan(cel.ListType(eventType), func(s *spanView) ref.Val { return s.events() }),
+			"events": spanField(cel.ListType(eventType), func(s *spanView) ref.Val { return s.events() }),
 		},
 		eventType.TypeName(): {
 			"name": {cel.StringType, func(o any) ref.Val {
 				e := o.(*eventView)
-				return types.String(e.view.Text(e.detail.Name))
+				return types.String(e.view.Text(e.event.Name))
 			}},
 			"attributes": {attributesType, func(o any) ref.Val {
 				e := o.(*eventView)
 				return &attributes{
-					find: func(key string) (otlp.Value, bool) { return e.view.DetailAttr(e.detail, key) },
-					all:  func() iter.Seq2[[]byte, otlp.Value] { return e.view.DetailAttrs(e.detail) },
+					find: func(key string) (otlp.Value, bool) { return e.view.DetailAttr(e.event, key) },
+					all:  func() iter.Seq2[[]byte, otlp.Value] { return e.view.DetailAttrs(e.event) },
 				}
 			}},
 		},
 	}
 }
 
-// word is the word for a number; the first stands for one that is not known.
-func word(number uint8, words ...string) ref.Val {
-	if int(number) >= len(words) {
+// enumName returns the name of an enum value. Unknown values map to the first name.
+func enumName(number uint8, names ...string) ref.Val {
+	if int(number) >= len(names) {
 		number = 0
 	}
-	return types.String(words[number])
+	return types.String(names[number])
 }
 
-// spanView is a span to an expression.
+// spanView backs the CEL Span type.
 type spanView struct {
-	of   *Trace
-	at   int
-	view *otlp.Traces
-	span otlp.Span
+	trace *Trace
+	index int
+	view  *otlp.Traces
+	span  otlp.Span
 }
 
 func spanOf(t *Trace, at int) *spanView {
 	view, span := t.Spans.At(at)
-	return &spanView{of: t, at: at, view: view, span: *span}
+	return &spanView{trace: t, index: at, view: view, span: *span}
 }
 
 func (s *spanView) events() ref.Val {
@@ -121,44 +121,45 @@ func (s *spanView) events() ref.Val {
 	return types.NewRefValList(types.DefaultTypeAdapter, list)
 }
 
-// eventView is an event to an expression.
+// eventView backs the CEL Event type.
 type eventView struct {
-	view   *otlp.Traces
-	detail otlp.Detail
+	view  *otlp.Traces
+	event otlp.Detail
 }
 
-// object is a trace, a span or an event as a value of CEL. It is there to ask for its fields, and equals only itself.
+// object is a trace, span or event as a CEL value. It supports field access and identity
+// comparison.
 type object struct {
-	kind *cel.Type
-	of   any
+	kind  *cel.Type
+	value any
 }
 
 var _ ref.Val = object{}
 
 func (o object) ConvertToNative(t reflect.Type) (any, error) {
-	return nil, fmt.Errorf("%s as %s, want one of its fields", o.kind, t)
+	return nil, fmt.Errorf("cannot convert %s to %s", o.kind, t)
 }
 
 func (o object) ConvertToType(t ref.Type) ref.Val {
 	if t == types.TypeType {
 		return o.kind
 	}
-	return types.NewErr("%s as %s, want one of its fields", o.kind, t.TypeName())
+	return types.NewErr("cannot convert %s to %s", o.kind, t.TypeName())
 }
 
 func (o object) Equal(other ref.Val) ref.Val {
-	a, isSpan := o.of.(*spanView)
-	if b, too := other.Value().(*spanView); isSpan && too {
-		return types.Bool(a.of == b.of && a.at == b.at)
+	a, isSpan := o.value.(*spanView)
+	if b, ok := other.Value().(*spanView); isSpan && ok {
+		return types.Bool(a.trace == b.trace && a.index == b.index)
 	}
-	return types.Bool(o.of == other.Value())
+	return types.Bool(o.value == other.Value())
 }
 
 func (o object) Type() ref.Type { return o.kind }
 
-func (o object) Value() any { return o.of }
+func (o object) Value() any { return o.value }
 
-// attributes are a map that is looked into where it lies. What goes beyond finding a key is done on a copy.
+// attributes is a CEL map over encoded attributes. Lookups read in place; other operations copy.
 type attributes struct {
 	find func(key string) (otlp.Value, bool)
 	all  func() iter.Seq2[[]byte, otlp.Value]
@@ -213,7 +214,7 @@ func (a *attributes) Size() ref.Val                    { return a.copy().Size() 
 func (a *attributes) Type() ref.Type                   { return types.MapType }
 func (a *attributes) Value() any                       { return a.copy().Value() }
 
-// value makes one of CEL. Lists and maps go by their JSON.
+// value converts v to a CEL value. Arrays and maps are converted through JSON.
 func value(v otlp.Value) ref.Val {
 	switch v.Kind() {
 	case otlp.ValueEmpty:
@@ -240,7 +241,7 @@ func value(v otlp.Value) ref.Val {
 	return types.DefaultTypeAdapter.NativeToValue(plain)
 }
 
-// services lists those of a trace, each once, in the order of the spans.
+// services returns the distinct service names in span order.
 func services(spans Spans) []string {
 	var names []string
 	seen := map[string]bool{}

@@ -14,11 +14,11 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Read reads a set as people write it: the JSON of its message, or the same in YAML, with enums by their short names such as
-// "error" and durations such as "200ms" too. A name that is not known is an error.
+// Read parses a policy set from protojson or equivalent YAML. It also accepts short enum names such
+// as "error" and Go durations such as "200ms". Unknown fields are an error.
 func Read(b []byte) (*samplingv1.PolicySet, error) {
 	m := &samplingv1.PolicySet{}
-	if protojson.Unmarshal(b, m) == nil { // not all that may stand in JSON may in YAML
+	if protojson.Unmarshal(b, m) == nil { // the YAML parser rejects some valid JSON
 		return m, nil
 	}
 	m = &samplingv1.PolicySet{}
@@ -26,7 +26,7 @@ func Read(b []byte) (*samplingv1.PolicySet, error) {
 	if err := yaml.Unmarshal(b, &text); err != nil {
 		return nil, fmt.Errorf("read policies: %w", err)
 	}
-	if err := visit(&text, m.ProtoReflect().Descriptor(), lengthen); err != nil {
+	if err := visit(&text, m.ProtoReflect().Descriptor(), toProtoJSON); err != nil {
 		return nil, fmt.Errorf("read policies: %w", err)
 	}
 	var tree any
@@ -38,24 +38,24 @@ func Read(b []byte) (*samplingv1.PolicySet, error) {
 		return nil, fmt.Errorf("read policies: %w", err)
 	}
 	if err := protojson.Unmarshal(plain, m); err != nil {
-		return nil, fmt.Errorf("read policies: %w", inText(b, plain, err))
+		return nil, fmt.Errorf("read policies: %w", withSourceLine(b, plain, err))
 	}
 	return m, nil
 }
 
-// visit calls act for each single value in the text of a message. What an alias stands for is seen where it is written.
-func visit(n *yaml.Node, of protoreflect.MessageDescriptor, act func(*yaml.Node, protoreflect.FieldDescriptor) error) error {
+// visit calls act for each scalar of a YAML message. Aliased nodes are visited at their anchor.
+func visit(n *yaml.Node, desc protoreflect.MessageDescriptor, act func(*yaml.Node, protoreflect.FieldDescriptor) error) error {
 	if n.Kind == yaml.DocumentNode {
-		return visit(n.Content[0], of, act)
+		return visit(n.Content[0], desc, act)
 	}
 	if n.Kind != yaml.MappingNode {
 		return nil
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
-		field := of.Fields().ByTextName(key.Value)
+		field := desc.Fields().ByTextName(key.Value)
 		if field == nil {
-			field = of.Fields().ByJSONName(key.Value)
+			field = desc.Fields().ByJSONName(key.Value)
 		}
 		if field == nil && key.Tag != "!!merge" {
 			return fmt.Errorf("line %d: unknown field %q", key.Line, key.Value)
@@ -73,7 +73,7 @@ func visit(n *yaml.Node, of protoreflect.MessageDescriptor, act func(*yaml.Node,
 			case v.Kind == yaml.ScalarNode && field != nil:
 				err = act(v, field)
 			case field == nil:
-				err = visit(v, of, act)
+				err = visit(v, desc, act)
 			case field.Message() != nil:
 				err = visit(v, field.Message(), act)
 			}
@@ -85,13 +85,13 @@ func visit(n *yaml.Node, of protoreflect.MessageDescriptor, act func(*yaml.Node,
 	return nil
 }
 
-// lengthen writes a value as the JSON of protobuf has it.
-func lengthen(n *yaml.Node, field protoreflect.FieldDescriptor) error {
+// toProtoJSON rewrites a scalar to its protojson form.
+func toProtoJSON(n *yaml.Node, field protoreflect.FieldDescriptor) error {
 	switch {
 	case field.Kind() == protoreflect.StringKind && n.Tag != "!!null":
-		n.Tag = "!!str" // 1.10 is no number here
+		n.Tag = "!!str" // keep values such as 1.10 as strings
 	case field.Enum() != nil && n.Tag == "!!str":
-		names, long := field.Enum().Values(), prefix(field.Enum())+strings.ToUpper(n.Value)
+		names, long := field.Enum().Values(), enumPrefix(field.Enum())+strings.ToUpper(n.Value)
 		if names.ByName(protoreflect.Name(long)) != nil {
 			n.Value = long
 		} else if names.ByName(protoreflect.Name(n.Value)) == nil {
@@ -107,16 +107,16 @@ func lengthen(n *yaml.Node, field protoreflect.FieldDescriptor) error {
 	return nil
 }
 
-// shortName writes an enum as people do.
+// shortName rewrites an enum value to its short form.
 func shortName(n *yaml.Node, field protoreflect.FieldDescriptor) error {
 	if field.Enum() != nil {
-		n.Value = strings.ToLower(strings.TrimPrefix(n.Value, prefix(field.Enum())))
+		n.Value = strings.ToLower(strings.TrimPrefix(n.Value, enumPrefix(field.Enum())))
 	}
 	return nil
 }
 
-// prefix is what all names of an enum begin with: that of its zero ends in UNSPECIFIED.
-func prefix(e protoreflect.EnumDescriptor) string {
+// enumPrefix returns the common prefix of the value names, derived from the UNSPECIFIED value.
+func enumPrefix(e protoreflect.EnumDescriptor) string {
 	return strings.TrimSuffix(string(e.Values().ByNumber(0).Name()), "UNSPECIFIED")
 }
 
@@ -124,12 +124,12 @@ func prefix(e protoreflect.EnumDescriptor) string {
 func choices(e protoreflect.EnumDescriptor) string {
 	var names []string
 	for i := 1; i < e.Values().Len(); i++ {
-		names = append(names, strings.ToLower(strings.TrimPrefix(string(e.Values().Get(i).Name()), prefix(e))))
+		names = append(names, strings.ToLower(strings.TrimPrefix(string(e.Values().Get(i).Name()), enumPrefix(e))))
 	}
 	return strings.Join(names, ", ")
 }
 
-// Write gives a set in YAML, so that Read gives it back.
+// Write formats a policy set as YAML that Read accepts.
 func Write(m *samplingv1.PolicySet) ([]byte, error) {
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {
@@ -142,15 +142,15 @@ func Write(m *samplingv1.PolicySet) ([]byte, error) {
 	if err := visit(&tree, m.ProtoReflect().Descriptor(), shortName); err != nil {
 		return nil, fmt.Errorf("write policies: %w", err)
 	}
-	unfold(&tree)
+	setStyle(&tree)
 	return yaml.Marshal(&tree)
 }
 
-// unfold makes lists and maps have a line for each of their items, unless they are short.
-func unfold(n *yaml.Node) {
+// setStyle uses flow style for collections of scalars and block style otherwise.
+func setStyle(n *yaml.Node) {
 	n.Style = 0
 	for _, c := range n.Content {
-		unfold(c)
+		setStyle(c)
 	}
 	plain := true
 	for _, c := range n.Content {

@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
-func TestPoliciesAreReadAsPeopleWriteThem(t *testing.T) {
+func TestReadYAMLAndJSON(t *testing.T) {
 	for _, text := range []string{
 		"policies:\n- name: slow\n  any_of:\n    conditions:\n    - latency: {min: 1500us, max: 1m}\n",
 		`{"policies": [{"name": "slow", "anyOf": {"conditions": [{"latency": {"min": "0.0015s", "max": "60s"}}]}}]}`,
@@ -34,7 +34,7 @@ func TestPoliciesAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestEnumsHaveShortNamesAndTextNeedsNoQuotes(t *testing.T) {
+func TestReadShortEnumsAndUnquotedStrings(t *testing.T) {
 	want, err := policy.Read([]byte(`{"policies": [
 		{"name": "a", "status": {"codes": ["STATUS_CODE_ERROR", "STATUS_CODE_UNSET"]}},
 		{"name": "b", "latency": {"measure": "LATENCY_MEASURE_CRITICAL_PATH", "min": "1s"}},
@@ -53,19 +53,19 @@ func TestEnumsHaveShortNamesAndTextNeedsNoQuotes(t *testing.T) {
 	require.True(t, proto.Equal(want, got), got)
 	text, err := policy.Write(want)
 	require.NoError(t, err)
-	require.Contains(t, string(text), "[error, unset]", "what is printed reads as the guide")
-	for rule, fault := range map[string]string{
+	require.Contains(t, string(text), "[error, unset]", "Write must use short enum names")
+	for rule, wantErr := range map[string]string{
 		"status: {codes: [eror]}": `codes: "eror", want unset, ok, error`,
 		"status: {codes: error}":  "codes: error, want a list such as [error]",
 		"latency: {min: 1}":       `min: "1", want a duration such as 200ms`,
 		"statuses: {}":            `unknown field "statuses"`,
 	} {
 		_, err = policy.Read([]byte("policies:\n- name: a\n  " + rule))
-		require.EqualError(t, err, "read policies: line 3: "+fault)
+		require.EqualError(t, err, "read policies: line 3: "+wantErr)
 	}
 }
 
-func FuzzWhatIsReadIsWrittenAndReadAgain(f *testing.F) {
+func FuzzReadWriteRoundTrip(f *testing.F) {
 	f.Add([]byte("policies: [{name: a, latency: {min: 200ms}, ratio: 0.5}]\nbudgets: [{name: b, ratio: 1}]"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := policy.Read(b)
@@ -76,11 +76,11 @@ func FuzzWhatIsReadIsWrittenAndReadAgain(f *testing.F) {
 		require.NoError(t, err)
 		again, err := policy.Read(text)
 		require.NoError(t, err, "%s", text)
-		require.True(t, proto.Equal(m, again) || proto.Size(m) == proto.Size(again), "%s", text) // NaN is not itself
+		require.True(t, proto.Equal(m, again) || proto.Size(m) == proto.Size(again), "%s", text) // NaN != NaN
 	})
 }
 
-func TestAFaultIsFoundInTheTextThatHasIt(t *testing.T) {
+func TestLine(t *testing.T) {
 	text := []byte("policies:\n  - name: a\n    always: {}\n\n  - name: slow\n    latency:\n      min: 1s\n      max: 1s\n    keyFields: [service]\n")
 	for path, want := range map[string]int{
 		"policies": 1, "policies[0]": 2, "policies[1].name": 5, "policies[1].latency.max": 8, "policies[1].latency.measure": 6,
@@ -92,7 +92,7 @@ func TestAFaultIsFoundInTheTextThatHasIt(t *testing.T) {
 	require.Equal(t, 0, policy.Line(nil, "policies"))
 }
 
-func TestWhatCannotBeReadIsToldWithItsLine(t *testing.T) {
+func TestReadErrorsIncludeLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"policies:\n  - name: a\n    allways: {}\n":                   `line 3: unknown field "allways"`,
 		"policies:\n  - latency: {min: soon}\n    name: ü\n":          `line 2: min: "soon", want a duration`,

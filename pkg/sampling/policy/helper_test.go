@@ -18,15 +18,15 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// The randomness of traceID is half of 2^56, so that a share of 0.5 just keeps it.
+// traceID has randomness 2^55, the lowest that a ratio of 0.5 keeps.
 const traceID = "0123456789abcdef0080000000000000"
 
-var noon = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+var testTime = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// span describes a span of a test. The first without a parent is the root.
+// span describes a test span. The first span without a parent is the root.
 type span struct {
 	service, name string
-	parent        int // number from 1; 0: none
+	parent        int // 1-based index, or 0 for none
 	start, end    time.Duration
 	status        tracev1.Status_StatusCode
 	kind          tracev1.Span_SpanKind
@@ -39,7 +39,7 @@ type span struct {
 	link          map[string]any
 }
 
-// trace makes a Trace of spans, by way of their bytes.
+// trace encodes and scans spans to build a Trace.
 func trace(t testing.TB, spans ...span) policy.Trace {
 	t.Helper()
 	data := &tracev1.TracesData{}
@@ -47,7 +47,7 @@ func trace(t testing.TB, spans ...span) policy.Trace {
 		out := &tracev1.Span{
 			TraceId: []byte("\x01\x23\x45\x67\x89\xab\xcd\xef\x00\x80\x00\x00\x00\x00\x00\x00"), SpanId: spanID(i + 1),
 			Name: s.name, Kind: s.kind, TraceState: s.state, Flags: s.flags, Attributes: attributes(s.attributes),
-			StartTimeUnixNano: uint64(noon.Add(s.start).UnixNano()), EndTimeUnixNano: uint64(noon.Add(s.end).UnixNano()),
+			StartTimeUnixNano: uint64(testTime.Add(s.start).UnixNano()), EndTimeUnixNano: uint64(testTime.Add(s.end).UnixNano()),
 			Status: &tracev1.Status{Code: s.status, Message: "because"},
 		}
 		if s.parent != 0 {
@@ -109,17 +109,15 @@ func anyValue(v any) *commonv1.AnyValue {
 	return nil
 }
 
-// compile readies a set that has no fault.
 func compile(t testing.TB, m *samplingv1.PolicySet) *policy.Set {
 	t.Helper()
-	s, faults := policy.Compile(m)
-	require.Empty(t, faults)
+	s, errs := policy.Compile(m)
+	require.Empty(t, errs)
 	return s
 }
 
-// judge judges one trace by itself.
-func judge(s *policy.Set, tr policy.Trace) policy.Outcome {
-	return s.Judge(new(policy.Memory), noon, []policy.Trace{tr})[0]
+func evaluate(s *policy.Set, tr policy.Trace) policy.Outcome {
+	return s.Judge(new(policy.Memory), testTime, []policy.Trace{tr})[0]
 }
 
 func facts(t testing.TB, m *samplingv1.TraceFacts) policy.Trace {
@@ -127,8 +125,8 @@ func facts(t testing.TB, m *samplingv1.TraceFacts) policy.Trace {
 	if m.GetTraceId() == "" {
 		m.TraceId = traceID
 	}
-	tr, faults := policy.FromFacts(m)
-	require.Empty(t, faults)
+	tr, errs := policy.FromFacts(m)
+	require.Empty(t, errs)
 	return tr
 }
 
@@ -140,7 +138,7 @@ func always(name string) *samplingv1.Policy {
 	return &samplingv1.Policy{Name: name, Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}}
 }
 
-func share(name string, ratio float64) *samplingv1.Policy {
+func probabilistic(name string, ratio float64) *samplingv1.Policy {
 	return &samplingv1.Policy{Name: name, Rule: &samplingv1.Policy_Probabilistic{
 		Probabilistic: &samplingv1.ProbabilisticRule{Ratio: ratio},
 	}}
@@ -184,7 +182,7 @@ func hasValue(key string, values ...string) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_Attribute{Attribute: &samplingv1.AttributeRule{Key: key, Values: values}}}
 }
 
-func takes(s float64) *samplingv1.Condition {
+func minLatency(s float64) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_Latency{Latency: &samplingv1.LatencyRule{Min: seconds(s)}}}
 }
 

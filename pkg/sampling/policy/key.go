@@ -12,22 +12,21 @@ import (
 
 const (
 	maxKeyFields = 8
-	// maxKeys bounds the keys of a policy in one Memory. Further ones share OtherKeys.
+	// maxKeys limits the keys per policy in a State. Further keys map to OverflowKey.
 	maxKeys = 500
-	// maxPartBytes bounds what a key has of one value.
+	// maxPartBytes is the length to which each key value is truncated.
 	maxPartBytes = 128
-	// separator stands between the values of a key.
+	// separator delimits the values of a key.
 	separator = 0x1f
 )
 
-// OtherKeys is the key of traces whose own would be one too many.
+// OverflowKey collects the traces whose key would exceed the per-policy key limit.
 const OtherKeys = "*"
 
-// keyName names a key of a policy.
 type keyName struct{ policy, key string }
 
-// threshold gives that of a key. One that is not known has that of the others, so that many new ones do not break a budget;
-// without any, it is kept.
+// threshold returns the threshold of a key. An unknown key uses the policy's overflow threshold, so
+// that a flood of new keys cannot exceed the budget, and then the set's default, or zero.
 func (s *Set) threshold(name keyName) threshold.Threshold {
 	if t, known := s.thresholds[name]; known {
 		return t
@@ -38,10 +37,10 @@ func (s *Set) threshold(name keyName) threshold.Threshold {
 	return s.thresholds[keyName{}]
 }
 
-// keyField is one thing of the root that traces are told apart by.
+// keyField is a root span field that is part of a budget key.
 type keyField struct {
-	of   keySource
-	attr string
+	source keySource
+	attr   string
 }
 
 type keySource uint8
@@ -57,30 +56,30 @@ const (
 func (c *compiler) keyFields(path string, m *samplingv1.Policy, p *policy) {
 	list := m.GetKeyFields()
 	if n := len(list); n > maxKeyFields {
-		c.fault(path+".key_fields", "%d fields, want at most %d", n, maxKeyFields)
+		c.errorf(path+".key_fields", "%d fields, want at most %d", n, maxKeyFields)
 		return
 	}
 	if m.GetBudget() == "" && len(list) > 0 {
-		c.fault(path+".key_fields", "given without a budget, want one")
+		c.errorf(path+".key_fields", "requires a budget")
 	}
 	if w := m.GetWeight(); !(w >= 0) || math.IsInf(w, 0) || w > 0 && m.GetBudget() == "" {
-		c.fault(path+".weight", "%v, want more than 0, and a budget", w)
+		c.errorf(path+".weight", "%v, must be positive and requires a budget", w)
 	}
 	for i, text := range list {
-		of, attr, _ := strings.Cut(text, ".")
+		source, attr, _ := strings.Cut(text, ".")
 		f := keyField{attr: attr}
 		switch {
 		case text == "service":
 		case text == "operation":
-			f.of = keyOperation
+			f.source = keyOperation
 		case text == "status":
-			f.of = keyStatus
-		case of == "span" && attr != "":
-			f.of = keySpan
-		case of == "resource" && attr != "":
-			f.of = keyResource
+			f.source = keyStatus
+		case source == "span" && attr != "":
+			f.source = keySpan
+		case source == "resource" && attr != "":
+			f.source = keyResource
 		default:
-			c.fault(fmt.Sprintf("%s.key_fields[%d]", path, i), "%q, want service, operation, status, span.KEY or resource.KEY", text)
+			c.errorf(fmt.Sprintf("%s.key_fields[%d]", path, i), "%q, want service, operation, status, span.KEY or resource.KEY", text)
 		}
 		p.keys = append(p.keys, f)
 	}
@@ -104,7 +103,7 @@ func (p *policy) appendKey(dst []byte, t *Trace) []byte {
 		if root < 0 {
 			continue
 		}
-		switch f.of {
+		switch f.source {
 		case keyService:
 			name := t.Spans.Service(root)
 			dst = append(dst, name[:min(len(name), maxPartBytes)]...)
@@ -124,8 +123,8 @@ func (p *policy) appendKey(dst []byte, t *Trace) []byte {
 }
 
 func appendValue(dst []byte, v otlp.Value) []byte {
-	var room [longestNumber]byte
-	return appendPart(dst, appendText(room[:0], v))
+	var buf [maxNumberLen]byte
+	return appendPart(dst, appendText(buf[:0], v))
 }
 
 func appendPart(dst, part []byte) []byte { return append(dst, part[:min(len(part), maxPartBytes)]...) }

@@ -11,61 +11,62 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Bounds of what a reason quotes, in bytes, so that it has at most 256 with the name of a policy and the longest ending.
+// These byte limits keep a reason within 256 bytes, including the policy name and longest suffix.
 const (
-	longestValue = 40
-	longestRule  = 90
+	maxValueLen = 40
+	maxRuleLen  = 90
 )
 
-// reasons are the sentences of one policy.
+// reasons holds the precomputed explanations of a policy.
 type reasons struct {
-	kept, keptOfEarlier, dropped, droppedOfEarlier string
+	kept, keptUpstream, dropped, droppedUpstream string
 }
 
-// of picks the sentence: earlier tells that the threshold is that of earlier sampling.
-func (r *reasons) of(keep, earlier bool) string {
+// pick returns the explanation. upstream is set if the incoming threshold determined the decision.
+func (r *reasons) pick(keep, upstream bool) string {
 	switch {
-	case keep && earlier:
-		return r.keptOfEarlier
+	case keep && upstream:
+		return r.keptUpstream
 	case keep:
 		return r.kept
-	case earlier:
-		return r.droppedOfEarlier
+	case upstream:
+		return r.droppedUpstream
 	}
 	return r.dropped
 }
 
 func explain(p *samplingv1.Policy) reasons {
-	what := "all traces"
+	subject := "all traces"
 	if selects := describe(p); selects != "" {
-		what = "traces " + selects
+		subject = "traces " + selects
 	}
 	if p.GetService() != "" {
-		what += " with a span of service " + shorten(p.GetService(), longestValue)
+		subject += " with a span of service " + truncate(p.GetService(), maxValueLen)
 	}
-	what = shorten(what, longestRule)
+	subject = truncate(subject, maxRuleLen)
 	if p.GetDrop() {
-		return reasons{dropped: fmt.Sprintf("policy %s drops %s", p.GetName(), what)}
+		return reasons{dropped: fmt.Sprintf("policy %s drops %s", p.GetName(), subject)}
 	}
 	if r := p.GetProbabilistic(); r != nil {
-		what = percent(r.GetRatio()) + " of " + what
+		subject = percent(r.GetRatio()) + " of " + subject
 	}
 	switch share := p.GetShare().(type) {
 	case *samplingv1.Policy_Ratio:
-		what = percent(share.Ratio) + " of " + what
+		subject = percent(share.Ratio) + " of " + subject
 	case *samplingv1.Policy_Budget:
-		what = "what its budget allows of " + what
+		subject = "a budget-limited share of " + subject
 	}
-	says := fmt.Sprintf("policy %s keeps %s", p.GetName(), what)
+	reason := fmt.Sprintf("policy %s keeps %s", p.GetName(), subject)
 	return reasons{
-		kept:             says,
-		keptOfEarlier:    says + ", of those that earlier sampling kept",
-		dropped:          says + ", and this one is outside",
-		droppedOfEarlier: says + ", and earlier sampling would not have kept this one",
+		kept:            reason,
+		keptUpstream:    reason + ", limited by upstream sampling",
+		dropped:         reason + "; this trace was not selected",
+		droppedUpstream: reason + "; this trace is below the upstream sampling threshold",
 	}
 }
 
-// describe tells what a Policy or a Condition selects, to be read after "traces"; empty: all.
+// describe returns a phrase that follows "traces" and describes a Policy or Condition. It is empty
+// if all traces match.
 func describe(m proto.Message) string {
 	name, rule := ruleOf(m)
 	switch r := rule.(type) {
@@ -85,15 +86,15 @@ func describe(m proto.Message) string {
 		}
 		return fmt.Sprintf("of %d to %d spans", r.GetMin(), r.GetMax())
 	case *samplingv1.TraceStateRule:
-		return "with " + shorten(r.GetKey(), longestValue) + " in tracestate"
+		return "with " + truncate(r.GetKey(), maxValueLen) + " in tracestate"
 	case *samplingv1.TraceFlagsRule:
 		return fmt.Sprintf("with trace flags %02x", r.GetFlags())
 	case *samplingv1.SpanRule:
-		return "with a span of " + shorten(strings.TrimSpace(r.GetService()+" "+r.GetOperation()), longestValue)
+		return "with a span of " + truncate(strings.TrimSpace(r.GetService()+" "+r.GetOperation()), maxValueLen)
 	case *samplingv1.RootRule:
 		return "with a root"
 	case *samplingv1.ExpressionRule:
-		return "for which " + shorten(r.GetCel(), longestRule)
+		return "for which " + truncate(r.GetCel(), maxRuleLen)
 	case *samplingv1.ConditionList:
 		parts := make([]string, len(r.GetConditions()))
 		for i, c := range r.GetConditions() {
@@ -114,7 +115,7 @@ func describeLatency(r *samplingv1.LatencyRule) string {
 	subject := "whose root takes"
 	switch r.GetMeasure() {
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE:
-		subject = "that take, from first start to last end,"
+		subject = "whose total duration is"
 	case samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH:
 		subject = "whose critical path takes"
 	}
@@ -130,7 +131,7 @@ func describeAttribute(r *samplingv1.AttributeRule) string {
 	if r.GetInvert() {
 		with = "without "
 	}
-	with += shorten(r.GetKey(), longestValue)
+	with += truncate(r.GetKey(), maxValueLen)
 	wanted := append(append([]string(nil), r.GetValues()...), r.GetPatterns()...)
 	if r.Min != nil {
 		wanted = append(wanted, fmt.Sprintf("≥ %v", r.GetMin()))
@@ -142,16 +143,16 @@ func describeAttribute(r *samplingv1.AttributeRule) string {
 	case 0:
 		return with
 	case 1:
-		return with + " " + shorten(wanted[0], longestValue)
+		return with + " " + truncate(wanted[0], maxValueLen)
 	}
-	return fmt.Sprintf("%s %s or one of %d more", with, shorten(wanted[0], longestValue), len(wanted)-1)
+	return fmt.Sprintf("%s %s or one of %d more", with, truncate(wanted[0], maxValueLen), len(wanted)-1)
 }
 
 func percent(ratio float64) string { return strconv.FormatFloat(100*ratio, 'g', 4, 64) + " %" }
 
-func shorten(s string, most int) string {
-	if len(s) <= most {
+func truncate(s string, upper int) string {
+	if len(s) <= upper {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:upper], "") + "…"
 }

@@ -12,7 +12,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// An order: the shop answers in 2 s after a payment that failed, and a mail goes out 8 s later.
+// order is a trace in which the shop responds after 2s with a failed payment, and mail is sent 8s
+// later.
 var order = []span{
 	{
 		service: "shop", name: "POST /order", end: 2 * time.Second, kind: tracev1.Span_SPAN_KIND_SERVER,
@@ -28,25 +29,25 @@ var order = []span{
 	{service: "mail", name: "send", parent: 1, start: 9 * time.Second, end: 10 * time.Second, kind: tracev1.Span_SPAN_KIND_CONSUMER},
 }
 
-func TestEveryRuleMatchesWhatItSays(t *testing.T) {
+func TestRules(t *testing.T) {
 	const (
-		ofTrace = samplingv1.Scope_SCOPE_TRACE
-		ofSpan  = samplingv1.Scope_SCOPE_SPAN
-		ofRoot  = samplingv1.Scope_SCOPE_ROOT
+		traceScope = samplingv1.Scope_SCOPE_TRACE
+		spanScope  = samplingv1.Scope_SCOPE_SPAN
+		rootScope  = samplingv1.Scope_SCOPE_ROOT
 	)
 	tagged := func(r *samplingv1.AttributeRule) *samplingv1.Policy { return attribute(r) }
-	of := func(key string, source samplingv1.AttributeSource) *samplingv1.Policy {
+	inSource := func(key string, source samplingv1.AttributeSource) *samplingv1.Policy {
 		return attribute(&samplingv1.AttributeRule{Key: key, Source: source})
 	}
-	measured := func(m samplingv1.LatencyMeasure, least, most float64) *samplingv1.Policy {
-		r := &samplingv1.LatencyRule{Measure: m, Min: seconds(least)}
-		if most > 0 {
-			r.Max = seconds(most)
+	measured := func(m samplingv1.LatencyMeasure, lower, upper float64) *samplingv1.Policy {
+		r := &samplingv1.LatencyRule{Measure: m, Min: seconds(lower)}
+		if upper > 0 {
+			r.Max = seconds(upper)
 		}
 		return latency(r)
 	}
-	spans := func(least, most uint32) *samplingv1.Policy {
-		return &samplingv1.Policy{Name: "count", Rule: &samplingv1.Policy_SpanCount{SpanCount: &samplingv1.SpanCountRule{Min: least, Max: most}}}
+	spans := func(lower, upper uint32) *samplingv1.Policy {
+		return &samplingv1.Policy{Name: "count", Rule: &samplingv1.Policy_SpanCount{SpanCount: &samplingv1.SpanCountRule{Min: lower, Max: upper}}}
 	}
 	state := func(key string, values ...string) *samplingv1.Policy {
 		return &samplingv1.Policy{Name: "state", Rule: &samplingv1.Policy_TraceState{TraceState: &samplingv1.TraceStateRule{Key: key, Values: values}}}
@@ -92,9 +93,9 @@ func TestEveryRuleMatchesWhatItSays(t *testing.T) {
 		"root takes less":                      {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_UNSPECIFIED, 2.001, 0), false},
 		"root below the upper bound":           {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_ROOT, 1, 2.001), true},
 		"root at the upper bound":              {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_ROOT, 1, 2), false},
-		"range has the mail":                   {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE, 10, 0), true},
-		"critical path has not":                {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH, 2.001, 0), false},
-		"critical path has the answer":         {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH, 2, 0), true},
+		"range includes async spans":           {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE, 10, 0), true},
+		"critical path excludes async spans":   {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH, 2.001, 0), false},
+		"critical path includes the root":      {measured(samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH, 2, 0), true},
 		"text in a set":                        {tagged(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver", "gold"}}), true},
 		"text outside a set":                   {tagged(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver"}}), false},
 		"any value":                            {tagged(&samplingv1.AttributeRule{Key: "tier"}), true},
@@ -107,23 +108,23 @@ func TestEveryRuleMatchesWhatItSays(t *testing.T) {
 		"bool":                                 {tagged(&samplingv1.AttributeRule{Key: "final", Values: []string{"true"}}), true},
 		"other bool":                           {tagged(&samplingv1.AttributeRule{Key: "final", Values: []string{"false"}}), false},
 		"list as text":                         {tagged(&samplingv1.AttributeRule{Key: "hops", Values: []string{`["a",1]`}}), true},
-		"pattern fits a part":                  {tagged(&samplingv1.AttributeRule{Key: "card", Patterns: []string{"^x", "is"}}), true},
-		"pattern that does not fit":            {tagged(&samplingv1.AttributeRule{Key: "card", Patterns: []string{"^is"}}), false},
+		"pattern matches a substring":          {tagged(&samplingv1.AttributeRule{Key: "card", Patterns: []string{"^x", "is"}}), true},
+		"pattern does not match":               {tagged(&samplingv1.AttributeRule{Key: "card", Patterns: []string{"^is"}}), false},
 		"pattern on a number":                  {tagged(&samplingv1.AttributeRule{Key: "retries", Patterns: []string{"^3$"}}), true},
 		"number in a range":                    {tagged(&samplingv1.AttributeRule{Key: "http.response.status_code", Min: proto.Float64(500), Max: proto.Float64(599)}), true},
 		"number below it":                      {tagged(&samplingv1.AttributeRule{Key: "http.response.status_code", Min: proto.Float64(501)}), false},
 		"number above it":                      {tagged(&samplingv1.AttributeRule{Key: "http.response.status_code", Max: proto.Float64(499)}), false},
 		"number sent as text":                  {tagged(&samplingv1.AttributeRule{Key: "code", Min: proto.Float64(400)}), true},
-		"text that is no number":               {tagged(&samplingv1.AttributeRule{Key: "card", Min: proto.Float64(0)}), false},
+		"non-numeric string":                   {tagged(&samplingv1.AttributeRule{Key: "card", Min: proto.Float64(0)}), false},
 		"resource":                             {tagged(&samplingv1.AttributeRule{Key: "region", Values: []string{"north-1"}}), true},
-		"resource asked for":                   {of("region", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE), true},
-		"resource is not the span":             {of("region", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN), false},
-		"span is not the resource":             {of("tier", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE), false},
-		"scope":                                {of("library", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SCOPE), true},
-		"event":                                {of("exception.type", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_EVENT), true},
-		"link":                                 {of("cause", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_LINK), true},
-		"event is not the link":                {of("cause", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_EVENT), false},
-		"as many spans":                        {spans(3, 3), true},
+		"explicit resource source":             {inSource("region", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE), true},
+		"resource is not the span":             {inSource("region", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN), false},
+		"span is not the resource":             {inSource("tier", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE), false},
+		"scope":                                {inSource("library", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SCOPE), true},
+		"event":                                {inSource("exception.type", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_EVENT), true},
+		"link":                                 {inSource("cause", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_LINK), true},
+		"event is not the link":                {inSource("cause", samplingv1.AttributeSource_ATTRIBUTE_SOURCE_EVENT), false},
+		"exact span count":                     {spans(3, 3), true},
 		"fewer spans":                          {spans(4, 0), false},
 		"more spans":                           {spans(0, 2), false},
 		"member of tracestate":                 {state("rojo"), true},
@@ -135,31 +136,31 @@ func TestEveryRuleMatchesWhatItSays(t *testing.T) {
 		"service, operation and kind":          {call("payment", "charge", 3), true},
 		"service of one, operation of another": {call("shop", "charge", 0), false},
 		"kind":                                 {call("", "", 4), false},
-		"root came":                            {&samplingv1.Policy{Name: "r", Rule: &samplingv1.Policy_Root{Root: &samplingv1.RootRule{}}}, true},
-		"service with a span":                  {inService("mail"), true},
-		"service without":                      {inService("cart"), false},
-		"at its expiry":                        {until(noon), true},
-		"after its expiry":                     {until(noon.Add(-1)), false},
+		"has root":                             {&samplingv1.Policy{Name: "r", Rule: &samplingv1.Policy_Root{Root: &samplingv1.RootRule{}}}, true},
+		"service present":                      {inService("mail"), true},
+		"service absent":                       {inService("cart"), false},
+		"at its expiry":                        {until(testTime), true},
+		"after its expiry":                     {until(testTime.Add(-1)), false},
 
-		"all, each on another span":       {allOf(ofTrace, hasValue("tier", "gold"), hasValue("card", "visa")), true},
-		"all on one span":                 {allOf(ofSpan, hasValue("tier", "gold"), hasValue("card", "visa")), false},
-		"all on one span that has them":   {allOf(ofSpan, hasValue("final"), hasValue("card", "visa"), failed(), takes(0.5)), true},
-		"latency in a span is its own":    {allOf(ofSpan, hasValue("card", "visa"), takes(0.501)), false},
-		"all on the root":                 {allOf(ofRoot, hasValue("tier", "gold"), takes(2)), true},
-		"the root itself did not fail":    {allOf(ofRoot, failed()), false},
-		"any":                             {anyOf(0, hasValue("nothing"), failed()), true},
-		"any of those that do not hold":   {anyOf(0, hasValue("nothing"), takes(3)), false},
-		"none":                            {noneOf(0, hasValue("nothing"), takes(3)), true},
-		"none with one that holds":        {noneOf(0, hasValue("nothing"), failed()), false},
-		"a span with none":                {noneOf(ofSpan, failed(), hasValue("tier")), true},
-		"the one span that is the root":   {allOf(ofSpan, root, hasValue("tier", "gold")), true},
-		"another span is not the root":    {allOf(ofSpan, root, hasValue("card")), false},
-		"a list within has the same span": {allOf(ofSpan, hasValue("card"), nested(noneOf(0, hasValue("tier")))), true},
-		"a list within asks the trace":    {allOf(ofSpan, hasValue("card"), nested(noneOf(ofTrace, hasValue("tier")))), false},
-		"a list within asks the root":     {allOf(ofSpan, hasValue("card"), nested(allOf(ofRoot, hasValue("tier")))), true},
+		"all, each on another span":     {allOf(traceScope, hasValue("tier", "gold"), hasValue("card", "visa")), true},
+		"all on one span":               {allOf(spanScope, hasValue("tier", "gold"), hasValue("card", "visa")), false},
+		"all on one span that has them": {allOf(spanScope, hasValue("final"), hasValue("card", "visa"), failed(), minLatency(0.5)), true},
+		"span scope uses span latency":  {allOf(spanScope, hasValue("card", "visa"), minLatency(0.501)), false},
+		"all on the root":               {allOf(rootScope, hasValue("tier", "gold"), minLatency(2)), true},
+		"the root itself did not fail":  {allOf(rootScope, failed()), false},
+		"any":                           {anyOf(0, hasValue("nothing"), failed()), true},
+		"any without a match":           {anyOf(0, hasValue("nothing"), minLatency(3)), false},
+		"none":                          {noneOf(0, hasValue("nothing"), minLatency(3)), true},
+		"none with a match":             {noneOf(0, hasValue("nothing"), failed()), false},
+		"a span with none":              {noneOf(spanScope, failed(), hasValue("tier")), true},
+		"the one span that is the root": {allOf(spanScope, root, hasValue("tier", "gold")), true},
+		"another span is not the root":  {allOf(spanScope, root, hasValue("card")), false},
+		"nested list inherits the span": {allOf(spanScope, hasValue("card"), nested(noneOf(0, hasValue("tier")))), true},
+		"nested list in trace scope":    {allOf(spanScope, hasValue("card"), nested(noneOf(traceScope, hasValue("tier")))), false},
+		"nested list in root scope":     {allOf(spanScope, hasValue("card"), nested(allOf(rootScope, hasValue("tier")))), true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := judge(compile(t, setOf(c.policy)), tr)
+			got := evaluate(compile(t, setOf(c.policy)), tr)
 			require.Equal(t, c.want, got.Matched)
 			require.Equal(t, c.want, got.Keep)
 			require.LessOrEqual(t, len(got.Reason), 256)
@@ -167,7 +168,7 @@ func TestEveryRuleMatchesWhatItSays(t *testing.T) {
 	}
 }
 
-func TestExpressionsSeeTheTraceAndItsSpans(t *testing.T) {
+func TestExpressions(t *testing.T) {
 	tr := trace(t, order...)
 	for text, want := range map[string]bool{
 		`trace.duration == duration("10s") && trace.root_duration == duration("2s")`:                                 true,
@@ -180,7 +181,7 @@ func TestExpressionsSeeTheTraceAndItsSpans(t *testing.T) {
 		`root.attributes["http.response.status_code"] >= 500`:                                                        true,
 		`root.attributes["http.response.status_code"] == 500.0`:                                                      true,
 		`root.resource["region"].startsWith("north")`:                                                                true,
-		`root.attributes["nothing"] != "x"`:                                                                          false, // it fails
+		`root.attributes["nothing"] != "x"`:                                                                          false, // evaluation error
 		`"nothing" in root.attributes`:                                                                               false,
 		`has(root.attributes.tier) && !has(root.attributes.nothing)`:                                                 true,
 		`spans.exists(s, s.service == "payment" && s.status_message == "because" && s.attributes["final"])`:          true,
@@ -195,31 +196,31 @@ func TestExpressionsSeeTheTraceAndItsSpans(t *testing.T) {
 		`root.name.matches(root.service + "(((a{100}){100}){100})")`:                                                 false, // too large
 	} {
 		t.Run(text, func(t *testing.T) {
-			require.Equal(t, want, judge(compile(t, setOf(expression(text))), tr).Keep)
+			require.Equal(t, want, evaluate(compile(t, setOf(expression(text))), tr).Keep)
 		})
 	}
 }
 
-func TestAnExpressionInTheScopeOfASpanNamesIt(t *testing.T) {
+func TestSpanScopedExpression(t *testing.T) {
 	tr := trace(t, order...)
 	cel := func(text string) *samplingv1.Condition {
 		return &samplingv1.Condition{Rule: &samplingv1.Condition_Expression{Expression: &samplingv1.ExpressionRule{Cel: text}}}
 	}
-	require.True(t, judge(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_SPAN, failed(), cel(`span.service == "payment"`)))), tr).Keep)
-	require.False(t, judge(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_ROOT, cel(`span.service == "payment"`)))), tr).Keep)
+	require.True(t, evaluate(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_SPAN, failed(), cel(`span.service == "payment"`)))), tr).Keep)
+	require.False(t, evaluate(compile(t, setOf(allOf(samplingv1.Scope_SCOPE_ROOT, cel(`span.service == "payment"`)))), tr).Keep)
 }
 
-func TestAnExpressionThatCostsTooMuchDoesNotHold(t *testing.T) {
+func TestExpressionCostLimit(t *testing.T) {
 	s := compile(t, setOf(expression(`spans.all(a, spans.all(b, spans.all(c, a.name + b.name + c.name != "")))`)))
-	require.True(t, judge(s, trace(t, order...)).Keep)
+	require.True(t, evaluate(s, trace(t, order...)).Keep)
 	many := make([]span, 100)
 	for i := range many {
 		many[i] = span{name: "n", parent: i}
 	}
-	require.False(t, judge(s, trace(t, many...)).Keep)
+	require.False(t, evaluate(s, trace(t, many...)).Keep)
 }
 
-func TestWithoutARootNothingIsSaidOfIt(t *testing.T) {
+func TestRootRulesWithoutRoot(t *testing.T) {
 	tr := trace(t, span{service: "shop", name: "a", parent: 9, end: time.Second, attributes: map[string]any{"a": 1}})
 	for _, p := range []*samplingv1.Policy{
 		{Name: "r", Rule: &samplingv1.Policy_Root{Root: &samplingv1.RootRule{}}},
@@ -227,9 +228,9 @@ func TestWithoutARootNothingIsSaidOfIt(t *testing.T) {
 		allOf(samplingv1.Scope_SCOPE_ROOT, hasValue("a")),
 		expression(`root.name == "a" || root.name != "a"`),
 	} {
-		require.False(t, judge(compile(t, setOf(p)), tr).Keep, p)
+		require.False(t, evaluate(compile(t, setOf(p)), tr).Keep, p)
 	}
-	require.True(t, judge(compile(t, setOf(latency(&samplingv1.LatencyRule{
+	require.True(t, evaluate(compile(t, setOf(latency(&samplingv1.LatencyRule{
 		Min: seconds(1), Measure: samplingv1.LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH,
 	}))), tr).Keep)
 }

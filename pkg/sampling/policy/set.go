@@ -17,11 +17,11 @@ const (
 	maxPolicies  = 100
 	maxBudgets   = 20
 	maxNameBytes = 64
-	maxSetBytes  = 256 << 10 // the set is one entry of the log, and is read by every node that decides
+	maxSetBytes  = 256 << 10 // a set is one Raft log entry, read by every evaluator
 	nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789-_./"
 )
 
-// Set is a policy set made ready to judge. It does not change; many goroutines may use it. The zero value drops
+// Set is a compiled policy set. It is immutable and safe for concurrent use. The zero value drops
 // every trace.
 type Set struct {
 	policies   []policy
@@ -29,48 +29,48 @@ type Set struct {
 	thresholds map[keyName]threshold.Threshold
 }
 
-// none stands for "no policy" and "no budget" where the number of one is expected.
+// none is an unset policy, budget or span index.
 const none = -1
 
-// policy is one with what does not depend on the trace worked out.
+// policy is a compiled Policy.
 type policy struct {
 	name, service   string
 	expire          time.Time // zero: never
 	drop, otherwise bool
-	lasts           bool                // what it has matched it keeps, whatever spans are still to come
-	threshold       threshold.Threshold // without a budget
+	decidesEarly    bool                // a match keeps the trace regardless of later spans
+	threshold       threshold.Threshold // used if there is no budget
 	budget          int
 	keys            []keyField
-	matches         test
+	matches         predicate
 	reasons         reasons
 }
 
-// Validate lists every fault of a set, each with the path of its field.
+// Validate returns all errors in a policy set.
 func Validate(m *samplingv1.PolicySet) []Fault {
-	_, faults := Compile(m)
-	return faults
+	_, errs := Compile(m)
+	return errs
 }
 
-// Compile readies a set, and lists its faults as Validate does. A policy with a fault, or of a kind that is not known, matches
-// no trace: a set that a newer version wrote must not stop an older one.
+// Compile compiles a set and returns the same errors as Validate. Invalid and unknown policies
+// match nothing, so that a set written by a newer version remains usable.
 func Compile(m *samplingv1.PolicySet) (*Set, []Fault) {
 	s, c := &Set{thresholds: map[keyName]threshold.Threshold{}}, &compiler{}
 	if n := len(m.GetPolicies()); n > maxPolicies {
-		c.fault("policies", "%d policies, want at most %d", n, maxPolicies)
-		return s, c.faults
+		c.errorf("policies", "%d policies, want at most %d", n, maxPolicies)
+		return s, c.errs
 	}
 	own := &samplingv1.PolicySet{Policies: m.GetPolicies(), Budgets: m.GetBudgets()}
 	if n := proto.Size(own); n > maxSetBytes {
-		c.fault("policies", "%d bytes, want at most %d", n, maxSetBytes)
+		c.errorf("policies", "%d bytes, want at most %d", n, maxSetBytes)
 	}
 	s.budgets = c.budgets(m.GetBudgets())
 	names := map[string]int{}
 	for i, p := range m.GetPolicies() {
-		before := len(c.faults)
-		ready := c.policy(fmt.Sprintf("policies[%d]", i), p, s.budgets)
-		c.once(names, "policies", i, p.GetName())
-		if len(c.faults) == before {
-			s.policies = append(s.policies, ready)
+		before := len(c.errs)
+		compiled := c.policy(fmt.Sprintf("policies[%d]", i), p, s.budgets)
+		c.unique(names, "policies", i, p.GetName())
+		if len(c.errs) == before {
+			s.policies = append(s.policies, compiled)
 		}
 	}
 	for _, t := range m.GetThresholds() {
@@ -78,62 +78,62 @@ func Compile(m *samplingv1.PolicySet) (*Set, []Fault) {
 			s.thresholds[keyName{t.GetPolicy(), t.GetKey()}] = th
 		}
 	}
-	return s, c.faults
+	return s, c.errs
 }
 
 func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budget) policy {
 	c.name(path+".name", p.GetName())
-	ready := policy{name: p.GetName(), service: p.GetService(), otherwise: p.GetOtherwise(), budget: none}
+	compiled := policy{name: p.GetName(), service: p.GetService(), otherwise: p.GetOtherwise(), budget: none}
 	if t := p.GetExpireTime(); t != nil {
 		if t.CheckValid() != nil {
-			c.fault(path+".expire_time", "%d s and %d ns, want a valid time", t.GetSeconds(), t.GetNanos())
+			c.errorf(path+".expire_time", "%d s and %d ns, want a valid time", t.GetSeconds(), t.GetNanos())
 		}
-		ready.expire = t.AsTime()
+		compiled.expire = t.AsTime()
 	}
-	ready.matches = c.rule(path, p, wholeTrace)
+	compiled.matches = c.rule(path, p, traceScope)
 	switch share := p.GetShare().(type) {
 	case *samplingv1.Policy_Ratio:
-		ready.threshold = c.ratio(path+".ratio", share.Ratio)
+		compiled.threshold = c.ratio(path+".ratio", share.Ratio)
 	case *samplingv1.Policy_Drop:
-		ready.drop = share.Drop
+		compiled.drop = share.Drop
 	case *samplingv1.Policy_Budget:
-		ready.budget = slices.IndexFunc(budgets, func(b budget) bool { return b.name == share.Budget })
-		if ready.budget == none {
-			c.fault(path+".budget", "%q, want the name of one of the budgets", share.Budget)
+		compiled.budget = slices.IndexFunc(budgets, func(b budget) bool { return b.name == share.Budget })
+		if compiled.budget == none {
+			c.errorf(path+".budget", "unknown budget %q", share.Budget)
 		}
 	}
 	if r := p.GetProbabilistic(); r != nil {
-		ready.threshold = c.ratio(path+".probabilistic.ratio", r.GetRatio())
-		if ready.drop || p.GetShare() != nil && !p.GetDrop() {
-			c.fault(path, "a share beside probabilistic, want one of them")
+		compiled.threshold = c.ratio(path+".probabilistic.ratio", r.GetRatio())
+		if compiled.drop || p.GetShare() != nil && !p.GetDrop() {
+			c.errorf(path, "probabilistic cannot be combined with ratio, budget or drop")
 		}
 	}
-	c.keyFields(path, p, &ready)
-	ready.reasons = explain(p)
-	ready.lasts = !ready.drop && !ready.otherwise && ready.budget == none && ready.threshold == 0 && lasting(p)
-	return ready
+	c.keyFields(path, p, &compiled)
+	compiled.reasons = explain(p)
+	compiled.decidesEarly = !compiled.drop && !compiled.otherwise && compiled.budget == none && compiled.threshold == 0 && isMonotonic(p)
+	return compiled
 }
 
 func (c *compiler) ratio(path string, ratio float64) threshold.Threshold {
 	t, err := threshold.FromProbability(ratio, threshold.DefaultPrecision)
 	if err != nil {
-		c.fault(path, "%v", err)
+		c.errorf(path, "%v", err)
 	}
 	return t
 }
 
 func (c *compiler) name(path, name string) {
 	if n := len(name); n < 1 || n > maxNameBytes {
-		c.fault(path, "%d characters, want 1 to %d", n, maxNameBytes)
+		c.errorf(path, "%d characters, want 1 to %d", n, maxNameBytes)
 	} else if strings.Trim(name, nameAlphabet) != "" {
-		c.fault(path, "%q, want only a-z, 0-9, '-', '_', '.' and '/'", name)
+		c.errorf(path, "%q, want only a-z, 0-9, '-', '_', '.' and '/'", name)
 	}
 }
 
-// once notes that number i of a list is called name.
-func (c *compiler) once(names map[string]int, list string, i int, name string) {
+// unique records the name of element i and rejects duplicates.
+func (c *compiler) unique(names map[string]int, list string, i int, name string) {
 	if first, seen := names[name]; seen {
-		c.fault(fmt.Sprintf("%s[%d].name", list, i), "%q is also %s[%d], want each name once", name, list, first)
+		c.errorf(fmt.Sprintf("%s[%d].name", list, i), "%q is already used by %s[%d]", name, list, first)
 		return
 	}
 	names[name] = i
@@ -141,15 +141,15 @@ func (c *compiler) once(names map[string]int, list string, i int, name string) {
 
 func (c *compiler) budgets(list []*samplingv1.Budget) []budget {
 	if n := len(list); n > maxBudgets {
-		c.fault("budgets", "%d budgets, want at most %d", n, maxBudgets)
+		c.errorf("budgets", "%d budgets, want at most %d", n, maxBudgets)
 		return nil
 	}
-	ready, names := make([]budget, len(list)), map[string]int{}
+	compiled, names := make([]budget, len(list)), map[string]int{}
 	for i, m := range list {
 		path := fmt.Sprintf("budgets[%d]", i)
 		c.name(path+".name", m.GetName())
-		c.once(names, "budgets", i, m.GetName())
-		b, most, bounds := budget{name: m.GetName()}, math.MaxFloat64, "more than 0 and finite"
+		c.unique(names, "budgets", i, m.GetName())
+		b, upper, bounds := budget{name: m.GetName()}, math.MaxFloat64, "more than 0 and finite"
 		var field string
 		switch target := m.GetTarget().(type) {
 		case *samplingv1.Budget_TracesPerSecond:
@@ -159,17 +159,17 @@ func (c *compiler) budgets(list []*samplingv1.Budget) []budget {
 		case *samplingv1.Budget_BytesPerSecond:
 			b.unit, b.amount, field = perByte, target.BytesPerSecond, "bytes_per_second"
 		case *samplingv1.Budget_Ratio:
-			b.unit, b.amount, field, most, bounds = ofMatching, target.Ratio, "ratio", 1, "more than 0 to 1"
+			b.unit, b.amount, field, upper, bounds = ratioOfMatched, target.Ratio, "ratio", 1, "more than 0 and at most 1"
 		default:
-			c.fault(path, "no target that is known, want one")
+			c.errorf(path, "target is missing or unknown")
 			continue
 		}
-		if !(b.amount > 0 && b.amount <= most) { // also not NaN
-			c.fault(path+"."+field, "%v, want %s", b.amount, bounds)
+		if !(b.amount > 0 && b.amount <= upper) { // also rejects NaN
+			c.errorf(path+"."+field, "%v, want %s", b.amount, bounds)
 		}
-		ready[i] = b
+		compiled[i] = b
 	}
-	return ready
+	return compiled
 }
 
 func (p *policy) applies(t *Trace, now time.Time) bool {
@@ -191,24 +191,25 @@ func hasService(spans Spans, name string) bool {
 	return false
 }
 
-// AttributeKeys lists the attributes that the policies look at, sorted, each once. Expressions are not looked into.
+// AttributeKeys returns the sorted, distinct attribute keys that the policies use, excluding those
+// in CEL expressions.
 func AttributeKeys(m *samplingv1.PolicySet) []string {
 	var keys []string
-	var look func(m proto.Message)
-	look = func(m proto.Message) {
+	var collect func(m proto.Message)
+	collect = func(m proto.Message) {
 		switch _, rule := ruleOf(m); r := rule.(type) {
 		case *samplingv1.AttributeRule:
 			keys = append(keys, r.GetKey())
 		case *samplingv1.ConditionList:
 			for _, c := range r.GetConditions() {
-				look(c)
+				collect(c)
 			}
 		}
 	}
 	for _, p := range m.GetPolicies() {
-		look(p)
+		collect(p)
 		for _, f := range p.GetKeyFields() {
-			if of, attr, ok := strings.Cut(f, "."); ok && (of == "span" || of == "resource") {
+			if source, attr, ok := strings.Cut(f, "."); ok && (source == "span" || source == "resource") {
 				keys = append(keys, attr)
 			}
 		}

@@ -8,45 +8,46 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// Trace is what is judged: a summary that costs nothing to look at, and the spans behind it.
+// Trace is the input to evaluation: a precomputed summary and lazy access to the spans.
 type Trace struct {
-	// ID is only for who reads the outcome.
+	// ID is not used by evaluation.
 	ID id.Trace
-	// Randomness is R, from tracestate or the id.
+	// Randomness comes from the tracestate or the trace ID.
 	Randomness threshold.Randomness
-	// Incoming is the threshold that the trace has passed already; 0 when it came without one.
+	// Incoming is the upstream sampling threshold, or 0.
 	Incoming threshold.Threshold
-	// Start is the earliest start, in ns since 1970; 0 if none is told.
+	// Start is the earliest start time in Unix nanoseconds, or 0 if unknown.
 	Start uint64
-	// Status is otlp.StatusError if any span has it, else otlp.StatusOK if any has that, else 0.
+	// Status is the most severe span status: otlp.StatusError, otlp.StatusOK or 0.
 	Status uint8
-	// Root is how long the root took; 0 without one.
+	// Root is the duration of the root span, or 0 if there is none.
 	Root time.Duration
-	// Range is the latest end less the earliest start.
+	// Range is the time from the earliest start to the latest end.
 	Range time.Duration
 	// Count is the number of spans.
 	Count int
-	// Bytes is what they take.
+	// Bytes is the encoded size of the spans.
 	Bytes int
-	// Spans is asked only for what a policy wants to know.
+	// Spans is accessed only when a policy needs it.
 	Spans Spans
 }
 
-// Spans are the spans of a trace, numbered from 0.
+// Spans provides indexed access to the spans of a trace.
 type Spans interface {
 	Len() int
-	// At gives a span, until the next call, and the view that it is part of. Of the span, ID, Parent, Start, End, Name, State, Raw, Flags, Resource,
-	// Scope, Kind and Status are read.
+	// At returns a span and its view. The span is valid until the next call and must have ID,
+	// Parent, Start, End, Name, TraceState, Raw, Flags, Resource, Scope, Kind and Status set.
 	At(i int) (*otlp.Traces, *otlp.Span)
-	// Service is the service.name of a span's resource.
+	// Service returns the service.name of span i.
 	Service(i int) string
-	// Root is the number of the root, or -1.
+	// Root returns the index of the root span, or -1.
 	Root() int
-	// CriticalPath is how long spans worked on the critical path, without the gaps in which a message waited.
+	// CriticalPath returns the duration of the critical path, excluding the time messages spent
+	// queued.
 	CriticalPath() time.Duration
 }
 
-// Summarise fills a Trace from its spans.
+// Summarize builds a Trace from its spans.
 func Summarise(trace id.Trace, spans Spans) Trace {
 	t := Trace{ID: trace, Randomness: threshold.OfTrace(trace), Count: spans.Len(), Spans: spans}
 	var end uint64
@@ -71,16 +72,16 @@ func Summarise(trace id.Trace, spans Spans) Trace {
 		}
 	}
 	if t.Start != 0 {
-		t.Range = length(t.Start, end)
+		t.Range = elapsed(t.Start, end)
 	}
 	if i := spans.Root(); i >= 0 {
 		_, s := spans.At(i)
-		t.Root = length(s.Start, s.End)
+		t.Root = elapsed(s.Start, s.End)
 	}
 	return t
 }
 
-// worse gives the status that counts for a trace: an error before OK, and that before none.
+// worse returns the more severe status. An unknown b counts as unset.
 func worse(a, b uint8) uint8 {
 	if b > otlp.StatusError {
 		b = 0
@@ -88,8 +89,8 @@ func worse(a, b uint8) uint8 {
 	return max(a, b)
 }
 
-// length is the time from start to end, 0 if they are the wrong way round.
-func length(start, end uint64) time.Duration {
+// elapsed returns end - start, or 0 if that is negative.
+func elapsed(start, end uint64) time.Duration {
 	if end < start {
 		return 0
 	}

@@ -1,10 +1,10 @@
-// Package threshold is OpenTelemetry's consistent probability arithmetic: 56-bit randomness R, 56-bit rejection
-// threshold T, and the one rule that everybody applies to them, keep iff R ≥ T.
+// Package threshold implements OpenTelemetry consistent probability sampling. A trace with 56-bit
+// randomness R is kept if and only if R ≥ T, the 56-bit rejection threshold.
 //
-// A threshold stands for the probability p = (2^56 − T) / 2^56, so a kept trace stands for 1/p traces. Because all
-// samplers of a trace compare the same R, whoever keeps less keeps a part of what the others keep, the smallest
-// threshold of several is that of their union, and the largest that of their sequence.
+// T corresponds to the probability p = (2^56 − T) / 2^56, so a kept trace represents 1/p traces.
+// All samplers compare the same R, so a higher threshold keeps a subset of a lower one. Samplers in
+// parallel combine to their minimum threshold, and samplers in series to their maximum.
 //
-// In tracestate they are written `ot=th:c;rv:6e6d1a75832a2f`. See "Tracestate: Probability Sampling" and "TraceState
-// Handling" in the OpenTelemetry specification.
+// The tracestate encoding is `ot=th:c;rv:6e6d1a75832a2f`. See "Tracestate: Probability Sampling"
+// and "TraceState Handling" in the OpenTelemetry specification.
 package threshold

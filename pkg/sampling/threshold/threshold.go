@@ -14,7 +14,7 @@ const (
 	Digits = 14
 	// DefaultPrecision is the number of significant hex digits that the SDKs write.
 	DefaultPrecision = 4
-	// MinProbability is the smallest share that a threshold can stand for. There is none for "never".
+	// MinProbability is the smallest representable probability. Zero is not representable.
 	MinProbability = 1.0 / space
 
 	space     = 1 << 56
@@ -22,13 +22,13 @@ const (
 	hexDigits = "0123456789abcdef"
 )
 
-// Threshold is T, 0 to 2^56 − 1: a trace is rejected below it. The zero value rejects nothing.
+// Threshold is a rejection threshold in [0, 2^56). The zero value keeps every trace.
 type Threshold uint64
 
-// Randomness is R, 0 to 2^56 − 1.
+// Randomness is the random value of a trace, in [0, 2^56).
 type Randomness uint64
 
-// Parse reads the value of `th`: 1 to 14 lower-case hex digits, to be continued with zeros.
+// Parse parses a `th` value: 1 to 14 lowercase hex digits, implicitly padded with trailing zeros.
 func Parse(s string) (Threshold, error) {
 	if len(s) == 0 || len(s) > Digits {
 		return 0, fmt.Errorf("%d characters, want 1 to %d hex digits", len(s), Digits)
@@ -40,10 +40,10 @@ func Parse(s string) (Threshold, error) {
 	return Threshold(v << (hexBits * (Digits - len(s)))), nil
 }
 
-// FromProbability gives the threshold of a share p of 2^-56 to 1, written with the given number of significant digits,
-// 1 to 14. Leading f digits do not count as significant, so that the relative error of a small p stays the same.
+// FromProbability returns the threshold for p in [2^-56, 1], rounded to precision (1 to 14) hex
+// digits. Leading f digits do not count, so the relative error does not grow for small p.
 func FromProbability(p float64, precision int) (Threshold, error) {
-	if !(p >= MinProbability && p <= 1) { // also not NaN
+	if !(p >= MinProbability && p <= 1) { // also rejects NaN
 		return 0, fmt.Errorf("%v, want 2^-56 to 1", p)
 	}
 	if precision < 1 || precision > Digits {
@@ -57,7 +57,7 @@ func FromProbability(p float64, precision int) (Threshold, error) {
 	return Threshold((t + half) >> drop << drop), nil
 }
 
-// String gives the value of `th`, 1 to 14 digits without trailing zeros; "0" keeps everything.
+// String returns the `th` value without trailing zeros.
 func (t Threshold) String() string { return string(t.append(nil)) }
 
 func (t Threshold) append(dst []byte) []byte {
@@ -70,16 +70,16 @@ func (t Threshold) append(dst []byte) []byte {
 	return dst
 }
 
-// Keeps is the sampling rule.
+// Keeps reports whether a trace with randomness r is sampled.
 func (t Threshold) Keeps(r Randomness) bool { return uint64(r) >= uint64(t) }
 
-// Probability is the share of traces that pass, 2^-56 to 1.
+// Probability returns the sampling probability, in [2^-56, 1].
 func (t Threshold) Probability() float64 { return float64(space-uint64(t)) / space }
 
-// AdjustedCount is how many traces a kept one stands for, 1 to 2^56.
+// AdjustedCount returns the number of traces that a kept trace represents, in [1, 2^56].
 func (t Threshold) AdjustedCount() float64 { return space / float64(space-uint64(t)) }
 
-// ParseRandomness reads the value of `rv`: exactly 14 lower-case hex digits.
+// ParseRandomness parses an `rv` value: exactly 14 lowercase hex digits.
 func ParseRandomness(s string) (Randomness, error) {
 	if len(s) != Digits {
 		return 0, fmt.Errorf("%d characters, want %d hex digits", len(s), Digits)
@@ -88,14 +88,14 @@ func ParseRandomness(s string) (Randomness, error) {
 	return Randomness(v), err
 }
 
-// OfTrace takes the randomness of a trace without `rv`: the last 7 bytes of its id.
+// TraceIDRandomness returns the last 7 bytes of the trace ID, which apply when `rv` is absent.
 func OfTrace(traceID [16]byte) Randomness {
 	return Randomness(binary.BigEndian.Uint64(traceID[8:]) & (space - 1))
 }
 
-// Follow gives a trace the randomness that agrees with what was decided about another one by threshold t: at least t exactly if that was
-// kept. It is as evenly spread as r is, since t keeps its share of the others; so thresholds apply to it as to r, and those not
-// above t keep both or neither.
+// Follow rescales r to agree with another trace's decision at threshold t: the result is at least t
+// if and only if kept. Because t keeps the other trace with its own probability, the result remains
+// uniformly distributed and can be used with any threshold.
 func (r Randomness) Follow(t Threshold, kept bool) Randomness {
 	from, width := uint64(0), uint64(t)
 	if kept {
@@ -105,7 +105,7 @@ func (r Randomness) Follow(t Threshold, kept bool) Randomness {
 	return Randomness(from + (high<<8 | low>>56))
 }
 
-// String gives the value of `rv`, 14 digits.
+// String returns the 14-digit `rv` value.
 func (r Randomness) String() string { return string(r.append(nil)) }
 
 func (r Randomness) append(dst []byte) []byte {
@@ -122,5 +122,5 @@ func parseHex(s string) (uint64, error) {
 	return strconv.ParseUint(s, 16, 64)
 }
 
-// leadingF counts the f digits that t begins with.
+// leadingF counts the leading f digits of t.
 func leadingF(t uint64) int { return bits.LeadingZeros64(^(t << 8)) / hexBits }

@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// The vectors of the specification's tracestate handling page.
-func TestProbabilitiesHaveTheThresholdsOfTheSpecification(t *testing.T) {
+// The test vectors are from the specification's "TraceState Handling" page.
+func TestFromProbability(t *testing.T) {
 	for _, c := range []struct {
 		p         float64
 		precision int
@@ -45,7 +45,7 @@ func TestProbabilitiesHaveTheThresholdsOfTheSpecification(t *testing.T) {
 	}
 }
 
-func TestSharesOutsideTheRangeHaveNoThreshold(t *testing.T) {
+func TestFromProbabilityRejectsOutOfRange(t *testing.T) {
 	for _, p := range []float64{0, -1, threshold.MinProbability / 2, 1.0000001, math.NaN(), math.Inf(1)} {
 		_, err := threshold.FromProbability(p, 4)
 		require.ErrorContains(t, err, "want 2^-56 to 1", "p = %v", p)
@@ -56,7 +56,7 @@ func TestSharesOutsideTheRangeHaveNoThreshold(t *testing.T) {
 	}
 }
 
-func TestAThresholdIsContinuedWithZeros(t *testing.T) {
+func TestParsePadsWithZeros(t *testing.T) {
 	for _, c := range []struct {
 		text          string
 		value         uint64
@@ -77,7 +77,7 @@ func TestAThresholdIsContinuedWithZeros(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoHexOfTheRightLengthIsRefused(t *testing.T) {
+func TestParseRejectsInvalidHex(t *testing.T) {
 	for _, s := range []string{"", "0x1", "C", "+1", " 1", "123456789abcdef", "é"} {
 		_, err := threshold.Parse(s)
 		require.Error(t, err, "th:%s", s)
@@ -88,7 +88,7 @@ func TestWhatIsNoHexOfTheRightLengthIsRefused(t *testing.T) {
 	}
 }
 
-func TestRandomnessIsTheEndOfTheTraceID(t *testing.T) {
+func TestTraceIDRandomness(t *testing.T) {
 	trace := [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 0xff, 0x6e, 0x6d, 0x1a, 0x75, 0x83, 0x2a, 0x2f}
 	r := threshold.OfTrace(trace)
 	require.Equal(t, "6e6d1a75832a2f", r.String())
@@ -97,14 +97,14 @@ func TestRandomnessIsTheEndOfTheTraceID(t *testing.T) {
 	require.Equal(t, r, parsed)
 }
 
-func TestATraceIsKeptFromItsThresholdOn(t *testing.T) {
+func TestKeepsIsInclusive(t *testing.T) {
 	const half = threshold.Threshold(1 << 55)
 	require.False(t, half.Keeps(1<<55-1))
 	require.True(t, half.Keeps(1<<55))
 	require.True(t, threshold.Threshold(0).Keeps(0))
 }
 
-func FuzzThresholdsSurviveTheirText(f *testing.F) {
+func FuzzThresholdRoundTrip(f *testing.F) {
 	f.Add("fd70a")
 	f.Add("0")
 	f.Add("ffffffffffffff")
@@ -123,7 +123,7 @@ func FuzzThresholdsSurviveTheirText(f *testing.F) {
 	})
 }
 
-func FuzzRoundingKeepsTheRelativeErrorOfAShare(f *testing.F) {
+func FuzzRoundingErrorIsBounded(f *testing.F) {
 	f.Add(0.1)
 	f.Add(1e-12)
 	f.Fuzz(func(t *testing.T, p float64) {
@@ -139,17 +139,17 @@ func FuzzRoundingKeepsTheRelativeErrorOfAShare(f *testing.F) {
 	})
 }
 
-func TestOneWhoFollowsAgreesAndIsAsEvenlySpread(t *testing.T) {
+func TestFollowIsConsistentAndUniform(t *testing.T) {
 	const draws, bins = 200_000, 16
 	random := rand.New(rand.NewPCG(1, 1))
 	for _, share := range []float64{1, 0.9, 0.25, 0.001} {
-		led, err := threshold.FromProbability(share, threshold.DefaultPrecision)
+		leader, err := threshold.FromProbability(share, threshold.DefaultPrecision)
 		require.NoError(t, err)
 		var found [bins]int
 		for range draws {
-			kept := led.Keeps(threshold.Randomness(random.Uint64N(1 << 56)))
-			r := threshold.Randomness(random.Uint64N(1<<56)).Follow(led, kept)
-			require.Equal(t, kept, led.Keeps(r))
+			kept := leader.Keeps(threshold.Randomness(random.Uint64N(1 << 56)))
+			r := threshold.Randomness(random.Uint64N(1<<56)).Follow(leader, kept)
+			require.Equal(t, kept, leader.Keeps(r))
 			found[uint64(r)*bins>>56]++
 		}
 		for _, n := range found { // 5 standard deviations

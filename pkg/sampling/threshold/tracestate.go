@@ -5,18 +5,18 @@ import (
 	"iter"
 )
 
-// maxMembers is how many members W3C allows a tracestate.
+// maxMembers is the W3C limit on tracestate list members.
 const maxMembers = 32
 
-// State is what the `ot` member of a W3C tracestate says. What is malformed counts as not said.
+// State is the parsed `ot` member of a W3C tracestate. Malformed values are treated as absent.
 type State struct {
 	Randomness Randomness
 	Threshold  Threshold
-	// Random and Sampled tell that there is an `rv`, and a `th`.
+	// HasRandomness and HasThreshold report the presence of `rv` and `th`.
 	Random, Sampled bool
 }
 
-// ReadState reads a tracestate.
+// ParseState extracts the sampling state from a tracestate.
 func ReadState(tracestate []byte) State {
 	var s State
 	ot := otMember(tracestate)
@@ -33,8 +33,9 @@ func ReadState(tracestate []byte) State {
 	return s
 }
 
-// AppendState appends a tracestate that says `th` as in s, and `rv` too if s has one, and all else as before. Its `ot` member comes
-// first, as W3C wants of one that was changed; where that makes one member too many, the last one goes.
+// AppendState appends tracestate with `th` set from s, and `rv` too if s has one. The `ot` member
+// moves to the front, as W3C requires for a modified member. Members beyond the limit are dropped
+// from the end.
 func AppendState(dst, tracestate []byte, s State) []byte {
 	dst = s.Threshold.append(append(dst, "ot=th:"...))
 	if s.Random {
@@ -48,7 +49,7 @@ func AppendState(dst, tracestate []byte, s State) []byte {
 	}
 	members := 1
 	for m := range list(tracestate, ',') {
-		if _, is := bytes.CutPrefix(m, []byte("ot=")); !is && members < maxMembers {
+		if _, ok := bytes.CutPrefix(m, []byte("ot=")); !ok && members < maxMembers {
 			dst = append(append(dst, ','), m...)
 			members++
 		}
@@ -56,10 +57,10 @@ func AppendState(dst, tracestate []byte, s State) []byte {
 	return dst
 }
 
-// otMember gives the value of the first `ot`, or nil.
+// otMember returns the value of the first `ot` member, or nil.
 func otMember(tracestate []byte) []byte {
 	for m := range list(tracestate, ',') {
-		if ot, is := bytes.CutPrefix(m, []byte("ot=")); is {
+		if ot, ok := bytes.CutPrefix(m, []byte("ot=")); ok {
 			return ot
 		}
 	}
@@ -70,14 +71,14 @@ func otMember(tracestate []byte) []byte {
 func fields(ot []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		for f := range list(ot, ';') {
-			if key, value, is := bytes.Cut(f, []byte(":")); is && !yield(key, value) {
+			if key, value, ok := bytes.Cut(f, []byte(":")); ok && !yield(key, value) {
 				return
 			}
 		}
 	}
 }
 
-// list yields what stands between separators, without spaces around, unless it is empty.
+// list yields the trimmed, non-empty elements of a separated list.
 func list(b []byte, separator byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for len(b) > 0 {

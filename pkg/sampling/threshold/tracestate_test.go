@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-func TestATracestateSaysItsRandomnessAndThreshold(t *testing.T) {
+func TestParseState(t *testing.T) {
 	for state, want := range map[string]threshold.State{
 		"":                                    {},
 		"vendor=x,other=th:8":                 {},
@@ -24,7 +24,7 @@ func TestATracestateSaysItsRandomnessAndThreshold(t *testing.T) {
 	}
 }
 
-func TestAThresholdIsWrittenAndAllElseIsLeft(t *testing.T) {
+func TestAppendStatePreservesOtherMembers(t *testing.T) {
 	for state, want := range map[string]string{
 		"":        "ot=th:fd70a",
 		"a=b,c=d": "ot=th:fd70a,a=b,c=d",
@@ -35,7 +35,7 @@ func TestAThresholdIsWrittenAndAllElseIsLeft(t *testing.T) {
 	}
 }
 
-func TestWhatWasWrittenIsRead(t *testing.T) {
+func TestStateRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state := rapid.StringMatching(`([a-z]{1,3}=[a-z:;]{0,8},){0,4}(ot=(rv:[0-9a-f]{14};)?th:[0-9a-f]{1,14})?(,[a-z]=1)?`).Draw(t, "state")
 		want := threshold.ReadState([]byte(state))
@@ -44,7 +44,7 @@ func TestWhatWasWrittenIsRead(t *testing.T) {
 	})
 }
 
-func TestAStateSaysItsRandomnessInPlaceOfTheOneBefore(t *testing.T) {
+func TestAppendStateReplacesRandomness(t *testing.T) {
 	s := threshold.State{Threshold: 1 << 55, Randomness: 0xc0ffee, Random: true, Sampled: true}
 	got := threshold.AppendState(nil, []byte("a=1,ot=rv:00000000000001;x:y"), s)
 	require.Equal(t, "ot=th:8;rv:00000000c0ffee;x:y,a=1", string(got))

@@ -28,13 +28,13 @@ func attribute(key string, value *commonv1.AnyValue) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: key, Value: value}
 }
 
-func texted(s string) *commonv1.AnyValue {
+func stringValue(s string) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: s}}
 }
 
-func TestASpanIsWrittenInTheFormOfJaeger(t *testing.T) {
+func TestWrite(t *testing.T) {
 	resource := func() *resourcev1.Resource {
-		return &resourcev1.Resource{Attributes: []*commonv1.KeyValue{attribute("service.name", texted("cart")), attribute("host.name", texted("a<b"))}}
+		return &resourcev1.Resource{Attributes: []*commonv1.KeyValue{attribute("service.name", stringValue("cart")), attribute("host.name", stringValue("a<b"))}}
 	}
 	id := func(b byte, size int) []byte { return append(make([]byte, size-1), b) }
 	server := &tracev1.Span{
@@ -48,12 +48,12 @@ func TestASpanIsWrittenInTheFormOfJaeger(t *testing.T) {
 			attribute("nan", &commonv1.AnyValue{Value: &commonv1.AnyValue_DoubleValue{DoubleValue: math.NaN()}}),
 			attribute("b", &commonv1.AnyValue{Value: &commonv1.AnyValue_BoolValue{BoolValue: true}}),
 			attribute("blob", &commonv1.AnyValue{Value: &commonv1.AnyValue_BytesValue{BytesValue: []byte{0, 0, 48, 57}}}),
-			attribute("list", &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{texted("x"), texted("y")}}}}),
+			attribute("list", &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{stringValue("x"), stringValue("y")}}}}),
 			attribute("none", nil),
 		},
 		Links: []*tracev1.Span_Link{{TraceId: bytes.Repeat([]byte{0xff}, 16), SpanId: id(4, 8)}},
 		Events: []*tracev1.Span_Event{{TimeUnixNano: 1485467191639876000, Name: "retry", Attributes: []*commonv1.KeyValue{
-			attribute("x", texted("y")),
+			attribute("x", stringValue("y")),
 		}}},
 	}
 	bare := &tracev1.Span{TraceId: id(1, 16), SpanId: id(5, 8), StartTimeUnixNano: 2000, EndTimeUnixNano: 1000}
@@ -95,8 +95,8 @@ func TestASpanIsWrittenInTheFormOfJaeger(t *testing.T) {
 	require.JSONEq(t, `{"traceID": "", "spans": [], "processes": {}, "warnings": null}`, write(t, nil, nil))
 }
 
-// What Jaeger has a place for comes back as it was, to the microsecond.
-func TestWhatIsWrittenIsReadAsItWas(t *testing.T) {
+// Fields that Jaeger can represent survive a round trip, with microsecond precision.
+func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		trace := traces(t)
 		got, err := Read([]byte("[" + write(t, trace, nil) + "]"))
@@ -106,13 +106,13 @@ func TestWhatIsWrittenIsReadAsItWas(t *testing.T) {
 	})
 }
 
-// traces gives a trace of one resource and scope or two.
+// traces generates a trace with one or two resources and scopes.
 func traces(t *rapid.T) []*tracev1.ResourceSpans {
 	traceID := append([]byte{byte(rapid.IntRange(0, 1).Draw(t, "wide"))}, rapid.SliceOfN(rapid.Byte(), 15, 15).Draw(t, "trace")...)
 	var all []*tracev1.ResourceSpans
 	number := uint64(0)
 	for r := range rapid.IntRange(1, 2).Draw(t, "resources") {
-		in := &tracev1.ResourceSpans{Resource: &resourcev1.Resource{Attributes: append(attributesOf(t), attribute("service.name", texted(fmt.Sprint("s", r))))}}
+		in := &tracev1.ResourceSpans{Resource: &resourcev1.Resource{Attributes: append(attributesOf(t), attribute("service.name", stringValue(fmt.Sprint("s", r))))}}
 		for s := range rapid.IntRange(1, 2).Draw(t, "scopes") {
 			scope := new(tracev1.ScopeSpans)
 			if s > 0 {
@@ -143,7 +143,7 @@ func spanOf(t *rapid.T, traceID []byte, number uint64) *tracev1.Span {
 		for range rapid.IntRange(0, 2).Draw(t, "links") {
 			link := &tracev1.Span_Link{TraceId: traceID, SpanId: binary.BigEndian.AppendUint64(nil, 77)}
 			if rapid.Bool().Draw(t, "child") {
-				link.Attributes = []*commonv1.KeyValue{attribute("opentracing.ref_type", texted("child_of"))}
+				link.Attributes = []*commonv1.KeyValue{attribute("opentracing.ref_type", stringValue("child_of"))}
 			}
 			s.Links = append(s.Links, link)
 		}
@@ -162,7 +162,7 @@ func attributesOf(t *rapid.T) []*commonv1.KeyValue {
 		var v *commonv1.AnyValue
 		switch rapid.IntRange(0, 4).Draw(t, "type") {
 		case 0:
-			v = texted(rapid.String().Draw(t, "text"))
+			v = stringValue(rapid.String().Draw(t, "text"))
 		case 1:
 			v = &commonv1.AnyValue{Value: &commonv1.AnyValue_BoolValue{BoolValue: rapid.Bool().Draw(t, "bool")}}
 		case 2:
@@ -177,7 +177,7 @@ func attributesOf(t *rapid.T) []*commonv1.KeyValue {
 	return all
 }
 
-func FuzzAnyTextIsReadAsTracesOrRefused(f *testing.F) {
+func FuzzRead(f *testing.F) {
 	f.Add([]byte(`[{"spans":[{"traceID":"1","spanID":"2","references":[{"refType":"CHILD_OF","traceID":"1","spanID":"3"}],"tags":[{"key":"a","value":{"b":1}}],"logs":[{"fields":[{"key":"event"}]}]}]}]`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		data, err := Read(text)
@@ -190,13 +190,13 @@ func FuzzAnyTextIsReadAsTracesOrRefused(f *testing.F) {
 	})
 }
 
-func BenchmarkWriteALargeTrace(b *testing.B) {
+func BenchmarkWriteLargeTrace(b *testing.B) {
 	s := &tracev1.Span{
 		TraceId: bytes.Repeat([]byte{1}, 16), SpanId: bytes.Repeat([]byte{2}, 8), ParentSpanId: bytes.Repeat([]byte{3}, 8), Name: "GET /cart",
 		Kind: 2, StartTimeUnixNano: 1485467191639875999, EndTimeUnixNano: 1485467191639881000,
 	}
 	for i := range 10 {
-		s.Attributes = append(s.Attributes, attribute(fmt.Sprint("http.request.header.", i), texted("application/json")))
+		s.Attributes = append(s.Attributes, attribute(fmt.Sprint("http.request.header.", i), stringValue("application/json")))
 	}
 	spans := make([]*tracev1.Span, 100_000)
 	for i := range spans {

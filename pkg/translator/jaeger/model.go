@@ -1,20 +1,19 @@
-// Package jaeger writes and reads traces in the JSON of Jaeger's HTTP API, which its page also saves.
+// Package jaeger converts between OTLP and the JSON format of Jaeger's HTTP API and UI downloads.
 //
-//	OTLP                                 Jaeger
-//	resource                             a process, service.name its serviceName; equal ones are one
-//	times in ns                          in µs, with a duration instead of an end
-//	parent                               the reference CHILD_OF in the same trace
-//	links                                references FOLLOWS_FROM, or CHILD_OF by the attribute opentracing.ref_type
-//	attributes                           tags with a type; arrays, maps and the empty value are text
-//	kind                                 tag span.kind; INTERNAL without it
-//	status ERROR                         tags otel.status_code and error
-//	status OK, message of the status     tags otel.status_code, otel.status_description
-//	tracestate                           tag w3c.tracestate
-//	scope                                tags otel.scope.name, otel.scope.version
-//	events                               logs, the name their field event
+//	OTLP            Jaeger
+//	resource        process; identical resources are merged
+//	start, end      start and duration in microseconds
+//	parent          CHILD_OF reference within the trace
+//	links           FOLLOWS_FROM references, or CHILD_OF per opentracing.ref_type
+//	attributes      typed tags; arrays, maps and empty values become strings
+//	kind            span.kind tag, defaulting to INTERNAL
+//	status          otel.status_code, otel.status_description and error tags
+//	tracestate      w3c.tracestate tag
+//	scope           otel.scope.name and otel.scope.version tags
+//	events          logs, with the name in the event field
 //
-// Jaeger has no place for attributes of scopes and links, nor for what was dropped: they are not written. A span
-// without a parent whose first link leads into its own trace is read as a child of that, since Jaeger takes it for one.
+// Jaeger cannot represent scope attributes, link attributes or dropped counts. As in Jaeger, a span
+// without a parent is read as the child of the first span it links to in the same trace.
 package jaeger
 
 import (
@@ -23,17 +22,17 @@ import (
 	"strconv"
 )
 
-// Trace is a trace. Its processes are named by their spans.
+// Trace is a Jaeger trace. Processes is keyed by Span.ProcessID.
 type Trace struct {
 	Spans     []Span
 	Processes map[string]Process
 }
 
-// Span is one of a trace. Times are in µs.
+// Span is a Jaeger span. Times are in microseconds.
 type Span struct {
 	TraceID       string      `json:"traceID"`
 	SpanID        string      `json:"spanID"`
-	ParentSpanID  string      `json:"parentSpanID,omitempty"` // read where no reference says it, never written
+	ParentSpanID  string      `json:"parentSpanID,omitempty"` // fallback when reading; never written
 	Flags         uint32      `json:"flags,omitempty"`
 	OperationName string      `json:"operationName"`
 	References    []Reference `json:"references"`
@@ -45,20 +44,20 @@ type Span struct {
 	Warnings      []string    `json:"warnings"`
 }
 
-// Reference leads to another span.
+// Reference points to another span.
 type Reference struct {
 	RefType string `json:"refType"`
 	TraceID string `json:"traceID"`
 	SpanID  string `json:"spanID"`
 }
 
-// Process is what sent spans.
+// Process identifies the emitter of spans.
 type Process struct {
 	ServiceName string `json:"serviceName"`
 	Tags        []Tag  `json:"tags"`
 }
 
-// Log is an event of a span, its time in µs.
+// Log is a span event. Timestamp is in microseconds.
 type Log struct {
 	Timestamp uint64 `json:"timestamp"`
 	Fields    []Tag  `json:"fields"`
@@ -71,7 +70,7 @@ type Tag struct {
 	Value any    `json:"value"`
 }
 
-// The types of references, and what OpenTracing calls them in an attribute of a link.
+// Reference types, and their OpenTracing representation as a link attribute.
 const (
 	childOf     = "CHILD_OF"
 	followsFrom = "FOLLOWS_FROM"
@@ -79,7 +78,7 @@ const (
 	childType   = "child_of"
 )
 
-// Text gives the value as it is shown: that of a string, or the shortest form of a number.
+// Text formats the value as a string.
 func (t *Tag) Text() string {
 	switch v := t.Value.(type) {
 	case nil:
@@ -91,6 +90,6 @@ func (t *Tag) Text() string {
 	case float64:
 		return strconv.FormatFloat(v, 'g', -1, 64)
 	}
-	b, _ := json.Marshal(t.Value) // it was read from JSON, or is a number or bool
+	b, _ := json.Marshal(t.Value) // cannot fail for a number, bool or decoded JSON
 	return string(b)
 }

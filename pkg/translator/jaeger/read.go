@@ -16,8 +16,8 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-// Read gives a list of traces as OTLP. An id that is none comes out with a wrong length, so that who checks the spans
-// refuses that one alone.
+// Read converts a JSON array of traces to OTLP. An invalid ID becomes an ID of the wrong length, so
+// that validation rejects only that span.
 func Read(text []byte) (*tracev1.TracesData, error) {
 	var traces []Trace
 	in := json.NewDecoder(bytes.NewReader(text))
@@ -27,7 +27,7 @@ func Read(text []byte) (*tracev1.TracesData, error) {
 	}
 	out := new(tracev1.TracesData)
 	for _, t := range traces {
-		r := reader{out: out, processes: t.Processes, resources: make(map[string]*tracev1.ResourceSpans), scopes: make(map[scopeOf]*tracev1.ScopeSpans)}
+		r := reader{out: out, processes: t.Processes, resources: make(map[string]*tracev1.ResourceSpans), scopes: make(map[scopeKey]*tracev1.ScopeSpans)}
 		for i := range t.Spans {
 			span, scope := t.Spans[i].otlp()
 			scope.process = t.Spans[i].ProcessID
@@ -38,18 +38,17 @@ func Read(text []byte) (*tracev1.TracesData, error) {
 	return out, nil
 }
 
-// reader puts the spans of a trace in their resources and scopes.
+// reader groups the spans of a trace by resource and scope.
 type reader struct {
 	out       *tracev1.TracesData
 	processes map[string]Process
 	resources map[string]*tracev1.ResourceSpans
-	scopes    map[scopeOf]*tracev1.ScopeSpans
+	scopes    map[scopeKey]*tracev1.ScopeSpans
 }
 
-// scopeOf says which scope a span is in.
-type scopeOf struct{ process, name, version string }
+type scopeKey struct{ process, name, version string }
 
-func (r *reader) scope(s scopeOf) *tracev1.ScopeSpans {
+func (r *reader) scope(s scopeKey) *tracev1.ScopeSpans {
 	if known := r.scopes[s]; known != nil {
 		return known
 	}
@@ -68,8 +67,8 @@ func (r *reader) scope(s scopeOf) *tracev1.ScopeSpans {
 	return scope
 }
 
-// identifier reads hex, of which Jaeger may leave out zeros on the left.
-func identifier(text string, size int) []byte {
+// parseID decodes a hex ID whose leading zeros may be omitted.
+func parseID(text string, size int) []byte {
 	if text == "" {
 		return nil
 	}
@@ -80,31 +79,31 @@ func identifier(text string, size int) []byte {
 	return b
 }
 
-// ns of microseconds, the most there is for what is beyond.
-func ns(us uint64) uint64 { return min(us, math.MaxUint64/2000) * 1000 }
+// microsToNanos saturates so that the sum of two results cannot overflow.
+func microsToNanos(us uint64) uint64 { return min(us, math.MaxUint64/2000) * 1000 }
 
-func (s *Span) otlp() (*tracev1.Span, scopeOf) {
+func (s *Span) otlp() (*tracev1.Span, scopeKey) {
 	out := &tracev1.Span{
-		TraceId: identifier(s.TraceID, 16), SpanId: identifier(s.SpanID, 8), ParentSpanId: identifier(s.ParentSpanID, 8),
-		Name: s.OperationName, StartTimeUnixNano: ns(s.StartTime), EndTimeUnixNano: ns(s.StartTime) + ns(s.Duration),
+		TraceId: parseID(s.TraceID, 16), SpanId: parseID(s.SpanID, 8), ParentSpanId: parseID(s.ParentSpanID, 8),
+		Name: s.OperationName, StartTimeUnixNano: microsToNanos(s.StartTime), EndTimeUnixNano: microsToNanos(s.StartTime) + microsToNanos(s.Duration),
 		Flags: s.Flags & 1, Kind: tracev1.Span_SPAN_KIND_INTERNAL, Status: new(tracev1.Status),
 	}
 	parent := s.parent()
 	for i, r := range s.References {
 		if i == parent {
-			out.ParentSpanId = identifier(r.SpanID, 8)
+			out.ParentSpanId = parseID(r.SpanID, 8)
 			continue
 		}
-		link := &tracev1.Span_Link{TraceId: identifier(r.TraceID, 16), SpanId: identifier(r.SpanID, 8)}
+		link := &tracev1.Span_Link{TraceId: parseID(r.TraceID, 16), SpanId: parseID(r.SpanID, 8)}
 		if r.RefType == childOf {
 			link.Attributes = attributes([]Tag{{Key: refType, Type: "string", Value: childType}})
 		}
 		out.Links = append(out.Links, link)
 	}
-	var scope scopeOf
+	var scope scopeKey
 	var rest []Tag
 	for _, t := range s.Tags {
-		if !tell(out, &scope, t) {
+		if !applyTag(out, &scope, t) {
 			rest = append(rest, t)
 		}
 	}
@@ -115,20 +114,20 @@ func (s *Span) otlp() (*tracev1.Span, scopeOf) {
 	return out, scope
 }
 
-// parent gives the index of the reference that is the parent: of this trace, and a child's rather than a follower's. It is -1
-// without one.
+// parent returns the index of the parent reference, or -1. The parent must be in the same trace,
+// and CHILD_OF takes precedence over FOLLOWS_FROM.
 func (s *Span) parent() int {
 	for _, kind := range []string{childOf, followsFrom} {
-		here := func(r Reference) bool { return r.RefType == kind && r.TraceID == s.TraceID }
-		if i := slices.IndexFunc(s.References, here); i >= 0 {
+		isParent := func(r Reference) bool { return r.RefType == kind && r.TraceID == s.TraceID }
+		if i := slices.IndexFunc(s.References, isParent); i >= 0 {
 			return i
 		}
 	}
 	return -1
 }
 
-// tell moves a tag into the field that OTLP has for it, if it has one.
-func tell(s *tracev1.Span, scope *scopeOf, t Tag) bool {
+// applyTag stores t in its dedicated OTLP field and reports whether there is one.
+func applyTag(s *tracev1.Span, scope *scopeKey, t Tag) bool {
 	switch text := t.Text(); t.Key {
 	case "span.kind":
 		s.Kind = tracev1.Span_SpanKind(tracev1.Span_SpanKind_value["SPAN_KIND_"+strings.ToUpper(text)])
@@ -153,14 +152,15 @@ func tell(s *tracev1.Span, scope *scopeOf, t Tag) bool {
 	return true
 }
 
-// event has the first field event as its name, or else the message, which stays.
+// event converts l. The name comes from the event field, which is removed, or else from the message
+// field, which is kept.
 func (l *Log) event() *tracev1.Span_Event {
-	out := &tracev1.Span_Event{TimeUnixNano: ns(l.Timestamp)}
-	named := func(key string) int { return slices.IndexFunc(l.Fields, func(f Tag) bool { return f.Key == key }) }
+	out := &tracev1.Span_Event{TimeUnixNano: microsToNanos(l.Timestamp)}
+	indexOf := func(key string) int { return slices.IndexFunc(l.Fields, func(f Tag) bool { return f.Key == key }) }
 	rest := l.Fields
-	if i := named("event"); i >= 0 {
+	if i := indexOf("event"); i >= 0 {
 		out.Name, rest = rest[i].Text(), slices.Concat(rest[:i], rest[i+1:])
-	} else if i = named("message"); i >= 0 {
+	} else if i = indexOf("message"); i >= 0 {
 		out.Name = rest[i].Text()
 	}
 	out.Attributes = attributes(rest)
@@ -175,7 +175,7 @@ func attributes(tags []Tag) []*commonv1.KeyValue {
 	return all
 }
 
-// value by its type, and as text where it is not of that.
+// value parses the tag as its declared type, falling back to a string.
 func (t *Tag) value() *commonv1.AnyValue {
 	text := t.Text()
 	switch t.Type {

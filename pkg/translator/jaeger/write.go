@@ -19,14 +19,14 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// exact is the largest integer up to which numbers of JavaScript have every other one.
-const exact = 1<<53 - 1
+// maxSafeInteger is JavaScript's Number.MAX_SAFE_INTEGER.
+const maxSafeInteger = 1<<53 - 1
 
-// Write writes one trace. It goes span by span, so that a large one is not there a second time. warnings gives those of
-// a span, by its id, and those of the trace by the empty one; it is not changed. The error is w's.
+// Write streams one trace to w, converting a span at a time to limit memory use. warnings is keyed
+// by hex span ID, with "" for the trace itself. Write fails only if w does.
 func Write(w io.Writer, trace []*tracev1.ResourceSpans, warnings map[string][]string) error {
-	buffer := bufio.NewWriterSize(w, 64<<10) // it keeps the first error, which Flush gives
-	out := writer{Writer: buffer, json: json.NewEncoder(buffer), known: make(map[string]string), processes: make(map[string]Process)}
+	buffer := bufio.NewWriterSize(w, 64<<10) // Flush returns the first write error
+	out := writer{Writer: buffer, json: json.NewEncoder(buffer), processIDs: make(map[string]string), processes: make(map[string]Process)}
 	out.json.SetEscapeHTML(false)
 	for _, r := range trace {
 		process := ""
@@ -47,10 +47,10 @@ func Write(w io.Writer, trace []*tracev1.ResourceSpans, warnings map[string][]st
 
 type writer struct {
 	*bufio.Writer
-	json      *json.Encoder
-	known     map[string]string // ids of processes by their resources
-	processes map[string]Process
-	spans     int
+	json       *json.Encoder
+	processIDs map[string]string // encoded resource to process ID
+	processes  map[string]Process
+	spans      int
 }
 
 func (w *writer) span(s *Span) {
@@ -73,18 +73,18 @@ func (w *writer) end(warnings []string) {
 	_ = w.WriteByte('}')
 }
 
-// process gives the id of a resource; equal ones have the same.
+// process returns the process ID of r. Identical resources share an ID.
 func (w *writer) process(r *resourcev1.Resource) string {
-	key, _ := proto.MarshalOptions{Deterministic: true}.Marshal(r) // it was decoded from bytes
-	if id := w.known[string(key)]; id != "" {
+	key, _ := proto.MarshalOptions{Deterministic: true}.Marshal(r) // cannot fail for a decoded message
+	if id := w.processIDs[string(key)]; id != "" {
 		return id
 	}
-	id := "p" + strconv.Itoa(len(w.known)+1)
-	w.known[string(key)], w.processes[id] = id, ProcessOf(r)
+	id := "p" + strconv.Itoa(len(w.processIDs)+1)
+	w.processIDs[string(key)], w.processes[id] = id, ProcessOf(r)
 	return id
 }
 
-// ProcessOf gives a resource as Jaeger has it.
+// ProcessOf converts a resource.
 func ProcessOf(r *resourcev1.Resource) Process {
 	p := Process{Tags: []Tag{}}
 	for _, a := range r.GetAttributes() {
@@ -101,7 +101,7 @@ func ProcessOf(r *resourcev1.Resource) Process {
 	return p
 }
 
-// FromOTLP gives a span as Jaeger has it, without its process and warnings.
+// FromOTLP converts a span, leaving ProcessID and Warnings unset.
 func FromOTLP(s *tracev1.Span, scope *commonv1.InstrumentationScope) Span {
 	out := Span{
 		TraceID: TraceID(s.GetTraceId()), SpanID: hex.EncodeToString(s.GetSpanId()), Flags: s.GetFlags() & 1, OperationName: s.GetName(),
@@ -113,14 +113,14 @@ func FromOTLP(s *tracev1.Span, scope *commonv1.InstrumentationScope) Span {
 	for i, e := range s.GetEvents() {
 		fields := make([]Tag, 0, 1+len(e.GetAttributes()))
 		if e.GetName() != "" {
-			fields = append(fields, text("event", e.GetName()))
+			fields = append(fields, stringTag("event", e.GetName()))
 		}
 		out.Logs[i] = Log{Timestamp: e.GetTimeUnixNano() / 1000, Fields: appendTags(fields, e.GetAttributes())}
 	}
 	return out
 }
 
-// TraceID gives an id in hex: 16 digits if there are but zeros before them, else 32.
+// TraceID formats id as 32 hex digits, or 16 if the high 64 bits are zero.
 func TraceID(id []byte) string {
 	text := hex.EncodeToString(id)
 	if short := strings.TrimPrefix(text, "0000000000000000"); len(short) == 16 {
@@ -129,7 +129,7 @@ func TraceID(id []byte) string {
 	return text
 }
 
-// references gives the parent first, for that is where it is looked for.
+// references lists the parent first, where Jaeger expects it.
 func references(s *tracev1.Span) []Reference {
 	all := make([]Reference, 0, 1+len(s.GetLinks()))
 	if parent := s.GetParentSpanId(); len(parent) > 0 {
@@ -147,32 +147,32 @@ func references(s *tracev1.Span) []Reference {
 	return all
 }
 
-// SpanTags gives the attributes of a span, and what OTLP has fields for.
+// SpanTags returns the attributes, kind, status, tracestate and scope of a span as tags.
 func SpanTags(s *tracev1.Span, scope *commonv1.InstrumentationScope) []Tag {
 	all := appendTags(make([]Tag, 0, 6+len(s.GetAttributes())), s.GetAttributes())
-	say := func(key, value string) {
+	add := func(key, value string) {
 		if value != "" {
-			all = append(all, text(key, value))
+			all = append(all, stringTag(key, value))
 		}
 	}
 	if kind := s.GetKind(); kind != tracev1.Span_SPAN_KIND_UNSPECIFIED {
-		say("span.kind", strings.ToLower(strings.TrimPrefix(kind.String(), "SPAN_KIND_")))
+		add("span.kind", strings.ToLower(strings.TrimPrefix(kind.String(), "SPAN_KIND_")))
 	}
 	switch s.GetStatus().GetCode() {
 	case tracev1.Status_STATUS_CODE_OK:
-		say("otel.status_code", "OK")
+		add("otel.status_code", "OK")
 	case tracev1.Status_STATUS_CODE_ERROR:
-		say("otel.status_code", "ERROR")
+		add("otel.status_code", "ERROR")
 		all = append(all, Tag{"error", "bool", true})
 	}
-	say("otel.status_description", s.GetStatus().GetMessage())
-	say("w3c.tracestate", s.GetTraceState())
-	say("otel.scope.name", scope.GetName())
-	say("otel.scope.version", scope.GetVersion())
+	add("otel.status_description", s.GetStatus().GetMessage())
+	add("w3c.tracestate", s.GetTraceState())
+	add("otel.scope.name", scope.GetName())
+	add("otel.scope.version", scope.GetVersion())
 	return all
 }
 
-func text(key, value string) Tag { return Tag{key, "string", value} }
+func stringTag(key, value string) Tag { return Tag{key, "string", value} }
 
 func appendTags(all []Tag, attributes []*commonv1.KeyValue) []Tag {
 	for _, a := range attributes {
@@ -181,15 +181,15 @@ func appendTags(all []Tag, attributes []*commonv1.KeyValue) []Tag {
 	return all
 }
 
-// TagOf gives an attribute with its type. Numbers that JSON or JavaScript does not have are text.
+// TagOf converts an attribute. Numbers that JSON or JavaScript cannot represent become strings.
 func TagOf(a *commonv1.KeyValue) Tag {
 	switch v := a.GetValue().GetValue().(type) {
 	case *commonv1.AnyValue_StringValue:
-		return text(a.GetKey(), v.StringValue)
+		return stringTag(a.GetKey(), v.StringValue)
 	case *commonv1.AnyValue_BoolValue:
 		return Tag{a.GetKey(), "bool", v.BoolValue}
 	case *commonv1.AnyValue_IntValue:
-		if v.IntValue > exact || v.IntValue < -exact {
+		if v.IntValue > maxSafeInteger || v.IntValue < -maxSafeInteger {
 			return Tag{a.GetKey(), "int64", strconv.FormatInt(v.IntValue, 10)}
 		}
 		return Tag{a.GetKey(), "int64", v.IntValue}
@@ -201,6 +201,6 @@ func TagOf(a *commonv1.KeyValue) Tag {
 	case *commonv1.AnyValue_BytesValue:
 		return Tag{a.GetKey(), "binary", v.BytesValue}
 	}
-	b, _ := proto.Marshal(a.GetValue()) // it was decoded from bytes
-	return text(a.GetKey(), otlp.ValueOf(b).Text())
+	b, _ := proto.Marshal(a.GetValue()) // cannot fail for a decoded message
+	return stringTag(a.GetKey(), otlp.ValueOf(b).Text())
 }

@@ -11,32 +11,31 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// processorType is the type of the processor in a configuration of the Collector.
 const processorType = "tail_sampling"
 
-// collector translates the processor tail_sampling, as of release 0.165.
-type collector struct{ draft }
+// collector translates the tail_sampling processor as of Collector v0.165.
+type collector struct{ builder }
 
-// Collector translates the tail_sampling processors of a configuration of the Collector, or the settings of one alone, in
-// YAML. The error is for what is neither.
+// Collector translates the tail_sampling processors in an OpenTelemetry Collector YAML
+// configuration, or the settings of a single such processor. It returns an error for other input.
 func Collector(b []byte) (*samplingv1.PolicySet, []Line, error) {
 	root, err := parse(b)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read configuration of the collector: %w", err)
+		return nil, nil, fmt.Errorf("read Collector configuration: %w", err)
 	}
 	var found []setting
-	look := func(key string, s setting) {
+	collect := func(key string, s setting) {
 		if kind, _, _ := strings.Cut(key, "/"); kind == processorType {
 			found = append(found, s)
 		}
 	}
-	root.get("processors").each(look)
-	root.each(look)
-	if root.get("policies").given() {
+	root.get("processors").each(collect)
+	root.each(collect)
+	if root.get("policies").exists() {
 		found = append(found, root)
 	}
 	if len(found) == 0 {
-		return nil, nil, fmt.Errorf("read configuration of the collector: no processor %s", processorType)
+		return nil, nil, fmt.Errorf("read Collector configuration: no processor %s", processorType)
 	}
 	c := &collector{}
 	for _, processor := range found {
@@ -44,7 +43,7 @@ func Collector(b []byte) (*samplingv1.PolicySet, []Line, error) {
 			c.policy(p)
 		}
 	}
-	// Of a whole configuration, only these processors are reported on.
+	// Exclude the rest of the configuration from the report.
 	root.each(func(_ string, s setting) {
 		if !slices.ContainsFunc(found, func(p setting) bool { return strings.HasPrefix(p.path+".", s.path+".") || p.node == root.node }) {
 			s.skip()
@@ -66,21 +65,21 @@ func (c *collector) policy(s setting) {
 		c.composite(name, s)
 		return
 	case "drop":
-		whole, ok := c.every(s.get("drop").get("drop_sub_policy"))
-		if ok && whole.part() {
-			c.report(s, LeftOut, "it drops a part of what it selects; what is kept has to be said instead")
+		sel, ok := c.conjunction(s.get("drop").get("drop_sub_policy"))
+		if ok && sel.partial() {
+			c.report(s, LeftOut, "dropping only a fraction of matching traces is unsupported; use a policy that keeps the rest")
 			ok = false
 		}
 		if !ok {
 			s.skip()
 			return
 		}
-		p := whole.policy(c.name(name))
+		p := sel.policy(c.name(name))
 		p.Share = &samplingv1.Policy_Drop{Drop: true}
 		c.add(s, p)
 		return
 	}
-	chosen, ok := c.choose(s)
+	chosen, ok := c.parseSelection(s)
 	if !ok {
 		s.skip()
 		return
@@ -99,7 +98,7 @@ func (c *collector) add(s setting, p *samplingv1.Policy) {
 	c.set.Policies = append(c.set.Policies, p)
 }
 
-// composite shares one budget among its policies, in their order.
+// composite translates ordered sub-policies that share one budget.
 func (c *collector) composite(name string, s setting) {
 	all := s.get("composite")
 	budget := &samplingv1.Budget{
@@ -107,7 +106,7 @@ func (c *collector) composite(name string, s setting) {
 		Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: all.get("max_total_spans_per_second").number()},
 	}
 	c.set.Budgets = append(c.set.Budgets, budget)
-	below := all.get("composite_sub_policy").list()
+	subPolicies := all.get("composite_sub_policy").list()
 	order := all.get("policy_order").texts()
 	rank := func(p setting) int {
 		if i := slices.Index(order, p.get("name").text()); i >= 0 {
@@ -115,15 +114,15 @@ func (c *collector) composite(name string, s setting) {
 		}
 		return len(order)
 	}
-	slices.SortStableFunc(below, func(a, b setting) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(subPolicies, func(a, b setting) int { return rank(a) - rank(b) })
 	weights := map[string]float64{}
 	for _, a := range all.get("rate_allocation").list() {
 		weights[a.get("policy").text()] = a.get("percent").number()
 	}
-	for _, p := range below {
-		chosen, ok := c.choose(p)
-		if ok && chosen.part() {
-			c.report(p, LeftOut, "a share or limit of its own within that of %s", name)
+	for _, p := range subPolicies {
+		chosen, ok := c.parseSelection(p)
+		if ok && chosen.partial() {
+			c.report(p, LeftOut, "a nested ratio or rate limit is unsupported in composite policy %s", name)
 			ok = false
 		}
 		if !ok {
@@ -133,90 +132,91 @@ func (c *collector) composite(name string, s setting) {
 		part := chosen.policy(c.name(name, p.get("name").text()))
 		part.Share, part.Weight = &samplingv1.Policy_Budget{Budget: budget.GetName()}, weights[p.get("name").text()]
 		if part.Weight <= 0 {
-			part.Weight = 100 / float64(len(below))
+			part.Weight = 100 / float64(len(subPolicies))
 		}
 		c.add(p, part)
 	}
-	c.report(all, Approximated, "what one of its policies does not use, the others get; a trace is never too large for it")
+	c.report(all, Approximated, "unused budget is shared among the sub-policies, and no trace is too large to be kept")
 }
 
-// every joins policies that all have to choose a trace.
-func (c *collector) every(s setting) (choice, bool) {
-	var joined choice
+// conjunction combines sub-policies that must all select a trace.
+func (c *collector) conjunction(s setting) (selection, bool) {
+	var joined selection
 	for _, p := range s.list() {
-		one, ok := c.choose(p)
+		one, ok := c.parseSelection(p)
 		if !ok {
-			return choice{}, false
+			return selection{}, false
 		}
 		joined.conditions = append(joined.conditions, one.conditions...)
-		if one.part() && joined.part() {
-			c.report(p, LeftOut, "a second share or limit in one policy")
-			return choice{}, false
+		if one.partial() && joined.partial() {
+			c.report(p, LeftOut, "a policy can have only one ratio or rate limit")
+			return selection{}, false
 		}
-		if one.part() {
+		if one.partial() {
 			joined.ratio, joined.limit = one.ratio, one.limit
 		}
 	}
 	return joined, true
 }
 
-// choose reads a policy or a part of one. It is false, and reported, if it cannot be said.
-func (c *collector) choose(s setting) (choice, bool) {
+// parseSelection translates a policy or sub-policy. If it is unsupported, parseSelection adds a
+// report entry and returns false.
+func (c *collector) parseSelection(s setting) (selection, bool) {
 	s.get("name").text()
 	kind := s.get("type").text()
-	of := s.get(kind)
+	config := s.get(kind)
 	switch kind {
 	case "always_sample":
-		return choice{}, true
+		return selection{}, true
 	case "and":
-		return c.every(of.get("and_sub_policy"))
+		return c.conjunction(config.get("and_sub_policy"))
 	case "not":
-		one, ok := c.choose(of.get("not_sub_policy"))
+		one, ok := c.parseSelection(config.get("not_sub_policy"))
 		if !ok {
 			return one, false
 		}
-		if one.part() || len(one.conditions) == 0 {
-			c.report(s, LeftOut, "the opposite of a share, a limit or everything")
-			return choice{}, false
+		if one.partial() || len(one.conditions) == 0 {
+			c.report(s, LeftOut, "cannot negate a ratio, a rate limit or always_sample")
+			return selection{}, false
 		}
-		return choice{conditions: []*samplingv1.Condition{not(all(one.conditions))}}, true
+		return selection{conditions: []*samplingv1.Condition{not(allOf(one.conditions))}}, true
 	case "probabilistic":
-		return c.probabilistic(of)
+		return c.probabilistic(config)
 	case "rate_limiting", "bytes_limiting":
-		return c.limit(kind, of)
+		return c.limit(kind, config)
 	case "ottl_condition":
-		condition, err := ottl(of.get("span").texts(), of.get("spanevent").texts())
+		condition, err := ottl(config.get("span").texts(), config.get("spanevent").texts())
 		if err != nil {
 			c.report(s, LeftOut, "%v", err)
-			return choice{}, false
+			return selection{}, false
 		}
-		of.get("error_mode").text()
-		return choice{conditions: []*samplingv1.Condition{condition}}, true
+		config.get("error_mode").text()
+		return selection{conditions: []*samplingv1.Condition{condition}}, true
 	}
-	condition := c.condition(kind, of)
+	condition := c.condition(kind, config)
 	if condition == nil {
-		c.report(s, LeftOut, "type %q is not known, or lacks its settings", kind)
-		return choice{}, false
+		c.report(s, LeftOut, "unknown type %q, or its settings are missing", kind)
+		return selection{}, false
 	}
-	return choice{conditions: []*samplingv1.Condition{condition}}, true
+	return selection{conditions: []*samplingv1.Condition{condition}}, true
 }
 
-func (c *collector) probabilistic(s setting) (choice, bool) {
+func (c *collector) probabilistic(s setting) (selection, bool) {
 	percent := s.get("sampling_percentage").number()
 	if percent <= 0 {
-		c.report(s, LeftOut, "it keeps nothing")
-		return choice{}, false
+		c.report(s, LeftOut, "the policy keeps no traces")
+		return selection{}, false
 	}
 	if salt := s.get("hash_salt"); salt.text() != "" {
-		c.report(salt, Approximated, "the randomness of the trace decides, as everywhere in OpenTelemetry: the same share, of other traces")
+		c.report(salt, Approximated, "OpenTelemetry trace randomness replaces the salted hash: the ratio is the same, but different traces are kept")
 	}
 	if percent >= 100 {
-		return choice{}, true
+		return selection{}, true
 	}
-	return choice{ratio: percent / 100}, true
+	return selection{ratio: percent / 100}, true
 }
 
-func (c *collector) limit(kind string, s setting) (choice, bool) {
+func (c *collector) limit(kind string, s setting) (selection, bool) {
 	limit := &samplingv1.Budget{}
 	if kind == "bytes_limiting" {
 		limit.Target = &samplingv1.Budget_BytesPerSecond{BytesPerSecond: s.get("bytes_per_second").number()}
@@ -224,18 +224,18 @@ func (c *collector) limit(kind string, s setting) (choice, bool) {
 		limit.Target = &samplingv1.Budget_SpansPerSecond{SpansPerSecond: s.get("spans_per_second").number()}
 	}
 	s.get("burst_capacity").text()
-	c.report(s, Approximated, "a limit for all nodes together, spread evenly over the traces instead of taking the first; bursts are of 10 s")
-	return choice{limit: limit}, true
+	c.report(s, Approximated, "the limit is cluster-wide, samples evenly instead of keeping the first traces, and allows 10s bursts")
+	return selection{limit: limit}, true
 }
 
-// condition reads the types that look at the trace; nil if it is none.
+// condition translates a policy type that inspects the trace. It returns nil for other types.
 func (c *collector) condition(kind string, s setting) *samplingv1.Condition {
-	if !s.given() && kind != "trace_flags" {
+	if !s.exists() && kind != "trace_flags" {
 		return nil
 	}
 	switch kind {
 	case "latency":
-		// The Collector compares whole milliseconds, and its lower bound is not part of the range.
+		// The Collector compares integer milliseconds with an exclusive lower bound.
 		rule := &samplingv1.LatencyRule{
 			Measure: samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE,
 			Min:     milliseconds(s.get("threshold_ms").number() + 1),
@@ -252,10 +252,10 @@ func (c *collector) condition(kind string, s setting) *samplingv1.Condition {
 		if slices.Equal(codes, []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}) {
 			return status(codes...)
 		}
-		return of(samplingv1.Scope_SCOPE_SPAN, status(codes...)) // some span, though others may be worse
+		return inScope(samplingv1.Scope_SCOPE_SPAN, status(codes...)) // any span, not the overall trace status
 	case "string_attribute":
-		rule := &samplingv1.AttributeRule{Key: s.get("key").text(), Invert: s.get("invert_match").yes()}
-		if values := s.get("values").texts(); s.get("enabled_regex_matching").yes() {
+		rule := &samplingv1.AttributeRule{Key: s.get("key").text(), Invert: s.get("invert_match").isTrue()}
+		if values := s.get("values").texts(); s.get("enabled_regex_matching").isTrue() {
 			rule.Patterns = values
 		} else {
 			rule.Values = values
@@ -263,17 +263,17 @@ func (c *collector) condition(kind string, s setting) *samplingv1.Condition {
 		s.get("cache_max_size").text()
 		return attribute(rule)
 	case "numeric_attribute":
-		rule := &samplingv1.AttributeRule{Key: s.get("key").text(), Invert: s.get("invert_match").yes()}
-		if least := s.get("min_value").number(); least != 0 {
-			rule.Min = bound(least)
+		rule := &samplingv1.AttributeRule{Key: s.get("key").text(), Invert: s.get("invert_match").isTrue()}
+		if lower := s.get("min_value").number(); lower != 0 {
+			rule.Min = floatPtr(lower)
 		}
-		if most := s.get("max_value").number(); most != 0 {
-			rule.Max = bound(most)
+		if upper := s.get("max_value").number(); upper != 0 {
+			rule.Max = floatPtr(upper)
 		}
 		return attribute(rule)
 	case "boolean_attribute":
 		return attribute(&samplingv1.AttributeRule{
-			Key: s.get("key").text(), Values: []string{fmt.Sprint(s.get("value").yes())}, Invert: s.get("invert_match").yes(),
+			Key: s.get("key").text(), Values: []string{fmt.Sprint(s.get("value").isTrue())}, Invert: s.get("invert_match").isTrue(),
 		})
 	case "span_count":
 		return spanCount(s.get("min_spans").number(), s.get("max_spans").number())
@@ -287,9 +287,9 @@ func (c *collector) condition(kind string, s setting) *samplingv1.Condition {
 	return nil
 }
 
-func spanCount(least, most float64) *samplingv1.Condition {
+func spanCount(lower, upper float64) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_SpanCount{SpanCount: &samplingv1.SpanCountRule{
-		Min: uint32(max(least, 0)), Max: uint32(max(most, 0)),
+		Min: uint32(max(lower, 0)), Max: uint32(max(upper, 0)),
 	}}}
 }
 

@@ -1,9 +1,8 @@
-// Package importer turns the sampling configuration of other products into a policy set, with a report that says of every
-// setting what became of it.
+// Package importer converts other products' sampling configurations to a policy set, with a report
+// on how each setting was handled. It supports the OpenTelemetry Collector's tail_sampling
+// processor and versions 1 and 2 of Honeycomb Refinery's rules file.
 //
-//	Collector   processor tail_sampling of OpenTelemetry's Collector: alone or in the whole configuration
-//	Refinery    Honeycomb's rules file, of version 2 and of the one before
-//
-// What is translated keeps the same traces, up to chance. What is approximated says how it differs. A policy of which a part
-// cannot be said is left out as a whole, since without that part it would keep or drop other traces than was meant.
+// A translated setting is statistically equivalent to the original. For an approximated one, the
+// report explains the difference. A partly unsupported policy is skipped entirely, because the
+// remainder would select different traces.
 package importer

@@ -8,18 +8,18 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// ottl makes an expression of conditions in OpenTelemetry's transformation language, of which one has to hold for a span, or
-// for an event of one. It knows comparisons, and, or, not, IsMatch and IsRootSpan, on what a span says of itself.
-func ottl(ofSpan, ofEvent []string) (*samplingv1.Condition, error) {
+// ottl translates OTTL conditions to a CEL condition that matches if any of them is true for a span
+// or span event. It supports comparisons of span fields, and, or, not, IsMatch and IsRootSpan.
+func ottl(spanConditions, eventConditions []string) (*samplingv1.Condition, error) {
 	var parts []string
-	for _, text := range ofSpan {
+	for _, text := range spanConditions {
 		cel, err := translate(text, false)
 		if err != nil {
 			return nil, err
 		}
 		parts = append(parts, cel)
 	}
-	for _, text := range ofEvent {
+	for _, text := range eventConditions {
 		cel, err := translate(text, true)
 		if err != nil {
 			return nil, err
@@ -29,37 +29,37 @@ func ottl(ofSpan, ofEvent []string) (*samplingv1.Condition, error) {
 	if len(parts) == 0 {
 		return nil, fmt.Errorf("no condition")
 	}
-	return of(samplingv1.Scope_SCOPE_SPAN, expression(strings.Join(parts, " || "))), nil
+	return inScope(samplingv1.Scope_SCOPE_SPAN, expression(strings.Join(parts, " || "))), nil
 }
 
-// token is a piece of OTTL: text, a number, a path with its keys, an operator.
+// token matches an OTTL string, number, path or operator.
 var token = regexp.MustCompile(`^\s*("(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|[A-Za-z_][\w.]*(?:\["(?:[^"\\]|\\.)*"\])?|==|!=|<=|>=|[<>(),])`)
 
 // operand is a value in CEL.
 type operand struct {
 	cel string
-	// there is the condition that it is there, for an attribute.
-	there string
-	// words maps the names and numbers that OTTL compares it with to those of CEL.
-	words map[string]string
-	// truth tells that it is a condition by itself.
-	truth bool
-	null  bool
+	// exists is the presence check of an attribute.
+	exists string
+	// enum maps OTTL enum names and numbers to CEL literals.
+	enum map[string]string
+	// isBool is set if the operand is a complete condition.
+	isBool bool
+	null   bool
 }
 
-// sentence is what is left to translate.
-type sentence struct {
-	whole   string
+// ottlParser is a recursive descent parser that emits CEL.
+type ottlParser struct {
+	source  string
 	tokens  []string
-	ofEvent bool
+	inEvent bool
 }
 
-func translate(text string, ofEvent bool) (string, error) {
-	s := &sentence{whole: text, ofEvent: ofEvent}
+func translate(text string, inEvent bool) (string, error) {
+	s := &ottlParser{source: text, inEvent: inEvent}
 	for rest := text; strings.TrimSpace(rest) != ""; {
 		m := token.FindStringSubmatch(rest)
 		if m == nil {
-			return "", fmt.Errorf("%q: %q is not translated", text, strings.TrimSpace(rest))
+			return "", fmt.Errorf("%q: %q is unsupported", text, strings.TrimSpace(rest))
 		}
 		s.tokens, rest = append(s.tokens, m[1]), rest[len(m[0]):]
 	}
@@ -70,15 +70,15 @@ func translate(text string, ofEvent bool) (string, error) {
 	return cel, err
 }
 
-func (s *sentence) unknown() error {
+func (s *ottlParser) unknown() error {
 	if len(s.tokens) == 0 {
-		return fmt.Errorf("%q: it ends too early", s.whole)
+		return fmt.Errorf("%q: unexpected end of condition", s.source)
 	}
-	return fmt.Errorf("%q: %s is not translated", s.whole, s.tokens[0])
+	return fmt.Errorf("%q: %s is unsupported", s.source, s.tokens[0])
 }
 
-// take goes on if the next token is that.
-func (s *sentence) take(token string) bool {
+// accept consumes the next token if it equals token.
+func (s *ottlParser) accept(token string) bool {
 	if len(s.tokens) == 0 || s.tokens[0] != token {
 		return false
 	}
@@ -86,14 +86,14 @@ func (s *sentence) take(token string) bool {
 	return true
 }
 
-func (s *sentence) join(word, operator string, next func() (string, error)) (string, error) {
+func (s *ottlParser) join(word, operator string, next func() (string, error)) (string, error) {
 	var parts []string
 	for {
 		part, err := next()
 		if err != nil {
 			return "", err
 		}
-		if parts = append(parts, part); !s.take(word) {
+		if parts = append(parts, part); !s.accept(word) {
 			break
 		}
 	}
@@ -103,14 +103,14 @@ func (s *sentence) join(word, operator string, next func() (string, error)) (str
 	return "(" + strings.Join(parts, operator) + ")", nil
 }
 
-func (s *sentence) negation() (string, error) {
-	if s.take("not") {
+func (s *ottlParser) negation() (string, error) {
+	if s.accept("not") {
 		cel, err := s.negation()
 		return "!(" + cel + ")", err
 	}
-	if s.take("(") {
+	if s.accept("(") {
 		cel, err := s.join("or", " || ", func() (string, error) { return s.join("and", " && ", s.negation) })
-		if err == nil && !s.take(")") {
+		if err == nil && !s.accept(")") {
 			err = s.unknown()
 		}
 		return cel, err
@@ -118,13 +118,13 @@ func (s *sentence) negation() (string, error) {
 	return s.comparison()
 }
 
-func (s *sentence) comparison() (string, error) {
+func (s *ottlParser) comparison() (string, error) {
 	left, err := s.operand()
 	if err != nil {
 		return "", err
 	}
 	if len(s.tokens) == 0 || !strings.Contains("== != <= >= < >", s.tokens[0]) {
-		if !left.truth {
+		if !left.isBool {
 			return "", s.unknown()
 		}
 		return left.cel, nil
@@ -135,29 +135,29 @@ func (s *sentence) comparison() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if left.words != nil {
-		word, known := left.words[right.cel]
+	if left.enum != nil {
+		word, known := left.enum[right.cel]
 		if !known {
-			return "", fmt.Errorf("%q: %s is not translated", s.whole, right.cel)
+			return "", fmt.Errorf("%q: %s is unsupported", s.source, right.cel)
 		}
 		right.cel = word
 	}
-	if right.null && left.there != "" {
+	if right.null && left.exists != "" {
 		if operator == "==" {
-			return "!(" + left.there + ")", nil
+			return "!(" + left.exists + ")", nil
 		}
-		return left.there, nil
+		return left.exists, nil
 	}
-	if right.null || right.there != "" || right.words != nil {
-		return "", fmt.Errorf("%q: %s is not translated on the right", s.whole, right.cel)
+	if right.null || right.exists != "" || right.enum != nil {
+		return "", fmt.Errorf("%q: %s is unsupported as a right operand", s.source, right.cel)
 	}
 	equal := operator
-	if operator == "!=" { // also of what is not there
+	if operator == "!=" { // in OTTL, != is true for a missing attribute
 		equal = "=="
 	}
 	cel := left.cel + " " + equal + " " + right.cel
-	if left.there != "" {
-		cel = "(" + left.there + " && " + cel + ")"
+	if left.exists != "" {
+		cel = "(" + left.exists + " && " + cel + ")"
 	}
 	if operator == "!=" {
 		cel = "!(" + strings.TrimSuffix(strings.TrimPrefix(cel, "("), ")") + ")"
@@ -176,14 +176,14 @@ var (
 	}
 )
 
-func (s *sentence) operand() (operand, error) {
+func (s *ottlParser) operand() (operand, error) {
 	if len(s.tokens) == 0 {
 		return operand{}, s.unknown()
 	}
 	t := s.tokens[0]
 	path, key, indexed := strings.Cut(strings.TrimSuffix(t, "]"), "[")
 	self := "span"
-	if s.ofEvent {
+	if s.inEvent {
 		self = "event"
 	}
 	path = strings.TrimPrefix(path, "spanevent.")
@@ -203,11 +203,11 @@ func (s *sentence) operand() (operand, error) {
 		found.cel = self + ".name"
 	case path == "span.name":
 		found.cel = path
-	case path == "span.kind" || path == "kind" && !s.ofEvent:
-		found = operand{cel: "span.kind", words: kinds}
-	case path == "span.status.code" || path == "status.code" && !s.ofEvent:
-		found = operand{cel: "span.status", words: codes}
-	case path == "span.status.message" || path == "status.message" && !s.ofEvent:
+	case path == "span.kind" || path == "kind" && !s.inEvent:
+		found = operand{cel: "span.kind", enum: kinds}
+	case path == "span.status.code" || path == "status.code" && !s.inEvent:
+		found = operand{cel: "span.status", enum: codes}
+	case path == "span.status.message" || path == "status.message" && !s.inEvent:
 		found.cel = "span.status_message"
 	case strings.HasPrefix(t, "SPAN_KIND_") || strings.HasPrefix(t, "STATUS_CODE_"):
 		found.cel = t
@@ -219,7 +219,7 @@ func (s *sentence) operand() (operand, error) {
 			return operand{}, s.unknown()
 		}
 		s.tokens = s.tokens[2:]
-		found = operand{cel: "span.is_root", truth: true}
+		found = operand{cel: "span.is_root", isBool: true}
 	default:
 		return operand{}, s.unknown()
 	}
@@ -227,26 +227,26 @@ func (s *sentence) operand() (operand, error) {
 	return found, nil
 }
 
-func member(of, key string) operand {
-	return operand{cel: of + "[" + key + "]", there: key + " in " + of}
+func member(container, key string) operand {
+	return operand{cel: container + "[" + key + "]", exists: key + " in " + container}
 }
 
-// match reads (what, pattern).
-func (s *sentence) match() (operand, error) {
-	if !s.take("(") {
+// match parses the arguments of IsMatch.
+func (s *ottlParser) match() (operand, error) {
+	if !s.accept("(") {
 		return operand{}, s.unknown()
 	}
-	what, err := s.operand()
+	operandExpr, err := s.operand()
 	if err != nil {
 		return operand{}, err
 	}
-	if !s.take(",") || len(s.tokens) < 2 || s.tokens[0][0] != '"' || s.tokens[1] != ")" || what.cel == "" || what.words != nil {
+	if !s.accept(",") || len(s.tokens) < 2 || s.tokens[0][0] != '"' || s.tokens[1] != ")" || operandExpr.cel == "" || operandExpr.enum != nil {
 		return operand{}, s.unknown()
 	}
-	cel := fmt.Sprintf("string(%s).matches(%s)", what.cel, s.tokens[0])
-	if what.there != "" {
-		cel = "(" + what.there + " && " + cel + ")"
+	cel := fmt.Sprintf("string(%s).matches(%s)", operandExpr.cel, s.tokens[0])
+	if operandExpr.exists != "" {
+		cel = "(" + operandExpr.exists + " && " + cel + ")"
 	}
 	s.tokens = s.tokens[2:]
-	return operand{cel: cel, truth: true}, nil
+	return operand{cel: cel, isBool: true}, nil
 }

@@ -12,28 +12,29 @@ import (
 )
 
 const (
-	// everyEnvironment is the name of the sampler for what has none of its own.
-	everyEnvironment = "__default__"
-	// environmentKey is the attribute that tells environments apart here.
+	// defaultEnvironment names Refinery's fallback sampler.
+	defaultEnvironment = "__default__"
+	// environmentKey is the resource attribute that identifies the environment.
 	environmentKey = "deployment.environment.name"
 	maxKeyFields   = 8
 )
 
-// refinery translates rules files, as of release 3. In them the first rule that matches decides, so each policy but the first
-// matches only what none before it does.
-type refinery struct{ draft }
+// refinery translates rules files as of Refinery 3. The first matching rule wins there, so every
+// policy after the first sets Otherwise.
+type refinery struct{ builder }
 
-// Refinery translates a rules file of Refinery in YAML, JSON or TOML. The error is for what is none.
+// Refinery translates a Refinery rules file in YAML, JSON or TOML. It returns an error for other
+// input.
 func Refinery(b []byte) (*samplingv1.PolicySet, []Line, error) {
 	root, err := parse(b)
 	if err != nil {
 		var tree map[string]any
 		if toml.Unmarshal(b, &tree) != nil {
-			return nil, nil, fmt.Errorf("read rules of refinery: %w", err) // as YAML, which it mostly is
+			return nil, nil, fmt.Errorf("read Refinery rules: %w", err) // report the error for YAML, the usual format
 		}
 		var node yaml.Node
 		if err := node.Encode(tree); err != nil {
-			return nil, nil, fmt.Errorf("read rules of refinery: %w", err)
+			return nil, nil, fmt.Errorf("read Refinery rules: %w", err)
 		}
 		root = setting{node: &node, read: map[*yaml.Node]bool{}}
 	}
@@ -41,27 +42,27 @@ func Refinery(b []byte) (*samplingv1.PolicySet, []Line, error) {
 	root.get("RulesVersion").text()
 	var last setting
 	environment := func(name string, s setting) {
-		if name == everyEnvironment {
+		if name == defaultEnvironment {
 			last = s
 			return
 		}
 		r.sampler(name, s, []*samplingv1.Condition{attribute(&samplingv1.AttributeRule{
 			Key: environmentKey, Values: []string{name}, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE,
 		})})
-		r.report(s, Approximated, "it is for the traces with %s %q; Refinery goes by the key that they are sent with", environmentKey, name)
+		r.report(s, Approximated, "matches traces with %s %q, whereas Refinery selects the environment by API key", environmentKey, name)
 	}
-	if samplers := root.get("Samplers"); samplers.given() {
+	if samplers := root.get("Samplers"); samplers.exists() {
 		samplers.each(environment)
-	} else { // version 1 has the environments beside the settings of all others
+	} else { // version 1 lists environments next to the default settings
 		root.each(func(name string, s setting) {
-			if s.get("Sampler").given() {
+			if s.get("Sampler").exists() {
 				environment(name, s)
 			}
 		})
 		last = root
 	}
-	if !last.given() {
-		return nil, nil, fmt.Errorf("read rules of refinery: no sampler for %s", everyEnvironment)
+	if !last.exists() {
+		return nil, nil, fmt.Errorf("read Refinery rules: no sampler for %s", defaultEnvironment)
 	}
 	r.sampler("default", last, nil)
 	if len(r.set.GetPolicies()) > 0 {
@@ -71,7 +72,7 @@ func Refinery(b []byte) (*samplingv1.PolicySet, []Line, error) {
 	return set, lines, nil
 }
 
-// sampler adds what an environment has: one of the samplers, within the conditions.
+// sampler translates the sampler of an environment, restricted by the conditions within.
 func (r *refinery) sampler(name string, s setting, within []*samplingv1.Condition) {
 	kind, settings := samplerOf(s)
 	if kind == "rulesbasedsampler" {
@@ -79,20 +80,21 @@ func (r *refinery) sampler(name string, s setting, within []*samplingv1.Conditio
 			r.rule(name, rule, within)
 		}
 		settings.get("CheckNestedFields").text()
-		r.add(s, choice{conditions: within}.policy(r.name(name, "no-rule-matches")), "what no rule matches is kept")
+		r.add(s, selection{conditions: within}.policy(r.name(name, "no-rule-matches")), "keeps traces that match no rule")
 		return
 	}
 	r.sample(name, s, within)
 }
 
-// samplerOf finds the sampler that is set: by its name around its settings, or among them as in version 1.
+// samplerOf returns the sampler's type and settings. The type is the enclosing key, or the Sampler
+// field in version 1.
 func samplerOf(s setting) (kind string, settings setting) {
 	if named := s.get("Sampler"); named.text() != "" {
 		return strings.ToLower(named.text()), s
 	}
-	s.each(func(key string, below setting) {
+	s.each(func(key string, child setting) {
 		if strings.HasSuffix(strings.ToLower(key), "sampler") && kind == "" {
-			kind, settings = strings.ToLower(key), below
+			kind, settings = strings.ToLower(key), child
 		}
 	})
 	return kind, settings
@@ -115,33 +117,33 @@ func (r *refinery) rule(environment string, s setting, within []*samplingv1.Cond
 		return
 	}
 	conditions = slices.Concat(within, conditions)
-	rate, drop := s.get("SampleRate"), s.get("Drop").yes()
-	switch below := s.get("Sampler"); {
-	case below.given():
-		r.sample(environment+"/"+name, below, conditions)
-	case drop, rate.given() && rate.number() < 1:
-		p := choice{conditions: conditions}.policy(r.name(environment, name))
+	rate, drop := s.get("SampleRate"), s.get("Drop").isTrue()
+	switch child := s.get("Sampler"); {
+	case child.exists():
+		r.sample(environment+"/"+name, child, conditions)
+	case drop, rate.exists() && rate.number() < 1:
+		p := selection{conditions: conditions}.policy(r.name(environment, name))
 		p.Share = &samplingv1.Policy_Drop{Drop: true}
 		r.add(s, p, "")
-	case !rate.given():
-		r.report(s, LeftOut, "neither SampleRate, Drop nor Sampler")
+	case !rate.exists():
+		r.report(s, LeftOut, "one of SampleRate, Drop or Sampler is required")
 	default:
 		r.add(s, oneIn(rate.number(), conditions).policy(r.name(environment, name)), "")
 	}
 }
 
-func oneIn(rate float64, conditions []*samplingv1.Condition) choice {
-	c := choice{conditions: conditions}
+func oneIn(rate float64, conditions []*samplingv1.Condition) selection {
+	c := selection{conditions: conditions}
 	if rate > 1 {
 		c.ratio = 1 / rate
 	}
 	return c
 }
 
-// sample adds a policy for a sampler that is no list of rules.
+// sample translates any sampler other than RulesBasedSampler.
 func (r *refinery) sample(name string, s setting, within []*samplingv1.Condition) {
 	kind, settings := samplerOf(s)
-	p, budget := choice{conditions: within}.policy(r.name(name)), &samplingv1.Budget{}
+	p, budget := selection{conditions: within}.policy(r.name(name)), &samplingv1.Budget{}
 	switch kind {
 	case "deterministicsampler":
 		r.add(s, oneIn(max(settings.get("SampleRate").number(), 1), within).policy(p.GetName()), "")
@@ -151,37 +153,37 @@ func (r *refinery) sample(name string, s setting, within []*samplingv1.Condition
 	case "emathroughputsampler", "windowedthroughputsampler", "totalthroughputsampler":
 		goal := settings.get("GoalThroughputPerSec")
 		budget.Target = &samplingv1.Budget_SpansPerSecond{SpansPerSecond: max(goal.number(), 1)}
-		if !settings.get("UseClusterSize").yes() {
-			r.report(goal, Approximated, "the goal is for all nodes together; Refinery has it for each of its own")
+		if !settings.get("UseClusterSize").isTrue() {
+			r.report(goal, Approximated, "the goal is cluster-wide, whereas Refinery applies it per node")
 		}
 	default:
-		r.report(s, LeftOut, "no sampler that is known")
+		r.report(s, LeftOut, "unknown sampler")
 		s.skip()
 		return
 	}
 	budget.Name = p.GetName()
 	r.set.Budgets = append(r.set.Budgets, budget)
 	p.Share, p.KeyFields = &samplingv1.Policy_Budget{Budget: budget.GetName()}, r.keyFields(settings.get("FieldList"))
-	if length := settings.get("UseTraceLength"); length.yes() {
-		r.report(length, Approximated, "traces of different length share a key")
+	if length := settings.get("UseTraceLength"); length.isTrue() {
+		r.report(length, Approximated, "trace length is not part of the key")
 	}
 	for _, tuning := range []string{
 		"AdjustmentInterval", "ClearFrequency", "Weight", "AgeOutValue", "BurstMultiple", "BurstDetectionDelay", "MaxKeys",
 		"InitialSampleRate", "UpdateFrequency", "LookbackFrequency", "AddSampleRateKeyToTrace", "AddSampleRateKeyToTraceField",
 	} {
-		if t := settings.get(tuning); t.given() {
+		if t := settings.get(tuning); t.exists() {
 			t.skip()
-			r.report(t, LeftOut, "thresholds adapt without it")
+			r.report(t, LeftOut, "adaptive thresholds do not need this setting")
 		}
 	}
-	r.add(s, p, "thresholds by key follow the traffic of the whole cluster")
+	r.add(s, p, "per-key thresholds adapt to cluster-wide traffic")
 }
 
-// keyFields translates the fields that traces are told apart by.
+// keyFields translates a FieldList.
 func (r *refinery) keyFields(s setting) []string {
 	var fields []string
 	for _, item := range s.list() {
-		name, ofRoot := strings.CutPrefix(item.text(), "root.")
+		name, onRoot := strings.CutPrefix(item.text(), "root.")
 		field := "span." + name
 		switch name {
 		case "service.name", "service_name":
@@ -197,8 +199,8 @@ func (r *refinery) keyFields(s setting) []string {
 			r.report(item, LeftOut, "more than %d fields", maxKeyFields)
 		default:
 			fields = append(fields, field)
-			if !ofRoot {
-				r.report(item, Approximated, "the value on the root counts; Refinery takes those of all spans")
+			if !onRoot {
+				r.report(item, Approximated, "uses the root span's value, whereas Refinery uses the values of all spans")
 			}
 		}
 	}

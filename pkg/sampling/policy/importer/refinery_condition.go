@@ -12,63 +12,63 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// conditions reads those of a rule. In the scope of a trace each may be met by another span.
+// conditions translates the conditions of a rule. In trace scope, each may match a different span.
 func (r *refinery) conditions(s setting) ([]*samplingv1.Condition, bool) {
-	var ofSpan, ofTrace []*samplingv1.Condition
-	together := strings.EqualFold(s.get("Scope").text(), "span")
+	var spanConditions, traceConditions []*samplingv1.Condition
+	sameSpan := strings.EqualFold(s.get("Scope").text(), "span")
 	for _, item := range s.get("Conditions", "condition").list() {
 		operator := strings.ToLower(item.get("Operator").text())
 		if operator == "has-root-span" {
 			root := &samplingv1.Condition{Rule: &samplingv1.Condition_Root{Root: &samplingv1.RootRule{}}}
-			if !item.get("Value").yes() {
+			if !item.get("Value").isTrue() {
 				root = not(root)
 			}
-			ofTrace = append(ofTrace, root)
+			traceConditions = append(traceConditions, root)
 			continue
 		}
-		item.get("Datatype").text() // values are compared as the numbers or texts that they are
-		var either []*samplingv1.Condition
+		item.get("Datatype").text() // ignored: values are compared by their actual type
+		var alternatives []*samplingv1.Condition
 		names := append(item.get("Field").texts(), item.get("Fields").texts()...)
 		for _, name := range names {
-			field, ofRoot := strings.CutPrefix(name, "root.")
+			field, onRoot := strings.CutPrefix(name, "root.")
 			c := fieldCondition(field, operator, item.get("Value"))
 			if c == nil {
-				r.report(item, LeftOut, "field %q with operator %q", name, operator)
+				r.report(item, LeftOut, "unsupported field %q with operator %q", name, operator)
 				return nil, false
 			}
-			if ofRoot {
-				c = of(samplingv1.Scope_SCOPE_ROOT, c)
+			if onRoot {
+				c = inScope(samplingv1.Scope_SCOPE_ROOT, c)
 			}
-			either = append(either, c)
+			alternatives = append(alternatives, c)
 		}
-		if len(either) == 0 {
-			r.report(item, LeftOut, "no field")
+		if len(alternatives) == 0 {
+			r.report(item, LeftOut, "Field or Fields is required")
 			return nil, false
 		}
-		if len(either) > 1 {
-			r.report(item, Approximated, "any of the fields may meet it, not only the first that is there")
+		if len(alternatives) > 1 {
+			r.report(item, Approximated, "any of the fields may match, not only the first one present")
 		}
-		if c := anyOf(either...); together {
-			ofSpan = append(ofSpan, c)
+		if c := anyOf(alternatives...); sameSpan {
+			spanConditions = append(spanConditions, c)
 		} else {
-			ofTrace = append(ofTrace, bySomeSpan(c))
+			traceConditions = append(traceConditions, onAnySpan(c))
 		}
 	}
-	if len(ofSpan) > 0 {
-		ofTrace = append(ofTrace, of(samplingv1.Scope_SCOPE_SPAN, ofSpan...))
+	if len(spanConditions) > 0 {
+		traceConditions = append(traceConditions, inScope(samplingv1.Scope_SCOPE_SPAN, spanConditions...))
 	}
-	return ofTrace, true
+	return traceConditions, true
 }
 
-// bySomeSpan has some span meet the condition, which an attribute that is looked for means anyway.
-func bySomeSpan(c *samplingv1.Condition) *samplingv1.Condition {
+// onAnySpan wraps c in span scope, unless that would not change its meaning.
+func onAnySpan(c *samplingv1.Condition) *samplingv1.Condition {
 	if r := c.GetAttribute(); r != nil && !r.GetInvert() || c.GetSpanCount() != nil || c.GetAllOf().GetScope() == samplingv1.Scope_SCOPE_ROOT {
 		return c
 	}
-	return of(samplingv1.Scope_SCOPE_SPAN, c)
+	return inScope(samplingv1.Scope_SCOPE_SPAN, c)
 }
 
-// fieldCondition translates one for a span; nil if it cannot be said.
+// fieldCondition translates a condition on a span field. It returns nil if unsupported.
 func fieldCondition(field, operator string, value setting) *samplingv1.Condition {
 	switch field {
 	case "?.NUM_DESCENDANTS":
@@ -81,7 +81,7 @@ func fieldCondition(field, operator string, value setting) *samplingv1.Condition
 	case "error":
 		failed := status(samplingv1.StatusCode_STATUS_CODE_ERROR)
 		if operator == "=" || operator == "!=" {
-			if yes := value.yes(); yes == (operator == "=") {
+			if yes := value.isTrue(); yes == (operator == "=") {
 				return failed
 			}
 			return not(failed)
@@ -132,26 +132,26 @@ func countCondition(operator string, n float64) *samplingv1.Condition {
 }
 
 func durationCondition(operator string, ms float64) *samplingv1.Condition {
-	least := func(more time.Duration) *samplingv1.Condition {
+	atLeast := func(more time.Duration) *samplingv1.Condition {
 		return &samplingv1.Condition{Rule: &samplingv1.Condition_Latency{Latency: &samplingv1.LatencyRule{
 			Min: durationpb.New(time.Duration(ms*float64(time.Millisecond)) + more),
 		}}}
 	}
 	switch operator {
 	case ">=":
-		return least(0)
+		return atLeast(0)
 	case ">":
-		return least(1)
+		return atLeast(1)
 	case "<":
-		return not(least(0))
+		return not(atLeast(0))
 	case "<=":
-		return not(least(1))
+		return not(atLeast(1))
 	}
 	return nil
 }
 
-// textCondition compares a text of the span itself, which is always there.
-func textCondition(what, operator string, value setting) *samplingv1.Condition {
+// textCondition translates a comparison with an intrinsic string field.
+func textCondition(operandExpr, operator string, value setting) *samplingv1.Condition {
 	quoted := make([]string, 0, 1)
 	for _, v := range value.texts() {
 		quoted = append(quoted, strconv.Quote(v))
@@ -159,35 +159,35 @@ func textCondition(what, operator string, value setting) *samplingv1.Condition {
 	list := strings.Join(quoted, ", ")
 	switch operator {
 	case "=":
-		return expression(what + " == " + list)
+		return expression(operandExpr + " == " + list)
 	case "!=":
-		return expression(what + " != " + list)
+		return expression(operandExpr + " != " + list)
 	case "starts-with":
-		return expression(what + ".startsWith(" + list + ")")
+		return expression(operandExpr + ".startsWith(" + list + ")")
 	case "contains":
-		return expression(what + ".contains(" + list + ")")
+		return expression(operandExpr + ".contains(" + list + ")")
 	case "does-not-contain":
-		return expression("!" + what + ".contains(" + list + ")")
+		return expression("!" + operandExpr + ".contains(" + list + ")")
 	case "matches":
-		return expression(what + ".matches(" + list + ")")
+		return expression(operandExpr + ".matches(" + list + ")")
 	case "in":
-		return expression(what + " in [" + list + "]")
+		return expression(operandExpr + " in [" + list + "]")
 	case "not-in":
-		return expression("!(" + what + " in [" + list + "])")
+		return expression("!(" + operandExpr + " in [" + list + "])")
 	}
 	return nil
 }
 
 func attributeCondition(key, operator string, value setting) *samplingv1.Condition {
-	there := attribute(&samplingv1.AttributeRule{Key: key})
-	but := func(r *samplingv1.AttributeRule) *samplingv1.Condition {
+	present := attribute(&samplingv1.AttributeRule{Key: key})
+	presentAndNot := func(r *samplingv1.AttributeRule) *samplingv1.Condition {
 		r.Invert = true
-		return of(samplingv1.Scope_SCOPE_UNSPECIFIED, there, attribute(r))
+		return inScope(samplingv1.Scope_SCOPE_UNSPECIFIED, present, attribute(r))
 	}
 	text := regexp.QuoteMeta(value.text())
 	switch operator {
 	case "exists":
-		return there
+		return present
 	case "not-exists":
 		return attribute(&samplingv1.AttributeRule{Key: key, Invert: true})
 	case "=", "in":
@@ -195,13 +195,13 @@ func attributeCondition(key, operator string, value setting) *samplingv1.Conditi
 	case "not-in":
 		return attribute(&samplingv1.AttributeRule{Key: key, Values: value.texts(), Invert: true})
 	case "!=":
-		return but(&samplingv1.AttributeRule{Key: key, Values: value.texts()})
+		return presentAndNot(&samplingv1.AttributeRule{Key: key, Values: value.texts()})
 	case "starts-with":
 		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{"^" + text}})
 	case "contains":
 		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{text}})
 	case "does-not-contain":
-		return but(&samplingv1.AttributeRule{Key: key, Patterns: []string{text}})
+		return presentAndNot(&samplingv1.AttributeRule{Key: key, Patterns: []string{text}})
 	case "matches":
 		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: value.texts()})
 	}
@@ -211,13 +211,13 @@ func attributeCondition(key, operator string, value setting) *samplingv1.Conditi
 	}
 	switch operator {
 	case ">=":
-		return attribute(&samplingv1.AttributeRule{Key: key, Min: bound(n)})
+		return attribute(&samplingv1.AttributeRule{Key: key, Min: floatPtr(n)})
 	case ">":
-		return attribute(&samplingv1.AttributeRule{Key: key, Min: bound(math.Nextafter(n, math.Inf(1)))})
+		return attribute(&samplingv1.AttributeRule{Key: key, Min: floatPtr(math.Nextafter(n, math.Inf(1)))})
 	case "<=":
-		return attribute(&samplingv1.AttributeRule{Key: key, Max: bound(n)})
+		return attribute(&samplingv1.AttributeRule{Key: key, Max: floatPtr(n)})
 	case "<":
-		return attribute(&samplingv1.AttributeRule{Key: key, Max: bound(math.Nextafter(n, math.Inf(-1)))})
+		return attribute(&samplingv1.AttributeRule{Key: key, Max: floatPtr(math.Nextafter(n, math.Inf(-1)))})
 	}
 	return nil
 }

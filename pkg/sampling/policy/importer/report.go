@@ -9,28 +9,28 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Fate is what became of a setting.
+// Status describes how a setting was imported.
 type Fate string
 
-// The fates.
+// Import statuses.
 const (
 	Translated   Fate = "translated"
 	Approximated Fate = "approximated"
-	LeftOut      Fate = "left out"
+	LeftOut      Fate = "skipped"
 )
 
-// Line says what became of a setting.
+// ReportEntry describes how one setting was imported.
 type Line struct {
-	// Number is the line in the file, from 1; 0 where it is not known, as in TOML.
+	// Line is the 1-based line in the input, or 0 if unknown, as for TOML.
 	Number int
-	// Path of the setting.
+	// Path locates the setting.
 	Path string
 	Fate Fate
-	// Text says how or why; empty if there is nothing to say.
+	// Text is an optional explanation.
 	Text string
 }
 
-// String gives the line as it is printed.
+// String formats the entry as one line.
 func (l Line) String() string {
 	at := l.Path
 	if l.Number > 0 {
@@ -42,21 +42,21 @@ func (l Line) String() string {
 	return fmt.Sprintf("%s: %s: %s", at, l.Fate, l.Text)
 }
 
-// draft is a set in the making.
-type draft struct {
+// builder accumulates a policy set and its report.
+type builder struct {
 	set   samplingv1.PolicySet
 	lines []Line
 }
 
-func (d *draft) report(s setting, fate Fate, format string, args ...any) {
+func (d *builder) report(s setting, result Fate, format string, args ...any) {
 	if s.path == "" {
-		s.path = "all of it"
+		s.path = "(top level)"
 	}
-	d.lines = append(d.lines, Line{s.line(), s.path, fate, fmt.Sprintf(format, args...)})
+	d.lines = append(d.lines, Line{s.line(), s.path, result, fmt.Sprintf(format, args...)})
 }
 
-// finish takes out what has a fault after all, tells of every setting that nobody asked for, and sorts the report.
-func (d *draft) finish(root setting) (*samplingv1.PolicySet, []Line) {
+// finish removes invalid policies and unused budgets, reports unread settings and sorts the report.
+func (d *builder) finish(root setting) (*samplingv1.PolicySet, []Line) {
 	d.set.Policies = slices.DeleteFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool {
 		alone := &samplingv1.PolicySet{Policies: []*samplingv1.Policy{p}}
 		for _, b := range d.set.GetBudgets() {
@@ -64,22 +64,22 @@ func (d *draft) finish(root setting) (*samplingv1.PolicySet, []Line) {
 				alone.Budgets = append(alone.Budgets, b)
 			}
 		}
-		faults := policy.Validate(alone)
-		for _, f := range faults {
+		errs := policy.Validate(alone)
+		for _, f := range errs {
 			d.lines = append(d.lines, Line{0, p.GetName(), LeftOut, f.Path + ": " + f.Text})
 		}
-		return len(faults) > 0
+		return len(errs) > 0
 	})
 	d.set.Budgets = slices.DeleteFunc(d.set.GetBudgets(), func(b *samplingv1.Budget) bool {
 		return !slices.ContainsFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetBudget() == b.GetName() })
 	})
-	root.unread(func(s setting) { d.report(s, LeftOut, "policies have no such setting") })
+	root.unread(func(s setting) { d.report(s, LeftOut, "no equivalent policy setting") })
 	slices.SortStableFunc(d.lines, func(a, b Line) int { return a.Number - b.Number })
 	return &d.set, d.lines
 }
 
-// name makes one that a policy or a budget can have, and that no other has.
-func (d *draft) name(parts ...string) string {
+// name returns a valid, unique policy or budget name.
+func (d *builder) name(parts ...string) string {
 	text := strings.ToLower(strings.Join(parts, "/"))
 	name := strings.Join(strings.FieldsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("_./", r)

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// setting is a place in a configuration file, which may be empty. Reading from it notes what has been read.
+// setting is a possibly absent node of a configuration file. It tracks which values have been read.
 type setting struct {
 	path string
 	node *yaml.Node
@@ -16,7 +16,7 @@ type setting struct {
 }
 
 func parse(b []byte) (setting, error) {
-	var plain any // refuses aliases that hold themselves, or too many of them
+	var plain any // decoding rejects recursive and excessive aliases
 	if err := yaml.Unmarshal(b, &plain); err != nil {
 		return setting{}, err
 	}
@@ -25,12 +25,12 @@ func parse(b []byte) (setting, error) {
 		return setting{}, err
 	}
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
-		return setting{}, fmt.Errorf("no settings by name")
+		return setting{}, fmt.Errorf("top level must be a mapping")
 	}
 	return setting{node: doc.Content[0], read: map[*yaml.Node]bool{}}, nil
 }
 
-func (s setting) given() bool { return s.node != nil }
+func (s setting) exists() bool { return s.node != nil }
 
 func (s setting) line() int {
 	if s.node == nil {
@@ -39,7 +39,7 @@ func (s setting) line() int {
 	return s.node.Line
 }
 
-// at gives the place below, with aliases followed.
+// at returns a child setting, resolving aliases.
 func (s setting) at(path string, node *yaml.Node) setting {
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
@@ -47,40 +47,40 @@ func (s setting) at(path string, node *yaml.Node) setting {
 	return setting{strings.TrimPrefix(s.path+path, "."), node, s.read}
 }
 
-// each calls f with what is in a map.
-func (s setting) each(f func(key string, below setting)) {
+// each calls f for every entry of a mapping.
+func (s setting) each(f func(key string, child setting)) {
 	if s.node == nil || s.node.Kind != yaml.MappingNode {
 		return
 	}
 	for i := 0; i+1 < len(s.node.Content); i += 2 {
 		key := s.node.Content[i].Value
-		below := s.at("."+key, s.node.Content[i+1])
-		if key == "<<" && below.node.Kind == yaml.MappingNode {
-			below.path = s.path
-			below.each(f)
+		child := s.at("."+key, s.node.Content[i+1])
+		if key == "<<" && child.node.Kind == yaml.MappingNode {
+			child.path = s.path
+			child.each(f)
 			continue
 		}
-		f(key, below)
+		f(key, child)
 	}
 }
 
-// get gives what is under the first of the names that is there. Capitals do not count.
+// get returns the entry for the first of names that is present, ignoring case.
 func (s setting) get(names ...string) setting {
 	var found setting
 	for _, name := range names {
-		s.each(func(key string, below setting) {
-			if strings.EqualFold(key, name) && !found.given() {
-				found = below
+		s.each(func(key string, child setting) {
+			if strings.EqualFold(key, name) && !found.exists() {
+				found = child
 			}
 		})
 	}
-	if !found.given() {
+	if !found.exists() {
 		return setting{path: strings.TrimPrefix(s.path+"."+names[0], "."), read: s.read}
 	}
 	return found
 }
 
-// list gives the items of a list; something else is a list of one.
+// list returns the elements of a sequence. Any other value is a single element.
 func (s setting) list() []setting {
 	if s.node == nil {
 		return nil
@@ -95,7 +95,7 @@ func (s setting) list() []setting {
 	return items
 }
 
-// text reads a plain value; empty without one.
+// text returns a scalar value, or "".
 func (s setting) text() string {
 	if s.node == nil || s.node.Kind != yaml.ScalarNode {
 		return ""
@@ -112,7 +112,7 @@ func (s setting) texts() []string {
 	return list
 }
 
-// number reads a number; 0 without one.
+// number returns a numeric value, or 0.
 func (s setting) number() float64 {
 	f, err := strconv.ParseFloat(s.text(), 64)
 	if err != nil {
@@ -121,17 +121,17 @@ func (s setting) number() float64 {
 	return f
 }
 
-func (s setting) yes() bool {
+func (s setting) isTrue() bool {
 	b, err := strconv.ParseBool(s.text())
 	return err == nil && b
 }
 
-// skip counts all in it as read.
+// skip marks s and its descendants as read.
 func (s setting) skip() {
-	s.unread(func(below setting) { s.read[below.node] = true })
+	s.unread(func(child setting) { s.read[child.node] = true })
 }
 
-// unread calls f with each plain value that was not read.
+// unread calls f for every scalar that has not been read.
 func (s setting) unread(f func(setting)) {
 	if s.node == nil {
 		return
@@ -146,6 +146,6 @@ func (s setting) unread(f func(setting)) {
 			item.unread(f)
 		}
 	case yaml.MappingNode:
-		s.each(func(_ string, below setting) { below.unread(f) })
+		s.each(func(_ string, child setting) { child.unread(f) })
 	}
 }

@@ -1,28 +1,30 @@
-// Package limit cuts a batch of traces down to what a budget allows, so that what is kept still counts for all.
+// Package limit reduces a batch of traces to a budget while keeping adjusted counts unbiased.
 //
-// Each trace comes with its randomness R, the threshold that it has passed already (its base), and what it costs. A cut
-// gives each a threshold T between its base and never, and it is kept iff R ≥ T. The room above a base is cut by the same
-// share for all, so that a kind of which much had been dropped before is not spared now.
+// Each trace has a randomness R, a base threshold that it has already passed, and a cost. A cut
+// assigns it a threshold T in [base, 2^56), and it is kept if and only if R ≥ T. The cut removes
+// the same fraction of the interval above every base, so heavily sampled traffic is not exempt.
 //
-// Counting 2^56/(2^56 − T) for each kept trace is unbiased because the threshold is substitutable (Ting, "Adaptive
-// Threshold Sampling", 2017). For every trace there is a τ, which depends on the other traces and on all costs, and not on
-// its own R, such that
+// The adjusted count 2^56/(2^56 − T) is unbiased because T is substitutable (Ting, "Adaptive
+// Threshold Sampling", 2017). Each trace has a τ, which depends on the other traces and all costs
+// but not on its own R, such that:
+//   - the trace is kept if and only if R ≥ τ;
+//   - T = τ if it is kept, and T > R otherwise;
+//   - τ < 2^56, so its probability is never zero.
 //
-//  1. the trace is kept iff R ≥ τ;
-//  2. if it is kept, its T is τ; if not, its T is above its R;
-//  3. τ < 2^56: no trace is dropped for certain.
+// A sorted cut orders traces by the relative position of R above the base, highest first, and sets
+// T just above the first trace that exceeds the budget. For a given trace, let τ lie just above the
+// first other trace that would exceed the budget if the given trace were charged first. The trace
+// is kept exactly when it precedes that one, and then T = τ. Otherwise T is above its own R. The
+// first trace always fits, because no single cost exceeds the budget. A uniform cut derives T from
+// the costs alone, so the properties hold trivially.
 //
-// Proof for the sorted cut. Let traces be sorted by where they lie in the room above their base, highest first, and let it
-// go on until the first whose cost does not fit beside all before it; T is just above that one. A trace is kept iff it comes
-// before the first other one that does not fit beside it and all others before; that is τ, and if it is kept, that other is
-// the first that does not fit. If it is not kept, the cut lies at it or above. And the first always fits, since no
-// cost is above what is allowed. For the even cut T is the same function of the costs for every R.
+// The minimum of several substitutable thresholds is substitutable: a trace is kept if and only if
+// R is at least the smallest τ, and then no threshold above R is the minimum. Policies with and
+// without budgets can therefore be combined.
 //
-// Of several cuts with these properties the smallest T has them again: a trace is kept iff R is at least the smallest τ,
-// and if it is, those above its R are not the smallest. So policies with and without budgets go together.
-//
-// Variance. Of n traces of which k are kept, the count is off by n·√((1−k/n)/(k−1)) by a sorted cut, and by
-// n·√((1−k/n)/k) by an even one. That is why few traces are not cut sorted: at k = 1 there would be no bound at all.
+// When k of n traces are kept, the standard error of the count is n·√((1−k/n)/(k−1)) for a sorted
+// cut and n·√((1−k/n)/k) for a uniform cut. The former is unbounded at k = 1, so small budgets use
+// the uniform cut.
 package limit
 
 import (
@@ -33,65 +35,67 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// fewest is how many of the dearest traces must be allowed for a sorted cut.
-const fewest = 16
+// A sorted cut requires a budget of at least minSorted times the highest cost.
+const minSorted = 16
 
 // space is 2^56, the number of values of R.
 const space = 1 << 56
 
-// Item is a trace that wants a part of the budget.
+// Item is a trace that competes for the budget.
 type Item struct {
 	// Randomness is R, at least Base.
 	Randomness threshold.Randomness
-	// Base is what the trace has passed, whatever the others are.
+	// Base is the threshold that applies regardless of the other traces.
 	Base threshold.Threshold
-	// Cost is more than 0.
+	// Cost must be positive.
 	Cost float64
 
-	place uint64 // of R in the room above Base, 0 to 2^56 − 1
+	position uint64 // R rescaled from [Base, 2^56) to [0, 2^56)
 }
 
-// Cut is the part of the room above each base that is cut away, in 2^-56. The zero value cuts nothing.
+// Cut is the fraction removed from the interval above each base, in units of 2^-56. The zero value
+// removes nothing.
 type Cut uint64
 
-// Find gives the cut for items, which it sorts, and what will be spent: the costs of the kept if the cut is sorted, and
-// what they are expected to be if it is even. It is at most allowed, which is more than 0.
+// Find returns the cut that fits items into the positive budget allowed. spent, at most allowed, is
+// the actual cost of the kept items for a sorted cut and the expected cost for a uniform cut. Find
+// may reorder items.
 func Find(items []Item, allowed float64) (c Cut, spent float64) {
-	total, dearest := 0.0, 0.0
+	total, maxCost := 0.0, 0.0
 	for i := range items {
-		total, dearest = total+items[i].Cost, max(dearest, items[i].Cost)
+		total, maxCost = total+items[i].Cost, max(maxCost, items[i].Cost)
 	}
 	if total <= allowed {
 		return 0, total
 	}
-	if dearest*fewest > allowed {
+	if maxCost*minSorted > allowed {
 		t, err := threshold.FromProbability(max(allowed/total, threshold.MinProbability), threshold.Digits)
-		if err != nil { // allowed was not more than 0
+		if err != nil { // allowed was invalid
 			return space - 1, 0
 		}
 		return Cut(t), allowed
 	}
 	for i := range items {
-		items[i].place = place(items[i].Randomness, items[i].Base)
+		items[i].position = position(items[i].Randomness, items[i].Base)
 	}
-	slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(b.place, a.place) })
+	slices.SortFunc(items, func(a, b Item) int { return cmp.Compare(b.position, a.position) })
 	for i := range items {
 		if spent+items[i].Cost > allowed {
-			return Cut(min(items[i].place+1, space-1)), spent
+			return Cut(min(items[i].position+1, space-1)), spent
 		}
 		spent += items[i].Cost
 	}
-	return 0, spent // the sum was only rounded differently
+	return 0, spent // total exceeded allowed only through rounding
 }
 
-// place scales the room above the base to the whole.
-func place(r threshold.Randomness, base threshold.Threshold) uint64 {
+// position rescales r from [base, 2^56) to [0, 2^56).
+func position(r threshold.Randomness, base threshold.Threshold) uint64 {
 	hi, lo := bits.Mul64(uint64(r)-uint64(base), space)
 	q, _ := bits.Div64(hi, lo, space-uint64(base))
 	return q
 }
 
-// Threshold gives the smallest T above the base whose place is not cut away.
+// Threshold returns the threshold that results from applying c to base.
 func (c Cut) Threshold(base threshold.Threshold) threshold.Threshold {
 	hi, lo := bits.Mul64(uint64(c), space-uint64(base))
 	up, carry := bits.Add64(lo, space-1, 0) // rounded up

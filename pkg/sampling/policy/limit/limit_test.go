@@ -15,12 +15,12 @@ import (
 
 const space = 1 << 56
 
-// draw gives a trace that has passed a base.
+// draw returns a random item that has passed base.
 func draw(rng *rand.Rand, base threshold.Threshold, cost float64) limit.Item {
 	return limit.Item{Randomness: threshold.Randomness(uint64(base) + rng.Uint64N(space-uint64(base))), Base: base, Cost: cost}
 }
 
-func TestACutIsSubstitutable(t *testing.T) {
+func TestCutIsSubstitutable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
 		items := make([]limit.Item, rapid.IntRange(1, 60).Draw(t, "traces"))
@@ -41,18 +41,18 @@ func TestACutIsSubstitutable(t *testing.T) {
 		it := items[i]
 		th := cut.Threshold(it.Base)
 		require.GreaterOrEqual(t, th, it.Base)
-		require.Less(t, uint64(th), uint64(space), "no trace is dropped for certain")
+		require.Less(t, uint64(th), uint64(space), "the probability must not be zero")
 		if !th.Keeps(it.Randomness) {
 			return
 		}
-		// Whatever else its randomness had been at or above its threshold, that threshold would be the same.
+		// Any other randomness at or above the threshold must yield the same threshold.
 		items[i].Randomness = threshold.Randomness(uint64(th) + rng.Uint64N(space-uint64(th)))
 		again, _ := limit.Find(slices.Clone(items), allowed)
 		require.Equal(t, th, again.Threshold(it.Base))
 	})
 }
 
-func TestTheTracesAboveTheThresholdAreThoseThatFit(t *testing.T) {
+func TestSortedCutFillsBudget(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	items := make([]limit.Item, 512)
 	for i := range items {
@@ -71,20 +71,19 @@ func TestTheTracesAboveTheThresholdAreThoseThatFit(t *testing.T) {
 	}
 }
 
-// What is kept of traffic with different bases must count for all of it, and be off by what the theory says.
-func TestCountsAreUnbiasedWithTheVarianceOfTheClosedForm(t *testing.T) {
+func TestCountsAreUnbiasedWithPredictedVariance(t *testing.T) {
 	const rounds, traces = 40_000, 100
 	bases := []threshold.Threshold{0, space / 2, space / 10 * 9}
 	for name, c := range map[string]struct {
 		allowed float64
 		bases   []threshold.Threshold
-		// variance of the count of traces that passed their base; 0: not compared.
+		// Expected variance of the count, or 0 to skip the check.
 		variance float64
 	}{
-		"sorted":            {40, bases[:1], traces * (traces - 40) / (40 - 1.0)},
-		"even":              {5, bases[:1], traces * (traces/5.0 - 1)},
-		"sorted, and bases": {25, bases, 0},
-		"even, and bases":   {8, bases, 0},
+		"sorted":                   {40, bases[:1], traces * (traces - 40) / (40 - 1.0)},
+		"uniform":                  {5, bases[:1], traces * (traces/5.0 - 1)},
+		"sorted with mixed bases":  {25, bases, 0},
+		"uniform with mixed bases": {8, bases, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(3, 4))
@@ -113,7 +112,7 @@ func TestCountsAreUnbiasedWithTheVarianceOfTheClosedForm(t *testing.T) {
 	}
 }
 
-func TestATraceDearerThanTheBudgetStillHasAChance(t *testing.T) {
+func TestTraceLargerThanBudgetCanBeKept(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	kept, spent := 0, 0.0
 	for range 100_000 {

@@ -1,4 +1,4 @@
-# A gateway collector with its whole configuration.
+# A gateway collector with its complete configuration.
 receivers:
   otlp:
     protocols: {grpc: {endpoint: 0.0.0.0:4317}}

@@ -7,54 +7,54 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// Outcome is the judgement on one trace.
+// Outcome is the sampling decision for one trace.
 type Outcome struct {
-	// Keep is the verdict.
 	Keep bool
-	// Matched tells that a policy matched and none drops: without, there is no threshold.
+	// Matched is set if a policy matched and no drop policy did.
 	Matched bool
-	// Threshold is the outgoing one.
+	// Threshold is the outgoing threshold. It is valid only if Matched is set.
 	Threshold threshold.Threshold
-	// Policy names the one that drops, or the one with the smallest threshold, the first of equals; empty when none matched.
+	// Policy names the matching drop policy, or else the first policy with the lowest threshold. It
+	// is empty if none matched.
 	Policy string
-	// Reason is a sentence of at most 256 bytes. A set has few different ones, so they can be kept once for many traces.
+	// Reason explains the decision in at most 256 bytes. A set has few distinct reasons, so they
+	// can be interned.
 	Reason string
 }
 
-// Memory is what one who judges keeps from batch to batch: what budgets have left, what matched them, and space that is used
-// again. It goes from set to set. The zero value is ready; one goroutine uses it.
+// State holds the budget allowances, traffic counters and scratch buffers that persist across
+// batches and policy sets. The zero value is ready to use. It is not safe for concurrent use.
 type Memory struct {
-	// Share is the part of each budget that may be spent here, where several judge at the same time; 0 is all of it. It matters
-	// until thresholds for the traffic as it is now come with a set.
+	// Share is this evaluator's fraction of each budget; 0 means 1. It limits spending until a set
+	// with thresholds for the current traffic arrives.
 	Share float64
 
 	set      *Set
-	purses   []purse // by budget of the set
-	keys     map[keyName]*key
-	counts   map[string]int // keys by policy
-	text     []byte
+	buckets  []tokenBucket // parallel to set.budgets
+	keys     map[keyName]*keyState
+	counts   map[string]int // number of keys per policy
+	keyBuf   []byte
 	claims   []claim
 	items    []limit.Item
 	verdicts []verdict
 	outcomes []Outcome
 }
 
-// verdict is the best policy so far.
+// verdict is the best match so far.
 type verdict struct {
 	policy    int
 	drop      bool
 	threshold threshold.Threshold
 }
 
-// offer makes a policy the best one if its threshold is smaller, or the same and it comes first.
+// offer selects policy if its threshold is lower. Ties go to the earlier policy.
 func (v *verdict) offer(policy int, t threshold.Threshold) {
 	if v.policy == none || t < v.threshold || t == v.threshold && policy < v.policy {
 		v.policy, v.threshold = policy, t
 	}
 }
 
-// Judge judges traces that were settled at about the same time, now. What it gives is part of m and good until m is used
-// again.
+// Evaluate decides a batch of traces at time now. The result is valid until m is used again.
 func (s *Set) Judge(m *Memory, now time.Time, traces []Trace) []Outcome {
 	m.use(s)
 	m.claims, m.verdicts, m.outcomes = m.claims[:0], m.verdicts[:0], m.outcomes[:0]
@@ -63,7 +63,7 @@ func (s *Set) Judge(m *Memory, now time.Time, traces []Trace) []Outcome {
 	}
 	if len(m.claims) > 0 {
 		for b := range s.budgets {
-			m.share(b, now, traces)
+			m.applyBudget(b, now, traces)
 		}
 	}
 	for i := range traces {
@@ -72,29 +72,30 @@ func (s *Set) Judge(m *Memory, now time.Time, traces []Trace) []Outcome {
 	return m.outcomes
 }
 
-// use makes m one for s. What is left of a budget stays with its name.
+// use switches m to s, carrying over budget allowances by name.
 func (m *Memory) use(s *Set) {
 	if m.set == s {
 		return
 	}
-	purses := make([]purse, len(s.budgets))
+	buckets := make([]tokenBucket, len(s.budgets))
 	for i, b := range s.budgets {
-		for j := range m.purses {
+		for j := range m.buckets {
 			if m.set.budgets[j].name == b.name {
-				purses[i] = m.purses[j]
+				buckets[i] = m.buckets[j]
 			}
 		}
 	}
-	m.set, m.purses = s, purses
+	m.set, m.buckets = s, buckets
 	if m.keys == nil {
-		m.keys, m.counts = map[keyName]*key{}, map[string]int{}
+		m.keys, m.counts = map[keyName]*keyState{}, map[string]int{}
 	}
 	for name, k := range m.keys {
 		k.threshold = s.threshold(name)
 	}
 }
 
-// match finds the best policy without a budget for trace i, and claims the budgets of the others.
+// match returns the best policy without a budget for trace i, and records claims for matching
+// policies with a budget.
 func (s *Set) match(m *Memory, now time.Time, traces []Trace, i int) verdict {
 	t, best, matched, taken, before := &traces[i], verdict{policy: none}, false, uint32(0), len(m.claims)
 	for n := range s.policies {
@@ -138,6 +139,6 @@ func (s *Set) outcome(t *Trace, v verdict) Outcome {
 	}
 	o := Outcome{Matched: true, Policy: p.name, Threshold: max(v.threshold, t.Incoming)}
 	o.Keep = o.Threshold.Keeps(t.Randomness)
-	o.Reason = p.reasons.of(o.Keep, t.Incoming != 0 && t.Incoming >= v.threshold)
+	o.Reason = p.reasons.pick(o.Keep, t.Incoming != 0 && t.Incoming >= v.threshold)
 	return o
 }

@@ -15,38 +15,38 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-func TestTheSmallestThresholdOfThoseThatMatchDecides(t *testing.T) {
-	set := compile(t, setOf(share("tenth", 0.1), share("half", 0.5), share("other-half", 0.5), errors("errors")))
+func TestLowestThresholdWins(t *testing.T) {
+	set := compile(t, setOf(probabilistic("tenth", 0.1), probabilistic("half", 0.5), probabilistic("other-half", 0.5), errors("errors")))
 	for name, c := range map[string]struct {
 		facts                     *samplingv1.TraceFacts
 		keep                      bool
 		policy, threshold, reason string
 	}{
-		"the first of equals": {
+		"tie goes to the first policy": {
 			&samplingv1.TraceFacts{}, true, "half", "8", "policy half keeps 50 % of all traces",
 		},
-		"just outside the share": {
+		"just below the threshold": {
 			&samplingv1.TraceFacts{Randomness: "7fffffffffffff"}, false, "half", "8",
-			"policy half keeps 50 % of all traces, and this one is outside",
+			"policy half keeps 50 % of all traces; this trace was not selected",
 		},
-		"a later policy with a smaller one": {
+		"later policy with a lower threshold": {
 			&samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR, Randomness: "00000000000000"},
 			true, "errors", "0", "policy errors keeps traces with status ERROR",
 		},
-		"a higher incoming one": {
+		"higher incoming threshold": {
 			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "c0000000000000"}, true, "half", "c",
-			"policy half keeps 50 % of all traces, of those that earlier sampling kept",
+			"policy half keeps 50 % of all traces, limited by upstream sampling",
 		},
-		"a lower incoming one": {
+		"lower incoming threshold": {
 			&samplingv1.TraceFacts{IncomingThreshold: "4"}, true, "half", "8", "policy half keeps 50 % of all traces",
 		},
-		"an incoming one that it has not passed": {
+		"randomness below the incoming threshold": {
 			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "b0000000000000"}, false, "half", "c",
-			"policy half keeps 50 % of all traces, and earlier sampling would not have kept this one",
+			"policy half keeps 50 % of all traces; this trace is below the upstream sampling threshold",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := judge(set, facts(t, c.facts))
+			got := evaluate(set, facts(t, c.facts))
 			require.True(t, got.Matched)
 			require.Equal(t, c.keep, got.Keep)
 			require.Equal(t, c.policy, got.Policy)
@@ -56,39 +56,39 @@ func TestTheSmallestThresholdOfThoseThatMatchDecides(t *testing.T) {
 	}
 }
 
-func TestATraceThatNoPolicyMatchesIsDropped(t *testing.T) {
+func TestUnmatchedTraceIsDropped(t *testing.T) {
 	for _, set := range []*policy.Set{{}, compile(t, setOf(errors("errors")))} {
-		require.Equal(t, policy.Outcome{Reason: "no policy matches"}, judge(set, facts(t, &samplingv1.TraceFacts{})))
+		require.Equal(t, policy.Outcome{Reason: "no policy matches"}, evaluate(set, facts(t, &samplingv1.TraceFacts{})))
 	}
 }
 
-func TestAPolicyThatDropsWinsOverAllOthers(t *testing.T) {
+func TestDropPolicyOverridesOthers(t *testing.T) {
 	noise := attribute(&samplingv1.AttributeRule{Key: "http.route", Values: []string{"/healthz"}})
 	noise.Name, noise.Share = "noise", &samplingv1.Policy_Drop{Drop: true}
 	budget := []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1}}}
 	set := compile(t, &samplingv1.PolicySet{Budgets: budget, Policies: []*samplingv1.Policy{budgeted(always("all"), "b"), errors("errors"), noise}})
 	health := span{attributes: map[string]any{"http.route": "/healthz"}, status: tracev1.Status_STATUS_CODE_ERROR}
 	var m policy.Memory
-	got := set.Judge(&m, noon, []policy.Trace{trace(t, health)})
+	got := set.Judge(&m, testTime, []policy.Trace{trace(t, health)})
 	require.Equal(t, policy.Outcome{Policy: "noise", Reason: "policy noise drops traces with http.route /healthz"}, got[0])
-	require.Empty(t, m.Traffic(), "what is dropped takes nothing from a budget")
-	require.True(t, judge(set, trace(t, span{status: tracev1.Status_STATUS_CODE_ERROR})).Keep)
+	require.Empty(t, m.Traffic(), "dropped traces must not consume budget")
+	require.True(t, evaluate(set, trace(t, span{status: tracev1.Status_STATUS_CODE_ERROR})).Keep)
 }
 
-func TestAPolicyForTheRestMatchesWhatNoneBeforeItDoes(t *testing.T) {
-	rest, last := share("rest", 0.5), always("never-reached")
+func TestOtherwiseMatchesRemainingTraces(t *testing.T) {
+	rest, last := probabilistic("rest", 0.5), always("never-reached")
 	rest.Otherwise, last.Otherwise = true, true
 	small := latency(&samplingv1.LatencyRule{Min: seconds(1)})
 	small.Share = &samplingv1.Policy_Ratio{Ratio: 0.1}
 	set := compile(t, setOf(small, rest, last))
-	got := judge(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(2)}))
+	got := evaluate(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(2)}))
 	require.Equal(t, []any{"slow", "e666"}, []any{got.Policy, got.Threshold.String()})
-	got = judge(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(0.5)}))
+	got = evaluate(set, facts(t, &samplingv1.TraceFacts{RootDuration: seconds(0.5)}))
 	require.Equal(t, []any{"rest", "8"}, []any{got.Policy, got.Threshold.String()})
 }
 
-// kinds makes traces of services, each trace with a randomness that is spread evenly.
-func kinds(t *testing.T, n int, services ...string) []policy.Trace {
+// uniformTraces returns n traces per service, with evenly spaced randomness.
+func uniformTraces(t *testing.T, n int, services ...string) []policy.Trace {
 	traces := make([]policy.Trace, 0, n*len(services))
 	for _, service := range services {
 		one := trace(t, span{service: service, name: "GET"}, span{service: "db", parent: 1})
@@ -100,7 +100,7 @@ func kinds(t *testing.T, n int, services ...string) []policy.Trace {
 	return traces
 }
 
-func TestABudgetCutsABurstWithinABatch(t *testing.T) {
+func TestBudgetLimitsBurst(t *testing.T) {
 	for name, c := range map[string]struct {
 		target *samplingv1.Budget
 		kept   int
@@ -115,7 +115,7 @@ func TestABudgetCutsABurstWithinABatch(t *testing.T) {
 			})
 			var m policy.Memory
 			kept, estimate := 0, 0.0
-			for _, o := range set.Judge(&m, noon, kinds(t, 1000, "shop")) {
+			for _, o := range set.Judge(&m, testTime, uniformTraces(t, 1000, "shop")) {
 				if o.Keep {
 					kept, estimate = kept+1, estimate+o.Threshold.AdjustedCount()
 				}
@@ -124,48 +124,48 @@ func TestABudgetCutsABurstWithinABatch(t *testing.T) {
 			require.InEpsilon(t, 1000, estimate, 0.02)
 			kept = 0
 			for i := range 100 {
-				for _, o := range set.Judge(&m, noon.Add(time.Duration(i)*time.Second), kinds(t, 1000, "shop")) {
+				for _, o := range set.Judge(&m, testTime.Add(time.Duration(i)*time.Second), uniformTraces(t, 1000, "shop")) {
 					if o.Keep {
 						kept++
 					}
 				}
 			}
-			require.InEpsilon(t, 99*c.kept/10, kept, 0.1, "the rate from then on")
+			require.InEpsilon(t, 99*c.kept/10, kept, 0.1, "steady-state rate")
 		})
 	}
 }
 
-func TestThresholdsOfTheSetGoByKey(t *testing.T) {
+func TestPerKeyThresholds(t *testing.T) {
 	m := &samplingv1.PolicySet{
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1e6}}},
 		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service", "operation", "status", "span.tier", "resource.zone")},
 	}
-	var memory policy.Memory
+	var state policy.Memory
 	known := trace(t, span{service: "shop", name: "GET", attributes: map[string]any{"tier": 3}, resource: map[string]any{"zone": "a"}})
 	other := trace(t, span{service: "cart"})
 	rootless := trace(t, span{service: "cart", parent: 7})
 	traces := []policy.Trace{known, other, rootless, known}
 	traces[3].Incoming = 1 << 55
-	require.Equal(t, "0", compile(t, m).Judge(&memory, noon, traces)[0].Threshold.String(), "not known yet")
+	require.Equal(t, "0", compile(t, m).Judge(&state, testTime, traces)[0].Threshold.String(), "unknown keys are kept")
 
 	traffic := map[string]float64{}
-	for _, k := range memory.Traffic() {
+	for _, k := range state.Traffic() {
 		require.Equal(t, "all", k.GetPolicy())
 		require.Equal(t, k.GetTraces(), k.GetSpans())
 		traffic[k.GetKey()] = k.GetTraces()
 	}
 	const key = "shop\x1fGET\x1funset\x1f3\x1fa"
-	// The one that was sampled before stands for two, but a key that keeps everything drops neither.
+	// The trace sampled upstream counts once, because the key's zero threshold caps its weight.
 	require.Equal(t, map[string]float64{key: 2, "cart\x1f\x1funset\x1f\x1f": 1, "\x1f\x1f\x1f\x1f": 1}, traffic)
 
 	m.Thresholds = []*samplingv1.KeyThreshold{{Policy: "all", Key: key, Threshold: "c"}, {Policy: "all", Threshold: "?"}}
-	out := compile(t, m).Judge(&memory, noon, traces)
+	out := compile(t, m).Judge(&state, testTime, traces)
 	require.Equal(t, "c", out[0].Threshold.String())
 	require.False(t, out[0].Keep)
 	require.Equal(t, "0", out[1].Threshold.String())
 }
 
-func TestTheFirstPolicyOfABudgetThatMatchesTakesTheTrace(t *testing.T) {
+func TestFirstMatchingPolicyClaimsBudget(t *testing.T) {
 	set := compile(t, &samplingv1.PolicySet{
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1e6}}},
 		Policies: []*samplingv1.Policy{budgeted(errors("errors"), "b"), budgeted(always("all"), "b")},
@@ -175,12 +175,12 @@ func TestTheFirstPolicyOfABudgetThatMatchesTakesTheTrace(t *testing.T) {
 		},
 	})
 	var m policy.Memory
-	out := set.Judge(&m, noon, []policy.Trace{facts(t, &samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR}), facts(t, &samplingv1.TraceFacts{})})
+	out := set.Judge(&m, testTime, []policy.Trace{facts(t, &samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR}), facts(t, &samplingv1.TraceFacts{})})
 	require.Equal(t, []string{"errors", "all"}, []string{out[0].Policy, out[1].Policy})
 	require.Len(t, m.Traffic(), 2)
 }
 
-func TestTheKeysOfAPolicyAreBounded(t *testing.T) {
+func TestKeysAreBounded(t *testing.T) {
 	set := compile(t, &samplingv1.PolicySet{
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_Ratio{Ratio: 0.5}}},
 		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service")},
@@ -189,7 +189,7 @@ func TestTheKeysOfAPolicyAreBounded(t *testing.T) {
 	one := []policy.Trace{{}}
 	for i := range 700 {
 		one[0] = trace(t, span{service: fmt.Sprint("service-", i)})
-		set.Judge(&m, noon, one)
+		set.Judge(&m, testTime, one)
 	}
 	all := m.Traffic()
 	require.Len(t, all, 501)
@@ -199,11 +199,11 @@ func TestTheKeysOfAPolicyAreBounded(t *testing.T) {
 		}
 	}
 	require.Empty(t, m.Traffic())
-	set.Judge(&m, noon, one)
-	require.Equal(t, "service-699", m.Traffic()[0].GetKey(), "keys without traffic make room")
+	set.Judge(&m, testTime, one)
+	require.Equal(t, "service-699", m.Traffic()[0].GetKey(), "idle keys must be evicted")
 }
 
-func TestJudgingDoesNotAllocate(t *testing.T) {
+func TestEvaluateDoesNotAllocate(t *testing.T) {
 	tr := trace(t, order...)
 	traces := []policy.Trace{tr, tr}
 	text := attribute(&samplingv1.AttributeRule{Key: "card", Values: []string{"amex", "diners"}, Patterns: []string{"^x"}})
@@ -217,31 +217,31 @@ func TestJudgingDoesNotAllocate(t *testing.T) {
 		},
 	})
 	var m policy.Memory
-	set.Judge(&m, noon, traces)
-	require.Zero(t, testing.AllocsPerRun(100, func() { set.Judge(&m, noon, traces) }))
+	set.Judge(&m, testTime, traces)
+	require.Zero(t, testing.AllocsPerRun(100, func() { set.Judge(&m, testTime, traces) }))
 }
 
-func TestFactsTellEveryFieldThatIsWrong(t *testing.T) {
-	_, faults := policy.FromFacts(&samplingv1.TraceFacts{TraceId: "00", Randomness: "x", IncomingThreshold: "0123456789abcdef"})
+func TestFromFactsReportsAllErrors(t *testing.T) {
+	_, errs := policy.FromFacts(&samplingv1.TraceFacts{TraceId: "00", Randomness: "x", IncomingThreshold: "0123456789abcdef"})
 	require.Equal(t, []policy.Fault{
 		{Path: "trace_id", Text: "2 characters, want 32 hex digits"},
 		{Path: "randomness", Text: "1 characters, want 14 hex digits"},
 		{Path: "incoming_threshold", Text: "16 characters, want 1 to 14 hex digits"},
-	}, faults)
+	}, errs)
 }
 
-func TestFactsAreJudgedByTheSameRules(t *testing.T) {
+func TestEvaluateFacts(t *testing.T) {
 	tr := facts(t, &samplingv1.TraceFacts{
 		RootDuration: seconds(2), RangeDuration: seconds(10), CriticalPathDuration: seconds(3), SpanCount: 9,
 		Status: samplingv1.StatusCode_STATUS_CODE_ERROR, RootService: "shop", RootOperation: "POST /order", Services: []string{"cart", "shop"},
 		Attributes: []*samplingv1.AttributeFact{{Key: "tier", Values: []string{"bronze", "gold", "silver"}}, {Key: "code", Values: []string{"500"}}},
 	})
-	ofCart := always("of")
-	ofCart.Service = "cart"
+	cartOnly := always("of")
+	cartOnly.Service = "cart"
 	lowest := 499.5
 	for want, policies := range map[bool][]*samplingv1.Policy{
 		true: {
-			errors("e"), ofCart, attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver"}}),
+			errors("e"), cartOnly, attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"silver"}}),
 			attribute(&samplingv1.AttributeRule{Key: "code", Min: &lowest, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_RESOURCE}),
 			expression(`trace.span_count == 9 && root.service == "shop" && root.duration == duration("2s") && trace.critical_path == duration("3s")`),
 			{Name: "s", Rule: &samplingv1.Policy_Span{Span: &samplingv1.SpanRule{Service: "shop", Operation: "POST /order"}}},
@@ -252,19 +252,19 @@ func TestFactsAreJudgedByTheSameRules(t *testing.T) {
 		},
 	} {
 		for _, p := range policies {
-			require.Equal(t, want, judge(compile(t, setOf(p)), tr).Keep, p)
+			require.Equal(t, want, evaluate(compile(t, setOf(p)), tr).Keep, p)
 		}
 	}
 }
 
-func TestAttributeKeysAreSortedAndNamedOnce(t *testing.T) {
+func TestAttributeKeys(t *testing.T) {
 	require.Empty(t, policy.AttributeKeys(setOf(always("all"))))
 	require.Equal(t, []string{"a", "b", "c", "d"}, policy.AttributeKeys(setOf(
 		attribute(&samplingv1.AttributeRule{Key: "b"}), budgeted(always("all"), "x", "service", "span.d"),
 		attribute(&samplingv1.AttributeRule{Key: "a"}), allOf(0, hasValue("c"), hasValue("b")))))
 }
 
-func BenchmarkJudge(b *testing.B) {
+func BenchmarkEvaluate(b *testing.B) {
 	spans := make([]span, 8)
 	for i := range spans {
 		spans[i] = span{service: "shop", name: "GET /cart", parent: i, end: time.Millisecond, attributes: map[string]any{
@@ -279,18 +279,18 @@ func BenchmarkJudge(b *testing.B) {
 	tier := attribute(&samplingv1.AttributeRule{Key: "tier", Values: []string{"gold"}, Source: samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN})
 	rest := budgeted(always("rest"), "b", "service", "operation")
 	for name, set := range map[string]*samplingv1.PolicySet{
-		"summary":             setOf(errors("errors"), slow, share("base", 0.1)),
-		"summary, attribute":  setOf(errors("errors"), slow, tier, share("base", 0.1)),
+		"summary":             setOf(errors("errors"), slow, probabilistic("base", 0.1)),
+		"summary, attribute":  setOf(errors("errors"), slow, tier, probabilistic("base", 0.1)),
 		"summary, and budget": {Policies: []*samplingv1.Policy{errors("errors"), slow, rest}, Budgets: []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 100}}}},
 	} {
 		b.Run(name, func(b *testing.B) {
-			ready := compile(b, set)
+			compiled := compile(b, set)
 			var m policy.Memory
 			b.ReportAllocs()
-			now := noon
+			now := testTime
 			for b.Loop() {
 				now = now.Add(time.Second)
-				ready.Judge(&m, now, traces)
+				compiled.Judge(&m, now, traces)
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(traces)), "ns/trace")
 		})

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-func TestConfigurationsBecomePoliciesWithAReport(t *testing.T) {
+func TestImportGolden(t *testing.T) {
 	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, []importer.Line, error){
 		"collector.yaml": importer.Collector, "refinery.yaml": importer.Refinery, "refinery.toml": importer.Refinery,
 	} {
@@ -49,10 +49,10 @@ func TestConfigurationsBecomePoliciesWithAReport(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoConfigurationIsRefused(t *testing.T) {
+func TestRejectsUnrecognizedInput(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                        "no settings by name",
-		"- a":                     "no settings by name",
+		"":                        "top level must be a mapping",
+		"- a":                     "top level must be a mapping",
 		"processors: {batch: {}}": "no processor tail_sampling",
 		"a: &a [*a]":              "contains itself",
 		"a: [":                    "did not find",
@@ -66,7 +66,7 @@ func TestWhatIsNoConfigurationIsRefused(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestAFaultyBudgetCostsOnlyItsOwnPolicies(t *testing.T) {
+func TestInvalidBudgetSkipsOnlyItsPolicies(t *testing.T) {
 	set, lines, err := importer.Collector([]byte(`policies:
 - {name: a, type: rate_limiting, rate_limiting: {spans_per_second: -1}}
 - {name: b, type: rate_limiting, rate_limiting: {spans_per_second: 5}}
@@ -76,10 +76,10 @@ func TestAFaultyBudgetCostsOnlyItsOwnPolicies(t *testing.T) {
 	require.Empty(t, policy.Validate(set))
 	require.Equal(t, []string{"b", "b-2"}, []string{set.GetPolicies()[0].GetName(), set.GetPolicies()[1].GetName()})
 	require.Len(t, set.GetBudgets(), 2)
-	require.Contains(t, lines[0].String(), "a: left out: budgets[0].spans_per_second: -1, want more than 0")
+	require.Contains(t, lines[0].String(), "a: skipped: budgets[0].spans_per_second: -1, want more than 0")
 }
 
-func FuzzWhateverIsTranslatedIsValid(f *testing.F) {
+func FuzzImportedSetIsValid(f *testing.F) {
 	for _, name := range []string{"collector.yaml", "refinery.yaml", "refinery.toml"} {
 		b, err := os.ReadFile(filepath.Join("testdata", name))
 		require.NoError(f, err)

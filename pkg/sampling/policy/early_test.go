@@ -18,7 +18,7 @@ func readSet(t *testing.T, text string) *policy.Set {
 	return compile(t, m)
 }
 
-func TestATraceIsSettledWhenNothingCanTakeItsKeepBack(t *testing.T) {
+func TestEvaluateEarly(t *testing.T) {
 	failed := span{service: "cart", name: "get", parent: 9, status: tracev1.Status_STATUS_CODE_ERROR, attributes: map[string]any{"tier": "gold"}}
 	sampled := failed
 	sampled.state = "ot=th:8"
@@ -26,29 +26,29 @@ func TestATraceIsSettledWhenNothingCanTakeItsKeepBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		policies string
 		span     span
-		settled  bool
+		decided  bool
 	}{
-		"an error":                      {errors, failed, true},
-		"no error":                      {errors, span{service: "cart"}, false},
-		"sampled before":                {errors, sampled, false},
-		"a policy drops":                {errors + "  - {name: probes, attribute: {key: http.route, values: [/healthz]}, drop: true}\n", failed, false},
-		"a policy dropped once":         {errors + "  - {name: probes, always: {}, drop: true, expire_time: 2020-01-01T00:00:00Z}\n", failed, true},
-		"a part of the errors":          {"  - {name: errors, status: {codes: [error]}, ratio: 0.5}\n", failed, false},
-		"only without an error":         {"  - {name: fine, status: {codes: [unset, ok]}}\n", failed, false},
-		"only if nobody else wants it":  {"  - {name: errors, status: {codes: [error]}, otherwise: true}\n", failed, false},
-		"an error of a span that fits":  {"  - {name: gold, all_of: {scope: span, conditions: [{status: {codes: [error]}}, {attribute: {key: tier, values: [gold]}}]}}\n", failed, true},
-		"an error without an attribute": {"  - {name: rest, all_of: {conditions: [{status: {codes: [error]}}, {attribute: {key: user, invert: true}}]}}\n", failed, false},
+		"an error":               {errors, failed, true},
+		"no error":               {errors, span{service: "cart"}, false},
+		"sampled upstream":       {errors, sampled, false},
+		"drop policy":            {errors + "  - {name: probes, attribute: {key: http.route, values: [/healthz]}, drop: true}\n", failed, false},
+		"expired drop policy":    {errors + "  - {name: probes, always: {}, drop: true, expire_time: 2020-01-01T00:00:00Z}\n", failed, true},
+		"ratio below 1":          {"  - {name: errors, status: {codes: [error]}, ratio: 0.5}\n", failed, false},
+		"non-error status":       {"  - {name: fine, status: {codes: [unset, ok]}}\n", failed, false},
+		"otherwise":              {"  - {name: errors, status: {codes: [error]}, otherwise: true}\n", failed, false},
+		"span-scoped conditions": {"  - {name: gold, all_of: {scope: span, conditions: [{status: {codes: [error]}}, {attribute: {key: tier, values: [gold]}}]}}\n", failed, true},
+		"inverted attribute":     {"  - {name: rest, all_of: {conditions: [{status: {codes: [error]}}, {attribute: {key: user, invert: true}}]}}\n", failed, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			part := trace(t, c.span)
-			o, settled := readSet(t, c.policies).Settled(&part, noon)
-			require.Equal(t, c.settled, settled)
-			require.Equal(t, c.settled, o.Keep)
+			o, decided := readSet(t, c.policies).Settled(&part, testTime)
+			require.Equal(t, c.decided, decided)
+			require.Equal(t, c.decided, o.Keep)
 		})
 	}
 }
 
-func TestWhatIsSettledIsWhatTheWholeTraceComesTo(t *testing.T) {
+func TestEarlyOutcomeMatchesFinalOutcome(t *testing.T) {
 	set := readSet(t, `
   - {name: some, probabilistic: {ratio: 0.01}}
   - {name: many, span_count: {min: 3, max: 5}}
@@ -70,10 +70,10 @@ func TestWhatIsSettledIsWhatTheWholeTraceComesTo(t *testing.T) {
 				status: tracev1.Status_StatusCode(random.IntN(3)), attributes: map[string]any{"tier": some("gold", "free")},
 			}
 		}
-		part, whole := trace(t, spans[:1+random.IntN(len(spans))]...), trace(t, spans...)
-		early, settled := set.Settled(&part, noon)
-		if seen[settled]++; settled {
-			final := judge(set, whole)
+		part, complete := trace(t, spans[:1+random.IntN(len(spans))]...), trace(t, spans...)
+		early, decided := set.Settled(&part, testTime)
+		if seen[decided]++; decided {
+			final := evaluate(set, complete)
 			require.Equal(t, final.Keep, early.Keep)
 			require.Equal(t, final.Threshold, early.Threshold)
 		}

@@ -6,18 +6,19 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// choice is what a foreign policy selects: the traces that meet all conditions, and of them a part.
-type choice struct {
+// selection describes an imported policy: conditions that must all match, and an optional ratio or
+// rate limit.
+type selection struct {
 	conditions []*samplingv1.Condition
 	ratio      float64 // 0: all
 	limit      *samplingv1.Budget
 }
 
-// part tells that not all traces that meet the conditions are chosen.
-func (c choice) part() bool { return c.ratio != 0 || c.limit != nil }
+// partial reports whether only some of the matching traces are selected.
+func (c selection) partial() bool { return c.ratio != 0 || c.limit != nil }
 
-// policy makes one that has the choice, without its limit.
-func (c choice) policy(name string) *samplingv1.Policy {
+// policy converts the selection to a policy, ignoring its limit.
+func (c selection) policy(name string) *samplingv1.Policy {
 	p := &samplingv1.Policy{Name: name}
 	switch {
 	case len(c.conditions) == 0 && c.ratio != 0:
@@ -26,7 +27,7 @@ func (c choice) policy(name string) *samplingv1.Policy {
 	case len(c.conditions) == 0:
 		p.Rule = &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}
 	default:
-		move(p, all(c.conditions))
+		setRule(p, allOf(c.conditions))
 	}
 	if c.ratio != 0 {
 		p.Share = &samplingv1.Policy_Ratio{Ratio: c.ratio}
@@ -34,15 +35,15 @@ func (c choice) policy(name string) *samplingv1.Policy {
 	return p
 }
 
-// move gives a policy the rule of a condition: they have the same ones under the same names.
-func move(p *samplingv1.Policy, c *samplingv1.Condition) {
+// setRule copies the rule of c to p. Both messages use the same field names.
+func setRule(p *samplingv1.Policy, c *samplingv1.Condition) {
 	from, to := c.ProtoReflect(), p.ProtoReflect()
 	field := from.WhichOneof(from.Descriptor().Oneofs().ByName("rule"))
 	to.Set(to.Descriptor().Fields().ByName(field.Name()), from.Get(field))
 }
 
-// all makes one condition of several.
-func all(conditions []*samplingv1.Condition) *samplingv1.Condition {
+// allOf returns the conjunction of conditions.
+func allOf(conditions []*samplingv1.Condition) *samplingv1.Condition {
 	if len(conditions) == 1 {
 		return conditions[0]
 	}
@@ -60,8 +61,8 @@ func not(c *samplingv1.Condition) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_NoneOf{NoneOf: &samplingv1.ConditionList{Conditions: []*samplingv1.Condition{c}}}}
 }
 
-// of has one span, or the root, meet all of several conditions.
-func of(scope samplingv1.Scope, conditions ...*samplingv1.Condition) *samplingv1.Condition {
+// inScope returns the conjunction of conditions in the given scope.
+func inScope(scope samplingv1.Scope, conditions ...*samplingv1.Condition) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_AllOf{AllOf: &samplingv1.ConditionList{Conditions: conditions, Scope: scope}}}
 }
 
@@ -77,5 +78,4 @@ func expression(cel string) *samplingv1.Condition {
 	return &samplingv1.Condition{Rule: &samplingv1.Condition_Expression{Expression: &samplingv1.ExpressionRule{Cel: cel}}}
 }
 
-// bound gives a number that may be given.
-func bound(f float64) *float64 { return proto.Float64(f) }
+func floatPtr(f float64) *float64 { return proto.Float64(f) }
