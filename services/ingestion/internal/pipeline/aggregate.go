@@ -9,64 +9,64 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// Bounds of the window of an aggregate.
+// Limits of an aggregation window.
 const (
 	minWindow = 100 * time.Millisecond
 	maxWindow = time.Minute
 )
 
-// closer is an operation that ends with a look at all items that stay.
-type closer interface {
-	close(r *run, kept []entry)
+// finalizer is an operation that updates the remaining items after the stage has seen all of them.
+type finalizer interface {
+	finalize(r *run, kept []entry)
 }
 
-// aggregation is what aggregates of all signals have.
+// aggregation holds the settings common to log and metric aggregation.
 type aggregation struct {
-	when   *expr.Program // nil takes all
-	window time.Duration // 0 is one request
+	when   *expr.Program // nil selects all items
+	window time.Duration // 0 aggregates within one request
 }
 
-func (c *compiler) aggregate(s otlp.Signal, from *aggregateConfig, f *faults) operation {
-	a := aggregation{when: c.condition(s, expr.Items, from.When, f.at("when"))}
-	if from.Window != nil {
-		if a.window = *from.Window; a.window < minWindow || a.window > maxWindow {
+func (c *compiler) aggregate(s otlp.Signal, cfg *aggregateConfig, f *configErrors) operation {
+	a := aggregation{when: c.condition(s, expr.Items, cfg.When, f.at("when"))}
+	if cfg.Window != nil {
+		if a.window = *cfg.Window; a.window < minWindow || a.window > maxWindow {
 			f.at("window").add("%s, want %s to %s", a.window, minWindow, maxWindow)
 		}
 	}
 	switch s {
 	case otlp.SignalMetrics:
-		return c.points(a, from, f)
+		return c.points(a, cfg, f)
 	case otlp.SignalLogs:
-		return c.records(a, from, f)
+		return c.records(a, cfg, f)
 	}
-	f.add("for traces, want metrics or logs: spans that look alike are not the same")
-	return &records{aggregation: a}
+	f.add("only metrics and logs can be aggregated")
+	return &logAggregator{aggregation: a}
 }
 
-// Window is how long requests that lead to a destination should be gathered before Run, 0 if not at all: the longest
-// window of an aggregate on the way to it.
+// Window returns how long the caller should batch requests for a destination before calling Run:
+// the longest aggregation window on any path to it, or 0.
 func (s *Set) Window(signal otlp.Signal, destination string) (longest time.Duration) {
-	w := ways{set: s, to: destination, known: map[*pipeline]bool{}}
+	w := reachability{set: s, to: destination, memo: map[*pipeline]bool{}}
 	for _, p := range s.bySignal[signal] {
 		for i, st := range p.stages {
-			a, ok := st.op.(interface{ span() time.Duration })
-			if ok && a.span() > longest && w.lead(p.stages[i:]) {
-				longest = a.span()
+			a, ok := st.op.(interface{ windowSize() time.Duration })
+			if ok && a.windowSize() > longest && w.reaches(p.stages[i:]) {
+				longest = a.windowSize()
 			}
 		}
 	}
 	return longest
 }
 
-// ways finds out what leads to a destination.
-type ways struct {
-	set   *Set
-	to    string
-	known map[*pipeline]bool
+// reachability determines, with memoization, which pipelines reach a destination.
+type reachability struct {
+	set  *Set
+	to   string
+	memo map[*pipeline]bool
 }
 
-// lead tells whether there is a way from stages on. There are no cycles.
-func (w *ways) lead(stages []*stage) bool {
+// reaches reports whether an item entering stages can reach the destination. Routes are acyclic.
+func (w *reachability) reaches(stages []*stage) bool {
 	for _, st := range stages {
 		r, ok := st.op.(*route)
 		if !ok {
@@ -84,64 +84,65 @@ func (w *ways) lead(stages []*stage) bool {
 	return w.to == Service
 }
 
-func (w *ways) target(t *target) bool {
+func (w *reachability) target(t *target) bool {
 	if t.pipeline == nil {
 		return w.set.destinations[t.destination] == w.to
 	}
-	leads, ok := w.known[t.pipeline]
+	reaches, ok := w.memo[t.pipeline]
 	if !ok {
-		leads = w.lead(t.pipeline.stages)
-		w.known[t.pipeline] = leads
+		reaches = w.reaches(t.pipeline.stages)
+		w.memo[t.pipeline] = reaches
 	}
-	return leads
+	return reaches
 }
 
-func (a *aggregation) span() time.Duration { return a.window }
+func (a *aggregation) windowSize() time.Duration { return a.window }
 
-// selected tells whether an aggregate takes an item, and what becomes of it if not.
-func (a *aggregation) selected(r *run, e *entry) (takes bool, otherwise outcome) {
+// selected reports whether an item should be aggregated, and returns its outcome if not.
+func (a *aggregation) selected(r *run, e *entry) (selected bool, otherwise outcome) {
 	if a.when == nil {
-		return true, stays
+		return true, outcomeKept
 	}
 	r.bind(e)
-	holds, ok := r.holds(a.when)
+	matched, ok := r.evalCondition(a.when)
 	if !ok {
-		return false, over
+		return false, outcomeOverLimit
 	}
-	return holds, stays
+	return matched, outcomeKept
 }
 
-// pots are the items of a stage that others become part of.
-type pots struct {
-	by      map[string]int32 // what makes items alike to their pot
-	points  []pointPot
-	records []recordPot
+// accumulators holds the aggregation state of the current stage.
+type accumulators struct {
+	byKey   map[string]int32 // grouping key to index in points or records
+	points  []pointAccumulator
+	records []logAccumulator
 	key     []byte
-	pairs   [][]byte // attributes that stay
-	// same has, by level, the first group that a group is the same as; of has those by what is in them.
-	same [3]map[int32]int32
-	of   map[string]int32
+	pairs   [][]byte // retained attributes of the current point
+	// canonical maps each group, by level, to the first identical one. byContent indexes those by
+	// content.
+	canonical [3]map[int32]int32
+	byContent map[string]int32
 }
 
-func newPots() pots {
-	return pots{by: map[string]int32{}, of: map[string]int32{}, same: [3]map[int32]int32{{}, {}, {}}}
+func newAccumulators() accumulators {
+	return accumulators{byKey: map[string]int32{}, byContent: map[string]int32{}, canonical: [3]map[int32]int32{{}, {}, {}}}
 }
 
-func (p *pots) reset() {
-	clear(p.by)
-	clear(p.of)
+func (p *accumulators) reset() {
+	clear(p.byKey)
+	clear(p.byContent)
 	clear(p.points)
 	clear(p.records)
 	p.points, p.records = p.points[:0], p.records[:0]
-	for level := range p.same {
-		clear(p.same[level])
+	for level := range p.canonical {
+		clear(p.canonical[level])
 	}
 }
 
-// canonical gives one index to groups on a level that have the same content under the same groups.
+// canonical returns the index of the first group with the same content and ancestors.
 func (r *run) canonical(level int, at int32) int32 {
-	p := &r.pots
-	if first, ok := p.same[level][at]; ok {
+	p := &r.acc
+	if first, ok := p.canonical[level][at]; ok {
 		return first
 	}
 	g := &r.batch.Levels[level][at]
@@ -154,20 +155,20 @@ func (r *run) canonical(level int, at int32) int32 {
 	for _, part := range [][]byte{g.Self, g.Rest, g.Data} {
 		key = append(binary.AppendUvarint(key, uint64(len(part))), part...)
 	}
-	first, ok := p.of[string(key)]
+	first, ok := p.byContent[string(key)]
 	if !ok {
 		first = at
-		p.of[string(key)] = at
+		p.byContent[string(key)] = at
 	}
-	p.same[level][at] = first
+	p.canonical[level][at] = first
 	return first
 }
 
-// begin starts the key of an item: what it belongs to.
-func (r *run) begin(e *entry) []byte {
+// keyPrefix starts an item's grouping key with its canonical scope or metric.
+func (r *run) keyPrefix(e *entry) []byte {
 	level := record.Scopes
 	if r.in.Signal == otlp.SignalMetrics {
 		level = record.Metrics
 	}
-	return binary.AppendVarint(r.pots.key[:0], int64(r.canonical(level, e.Group)))
+	return binary.AppendVarint(r.acc.key[:0], int64(r.canonical(level, e.Group)))
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// requests is how many points or records a pod had of a path.
+// requests is a data point of a request counter.
 type requests struct {
 	pod, path   string
 	start, time uint64
 	n           int64
 }
 
-// sums writes points of one metric, each under a resource of its own that is the same.
+// sums builds one metric whose points lie under separate but identical resources.
 func sums(temporality metricsv1.AggregationTemporality, all ...requests) *metricsv1.MetricsData {
 	m := &metricsv1.MetricsData{}
 	for _, r := range all {
@@ -41,7 +41,7 @@ func sums(temporality metricsv1.AggregationTemporality, all ...requests) *metric
 	return m
 }
 
-// read gives back what sums wrote.
+// read is the inverse of sums.
 func read(t require.TestingT, payload []byte) (all []requests) {
 	for _, rm := range decode(t, otlp.SignalMetrics, payload).(*metricsv1.MetricsData).ResourceMetrics {
 		for _, m := range rm.ScopeMetrics[0].Metrics {
@@ -62,56 +62,56 @@ func read(t require.TestingT, payload []byte) (all []requests) {
 }
 
 const (
-	inDeltas  = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
-	inTotals  = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE
-	inNothing = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_UNSPECIFIED
+	deltaTemporality       = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
+	cumulativeTemporality  = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE
+	unspecifiedTemporality = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_UNSPECIFIED
 )
 
-func TestPointsThatAreAlikeWithoutAnAttributeBecomeOne(t *testing.T) {
+func TestAggregateSums(t *testing.T) {
 	s := otlp.SignalMetrics
 	for name, c := range map[string]struct {
 		stage     string
 		in        metricsv1.AggregationTemporality
 		all, want []requests
 	}{
-		"the sum of totals starts with the first": {
-			`{aggregate: {drop: [pod]}}`, inTotals,
+		"cumulative sums use the earliest start": {
+			`{aggregate: {drop: [pod]}}`, cumulativeTemporality,
 			[]requests{{"a", "/", 3, 9, 5}, {"b", "/", 2, 9, 7}, {"b", "/x", 2, 9, 1}},
 			[]requests{{"", "/", 2, 9, 12}, {"", "/x", 2, 9, 1}},
 		},
-		"what stays can be named, too": {
-			`{aggregate: {keep: ["pa*"]}}`, inTotals,
+		"keep list": {
+			`{aggregate: {keep: ["pa*"]}}`, cumulativeTemporality,
 			[]requests{{"a", "/", 3, 9, 5}, {"b", "/", 2, 9, 7}},
 			[]requests{{"", "/", 2, 9, 12}},
 		},
-		"times that differ are kept apart": {
-			`{aggregate: {drop: [pod]}}`, inTotals,
+		"different timestamps are not merged": {
+			`{aggregate: {drop: [pod]}}`, cumulativeTemporality,
 			[]requests{{"a", "/", 2, 9, 5}, {"a", "/", 2, 19, 6}},
 			[]requests{{"", "/", 2, 9, 5}, {"", "/", 2, 19, 6}},
 		},
-		"and so are spans of time of deltas": {
-			`{aggregate: {drop: [pod]}}`, inDeltas,
+		"different delta intervals are not merged": {
+			`{aggregate: {drop: [pod]}}`, deltaTemporality,
 			[]requests{{"a", "/", 2, 9, 5}, {"b", "/", 3, 9, 6}, {"c", "/", 2, 9, 7}},
 			[]requests{{"", "/", 2, 9, 12}, {"", "/", 3, 9, 6}},
 		},
-		"sums that do not say what they count from stay": {
-			`{aggregate: {drop: [pod]}}`, inNothing,
+		"unspecified temporality is not merged": {
+			`{aggregate: {drop: [pod]}}`, unspecifiedTemporality,
 			[]requests{{"a", "/", 2, 9, 5}, {"b", "/", 2, 9, 6}},
 			[]requests{{"a", "/", 2, 9, 5}, {"b", "/", 2, 9, 6}},
 		},
-		"a condition says which": {
-			`{aggregate: {drop: [pod], when: 'attributes["path"] == "/"'}}`, inTotals,
+		"when condition": {
+			`{aggregate: {drop: [pod], when: 'attributes["path"] == "/"'}}`, cumulativeTemporality,
 			[]requests{{"a", "/x", 2, 9, 5}, {"b", "/x", 2, 9, 6}, {"a", "/", 2, 9, 5}, {"b", "/", 2, 9, 6}},
 			[]requests{{"a", "/x", 2, 9, 5}, {"b", "/x", 2, 9, 6}, {"", "/", 2, 9, 11}},
 		},
 	} {
-		out := pass(t, load(t, stages(s, c.stage)), s, encode(t, sums(c.in, c.all...)))
+		out := runValid(t, load(t, stages(s, c.stage)), s, encode(t, sums(c.in, c.all...)))
 		require.Equal(t, c.want, read(t, part(out, pipeline.Service).Payload), name)
 		require.Equal(t, len(c.all)-len(c.want), out.Dropped[pipeline.Joined], name)
 	}
 }
 
-func TestAGaugeComesToWhatItsAggregateSays(t *testing.T) {
+func TestAggregateGauges(t *testing.T) {
 	s := otlp.SignalMetrics
 	var points []*metricsv1.NumberDataPoint
 	for i, n := range []int64{4, 9, 2} {
@@ -125,81 +125,80 @@ func TestAGaugeComesToWhatItsAggregateSays(t *testing.T) {
 			{TimeUnixNano: 7, Attributes: points[0].Attributes}, {TimeUnixNano: 7, Attributes: points[1].Attributes},
 		}}}},
 	}}}}}})
-	for how, want := range map[string]float64{"last": 2, "min": 2, "max": 9, "mean": 5, "sum": 15, "": 2} {
-		out := pass(t, load(t, stages(s, fmt.Sprintf(`{aggregate: {drop: [pod], gauge: %q}}`, how))), s, payload)
+	for method, want := range map[string]float64{"last": 2, "min": 2, "max": 9, "mean": 5, "sum": 15, "": 2} {
+		out := runValid(t, load(t, stages(s, fmt.Sprintf(`{aggregate: {drop: [pod], gauge: %q}}`, method))), s, payload)
 		got := decode(t, s, part(out, pipeline.Service).Payload).(*metricsv1.MetricsData).ResourceMetrics[0].ScopeMetrics[0].Metrics
 		require.Len(t, got[0].GetGauge().GetDataPoints(), 1)
 		require.Empty(t, got[0].GetGauge().GetDataPoints()[0].Attributes)
-		require.Equal(t, want, got[0].GetGauge().GetDataPoints()[0].GetAsDouble()+float64(got[0].GetGauge().GetDataPoints()[0].GetAsInt()), how)
-		require.Len(t, got[1].GetSummary().GetDataPoints(), 2, "quantiles do not add up")
+		require.Equal(t, want, got[0].GetGauge().GetDataPoints()[0].GetAsDouble()+float64(got[0].GetGauge().GetDataPoints()[0].GetAsInt()), method)
+		require.Len(t, got[1].GetSummary().GetDataPoints(), 2, "summaries cannot be merged")
 		require.Len(t, got[1].GetSummary().GetDataPoints()[0].Attributes, 1)
 	}
 }
 
-// said is a log record of a test, at a second.
-func said(body string, second uint64, attributes ...*commonv1.KeyValue) *logsv1.LogRecord {
+func logRecord(body string, second uint64, attributes ...*commonv1.KeyValue) *logsv1.LogRecord {
 	return &logsv1.LogRecord{Body: text(body), TimeUnixNano: second * 1e9, SeverityNumber: 9, Attributes: attributes}
 }
 
-func logged(records ...*logsv1.LogRecord) *logsv1.LogsData {
+func logsData(records ...*logsv1.LogRecord) *logsv1.LogsData {
 	return &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: records}}}}}
 }
 
-// times are the attributes of a record that stands for several.
+// times returns the attributes of an aggregated record.
 func times(count int64, first, last string, more ...*commonv1.KeyValue) []*commonv1.KeyValue {
 	return append(more, pair("log_count", number(count)), pair("first_observed_timestamp", text(first)), pair("last_observed_timestamp", text(last)))
 }
 
-func TestLogRecordsThatAreAlikeBecomeOneWithTheirCount(t *testing.T) {
+func TestAggregateLogs(t *testing.T) {
 	s := otlp.SignalLogs
 	a, b := pair("a", number(1)), pair("a", number(2))
 	for name, c := range map[string]struct {
 		stage    string
 		in, want []*logsv1.LogRecord
 	}{
-		"by all that they say": {
+		"by content": {
 			`{aggregate: {}}`,
-			[]*logsv1.LogRecord{said("x", 3), said("y", 4), said("x", 1), said("x", 2, a)},
-			[]*logsv1.LogRecord{said("x", 3, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:03Z")...), said("y", 4), said("x", 2, a)},
+			[]*logsv1.LogRecord{logRecord("x", 3), logRecord("y", 4), logRecord("x", 1), logRecord("x", 2, a)},
+			[]*logsv1.LogRecord{logRecord("x", 3, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:03Z")...), logRecord("y", 4), logRecord("x", 2, a)},
 		},
 		"by an expression": {
 			`{aggregate: {by: 'attributes["a"]', when: 'item.severity == 9'}}`,
-			[]*logsv1.LogRecord{said("x", 1, a), said("y", 2, a), said("z", 3, b), said("none", 4), said("none", 5)},
+			[]*logsv1.LogRecord{logRecord("x", 1, a), logRecord("y", 2, a), logRecord("z", 3, b), logRecord("none", 4), logRecord("none", 5)},
 			[]*logsv1.LogRecord{
-				said("x", 1, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:02Z", a)...), said("z", 3, b), said("none", 4), said("none", 5),
+				logRecord("x", 1, times(2, "1970-01-01T00:00:01Z", "1970-01-01T00:00:02Z", a)...), logRecord("z", 3, b), logRecord("none", 4), logRecord("none", 5),
 			},
 		},
-		"in windows of their time": {
+		"by time window": {
 			`{aggregate: {window: 10s}}`,
-			[]*logsv1.LogRecord{said("x", 8), said("x", 9), said("x", 10)},
-			[]*logsv1.LogRecord{said("x", 8, times(2, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...), said("x", 10)},
+			[]*logsv1.LogRecord{logRecord("x", 8), logRecord("x", 9), logRecord("x", 10)},
+			[]*logsv1.LogRecord{logRecord("x", 8, times(2, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...), logRecord("x", 10)},
 		},
-		"with the counts that they had": {
+		"with existing counts": {
 			`{aggregate: {by: 'item.body'}}`,
-			[]*logsv1.LogRecord{said("x", 8, pair("log_count", number(40))), said("x", 9, pair("log_count", text("?")))},
-			[]*logsv1.LogRecord{said("x", 8, times(41, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...)},
+			[]*logsv1.LogRecord{logRecord("x", 8, pair("log_count", number(40))), logRecord("x", 9, pair("log_count", text("?")))},
+			[]*logsv1.LogRecord{logRecord("x", 8, times(41, "1970-01-01T00:00:08Z", "1970-01-01T00:00:09Z")...)},
 		},
 	} {
-		out := pass(t, load(t, stages(s, c.stage)), s, encode(t, logged(c.in...)))
+		out := runValid(t, load(t, stages(s, c.stage)), s, encode(t, logsData(c.in...)))
 		got := decode(t, s, part(out, pipeline.Service).Payload)
-		if want := logged(c.want...); !proto.Equal(want, got) {
+		if want := logsData(c.want...); !proto.Equal(want, got) {
 			require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), name)
 		}
 	}
 }
 
-func TestFaultsOfAnAggregateAreNamed(t *testing.T) {
+func TestAggregateConfigErrors(t *testing.T) {
 	for signal, c := range map[string]struct {
 		stage string
 		wants []string
 	}{
-		"traces": {`{}`, []string{`stages[0].aggregate: for traces, want metrics or logs`}},
+		"traces": {`{}`, []string{`stages[0].aggregate: only metrics and logs can be aggregated`}},
 		"metrics": {`{by: 'item.name', window: 1h, gauge: median, keep: [a], drop: [b]}`, []string{
-			`aggregate.window: 1h0m0s, want 100ms to 1m0s`, `aggregate: by or count for metrics, want keep or drop`,
-			`aggregate: keep and drop, or neither, want one of them`, `aggregate.gauge: "median", want last, min, max, mean or sum`,
+			`aggregate.window: 1h0m0s, want 100ms to 1m0s`, `aggregate: by and count apply only to logs`,
+			`aggregate: exactly one of keep and drop is required`, `aggregate.gauge: "median", want last, min, max, mean or sum`,
 		}},
 		"logs": {`{by: 'item.value', drop: [a], count: last_observed_timestamp}`, []string{
-			`aggregate: keep, drop or gauge for logs, want by or none`, `aggregate.by: "item.value": undefined field`,
+			`aggregate: keep, drop and gauge apply only to metrics`, `aggregate.by: "item.value": undefined field`,
 			`aggregate.count: "last_observed_timestamp", want 1 to 256 bytes`,
 		}},
 	} {
@@ -210,7 +209,7 @@ func TestFaultsOfAnAggregateAreNamed(t *testing.T) {
 	}
 }
 
-func TestTheWindowOfADestinationIsTheLongestOnTheWayThere(t *testing.T) {
+func TestWindowIsLongestOnPath(t *testing.T) {
 	set := load(t, `
 pipelines:
   - name: a

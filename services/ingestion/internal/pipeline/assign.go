@@ -12,30 +12,30 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// assignment gives an attribute the value of an expression.
+// assignment sets an attribute to the value of an expression.
 type assignment struct {
 	key   string
 	value *expr.Program
 }
 
-// fieldValue gives a field the value of an expression.
+// fieldValue sets a field to the value of an expression.
 type fieldValue struct {
 	expr.Field
 	value *expr.Program
 }
 
 // assignments compiles the attributes that t sets.
-func (c *compiler) assignments(s otlp.Signal, t *transform, from map[string]string, f *faults) (all []assignment) {
-	if !f.count(len(from), maxEntries) {
+func (c *compiler) assignments(s otlp.Signal, t *transform, cfg map[string]string, f *configErrors) (all []assignment) {
+	if !f.checkLen(len(cfg), maxEntries) {
 		return nil
 	}
-	for _, key := range slices.Sorted(maps.Keys(from)) {
+	for _, key := range slices.Sorted(maps.Keys(cfg)) {
 		at := f.at("[%q]", key)
 		checkKey(key, at)
 		if _, both := t.deleted.exact[key]; both {
-			at.add("is deleted too, want one of the two")
+			at.add("key cannot be both set and deleted")
 		}
-		value, err := c.env.Value(s, t.on, from[key], nil)
+		value, err := c.env.Value(s, t.on, cfg[key], nil)
 		if err != nil {
 			at.add("%w", err)
 		}
@@ -44,22 +44,22 @@ func (c *compiler) assignments(s otlp.Signal, t *transform, from map[string]stri
 	return all
 }
 
-func checkKey(key string, f *faults) {
+func checkKey(key string, f *configErrors) {
 	if key == "" || len(key) > maxKey || !utf8.ValidString(key) {
 		f.add("%d bytes, want 1 to %d of UTF-8", len(key), maxKey)
 	}
 }
 
 // fields compiles the fields that a transform sets.
-func (c *compiler) fields(s otlp.Signal, on expr.On, from map[string]string, f *faults) (all []fieldValue) {
+func (c *compiler) fields(s otlp.Signal, on expr.Target, cfg map[string]string, f *configErrors) (all []fieldValue) {
 	known := expr.Fields(s, on)
-	for _, name := range slices.Sorted(maps.Keys(from)) {
+	for _, name := range slices.Sorted(maps.Keys(cfg)) {
 		field, ok := known[name]
 		if !ok {
-			f.at("%s", name).add("no field that can be set here, want %s", oneOf(known))
+			f.at("%s", name).add("field cannot be set; settable fields: %s", oneOf(known))
 			continue
 		}
-		value, err := c.env.Value(s, on, from[name], field.Type)
+		value, err := c.env.Value(s, on, cfg[name], field.Type)
 		if err != nil {
 			f.at("%s", name).add("%w", err)
 		}
@@ -68,14 +68,14 @@ func (c *compiler) fields(s otlp.Signal, on expr.On, from map[string]string, f *
 	return all
 }
 
-// pair is an attribute to set, with its KeyValue.
+// pair is an attribute key and its encoded KeyValue.
 type pair struct {
 	key string
 	raw []byte
 }
 
-// pairs gives the attributes to set: the entries of the map that is merged, and over them what is set by name. A value that there is not
-// is left out.
+// pairs evaluates the attributes to set. Entries of set override those of merge, and expressions
+// that fail are skipped.
 func (t *transform) pairs(r *run) (pairs []pair, ok bool) {
 	pairs = make([]pair, 0, len(t.set))
 	if t.merged != nil {
@@ -83,7 +83,7 @@ func (t *transform) pairs(r *run) (pairs []pair, ok bool) {
 		if !ok {
 			return nil, false
 		}
-		for c := record.Over(entries); c.Next(); {
+		for c := record.NewCursor(entries); c.Next(); {
 			key, _ := record.Pair(c.Value)
 			pairs = append(pairs, pair{string(key), c.Value})
 		}
@@ -98,22 +98,22 @@ func (t *transform) pairs(r *run) (pairs []pair, ok bool) {
 		if v == nil {
 			continue
 		}
-		made := pair{to.key, record.AppendPair(nil, to.key, v)}
+		built := pair{to.key, record.AppendPair(nil, to.key, v)}
 		if at := find(pairs[:merged], to.key); at >= 0 {
-			pairs[at] = made
+			pairs[at] = built
 		} else {
-			pairs = append(pairs, made)
+			pairs = append(pairs, built)
 		}
 	}
-	return pairs, r.pay(int64(merged))
+	return pairs, r.charge(int64(merged))
 }
 
-// find gives the place of a key, or less than 0.
+// find returns the index of key, or -1.
 func find(pairs []pair, key string) int {
 	return slices.IndexFunc(pairs, func(p pair) bool { return p.key == key })
 }
 
-// values gives the fields to set as they are on the wire; nil for a value that there is not.
+// values evaluates and encodes the fields to set. An expression that fails yields nil.
 func (t *transform) values(r *run) (values [][]byte, ok bool) {
 	values = make([][]byte, len(t.fields))
 	for i := range t.fields {
@@ -124,13 +124,14 @@ func (t *transform) values(r *run) (values [][]byte, ok bool) {
 	return values, true
 }
 
-// encoded evaluates an expression on what is bound. A value is not nil, even if it takes no bytes.
+// encoded evaluates and encodes p for the bound item. value is nil only on failure, and ok is false
+// if a limit was reached.
 func (r *run) encoded(p *expr.Program, encode func(ref.Val) ([]byte, error)) (value []byte, ok bool) {
 	v, steps, err := p.Eval(&r.view)
 	if err == nil {
 		value, err = encode(v)
 	}
-	if !r.judge(steps+int64(len(value)/textPerStep), err) {
+	if !r.chargeEval(steps+int64(len(value)/bytesPerStep), err) {
 		return nil, false
 	}
 	if err == nil && value == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// BenchmarkRun has 500 spans with 10 attributes each in a request; of the selective stages one span in 10 is taken.
+// BenchmarkRun processes 500 spans with 10 attributes each. The filter and route match 10% of them.
 func BenchmarkRun(b *testing.B) {
 	const spans = 500
 	var items []item
@@ -54,32 +54,32 @@ func BenchmarkRun(b *testing.B) {
 	}
 }
 
-// BenchmarkAggregate has 500 items in a request, of which 10 become one, or none do.
+// BenchmarkAggregate processes 500 items that merge in groups of 10 or not at all.
 func BenchmarkAggregate(b *testing.B) {
 	const items = 500
 	series := func(pods int) *metricsv1.MetricsData {
 		m := &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{}}}}}
 		scope := m.ResourceMetrics[0].ScopeMetrics[0]
-		sum, buckets := &metricsv1.Sum{AggregationTemporality: inTotals, IsMonotonic: true}, &metricsv1.Histogram{AggregationTemporality: inTotals}
+		sum, buckets := &metricsv1.Sum{AggregationTemporality: cumulativeTemporality, IsMonotonic: true}, &metricsv1.Histogram{AggregationTemporality: cumulativeTemporality}
 		for i := range items / 2 {
-			of := []*commonv1.KeyValue{pair("pod", text(fmt.Sprint("pod-", i%pods))), pair("route", text(fmt.Sprint("/route/", i/pods))), pair("method", text("GET"))}
+			attrs := []*commonv1.KeyValue{pair("pod", text(fmt.Sprint("pod-", i%pods))), pair("route", text(fmt.Sprint("/route/", i/pods))), pair("method", text("GET"))}
 			sum.DataPoints = append(sum.DataPoints, &metricsv1.NumberDataPoint{
-				StartTimeUnixNano: 1, TimeUnixNano: 9, Attributes: of, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: int64(i)},
+				StartTimeUnixNano: 1, TimeUnixNano: 9, Attributes: attrs, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: int64(i)},
 			})
 			buckets.DataPoints = append(buckets.DataPoints, &metricsv1.HistogramDataPoint{
-				StartTimeUnixNano: 1, TimeUnixNano: 9, Attributes: of, Count: 10, ExplicitBounds: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500},
+				StartTimeUnixNano: 1, TimeUnixNano: 9, Attributes: attrs, Count: 10, ExplicitBounds: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500},
 				BucketCounts: []uint64{1, 1, 1, 1, 1, 1, 1, 1, 1, 1},
 			})
 		}
 		scope.Metrics = []*metricsv1.Metric{{Name: "requests", Data: &metricsv1.Metric_Sum{Sum: sum}}, {Name: "latency", Data: &metricsv1.Metric_Histogram{Histogram: buckets}}}
 		return m
 	}
-	lines := func(alike int) *logsv1.LogsData {
+	lines := func(duplicates int) *logsv1.LogsData {
 		var all []*logsv1.LogRecord
 		for i := range items {
-			all = append(all, said(fmt.Sprintf("connection %d to the database was refused", i/alike), uint64(i), pair("peer", text("db-1"))))
+			all = append(all, logRecord(fmt.Sprintf("connection %d to the database was refused", i/duplicates), uint64(i), pair("peer", text("db-1"))))
 		}
-		return logged(all...)
+		return logsData(all...)
 	}
 	for name, c := range map[string]struct {
 		signal  otlp.Signal

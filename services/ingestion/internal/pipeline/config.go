@@ -14,23 +14,23 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Bounds of a configuration.
+// Configuration limits.
 const (
-	maxText      = 1 << 20 // bytes
-	maxPipelines = 64
-	maxStages    = 64
-	maxEntries   = 256 // in one list or map of a stage
-	maxPattern   = 1 << 10
-	maxKey       = 256
+	maxConfigBytes = 1 << 20 // bytes
+	maxPipelines   = 64
+	maxStages      = 64
+	maxEntries     = 256 // per list or map in a stage
+	maxPattern     = 1 << 10
+	maxKey         = 256
 )
 
-// Service is the destination that all telemetry goes to that is not routed elsewhere.
+// DefaultDestination receives all telemetry that is not routed elsewhere.
 const Service = "service"
 
-// toPipeline marks the name of a pipeline among those of destinations.
-const toPipeline = "pipeline:"
+// pipelinePrefix distinguishes pipelines from destinations in route targets.
+const pipelinePrefix = "pipeline:"
 
-// fileConfig is the text of a configuration.
+// fileConfig is the YAML configuration.
 type fileConfig struct {
 	Pipelines []pipelineConfig `yaml:"pipelines"`
 }
@@ -43,14 +43,14 @@ type pipelineConfig struct {
 	Limits limitsConfig  `yaml:"limits"`
 }
 
-// limitsConfig has nil for what is not given.
+// limitsConfig uses nil to select a default.
 type limitsConfig struct {
 	MaxHops  *int           `yaml:"max_hops"`
 	MaxSteps *int64         `yaml:"max_steps"`
 	Timeout  *time.Duration `yaml:"timeout"`
 }
 
-// stageConfig has one field that is set.
+// stageConfig must have exactly one field set.
 type stageConfig struct {
 	Filter    *filterConfig    `yaml:"filter"`
 	Mask      *maskConfig      `yaml:"mask"`
@@ -74,7 +74,7 @@ type maskConfig struct {
 type transformConfig struct {
 	On   string  `yaml:"on"`
 	When *string `yaml:"when"`
-	// Of attributes.
+	// Attribute operations.
 	Rename   map[string]string `yaml:"rename"`
 	Delete   []string          `yaml:"delete"`
 	Keep     []string          `yaml:"keep"`
@@ -82,7 +82,7 @@ type transformConfig struct {
 	Set      map[string]string `yaml:"set"`
 	Hash     *hashConfig       `yaml:"hash"`
 	Truncate *truncateConfig   `yaml:"truncate"`
-	// Of all else.
+	// Assignments to other fields.
 	Fields map[string]string `yaml:"fields"`
 }
 
@@ -99,11 +99,11 @@ type truncateConfig struct {
 type aggregateConfig struct {
 	When   *string        `yaml:"when"`
 	Window *time.Duration `yaml:"window"`
-	// Of metrics.
+	// Metrics only.
 	Keep  []string `yaml:"keep"`
 	Drop  []string `yaml:"drop"`
 	Gauge string   `yaml:"gauge"`
-	// Of logs.
+	// Logs only.
 	By    *string `yaml:"by"`
 	Count string  `yaml:"count"`
 }
@@ -113,14 +113,15 @@ type routeConfig struct {
 	To   []string `yaml:"to"`
 }
 
-// limits bound what one request may take of the pipelines that start with one.
+// limits bounds the work per request on the items that a pipeline matches, including work in the
+// pipelines it routes to.
 type limits struct {
 	hops    int32
 	steps   int64
 	timeout time.Duration
 }
 
-func (c limitsConfig) build(f *faults) limits {
+func (c limitsConfig) build(f *configErrors) limits {
 	l := limits{hops: 16, steps: 1_000_000, timeout: time.Second}
 	if c.MaxHops != nil {
 		if *c.MaxHops < 1 || *c.MaxHops > maxPipelines {
@@ -143,62 +144,60 @@ func (c limitsConfig) build(f *faults) limits {
 	return l
 }
 
-// faults gathers what is wrong, each with the path to it.
-type faults struct {
+// configErrors collects validation errors under a field path.
+type configErrors struct {
 	path string
 	all  *[]error
 }
 
-func (f *faults) at(format string, args ...any) *faults {
+func (f *configErrors) at(format string, args ...any) *configErrors {
 	path := fmt.Sprintf(format, args...)
 	if f.path != "" && !strings.HasPrefix(path, "[") {
 		path = "." + path
 	}
-	return &faults{f.path + path, f.all}
+	return &configErrors{f.path + path, f.all}
 }
 
-func (f *faults) add(format string, args ...any) {
+func (f *configErrors) add(format string, args ...any) {
 	*f.all = append(*f.all, fmt.Errorf("%s: %w", f.path, fmt.Errorf(format, args...)))
 }
 
-// count refuses lists that are too long.
-func (f *faults) count(n, limit int) bool {
+// checkLen reports whether n is within limit, and records an error if not.
+func (f *configErrors) checkLen(n, limit int) bool {
 	if n > limit {
 		f.add("%d entries, want at most %d", n, limit)
 	}
 	return n <= limit
 }
 
-// decode reads the text of a configuration.
 func decode(text []byte) (*fileConfig, error) {
-	if len(text) > maxText {
-		return nil, fmt.Errorf("pipelines: %d bytes, want at most %d", len(text), maxText)
+	if len(text) > maxConfigBytes {
+		return nil, fmt.Errorf("pipelines: %d bytes, want at most %d", len(text), maxConfigBytes)
 	}
 	c := &fileConfig{}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	err := d.Decode(c)
-	var faulty *yaml.TypeError
+	var typeErr *yaml.TypeError
 	switch {
 	case errors.Is(err, io.EOF): // no pipelines
-	case errors.As(err, &faulty):
-		// What yaml says names types of Go; its reader knows the line and the field.
+	case errors.As(err, &typeErr):
+		// Remove Go type names; the line and field are enough for the user.
 		inType := regexp.MustCompile(` (in|into) (type )?[*[\]]*pipeline\.\w+$`)
 		var all []error
-		for _, e := range faulty.Errors {
+		for _, e := range typeErr.Errors {
 			all = append(all, fmt.Errorf("pipelines: %s", inType.ReplaceAllString(e, "")))
 		}
 		return nil, errors.Join(all...)
 	case err != nil:
 		return nil, fmt.Errorf("pipelines: %w", err)
 	case !errors.Is(d.Decode(&yaml.Node{}), io.EOF):
-		return nil, fmt.Errorf("pipelines: several documents, want one")
+		return nil, fmt.Errorf("pipelines: multiple YAML documents are not allowed")
 	}
 	return c, nil
 }
 
-// signalOf gives the signal with a name.
-func signalOf(name string) (otlp.Signal, bool) {
+func parseSignal(name string) (otlp.Signal, bool) {
 	for _, s := range []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics} {
 		if s.String() == name {
 			return s, true

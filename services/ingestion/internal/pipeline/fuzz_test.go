@@ -46,15 +46,15 @@ func allStages() string {
 func examples(t require.TestingT) (payloads [][]byte) {
 	for _, s := range signals {
 		pairs := []*commonv1.KeyValue{
-			pair("a", text("123")), pair("m", table(pair("password", list(text("aa"), number(1234))))), pair("drop", number(1)),
+			pair("a", text("123")), pair("m", kvlist(pair("password", list(text("aa"), number(1234))))), pair("drop", number(1)),
 		}
 		payloads = append(payloads, encode(t, message(s, pairs, item{"a", pairs[:2]}, item{"b", pairs}, item{"c", pairs[:1]})))
 	}
 	return payloads
 }
 
-// oddMetric is accepted though no encoder writes it so: points on both sides of what they are, text where a number should
-// be, the name last, and a field that is not known first.
+// oddMetric returns a valid but unusually encoded request: points around the temporality, a wrong
+// wire type, the name last and an unknown field first.
 func oddMetric() []byte {
 	point := func(at uint64) []byte {
 		p := record.AppendBytes(nil, 7, record.AppendPair(nil, "a", nil))
@@ -108,8 +108,8 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		for s, payload := range payloads {
-			out := pass(t, set, otlp.Signal(s), payload)
-			require.Equal(t, out, pass(t, set, otlp.Signal(s), payload))
+			out := runValid(t, set, otlp.Signal(s), payload)
+			require.Equal(t, out, runValid(t, set, otlp.Signal(s), payload))
 		}
 		nodes, edges := set.Graph()
 		require.NotEmpty(t, nodes)

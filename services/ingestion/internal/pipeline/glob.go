@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// glob is a pattern in which * is any run of bytes and ? is any byte.
+// glob is a pattern in which * matches any sequence of bytes and ? matches one byte.
 type glob struct {
 	pattern string
-	// prefix and suffix are what is before the first and behind the last of the two, which settles most keys.
+	// The literal prefix and suffix rule out most keys.
 	prefix, suffix []byte
 }
 
@@ -20,8 +20,7 @@ func newGlob(pattern string) glob {
 	}
 }
 
-// match goes back to the last star where a text does not go on as the pattern does: that takes as many steps as both
-// have bytes, multiplied, at most.
+// match backtracks to the last * on a mismatch, in O(len(pattern) * len(text)).
 func (g *glob) match(text []byte) bool {
 	if !bytes.HasPrefix(text, g.prefix) || !bytes.HasSuffix(text, g.suffix) {
 		return false

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAGlobMatchesAsTheRegularExpressionThatItStandsFor(t *testing.T) {
+func TestGlobMatchesRegexp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pattern := rapid.StringMatching(`[ab.]{0,3}[*?][ab.*?]{0,5}`).Draw(t, "pattern")
 		re := regexp.MustCompile("^" + strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(pattern)) + "$")

@@ -7,26 +7,26 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// Names of nodes that are no stage.
+// IDs of nodes other than stages.
 const (
-	nodeReceived = "received/" // and the signal
-	nodeSink     = "sink/"     // and the destination
-	nodeDropped  = "dropped"
-	nodeJoined   = "aggregated"
+	nodeReceived   = "received/" // followed by the signal
+	nodeSink       = "sink/"     // followed by the destination
+	nodeDropped    = "dropped"
+	nodeAggregated = "aggregated"
 )
 
-// Graph gives the ways of telemetry through the pipelines, with the items that took each since Load. Rates are left to
-// who asks twice. An edge has the transform and the effect of the stage that it leaves. Many goroutines may call it, also
-// while Run runs: edges are each true, but not of one instant.
+// Graph returns the data flow graph, with cumulative counts since Load. An edge carries the
+// transform and effect of its source stage. Graph is safe to call concurrently with Run, but the
+// counts are not an atomic snapshot.
 func (s *Set) Graph() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 	g := &graph{}
 	for _, signal := range []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics} {
 		g.signal = signal
 		source := nodeReceived + signal.String()
 		g.node(source, ingestionv1.FlowRole_FLOW_ROLE_STAGE, signal.String())
-		g.edge(source, nodeSink+Service, &s.unmatched[signal], mark{})
+		g.edge(source, nodeSink+Service, &s.unmatched[signal], edgeLabel{})
 		for _, p := range s.bySignal[signal] {
-			g.edge(source, p.node(0), &p.taken, mark{})
+			g.edge(source, p.node(0), &p.matched, edgeLabel{})
 			for i := range p.stages {
 				g.stage(s, p, i)
 			}
@@ -36,14 +36,14 @@ func (s *Set) Graph() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 		g.node(nodeSink+d, ingestionv1.FlowRole_FLOW_ROLE_SINK, d)
 	}
 	g.node(nodeDropped, ingestionv1.FlowRole_FLOW_ROLE_SINK, nodeDropped)
-	g.node(nodeJoined, ingestionv1.FlowRole_FLOW_ROLE_SINK, nodeJoined)
+	g.node(nodeAggregated, ingestionv1.FlowRole_FLOW_ROLE_SINK, nodeAggregated)
 	return g.nodes, g.edges
 }
 
-// Received counts items of a signal that came to Run.
+// Received returns the number of items of a signal passed to Run.
 func (s *Set) Received(signal otlp.Signal) uint64 { return s.received[signal].items.Load() }
 
-// node is the id of a stage; behind the last one is Service.
+// node returns the node ID of stage i, or of DefaultDestination if i is past the last stage.
 func (p *pipeline) node(i int) string {
 	if i == len(p.stages) {
 		return nodeSink + Service
@@ -51,28 +51,27 @@ func (p *pipeline) node(i int) string {
 	return fmt.Sprintf("pipeline/%s/%d", p.name, i)
 }
 
-// mark is what a stage does to telemetry.
-type mark struct {
+// edgeLabel describes a stage's effect on telemetry.
+type edgeLabel struct {
 	transform ingestionv1.FlowTransform
 	effect    ingestionv1.FlowEffect
 }
 
-// mark tells what a stage does. One that takes something away is lossy, one that only adds is enriching. A mask filters
-// what is in items.
-func (s *stage) mark() mark {
+// label classifies a stage. A mask counts as a filter.
+func (s *stage) label() edgeLabel {
 	switch op := s.op.(type) {
 	case *filter, *mask:
-		return mark{ingestionv1.FlowTransform_FLOW_TRANSFORM_FILTER, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
-	case *points, *records:
-		return mark{ingestionv1.FlowTransform_FLOW_TRANSFORM_AGGREGATE, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
+		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_FILTER, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
+	case *pointAggregator, *logAggregator:
+		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_AGGREGATE, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY}
 	case *transform:
-		return mark{ingestionv1.FlowTransform_FLOW_TRANSFORM_ENRICH, op.effect()}
+		return edgeLabel{ingestionv1.FlowTransform_FLOW_TRANSFORM_ENRICH, op.effect()}
 	}
-	return mark{}
+	return edgeLabel{}
 }
 
 type graph struct {
-	signal otlp.Signal // of the edges that are drawn
+	signal otlp.Signal // of the edges being added
 	nodes  []*ingestionv1.FlowNode
 	edges  []*ingestionv1.FlowEdge
 }
@@ -81,8 +80,8 @@ func (g *graph) node(id string, role ingestionv1.FlowRole, name string) {
 	g.nodes = append(g.nodes, &ingestionv1.FlowNode{Id: id, Role: role, Name: name})
 }
 
-// edge draws an edge; between two nodes there is one for each signal, so what takes it twice is added up.
-func (g *graph) edge(from, to string, c *count, m mark) {
+// edge adds an edge, or adds the counts to an existing edge with the same ends, signal and label.
+func (g *graph) edge(from, to string, c *counter, m edgeLabel) {
 	items, bytes := c.items.Load(), c.bytes.Load()
 	flow := [...]ingestionv1.FlowType{
 		otlp.SignalTraces:  ingestionv1.FlowType_FLOW_TYPE_SPAN,
@@ -105,21 +104,21 @@ func (g *graph) edge(from, to string, c *count, m mark) {
 	})
 }
 
-// stage draws a stage and the edges that leave it.
+// stage adds a stage and its outgoing edges.
 func (g *graph) stage(s *Set, p *pipeline, i int) {
 	st := p.stages[i]
 	id := p.node(i)
 	g.node(id, ingestionv1.FlowRole_FLOW_ROLE_STAGE, p.name+": "+st.kind)
-	m := st.mark()
+	m := st.label()
 	g.edge(id, p.node(i+1), &st.next, m)
 	if st.dropped.items.Load() > 0 || st.kind == "filter" {
-		g.edge(id, nodeDropped, &st.dropped, mark{m.transform, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY})
+		g.edge(id, nodeDropped, &st.dropped, edgeLabel{m.transform, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY})
 	}
 	if st.kind == "aggregate" {
-		g.edge(id, nodeJoined, &st.joined, m)
+		g.edge(id, nodeAggregated, &st.aggregated, m)
 	}
-	if st.over.items.Load() > 0 {
-		g.edge(id, nodeSink+Service, &st.over, mark{}) // the stage did nothing to them
+	if st.bypassed.items.Load() > 0 {
+		g.edge(id, nodeSink+Service, &st.bypassed, edgeLabel{}) // these items bypassed the stage
 	}
 	if r, ok := st.op.(*route); ok {
 		for j := range r.to {
@@ -127,7 +126,7 @@ func (g *graph) stage(s *Set, p *pipeline, i int) {
 			if next := r.to[j].pipeline; next != nil {
 				to = next.node(0)
 			}
-			g.edge(id, to, &r.to[j].led, m)
+			g.edge(id, to, &r.to[j].routed, m)
 		}
 	}
 }

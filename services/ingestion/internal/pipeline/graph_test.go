@@ -9,7 +9,7 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-func TestTheGraphCountsItemsOnEachWay(t *testing.T) {
+func TestGraphCountsItemsPerEdge(t *testing.T) {
 	s := otlp.SignalTraces
 	set := load(t, `
 pipelines:
@@ -22,7 +22,7 @@ pipelines:
       - route: {when: 'item.name == "b"', to: [backend, 'pipeline:last']}
   - {name: last, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}]}
 `, "backend")
-	pass(t, set, s, encode(t, message(s, nil, item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}, item{Name: "d"})))
+	runValid(t, set, s, encode(t, message(s, nil, item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}, item{Name: "d"})))
 	require.EqualValues(t, 5, set.Received(s))
 	nodes, edges := set.Graph()
 	known := map[string]int{}
@@ -37,9 +37,9 @@ pipelines:
 		require.Contains(t, known, e.To)
 		if e.Items > 0 {
 			require.Equal(t, ingestionv1.FlowType_FLOW_TYPE_SPAN, e.Type)
-			way := [2]string{e.From, e.To}
-			got[way] = e.Items
-			labels[way] = [2]string{e.Transform.String()[len("FLOW_TRANSFORM_"):], e.Effect.String()[len("FLOW_EFFECT_"):]}
+			path := [2]string{e.From, e.To}
+			got[path] = e.Items
+			labels[path] = [2]string{e.Transform.String()[len("FLOW_TRANSFORM_"):], e.Effect.String()[len("FLOW_EFFECT_"):]}
 		}
 	}
 	require.Equal(t, map[[2]string]uint64{

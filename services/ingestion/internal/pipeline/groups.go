@@ -2,15 +2,16 @@ package pipeline
 
 import "github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 
-// editor edits what is above items.
-type editor interface {
-	// edit changes g, a copy of the group at a place. It is not ok when a bound is reached.
+// groupEditor edits resources, scopes and metrics.
+type groupEditor interface {
+	// edit modifies g, a copy of the group at the given level and index. ok is false if a limit was
+	// reached.
 	edit(r *run, level int, at int32, g *record.Group) (changed, ok bool)
 }
 
-// regroup gives the index of a group as it is after an editor went over it and over all above it. A group that changes
-// is a new one, so that items that other pipelines took keep theirs. Within one stage a group is edited once.
-func (r *run) regroup(level int, at int32, ed editor) (to int32, ok bool) {
+// regroup applies ed to a group and its ancestors and returns the index of the result. Groups are
+// copied on write, so other pipelines are unaffected. Each group is edited once per stage.
+func (r *run) regroup(level int, at int32, ed groupEditor) (to int32, ok bool) {
 	if to, ok := r.moved[level][at]; ok {
 		return to, true
 	}

@@ -22,8 +22,9 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// TestTheTransformsOfTheGuideDoWhatItSays runs the example of docs/how-to/send-telemetry.md, and compiles each operation of its table.
-func TestTheTransformsOfTheGuideDoWhatItSays(t *testing.T) {
+// TestDocumentedTransforms runs the example in docs/how-to/send-telemetry.md and compiles each
+// operation in its table.
+func TestDocumentedTransforms(t *testing.T) {
 	type pairs = []*commonv1.KeyValue
 	guide, err := os.ReadFile("../../../../docs/how-to/send-telemetry.md")
 	require.NoError(t, err)
@@ -83,14 +84,14 @@ func TestTheTransformsOfTheGuideDoWhatItSays(t *testing.T) {
 			}}},
 		},
 	} {
-		out := pass(t, set, s, encode(t, c[0]))
+		out := runValid(t, set, s, encode(t, c[0]))
 		got := decode(t, s, part(out, pipeline.Service).Payload)
 		require.True(t, proto.Equal(c[1], got), "%v", got)
 	}
 }
 
-// TestWhatTheCollectorDoesIsDoneAsTheGuideSays runs each stage of the table on one log record.
-func TestWhatTheCollectorDoesIsDoneAsTheGuideSays(t *testing.T) {
+// TestDocumentedCollectorEquivalents runs each stage in the guide's table on one log record.
+func TestDocumentedCollectorEquivalents(t *testing.T) {
 	guide, err := os.ReadFile("../../../../docs/how-to/send-telemetry.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(guide), "### What the Collector's processors do\n")
@@ -104,12 +105,12 @@ func TestWhatTheCollectorDoesIsDoneAsTheGuideSays(t *testing.T) {
 				pair("card", text("no 4111111111111111")), pair("db.password", text("x")),
 			}}}}},
 		}}}
-		out := pass(t, load(t, stages(otlp.SignalLogs, "{"+row[2]+"}")), otlp.SignalLogs, encode(t, in))
-		was, is := attributesOf(in), []string(nil)
+		out := runValid(t, load(t, stages(otlp.SignalLogs, "{"+row[2]+"}")), otlp.SignalLogs, encode(t, in))
+		before, after := attributesOf(in), []string(nil)
 		for _, p := range out.Parts {
-			is = attributesOf(decode(t, otlp.SignalLogs, p.Payload).(*logsv1.LogsData))
+			after = attributesOf(decode(t, otlp.SignalLogs, p.Payload).(*logsv1.LogsData))
 		}
-		got[strings.ReplaceAll(row[1], "`", "")] = append(without(was, is, "-"), without(is, was, "+")...)
+		got[strings.ReplaceAll(row[1], "`", "")] = append(without(before, after, "-"), without(after, before, "+")...)
 	}
 	require.Equal(t, map[string][]string{
 		"attributes: insert":                   {"+team=shop"},
@@ -133,7 +134,7 @@ func attributesOf(m *logsv1.LogsData) (all []string) {
 	list := func(level string, pairs []*commonv1.KeyValue) {
 		for _, kv := range pairs {
 			value := kv.Value.GetStringValue()
-			if n, is := kv.Value.Value.(*commonv1.AnyValue_IntValue); is {
+			if n, ok := kv.Value.Value.(*commonv1.AnyValue_IntValue); ok {
 				value = fmt.Sprint("int ", n.IntValue)
 			}
 			all = append(all, level+kv.Key+"="+value)
@@ -144,7 +145,7 @@ func attributesOf(m *logsv1.LogsData) (all []string) {
 	return all
 }
 
-// without gives, each behind a sign, those that are not among others.
+// without returns the elements of all that are not in others, prefixed with sign.
 func without(all, others []string, sign string) (left []string) {
 	for _, a := range all {
 		if !slices.Contains(others, a) {

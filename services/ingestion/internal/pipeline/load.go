@@ -11,54 +11,53 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
 )
 
-// Set is all pipelines of a configuration, ready to run. Many goroutines may use it.
+// Set is a compiled pipeline configuration. It is safe for concurrent use.
 type Set struct {
-	// pipelines are in an order in which none is before one that leads to it.
+	// pipelines is sorted topologically by routes.
 	pipelines    []*pipeline
 	bySignal     [3][]*pipeline // in the order of the configuration
-	destinations []string       // Service, and those that were given
-	// received and unmatched count items by signal: all, and those that no pipeline took.
-	received, unmatched [3]count
+	destinations []string       // DefaultDestination first
+	// Per signal: all items, and the items that matched no pipeline.
+	received, unmatched [3]counter
 	runs                sync.Pool // of *run
 }
 
-// pipeline is a compiled one.
 type pipeline struct {
 	name   string
 	signal otlp.Signal
-	match  *expr.Program // nil takes all
+	match  *expr.Program // nil matches all items
 	stages []*stage
 	limits limits
 	index  int32 // in Set.pipelines
 
-	taken count // items, by match
+	matched counter
 }
 
 // stage is an operation with its counters.
 type stage struct {
 	kind string
 	op   operation
-	// masked tells that a mask lies here, or on a way from here.
-	masked bool
-	// in, next, dropped, joined and over count items: that came, that went on in the pipeline, that were dropped by the
-	// stage or over the bounds, that became part of another, and that left for Service because they were over the bounds.
-	in, next, dropped, joined, over count
+	// redactionAhead is set if this stage, or one reachable from it, masks or hashes.
+	redactionAhead bool
+	// Counts of items that entered, continued, were dropped by a filter or limit, were aggregated,
+	// and bypassed the stage because of a limit.
+	in, next, dropped, aggregated, bypassed counter
 }
 
-// operation is what a stage does to one item. It may change e, and charges r for its work.
+// operation applies a stage to one item. It may modify e and must charge its work to r.
 type operation interface {
-	do(r *run, e *entry) outcome
+	apply(r *run, e *entry) outcome
 }
 
-// outcome is what becomes of an item in a stage.
+// outcome is the result of an operation.
 type outcome uint8
 
 const (
-	stays  outcome = iota // in the pipeline
-	drops                 // is dropped
-	joins                 // became part of another
-	leaves                // went elsewhere
-	over                  // the bounds
+	outcomeKept outcome = iota // continues to the next stage
+	outcomeDropped
+	outcomeMerged // aggregated into another item
+	outcomeRouted // left the pipeline
+	outcomeOverLimit
 )
 
 // compiler turns a configuration into a Set.
@@ -69,8 +68,9 @@ type compiler struct {
 	byName map[string]*pipeline
 }
 
-// Load compiles a configuration in YAML; destinations are the names that routes may lead to beside Service, and lookup gives the variables
-// that it names; without it none is set. The error has every fault, each with its path.
+// Load compiles a YAML configuration. destinations lists the valid route targets besides
+// DefaultDestination. lookup resolves environment variables and may be nil. The error lists every
+// invalid field with its path.
 func Load(text []byte, destinations []string, lookup func(name string) (value string, ok bool)) (*Set, error) {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
@@ -90,15 +90,15 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 		}
 	}
 	var all []error
-	f := (&faults{all: &all}).at("pipelines")
-	if !f.count(len(file.Pipelines), maxPipelines) {
+	f := (&configErrors{all: &all}).at("pipelines")
+	if !f.checkLen(len(file.Pipelines), maxPipelines) {
 		return nil, errors.Join(all...)
 	}
 	pipelines := c.declare(file, f)
 	for i := range file.Pipelines {
 		c.pipeline(pipelines[i], &file.Pipelines[i], f.at("[%d]", i))
 	}
-	c.arrange(pipelines, f)
+	c.sortPipelines(pipelines, f)
 	if len(all) > 0 {
 		return nil, errors.Join(all...)
 	}
@@ -106,77 +106,77 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	return c.set, nil
 }
 
-// declare makes the pipelines known by name, so that routes can name what stands below.
-func (c *compiler) declare(file *fileConfig, f *faults) []*pipeline {
+// declare registers the pipeline names, so that routes can refer to later pipelines.
+func (c *compiler) declare(file *fileConfig, f *configErrors) []*pipeline {
 	valid := regexp.MustCompile(`^[a-z0-9-]{1,64}$`)
 	pipelines := make([]*pipeline, len(file.Pipelines))
 	for i := range file.Pipelines {
-		from := &file.Pipelines[i]
+		cfg := &file.Pipelines[i]
 		at := f.at("[%d]", i)
-		p := &pipeline{name: from.Name}
+		p := &pipeline{name: cfg.Name}
 		pipelines[i] = p
 		var known bool
-		if p.signal, known = signalOf(from.Signal); !known {
-			at.at("signal").add("%q, want traces, logs or metrics", from.Signal)
+		if p.signal, known = parseSignal(cfg.Signal); !known {
+			at.at("signal").add("%q, want traces, logs or metrics", cfg.Signal)
 		}
 		switch {
-		case !valid.MatchString(from.Name):
-			at.at("name").add("%q, want 1 to 64 of a-z, 0-9 and -", from.Name)
-		case c.byName[from.Name] != nil:
-			at.at("name").add("%q is another pipeline, want a name of its own", from.Name)
+		case !valid.MatchString(cfg.Name):
+			at.at("name").add("%q, want 1 to 64 characters from a-z, 0-9 and -", cfg.Name)
+		case c.byName[cfg.Name] != nil:
+			at.at("name").add("%q is already used by another pipeline", cfg.Name)
 		default:
-			c.byName[from.Name] = p
+			c.byName[cfg.Name] = p
 		}
 		c.set.bySignal[p.signal] = append(c.set.bySignal[p.signal], p)
 	}
 	return pipelines
 }
 
-func (c *compiler) pipeline(p *pipeline, from *pipelineConfig, f *faults) {
-	p.match = c.condition(p.signal, expr.Items, from.Match, f.at("match"))
-	p.limits = from.Limits.build(f.at("limits"))
-	if len(from.Stages) == 0 {
-		f.at("stages").add("none, want 1 to %d", maxStages)
+func (c *compiler) pipeline(p *pipeline, cfg *pipelineConfig, f *configErrors) {
+	p.match = c.condition(p.signal, expr.Items, cfg.Match, f.at("match"))
+	p.limits = cfg.Limits.build(f.at("limits"))
+	if len(cfg.Stages) == 0 {
+		f.at("stages").add("must have 1 to %d stages", maxStages)
 	}
-	if !f.at("stages").count(len(from.Stages), maxStages) {
+	if !f.at("stages").checkLen(len(cfg.Stages), maxStages) {
 		return
 	}
-	for i := range from.Stages {
+	for i := range cfg.Stages {
 		at := f.at("stages[%d]", i)
-		s := c.stage(p.signal, &from.Stages[i], at)
-		if to, ok := s.op.(*route); ok && to.when == nil && i < len(from.Stages)-1 {
-			at.at("route.when").add("none, so nothing comes to the stages behind, want a condition or the last place")
+		s := c.stage(p.signal, &cfg.Stages[i], at)
+		if to, ok := s.op.(*route); ok && to.when == nil && i < len(cfg.Stages)-1 {
+			at.at("route.when").add("required unless the route is the last stage")
 		}
 		p.stages = append(p.stages, s)
 	}
 }
 
-func (c *compiler) stage(s otlp.Signal, from *stageConfig, f *faults) *stage {
-	var made []*stage
-	if from.Filter != nil {
-		made = append(made, &stage{kind: "filter", op: c.filter(s, from.Filter, f.at("filter"))})
+func (c *compiler) stage(s otlp.Signal, cfg *stageConfig, f *configErrors) *stage {
+	var built []*stage
+	if cfg.Filter != nil {
+		built = append(built, &stage{kind: "filter", op: c.filter(s, cfg.Filter, f.at("filter"))})
 	}
-	if from.Mask != nil {
-		made = append(made, &stage{kind: "mask", op: c.mask(from.Mask, f.at("mask"))})
+	if cfg.Mask != nil {
+		built = append(built, &stage{kind: "mask", op: c.mask(cfg.Mask, f.at("mask"))})
 	}
-	if from.Transform != nil {
-		made = append(made, &stage{kind: "transform", op: c.transform(s, from.Transform, f.at("transform"))})
+	if cfg.Transform != nil {
+		built = append(built, &stage{kind: "transform", op: c.transform(s, cfg.Transform, f.at("transform"))})
 	}
-	if from.Aggregate != nil {
-		made = append(made, &stage{kind: "aggregate", op: c.aggregate(s, from.Aggregate, f.at("aggregate"))})
+	if cfg.Aggregate != nil {
+		built = append(built, &stage{kind: "aggregate", op: c.aggregate(s, cfg.Aggregate, f.at("aggregate"))})
 	}
-	if from.Route != nil {
-		made = append(made, &stage{kind: "route", op: c.route(s, from.Route, f.at("route"))})
+	if cfg.Route != nil {
+		built = append(built, &stage{kind: "route", op: c.route(s, cfg.Route, f.at("route"))})
 	}
-	if len(made) != 1 {
-		f.add("%d operations, want one of filter, mask, transform, aggregate and route", len(made))
+	if len(built) != 1 {
+		f.add("%d operations, want one of filter, mask, transform, aggregate and route", len(built))
 		return &stage{}
 	}
-	return made[0]
+	return built[0]
 }
 
-// condition compiles a condition that may be absent; it is nil then.
-func (c *compiler) condition(s otlp.Signal, on expr.On, text *string, f *faults) *expr.Program {
+// condition compiles an optional condition. It returns nil if text is nil.
+func (c *compiler) condition(s otlp.Signal, on expr.Target, text *string, f *configErrors) *expr.Program {
 	if text == nil {
 		return nil
 	}
@@ -187,24 +187,24 @@ func (c *compiler) condition(s otlp.Signal, on expr.On, text *string, f *faults)
 	return p
 }
 
-// arrange puts the pipelines in an order along the routes, and finds out from where a mask is ahead.
-func (c *compiler) arrange(pipelines []*pipeline, f *faults) {
+// sortPipelines sorts the pipelines topologically, rejects cycles and sets redactionAhead.
+func (c *compiler) sortPipelines(pipelines []*pipeline, f *configErrors) {
 	const (
 		unseen = iota
 		open
 		done
 	)
 	state := map[*pipeline]int{}
-	var way []string
+	var path []string
 	var visit func(p *pipeline) bool
 	visit = func(p *pipeline) bool {
 		if state[p] == done {
 			return true
 		}
-		way = append(way, p.name)
-		defer func() { way = way[:len(way)-1] }()
+		path = append(path, p.name)
+		defer func() { path = path[:len(path)-1] }()
 		if state[p] == open {
-			f.add("cycle %s, want none", strings.Join(way[slices.Index(way, p.name):], " -> "))
+			f.add("routing cycle %s", strings.Join(path[slices.Index(path, p.name):], " -> "))
 			return false
 		}
 		state[p] = open
@@ -214,10 +214,10 @@ func (c *compiler) arrange(pipelines []*pipeline, f *faults) {
 				if !visit(next) {
 					return false
 				}
-				masked = masked || len(next.stages) > 0 && next.stages[0].masked
+				masked = masked || len(next.stages) > 0 && next.stages[0].redactionAhead
 			}
-			masked = masked || s.hides()
-			s.masked = masked
+			masked = masked || s.redacts()
+			s.redactionAhead = masked
 		}
 		state[p] = done
 		c.set.pipelines = append(c.set.pipelines, p)
@@ -234,13 +234,13 @@ func (c *compiler) arrange(pipelines []*pipeline, f *faults) {
 	}
 }
 
-// hides tells whether the stage takes secrets away.
-func (s *stage) hides() bool {
-	t, is := s.op.(*transform)
-	return s.kind == "mask" || is && t.hashed != nil
+// redacts reports whether the stage masks or hashes values.
+func (s *stage) redacts() bool {
+	t, ok := s.op.(*transform)
+	return s.kind == "mask" || ok && t.hasher != nil
 }
 
-// pipelines gives those that the stage leads to.
+// pipelines returns the pipelines that the stage routes to.
 func (s *stage) pipelines() (to []*pipeline) {
 	if r, ok := s.op.(*route); ok {
 		for i := range r.to {

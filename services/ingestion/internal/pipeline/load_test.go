@@ -8,7 +8,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-func TestEveryFaultOfAConfigurationIsNamedWithItsPath(t *testing.T) {
+func TestLoadReportsAllErrors(t *testing.T) {
 	_, err := pipeline.Load([]byte(`
 pipelines:
   - name: Bad Name
@@ -27,31 +27,31 @@ pipelines:
 `), []string{"backend"}, lookup)
 	for _, want := range []string{
 		`pipelines[0].signal: "trace", want traces, logs or metrics`,
-		`pipelines[0].name: "Bad Name", want 1 to 64 of a-z, 0-9 and -`,
-		`pipelines[0].stages[0].filter: keep and drop, or neither, want one of them`,
+		`pipelines[0].name: "Bad Name", want 1 to 64 characters from a-z, 0-9 and -`,
+		`pipelines[0].stages[0].filter: exactly one of keep and drop is required`,
 		`pipelines[1].match: "item.nam == \"x\"": undefined field 'nam'`,
 		`pipelines[1].stages[0].route.to[0]: "nowhere", want pipeline:name or one of service, backend`,
-		`pipelines[1].stages[0].route.to[1]: no pipeline "none", want one of this configuration`,
-		`pipelines[1].stages[0].route.to[2]: pipeline "m" is for metrics, want one for logs`,
-		`pipelines[1].stages[0].route.to[4]: "service" is named above, want each name once`,
-		`pipelines[1].stages[0].route.when: none, so nothing comes to the stages behind`,
+		`pipelines[1].stages[0].route.to[1]: unknown pipeline "none"`,
+		`pipelines[1].stages[0].route.to[2]: pipeline "m" processes metrics, not logs`,
+		`pipelines[1].stages[0].route.to[4]: "service" is listed more than once`,
+		`pipelines[1].stages[0].route.when: required unless the route is the last stage`,
 		`pipelines[1].stages[2]: 0 operations, want one of`,
 		`pipelines[1].limits.max_hops: 0, want 1 to 64`,
 		`pipelines[1].limits.max_steps: -1, want 1 to 1000000000`,
 		`pipelines[1].limits.timeout: 1h0m0s, want 1ms to 1m`,
-		`pipelines[2].name: "a" is another pipeline, want a name of its own`,
-		`pipelines[2].stages: none, want 1 to 64`,
+		`pipelines[2].name: "a" is already used by another pipeline`,
+		`pipelines[2].stages: must have 1 to 64 stages`,
 	} {
 		require.ErrorContains(t, err, want)
 	}
 }
 
-func TestAFieldThatIsNotKnownIsAFault(t *testing.T) {
+func TestLoadRejectsInvalidYAML(t *testing.T) {
 	for text, want := range map[string]string{
 		"pipelines: [{name: a, signal: logs, stages: [{collect: {size: 3}}]}]": "pipelines: line 1: field collect not found",
 		"pipelines: 3":                      "pipelines: line 1: cannot unmarshal !!int `3`",
 		"a: {":                              "pipelines: yaml:",
-		"pipelines: []\n---\npipelines: []": "several documents",
+		"pipelines: []\n---\npipelines: []": "multiple YAML documents are not allowed",
 	} {
 		_, err := pipeline.Load([]byte(text), nil, lookup)
 		require.ErrorContains(t, err, want)
@@ -59,7 +59,7 @@ func TestAFieldThatIsNotKnownIsAFault(t *testing.T) {
 	}
 }
 
-func TestACycleIsNamed(t *testing.T) {
+func TestLoadRejectsCycle(t *testing.T) {
 	_, err := pipeline.Load([]byte(`
 pipelines:
   - {name: start, signal: traces, stages: [{route: {to: ['pipeline:a']}}]}
@@ -67,5 +67,5 @@ pipelines:
   - {name: b, signal: traces, stages: [{route: {when: 'tenant == "x"', to: [service, 'pipeline:c']}}]}
   - {name: c, signal: traces, stages: [{route: {to: ['pipeline:a']}}]}
 `), nil, lookup)
-	require.ErrorContains(t, err, "pipelines: cycle a -> b -> c -> a, want none")
+	require.ErrorContains(t, err, "pipelines: routing cycle a -> b -> c -> a")
 }

@@ -7,37 +7,37 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// mask takes secrets out of attributes, log bodies, names and status messages: of the item, of what is nested in it as
-// events, links and exemplars, and of its metric, scope and resource.
+// mask redacts attributes, log bodies, names and status messages. It covers an item, its events,
+// links and exemplars, and its metric, scope and resource.
 type mask struct {
-	keys
+	keySet
 	patterns []pattern
-	any      *regexp.Regexp // all patterns as one, to replace in one walk; nil is none
-	remove   bool           // else what is masked becomes hidden
+	union    *regexp.Regexp // union of patterns, for replacing in one pass; nil if there are none
+	remove   bool           // remove matches instead of replacing them
 }
 
-// hidden stands for what is masked.
-const hidden = "***"
+// redacted replaces masked values.
+const redacted = "***"
 
-// hiddenValue is hidden as an AnyValue.
-func hiddenValue() []byte { return record.AppendBytes(nil, record.ValueString, []byte(hidden)) }
+// redactedValue returns redacted as an encoded AnyValue.
+func redactedValue() []byte { return record.AppendBytes(nil, record.ValueString, []byte(redacted)) }
 
-func (c *compiler) mask(from *maskConfig, f *faults) operation {
-	m := &mask{keys: newKeys(from.Keys, f.at("keys")), remove: from.Action == "drop"}
-	if from.Action != "" && from.Action != "redact" && from.Action != "drop" {
-		f.at("action").add("%q, want redact or drop", from.Action)
+func (c *compiler) mask(cfg *maskConfig, f *configErrors) operation {
+	m := &mask{keySet: newKeySet(cfg.Keys, f.at("keys")), remove: cfg.Action == "drop"}
+	if cfg.Action != "" && cfg.Action != "redact" && cfg.Action != "drop" {
+		f.at("action").add("%q, want redact or drop", cfg.Action)
 	}
-	if len(from.Keys)+len(from.Patterns) == 0 {
-		f.add("neither keys nor patterns, want at least one")
+	if len(cfg.Keys)+len(cfg.Patterns) == 0 {
+		f.add("keys or patterns is required")
 	}
-	if f.at("patterns").count(len(from.Patterns), maxEntries) {
-		m.compile(from.Patterns, f.at("patterns"))
+	if f.at("patterns").checkLen(len(cfg.Patterns), maxEntries) {
+		m.compile(cfg.Patterns, f.at("patterns"))
 	}
 	return m
 }
 
-// compile compiles the patterns, each alone and all as one.
-func (m *mask) compile(patterns []string, f *faults) {
+// compile compiles each pattern and their union.
+func (m *mask) compile(patterns []string, f *configErrors) {
 	before := len(*f.all)
 	for i, text := range patterns {
 		p, err := newPattern(text)
@@ -46,9 +46,9 @@ func (m *mask) compile(patterns []string, f *faults) {
 			f.at("[%d]", i).add("%d bytes, want at most %d", len(text), maxPattern)
 		case err != nil:
 			f.at("[%d]", i).add("%w", err)
-		case p.re.MatchString("") || p.re.MatchString(hidden):
-			// What is masked would have to be masked again.
-			f.at("[%d]", i).add("matches %q, or text that is empty, want one that does not", hidden)
+		case p.re.MatchString("") || p.re.MatchString(redacted):
+			// Masking must be idempotent.
+			f.at("[%d]", i).add("matches %q or the empty string, which is not allowed", redacted)
 		}
 		m.patterns = append(m.patterns, p)
 	}
@@ -56,35 +56,36 @@ func (m *mask) compile(patterns []string, f *faults) {
 		return
 	}
 	var err error
-	if m.any, err = regexp.Compile("(?:" + strings.Join(patterns, ")|(?:") + ")"); err != nil {
+	if m.union, err = regexp.Compile("(?:" + strings.Join(patterns, ")|(?:") + ")"); err != nil {
 		f.add("%w", err)
 	}
 }
 
-func (m *mask) do(r *run, e *entry) outcome {
+func (m *mask) apply(r *run, e *entry) outcome {
 	group, ok := r.regroup(r.batch.Depth()-1, e.Group, m)
 	if !ok {
-		return over
+		return outcomeOverLimit
 	}
-	w := walker{mask: m, path: r.path}
+	w := maskWalker{mask: m, path: r.path}
 	raw, _ := w.message(r.batch.Shape(e.Item), e.Raw)
-	if r.path = w.path[:0]; w.bad || !r.pay(w.steps()) {
-		return over
+	if r.path = w.path[:0]; w.malformed || !r.charge(w.steps()) {
+		return outcomeOverLimit
 	}
 	e.Raw, e.Group = raw, group
-	// Also without a change: what belongs to no item, as a resource that is empty, was not masked and must not go on.
+	// Force re-encoding even if nothing changed: groups without items were not masked and must not
+	// be forwarded.
 	e.edited = true
-	return stays
+	return outcomeKept
 }
 
 // edit masks a group.
 func (m *mask) edit(r *run, level int, _ int32, g *record.Group) (changed, ok bool) {
-	w := walker{mask: m, path: r.path}
-	what := &g.Self
+	w := maskWalker{mask: m, path: r.path}
+	msg := &g.Self
 	if level == record.Metrics {
-		what = &g.Rest
+		msg = &g.Rest
 	}
-	*what, changed = w.message(record.GroupShape(level), *what)
+	*msg, changed = w.message(record.GroupShape(level), *msg)
 	r.path = w.path[:0]
-	return changed, !w.bad && r.pay(w.steps())
+	return changed, !w.malformed && r.charge(w.steps())
 }

@@ -26,7 +26,7 @@ func list(values ...*commonv1.AnyValue) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: values}}}
 }
 
-func table(pairs ...*commonv1.KeyValue) *commonv1.AnyValue {
+func kvlist(pairs ...*commonv1.KeyValue) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: &commonv1.KeyValueList{Values: pairs}}}
 }
 
@@ -34,16 +34,16 @@ func maskStage(action string) string {
 	return `{mask: {keys: ["*.password", "password", "user.secret", "tok?n"], patterns: ['\b\d{16}\b', '(?i)bearer \S+'], action: ` + action + `}}`
 }
 
-func TestAMaskHidesOrRemovesWhatItsKeysAndPatternsName(t *testing.T) {
+func TestMaskKeysAndPatterns(t *testing.T) {
 	for _, c := range []struct {
 		name           string
-		in, hide, drop *commonv1.KeyValue // nil is removed
+		in, hide, drop *commonv1.KeyValue // nil means removed
 	}{
-		{"another", pair("x", text("y")), pair("x", text("y")), pair("x", text("y"))},
+		{"no match", pair("x", text("y")), pair("x", text("y")), pair("x", text("y"))},
 		{"key", pair("password", number(1)), pair("password", text("***")), nil},
 		{"glob", pair("db.password", text("x")), pair("db.password", text("***")), nil},
-		{"one letter", pair("token", text("x")), pair("token", text("***")), nil},
-		{"beside the glob", pair("db.passwords", text("x")), pair("db.passwords", text("x")), pair("db.passwords", text("x"))},
+		{"single-byte wildcard", pair("token", text("x")), pair("token", text("***")), nil},
+		{"glob mismatch", pair("db.passwords", text("x")), pair("db.passwords", text("x")), pair("db.passwords", text("x"))},
 		{"pattern", pair("x", text("pay "+card)), pair("x", text("***")), nil},
 		{"pattern with a flag", pair("x", text("BEARER abc")), pair("x", text("***")), nil},
 		{"number", pair("x", number(4111111111111111)), pair("x", text("***")), nil},
@@ -53,16 +53,16 @@ func TestAMaskHidesOrRemovesWhatItsKeysAndPatternsName(t *testing.T) {
 		},
 		{"list", pair("x", list(text("a"), text(card))), pair("x", list(text("a"), text("***"))), pair("x", list(text("a")))},
 		{
-			"path in a map", pair("user", table(pair("secret", text("s")), pair("name", text("n")))),
-			pair("user", table(pair("secret", text("***")), pair("name", text("n")))), pair("user", table(pair("name", text("n")))),
+			"path in a map", pair("user", kvlist(pair("secret", text("s")), pair("name", text("n")))),
+			pair("user", kvlist(pair("secret", text("***")), pair("name", text("n")))), pair("user", kvlist(pair("name", text("n")))),
 		},
 		{
-			"key in a map, without the path", pair("x", table(pair("token", text("s")))),
-			pair("x", table(pair("token", text("***")))), pair("x", table()),
+			"key in a map, without the path", pair("x", kvlist(pair("token", text("s")))),
+			pair("x", kvlist(pair("token", text("***")))), pair("x", kvlist()),
 		},
 		{
-			"key in a map in a list", pair("x", list(table(pair("password", text("s"))))),
-			pair("x", list(table(pair("password", text("***"))))), pair("x", list(table())),
+			"key in a map in a list", pair("x", list(kvlist(pair("password", text("s"))))),
+			pair("x", list(kvlist(pair("password", text("***"))))), pair("x", list(kvlist())),
 		},
 	} {
 		for action, want := range map[string]*commonv1.KeyValue{"redact": c.hide, "drop": c.drop} {
@@ -75,14 +75,14 @@ func TestAMaskHidesOrRemovesWhatItsKeysAndPatternsName(t *testing.T) {
 					return append(all, pair("z", number(1)))
 				}
 				in := message(s, pairs(c.in), item{"n", pairs(c.in)}, item{"m", pairs(nil)})
-				out := part(pass(t, set, s, encode(t, in)), pipeline.Service)
+				out := part(runValid(t, set, s, encode(t, in)), pipeline.Service)
 				require.True(t, proto.Equal(message(s, pairs(want), item{"n", pairs(want)}, item{"m", pairs(nil)}), decode(t, s, out.Payload)), "%s %s %s", c.name, action, s)
 			}
 		}
 	}
 }
 
-func TestAMaskReachesTheNestedPartsAndKeepsTheRestOfATextThatPeopleRead(t *testing.T) {
+func TestMaskNestedFieldsAndFreeText(t *testing.T) {
 	secret := []*commonv1.KeyValue{pair("password", text("x"))}
 	for _, in := range []proto.Message{
 		&tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
@@ -93,7 +93,7 @@ func TestAMaskReachesTheNestedPartsAndKeepsTheRestOfATextThatPeopleRead(t *testi
 			}},
 		}}}}},
 		&logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: []*logsv1.LogRecord{
-			{Body: text("pay " + card + " now")}, {Body: table(secret...)}, {Body: list(number(4111111111111111))},
+			{Body: text("pay " + card + " now")}, {Body: kvlist(secret...)}, {Body: list(number(4111111111111111))},
 		}}}}}},
 		&metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: []*metricsv1.Metric{{
 			Metadata: secret, Data: &metricsv1.Metric_Histogram{Histogram: &metricsv1.Histogram{DataPoints: []*metricsv1.HistogramDataPoint{{
@@ -102,7 +102,7 @@ func TestAMaskReachesTheNestedPartsAndKeepsTheRestOfATextThatPeopleRead(t *testi
 		}}}}}}},
 	} {
 		s := map[protoreflect.Name]otlp.Signal{"TracesData": 0, "LogsData": 1, "MetricsData": 2}[in.ProtoReflect().Descriptor().Name()]
-		out := part(pass(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in)), pipeline.Service)
+		out := part(runValid(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in)), pipeline.Service)
 		requireMasked(t, decode(t, s, out.Payload))
 		if strings.Contains(string(encode(t, in)), "now") {
 			require.Contains(t, string(out.Payload), "pay *** now")
@@ -110,7 +110,7 @@ func TestAMaskReachesTheNestedPartsAndKeepsTheRestOfATextThatPeopleRead(t *testi
 	}
 }
 
-// requireMasked holds a request against the mask of maskStage.
+// requireMasked checks that nothing in m matches maskStage.
 func requireMasked(t require.TestingT, m proto.Message) {
 	key := regexp.MustCompile(`^(.*\.password|password|user\.secret|tok.n)$`)
 	secret := regexp.MustCompile(`\b\d{16}\b|(?i:bearer \S+)`)
@@ -136,7 +136,7 @@ func requireMasked(t require.TestingT, m proto.Message) {
 	})
 }
 
-func TestNothingIsLeftBehindAMaskAndASecondOneFindsNothing(t *testing.T) {
+func TestMaskIsCompleteAndIdempotent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		payload := encode(t, anyMessage(s).Draw(t, "request"))
@@ -148,7 +148,7 @@ func TestNothingIsLeftBehindAMaskAndASecondOneFindsNothing(t *testing.T) {
 	})
 }
 
-func TestWhatAMaskDoesNotNameIsLeftAsItIsWithItsUnknownFields(t *testing.T) {
+func TestMaskPreservesUnmatchedData(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		in := anyMessage(s).Draw(t, "request")
@@ -192,34 +192,34 @@ func prune(t require.TestingT, m protoreflect.Message) {
 	}
 }
 
-func TestOverABoundWhatLeadsToAMaskIsDropped(t *testing.T) {
+func TestStepLimitBeforeMaskDropsItems(t *testing.T) {
 	s := otlp.SignalTraces
 	payload := encode(t, message(s, nil, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}))
 	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: 'true'}}, {route: {when: 'item.name != \"a\"', to: ['pipeline:q']}}]}\n" +
 		"- {name: q, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}, {filter: {keep: 'true'}}]}"
 	for limit, want := range map[string][]string{"max_steps: 1": nil, "max_steps: 13": nil, "max_steps: 21": {"a"}, "max_steps: 100": {"a", "b", "c"}} {
-		out := pass(t, load(t, fmt.Sprintf(format, limit)), s, payload)
+		out := runValid(t, load(t, fmt.Sprintf(format, limit)), s, payload)
 		require.Equal(t, want, names(t, s, part(out, pipeline.Service).Payload), limit)
 		require.Equal(t, 3-len(want), out.Dropped[pipeline.Budget]+out.Overrun, limit)
 	}
 }
 
-func TestOverTheHopsWhatLeadsToAMaskIsDropped(t *testing.T) {
+func TestHopLimitBeforeMaskDropsItems(t *testing.T) {
 	s := otlp.SignalTraces
 	set := load(t, fanOut(s, 1, "max_hops: 1", "'pipeline:m'")+"- {name: m, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}]}")
-	out := pass(t, set, s, encode(t, message(s, nil, item{Name: "a"})))
+	out := runValid(t, set, s, encode(t, message(s, nil, item{Name: "a"})))
 	require.Equal(t, 2, out.Dropped[pipeline.Budget])
 	require.Empty(t, out.Parts)
 }
 
-func TestATextIsHiddenAsAWholeIfWhatIsLeftWouldMatch(t *testing.T) {
+func TestMaskRedactsEntireTextIfStillMatching(t *testing.T) {
 	s := otlp.SignalTraces
 	set := load(t, stages(s, `{mask: {patterns: ['a\*+b', 'secret']}}`))
-	out := pass(t, set, s, encode(t, message(s, nil, item{Name: "a secret b"}, item{Name: "asecretb"})))
+	out := runValid(t, set, s, encode(t, message(s, nil, item{Name: "a secret b"}, item{Name: "asecretb"})))
 	require.Equal(t, []string{"a *** b", "***"}, names(t, s, part(out, pipeline.Service).Payload))
 }
 
-func TestWhatAMaskCannotReadToItsEndDoesNotPass(t *testing.T) {
+func TestMaskDropsMalformedItem(t *testing.T) {
 	s := otlp.SignalTraces
 	in := message(s, nil, item{"a", []*commonv1.KeyValue{pair("x", text("y"))}})
 	payload := encode(t, in)
@@ -230,21 +230,21 @@ func TestWhatAMaskCannotReadToItsEndDoesNotPass(t *testing.T) {
 	require.Equal(t, 1, out.Dropped[pipeline.Budget])
 }
 
-func TestAResourceThatHasNoItemsDoesNotPassAMask(t *testing.T) {
+func TestMaskRemovesEmptyResource(t *testing.T) {
 	s := otlp.SignalTraces
 	in := message(s, nil, item{Name: "a"}).(*tracev1.TracesData)
 	in.ResourceSpans = append(in.ResourceSpans, &tracev1.ResourceSpans{
 		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{pair("password", text("s3cret"))}},
 	})
-	out := pass(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in))
+	out := runValid(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in))
 	require.NotContains(t, string(part(out, pipeline.Service).Payload), "s3cret")
 }
 
-func TestFaultsOfAMaskAreNamed(t *testing.T) {
+func TestMaskConfigErrors(t *testing.T) {
 	_, err := pipeline.Load([]byte(stages(otlp.SignalLogs, `{mask: {keys: [""], patterns: ["(", "x*", "[*]"], action: shred}}, {mask: {}}`)), nil, lookup)
 	for _, want := range []string{
 		"pipelines[0].stages[0].mask.keys[0]: 0 bytes, want 1 to 256", "pipelines[0].stages[0].mask.patterns[0]: error parsing regexp",
-		"mask.patterns[1]: matches", "mask.patterns[2]: matches", `mask.action: "shred", want redact or drop`, "stages[1].mask: neither keys nor patterns",
+		"mask.patterns[1]: matches", "mask.patterns[2]: matches", `mask.action: "shred", want redact or drop`, "stages[1].mask: keys or patterns is required",
 	} {
 		require.ErrorContains(t, err, want)
 	}

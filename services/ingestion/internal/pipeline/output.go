@@ -2,55 +2,55 @@ package pipeline
 
 import "slices"
 
-// Reason is why an item is no more.
+// Reason is the cause of an item's removal.
 type Reason uint8
 
-// The reasons.
 const (
-	// Filtered is by a filter.
+	// Filtered means that a filter dropped the item.
 	Filtered Reason = iota
-	// Budget is over a bound on the way to a mask.
+	// OverLimit means that the item exceeded a limit before a mask or hash.
 	Budget
-	// Joined is by an aggregate, which made the item part of another.
+	// Aggregated means that the item was merged into another.
 	Joined
 
-	reasons
+	numReasons
 )
 
-// String is the name of the reason.
+// String returns the name used in metrics.
 func (r Reason) String() string {
 	return [...]string{"pipeline_filter", "pipeline_budget", "pipeline_aggregate"}[r]
 }
 
-// Output is what became of a request. The zero value is ready for Run, and so is one that was used.
+// Output is the result of Run. The zero value is ready to use, and it may be reused.
 type Output struct {
-	// Parts are for one destination each, Service first.
+	// Parts has one element per destination that received items, DefaultDestination first.
 	Parts []Part
-	// Fates are those of the items of each of Input.Requests, or of all if there are none, on the way to Input.To.
+	// Counts has one element per Input.Requests, or a single one if that is nil. It is set only if
+	// Input.To is.
 	Fates []Fates
-	// Dropped are items that are no more, by Reason.
-	Dropped [reasons]int
-	// Overrun are items that were over a bound and went on to Service.
+	// Dropped counts removed items by Reason.
+	Dropped [numReasons]int
+	// Overrun counts items that exceeded a limit and went directly to DefaultDestination.
 	Overrun int
-	// Failed are evaluations of expressions that failed on an item, as for an attribute that is absent.
+	// Failed counts failed expression evaluations, such as reads of a missing attribute.
 	Failed int
 }
 
-// Part is what one destination gets.
+// Part is the request for one destination.
 type Part struct {
 	Destination string
-	// Payload is Input.Payload if all of it goes there and no stage edits, else memory of its own.
+	// Payload aliases Input.Payload if the request is unchanged, and is newly allocated otherwise.
 	Payload []byte
 	Items   int
 }
 
-// finish writes what each destination gets.
+// finish encodes the request for each destination.
 func (r *run) finish() {
 	for d, entries := range r.outbox {
 		if len(entries) == 0 || r.in.To != "" && r.in.To != r.set.destinations[d] {
 			continue
 		}
-		slices.SortStableFunc(entries, func(a, b entry) int { return int(a.at) - int(b.at) })
+		slices.SortStableFunc(entries, func(a, b entry) int { return int(a.index) - int(b.index) })
 		part := Part{Destination: r.set.destinations[d], Payload: r.in.Payload, Items: len(entries)}
 		if !r.untouched(entries) {
 			r.items = r.items[:0]
@@ -63,13 +63,13 @@ func (r *run) finish() {
 	}
 }
 
-// untouched tells whether entries are the request as it came.
+// untouched reports whether entries equals the original request.
 func (r *run) untouched(entries []entry) bool {
 	if len(entries) != len(r.batch.Items) {
 		return false
 	}
 	for i := range entries {
-		if entries[i].edited || int(entries[i].at) != i {
+		if entries[i].edited || int(entries[i].index) != i {
 			return false
 		}
 	}

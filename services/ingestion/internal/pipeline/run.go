@@ -9,74 +9,75 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// Input is a request.
+// Input is a request to process.
 type Input struct {
 	Signal otlp.Signal
-	// Payload is the request as a valid message of OTLP; it is not written to.
+	// Payload is a valid OTLP export request. Run does not modify it.
 	Payload []byte
-	// Items are the spans, log records or points in it.
+	// Items is the number of spans, log records or data points in Payload.
 	Items  int
 	Tenant string
-	// Requests are the items of each of the requests that were joined to this one, in their order; nil if it is one. The
-	// bounds of pipelines are so many times what they are for one.
+	// Requests holds the item count of each request batched into Payload, or nil for a single
+	// request. The step and time limits are multiplied by its length.
 	Requests []int
-	// To is the destination that is asked for: only its part is written, and Fates tell what became of items on the way
-	// there. Without it all parts are written.
+	// To restricts the output to one destination and enables Output.Counts. If it is empty, all
+	// destinations get output.
 	To string
-	// Elapsed tells how long the work on the request has taken; nil sets no bound.
+	// Elapsed returns the processing time so far. Nil disables the timeout.
 	Elapsed func() time.Duration
 }
 
-// entry is an item on its way.
+// entry is an item being processed.
 type entry struct {
 	record.Item
-	at     int32 // its place in the request
-	first  int32 // index of the pipeline that took it first, whose limits hold
+	index  int32 // index in the request
+	first  int32 // index of the pipeline that matched it, whose limits apply
 	hops   int32
 	edited bool
 }
 
-// budget is what is left for the items that one pipeline took.
+// budget is the remaining allowance for the items that one pipeline matched.
 type budget struct {
 	steps   int64
 	timeout time.Duration
 	calls   uint8
 }
 
-// run is the memory of one Run.
+// run holds the reusable state of one call to Run.
 type run struct {
-	set     *Set
-	batch   record.Batch
-	view    expr.Record
-	in      Input
-	out     *Output
-	budgets []budget  // by pipeline
-	inbox   [][]entry // by pipeline
-	outbox  [][]entry // by destination
-	budget  *budget   // of the item at hand
-	items   []record.Item
-	fates   []ending // by place in the request
-	pots    pots
-	place   int                // where the item at hand will be among those that stay in its stage
-	moved   [3]map[int32]int32 // by level: groups that the stage under way edited, and what they became
-	path    []byte             // of a walker
+	set       *Set
+	batch     record.Batch
+	view      expr.Record
+	in        Input
+	out       *Output
+	budgets   []budget  // by pipeline
+	inbox     [][]entry // by pipeline
+	outbox    [][]entry // by destination
+	budget    *budget   // of the current item
+	items     []record.Item
+	results   []itemResult // by index in the request
+	acc       accumulators
+	keptIndex int                // index that the current item gets if the stage keeps it
+	moved     [3]map[int32]int32 // by level: old to new index of the groups edited in this stage
+	path      []byte             // scratch buffer for maskWalker
 }
 
 func newRun(s *Set) *run {
 	n := len(s.pipelines)
-	return &run{set: s, budgets: make([]budget, n), inbox: make([][]entry, n), outbox: make([][]entry, len(s.destinations)), pots: newPots()}
+	return &run{set: s, budgets: make([]budget, n), inbox: make([][]entry, n), outbox: make([][]entry, len(s.destinations)), acc: newAccumulators()}
 }
 
-// Run passes a request through the pipelines of its signal, and sets out. It does not block, and ends in a time that the
-// limits of the pipelines bound. Without a pipeline for the signal the request goes to Service as it is, and is not looked
-// into; with one, what has no item in it goes nowhere. The error wraps record.ErrMalformed; nothing goes anywhere then.
+// Run processes a request and stores the result in out. It does not block, and the pipelines'
+// limits bound its running time. If the signal has no pipelines, the payload goes to
+// DefaultDestination unparsed; otherwise a request without items produces no output. An error wraps
+// record.ErrMalformed and leaves out empty.
 func (s *Set) Run(in Input, out *Output) error {
 	*out = Output{Parts: out.Parts[:0], Fates: out.Fates[:0]}
 	if len(s.bySignal[in.Signal]) == 0 {
 		all := volume{in.Items, len(in.Payload)}
 		s.received[in.Signal].add(all)
 		s.unmatched[in.Signal].add(all)
-		out.pass(&in)
+		out.passThrough(&in)
 		return nil
 	}
 	r := s.runs.Get().(*run)
@@ -93,17 +94,17 @@ func (s *Set) Run(in Input, out *Output) error {
 	r.match()
 	for _, p := range s.pipelines {
 		if len(r.inbox[p.index]) > 0 {
-			r.pass(p, r.inbox[p.index])
+			r.runPipeline(p, r.inbox[p.index])
 		}
 	}
 	r.finish()
-	r.settle()
+	r.countItems()
 	return nil
 }
 
 func (r *run) reset(in Input, out *Output) {
 	r.in, r.out = in, out
-	r.fates = append(r.fates[:0], make([]ending, len(r.batch.Items))...)
+	r.results = append(r.results[:0], make([]itemResult, len(r.batch.Items))...)
 	n := max(1, len(in.Requests))
 	for i, p := range r.set.pipelines {
 		r.budgets[i] = budget{steps: p.limits.steps * int64(n), timeout: p.limits.timeout * time.Duration(n)}
@@ -114,48 +115,48 @@ func (r *run) reset(in Input, out *Output) {
 	}
 }
 
-// match gives each item to the pipeline that takes it.
+// match assigns each item to the first matching pipeline.
 func (r *run) match() {
 	for i, it := range r.batch.Items {
-		e := entry{Item: it, at: int32(i)}
+		e := entry{Item: it, index: int32(i)}
 		r.bind(&e)
-		r.take(&e)
+		r.assign(&e)
 	}
 }
 
-func (r *run) take(e *entry) {
-	passed := false // by a pipeline that had no budget left to look at it
+func (r *run) assign(e *entry) {
+	skipped := false // a pipeline had no budget left to evaluate its match
 	for _, p := range r.set.bySignal[r.in.Signal] {
 		r.budget = &r.budgets[p.index]
-		holds, ok := true, r.pay(1)
+		matched, ok := true, r.charge(1)
 		if ok && p.match != nil {
-			holds, ok = r.holds(p.match)
+			matched, ok = r.evalCondition(p.match)
 		}
 		switch {
-		case !ok && p.stages[0].masked:
-			p.taken.add(volumeOf(e.Raw))
+		case !ok && p.stages[0].redactionAhead:
+			p.matched.add(volumeOf(e.Raw))
 			p.stages[0].in.add(volumeOf(e.Raw))
 			p.stages[0].dropped.add(volumeOf(e.Raw))
 			r.drop(e, Budget)
 			return
 		case !ok:
-			passed = true
-		case holds:
+			skipped = true
+		case matched:
 			e.first = p.index
-			p.taken.add(volumeOf(e.Raw))
+			p.matched.add(volumeOf(e.Raw))
 			r.inbox[p.index] = append(r.inbox[p.index], *e)
 			return
 		}
 	}
-	if passed {
+	if skipped {
 		r.out.Overrun++
 	}
 	r.set.unmatched[r.in.Signal].add(volumeOf(e.Raw))
 	r.deliver(0, *e)
 }
 
-// pass takes items through the stages of a pipeline.
-func (r *run) pass(p *pipeline, items []entry) {
+// runPipeline applies the stages of p to items.
+func (r *run) runPipeline(p *pipeline, items []entry) {
 	for _, s := range p.stages {
 		items = r.stage(s, items)
 	}
@@ -164,43 +165,43 @@ func (r *run) pass(p *pipeline, items []entry) {
 	}
 }
 
-// stage takes items through one stage, and gives those that stay, in their memory.
+// stage applies s to items and returns the kept ones, reusing the slice.
 func (r *run) stage(s *stage, items []entry) []entry {
 	for level := range r.moved {
 		clear(r.moved[level])
 	}
-	r.pots.reset()
-	var in, next, dropped, joined, ran volume
+	r.acc.reset()
+	var in, next, dropped, aggregated, bypassed volume
 	kept := items[:0]
 	for i := range items {
 		e := items[i]
-		came := volumeOf(e.Raw)
+		size := volumeOf(e.Raw)
 		in.add(e.Raw)
-		r.budget, r.place = &r.budgets[e.first], len(kept)
-		what := over
-		if r.pay(1) {
-			what = s.op.do(r, &e)
+		r.budget, r.keptIndex = &r.budgets[e.first], len(kept)
+		result := outcomeOverLimit
+		if r.charge(1) {
+			result = s.op.apply(r, &e)
 		}
 		switch {
-		case what == stays:
+		case result == outcomeKept:
 			kept = append(kept, e)
-		case what == drops:
+		case result == outcomeDropped:
 			r.drop(&e, Filtered)
-			dropped.plus(came)
-		case what == joins:
+			dropped.plus(size)
+		case result == outcomeMerged:
 			r.drop(&e, Joined)
-			joined.plus(came)
-		case what == over && s.masked:
+			aggregated.plus(size)
+		case result == outcomeOverLimit && s.redactionAhead:
 			r.drop(&e, Budget)
-			dropped.plus(came)
-		case what == over:
+			dropped.plus(size)
+		case result == outcomeOverLimit:
 			r.out.Overrun++
-			ran.plus(came)
+			bypassed.plus(size)
 			r.deliver(0, items[i])
 		}
 	}
-	if c, ok := s.op.(closer); ok {
-		c.close(r, kept)
+	if c, ok := s.op.(finalizer); ok {
+		c.finalize(r, kept)
 	}
 	for i := range kept {
 		next.add(kept[i].Raw)
@@ -208,17 +209,17 @@ func (r *run) stage(s *stage, items []entry) []entry {
 	s.in.add(in)
 	s.next.add(next)
 	s.dropped.add(dropped)
-	s.joined.add(joined)
-	s.over.add(ran)
+	s.aggregated.add(aggregated)
+	s.bypassed.add(bypassed)
 	return kept
 }
 
-// deliver puts an item down for a destination.
+// deliver queues an item for a destination.
 func (r *run) deliver(destination int, e entry) {
 	r.outbox[destination] = append(r.outbox[destination], e)
 }
 
-// enter leads an item into another pipeline.
+// enter queues an item for another pipeline, subject to the hop limit.
 func (r *run) enter(p *pipeline, e entry) {
 	e.hops++
 	if e.hops <= r.set.pipelines[e.first].limits.hops {
@@ -227,20 +228,20 @@ func (r *run) enter(p *pipeline, e entry) {
 	}
 	first := p.stages[0]
 	first.in.add(volumeOf(e.Raw))
-	if first.masked {
+	if first.redactionAhead {
 		r.drop(&e, Budget)
 		first.dropped.add(volumeOf(e.Raw))
 		return
 	}
 	r.out.Overrun++
-	first.over.add(volumeOf(e.Raw))
+	first.bypassed.add(volumeOf(e.Raw))
 	r.deliver(0, e)
 }
 
-// pay charges the item at hand. It is false when a bound is reached.
-func (r *run) pay(steps int64) bool {
+// charge deducts steps from the current item's budget. It returns false if a limit is reached.
+func (r *run) charge(steps int64) bool {
 	b := r.budget
-	// The clock is looked at once in 64 times: it costs more than most steps.
+	// Reading the clock costs more than most steps, so do it every 64th call.
 	if b.calls++; b.calls&63 == 1 && r.in.Elapsed != nil && r.in.Elapsed() > b.timeout {
 		b.steps = 0
 	}
@@ -252,20 +253,20 @@ func (r *run) pay(steps int64) bool {
 	return true
 }
 
-// bind makes an item what expressions are evaluated on.
+// bind makes e the subject of expressions.
 func (r *run) bind(e *entry) { r.view.Bind(&r.batch, e.Item, r.in.Tenant) }
 
-// holds evaluates a condition on what is bound. It is not ok when a bound is reached, also that of one expression: what
-// is too expensive to decide is not decided.
-func (r *run) holds(p *expr.Program) (holds, ok bool) {
-	holds, steps, err := p.Holds(&r.view)
-	return holds, r.judge(steps, err)
+// evalCondition evaluates p for the bound item. ok is false if a pipeline limit or the expression
+// cost limit was reached.
+func (r *run) evalCondition(p *expr.Program) (matched, ok bool) {
+	matched, steps, err := p.EvalBool(&r.view)
+	return matched, r.chargeEval(steps, err)
 }
 
-// judge charges an evaluation and counts its failure.
-func (r *run) judge(steps int64, err error) (ok bool) {
+// chargeEval charges an evaluation and counts it if it failed.
+func (r *run) chargeEval(steps int64, err error) (ok bool) {
 	if err != nil {
 		r.out.Failed++
 	}
-	return r.pay(steps) && !errors.Is(err, expr.ErrCost)
+	return r.charge(steps) && !errors.Is(err, expr.ErrCost)
 }

@@ -14,76 +14,76 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// transform changes attributes and fields of items, of what is in them, or of what is above them. All values are those before the
-// stage. One that cannot be computed, as from an attribute that is absent, is not set.
+// transform edits the attributes and fields at one location. Expressions see the values from before
+// the stage. An assignment whose expression fails, for example on a missing attribute, is skipped.
 type transform struct {
-	place
-	when    *expr.Program // nil is always
-	renamed map[string]string
-	deleted keys
-	kept    *keys         // nil is all
-	merged  *expr.Program // nil is nothing
-	set     []assignment
-	hashed  *hashing // likewise
-	cut     *cut     // likewise
-	fields  []fieldValue
+	location
+	when      *expr.Program // nil matches everything
+	renamed   map[string]string
+	deleted   keySet
+	kept      *keySet       // nil keeps all attributes
+	merged    *expr.Program // optional
+	set       []assignment
+	hasher    *hasher    // optional
+	truncator *truncator // optional
+	fields    []fieldValue
 }
 
-// place is what a transform works on.
-type place struct {
-	on            expr.On
-	level         int              // of groups; none for items and what is in them
-	part, dropped protowire.Number // fields of a span that hold it, and count those that are no more; 0 if it is not in one
+// location identifies the messages that a stage applies to, as selected by its "on" key.
+type location struct {
+	on            expr.Target
+	level         int              // group level, or noLevel for items, events and links
+	part, dropped protowire.Number // for events and links: the span's list and dropped count fields
 }
 
 const noLevel = -1
 
-// places gives those that a signal has, by their names.
-func places(s otlp.Signal) map[string]place {
-	all := map[string]place{
+// locations returns the valid locations for a signal by name.
+func locations(s otlp.Signal) map[string]location {
+	all := map[string]location{
 		"": {on: expr.Items, level: noLevel}, "item": {on: expr.Items, level: noLevel},
 		"resource": {on: expr.ResourcesOnly, level: record.Resources}, "scope": {on: expr.ScopesOnly, level: record.Scopes},
 	}
 	switch s {
 	case otlp.SignalTraces:
-		all["events"] = place{on: expr.Events, level: noLevel, part: record.SpanEvents, dropped: record.SpanDroppedEvents}
-		all["links"] = place{on: expr.Links, level: noLevel, part: record.SpanLinks, dropped: record.SpanDroppedLinks}
+		all["events"] = location{on: expr.Events, level: noLevel, part: record.SpanEvents, dropped: record.SpanDroppedEvents}
+		all["links"] = location{on: expr.Links, level: noLevel, part: record.SpanLinks, dropped: record.SpanDroppedLinks}
 	case otlp.SignalMetrics:
-		all["metric"] = place{on: expr.MetricsOnly, level: record.Metrics}
+		all["metric"] = location{on: expr.MetricsOnly, level: record.Metrics}
 	}
 	return all
 }
 
-func (c *compiler) transform(s otlp.Signal, from *transformConfig, f *faults) operation {
+func (c *compiler) transform(s otlp.Signal, cfg *transformConfig, f *configErrors) operation {
 	t := &transform{}
 	var known bool
-	if t.place, known = places(s)[from.On]; !known {
-		f.at("on").add("%q, want %s", from.On, oneOf(places(s)))
+	if t.location, known = locations(s)[cfg.On]; !known {
+		f.at("on").add("%q, want %s", cfg.On, oneOf(locations(s)))
 	}
-	t.when = c.condition(s, t.on, from.When, f.at("when"))
-	t.renamed = newNames(from.Rename, f.at("rename"))
-	t.deleted = newKeys(from.Delete, f.at("delete"))
-	if from.Keep != nil {
-		kept := newKeys(from.Keep, f.at("keep"))
+	t.when = c.condition(s, t.on, cfg.When, f.at("when"))
+	t.renamed = validateRenames(cfg.Rename, f.at("rename"))
+	t.deleted = newKeySet(cfg.Delete, f.at("delete"))
+	if cfg.Keep != nil {
+		kept := newKeySet(cfg.Keep, f.at("keep"))
 		t.kept = &kept
 	}
-	if from.Merge != nil {
+	if cfg.Merge != nil {
 		var err error
-		if t.merged, err = c.env.Value(s, t.on, *from.Merge, cel.MapType(cel.StringType, cel.DynType)); err != nil {
+		if t.merged, err = c.env.Value(s, t.on, *cfg.Merge, cel.MapType(cel.StringType, cel.DynType)); err != nil {
 			f.at("merge").add("%w", err)
 		}
 	}
-	t.set = c.assignments(s, t, from.Set, f.at("set"))
-	t.hashed = c.hashing(from.Hash, f.at("hash"))
-	t.cut = newCut(from.Truncate, f.at("truncate"))
-	t.fields = c.fields(s, t.on, from.Fields, f.at("fields"))
-	if len(from.Rename)+len(from.Delete)+len(from.Set)+len(from.Fields) == 0 && t.kept == nil && from.Merge == nil && t.hashed == nil && t.cut == nil {
-		f.add("nothing to do, want at least one of rename, delete, keep, merge, set, hash, truncate and fields")
+	t.set = c.assignments(s, t, cfg.Set, f.at("set"))
+	t.hasher = c.hasher(cfg.Hash, f.at("hash"))
+	t.truncator = newTruncator(cfg.Truncate, f.at("truncate"))
+	t.fields = c.fields(s, t.on, cfg.Fields, f.at("fields"))
+	if len(cfg.Rename)+len(cfg.Delete)+len(cfg.Set)+len(cfg.Fields) == 0 && t.kept == nil && cfg.Merge == nil && t.hasher == nil && t.truncator == nil {
+		f.add("no operation, want at least one of rename, delete, keep, merge, set, hash, truncate and fields")
 	}
 	return t
 }
 
-// oneOf lists names as a fault wants them.
+// oneOf formats the valid names for an error message.
 func oneOf[T any](names map[string]T) string {
 	all := slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(n string) bool { return n == "" })
 	if len(all) == 0 {
@@ -92,10 +92,10 @@ func oneOf[T any](names map[string]T) string {
 	return strings.Join(all, ", ")
 }
 
-// effect is the worst of what the stage does to telemetry.
+// effect returns the most destructive effect among the stage's operations.
 func (t *transform) effect() ingestionv1.FlowEffect {
 	switch {
-	case t.deleted.some() || t.kept != nil || t.hashed != nil || t.cut != nil || len(t.fields) > 0:
+	case t.deleted.nonEmpty() || t.kept != nil || t.hasher != nil || t.truncator != nil || len(t.fields) > 0:
 		return ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY
 	case len(t.set) > 0 || t.merged != nil:
 		return ingestionv1.FlowEffect_FLOW_EFFECT_ENRICHING
@@ -103,38 +103,38 @@ func (t *transform) effect() ingestionv1.FlowEffect {
 	return ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS
 }
 
-func (t *transform) do(r *run, e *entry) outcome {
+func (t *transform) apply(r *run, e *entry) outcome {
 	if t.level != noLevel {
 		group, ok := r.regroup(r.batch.Depth()-1, e.Group, t)
 		if !ok {
-			return over
+			return outcomeOverLimit
 		}
 		e.edited = e.edited || group != e.Group
 		e.Group = group
-		return stays
+		return outcomeKept
 	}
 	r.bind(e)
-	shape, work := r.batch.Shape(e.Item), t.amend
+	shape, work := r.batch.Shape(e.Item), t.editMessage
 	if t.part != 0 {
 		work = t.parts
 	}
 	raw, changed, ok := work(r, e.Raw, shape)
 	if !ok {
-		return over
+		return outcomeOverLimit
 	}
 	e.Raw, e.edited = raw, e.edited || changed
-	return stays
+	return outcomeKept
 }
 
 // parts changes the events or the links of a span.
 func (t *transform) parts(r *run, span []byte, shape *record.Shape) (edited []byte, changed, ok bool) {
 	s, part := record.Splice{Message: span}, shape.Part(t.part)
-	for c := record.Over(span); c.Next(); {
+	for c := record.NewCursor(span); c.Next(); {
 		if !c.Is(t.part) {
 			continue
 		}
 		r.view.BindPart(c.Value, part)
-		next, changed, ok := t.amend(r, c.Value, part)
+		next, changed, ok := t.editMessage(r, c.Value, part)
 		if !ok {
 			return span, false, false
 		}
@@ -152,18 +152,18 @@ func (t *transform) edit(r *run, level int, at int32, g *record.Group) (changed,
 		return false, true
 	}
 	r.view.BindGroup(&r.batch, level, at, r.in.Tenant)
-	what := &g.Self
+	msg := &g.Self
 	if level == record.Metrics {
-		what = &g.Rest
+		msg = &g.Rest
 	}
-	*what, changed, ok = t.amend(r, *what, record.GroupShape(level))
+	*msg, changed, ok = t.editMessage(r, *msg, record.GroupShape(level))
 	return changed, ok
 }
 
-// amend changes a message that is bound. It is not ok when a bound is reached.
-func (t *transform) amend(r *run, message []byte, shape *record.Shape) (edited []byte, changed, ok bool) {
+// editMessage transforms the bound message. ok is false if a limit was reached.
+func (t *transform) editMessage(r *run, message []byte, shape *record.Shape) (edited []byte, changed, ok bool) {
 	if t.when != nil {
-		if holds, ok := r.holds(t.when); !holds || !ok {
+		if matched, ok := r.evalCondition(t.when); !matched || !ok {
 			return message, false, ok
 		}
 	}
@@ -175,15 +175,15 @@ func (t *transform) amend(r *run, message []byte, shape *record.Shape) (edited [
 	if !ok {
 		return message, false, false
 	}
-	a := amendment{message: message, shape: shape}
+	a := messageEditor{message: message, shape: shape}
 	a.rename(t.renamed)
-	a.leaveOut(&t.deleted, t.kept)
+	a.remove(&t.deleted, t.kept)
 	a.set(pairs)
-	a.hash(t.hashed)
-	a.truncate(t.cut)
-	a.count(shape.Dropped, a.gone)
+	a.hash(t.hasher)
+	a.truncate(t.truncator)
+	a.addDropped(shape.Dropped, a.dropped)
 	for i := range fields {
 		a.put(&t.fields[i].Field, fields[i])
 	}
-	return a.message, a.changed, !a.bad && r.pay(a.steps)
+	return a.message, a.changed, !a.malformed && r.charge(a.steps)
 }

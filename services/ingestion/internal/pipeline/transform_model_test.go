@@ -23,7 +23,8 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// edit is a transform as a model that works on decoded messages. Its JSON is that of a stage.
+// edit is a reference implementation of transform on decoded messages. It marshals to a stage
+// configuration.
 type edit struct {
 	On       string            `json:"on,omitempty"`
 	When     string            `json:"when,omitempty"`
@@ -32,18 +33,18 @@ type edit struct {
 	Keep     []string          `json:"keep,omitempty"`
 	Merge    string            `json:"merge,omitempty"`
 	Set      map[string]string `json:"set,omitempty"`
-	Hash     *concealed        `json:"hash,omitempty"`
-	Truncate *concealed        `json:"truncate,omitempty"`
+	Hash     *keyOptions       `json:"hash,omitempty"`
+	Truncate *keyOptions       `json:"truncate,omitempty"`
 	Fields   map[string]string `json:"fields,omitempty"`
 }
 
-type concealed struct {
+type keyOptions struct {
 	Keys    []string `json:"keys"`
 	SaltEnv string   `json:"salt_env,omitempty"`
 	Bytes   int      `json:"bytes,omitempty"`
 }
 
-// targets are the messages that a transform works on, by its place, and the fields that it may set there with values.
+// targets returns, per location, the message types and sample values for the settable fields.
 func targets(s otlp.Signal) map[string]struct {
 	messages []protoreflect.Name
 	fields   map[string][]string
@@ -76,11 +77,11 @@ func targets(s otlp.Signal) map[string]struct {
 	return all
 }
 
-// crowd are keys of which a message of crowded has many.
-var crowd = []string{"a", "b", "c", "d"}
+// commonKeys is small, so that generated attributes and transforms collide often.
+var commonKeys = []string{"a", "b", "c", "d"}
 
-// crowded draws a request in which transforms find something to do.
-func crowded(t *rapid.T, s otlp.Signal) proto.Message {
+// withCommonKeys generates a request whose attributes use commonKeys.
+func withCommonKeys(t *rapid.T, s otlp.Signal) proto.Message {
 	all := anyMessage(s).Draw(t, "request")
 	each(all.ProtoReflect(), func(m protoreflect.Message) {
 		fields := m.Descriptor().Fields()
@@ -90,7 +91,7 @@ func crowded(t *rapid.T, s otlp.Signal) proto.Message {
 		}
 		for range rapid.IntRange(0, 4).Draw(t, "attributes") {
 			kv := m.Mutable(fd).List().AppendMutable().Message().Interface().(*commonv1.KeyValue)
-			kv.Key, kv.Value = rapid.SampledFrom(crowd).Draw(t, "key"), anyValue(t, 0)
+			kv.Key, kv.Value = rapid.SampledFrom(commonKeys).Draw(t, "key"), anyValue(t, 0)
 		}
 		if dropped := fields.ByName("dropped_attributes_count"); dropped != nil {
 			m.Set(dropped, protoreflect.ValueOfUint32(rapid.Uint32Range(0, 2).Draw(t, "dropped")))
@@ -99,7 +100,7 @@ func crowded(t *rapid.T, s otlp.Signal) proto.Message {
 	return all
 }
 
-// anyValue draws each kind of value as often.
+// anyValue generates each value type with equal probability.
 func anyValue(t *rapid.T, depth int) *commonv1.AnyValue {
 	v := &commonv1.AnyValue{}
 	if rapid.IntRange(0, 5).Draw(t, "unknown") == 0 {
@@ -120,17 +121,17 @@ func anyValue(t *rapid.T, depth int) *commonv1.AnyValue {
 	case 6:
 		v.Value = list(anyValue(t, depth+1), anyValue(t, depth+1)).Value
 	default:
-		v.Value = table(pair("k", anyValue(t, depth+1)), &commonv1.KeyValue{Key: "none"}).Value
+		v.Value = kvlist(pair("k", anyValue(t, depth+1)), &commonv1.KeyValue{Key: "none"}).Value
 	}
 	return v
 }
 
 func anyEdit(t *rapid.T, s otlp.Signal) edit {
-	places := targets(s)
-	e := edit{On: rapid.SampledFrom(slices.Sorted(maps.Keys(places))).Draw(t, "on")}
-	key := rapid.SampledFrom(crowd)
-	some := func(what string) bool { return rapid.IntRange(0, 2).Draw(t, what) == 0 }
-	keys := func(what string) []string { return rapid.SliceOfNDistinct(key, 1, 3, rapid.ID).Draw(t, what) }
+	locations := targets(s)
+	e := edit{On: rapid.SampledFrom(slices.Sorted(maps.Keys(locations))).Draw(t, "on")}
+	key := rapid.SampledFrom(commonKeys)
+	some := func(label string) bool { return rapid.IntRange(0, 2).Draw(t, label) == 0 }
+	keys := func(label string) []string { return rapid.SliceOfNDistinct(key, 1, 3, rapid.ID).Draw(t, label) }
 	if e.On == "item" && some("when") {
 		e.When = `"a" in attributes`
 	}
@@ -161,21 +162,20 @@ func anyEdit(t *rapid.T, s otlp.Signal) edit {
 		}
 	}
 	if some("hash") {
-		e.Hash = &concealed{Keys: keys("hashed"), SaltEnv: "SALT"}
+		e.Hash = &keyOptions{Keys: keys("hashed"), SaltEnv: "SALT"}
 	}
 	if some("truncate") {
-		e.Truncate = &concealed{Keys: keys("shortened"), Bytes: rapid.IntRange(1, 20).Draw(t, "bytes")}
+		e.Truncate = &keyOptions{Keys: keys("shortened"), Bytes: rapid.IntRange(1, 20).Draw(t, "bytes")}
 	}
 	e.Fields = map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(places[e.On].fields)) {
+	for _, name := range slices.Sorted(maps.Keys(locations[e.On].fields)) {
 		if some(name) {
-			e.Fields[name] = rapid.SampledFrom(places[e.On].fields[name]).Draw(t, name)
+			e.Fields[name] = rapid.SampledFrom(locations[e.On].fields[name]).Draw(t, name)
 		}
 	}
 	return e
 }
 
-// apply does to a message what the transform says.
 func (e *edit) apply(m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	fd := fields.ByName("attributes")
@@ -196,18 +196,18 @@ func (e *edit) apply(m protoreflect.Message) {
 	kept := slices.DeleteFunc(slices.Clone(all), func(kv *commonv1.KeyValue) bool {
 		return slices.Contains(e.Delete, kv.Key) || e.Keep != nil && !slices.Contains(e.Keep, kv.Key)
 	})
-	if gone := len(all) - len(kept); gone > 0 {
+	if removed := len(all) - len(kept); removed > 0 {
 		if dropped := fields.ByName("dropped_attributes_count"); dropped != nil {
-			m.Set(dropped, protoreflect.ValueOfUint32(uint32(m.Get(dropped).Uint())+uint32(gone)))
+			m.Set(dropped, protoreflect.ValueOfUint32(uint32(m.Get(dropped).Uint())+uint32(removed)))
 		}
 	}
 	all = e.assigned(kept)
 	for _, kv := range all {
 		if e.Hash != nil && slices.Contains(e.Hash.Keys, kv.Key) {
-			leaves(kv.Value, hashed)
+			eachLeaf(kv.Value, hashed)
 		}
 		if e.Truncate != nil && slices.Contains(e.Truncate.Keys, kv.Key) {
-			leaves(kv.Value, e.Truncate.shortened)
+			eachLeaf(kv.Value, e.Truncate.shortened)
 		}
 	}
 	m.Clear(fd)
@@ -268,15 +268,15 @@ func (e *edit) assigned(all []*commonv1.KeyValue) (out []*commonv1.KeyValue) {
 	return out
 }
 
-func leaves(v *commonv1.AnyValue, f func(*commonv1.AnyValue)) {
+func eachLeaf(v *commonv1.AnyValue, f func(*commonv1.AnyValue)) {
 	if v == nil {
 		return
 	}
 	for _, one := range v.GetArrayValue().GetValues() {
-		leaves(one, f)
+		eachLeaf(one, f)
 	}
 	for _, kv := range v.GetKvlistValue().GetValues() {
-		leaves(kv.Value, f)
+		eachLeaf(kv.Value, f)
 	}
 	f(v)
 }
@@ -302,7 +302,7 @@ func hashed(v *commonv1.AnyValue) {
 	v.Value = &commonv1.AnyValue_StringValue{StringValue: hex.EncodeToString(mac.Sum(nil))}
 }
 
-func (c *concealed) shortened(v *commonv1.AnyValue) {
+func (c *keyOptions) shortened(v *commonv1.AnyValue) {
 	switch x := v.Value.(type) {
 	case *commonv1.AnyValue_StringValue:
 		for len(x.StringValue) > c.Bytes {
@@ -346,8 +346,8 @@ func assign(m protoreflect.Message, name, value string) {
 	}
 }
 
-// TestATransformOfBytesIsThatOfMessages holds every operation, in every place, against the same on decoded messages.
-func TestATransformOfBytesIsThatOfMessages(t *testing.T) {
+// Every operation at every location must agree with the reference implementation.
+func TestTransformMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		e := anyEdit(t, s)
@@ -358,12 +358,12 @@ func TestATransformOfBytesIsThatOfMessages(t *testing.T) {
 		}
 		set := load(t, stages(s, `{transform: `+string(stage)+`}`))
 		for range 5 {
-			in := crowded(t, s)
+			in := withCommonKeys(t, s)
 			payload := encode(t, in)
 			out := run(t, set, s, payload)
 			require.Zero(t, out.Failed+out.Overrun)
 			prune(t, in.ProtoReflect())
-			present(in.ProtoReflect(), e)
+			createTargets(in.ProtoReflect(), e)
 			each(in.ProtoReflect(), func(m protoreflect.Message) {
 				if slices.Contains(targets(s)[e.On].messages, m.Descriptor().Name()) {
 					e.apply(m)
@@ -371,18 +371,18 @@ func TestATransformOfBytesIsThatOfMessages(t *testing.T) {
 			})
 			if len(itemsOf(t, s, payload)) > 0 {
 				got := decode(t, s, part(out, pipeline.Service).Payload)
-				prune(t, got.ProtoReflect()) // a request that did not change is as it came
+				prune(t, got.ProtoReflect()) // an unchanged request keeps its empty groups
 				require.True(t, proto.Equal(in, got), "%s\n%v\n%v", stage, in, got)
 			}
 		}
 	})
 }
 
-// present makes resources and scopes that are absent, where something is set in them.
-func present(m protoreflect.Message, e edit) {
-	worth := len(e.Set) > 0 || e.Merge != "" || slices.ContainsFunc([]string{e.Fields["name"], e.Fields["version"]}, func(v string) bool { return v == `"new"` })
+// createTargets creates the missing resources and scopes that e writes to.
+func createTargets(m protoreflect.Message, e edit) {
+	writes := len(e.Set) > 0 || e.Merge != "" || slices.ContainsFunc([]string{e.Fields["name"], e.Fields["version"]}, func(v string) bool { return v == `"new"` })
 	each(m, func(m protoreflect.Message) {
-		if fd := m.Descriptor().Fields().ByName(protoreflect.Name(e.On)); fd != nil && worth && (e.On == "resource" || e.On == "scope") {
+		if fd := m.Descriptor().Fields().ByName(protoreflect.Name(e.On)); fd != nil && writes && (e.On == "resource" || e.On == "scope") {
 			m.Mutable(fd)
 		}
 	})

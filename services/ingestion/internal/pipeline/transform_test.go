@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-func TestATransformSetsAndDeletesAttributesOfItemsAndResources(t *testing.T) {
+func TestTransformSetAndDelete(t *testing.T) {
 	type pairs = []*commonv1.KeyValue
 	x := pair("x", text("1"))
 	first := map[protoreflect.Name]uint32{"Span": 1, "LogRecord": 1}
@@ -22,7 +22,7 @@ func TestATransformSetsAndDeletesAttributesOfItemsAndResources(t *testing.T) {
 		stage              string
 		resource, one, two pairs
 		failed             int
-		gone               map[protoreflect.Name]uint32 // attributes, by the message that they were in
+		dropped            map[protoreflect.Name]uint32 // dropped attributes by message type
 	}{
 		{`set: {env: '"prod"'}`, cart(), pairs{x, pair("env", text("prod"))}, pairs{pair("env", text("prod"))}, 0, nil},
 		{`set: {x: 'attributes["x"] + "2"'}`, cart(), pairs{pair("x", text("12"))}, nil, 1, nil},
@@ -39,19 +39,19 @@ func TestATransformSetsAndDeletesAttributesOfItemsAndResources(t *testing.T) {
 	} {
 		for _, s := range signals {
 			set := load(t, stages(s, "{transform: {"+c.stage+"}}"))
-			out := pass(t, set, s, encode(t, message(s, cart(), item{"one", pairs{x}}, item{Name: "two"})))
+			out := runValid(t, set, s, encode(t, message(s, cart(), item{"one", pairs{x}}, item{Name: "two"})))
 			got := decode(t, s, part(out, pipeline.Service).Payload)
 			want := message(s, c.resource, item{"one", c.one}, item{"two", c.two})
-			missing(want, c.gone)
+			setDropped(want, c.dropped)
 			require.True(t, proto.Equal(want, got), "%s of %s: %v", c.stage, s, got)
 			require.Equal(t, c.failed, out.Failed, c.stage)
 		}
 	}
 }
 
-// missing says in the first message of each name how many attributes are no more.
-func missing(m proto.Message, gone map[protoreflect.Name]uint32) {
-	left := maps.Clone(gone)
+// setDropped sets dropped_attributes_count on the first message of each type.
+func setDropped(m proto.Message, dropped map[protoreflect.Name]uint32) {
+	left := maps.Clone(dropped)
 	each(m.ProtoReflect(), func(m protoreflect.Message) {
 		if n := left[m.Descriptor().Name()]; n > 0 {
 			m.Set(m.Descriptor().Fields().ByName("dropped_attributes_count"), protoreflect.ValueOfUint32(n))
@@ -60,16 +60,16 @@ func missing(m proto.Message, gone map[protoreflect.Name]uint32) {
 	})
 }
 
-func TestATransformOfAResourceIsSeenOnlyByTheItemsThatPassedIt(t *testing.T) {
+func TestResourceTransformIsCopyOnWrite(t *testing.T) {
 	for _, s := range signals {
 		set := load(t, stages(s, `{route: {when: '`+nameField(s)+` == "a"', to: [b]}}, {transform: {on: resource, delete: [service.name]}}`), "b")
-		out := pass(t, set, s, encode(t, message(s, cart(), item{Name: "a"}, item{Name: "c"})))
+		out := runValid(t, set, s, encode(t, message(s, cart(), item{Name: "a"}, item{Name: "c"})))
 		require.Equal(t, encode(t, message(s, cart(), item{Name: "a"})), part(out, "b").Payload)
 		require.NotContains(t, string(part(out, pipeline.Service).Payload), "cart")
 	}
 }
 
-func TestWhatATransformDoesNotNameStaysByteForByte(t *testing.T) {
+func TestTransformPreservesUnmatchedBytes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		payload := encode(t, anyMessage(s).Draw(t, "request"))
@@ -81,22 +81,22 @@ func TestWhatATransformDoesNotNameStaysByteForByte(t *testing.T) {
 	})
 }
 
-func TestFaultsOfATransformAreNamed(t *testing.T) {
+func TestTransformConfigErrors(t *testing.T) {
 	_, err := pipeline.Load([]byte(stages(otlp.SignalLogs, `{transform: {on: links, delete: [""], set: {"": "1"}}},
 		{transform: {}}, {transform: {on: resource, when: 'item.body == "x"', set: {a: '1 +', b: '2'}, delete: [b]}},
 		{transform: {rename: {a: a, b: c, d: c}, keep: [""], hash: {salt_env: PATH}, truncate: {bytes: 0}, fields: {name: '"x"', severity: '"x"'}}},
 		{transform: {on: resource, fields: {name: '"x"'}}}, {transform: {set: {a: 'attributes["x"].replaceAll(tenant, "")', b: 'tenant.extract("(")', c: 'tenant.replaceAll("x", tenant)'}}}`)), nil, lookup)
 	for _, want := range []string{
 		`pipelines[0].stages[0].transform.on: "links", want item, resource, scope`, `stages[0].transform.delete[0]: 0 bytes`,
-		`stages[0].transform.set[""]: 0 bytes, want 1 to 256`, `stages[1].transform: nothing to do, want at least one of rename, delete`,
+		`stages[0].transform.set[""]: 0 bytes, want 1 to 256`, `stages[1].transform: no operation, want at least one of rename, delete`,
 		`stages[2].transform.when: "item.body`, `stages[2].transform.set["a"]: "1 +": Syntax error`,
-		`stages[2].transform.set["b"]: is deleted too`,
-		`stages[3].transform.rename["a"]: "a" again, want another key`, `stages[3].transform.rename["d"]: "c", which "b" becomes too`,
-		`stages[3].transform.keep[0]: 0 bytes`, `stages[3].transform.hash.keys: none`,
-		`stages[3].transform.hash.salt_env: 0 bytes in the variable "PATH", want 16 to 1024`, `stages[3].transform.truncate.bytes: 0, want 1 to 1048576`,
-		`stages[3].transform.fields.name: no field that can be set here, want body, event_name, observed_time, severity, severity_text, span_id, time, trace_id`,
-		`stages[3].transform.fields.severity: "\"x\"": type string, want int`, `stages[4].transform.fields.name: no field that can be set here, want none`,
-		`stages[5].transform.set["a"]`, `pattern of replaceAll: not a constant, want one`, `replacement of replaceAll: not a constant, want one`, `stages[5].transform.set["b"]`, `missing closing )`,
+		`stages[2].transform.set["b"]: key cannot be both set and deleted`,
+		`stages[3].transform.rename["a"]: "a" cannot be renamed to itself`, `stages[3].transform.rename["d"]: "c" is already the new name of "b"`,
+		`stages[3].transform.keep[0]: 0 bytes`, `stages[3].transform.hash.keys: must not be empty`,
+		`stages[3].transform.hash.salt_env: 0 bytes in environment variable "PATH", want 16 to 1024`, `stages[3].transform.truncate.bytes: 0, want 1 to 1048576`,
+		`stages[3].transform.fields.name: field cannot be set; settable fields: body, event_name, observed_time, severity, severity_text, span_id, time, trace_id`,
+		`stages[3].transform.fields.severity: "\"x\"": type string, want int`, `stages[4].transform.fields.name: field cannot be set; settable fields: none`,
+		`stages[5].transform.set["a"]`, `pattern of replaceAll must be a constant`, `replacement of replaceAll must be a constant`, `stages[5].transform.set["b"]`, `missing closing )`,
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -13,20 +13,20 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// Attributes is the map that the KeyValues in a field of a message are to CEL. Of several with one key the first
-// counts. It is a view: a look-up walks the message.
+// Attributes is a CEL map over the encoded KeyValues in one field of a message. Each lookup scans
+// the message, and the first of duplicate keys wins.
 type Attributes struct {
 	message []byte
 	num     protowire.Number
-	of      *Record // which is charged
+	owner   *Record // charged for scanning
 }
 
 var _ traits.Mapper = (*Attributes)(nil)
 
-// pairs calls f with each key and AnyValue until it is false.
+// pairs calls f with each key and encoded AnyValue until f returns false.
 func (a *Attributes) pairs(f func(key, value []byte) bool) {
 	n := 0
-	for c := record.Over(a.message); c.Next(); {
+	for c := record.NewCursor(a.message); c.Next(); {
 		if !c.Is(a.num) {
 			continue
 		}
@@ -35,10 +35,10 @@ func (a *Attributes) pairs(f func(key, value []byte) bool) {
 			break
 		}
 	}
-	a.of.cost += int64(n / pairsPerStep)
+	a.owner.cost += int64(n / pairsPerStep)
 }
 
-// Find gives the value with a key.
+// Find returns the value for key.
 func (a *Attributes) Find(key ref.Val) (found ref.Val, ok bool) {
 	k, isText := key.(types.String)
 	if !isText {
@@ -46,14 +46,14 @@ func (a *Attributes) Find(key ref.Val) (found ref.Val, ok bool) {
 	}
 	a.pairs(func(name, raw []byte) bool {
 		if ok = string(name) == string(k); ok {
-			found = value(raw, a.of)
+			found = value(raw, a.owner)
 		}
 		return !ok
 	})
 	return found, ok
 }
 
-// Get gives the value with a key, or an error.
+// Get returns the value for key, or a CEL error.
 func (a *Attributes) Get(key ref.Val) ref.Val {
 	v, ok := a.Find(key)
 	switch {
@@ -65,7 +65,7 @@ func (a *Attributes) Get(key ref.Val) ref.Val {
 	return types.NewErr("no such key: %v", key)
 }
 
-// Contains tells whether there is a key.
+// Contains reports whether key is present.
 func (a *Attributes) Contains(key ref.Val) ref.Val {
 	v, ok := a.Find(key)
 	if !ok && v != nil {
@@ -74,7 +74,7 @@ func (a *Attributes) Contains(key ref.Val) ref.Val {
 	return types.Bool(ok)
 }
 
-// Size counts the keys.
+// Size returns the number of distinct keys.
 func (a *Attributes) Size() ref.Val { return types.Int(len(a.keys())) }
 
 func (a *Attributes) keys() (keys []string) {
@@ -89,7 +89,7 @@ func (a *Attributes) keys() (keys []string) {
 	return keys
 }
 
-// Iterator goes over the keys in their order.
+// Iterator iterates over the keys in wire order.
 func (a *Attributes) Iterator() traits.Iterator {
 	return types.NewStringList(types.DefaultTypeAdapter, a.keys()).(traits.Iterable).Iterator()
 }
@@ -114,18 +114,18 @@ func (a *Attributes) Equal(other ref.Val) ref.Val {
 	return types.True
 }
 
-// Type is that of a map.
+// Type implements ref.Val.
 func (a *Attributes) Type() ref.Type { return types.MapType }
 
-// Value is a itself: it has no other form.
+// Value implements ref.Val.
 func (a *Attributes) Value() any { return a }
 
-// ConvertToNative is refused: no form of Go is wanted of a view.
+// ConvertToNative implements ref.Val. It always fails.
 func (a *Attributes) ConvertToNative(t reflect.Type) (any, error) {
-	return nil, fmt.Errorf("attributes as %s, want them as they are", t)
+	return nil, fmt.Errorf("cannot convert attributes to %s", t)
 }
 
-// ConvertToType gives the type of a, or a itself as a map.
+// ConvertToType implements ref.Val.
 func (a *Attributes) ConvertToType(t ref.Type) ref.Val {
 	switch t {
 	case types.MapType:
@@ -133,10 +133,10 @@ func (a *Attributes) ConvertToType(t ref.Type) ref.Val {
 	case types.TypeType:
 		return types.MapType
 	}
-	return types.NewErr("attributes as %s, want a map", t.TypeName())
+	return types.NewErr("cannot convert attributes to %s", t.TypeName())
 }
 
-// keysOf gives the keys of a map that are to be written: in the order of the wire, or by name.
+// keysOf returns the keys of m: in wire order for Attributes, and sorted otherwise.
 func keysOf(m traits.Mapper) ([]string, error) {
 	if a, ok := m.(*Attributes); ok {
 		return a.keys(), nil
@@ -145,7 +145,7 @@ func keysOf(m traits.Mapper) ([]string, error) {
 	for it := m.Iterator(); it.HasNext() == types.True; {
 		k, ok := it.Next().(types.String)
 		if !ok {
-			return nil, fmt.Errorf("map with a key that is no text")
+			return nil, fmt.Errorf("map keys must be strings")
 		}
 		keys = append(keys, string(k))
 	}

@@ -14,13 +14,13 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// member is a field of item or scope.
+// member is the type and accessor of a CEL object field.
 type member struct {
-	of  *cel.Type
+	typ *cel.Type
 	get func(*Record) ref.Val
 }
 
-// itemType is the name of the type of item.
+// itemType returns the CEL type name of the item variable.
 func itemType(s otlp.Signal) string {
 	return [...]string{otlp.SignalTraces: "Span", otlp.SignalLogs: "LogRecord", otlp.SignalMetrics: "Point"}[s]
 }
@@ -32,15 +32,15 @@ const (
 	linkType   = "Link"
 )
 
-// Words for the numbers of enums.
+// Enum value names, indexed by number.
 var (
-	Kinds    = [...]string{"unspecified", "internal", "server", "client", "producer", "consumer"}
-	Statuses = [...]string{"unset", "ok", "error"}
+	spanKinds   = [...]string{"unspecified", "internal", "server", "client", "producer", "consumer"}
+	statusCodes = [...]string{"unset", "ok", "error"}
 )
 
 var attributesType = cel.MapType(cel.StringType, cel.DynType)
 
-// members gives the fields of each type.
+// members returns the fields by type name and field name.
 func members() map[string]map[string]member {
 	return map[string]map[string]member{
 		itemType(otlp.SignalTraces):  spanMembers(),
@@ -49,18 +49,18 @@ func members() map[string]map[string]member {
 		scopeType: {
 			"name":       {cel.StringType, func(r *Record) ref.Val { return types.String(find(r.scope, 1).Value) }},
 			"version":    {cel.StringType, func(r *Record) ref.Val { return types.String(find(r.scope, 2).Value) }},
-			"attributes": {attributesType, func(r *Record) ref.Val { return &r.scopes }},
+			"attributes": {attributesType, func(r *Record) ref.Val { return &r.scopeAttrs }},
 		},
 		metricType: metricMembers(),
 		eventType: {
 			"name":       {cel.StringType, func(r *Record) ref.Val { return types.String(find(r.part, 2).Value) }},
 			"time":       {cel.TimestampType, func(r *Record) ref.Val { return timestamp(find(r.part, 1).Bits) }},
-			"attributes": {attributesType, func(r *Record) ref.Val { return &r.parts }},
+			"attributes": {attributesType, func(r *Record) ref.Val { return &r.partAttrs }},
 		},
 		linkType: {
 			"trace_id":   {cel.StringType, func(r *Record) ref.Val { return types.String(hex.EncodeToString(find(r.part, 1).Value)) }},
 			"span_id":    {cel.StringType, func(r *Record) ref.Val { return types.String(hex.EncodeToString(find(r.part, 2).Value)) }},
-			"attributes": {attributesType, func(r *Record) ref.Val { return &r.parts }},
+			"attributes": {attributesType, func(r *Record) ref.Val { return &r.partAttrs }},
 		},
 	}
 }
@@ -75,11 +75,11 @@ func spanMembers() map[string]member {
 		"start":       timeField(7),
 		"end":         timeField(8),
 		"duration": {cel.DurationType, func(r *Record) ref.Val {
-			// The difference wraps to a negative duration where the end lies before the start.
+			// Wraps to a negative duration if the span ends before it starts.
 			return types.Duration{Duration: time.Duration(r.number(8) - r.number(7))}
 		}},
-		"kind":   word(func(r *Record) uint64 { return r.number(6) }, Kinds[:]...),
-		"status": word(func(r *Record) uint64 { return find(find(r.raw, 15).Value, 3).Bits }, Statuses[:]...),
+		"kind":   enumField(func(r *Record) uint64 { return r.number(6) }, spanKinds[:]...),
+		"status": enumField(func(r *Record) uint64 { return find(find(r.raw, 15).Value, 3).Bits }, statusCodes[:]...),
 		"status_message": {cel.StringType, func(r *Record) ref.Val {
 			return types.String(find(find(r.raw, 15).Value, 2).Value)
 		}},
@@ -101,7 +101,7 @@ func logMembers() map[string]member {
 	}
 }
 
-// metricMembers are those of a metric without its points.
+// metricMembers returns the fields of a metric.
 func metricMembers() map[string]member {
 	const name, description, unit = 1, 2, 3
 	return map[string]member{
@@ -121,18 +121,18 @@ func metricMembers() map[string]member {
 			}
 			return types.String("summary")
 		}},
-		"temporality": word(func(r *Record) uint64 { return find(r.metric.Data, 2).Bits }, "unspecified", "delta", "cumulative"),
+		"temporality": enumField(func(r *Record) uint64 { return find(r.metric.Data, 2).Bits }, "unspecified", "delta", "cumulative"),
 		"monotonic": {cel.BoolType, func(r *Record) ref.Val {
 			return types.Bool(r.kind == record.Sum && find(r.metric.Data, 3).Bits != 0)
 		}},
 	}
 }
 
-// pointMembers are those of a point and of its metric.
+// pointMembers returns the fields of a data point, including those of its metric.
 func pointMembers() map[string]member {
 	all := metricMembers()
-	all["start"], all["time"] = pointTime(2), pointTime(3)
-	// Of a number: what it is; of the others: 0.
+	all["start"], all["time"] = timeField(2), timeField(3)
+	// value is 0 except for gauges and sums.
 	all["value"] = member{cel.DoubleType, func(r *Record) ref.Val { return types.Double(pointValue(r)) }}
 	all["count"] = member{cel.IntType, func(r *Record) ref.Val {
 		if r.kind == record.Gauge || r.kind == record.Sum {
@@ -144,16 +144,11 @@ func pointMembers() map[string]member {
 	return all
 }
 
-// pointTime is a time of a point; all kinds of points have the two times in the same fields.
-func pointTime(num protowire.Number) member {
-	return member{cel.TimestampType, func(r *Record) ref.Val { return timestamp(r.number(num)) }}
-}
-
 func pointValue(r *Record) float64 {
 	if r.kind != record.Gauge && r.kind != record.Sum {
 		return 0
 	}
-	for c := record.Over(r.raw); c.Next(); {
+	for c := record.NewCursor(r.raw); c.Next(); {
 		switch c.Num {
 		case 4:
 			return math.Float64frombits(c.Bits)
@@ -185,13 +180,13 @@ func timestamp(ns uint64) ref.Val {
 }
 
 func attributesField() member {
-	return member{attributesType, func(r *Record) ref.Val { return &r.of }}
+	return member{attributesType, func(r *Record) ref.Val { return &r.itemAttrs }}
 }
 
-// word is an enum as text; what has no word is the first.
-func word(number func(*Record) uint64, words ...string) member {
-	values := make([]ref.Val, len(words))
-	for i, w := range words {
+// enumField exposes an enum as a string. Unknown values map to the first name.
+func enumField(number func(*Record) uint64, names ...string) member {
+	values := make([]ref.Val, len(names))
+	for i, w := range names {
 		values[i] = types.String(w)
 	}
 	return member{cel.StringType, func(r *Record) ref.Val {

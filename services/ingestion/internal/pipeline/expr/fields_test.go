@@ -15,8 +15,8 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// hold evaluates conditions, which must hold, on the first item of a request.
-func hold(t *testing.T, s otlp.Signal, m proto.Message, conditions ...string) {
+// requireTrue checks that the conditions are true for the first item of a request.
+func requireTrue(t *testing.T, s otlp.Signal, m proto.Message, conditions ...string) {
 	payload, err := proto.Marshal(m)
 	require.NoError(t, err)
 	var b record.Batch
@@ -28,14 +28,14 @@ func hold(t *testing.T, s otlp.Signal, m proto.Message, conditions ...string) {
 	for _, text := range conditions {
 		p, err := env.Condition(s, expr.Items, text)
 		require.NoError(t, err, text)
-		holds, _, err := p.Holds(&r)
+		matched, _, err := p.EvalBool(&r)
 		require.NoError(t, err, text)
-		require.True(t, holds, text)
+		require.True(t, matched, text)
 	}
 }
 
-func TestConditionsReadTheFieldsOfALogRecord(t *testing.T) {
-	hold(t, otlp.SignalLogs, &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: []*logsv1.LogRecord{{
+func TestLogRecordFields(t *testing.T) {
+	requireTrue(t, otlp.SignalLogs, &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: []*logsv1.LogRecord{{
 		TimeUnixNano: 1e9, ObservedTimeUnixNano: 2e9, SeverityNumber: 17, SeverityText: "ERROR", EventName: "e",
 		TraceId: []byte{1, 2}, SpanId: []byte{3}, Attributes: []*commonv1.KeyValue{pair("a", "x"), pair("b", "y")},
 		Body: &commonv1.AnyValue{Value: &commonv1.AnyValue_KvlistValue{KvlistValue: &commonv1.KeyValueList{Values: []*commonv1.KeyValue{pair("k", "v")}}}},
@@ -46,18 +46,18 @@ func TestConditionsReadTheFieldsOfALogRecord(t *testing.T) {
 		`attributes == item.attributes`, `type(attributes) == map`)
 }
 
-func TestADocumentInJSONIsAValue(t *testing.T) {
+func TestParseJSON(t *testing.T) {
 	body := func(text string) proto.Message {
 		return &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{{LogRecords: []*logsv1.LogRecord{{
 			Body: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: text}},
 		}}}}}}}
 	}
-	hold(t, otlp.SignalLogs, body(` {"b": [1, 2.5, "x", true, null, {}], "a": {"c": "d"}, "big": 9223372036854775808} `),
+	requireTrue(t, otlp.SignalLogs, body(` {"b": [1, 2.5, "x", true, null, {}], "a": {"c": "d"}, "big": 9223372036854775808} `),
 		`item.body.parseJSON().b == [1, 2.5, "x", true, null, {}]`, `item.body.parseJSON().a.c == "d"`, `item.body.parseJSON().big == 9223372036854775808.0`,
 		`item.body.parseJSON().map(k, k) == ["b", "a", "big"]`, `type(item.body.parseJSON().b[0]) == int`)
-	hold(t, otlp.SignalLogs, body(`3`), `item.body.parseJSON() == 3`)
-	for text, fault := range map[string]string{
-		`{"a": 1`: "EOF", `{} x`: "more behind its end", ``: "EOF", strings.Repeat("[", 1000): "nested deeper than", `"` + strings.Repeat("x", expr.MaxValue) + `"`: "want at most 65536",
+	requireTrue(t, otlp.SignalLogs, body(`3`), `item.body.parseJSON() == 3`)
+	for text, wantErr := range map[string]string{
+		`{"a": 1`: "EOF", `{} x`: "unexpected trailing data", ``: "EOF", strings.Repeat("[", 1000): "nested deeper than", `"` + strings.Repeat("x", expr.MaxValueBytes) + `"`: "want at most 65536",
 	} {
 		payload, err := proto.Marshal(body(text))
 		require.NoError(t, err)
@@ -70,30 +70,30 @@ func TestADocumentInJSONIsAValue(t *testing.T) {
 		p, err := env.Value(otlp.SignalLogs, expr.Items, `item.body.parseJSON()`, nil)
 		require.NoError(t, err)
 		_, _, err = p.Eval(&r)
-		require.ErrorContains(t, err, fault)
+		require.ErrorContains(t, err, wantErr)
 	}
 }
 
-func TestConditionsReadTheFieldsOfPoints(t *testing.T) {
+func TestDataPointFields(t *testing.T) {
 	request := func(m *metricsv1.Metric) proto.Message {
 		m.Name, m.Unit, m.Description = "n", "s", "d"
 		return &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: []*metricsv1.Metric{m}}}}}}
 	}
-	hold(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Sum{Sum: &metricsv1.Sum{
+	requireTrue(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Sum{Sum: &metricsv1.Sum{
 		IsMonotonic: true, AggregationTemporality: 2,
 		DataPoints: []*metricsv1.NumberDataPoint{{StartTimeUnixNano: 1, TimeUnixNano: 2, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: -3}}},
 	}}}), `item.name + item.unit + item.description == "nsd"`, `item.type == "sum" && item.monotonic`, `item.temporality == "cumulative"`,
 		`item.value == -3.0 && item.count == 0`, `item.start < item.time`)
-	hold(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{
+	requireTrue(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{
 		DataPoints: []*metricsv1.NumberDataPoint{{Value: &metricsv1.NumberDataPoint_AsDouble{AsDouble: 1.5}}},
 	}}}), `item.type == "gauge" && !item.monotonic && item.value == 1.5 && item.temporality == "unspecified"`)
-	hold(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Histogram{Histogram: &metricsv1.Histogram{
+	requireTrue(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Histogram{Histogram: &metricsv1.Histogram{
 		AggregationTemporality: 1, DataPoints: []*metricsv1.HistogramDataPoint{{Count: 4}},
 	}}}), `item.type == "histogram" && item.count == 4 && item.value == 0.0 && item.temporality == "delta"`)
-	hold(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_ExponentialHistogram{ExponentialHistogram: &metricsv1.ExponentialHistogram{
+	requireTrue(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_ExponentialHistogram{ExponentialHistogram: &metricsv1.ExponentialHistogram{
 		DataPoints: []*metricsv1.ExponentialHistogramDataPoint{{Count: 5}},
 	}}}), `item.type == "exponential_histogram" && item.count == 5`)
-	hold(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Summary{Summary: &metricsv1.Summary{
+	requireTrue(t, otlp.SignalMetrics, request(&metricsv1.Metric{Data: &metricsv1.Metric_Summary{Summary: &metricsv1.Summary{
 		DataPoints: []*metricsv1.SummaryDataPoint{{Count: 6}},
 	}}}), `item.type == "summary" && item.count == 6`)
 }

@@ -18,14 +18,15 @@ const (
 	extractName = "extract"
 )
 
-// functions are those for text that CEL lacks. What they take and give is at most MaxValue long, and patterns are constants, so that
-// an item cannot make them expensive:
+// functions is a CEL library of string functions. Patterns must be constants, and regular
+// expression and JSON operands are limited to MaxValueBytes, so that input data cannot make them
+// expensive.
 //
-//	text.replaceAll(pattern, with)  each match of a regular expression replaced; $1 in with is its first group
-//	text.extract(pattern)           the first group of the first match, or the match if there is no group; an error without one
-//	text.lower(), text.upper()      in lower case, in upper case
-//	text.truncate(bytes)            cut to so many bytes, between two characters
-//	text.parseJSON()                the value that a document in JSON has; whole numbers are int, as far as they fit
+//	s.replaceAll(pattern, repl)  replaces all matches; $1 in repl is the first group
+//	s.extract(pattern)           first group, or else the entire match; an error if none
+//	s.lower(), s.upper()         case conversion
+//	s.truncate(n)                at most n bytes, ending at a rune boundary
+//	s.parseJSON()                the parsed value; integers become int if they fit
 type functions struct{}
 
 // CompileOptions implements cel.Library.
@@ -34,7 +35,7 @@ func (functions) CompileOptions() []cel.EnvOption {
 	member := func(name string, args []*cel.Type, f func(...ref.Val) ref.Val) cel.EnvOption {
 		return cel.Function(name, cel.MemberOverload("string_"+name, args, text, cel.FunctionBinding(f)))
 	}
-	unbound := func(...ref.Val) ref.Val { return types.NewErr("pattern that is not a constant") }
+	unbound := func(...ref.Val) ref.Val { return types.NewErr("pattern must be a constant") }
 	changed := func(name string, change func(string) string) cel.EnvOption {
 		return member(name, []*cel.Type{text}, func(args ...ref.Val) ref.Val { return types.String(change(string(args[0].(types.String)))) })
 	}
@@ -53,7 +54,7 @@ func (functions) CompileOptions() []cel.EnvOption {
 // ProgramOptions implements cel.Library.
 func (functions) ProgramOptions() []cel.ProgramOption { return nil }
 
-// Truncate cuts a text to at most n bytes, between two characters.
+// Truncate shortens text to at most n bytes, ending at a rune boundary.
 func Truncate(text []byte, n int) []byte {
 	if len(text) <= n {
 		return text
@@ -64,7 +65,8 @@ func Truncate(text []byte, n int) []byte {
 	return text[:n]
 }
 
-// checkPatterns refuses patterns and replacements that are not constants: an item could bring one that takes all memory.
+// checkPatterns rejects non-constant patterns and replacements, which would let input data control
+// memory use.
 func checkPatterns(tree *cel.Ast) (err error) {
 	ast.PreOrderVisit(tree.NativeRep().Expr(), ast.NewExprVisitor(func(x ast.Expr) {
 		if x.Kind() != ast.CallKind {
@@ -74,7 +76,7 @@ func checkPatterns(tree *cel.Ast) (err error) {
 		if name := call.FunctionName(); name == replaceName || name == extractName {
 			for i, arg := range call.Args() {
 				if arg.Kind() != ast.LiteralKind {
-					err = fmt.Errorf("%s of %s: not a constant, want one", [...]string{"pattern", "replacement"}[i], name)
+					err = fmt.Errorf("%s of %s must be a constant", [...]string{"pattern", "replacement"}[i], name)
 				}
 			}
 		}
@@ -82,8 +84,8 @@ func checkPatterns(tree *cel.Ast) (err error) {
 	return err
 }
 
-// compiled has the pattern of a function compiled with the expression.
-func compiled(name string, f func(re *regexp.Regexp, text string, args []ref.Val) ref.Val) *interpreter.RegexOptimization {
+// precompile compiles a function's pattern once, together with the expression.
+func precompile(name string, f func(re *regexp.Regexp, text string, args []ref.Val) ref.Val) *interpreter.RegexOptimization {
 	return &interpreter.RegexOptimization{
 		Function: name, RegexIndex: 1,
 		Factory: func(call interpreter.InterpretableCall, pattern string) (interpreter.InterpretableCall, error) {
@@ -92,12 +94,12 @@ func compiled(name string, f func(re *regexp.Regexp, text string, args []ref.Val
 				return nil, err
 			}
 			return interpreter.NewCall(call.ID(), call.Function(), call.OverloadID(), call.Args(), func(args ...ref.Val) ref.Val {
-				text, is := args[0].(types.String)
+				text, ok := args[0].(types.String)
 				switch {
-				case !is:
+				case !ok:
 					return types.MaybeNoSuchOverloadErr(args[0])
-				case len(text) > MaxValue:
-					return types.NewErr("text of %d bytes, want at most %d", len(text), MaxValue)
+				case len(text) > MaxValueBytes:
+					return types.NewErr("string of %d bytes, want at most %d", len(text), MaxValueBytes)
 				}
 				return f(re, string(text), args[2:])
 			}), nil
@@ -106,16 +108,16 @@ func compiled(name string, f func(re *regexp.Regexp, text string, args []ref.Val
 }
 
 func replaceWith(re *regexp.Regexp, text string, args []ref.Val) ref.Val {
-	with, is := args[0].(types.String)
-	if !is {
+	with, ok := args[0].(types.String)
+	if !ok {
 		return types.MaybeNoSuchOverloadErr(args[0])
 	}
 	var out []byte
 	end := 0
 	for _, match := range re.FindAllStringSubmatchIndex(text, -1) {
 		out = re.ExpandString(append(out, text[end:match[0]]...), string(with), text, match)
-		if end = match[1]; len(out) > MaxValue {
-			return types.NewErr("text of more than %d bytes", MaxValue)
+		if end = match[1]; len(out) > MaxValueBytes {
+			return types.NewErr("string of more than %d bytes", MaxValueBytes)
 		}
 	}
 	return types.String(append(out, text[end:]...))
@@ -124,7 +126,7 @@ func replaceWith(re *regexp.Regexp, text string, args []ref.Val) ref.Val {
 func extractBy(re *regexp.Regexp, text string, _ []ref.Val) ref.Val {
 	match := re.FindStringSubmatch(text)
 	if match == nil {
-		return types.NewErr("no match of %s", re)
+		return types.NewErr("no match for %s", re)
 	}
 	return types.String(match[min(1, len(match)-1)])
 }

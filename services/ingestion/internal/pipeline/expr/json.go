@@ -15,18 +15,18 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// parseJSON gives the value of a document in JSON. It is read as an AnyValue, so that a map keeps its order.
+// parseJSON parses a JSON document. It converts through AnyValue to preserve key order.
 func parseJSON(text ref.Val) ref.Val {
 	document := string(text.(types.String))
-	if len(document) > MaxValue {
-		return types.NewErr("JSON of %d bytes, want at most %d", len(document), MaxValue)
+	if len(document) > MaxValueBytes {
+		return types.NewErr("JSON of %d bytes, want at most %d", len(document), MaxValueBytes)
 	}
 	d := json.NewDecoder(strings.NewReader(document))
 	d.UseNumber()
 	raw, err := appendJSON(nil, d, 0)
 	if err == nil {
 		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("more behind its end")
+			err = errors.New("unexpected trailing data")
 		}
 	}
 	if err != nil {
@@ -64,7 +64,7 @@ func appendJSON(dst []byte, d *json.Decoder, depth int) ([]byte, error) {
 	return dst, nil // null
 }
 
-// appendNested appends what is left of a list or a map.
+// appendNested appends an array or object whose opening delimiter has been read.
 func appendNested(dst []byte, d *json.Decoder, isMap bool, depth int) ([]byte, error) {
 	var body []byte
 	for d.More() {

@@ -17,37 +17,37 @@ import (
 )
 
 const (
-	// MaxCost bounds the evaluation of one expression, in CEL's units, of which a comparison takes about one.
+	// MaxCost limits one evaluation, in CEL cost units. A comparison costs about 1.
 	MaxCost = 10_000
-	// MaxText bounds the text of one, in bytes.
-	MaxText = 4 << 10
-	// maxRegexp bounds the program of a regular expression that comes with an item, in instructions.
+	// MaxSourceBytes is the maximum length of an expression.
+	MaxSourceBytes = 4 << 10
+	// maxRegexp limits the instructions of a regular expression built from input data.
 	maxRegexp = 1000
 )
 
-// ErrCost is the error for an expression that was stopped at MaxCost.
-var ErrCost = errors.New("expression costs too much")
+// ErrCost reports that an evaluation exceeded MaxCost.
+var ErrCost = errors.New("expression cost limit exceeded")
 
-// Env compiles expressions. Many goroutines may use it.
+// Env compiles expressions. It is safe for concurrent use.
 type Env struct {
-	signals [3][ons]func() (*cel.Env, error) // made when the first expression needs them
+	signals [3][numTargets]func() (*cel.Env, error) // initialized lazily
 }
 
-// NewEnv sets the language up.
+// NewEnv returns an Env for all signals and targets.
 func NewEnv() (*Env, error) {
 	e := &Env{}
 	for s := range e.signals {
 		for on := range e.signals[s] {
-			e.signals[s][on] = sync.OnceValues(func() (*cel.Env, error) { return newEnv(variables(otlp.Signal(s), On(on))...) })
+			e.signals[s][on] = sync.OnceValues(func() (*cel.Env, error) { return newEnv(variables(otlp.Signal(s), Target(on))...) })
 		}
 	}
 	_, err := e.signals[0][ResourcesOnly]()
 	return e, err
 }
 
-// variables are those beside resource and tenant. One means the same in each expression that knows it.
-func variables(s otlp.Signal, on On) (all []cel.EnvOption) {
-	object := func(name, of string) { all = append(all, cel.Variable(name, cel.ObjectType(of))) }
+// variables declares the variables of a target, other than resource and tenant.
+func variables(s otlp.Signal, on Target) (all []cel.EnvOption) {
+	object := func(name, typeName string) { all = append(all, cel.Variable(name, cel.ObjectType(typeName))) }
 	if on != ResourcesOnly {
 		object("scope", scopeType)
 	}
@@ -78,7 +78,7 @@ func newEnv(variables ...cel.EnvOption) (*cel.Env, error) {
 		cel.Variable("resource", attributesType),
 		cel.Variable("tenant", cel.StringType),
 		cel.CrossTypeNumericComparisons(true),
-		cel.ParserExpressionSizeLimit(MaxText),
+		cel.ParserExpressionSizeLimit(MaxSourceBytes),
 		cel.ParserRecursionLimit(64),
 		cel.RegexProgramSizeLimit(maxRegexp),
 		cel.Lib(functions{}),
@@ -89,7 +89,7 @@ func newEnv(variables ...cel.EnvOption) (*cel.Env, error) {
 	return env, nil
 }
 
-// provider knows the types of item and scope beside those of CEL.
+// provider adds the telemetry object types to CEL's registry.
 type provider struct {
 	*types.Registry
 	members map[string]map[string]member
@@ -118,7 +118,7 @@ func (p *provider) FindStructFieldType(name, field string) (*types.FieldType, bo
 		return m.get(target.(*Record))
 	}
 	return &types.FieldType{
-		Type: m.of,
+		Type: m.typ,
 		IsSet: func(target any) bool {
 			z, ok := get(target).(traits.Zeroer)
 			return !ok || !z.IsZeroValue()
@@ -127,42 +127,42 @@ func (p *provider) FindStructFieldType(name, field string) (*types.FieldType, bo
 	}, true
 }
 
-// On is what an expression is evaluated on.
-type On uint8
+// Target is the kind of message that an expression is evaluated on.
+type Target uint8
 
-// What an expression may be evaluated on. Resources, scopes and metrics are without what belongs to them; events and links are with
-// their span.
+// Expression targets. Events and links can also access their span.
 const (
-	Items On = iota
+	Items Target = iota
 	ResourcesOnly
 	ScopesOnly
 	MetricsOnly
 	Events
 	Links
 
-	ons
+	numTargets
 )
 
 // Program is a compiled expression.
 type Program struct {
 	program cel.Program
-	fixed   int64 // steps of one evaluation, as far as they are known
+	fixed   int64 // static cost of one evaluation, in steps
 	metered bool
 }
 
 // Condition compiles an expression of type bool.
-func (e *Env) Condition(s otlp.Signal, on On, text string) (*Program, error) {
+func (e *Env) Condition(s otlp.Signal, on Target, text string) (*Program, error) {
 	return e.compile(s, on, text, cel.BoolType)
 }
 
-// Value compiles an expression whose value an attribute or a field can hold. If want is not nil its type must be that.
-func (e *Env) Value(s otlp.Signal, on On, text string, want *cel.Type) (*Program, error) {
+// Value compiles an expression for an attribute or field. If want is not nil, the result must have
+// that type.
+func (e *Env) Value(s otlp.Signal, on Target, text string, want *cel.Type) (*Program, error) {
 	return e.compile(s, on, text, want)
 }
 
-func (e *Env) compile(s otlp.Signal, on On, text string, want *cel.Type) (*Program, error) {
-	if text == "" || len(text) > MaxText {
-		return nil, fmt.Errorf("expression of %d bytes, want 1 to %d", len(text), MaxText)
+func (e *Env) compile(s otlp.Signal, on Target, text string, want *cel.Type) (*Program, error) {
+	if text == "" || len(text) > MaxSourceBytes {
+		return nil, fmt.Errorf("expression of %d bytes, want 1 to %d", len(text), MaxSourceBytes)
 	}
 	env, err := e.signals[s][on]()
 	if err != nil {
@@ -184,7 +184,7 @@ func (e *Env) compile(s otlp.Signal, on On, text string, want *cel.Type) (*Progr
 		p.fixed++
 		p.metered = p.metered || x.Kind() == ast.ComprehensionKind
 	}))
-	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize), cel.OptimizeRegex(compiled(replaceName, replaceWith), compiled(extractName, extractBy))}
+	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize), cel.OptimizeRegex(precompile(replaceName, replaceWith), precompile(extractName, extractBy))}
 	if p.metered {
 		options = append(options, cel.EvalOptions(cel.OptTrackCost), cel.CostLimit(MaxCost))
 	}
@@ -194,8 +194,8 @@ func (e *Env) compile(s otlp.Signal, on On, text string, want *cel.Type) (*Progr
 	return p, nil
 }
 
-// Eval gives the value for r, and the steps that it took. The error says what failed on this item; it is ErrCost where
-// the expression was stopped.
+// Eval returns the value for r and its cost in steps. The error wraps ErrCost if evaluation
+// exceeded MaxCost.
 func (p *Program) Eval(r *Record) (v ref.Val, steps int64, err error) {
 	r.cost = p.fixed
 	v, details, err := p.program.Eval(r)
@@ -210,8 +210,8 @@ func (p *Program) Eval(r *Record) (v ref.Val, steps int64, err error) {
 	return v, steps, err
 }
 
-// Holds evaluates a condition. With an error it is false.
-func (p *Program) Holds(r *Record) (holds bool, steps int64, err error) {
+// EvalBool evaluates a condition. The result is false on error.
+func (p *Program) EvalBool(r *Record) (matched bool, steps int64, err error) {
 	v, steps, err := p.Eval(r)
 	if err != nil {
 		return false, steps, err

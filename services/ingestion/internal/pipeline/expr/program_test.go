@@ -18,7 +18,7 @@ func pair(k, v string) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: k, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: v}}}
 }
 
-func TestConditionsReadTheFieldsOfASpan(t *testing.T) {
+func TestSpanFields(t *testing.T) {
 	payload, err := proto.Marshal(&tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{
 		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{pair("service.name", "cart")}},
 		ScopeSpans: []*tracev1.ScopeSpans{{Scope: &commonv1.InstrumentationScope{Name: "lib"}, Spans: []*tracev1.Span{{
@@ -49,19 +49,19 @@ func TestConditionsReadTheFieldsOfASpan(t *testing.T) {
 	} {
 		p, err := env.Condition(otlp.SignalTraces, expr.Items, text)
 		require.NoError(t, err, text)
-		got, steps, err := p.Holds(&r)
+		got, steps, err := p.EvalBool(&r)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 		require.Positive(t, steps, text)
 	}
 	p, err := env.Condition(otlp.SignalTraces, expr.Items, `attributes["b"] == "x"`)
 	require.NoError(t, err)
-	holds, _, err := p.Holds(&r)
+	matched, _, err := p.EvalBool(&r)
 	require.ErrorContains(t, err, "no such key")
-	require.False(t, holds)
+	require.False(t, matched)
 }
 
-func TestFaultsOfAnExpressionAreFoundWhenItIsCompiled(t *testing.T) {
+func TestCompileErrors(t *testing.T) {
 	env, err := expr.NewEnv()
 	require.NoError(t, err)
 	for _, text := range []string{``, `item.nam == "x"`, `item.name == 3`, `item.name`, `item.body == "x"`, `nothing`} {

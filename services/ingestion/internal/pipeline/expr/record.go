@@ -8,25 +8,25 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// How much reading makes a step, so that a large item costs more than a small one.
+// Amounts read per step, so that cost grows with item size.
 const (
 	pairsPerStep = 16
 	bytesPerStep = 256
 )
 
-// Record is what an expression is evaluated on: an item, or a resource. The zero value is ready for Bind. One goroutine
-// uses it.
+// Record binds the variables of an expression. The zero value is ready for Bind. It is not safe for
+// concurrent use.
 type Record struct {
-	raw      []byte
-	kind     protowire.Number // of the metric that a point belongs to
-	metric   *record.Group
-	scope    []byte
-	part     []byte // event or link
-	tenant   types.String
-	cost     int64 // steps of the evaluation under way
-	of, from Attributes
-	scopes   Attributes
-	parts    Attributes
+	raw                      []byte
+	kind                     protowire.Number // metric type of a data point
+	metric                   *record.Group
+	scope                    []byte
+	part                     []byte // event or link
+	tenant                   types.String
+	cost                     int64 // steps of the current evaluation
+	itemAttrs, resourceAttrs Attributes
+	scopeAttrs               Attributes
+	partAttrs                Attributes
 }
 
 var _ cel.Activation = (*Record)(nil)
@@ -35,16 +35,16 @@ var _ cel.Activation = (*Record)(nil)
 func (r *Record) Bind(b *record.Batch, it record.Item, tenant string) {
 	r.BindGroup(b, b.Depth()-1, it.Group, tenant)
 	r.raw = it.Raw
-	r.of = Attributes{message: it.Raw, num: b.Shape(it).Attributes, of: r}
+	r.itemAttrs = Attributes{message: it.Raw, num: b.Shape(it).Attributes, owner: r}
 }
 
-// BindPart adds an event or a link of the item that is bound.
+// BindPart binds an event or link of the current item.
 func (r *Record) BindPart(part []byte, shape *record.Shape) {
 	r.part = part
-	r.parts = Attributes{message: part, num: shape.Attributes, of: r}
+	r.partAttrs = Attributes{message: part, num: shape.Attributes, owner: r}
 }
 
-// BindGroup makes r a view of a group of b with those above it, without an item.
+// BindGroup binds a group of b and its ancestors, without an item.
 func (r *Record) BindGroup(b *record.Batch, level int, at int32, tenant string) {
 	r.raw, r.part, r.metric, r.kind, r.scope = nil, nil, nil, 0, nil
 	if level == record.Metrics {
@@ -55,21 +55,21 @@ func (r *Record) BindGroup(b *record.Batch, level int, at int32, tenant string) 
 	if level == record.Scopes {
 		g := &b.Levels[level][at]
 		r.scope, at = g.Self, g.Parent
-		r.scopes = Attributes{message: r.scope, num: record.GroupShape(record.Scopes).Attributes, of: r}
+		r.scopeAttrs = Attributes{message: r.scope, num: record.GroupShape(record.Scopes).Attributes, owner: r}
 	}
-	r.from = Attributes{message: b.Levels[record.Resources][at].Self, num: record.GroupShape(record.Resources).Attributes, of: r}
+	r.resourceAttrs = Attributes{message: b.Levels[record.Resources][at].Self, num: record.GroupShape(record.Resources).Attributes, owner: r}
 	if string(r.tenant) != tenant {
 		r.tenant = types.String(tenant)
 	}
 }
 
-// ResolveName gives the value of a variable.
+// ResolveName implements cel.Activation.
 func (r *Record) ResolveName(name string) (any, bool) {
 	switch name {
 	case "attributes":
-		return &r.of, true
+		return &r.itemAttrs, true
 	case "resource":
-		return &r.from, true
+		return &r.resourceAttrs, true
 	case "item":
 		return r, true
 	case "scope":
@@ -82,15 +82,15 @@ func (r *Record) ResolveName(name string) (any, bool) {
 	return nil, false
 }
 
-// Parent is nil: there are no other variables.
+// Parent implements cel.Activation.
 func (r *Record) Parent() cel.Activation { return nil }
 
-// scopeView is a Record as the variable scope.
+// scopeView backs the scope variable.
 type scopeView Record
 
-// find gives the last field of a message with a number, as protobuf has it.
+// find returns the last occurrence of field num.
 func find(message []byte, num protowire.Number) (f record.Field) {
-	for c := record.Over(message); c.Next(); {
+	for c := record.NewCursor(message); c.Next(); {
 		if c.Num == num {
 			f = c.Field
 		}

@@ -18,20 +18,20 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// Field is one that can be set.
+// Field describes a field that a transform can set.
 type Field struct {
 	Num  protowire.Number
 	Wire protowire.Type
-	// Within is the field of the message that it is in; 0 if that is the one that is changed.
+	// Within is the field number of the enclosing submessage, or 0 if there is none.
 	Within protowire.Number
-	// Type is that of an expression for it; nil is any.
+	// Type is the required expression type, or nil for any.
 	Type *cel.Type
-	// Encode gives a value as the field is on the wire; the zero value is nothing.
+	// Encode returns the encoded field, which is empty for the zero value.
 	Encode func(ref.Val) ([]byte, error)
 }
 
-// Fields gives those that can be set, by their names in expressions.
-func Fields(s otlp.Signal, on On) map[string]Field {
+// Fields returns the settable fields of a target by name.
+func Fields(s otlp.Signal, on Target) map[string]Field {
 	switch {
 	case on == Events:
 		return map[string]Field{"name": settableText(2)}
@@ -40,9 +40,9 @@ func Fields(s otlp.Signal, on On) map[string]Field {
 	case on == MetricsOnly:
 		return map[string]Field{"name": settableText(1), "description": settableText(2), "unit": settableText(3)}
 	case on == Items && s == otlp.SignalTraces:
-		message, code := settableText(2), settableWord(3, Statuses[:])
+		message, code := settableText(2), settableEnum(3, statusCodes[:])
 		message.Within, code.Within = record.SpanStatus, record.SpanStatus
-		return map[string]Field{"name": settableText(5), "kind": settableWord(6, Kinds[:]), "status": code, "status_message": message}
+		return map[string]Field{"name": settableText(5), "kind": settableEnum(6, spanKinds[:]), "status": code, "status_message": message}
 	case on == Items && s == otlp.SignalLogs:
 		return map[string]Field{
 			"time": settableTime(1), "observed_time": settableTime(11), "trace_id": settableID(9, 16), "span_id": settableID(10, 8),
@@ -58,12 +58,12 @@ func Fields(s otlp.Signal, on On) map[string]Field {
 
 func settableText(num protowire.Number) Field {
 	return Field{Num: num, Wire: protowire.BytesType, Type: cel.StringType, Encode: func(v ref.Val) ([]byte, error) {
-		text, is := v.(types.String)
+		text, ok := v.(types.String)
 		switch {
-		case !is:
-			return nil, fmt.Errorf("value of type %s, want text", v.Type().TypeName())
-		case len(text) > MaxValue || !utf8.ValidString(string(text)):
-			return nil, fmt.Errorf("text of %d bytes, want at most %d of UTF-8", len(text), MaxValue)
+		case !ok:
+			return nil, fmt.Errorf("value of type %s, want a string", v.Type().TypeName())
+		case len(text) > MaxValueBytes || !utf8.ValidString(string(text)):
+			return nil, fmt.Errorf("string of %d bytes, want at most %d of UTF-8", len(text), MaxValueBytes)
 		case text == "":
 			return nil, nil
 		}
@@ -71,36 +71,36 @@ func settableText(num protowire.Number) Field {
 	}}
 }
 
-func settableWord(num protowire.Number, words []string) Field {
+func settableEnum(num protowire.Number, names []string) Field {
 	return Field{Num: num, Wire: protowire.VarintType, Type: cel.StringType, Encode: func(v ref.Val) ([]byte, error) {
 		text, _ := v.(types.String)
-		i := slices.Index(words, string(text))
+		i := slices.Index(names, string(text))
 		if i < 0 {
-			return nil, fmt.Errorf("%.40q, want one of %v", string(text), words)
+			return nil, fmt.Errorf("%.40q, want one of %v", string(text), names)
 		}
 		return settableNumber(num, i), nil
 	}}
 }
 
-// mostSeverity is FATAL4.
-const mostSeverity = 24
+// maxSeverity is SEVERITY_NUMBER_FATAL4.
+const maxSeverity = 24
 
 func settableSeverity(num protowire.Number) Field {
 	return Field{Num: num, Wire: protowire.VarintType, Type: cel.IntType, Encode: func(v ref.Val) ([]byte, error) {
-		n, is := v.(types.Int)
-		if !is || n < 0 || n > mostSeverity {
-			return nil, fmt.Errorf("severity %v, want 0 to %d", v, mostSeverity)
+		n, ok := v.(types.Int)
+		if !ok || n < 0 || n > maxSeverity {
+			return nil, fmt.Errorf("severity %v, want 0 to %d", v, maxSeverity)
 		}
 		return settableNumber(num, int(n)), nil
 	}}
 }
 
-// settableTime takes what nanoseconds since 1970 can tell.
+// settableTime accepts timestamps representable as Unix nanoseconds.
 func settableTime(num protowire.Number) Field {
 	return Field{Num: num, Wire: protowire.Fixed64Type, Type: cel.TimestampType, Encode: func(v ref.Val) ([]byte, error) {
-		t, is := v.(types.Timestamp)
-		if !is || t.Unix() < 0 || t.Unix() >= math.MaxInt64/int64(time.Second) {
-			return nil, fmt.Errorf("time %v, want one from 1970 to 2262", v.Value())
+		t, ok := v.(types.Timestamp)
+		if !ok || t.Unix() < 0 || t.Unix() >= math.MaxInt64/int64(time.Second) {
+			return nil, fmt.Errorf("time must be between 1970 and 2262, got %v", v.Value())
 		}
 		if t.UnixNano() == 0 {
 			return nil, nil
@@ -109,7 +109,7 @@ func settableTime(num protowire.Number) Field {
 	}}
 }
 
-// settableID takes an id in hexadecimal, of so many bytes, or nothing.
+// settableID accepts a hex ID of size bytes, or "" to clear it.
 func settableID(num protowire.Number, size int) Field {
 	return Field{Num: num, Wire: protowire.BytesType, Type: cel.StringType, Encode: func(v ref.Val) ([]byte, error) {
 		text, _ := v.(types.String)
@@ -118,7 +118,7 @@ func settableID(num protowire.Number, size int) Field {
 		}
 		id, err := hex.DecodeString(string(text))
 		if err != nil || len(id) != size || bytes.Equal(id, make([]byte, size)) {
-			return nil, fmt.Errorf("%.40q, want %d digits in hexadecimal, not all 0", string(text), 2*size)
+			return nil, fmt.Errorf("%.40q, want %d hex digits, not all zero", string(text), 2*size)
 		}
 		return record.AppendBytes(nil, num, id), nil
 	}}

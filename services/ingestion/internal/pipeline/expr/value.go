@@ -14,10 +14,10 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// value turns an AnyValue into a value of CEL; maps are read when they are looked into.
+// value converts an encoded AnyValue to CEL. Maps are decoded lazily.
 func value(raw []byte, r *Record) ref.Val {
 	var last record.Field
-	for c := record.Over(raw); c.Next(); {
+	for c := record.NewCursor(raw); c.Next(); {
 		if c.Num <= record.ValueBytes {
 			last = c.Field
 		}
@@ -35,10 +35,10 @@ func value(raw []byte, r *Record) ref.Val {
 	case record.ValueBytes:
 		return types.Bytes(last.Value)
 	case record.ValueMap:
-		return &Attributes{message: last.Value, num: record.ListElement, of: r}
+		return &Attributes{message: last.Value, num: record.ListElement, owner: r}
 	case record.ValueArray:
 		var list []ref.Val
-		for c := record.Over(last.Value); c.Next(); {
+		for c := record.NewCursor(last.Value); c.Next(); {
 			if c.Is(record.ListElement) {
 				list = append(list, value(c.Value, r))
 			}
@@ -48,10 +48,11 @@ func value(raw []byte, r *Record) ref.Val {
 	return types.NullValue
 }
 
-// MaxValue bounds what a value that an expression gives takes as an AnyValue, in bytes.
-const MaxValue = 64 << 10
+// MaxValueBytes is the maximum encoded size of an expression's result.
+const MaxValueBytes = 64 << 10
 
-// Encode gives a value of CEL as an AnyValue. Times are text as in RFC 3339, durations in seconds.
+// Encode converts a CEL value to an encoded AnyValue. Timestamps become RFC 3339 strings, and
+// durations become strings in seconds.
 func Encode(v ref.Val) ([]byte, error) { return appendValue(nil, v, 0) }
 
 func appendValue(dst []byte, v ref.Val, depth int) ([]byte, error) {
@@ -62,7 +63,7 @@ func appendValue(dst []byte, v ref.Val, depth int) ([]byte, error) {
 	switch v := v.(type) {
 	case types.String:
 		if !utf8.ValidString(string(v)) {
-			return nil, fmt.Errorf("text that is not UTF-8")
+			return nil, fmt.Errorf("string is not valid UTF-8")
 		}
 		dst = record.AppendBytes(dst, record.ValueString, []byte(v))
 	case types.Bool:
@@ -88,8 +89,8 @@ func appendValue(dst []byte, v ref.Val, depth int) ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("value of type %s, want text, a number, a bool, bytes, a list or a map", v.Type().TypeName())
 	}
-	if err == nil && len(dst) > MaxValue {
-		return nil, fmt.Errorf("value of more than %d bytes", MaxValue)
+	if err == nil && len(dst) > MaxValueBytes {
+		return nil, fmt.Errorf("value of more than %d bytes", MaxValueBytes)
 	}
 	return dst, err
 }
@@ -109,7 +110,7 @@ func appendList(dst []byte, list traits.Lister, depth int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if body = record.AppendBytes(body, record.ListElement, e); len(body) > MaxValue {
+		if body = record.AppendBytes(body, record.ListElement, e); len(body) > MaxValueBytes {
 			break
 		}
 	}
@@ -124,27 +125,26 @@ func appendMap(dst []byte, m traits.Mapper, depth int) ([]byte, error) {
 	return record.AppendBytes(dst, record.ValueMap, body), nil
 }
 
-// MaxEntries bounds how many entries a map may have that becomes attributes.
+// MaxEntries is the maximum size of a map merged into attributes.
 const MaxEntries = 256
 
-// Entries gives those of a map as a KeyValueList.
+// Entries encodes a CEL map as a KeyValueList.
 func Entries(v ref.Val) ([]byte, error) {
-	m, is := v.(traits.Mapper)
-	if !is {
+	m, ok := v.(traits.Mapper)
+	if !ok {
 		return nil, fmt.Errorf("value of type %s, want a map", v.Type().TypeName())
 	}
 	if n, _ := m.Size().(types.Int); n > MaxEntries {
 		return nil, fmt.Errorf("map of %d entries, want at most %d", n, MaxEntries)
 	}
 	body, err := entries(m, 0)
-	if err == nil && len(body) > MaxValue {
-		return nil, fmt.Errorf("map of more than %d bytes", MaxValue)
+	if err == nil && len(body) > MaxValueBytes {
+		return nil, fmt.Errorf("map of more than %d bytes", MaxValueBytes)
 	}
 	return body, err
 }
 
-// entries writes those of a map in the order of its iterator: that of an item's own map is its order on the wire; that
-// of a literal is by key.
+// entries encodes the entries of m in the order of keysOf.
 func entries(m traits.Mapper, depth int) ([]byte, error) {
 	keys, err := keysOf(m)
 	if err != nil {
@@ -160,7 +160,7 @@ func entries(m traits.Mapper, depth int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if body = record.AppendBytes(body, record.ListElement, record.AppendPair(nil, k, e)); len(body) > MaxValue {
+		if body = record.AppendBytes(body, record.ListElement, record.AppendPair(nil, k, e)); len(body) > MaxValueBytes {
 			break
 		}
 	}

@@ -15,15 +15,15 @@ const (
 	bucketsCounts protowire.Number = 2
 )
 
-// buckets is one side of an exponential histogram: counts of the buckets from offset on.
+// buckets is the positive or negative range of an exponential histogram.
 type buckets struct {
 	offset int64
 	counts []uint64
 }
 
-// read adds the message raw, as protobuf does with one that comes in parts.
+// read merges an encoded Buckets message into b.
 func (b *buckets) read(raw []byte) bool {
-	c := record.Over(raw)
+	c := record.NewCursor(raw)
 	for c.Next() {
 		switch {
 		case c.Num == bucketsOffset && c.Type == protowire.VarintType:
@@ -43,7 +43,7 @@ func (b *buckets) read(raw []byte) bool {
 	return c.Err() == nil
 }
 
-// trim leaves out empty buckets at both ends.
+// trim removes leading and trailing empty buckets.
 func (b *buckets) trim() {
 	for len(b.counts) > 0 && b.counts[0] == 0 {
 		b.counts = b.counts[1:]
@@ -57,15 +57,15 @@ func (b *buckets) trim() {
 	}
 }
 
-// fit tells whether the numbers of the buckets are those that the wire has.
-func (b *buckets) fit() bool {
+// inRange reports whether all bucket indexes fit an int32.
+func (b *buckets) inRange() bool {
 	return b.offset >= math.MinInt32 && b.offset+int64(len(b.counts)) <= math.MaxInt32
 }
 
 func (b *buckets) end() int64 { return b.offset + int64(len(b.counts)) }
 
-// excess tells how often buckets have to be joined in pairs for both to find room.
-func (b *buckets) excess(o buckets) (by int32) {
+// scaleReduction returns how far the scale must drop for b and o together to fit the bucket limit.
+func (b *buckets) scaleReduction(o buckets) (by int32) {
 	if len(b.counts) == 0 || len(o.counts) == 0 {
 		return 0
 	}
@@ -77,7 +77,7 @@ func (b *buckets) excess(o buckets) (by int32) {
 	return by
 }
 
-func (b *buckets) coarsen(by int32) {
+func (b *buckets) downscale(by int32) {
 	if by == 0 || len(b.counts) == 0 {
 		return
 	}
@@ -109,7 +109,8 @@ func (b *buckets) add(o buckets) {
 	b.offset, b.counts = first, counts
 }
 
-// take empties the buckets up to and with number upTo: how much was in them, and in the last of them.
+// take empties the buckets with indexes up to and including upTo. It returns their total and the
+// highest non-empty index among them.
 func (b *buckets) take(upTo int64) (n uint64, last int64) {
 	for i := range b.counts {
 		if at := b.offset + int64(i); at <= upTo && b.counts[i] > 0 {

@@ -23,9 +23,9 @@ const (
 )
 
 const (
-	// maxBuckets is what a side may come to, as SDKs have it, unless one that came has more.
+	// maxBuckets is the SDK default limit per range. An input with more buckets raises it.
 	maxBuckets = 160
-	// maxScale bounds scales on both sides. Beyond it no bucket of a float64 differs from its neighbour.
+	// maxScale is the largest accepted absolute scale.
 	maxScale = 40
 )
 
@@ -34,7 +34,7 @@ type exponential struct {
 	count, zero        uint64
 	sum, min, max      optional
 	scale              int32
-	threshold          float64 // what is within it is in zero
+	threshold          float64 // width of the zero bucket
 	positive, negative buckets
 }
 
@@ -69,7 +69,7 @@ func (x *exponential) reset() {
 
 func (x *exponential) empty() bool { return false }
 
-func (x *exponential) sound() bool {
+func (x *exponential) valid() bool {
 	x.positive.trim()
 	x.negative.trim()
 	sum, carry := x.zero, uint64(0)
@@ -81,24 +81,24 @@ func (x *exponential) sound() bool {
 		}
 	}
 	return carry == 0 && sum == x.count && x.scale >= -maxScale && x.scale <= maxScale && x.threshold >= 0 &&
-		!math.IsInf(x.threshold, 0) && x.positive.fit() && x.negative.fit()
+		!math.IsInf(x.threshold, 0) && x.positive.inRange() && x.negative.inRange()
 }
 
-func (x *exponential) add(other body, _ How) bool {
+func (x *exponential) add(other body, _ Method) bool {
 	o := other.(*exponential)
 	count, carry := bits.Add64(x.count, o.count, 0)
 	if carry != 0 {
 		return false
 	}
-	// No bucket overflows now, since each count is the sum of its buckets.
+	// Buckets cannot overflow, because their total does not.
 	x.count, x.zero = count, x.zero+o.zero
-	x.sum, x.min, x.max = x.sum.with(o.sum, plus), x.min.with(o.min, math.Min), x.max.with(o.max, math.Max)
+	x.sum, x.min, x.max = x.sum.combine(o.sum, plus), x.min.combine(o.min, math.Min), x.max.combine(o.max, math.Max)
 	scale := min(x.scale, o.scale)
-	x.coarsen(x.scale - scale)
-	o.coarsen(o.scale - scale)
-	down := max(x.positive.excess(o.positive), x.negative.excess(o.negative))
-	x.coarsen(down)
-	o.coarsen(down)
+	x.downscale(x.scale - scale)
+	o.downscale(o.scale - scale)
+	down := max(x.positive.scaleReduction(o.positive), x.negative.scaleReduction(o.negative))
+	x.downscale(down)
+	o.downscale(down)
 	x.positive.add(o.positive)
 	x.negative.add(o.negative)
 	if x.threshold != o.threshold {
@@ -107,15 +107,15 @@ func (x *exponential) add(other body, _ How) bool {
 	return true
 }
 
-// coarsen joins 2^by buckets to one.
-func (x *exponential) coarsen(by int32) {
+// downscale merges every 2^by adjacent buckets.
+func (x *exponential) downscale(by int32) {
 	x.scale -= by
-	x.positive.coarsen(by)
-	x.negative.coarsen(by)
+	x.positive.downscale(by)
+	x.negative.downscale(by)
 }
 
-// widen makes the zero bucket reach to threshold, or to the end of the last bucket with something in it that begins
-// before.
+// widen extends the zero bucket to threshold, or to the upper bound of a non-empty bucket that
+// contains it.
 func (x *exponential) widen(threshold float64) {
 	x.threshold = threshold
 	covered := int64(math.Ceil(math.Ldexp(math.Log2(threshold), int(x.scale)))) - 1
@@ -132,7 +132,7 @@ func (x *exponential) widen(threshold float64) {
 	}
 }
 
-func (x *exponential) finish(How) {}
+func (x *exponential) finish(Method) {}
 
 func (x *exponential) append(dst []byte) []byte {
 	dst = appendFixed(dst, exponentialCount, x.count)

@@ -15,7 +15,7 @@ import (
 
 type side = metricsv1.ExponentialHistogramDataPoint_Buckets
 
-// finest is the scale of the values of the tests: a value is the bucket that it falls into there.
+// Test values are bucket indexes at the scale finest.
 const finest = 8
 
 // bucketsOf sorts values into the buckets of a scale.
@@ -41,7 +41,7 @@ func exponentialOf(scale int32, zero uint64, positive, negative []int32) *metric
 	}
 }
 
-func TestAnExponentialHistogramIsThatOfAllValuesAtACoarserScale(t *testing.T) {
+func TestMergeExponentialHistograms(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var points []*metricsv1.ExponentialHistogramDataPoint
 		var positive, negative []int32
@@ -55,7 +55,7 @@ func TestAnExponentialHistogramIsThatOfAllValuesAtACoarserScale(t *testing.T) {
 		}
 		got := merge(t, &metricsv1.ExponentialHistogramDataPoint{}, point.Sum, points...)
 		require.LessOrEqual(t, got.Scale, scale)
-		if got.Scale < scale { // only for want of room
+		if got.Scale < scale { // allowed only to meet the bucket limit
 			finer := exponentialOf(got.Scale+1, zero, positive, negative)
 			require.Greater(t, max(len(finer.GetPositive().GetBucketCounts()), len(finer.GetNegative().GetBucketCounts())), 160)
 		}
@@ -64,31 +64,31 @@ func TestAnExponentialHistogramIsThatOfAllValuesAtACoarserScale(t *testing.T) {
 	})
 }
 
-func TestTheZeroBucketIsAsWideAsTheWidest(t *testing.T) {
+func TestMergeUsesWidestZeroBucket(t *testing.T) {
 	narrow := exponentialOf(0, 1, []int32{-3 << finest, -1 << finest, 0, 2 << finest}, []int32{-2 << finest})
 	wide := exponentialOf(0, 5, []int32{4 << finest}, nil)
 	wide.ZeroThreshold = 0.75 // within the bucket (0.5, 1]
 	got := merge(t, &metricsv1.ExponentialHistogramDataPoint{}, point.Sum, narrow, wide)
 	require.EqualValues(t, 12, got.Count)
-	require.EqualValues(t, 9, got.ZeroCount, "with those up to 1")
+	require.EqualValues(t, 9, got.ZeroCount, "includes the buckets up to 1")
 	require.Equal(t, 1.0, got.ZeroThreshold)
 	require.Equal(t, (&side{Offset: 0, BucketCounts: []uint64{1, 0, 1, 0, 1}}).String(), got.Positive.String())
 	require.Nil(t, got.Negative)
 }
 
-func FuzzPot(f *testing.F) {
-	f.Add(uint8(0), raw(f, whole(3)), raw(f, real(2)))
+func FuzzMerger(f *testing.F) {
+	f.Add(uint8(0), raw(f, intPoint(3)), raw(f, doublePoint(2)))
 	f.Add(uint8(2), raw(f, bin([]float64{1, 2}, []float64{0.5, 3})), raw(f, bin([]float64{1}, []float64{7})))
 	f.Add(uint8(3), raw(f, exponentialOf(3, 1, []int32{1, 2000}, []int32{4})), raw(f, exponentialOf(-2, 0, []int32{1}, nil)))
 	kinds := []protowire.Number{record.Gauge, record.Sum, record.Histogram, record.ExponentialHistogram}
 	f.Fuzz(func(t *testing.T, kind uint8, a, b []byte) {
-		var p, again point.Pot
+		var p, again point.Merger
 		k := kinds[kind%4]
-		if !p.Reset(k, point.How(kind/4%5), a) || !p.Add(b) {
+		if !p.Reset(k, point.Method(kind/4%5), a) || !p.Add(b) {
 			return
 		}
 		sum := p.Append(nil)
-		require.True(t, again.Reset(k, point.Sum, sum), "what comes out can be added again")
+		require.True(t, again.Reset(k, point.Sum, sum), "the output must be mergeable")
 		require.Equal(t, sum, again.Append(nil))
 	})
 }

@@ -21,7 +21,7 @@ const (
 	histogramMax    protowire.Number = 12
 )
 
-// histogram has a bucket more than bounds, or neither.
+// histogram has either no buckets or one more bucket than bounds.
 type histogram struct {
 	count         uint64
 	sum, min, max optional
@@ -48,7 +48,8 @@ func (h *histogram) field(f *record.Field) bool {
 	return true
 }
 
-// eachFixed reads a list of numbers of 64 bits, packed or not; false if it is cut off.
+// eachFixed reads a packed or unpacked list of fixed64 values. It returns false if the list is
+// truncated.
 func eachFixed(f *record.Field, add func(uint64)) bool {
 	switch f.Type {
 	case protowire.Fixed64Type:
@@ -66,7 +67,7 @@ func eachFixed(f *record.Field, add func(uint64)) bool {
 func (h *histogram) reset()      { *h = histogram{counts: h.counts[:0], bounds: h.bounds[:0]} }
 func (h *histogram) empty() bool { return false }
 
-func (h *histogram) sound() bool {
+func (h *histogram) valid() bool {
 	if len(h.counts) != len(h.bounds)+1 && len(h.counts)+len(h.bounds) > 0 {
 		return false
 	}
@@ -85,15 +86,15 @@ func (h *histogram) sound() bool {
 	return len(h.counts) == 0 || sum == h.count
 }
 
-func (h *histogram) add(other body, _ How) bool {
+func (h *histogram) add(other body, _ Method) bool {
 	o := other.(*histogram)
 	count, carry := bits.Add64(h.count, o.count, 0)
 	if carry != 0 {
 		return false
 	}
-	// No bucket overflows now, since each count is the sum of its buckets.
+	// Buckets cannot overflow, because their total does not.
 	h.count = count
-	h.sum, h.min, h.max = h.sum.with(o.sum, plus), h.min.with(o.min, math.Min), h.max.with(o.max, math.Max)
+	h.sum, h.min, h.max = h.sum.combine(o.sum, plus), h.min.combine(o.min, math.Min), h.max.combine(o.max, math.Max)
 	if len(h.counts) == 0 || len(o.counts) == 0 {
 		h.counts, h.bounds = nil, nil
 		return true
@@ -108,7 +109,7 @@ func (h *histogram) add(other body, _ How) bool {
 	return true
 }
 
-// merge adds the buckets between the bounds that both have.
+// merge adds the buckets of o, keeping only the common bounds.
 func (h *histogram) merge(o *histogram) {
 	var bounds []float64
 	counts := []uint64{0}
@@ -133,7 +134,7 @@ func (h *histogram) merge(o *histogram) {
 	h.bounds, h.counts = bounds, counts
 }
 
-func (h *histogram) finish(How) {}
+func (h *histogram) finish(Method) {}
 
 func (h *histogram) append(dst []byte) []byte {
 	dst = appendFixed(dst, histogramCount, h.count)
@@ -147,7 +148,7 @@ func (h *histogram) append(dst []byte) []byte {
 	return h.max.append(h.min.append(dst, histogramMin), histogramMax)
 }
 
-// appendList appends n numbers of 64 bits, packed.
+// appendList appends a packed list of n fixed64 values.
 func appendList(dst []byte, num protowire.Number, n int, at func(int) uint64) []byte {
 	dst = protowire.AppendVarint(protowire.AppendTag(dst, num, protowire.BytesType), uint64(8*n))
 	for i := range n {

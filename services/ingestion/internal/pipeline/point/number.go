@@ -14,12 +14,12 @@ const (
 	numberInt    protowire.Number = 6
 )
 
-// number is a whole number, or one with a fraction.
+// number is an optional integer or double.
 type number struct {
-	there, whole bool
-	int          int64
-	double       float64
-	count        int // points in it, beside the first
+	present, isInt bool
+	int            int64
+	double         float64
+	count          int // points merged after the first
 }
 
 func (n *number) field(f *record.Field) bool {
@@ -28,28 +28,28 @@ func (n *number) field(f *record.Field) bool {
 	}
 	switch f.Num {
 	case numberDouble:
-		*n = number{there: true, double: math.Float64frombits(f.Bits)}
+		*n = number{present: true, double: math.Float64frombits(f.Bits)}
 	case numberInt:
-		*n = number{there: true, whole: true, int: int64(f.Bits)}
+		*n = number{present: true, isInt: true, int: int64(f.Bits)}
 	}
 	return true
 }
 
 func (n *number) reset()      { *n = number{} }
-func (n *number) empty() bool { return !n.there }
-func (n *number) sound() bool { return true }
+func (n *number) empty() bool { return !n.present }
+func (n *number) valid() bool { return true }
 
 func (n *number) float() float64 {
-	if n.whole {
+	if n.isInt {
 		return float64(n.int)
 	}
 	return n.double
 }
 
-func (n *number) add(other body, how How) bool {
+func (n *number) add(other body, method Method) bool {
 	o := other.(*number)
 	count := n.count + 1
-	switch how {
+	switch method {
 	case Sum:
 		n.sum(o)
 	case Last:
@@ -63,41 +63,41 @@ func (n *number) add(other body, how How) bool {
 			*n = *o
 		}
 	case Mean:
-		*n = number{there: true, double: n.float() + o.float()}
+		*n = number{present: true, double: n.float() + o.float()}
 	}
 	n.count = count
 	return true
 }
 
-// sum adds whole numbers as such, as long as they fit.
+// sum adds integers exactly and falls back to float64 on overflow.
 func (n *number) sum(o *number) {
-	if n.whole && o.whole {
+	if n.isInt && o.isInt {
 		if sum := n.int + o.int; (sum > n.int) == (o.int > 0) {
 			n.int = sum
 			return
 		}
 	}
-	*n = number{there: true, double: n.float() + o.float()}
+	*n = number{present: true, double: n.float() + o.float()}
 }
 
 func (n *number) less(o *number) bool {
-	if n.whole && o.whole {
+	if n.isInt && o.isInt {
 		return n.int < o.int
 	}
 	return n.float() < o.float()
 }
 
-func (n *number) finish(how How) {
-	if how == Mean && n.count > 0 {
+func (n *number) finish(method Method) {
+	if method == Mean && n.count > 0 {
 		n.double /= float64(n.count + 1)
 	}
 }
 
 func (n *number) append(dst []byte) []byte {
 	switch {
-	case !n.there:
+	case !n.present:
 		return dst
-	case n.whole:
+	case n.isInt:
 		dst = protowire.AppendTag(dst, numberInt, protowire.Fixed64Type)
 		return protowire.AppendFixed64(dst, uint64(n.int))
 	}

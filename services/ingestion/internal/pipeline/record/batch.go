@@ -8,9 +8,9 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Numbers of the fields that make the tree; they are the same in all signals.
+// Field numbers of the request hierarchy, which are the same in all signals.
 const (
-	fieldSelf     = 1 // the resource of its group, the scope of its group
+	fieldSelf     = 1 // the Resource or InstrumentationScope of a group
 	fieldChildren = 2 // scope groups in a resource group; spans, records or metrics in a scope group
 	fieldTop      = 1 // resource groups in a request
 	fieldPoints   = 1 // points in the data of a metric
@@ -23,16 +23,16 @@ const (
 	Metrics   = 2
 )
 
-// Group is a resource, a scope or a metric with all that belongs to it.
+// Group is a resource, scope or metric.
 type Group struct {
-	// Parent is the index of the group above, on the level above.
+	// Parent is an index into the previous level.
 	Parent int32
-	// Self is the Resource or InstrumentationScope message; nil where it is absent, and for a metric.
+	// Self is the encoded Resource or InstrumentationScope. It is nil if absent, and for a metric.
 	Self []byte
-	// Rest has the other fields of the group with their tags: its schema URL, the name and unit of a metric, and
-	// what this version of OTLP does not know.
+	// Rest holds the remaining encoded fields, such as the schema URL, metric name and unknown
+	// fields.
 	Rest []byte
-	// Kind is the number of the field of a metric that holds its points, and Data what is there beside them.
+	// Kind is the number of a metric's data field, and Data holds its fields other than the points.
 	Kind protowire.Number
 	Data []byte
 }
@@ -41,22 +41,22 @@ type Group struct {
 type Item struct {
 	// Group is the index of its scope, or of its metric.
 	Group int32
-	// Raw is the message.
+	// Raw is the encoded message.
 	Raw []byte
 }
 
-// Batch is a request that was taken apart. The zero value is ready for Parse.
+// Batch is a request split into groups and items. The zero value is ready for Parse.
 type Batch struct {
 	Signal otlp.Signal
-	// Levels has the resources, the scopes and, of metrics, the metrics.
+	// Levels holds the groups, indexed by Resources, Scopes and Metrics.
 	Levels [3][]Group
 	// Items are in the order of the request.
 	Items []Item
-	// Rest has the fields of the request that are not known.
+	// Rest holds the unknown top-level fields.
 	Rest []byte
 }
 
-// Depth is the number of levels of groups that the signal has.
+// Depth returns the number of group levels of the signal.
 func (b *Batch) Depth() int {
 	if b.Signal == otlp.SignalMetrics {
 		return 3
@@ -64,7 +64,7 @@ func (b *Batch) Depth() int {
 	return 2
 }
 
-// Ancestor is the index of the group of an item on a level.
+// Ancestor returns the index of an item's group at the given level.
 func (b *Batch) Ancestor(it Item, level int) int32 {
 	g := it.Group
 	for l := b.Depth() - 1; l > level; l-- {
@@ -73,7 +73,7 @@ func (b *Batch) Ancestor(it Item, level int) int32 {
 	return g
 }
 
-// Kind is the number of the field that holds the point in its metric; 0 of other signals.
+// Kind returns the metric type of a data point, or 0 for other items.
 func (b *Batch) Kind(it Item) protowire.Number {
 	if b.Signal != otlp.SignalMetrics {
 		return 0
@@ -81,15 +81,15 @@ func (b *Batch) Kind(it Item) protowire.Number {
 	return b.Levels[Metrics][it.Group].Kind
 }
 
-// Parse takes a request apart; it keeps the memory of b. b must not change while its parts are used. The error wraps
-// ErrMalformed.
+// Parse splits payload, reusing the buffers of b. payload must not change while b is in use. The
+// error wraps ErrMalformed.
 func (b *Batch) Parse(s otlp.Signal, payload []byte) error {
 	for l := range b.Levels {
 		b.Levels[l] = b.Levels[l][:0]
 	}
 	b.Signal, b.Items, b.Rest = s, b.Items[:0], nil
-	rest := run{b: payload}
-	c := Over(payload)
+	rest := fieldBuffer{b: payload}
+	c := NewCursor(payload)
 	for c.Next() {
 		if !c.Is(fieldTop) {
 			rest.add(&c.Field)
@@ -103,18 +103,18 @@ func (b *Batch) Parse(s otlp.Signal, payload []byte) error {
 	return c.Err()
 }
 
-// group takes a group of resources or scopes apart.
+// group parses a resource group or scope group.
 func (b *Batch) group(level int, parent int32, msg []byte) error {
 	at := int32(len(b.Levels[level]))
 	b.Levels[level] = append(b.Levels[level], Group{Parent: parent})
-	rest := run{b: msg}
-	c := Over(msg)
+	rest := fieldBuffer{b: msg}
+	c := NewCursor(msg)
 	for c.Next() {
 		var err error
 		switch {
 		case c.Is(fieldSelf):
 			if b.Levels[level][at].Self != nil {
-				return fmt.Errorf("%w: a resource or scope is given twice, want at most once", ErrMalformed)
+				return fmt.Errorf("%w: duplicate resource or scope", ErrMalformed)
 			}
 			b.Levels[level][at].Self = c.Value
 		case c.Is(fieldChildren) && level == Resources:
@@ -134,19 +134,19 @@ func (b *Batch) group(level int, parent int32, msg []byte) error {
 	return c.Err()
 }
 
-// metric takes a metric apart. One with several kinds of data, of which a reader sees the last, becomes several.
+// metric parses a metric, creating one group per data field.
 func (b *Batch) metric(parent int32, msg []byte) error {
 	first := len(b.Levels[Metrics])
-	rest := run{b: msg}
-	c := Over(msg)
+	rest := fieldBuffer{b: msg}
+	c := NewCursor(msg)
 	for c.Next() {
 		if PointShape(c.Num) == nil || c.Type != protowire.BytesType {
 			rest.add(&c.Field)
 			continue
 		}
 		at := int32(len(b.Levels[Metrics]))
-		data := run{b: c.Value}
-		d := Over(c.Value)
+		data := fieldBuffer{b: c.Value}
+		d := NewCursor(c.Value)
 		for d.Next() {
 			if d.Is(fieldPoints) {
 				b.Items = append(b.Items, Item{Group: at, Raw: d.Value})
@@ -165,14 +165,14 @@ func (b *Batch) metric(parent int32, msg []byte) error {
 	return c.Err()
 }
 
-// run gathers fields of one message. As long as they are neighbours it is a part of the message.
-type run struct {
+// fieldBuffer collects fields of one message, without copying while they are contiguous.
+type fieldBuffer struct {
 	b          []byte
 	start, end int
-	own        []byte // once they are not
+	own        []byte // used once the fields are not contiguous
 }
 
-func (r *run) add(f *Field) {
+func (r *fieldBuffer) add(f *Field) {
 	switch {
 	case r.own != nil:
 		r.own = append(r.own, r.b[f.Start:f.End]...)
@@ -185,7 +185,7 @@ func (r *run) add(f *Field) {
 	}
 }
 
-func (r *run) bytes() []byte {
+func (r *fieldBuffer) bytes() []byte {
 	if r.own != nil {
 		return r.own
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-func TestARequestThatIsJoinedAgainIsTheSameWithItsUnknownFields(t *testing.T) {
+func TestRoundTripPreservesUnknownFields(t *testing.T) {
 	span := func(name string) *tracev1.Span { return &tracev1.Span{TraceId: make([]byte, 16), Name: name} }
 	in := &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{
 		{SchemaUrl: "r", ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{span("a"), span("b")}, SchemaUrl: "s"}}},
@@ -35,9 +35,9 @@ func TestARequestThatIsJoinedAgainIsTheSameWithItsUnknownFields(t *testing.T) {
 	require.True(t, proto.Equal(in, got))
 }
 
-func TestASpliceCopiesOnlyWhenSomethingIsReplaced(t *testing.T) {
+func TestSpliceIsCopyOnWrite(t *testing.T) {
 	message := record.AppendBytes(record.AppendBytes(nil, 1, []byte("a")), protowire.Number(2), []byte("b"))
-	c := record.Over(message)
+	c := record.NewCursor(message)
 	require.True(t, c.Next())
 	untouched := record.Splice{Message: message}
 	same, changed := untouched.Result()

@@ -1,12 +1,13 @@
-// Package record gives the requests of all three signals one shape, so that one set of stages works on all of them:
+// Package record represents requests of all signals uniformly, so that pipeline stages can be
+// generic:
 //
 //	request ─ resources ─ scopes ─ spans or log records
-//	                            └─ metrics ─ points
+//	                            └─ metrics ─ data points
 //
-// What lies above the items are groups; an item and a group are bytes of the request as it came. Nothing is decoded:
-// a stage that only selects leaves every byte as it was, one that edits replaces fields with Splice and leaves the rest.
+// The leaves are items and their ancestors are groups. Both remain encoded, and [Splice] edits
+// individual fields. The byte slices of a [Batch] are replaced but never modified, so they can be
+// shared.
 //
-// Invariants. Parse and Append keep the order of items and every field that they do not know, at every level. What
-// Append writes is a valid request if the items and groups are valid messages. A group without items is not written.
-// Slices of a Batch are never written to, only replaced, so copies of it may share them.
+// Parse and Append preserve item order and unknown fields. Append omits groups without items, and
+// writes a valid request if the items and groups are valid.
 package record

@@ -6,7 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Numbers of the fields of KeyValue, of AnyValue and of its lists.
+// Field numbers of KeyValue, AnyValue, ArrayValue and KeyValueList.
 const (
 	PairKey   protowire.Number = 1
 	PairValue protowire.Number = 2
@@ -22,7 +22,7 @@ const (
 	ListElement protowire.Number = 1
 )
 
-// Numbers of the fields of a metric that hold its points.
+// Metric types, as the numbers of the Metric data fields.
 const (
 	Gauge                protowire.Number = 5
 	Sum                  protowire.Number = 7
@@ -31,7 +31,7 @@ const (
 	Summary              protowire.Number = 11
 )
 
-// Numbers of the fields of a span that hold messages, and count those that are no more.
+// Field numbers of a span's submessages and dropped counts.
 const (
 	SpanEvents        protowire.Number = 11
 	SpanDroppedEvents protowire.Number = 12
@@ -40,25 +40,25 @@ const (
 	SpanStatus        protowire.Number = 15
 )
 
-// Shape says in which fields a message has what people wrote. A number of 0 is no field.
+// Shape lists the fields of a message that hold user data. 0 means no such field.
 type Shape struct {
-	// Attributes are KeyValues, and Dropped counts those that are no more.
+	// Attributes is the KeyValue list and Dropped its dropped count.
 	Attributes, Dropped protowire.Number
 	// Body is an AnyValue.
 	Body protowire.Number
-	// Text is free text, and Name the name of what the message is.
+	// Text and Name are free-text strings.
 	Text, Name protowire.Number
-	// Parts are messages with a shape of their own.
+	// Parts are the submessages that also hold user data.
 	Parts []Part
 }
 
-// Part is a message in a field of another.
+// Part is a submessage field.
 type Part struct {
 	Num   protowire.Number
 	Shape *Shape
 }
 
-// Part gives the shape of the message in a field, or nil.
+// Part returns the shape of submessage field num, or nil.
 func (s *Shape) Part(num protowire.Number) *Shape {
 	for i := range s.Parts {
 		if s.Parts[i].Num == num {
@@ -68,7 +68,7 @@ func (s *Shape) Part(num protowire.Number) *Shape {
 	return nil
 }
 
-// What follows is the constant table of shapes; a test holds groups and points against the published protocol.
+// These shapes are read-only. Tests compare them with the OTLP descriptors.
 var (
 	exemplar = &Shape{Attributes: 7}
 
@@ -87,10 +87,10 @@ var (
 	summaryPoint     = &Shape{Attributes: 7}
 )
 
-// GroupShape is the shape of what a group of a level is: of its Self, or of the Rest of a metric.
+// GroupShape returns the shape of Group.Self, or of Group.Rest for a metric.
 func GroupShape(level int) *Shape { return [...]*Shape{resource, scope, metric}[level] }
 
-// PointShape is the shape of the points in a field of a metric; nil if it holds none.
+// PointShape returns the shape of a metric type's points, or nil if kind is not a metric type.
 func PointShape(kind protowire.Number) *Shape {
 	switch kind {
 	case Gauge, Sum:
@@ -105,7 +105,7 @@ func PointShape(kind protowire.Number) *Shape {
 	return nil
 }
 
-// Shape is the shape of an item.
+// Shape returns the shape of an item.
 func (b *Batch) Shape(it Item) *Shape {
 	switch b.Signal {
 	case otlp.SignalTraces:
@@ -116,9 +116,9 @@ func (b *Batch) Shape(it Item) *Shape {
 	return PointShape(b.Kind(it))
 }
 
-// Pair splits a KeyValue into its key and its AnyValue, which is nil where there is none.
+// Pair returns the key and encoded AnyValue of a KeyValue. The value is nil if absent.
 func Pair(kv []byte) (key, value []byte) {
-	for c := Over(kv); c.Next(); {
+	for c := NewCursor(kv); c.Next(); {
 		switch {
 		case c.Is(PairKey):
 			key = c.Value
@@ -135,10 +135,10 @@ func AppendPair(dst []byte, key string, value []byte) []byte {
 	return AppendBytes(protowire.AppendString(dst, key), PairValue, value)
 }
 
-// Rename gives a KeyValue another key.
+// Rename returns a copy of a KeyValue with a new key.
 func Rename(kv []byte, key string) []byte {
 	s := Splice{Message: kv}
-	for c := Over(kv); c.Next(); {
+	for c := NewCursor(kv); c.Next(); {
 		if c.Is(PairKey) {
 			s.Remove(&c.Field)
 		}

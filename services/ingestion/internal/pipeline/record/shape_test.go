@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-func TestTheShapesOfGroupsAndPointsNameTheAttributesOfTheProtocol(t *testing.T) {
+func TestShapesMatchDescriptors(t *testing.T) {
 	points := map[string]proto.Message{
 		"gauge": &metricsv1.NumberDataPoint{}, "sum": &metricsv1.NumberDataPoint{}, "histogram": &metricsv1.HistogramDataPoint{},
 		"exponential_histogram": &metricsv1.ExponentialHistogramDataPoint{}, "summary": &metricsv1.SummaryDataPoint{},

@@ -7,35 +7,35 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// ErrMalformed is the error for bytes that are not the protobuf message they should be.
+// ErrMalformed reports invalid protobuf.
 var ErrMalformed = errors.New("malformed protobuf")
 
 // Field is one field of a message.
 type Field struct {
 	Num  protowire.Number
 	Type protowire.Type
-	// Start and End enclose the field with its tag in the message.
+	// Start and End are the offsets of the field, including its tag.
 	Start, End int
 	// Value is the content of a bytes field.
 	Value []byte
-	// Bits is the value of a number.
+	// Bits is the raw value of a numeric field.
 	Bits uint64
 }
 
-// Is reports whether f is the bytes field with a number.
+// Is reports whether f is the length-delimited field num.
 func (f *Field) Is(num protowire.Number) bool { return f.Num == num && f.Type == protowire.BytesType }
 
-// Cursor steps over the fields of a message.
+// Cursor iterates over the fields of a message.
 type Cursor struct {
 	Field
 	b   []byte
 	err error
 }
 
-// Over gives a cursor over the message b, before its first field.
-func Over(b []byte) Cursor { return Cursor{b: b} }
+// NewCursor returns a cursor positioned before the first field of b.
+func NewCursor(b []byte) Cursor { return Cursor{b: b} }
 
-// Next moves to the next field. It is false at the end, and where b is malformed: see Err.
+// Next advances to the next field. It returns false at the end or on an error; see Err.
 func (c *Cursor) Next() bool {
 	p := c.End
 	if p >= len(c.b) || c.err != nil {
@@ -73,28 +73,27 @@ func (c *Cursor) fail(n int) bool {
 	return false
 }
 
-// Err tells why Next stopped; nil at the end of the message.
+// Err returns the error that stopped Next, if any.
 func (c *Cursor) Err() error { return c.err }
 
-// Raw is the field with its tag.
+// Raw returns the encoded field, including its tag.
 func (c *Cursor) Raw() []byte { return c.b[c.Start:c.End:c.End] }
 
-// Splice copies a message with some of its fields replaced. The zero Splice with Message set is ready. As long as
-// nothing is replaced nothing is copied.
+// Splice is a copy-on-write editor for Message. Fields must be edited in order.
 type Splice struct {
 	Message []byte
 	out     []byte
-	done    int // bytes of Message that are dealt with
+	done    int // bytes of Message consumed
 	touched bool
 }
 
-// Replace puts value in the place of the bytes field f.
+// Replace replaces f with a length-delimited field containing value.
 func (s *Splice) Replace(f *Field, value []byte) {
 	s.Remove(f)
 	s.out = AppendBytes(s.out, f.Num, value)
 }
 
-// Remove leaves the field out.
+// Remove removes f.
 func (s *Splice) Remove(f *Field) {
 	if !s.touched {
 		s.touched, s.out = true, make([]byte, 0, len(s.Message)+16)
@@ -103,7 +102,7 @@ func (s *Splice) Remove(f *Field) {
 	s.done = f.End
 }
 
-// End copies what is left, so that fields can be appended to what it gives. Nothing may be replaced after it.
+// End returns the edited copy, to which the caller may append fields. No edits may follow.
 func (s *Splice) End() []byte {
 	if !s.touched {
 		s.out = make([]byte, 0, len(s.Message)+64)
@@ -113,7 +112,7 @@ func (s *Splice) End() []byte {
 	return s.out
 }
 
-// Result gives the message, and whether it is another than it was.
+// Result returns the message and reports whether it was edited.
 func (s *Splice) Result() ([]byte, bool) {
 	if !s.touched {
 		return s.Message, false
@@ -126,7 +125,7 @@ func AppendBytes(dst []byte, num protowire.Number, value []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(dst, num, protowire.BytesType), value)
 }
 
-// sizeBytes is what AppendBytes appends for a value of n bytes.
+// sizeBytes returns the encoded size of a field with n bytes of content.
 func sizeBytes(num protowire.Number, n int) int {
 	return protowire.SizeTag(num) + protowire.SizeBytes(n)
 }

@@ -17,7 +17,7 @@ func cart() []*commonv1.KeyValue {
 	return []*commonv1.KeyValue{pair("service.name", text("cart"))}
 }
 
-func TestAFilterDropsOrKeepsWhatItsConditionHoldsFor(t *testing.T) {
+func TestFilter(t *testing.T) {
 	for _, s := range signals {
 		for _, c := range []struct {
 			stage string
@@ -31,14 +31,14 @@ func TestAFilterDropsOrKeepsWhatItsConditionHoldsFor(t *testing.T) {
 			{`filter: {keep: 'tenant == "acme" && scope.name == "lib"'}`, []string{"a", "b", "c"}},
 		} {
 			payload := encode(t, message(s, cart(), item{"a", []*commonv1.KeyValue{pair("x", number(1))}}, item{Name: "b"}, item{Name: "c"}))
-			out := pass(t, load(t, stages(s, "{"+c.stage+"}")), s, payload)
+			out := runValid(t, load(t, stages(s, "{"+c.stage+"}")), s, payload)
 			require.Equal(t, c.want, names(t, s, part(out, pipeline.Service).Payload), c.stage)
 			require.Equal(t, 3-len(c.want), out.Dropped[pipeline.Filtered], c.stage)
 		}
 	}
 }
 
-func TestARouteLeadsItemsToEachOfItsTargets(t *testing.T) {
+func TestRouteToMultipleTargets(t *testing.T) {
 	for _, s := range signals {
 		set := load(t, fmt.Sprintf(`
 pipelines:
@@ -53,16 +53,16 @@ pipelines:
     match: "false"
     stages: [{filter: {drop: 'true'}}]
 `, s, nameField(s)), "backend")
-		out := pass(t, set, s, encode(t, message(s, cart(), item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"})))
+		out := runValid(t, set, s, encode(t, message(s, cart(), item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"})))
 		require.Equal(t, []string{"other", "a", "c"}, names(t, s, part(out, pipeline.Service).Payload))
 		require.Equal(t, []string{"a", "b"}, names(t, s, part(out, "backend").Payload))
 		require.Equal(t, 1, out.Dropped[pipeline.Filtered])
 	}
 }
 
-func TestWithoutAPipelineForTheSignalThePayloadGoesOnAsItIs(t *testing.T) {
+func TestPassThroughWithoutPipelines(t *testing.T) {
 	set := load(t, stages(otlp.SignalLogs, `{filter: {drop: 'true'}}`))
-	in := pipeline.Input{Signal: otlp.SignalTraces, Payload: []byte("not looked into"), Items: 3}
+	in := pipeline.Input{Signal: otlp.SignalTraces, Payload: []byte("not parsed"), Items: 3}
 	out := &pipeline.Output{}
 	require.NoError(t, set.Run(in, out))
 	require.Equal(t, []pipeline.Part{{Destination: pipeline.Service, Payload: in.Payload, Items: 3}}, out.Parts)
@@ -73,13 +73,13 @@ func TestWithoutAPipelineForTheSignalThePayloadGoesOnAsItIs(t *testing.T) {
 	}))
 }
 
-func TestAMalformedRequestGoesNowhere(t *testing.T) {
+func TestRejectsMalformedRequest(t *testing.T) {
 	out := &pipeline.Output{}
 	require.Error(t, load(t, stages(otlp.SignalLogs, `{filter: {drop: 'true'}}`)).Run(pipeline.Input{Signal: otlp.SignalLogs, Payload: []byte{0x0a, 5}, Items: 1}, out))
 	require.Empty(t, out.Parts)
 }
 
-func TestOverABoundItemsGoOnToTheService(t *testing.T) {
+func TestOverLimitItemsGoToDefaultDestination(t *testing.T) {
 	s := otlp.SignalTraces
 	payload := encode(t, message(s, nil, item{Name: "a"}, item{Name: "b"}, item{Name: "c"}))
 	const format = "pipelines:\n- {name: p, signal: traces, limits: {%s}, stages: [{filter: {keep: 'item.name == \"a\"'}}, {route: {to: ['pipeline:q']}}]}\n" +
@@ -101,7 +101,7 @@ func TestOverABoundItemsGoOnToTheService(t *testing.T) {
 	}
 }
 
-func TestKeepAndDropPartitionTheItemsByteForByte(t *testing.T) {
+func TestKeepAndDropAreComplementary(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		payload := encode(t, anyMessage(s).Draw(t, "request"))
@@ -115,7 +115,7 @@ func TestKeepAndDropPartitionTheItemsByteForByte(t *testing.T) {
 		if len(all) == 0 {
 			return
 		}
-		require.Equal(t, payload, part(kept, "b").Payload, "a pass without loss is the request itself")
+		require.Equal(t, payload, part(kept, "b").Payload, "an unmodified request must be forwarded verbatim")
 		rest := itemsOf(t, s, part(run(t, drop, s, payload), pipeline.Service).Payload)
 		require.ElementsMatch(t, all, append(itemsOf(t, s, part(kept, pipeline.Service).Payload), rest...))
 	})

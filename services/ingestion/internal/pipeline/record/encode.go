@@ -2,15 +2,15 @@ package record
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// Append writes items of b, in their order, as a request behind dst. Neighbours in one group come under one message.
+// Append appends a request containing items to dst. Adjacent items of one group share a message.
 func (b *Batch) Append(dst []byte, items []Item) []byte {
 	return append(b.appendLevel(dst, Resources, items), b.Rest...)
 }
 
-// Size is what Append appends, in bytes.
+// Size returns the number of bytes that Append would append.
 func (b *Batch) Size(items []Item) int { return len(b.Rest) + b.size(Resources, items) }
 
-// next cuts off the items at the front that have one group on a level.
+// next splits off the leading items that share a group at level.
 func (b *Batch) next(level int, items []Item) (g *Group, run, rest []Item) {
 	first := b.Ancestor(items[0], level)
 	n := 1
@@ -20,7 +20,7 @@ func (b *Batch) next(level int, items []Item) (g *Group, run, rest []Item) {
 	return &b.Levels[level][first], items[:n], items[n:]
 }
 
-// field is the number that a group of a level has in the message above.
+// field returns the field number of a group within its parent.
 func field(level int) protowire.Number {
 	if level == Resources {
 		return fieldTop
@@ -51,7 +51,7 @@ func (b *Batch) size(level int, items []Item) (n int) {
 	return n
 }
 
-// body is the size of the message of a group, without its tag and length.
+// body returns the encoded size of a group, excluding its tag and length.
 func (b *Batch) body(level int, g *Group, run []Item) int {
 	n := b.size(level+1, run)
 	if level == Metrics {

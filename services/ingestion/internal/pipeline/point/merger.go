@@ -8,12 +8,12 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
-// How is what a number comes to.
-type How uint8
+// Method selects how gauge and sum values are combined.
+type Method uint8
 
-// The ways to make one number of several.
+// Merge methods.
 const (
-	Sum How = iota
+	Sum Method = iota
 	Last
 	Min
 	Max
@@ -26,43 +26,44 @@ const (
 	fieldTime  protowire.Number = 3
 )
 
-// unrecorded is the flag of a point that stands for no value.
-const unrecorded = 1
+// noRecordedValue is the OTLP data point flag for a staleness marker.
+const noRecordedValue = 1
 
-// Pot takes points that become one. The zero value is to be Reset. One goroutine uses it.
-type Pot struct {
-	kind protowire.Number
-	how  How
-	head
+// Merger merges data points into one. Call Reset before use. It is not safe for concurrent use.
+type Merger struct {
+	kind   protowire.Number
+	method Method
+	common
 	body
-	next body // memory for the next point
+	next body // scratch space for the next point
 }
 
-// head is what all points have.
-type head struct {
+// common holds the fields shared by all point types.
+type common struct {
 	start, time uint64
 	flags       uint64
-	exemplars   [][]byte // parts of the points
+	exemplars   [][]byte // alias the input points
 }
 
-// body is what a kind of points has beside.
+// body holds the type-specific fields of a point.
 type body interface {
-	// reset empties it, and keeps its memory.
+	// reset clears the body and retains its buffers.
 	reset()
-	// field reads a field.
+	// field decodes one field.
 	field(f *record.Field) (ok bool)
-	// empty tells that there is no value.
+	// empty reports whether there is no value.
 	empty() bool
-	// sound tells whether what was read can be added to others.
-	sound() bool
-	// add adds another of the same kind, which may change, and is false, and changes nothing, where that cannot be.
-	add(other body, how How) bool
-	// finish ends adding.
-	finish(how How)
+	// valid reports whether the decoded point is consistent enough to merge.
+	valid() bool
+	// add merges a body of the same type, which it may modify. On failure it returns false and
+	// changes nothing.
+	add(other body, method Method) bool
+	// finish computes the result after the last add.
+	finish(method Method)
 	append(dst []byte) []byte
 }
 
-// Fields of a kind of points that have another number in other kinds.
+// fieldsOf returns the field numbers that differ between point types.
 func fieldsOf(kind protowire.Number) (flags, exemplars protowire.Number) {
 	switch kind {
 	case record.Histogram:
@@ -85,12 +86,12 @@ func newBody(kind protowire.Number) body {
 	return nil
 }
 
-// Takes tells whether points of a kind can be made one. Those of summaries cannot: quantiles do not add up.
-func Takes(kind protowire.Number) bool { return newBody(kind) != nil }
+// Mergeable reports whether points of a metric type can be merged. Summaries cannot.
+func Mergeable(kind protowire.Number) bool { return newBody(kind) != nil }
 
-// Times reads the start and the time of a point, in ns since 1970.
+// Times returns the start time and time of a point in Unix nanoseconds.
 func Times(raw []byte) (start, time uint64) {
-	for c := record.Over(raw); c.Next(); {
+	for c := record.NewCursor(raw); c.Next(); {
 		switch {
 		case c.Num == fieldStart && c.Type == protowire.Fixed64Type:
 			start = c.Bits
@@ -101,16 +102,17 @@ func Times(raw []byte) (start, time uint64) {
 	return start, time
 }
 
-// Reset begins with the first point of a kind that Takes knows. It is false if that point can never be added to others.
-func (p *Pot) Reset(kind protowire.Number, how How, raw []byte) bool {
-	*p = Pot{kind: kind, how: how, body: newBody(kind), next: newBody(kind)}
-	return p.head.read(p.body, kind, raw)
+// Reset starts a merge with its first point. kind must be Mergeable. Reset returns false if the
+// point is invalid.
+func (p *Merger) Reset(kind protowire.Number, method Method, raw []byte) bool {
+	*p = Merger{kind: kind, method: method, body: newBody(kind), next: newBody(kind)}
+	return p.common.read(p.body, kind, raw)
 }
 
-// read reads a point into h and b, which is empty.
-func (h *head) read(b body, kind protowire.Number, raw []byte) bool {
+// read decodes a point into h and the empty body b.
+func (h *common) read(b body, kind protowire.Number, raw []byte) bool {
 	flags, exemplars := fieldsOf(kind)
-	c := record.Over(raw)
+	c := record.NewCursor(raw)
 	for c.Next() {
 		switch {
 		case c.Num == fieldStart && c.Type == protowire.Fixed64Type:
@@ -125,33 +127,32 @@ func (h *head) read(b body, kind protowire.Number, raw []byte) bool {
 			return false
 		}
 	}
-	return c.Err() == nil && b.sound()
+	return c.Err() == nil && b.valid()
 }
 
-// Add adds a point, whose bytes must stay as they are until Append. It is false where that point cannot be added: it is
-// to stay one of its own.
-func (p *Pot) Add(raw []byte) bool {
+// Add merges a point and reports whether it could. raw must not change until Append.
+func (p *Merger) Add(raw []byte) bool {
 	p.next.reset()
-	var next head
+	var next common
 	if !next.read(p.next, p.kind, raw) {
 		return false
 	}
 	switch {
-	case next.flags&unrecorded != 0 || p.next.empty():
-	case p.flags&unrecorded != 0 || p.empty():
+	case next.flags&noRecordedValue != 0 || p.next.empty():
+	case p.flags&noRecordedValue != 0 || p.empty():
 		p.body, p.next, p.flags = p.next, p.body, next.flags
-	case !p.add(p.next, p.how):
+	case !p.add(p.next, p.method):
 		return false
 	}
-	p.start = min(p.start, next.start) // 0 is unknown, and stays so
+	p.start = min(p.start, next.start) // 0 means unknown and takes precedence
 	p.time = max(p.time, next.time)
 	p.exemplars = append(p.exemplars, next.exemplars...)
 	return true
 }
 
-// Append appends the point that all have become, without attributes. Nothing can be added after it.
-func (p *Pot) Append(dst []byte) []byte {
-	p.finish(p.how)
+// Append appends the merged point without attributes. Add must not be called afterward.
+func (p *Merger) Append(dst []byte) []byte {
+	p.finish(p.method)
 	flags, exemplars := fieldsOf(p.kind)
 	dst = appendFixed(dst, fieldStart, p.start)
 	dst = appendFixed(dst, fieldTime, p.time)
@@ -165,7 +166,7 @@ func (p *Pot) Append(dst []byte) []byte {
 	return dst
 }
 
-// appendFixed leaves out 0, as protobuf does.
+// appendFixed omits zero values, as protobuf does.
 func appendFixed(dst []byte, num protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return dst
@@ -173,7 +174,7 @@ func appendFixed(dst []byte, num protowire.Number, v uint64) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(dst, num, protowire.Fixed64Type), v)
 }
 
-// optional is a number that need not be known.
+// optional is a float64 that may be unset.
 type optional struct {
 	value float64
 	known bool
@@ -181,8 +182,8 @@ type optional struct {
 
 func known(bits uint64) optional { return optional{math.Float64frombits(bits), true} }
 
-// with joins two by f; not known is what either does not know.
-func (o optional) with(other optional, f func(a, b float64) float64) optional {
+// combine returns f of both values, or unset if either is.
+func (o optional) combine(other optional, f func(a, b float64) float64) optional {
 	if !o.known || !other.known {
 		return optional{}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// signals is the constant list of all.
 var signals = []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics}
 
 func text(s string) *commonv1.AnyValue {
@@ -33,15 +32,15 @@ func pair(k string, v *commonv1.AnyValue) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: k, Value: v}
 }
 
-// item is a span, log record or point of a test.
+// item describes a test span, log record or data point.
 type item struct {
 	Name       string
 	Attributes []*commonv1.KeyValue
 }
 
-// message puts items under one resource and scope. Each item has an id in its start time, from 1.
-func message(s otlp.Signal, of []*commonv1.KeyValue, items ...item) proto.Message {
-	r := &resourcev1.Resource{Attributes: of}
+// message builds a request with one resource and scope. Timestamps number the items from 1.
+func message(s otlp.Signal, attrs []*commonv1.KeyValue, items ...item) proto.Message {
+	r := &resourcev1.Resource{Attributes: attrs}
 	scope := &commonv1.InstrumentationScope{Name: "lib"}
 	switch s {
 	case otlp.SignalTraces:
@@ -65,7 +64,7 @@ func message(s otlp.Signal, of []*commonv1.KeyValue, items ...item) proto.Messag
 	return &metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{Resource: r, ScopeMetrics: []*metricsv1.ScopeMetrics{group}}}}
 }
 
-// empty is a request of a signal to decode into.
+// empty returns an empty request for s.
 func empty(s otlp.Signal) proto.Message {
 	return [...]proto.Message{&tracev1.TracesData{}, &logsv1.LogsData{}, &metricsv1.MetricsData{}}[s]
 }
@@ -82,7 +81,7 @@ func decode(t require.TestingT, s otlp.Signal, b []byte) proto.Message {
 	return m
 }
 
-// each calls f with every message in m, of which those without a parent are nil.
+// each calls f for m and all its descendants.
 func each(m protoreflect.Message, f func(protoreflect.Message)) {
 	f(m)
 	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
@@ -99,7 +98,7 @@ func each(m protoreflect.Message, f func(protoreflect.Message)) {
 	})
 }
 
-// itemsOf gives the bytes of the items in a request, in their order.
+// itemsOf returns the encoded items of a request in order.
 func itemsOf(t require.TestingT, s otlp.Signal, payload []byte) (items []string) {
 	each(decode(t, s, payload).ProtoReflect(), func(m protoreflect.Message) {
 		switch m.Interface().(type) {
@@ -111,24 +110,23 @@ func itemsOf(t require.TestingT, s otlp.Signal, payload []byte) (items []string)
 	return items
 }
 
-// salt is what the variable SALT holds.
+// salt is the value of the environment variable SALT.
 const salt = "a salt of 16 bytes or more"
 
 func lookup(name string) (string, bool) { return salt, name == "SALT" }
 
-// load compiles a configuration that must be right.
 func load(t require.TestingT, text string, destinations ...string) *pipeline.Set {
 	s, err := pipeline.Load([]byte(text), destinations, lookup)
 	require.NoError(t, err)
 	return s
 }
 
-// stages writes a configuration of one pipeline.
+// stages returns a configuration with one pipeline.
 func stages(s otlp.Signal, stages string) string {
 	return fmt.Sprintf("pipelines: [{name: p, signal: %s, stages: [%s]}]", s, stages)
 }
 
-// run passes a request that need not be valid in all through a set.
+// run processes a request that may contain invalid items.
 func run(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) *pipeline.Output {
 	out := &pipeline.Output{}
 	n := len(itemsOf(t, s, payload))
@@ -139,8 +137,8 @@ func run(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) *
 	return out
 }
 
-// pass passes a request through a set; what comes out must be valid.
-func pass(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) *pipeline.Output {
+// runValid is like run but also checks that the output is well formed.
+func runValid(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) *pipeline.Output {
 	out := run(t, set, s, payload)
 	for _, p := range out.Parts {
 		require.NoError(t, new(otlp.Request).Scan(s, p.Payload, nil))
@@ -148,7 +146,7 @@ func pass(t require.TestingT, set *pipeline.Set, s otlp.Signal, payload []byte) 
 	return out
 }
 
-// part gives what a destination got.
+// part returns the output for a destination.
 func part(out *pipeline.Output, destination string) pipeline.Part {
 	for _, p := range out.Parts {
 		if p.Destination == destination {
@@ -158,7 +156,7 @@ func part(out *pipeline.Output, destination string) pipeline.Part {
 	return pipeline.Part{}
 }
 
-// names gives the names of the items in a request.
+// names returns the item names in a request.
 func names(t require.TestingT, s otlp.Signal, payload []byte) (names []string) {
 	each(decode(t, s, payload).ProtoReflect(), func(m protoreflect.Message) {
 		switch m := m.Interface().(type) {
@@ -173,7 +171,7 @@ func names(t require.TestingT, s otlp.Signal, payload []byte) (names []string) {
 	return names
 }
 
-// nameField is the field of item that has the name of a test's item.
+// nameField returns the CEL expression for item.Name.
 func nameField(s otlp.Signal) string {
 	if s == otlp.SignalLogs {
 		return "item.event_name"
@@ -181,7 +179,7 @@ func nameField(s otlp.Signal) string {
 	return "item.name"
 }
 
-// anyMessage draws a request with all kinds of messages, values and unknown fields in it.
+// anyMessage generates requests with arbitrary messages, values and unknown fields.
 func anyMessage(s otlp.Signal) *rapid.Generator[proto.Message] {
 	return rapid.Custom(func(t *rapid.T) proto.Message {
 		m := empty(s)

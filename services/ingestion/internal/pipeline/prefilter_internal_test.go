@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestWhatAPatternNeedsIsInEveryTextThatItMatches(t *testing.T) {
+func TestPrefilterHasNoFalseNegatives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(
 			rapid.SampledFrom([]string{`\b\d{16}\b`, `(?i)bearer \S+`, `[\w.]+@[\w.]+\.\w+`, `(?i)sk(ab|c)+k`, `é|e`, `[^a]{3}`, `(?s).x.`, `(ab){2}b{2,}`, `x?y*z+`, `\x{212A}`, `(?i:K)é`, `a{0}b`, `(?:(?:a{2}){3}){2}`, `\pL\PL`}),
@@ -22,7 +22,7 @@ func TestWhatAPatternNeedsIsInEveryTextThatItMatches(t *testing.T) {
 	})
 }
 
-func TestATextThatLacksWhatAPatternNeedsIsNotSearched(t *testing.T) {
+func TestPrefilterRejectsNonMatches(t *testing.T) {
 	for text, candidates := range map[string][2]string{
 		`\b\d{16}\b`:          {"4111-1111-1111-1111", "411-1111-1111-1111"},
 		`(?i)bearer \S+`:      {"Bearer x", "bearr"},
@@ -32,11 +32,11 @@ func TestATextThatLacksWhatAPatternNeedsIsNotSearched(t *testing.T) {
 		p, err := newPattern(text)
 		require.NoError(t, err)
 		for i, c := range candidates {
-			var there byteSet
+			var present byteSet
 			for _, b := range []byte(c) {
-				there.add(b)
+				present.add(b)
 			}
-			require.Equal(t, i == 0, p.possible(there, []byte(c)), "%s on %s", text, c)
+			require.Equal(t, i == 0, p.mayMatch(present, []byte(c)), "%s on %s", text, c)
 		}
 	}
 }

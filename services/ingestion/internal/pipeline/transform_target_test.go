@@ -18,10 +18,10 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// document is a log line as many programs write it.
+// document is a typical JSON log line.
 const document = `{"level":"warn","ts":"2026-01-01T00:00:00.5Z","trace":"abababababababababababababababab","span":"0101010101010101","cart":{"items":[1,null]}}`
 
-func TestATransformWorksOnWhatIsAboveAndInItems(t *testing.T) {
+func TestTransformTargets(t *testing.T) {
 	type pairs = []*commonv1.KeyValue
 	span := func(change func(*tracev1.Span)) proto.Message {
 		s := &tracev1.Span{
@@ -86,7 +86,7 @@ func TestATransformWorksOnWhatIsAboveAndInItems(t *testing.T) {
 				r.Body, r.TimeUnixNano, r.TraceId, r.SpanId = text(document), 1767225600_500000000, bytes.Repeat([]byte{0xab}, 16), bytes.Repeat([]byte{1}, 8)
 				r.Attributes = pairs{
 					pair("level", text("WARNING")), pair("ts", text("2026-01-01T00:00:00.5Z")), pair("trace", text(strings.Repeat("ab", 16))),
-					pair("span", text(strings.Repeat("01", 8))), pair("cart", table(pair("items", list(number(1), &commonv1.AnyValue{})))),
+					pair("span", text(strings.Repeat("01", 8))), pair("cart", kvlist(pair("items", list(number(1), &commonv1.AnyValue{})))),
 				}
 			}),
 		},
@@ -94,27 +94,27 @@ func TestATransformWorksOnWhatIsAboveAndInItems(t *testing.T) {
 			otlp.SignalMetrics, metric(func(*metricsv1.Metric) {}), metric(func(m *metricsv1.Metric) { m.Name, m.Unit, m.Description = "http.server.duration", "s", "how long" }),
 		},
 	} {
-		out := pass(t, load(t, stages(c.signal, "{"+stage+"}")), c.signal, encode(t, c.in))
+		out := runValid(t, load(t, stages(c.signal, "{"+stage+"}")), c.signal, encode(t, c.in))
 		got := decode(t, c.signal, part(out, pipeline.Service).Payload)
 		require.True(t, proto.Equal(c.want, got), "%s: %v", stage, got)
 		require.Zero(t, out.Failed, stage)
 	}
 }
 
-func TestAValueThatAFieldCannotHaveIsNotSet(t *testing.T) {
+func TestInvalidSpanFieldValueIsSkipped(t *testing.T) {
 	s := otlp.SignalTraces
 	for stage, failed := range map[string]int{
 		`fields: {kind: '"sever"'}`: 1, `fields: {name: 'attributes["x"]'}`: 1, `fields: {name: 'item.name.extract("b")'}`: 1,
 		`fields: {status: '"okay"', name: '"a"'}`: 1,
 	} {
 		in := message(s, nil, item{Name: "a"})
-		out := pass(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
+		out := runValid(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
 		require.Equal(t, encode(t, in), part(out, pipeline.Service).Payload, stage)
 		require.Equal(t, failed, out.Failed, stage)
 	}
 }
 
-func TestWhatALogRecordCannotHaveIsNotSet(t *testing.T) {
+func TestInvalidLogFieldValueIsSkipped(t *testing.T) {
 	s := otlp.SignalLogs
 	in := message(s, nil, item{Name: "a"})
 	for _, stage := range []string{
@@ -122,24 +122,24 @@ func TestWhatALogRecordCannotHaveIsNotSet(t *testing.T) {
 		`fields: {time: 'timestamp("1969-12-31T23:59:59Z")'}`, `fields: {time: 'timestamp("2263-01-01T00:00:00Z")'}`,
 		`fields: {trace_id: '"abc"'}`, `fields: {trace_id: '"0000000000000001"'}`, `fields: {span_id: '"0000000000000000"'}`, `fields: {span_id: 'item.body.parseJSON()'}`,
 	} {
-		out := pass(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
+		out := runValid(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
 		require.Equal(t, encode(t, in), part(out, pipeline.Service).Payload, stage)
 		require.Equal(t, 1, out.Failed, stage)
 	}
 }
 
-func TestWhatCouldNotBeHashedDoesNotPass(t *testing.T) {
+func TestLimitBeforeHashDropsItems(t *testing.T) {
 	s := otlp.SignalTraces
 	in := message(s, nil, item{"a", []*commonv1.KeyValue{pair("user", text("ann"))}}, item{Name: "b"})
 	for stage, dropped := range map[string]int{`{transform: {hash: {keys: [user], salt_env: SALT}}}`: 2, `{transform: {truncate: {bytes: 1}}}`: 0} {
 		text := "pipelines: [{name: p, signal: traces, limits: {max_steps: 1}, stages: [" + stage + "]}]"
-		out := pass(t, load(t, text), s, encode(t, in))
+		out := runValid(t, load(t, text), s, encode(t, in))
 		require.Equal(t, dropped, out.Dropped[pipeline.Budget], stage)
 		require.Equal(t, 2-dropped, out.Overrun, stage)
 	}
 }
 
-func TestEachOperationSaysWhatItCosts(t *testing.T) {
+func TestTransformEffect(t *testing.T) {
 	for stage, effect := range map[string]ingestionv1.FlowEffect{
 		`rename: {a: b}`:                        ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS,
 		`set: {a: '1'}`:                         ingestionv1.FlowEffect_FLOW_EFFECT_ENRICHING,

@@ -20,8 +20,8 @@ func raw(t require.TestingT, m proto.Message) []byte {
 	return b
 }
 
-// merge makes one of points of a kind, all of which must fit, and reads it into out.
-func merge[M proto.Message](t require.TestingT, out M, how point.How, points ...M) M {
+// merge merges points and decodes the result into out.
+func merge[M proto.Message](t require.TestingT, out M, method point.Method, points ...M) M {
 	kind := record.Sum
 	switch any(out).(type) {
 	case *metricsv1.HistogramDataPoint:
@@ -29,8 +29,8 @@ func merge[M proto.Message](t require.TestingT, out M, how point.How, points ...
 	case *metricsv1.ExponentialHistogramDataPoint:
 		kind = record.ExponentialHistogram
 	}
-	var p point.Pot
-	require.True(t, p.Reset(kind, how, raw(t, points[0])))
+	var p point.Merger
+	require.True(t, p.Reset(kind, method, raw(t, points[0])))
 	for _, next := range points[1:] {
 		require.True(t, p.Add(raw(t, next)))
 	}
@@ -38,32 +38,32 @@ func merge[M proto.Message](t require.TestingT, out M, how point.How, points ...
 	return out
 }
 
-func whole(n int64) *metricsv1.NumberDataPoint {
+func intPoint(n int64) *metricsv1.NumberDataPoint {
 	return &metricsv1.NumberDataPoint{StartTimeUnixNano: 5, TimeUnixNano: 9, Value: &metricsv1.NumberDataPoint_AsInt{AsInt: n}}
 }
 
-func real(v float64) *metricsv1.NumberDataPoint {
+func doublePoint(v float64) *metricsv1.NumberDataPoint {
 	return &metricsv1.NumberDataPoint{StartTimeUnixNano: 4, TimeUnixNano: 9, Value: &metricsv1.NumberDataPoint_AsDouble{AsDouble: v}}
 }
 
-func TestNumbersComeToWhatWasAskedFor(t *testing.T) {
-	gone := &metricsv1.NumberDataPoint{StartTimeUnixNano: 3, TimeUnixNano: 9, Flags: 1}
+func TestMergeNumbers(t *testing.T) {
+	dropped := &metricsv1.NumberDataPoint{StartTimeUnixNano: 3, TimeUnixNano: 9, Flags: 1}
 	for name, c := range map[string]struct {
-		how    point.How
+		how    point.Method
 		points []*metricsv1.NumberDataPoint
 		want   *metricsv1.NumberDataPoint
 	}{
-		"sum":                     {point.Sum, []*metricsv1.NumberDataPoint{whole(1), whole(-3), whole(7)}, whole(5)},
-		"sum that does not fit":   {point.Sum, []*metricsv1.NumberDataPoint{whole(math.MaxInt64), whole(1)}, real(math.MaxInt64 + 1.0)},
-		"negative that does not":  {point.Sum, []*metricsv1.NumberDataPoint{whole(math.MinInt64), whole(-1)}, real(math.MinInt64 - 1.0)},
-		"sum of both kinds":       {point.Sum, []*metricsv1.NumberDataPoint{whole(1), real(0.5)}, real(1.5)},
-		"last":                    {point.Last, []*metricsv1.NumberDataPoint{whole(3), whole(1), whole(2)}, whole(2)},
-		"min":                     {point.Min, []*metricsv1.NumberDataPoint{whole(3), whole(1), whole(2)}, whole(1)},
-		"max":                     {point.Max, []*metricsv1.NumberDataPoint{whole(3), real(3.5), whole(2)}, real(3.5)},
-		"mean":                    {point.Mean, []*metricsv1.NumberDataPoint{whole(1), whole(2), whole(6)}, real(3)},
-		"what is not recorded":    {point.Mean, []*metricsv1.NumberDataPoint{gone, whole(1), gone, whole(2)}, real(1.5)},
-		"nothing that is":         {point.Sum, []*metricsv1.NumberDataPoint{gone, gone}, gone},
-		"one whose start is none": {point.Sum, []*metricsv1.NumberDataPoint{whole(1), {TimeUnixNano: 9}}, whole(1)},
+		"sum":                      {point.Sum, []*metricsv1.NumberDataPoint{intPoint(1), intPoint(-3), intPoint(7)}, intPoint(5)},
+		"overflow":                 {point.Sum, []*metricsv1.NumberDataPoint{intPoint(math.MaxInt64), intPoint(1)}, doublePoint(math.MaxInt64 + 1.0)},
+		"negative overflow":        {point.Sum, []*metricsv1.NumberDataPoint{intPoint(math.MinInt64), intPoint(-1)}, doublePoint(math.MinInt64 - 1.0)},
+		"integer and double":       {point.Sum, []*metricsv1.NumberDataPoint{intPoint(1), doublePoint(0.5)}, doublePoint(1.5)},
+		"last":                     {point.Last, []*metricsv1.NumberDataPoint{intPoint(3), intPoint(1), intPoint(2)}, intPoint(2)},
+		"min":                      {point.Min, []*metricsv1.NumberDataPoint{intPoint(3), intPoint(1), intPoint(2)}, intPoint(1)},
+		"max":                      {point.Max, []*metricsv1.NumberDataPoint{intPoint(3), doublePoint(3.5), intPoint(2)}, doublePoint(3.5)},
+		"mean":                     {point.Mean, []*metricsv1.NumberDataPoint{intPoint(1), intPoint(2), intPoint(6)}, doublePoint(3)},
+		"some values not recorded": {point.Mean, []*metricsv1.NumberDataPoint{dropped, intPoint(1), dropped, intPoint(2)}, doublePoint(1.5)},
+		"no value recorded":        {point.Sum, []*metricsv1.NumberDataPoint{dropped, dropped}, dropped},
+		"unknown start time":       {point.Sum, []*metricsv1.NumberDataPoint{intPoint(1), {TimeUnixNano: 9}}, intPoint(1)},
 	} {
 		got := merge(t, &metricsv1.NumberDataPoint{}, c.how, c.points...)
 		start := c.points[0].StartTimeUnixNano
@@ -77,26 +77,26 @@ func TestNumbersComeToWhatWasAskedFor(t *testing.T) {
 	}
 }
 
-// bin sorts values, which lie on no bound, into buckets.
+// bin returns the histogram of values, none of which may equal a bound.
 func bin(bounds, values []float64) *metricsv1.HistogramDataPoint {
 	h := &metricsv1.HistogramDataPoint{Count: uint64(len(values)), ExplicitBounds: bounds, BucketCounts: make([]uint64, len(bounds)+1)}
-	sum, least, most := 0.0, math.Inf(1), math.Inf(-1)
+	sum, lowest, highest := 0.0, math.Inf(1), math.Inf(-1)
 	for _, v := range values {
 		i := 0
 		for i < len(bounds) && v > bounds[i] {
 			i++
 		}
 		h.BucketCounts[i]++
-		sum, least, most = sum+v, min(least, v), max(most, v)
+		sum, lowest, highest = sum+v, min(lowest, v), max(highest, v)
 	}
 	if len(values) > 0 {
-		h.Min, h.Max = &least, &most
+		h.Min, h.Max = &lowest, &highest
 	}
 	h.Sum = &sum
 	return h
 }
 
-func TestAHistogramIsThatOfAllValuesBetweenTheBoundsThatAllHave(t *testing.T) {
+func TestMergeHistogramsKeepsCommonBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := []float64{-2, 0, 1, 5, 10}
 		var points []*metricsv1.HistogramDataPoint
@@ -126,7 +126,7 @@ func TestAHistogramIsThatOfAllValuesBetweenTheBoundsThatAllHave(t *testing.T) {
 	})
 }
 
-func TestWhatOneHistogramDoesNotKnowAllDoNotKnow(t *testing.T) {
+func TestUnsetHistogramFieldsStayUnset(t *testing.T) {
 	without := &metricsv1.HistogramDataPoint{Count: 2, StartTimeUnixNano: 7, Exemplars: []*metricsv1.Exemplar{{TimeUnixNano: 1}}}
 	with := bin([]float64{1}, []float64{0.5, 3})
 	with.StartTimeUnixNano, with.Exemplars = 6, []*metricsv1.Exemplar{{TimeUnixNano: 2}}
@@ -135,15 +135,15 @@ func TestWhatOneHistogramDoesNotKnowAllDoNotKnow(t *testing.T) {
 	require.Equal(t, want.String(), got.String())
 }
 
-func TestAPointThatCannotBeAddedChangesNothing(t *testing.T) {
+func TestRejectedPointChangesNothing(t *testing.T) {
 	for name, bad := range map[string]*metricsv1.HistogramDataPoint{
-		"bounds that fall":    {Count: 1, ExplicitBounds: []float64{2, 1}, BucketCounts: []uint64{1, 0, 0}},
-		"a bound that is NaN": {Count: 1, ExplicitBounds: []float64{math.NaN()}, BucketCounts: []uint64{1, 0}},
-		"too few buckets":     {Count: 1, ExplicitBounds: []float64{1}, BucketCounts: []uint64{1}},
-		"another count":       {Count: 2, ExplicitBounds: []float64{1}, BucketCounts: []uint64{1, 0}},
-		"too many values":     {Count: math.MaxUint64, ExplicitBounds: []float64{1}, BucketCounts: []uint64{math.MaxUint64, 0}},
+		"decreasing bounds": {Count: 1, ExplicitBounds: []float64{2, 1}, BucketCounts: []uint64{1, 0, 0}},
+		"NaN bound":         {Count: 1, ExplicitBounds: []float64{math.NaN()}, BucketCounts: []uint64{1, 0}},
+		"too few buckets":   {Count: 1, ExplicitBounds: []float64{1}, BucketCounts: []uint64{1}},
+		"count mismatch":    {Count: 2, ExplicitBounds: []float64{1}, BucketCounts: []uint64{1, 0}},
+		"count overflow":    {Count: math.MaxUint64, ExplicitBounds: []float64{1}, BucketCounts: []uint64{math.MaxUint64, 0}},
 	} {
-		var p point.Pot
+		var p point.Merger
 		good := bin([]float64{1}, []float64{0.5})
 		require.True(t, p.Reset(record.Histogram, point.Sum, raw(t, good)), name)
 		require.False(t, p.Add(raw(t, bad)), name)
@@ -151,22 +151,22 @@ func TestAPointThatCannotBeAddedChangesNothing(t *testing.T) {
 		require.NoError(t, proto.Unmarshal(p.Append(nil), got))
 		require.Equal(t, good.String(), got.String(), name)
 	}
-	require.False(t, point.Takes(record.Summary))
+	require.False(t, point.Mergeable(record.Summary))
 }
 
-func TestListsAndNumbersMayComeInEveryFormThatProtobufReads(t *testing.T) {
+func TestUnusualEncodings(t *testing.T) {
 	fixed := func(b []byte, num protowire.Number, v uint64) []byte {
 		return protowire.AppendFixed64(protowire.AppendTag(b, num, protowire.Fixed64Type), v)
 	}
-	odd := fixed(fixed(nil, 4, 99), 4, 3)                                                    // the last count stands
-	odd = fixed(fixed(odd, 6, 1), 6, 2)                                                      // counts one by one
-	odd = fixed(odd, 7, math.Float64bits(1))                                                 // so the bounds
-	odd = protowire.AppendString(protowire.AppendTag(odd, 4, protowire.BytesType), "a text") // where a number should be
+	odd := fixed(fixed(nil, 4, 99), 4, 3)                                                    // the last count wins
+	odd = fixed(fixed(odd, 6, 1), 6, 2)                                                      // unpacked counts
+	odd = fixed(odd, 7, math.Float64bits(1))                                                 // unpacked bounds
+	odd = protowire.AppendString(protowire.AppendTag(odd, 4, protowire.BytesType), "a text") // wrong wire type
 	want := &metricsv1.HistogramDataPoint{}
 	require.NoError(t, proto.Unmarshal(odd, want))
 	require.Equal(t, []uint64{1, 2}, want.BucketCounts)
 
-	var p point.Pot
+	var p point.Merger
 	require.True(t, p.Reset(record.Histogram, point.Sum, odd))
 	require.True(t, p.Add(odd))
 	got := &metricsv1.HistogramDataPoint{}

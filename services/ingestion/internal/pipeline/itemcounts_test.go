@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// anyPipelines draws a configuration, in which pipelines lead to those below them.
+// anyPipelines generates an acyclic configuration.
 func anyPipelines(t *rapid.T, s otlp.Signal) string {
 	var b strings.Builder
 	b.WriteString("pipelines:\n")
@@ -47,7 +47,7 @@ func anyPipelines(t *rapid.T, s otlp.Signal) string {
 	return b.String()
 }
 
-func TestEveryItemHasOneFateOnTheWayToEachDestination(t *testing.T) {
+func TestItemCountsBalance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		text := anyPipelines(t, s)
@@ -59,25 +59,25 @@ func TestEveryItemHasOneFateOnTheWayToEachDestination(t *testing.T) {
 			payload, requests = append(payload, one...), append(requests, len(itemsOf(t, s, one)))
 			all += requests[len(requests)-1]
 		}
-		whole := &pipeline.Output{}
-		require.NoError(t, load(t, text, "backend", "other").Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests}, whole))
+		full := &pipeline.Output{}
+		require.NoError(t, load(t, text, "backend", "other").Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests}, full))
 		for _, to := range []string{pipeline.Service, "backend", "other"} {
 			set, out := load(t, text, "backend", "other"), &pipeline.Output{}
 			require.NoError(t, set.Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests, To: to}, out))
-			led := 0
+			routed := 0
 			for i, f := range out.Fates {
 				require.EqualValues(t, requests[i], f.Items())
-				led += int(f.Led)
+				routed += int(f.Led)
 			}
-			require.Equal(t, part(whole, to), part(out, to), "asking for one changes nothing")
-			require.Equal(t, part(out, to).Items, led)
-			conserved(t, set)
+			require.Equal(t, part(full, to), part(out, to), "selecting a destination must not change its output")
+			require.Equal(t, part(out, to).Items, routed)
+			requireBalanced(t, set)
 		}
 	})
 }
 
-// conserved holds that what comes to a node leaves it.
-func conserved(t require.TestingT, set *pipeline.Set) {
+// requireBalanced checks that every item that enters a stage leaves it.
+func requireBalanced(t require.TestingT, set *pipeline.Set) {
 	nodes, edges := set.Graph()
 	in, out := map[string]uint64{}, map[string]uint64{}
 	for _, e := range edges {

@@ -2,15 +2,15 @@ package pipeline
 
 import "sync/atomic"
 
-// count counts items and their bytes. Many goroutines may use it.
-type count struct{ items, bytes atomic.Uint64 }
+// counter counts items and bytes. It is safe for concurrent use.
+type counter struct{ items, bytes atomic.Uint64 }
 
-func (c *count) add(v volume) {
+func (c *counter) add(v volume) {
 	c.items.Add(uint64(v.items))
 	c.bytes.Add(uint64(v.bytes))
 }
 
-// volume is how many items there are, and how many bytes they have without what they share with others.
+// volume is a number of items and their encoded size, excluding resources and scopes.
 type volume struct{ items, bytes int }
 
 func (v *volume) add(raw []byte) { v.items, v.bytes = v.items+1, v.bytes+len(raw) }

@@ -1,0 +1,115 @@
+package pipeline
+
+import "slices"
+
+// ItemCounts accounts for items from the perspective of one destination:
+//
+//	items + Copied = Routed + Aggregated + Filtered + Dropped + RoutedElsewhere
+type Fates struct {
+	// Routed counts items sent to the destination, including copies.
+	Led uint64
+	// Aggregated counts items merged into another item.
+	Joined uint64
+	// Filtered counts items removed by a filter.
+	Filtered uint64
+	// Dropped counts items that exceeded a limit before a mask or hash.
+	Dropped uint64
+	// RoutedElsewhere counts items sent only to other destinations.
+	Elsewhere uint64
+	// Copied counts the additional copies of items routed to the destination more than once.
+	Copied uint64
+}
+
+// Add adds o to f.
+func (f *Fates) Add(o Fates) {
+	f.Led += o.Led
+	f.Joined += o.Joined
+	f.Filtered += o.Filtered
+	f.Dropped += o.Dropped
+	f.Elsewhere += o.Elsewhere
+	f.Copied += o.Copied
+}
+
+// Items returns the number of input items.
+func (f Fates) Items() uint64 {
+	return f.Led + f.Joined + f.Filtered + f.Dropped + f.Elsewhere - f.Copied
+}
+
+// itemResult records what happened to one input item.
+type itemResult struct {
+	routed int
+	// reason is valid if dropped is set. If several copies were dropped, it is the highest Reason.
+	reason  Reason
+	dropped bool
+}
+
+// drop records the removal of an item.
+func (r *run) drop(e *entry, reason Reason) {
+	r.out.Dropped[reason]++
+	f := &r.results[e.index]
+	if !f.dropped || f.reason < reason {
+		f.dropped, f.reason = true, reason
+	}
+}
+
+// countItems computes Output.Counts.
+func (r *run) countItems() {
+	if r.in.To == "" {
+		return
+	}
+	if d := slices.Index(r.set.destinations, r.in.To); d >= 0 {
+		for i := range r.outbox[d] {
+			r.results[r.outbox[d][i].index].routed++
+		}
+	}
+	results := r.results
+	for _, n := range r.in.Requests {
+		n = min(n, len(results))
+		r.out.Fates = append(r.out.Fates, countResults(results[:n]))
+		results = results[n:]
+	}
+	if len(r.in.Requests) == 0 {
+		r.out.Fates = append(r.out.Fates, countResults(results))
+	}
+}
+
+func countResults(items []itemResult) (all Fates) {
+	for _, f := range items {
+		switch {
+		case f.routed > 0:
+			all.Led += uint64(f.routed)
+			all.Copied += uint64(f.routed - 1)
+		case !f.dropped:
+			all.Elsewhere++
+		case f.reason == Filtered:
+			all.Filtered++
+		case f.reason == Budget:
+			all.Dropped++
+		default:
+			all.Joined++
+		}
+	}
+	return all
+}
+
+// passThrough sends the unchanged request to DefaultDestination.
+func (o *Output) passThrough(in *Input) {
+	routed := in.To == "" || in.To == Service
+	if routed {
+		o.Parts = append(o.Parts, Part{Destination: Service, Payload: in.Payload, Items: in.Items})
+	}
+	requests := in.Requests
+	if in.To == "" {
+		return
+	}
+	if len(requests) == 0 {
+		requests = []int{in.Items}
+	}
+	for _, n := range requests {
+		if routed {
+			o.Fates = append(o.Fates, Fates{Led: uint64(n)})
+		} else {
+			o.Fates = append(o.Fates, Fates{Elsewhere: uint64(n)})
+		}
+	}
+}
