@@ -11,9 +11,9 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/triflow/triflow/pkg/jsonscan"
 	"github.com/triflow/triflow/pkg/otlp/internal/schema"
 	"github.com/triflow/triflow/pkg/otlp/internal/wire"
+	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 )
 
 // ErrTooLarge reports that a transcoded request exceeds its limit. A smaller request may succeed.
@@ -38,16 +38,15 @@ const itemErrorBytes = 64
 // limit bytes.
 func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, itemErrs []Mark, err error) {
 	t := transcoder{out: dst, start: len(dst), limit: limit}
-	err = jsonscan.Read(body, maxJSONDepth, func(scanner *jsonscan.Scanner) {
-		t.Scanner = scanner
+	err = jsonreader.Read(body, maxJSONDepth, func(r *jsonreader.Reader) {
+		t.Reader = r
 		t.message(s.root(), 0)
 		if top := schema.Messages[s.root()].Field(1).Name; t.hasKeys && !t.hasKnownKey {
-			t.Fail("not a %s export request: no known fields, want %q", s, JSONPath(top))
+			t.FailAt(t.Pos(), "not a %s export request: no known fields, want %q", s, JSONPath(top))
 		}
 	})
-	var status *jsonscan.Error
-	if errors.As(err, &status) {
-		status.Path = JSONPath(t.pathText())
+	if jsonErr, ok := errors.AsType[*jsonreader.Error](err); ok {
+		jsonErr.Path = JSONPath(t.pathText())
 	}
 	if err != nil {
 		return nil, nil, err
@@ -70,7 +69,7 @@ func JSONPath(path string) string {
 }
 
 type transcoder struct {
-	*jsonscan.Scanner
+	*jsonreader.Reader
 	out        []byte
 	start      int // offset of the request in out
 	limit      int // maximum bytes of output and item errors
@@ -127,7 +126,7 @@ func (t *transcoder) message(id schema.MessageID, depth int) {
 		t.path = append(t.path, pathElement{field: f})
 		switch {
 		case t.isNull():
-			t.Literal()
+			t.Skip()
 		case !f.Repeated:
 			t.field(f, protowire.Number(num), depth)
 		case t.Peek() != '[':
@@ -148,10 +147,10 @@ func (t *transcoder) isNull() bool { return t.Peek() == 'n' }
 func (t *transcoder) field(f *schema.Field, num protowire.Number, depth int) {
 	switch f.Kind {
 	case schema.KindMessage:
-		t.out = protowire.AppendTag(t.out, num, protowire.BytesType)
+		t.out = wire.AppendPrefix(t.out, num, 0) // most lengths fit one byte
 		start := len(t.out)
 		t.message(f.Message, depth)
-		t.out = wire.FixLength(t.out, start, 0)
+		t.out = wire.FixLength(t.out, start, 1)
 	case schema.KindString:
 		if s, ok := t.quoted("a string"); ok {
 			t.bytes(num, s)
@@ -161,7 +160,7 @@ func (t *transcoder) field(f *schema.Field, num protowire.Number, depth int) {
 			if b, ok := fromBase64(s); ok {
 				t.bytes(num, b)
 			} else {
-				t.reject(FaultValue, fmt.Sprintf("%s, want base64", quoteShort(s)))
+				t.reject(FaultValue, fmt.Sprintf("%s, want base64", jsonreader.Quote(s)))
 			}
 		}
 	case schema.KindID:
@@ -185,7 +184,7 @@ func (t *transcoder) bytes(num protowire.Number, b []byte) {
 
 // wrongType skips and rejects a value of the wrong type.
 func (t *transcoder) wrongType(want string) {
-	got, start := t.Kind(), t.Pos()
+	got, start := t.Describe(), t.Pos()
 	t.Skip()
 	if !t.inItem {
 		t.FailAt(start, "%s, want %s", got, want)
@@ -196,7 +195,7 @@ func (t *transcoder) wrongType(want string) {
 // reject records the first error of the current item. Outside an item it fails the request.
 func (t *transcoder) reject(f Fault, text string) {
 	if !t.inItem {
-		t.Fail("%s", text)
+		t.FailAt(t.Pos(), "%s", text)
 	}
 	if t.invalid {
 		return
@@ -205,7 +204,7 @@ func (t *transcoder) reject(f Fault, text string) {
 	t.errBytes += itemErrorBytes + len(m.Path) + len(m.Text)
 	t.reserve(0)
 	if len(t.itemErrs) == MaxMarks {
-		t.Stop(tooLargeError(fmt.Sprintf("more than %d items are invalid", MaxMarks)))
+		t.Stop(fmt.Errorf("%w: more than %d items are invalid", ErrTooLarge, MaxMarks))
 	}
 	t.itemErrs, t.invalid = append(t.itemErrs, m), true
 }
@@ -213,14 +212,9 @@ func (t *transcoder) reject(f Fault, text string) {
 // reserve fails the request if n more bytes would exceed the limit.
 func (t *transcoder) reserve(n int) {
 	if len(t.out)-t.start+t.errBytes+n > t.limit {
-		t.Stop(tooLargeError(fmt.Sprintf("more than %d bytes as protobuf, at byte %d of the JSON", t.limit, t.Pos())))
+		t.Stop(fmt.Errorf("%w: more than %d bytes as protobuf, at byte %d of the JSON", ErrTooLarge, t.limit, t.Pos()))
 	}
 }
-
-type tooLargeError string
-
-func (e tooLargeError) Error() string { return ErrTooLarge.Error() + ": " + string(e) }
-func (e tooLargeError) Unwrap() error { return ErrTooLarge }
 
 func (t *transcoder) pathText() string {
 	var b strings.Builder
@@ -263,7 +257,7 @@ func (t *transcoder) id(f *schema.Field, num protowire.Number) {
 	case err == nil && (f.Size == 0 || len(b) == int(f.Size) || len(b) == 0):
 		t.bytes(num, b)
 	case f.Size != 0:
-		t.reject(idViolation(f), fmt.Sprintf("%s, want %d hex digits", quoteShort(s), 2*f.Size))
+		t.reject(idViolation(f), fmt.Sprintf("%s, want %d hex digits", jsonreader.Quote(s), 2*f.Size))
 	}
 }
 
@@ -289,15 +283,15 @@ func (t *transcoder) double() (float64, bool) {
 		case "-Infinity":
 			return math.Inf(-1), true
 		}
-	case c == '-' || c >= '0' && c <= '9':
-		text = string(t.Literal())
+	case c == '0':
+		text = string(t.Text())
 	default:
 		t.wrongType("a number")
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || !jsonscan.IsNumber([]byte(text)) {
-		t.reject(FaultValue, fmt.Sprintf("%s, want a double", quoteShort([]byte(text))))
+	if err != nil || !jsonreader.IsNumber([]byte(text)) {
+		t.reject(FaultValue, fmt.Sprintf("%s, want a double", jsonreader.Quote([]byte(text))))
 		return 0, false
 	}
 	return v, true
@@ -312,7 +306,7 @@ func (t *transcoder) integer(f *schema.Field) (uint64, bool) {
 			t.wrongType("true or false")
 			return 0, false
 		}
-		if string(t.Literal()) == "true" {
+		if string(t.Text()) == "true" {
 			return 1, true
 		}
 		return 0, true
@@ -321,17 +315,17 @@ func (t *transcoder) integer(f *schema.Field) (uint64, bool) {
 		if f.Kind == schema.KindEnum {
 			return t.enumName(f, text)
 		}
-	case c == '-' || c >= '0' && c <= '9':
-		text = string(t.Literal())
+	case c == '0':
+		text = string(t.Text())
 	default:
 		t.wrongType("an integer")
 		return 0, false
 	}
 	low, high := f.Kind.Limits()
-	if v, ok := jsonscan.Integer(text, low, high); ok {
+	if v, ok := jsonreader.Integer(text, low, high); ok {
 		return v, true
 	}
-	t.reject(FaultValue, fmt.Sprintf("%s, want an integer from %d to %d", quoteShort([]byte(text)), low, high))
+	t.reject(FaultValue, fmt.Sprintf("%s, want an integer from %d to %d", jsonreader.Quote([]byte(text)), low, high))
 	return 0, false
 }
 
@@ -341,7 +335,7 @@ func (t *transcoder) enumName(f *schema.Field, name string) (uint64, bool) {
 			return uint64(v), true
 		}
 	}
-	t.reject(FaultValue, fmt.Sprintf("%s, want a known enum name or a number", quoteShort([]byte(name))))
+	t.reject(FaultValue, fmt.Sprintf("%s, want a known enum name or a number", jsonreader.Quote([]byte(name))))
 	return 0, false
 }
 
@@ -351,12 +345,4 @@ func fromBase64(s []byte) ([]byte, bool) {
 	text = strings.NewReplacer("-", "+", "_", "/").Replace(text)
 	b, err := base64.RawStdEncoding.DecodeString(text)
 	return b, err == nil
-}
-
-// quoteShort quotes s for an error message, or returns its length if it is long.
-func quoteShort(s []byte) string {
-	if len(s) > 48 {
-		return fmt.Sprintf("%d characters", len(s))
-	}
-	return strconv.Quote(string(s))
 }

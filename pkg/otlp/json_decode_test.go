@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/jsonscan"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 )
 
 // limit is large enough never to be reached.
@@ -113,26 +113,26 @@ func deep(values int) string {
 
 func TestTranscodeRejectsMalformedJSON(t *testing.T) {
 	for name, c := range map[string]struct{ json, err string }{
-		"empty":                       {``, "the JSON ends early, want a JSON value at byte 0"},
-		"truncated":                   {`{"resourceSpans":[`, "resourceSpans[0]: the JSON ends early, want a JSON value at byte 18"},
+		"empty":                       {``, "JSON input ends early at byte 0"},
+		"truncated":                   {`{"resourceSpans":[`, "resourceSpans[0]: JSON input ends early at byte 18"},
 		"a number for a list":         {`{"resourceSpans":5}`, "resourceSpans[0]: a number, want an array at byte 17"},
 		"an array":                    {`[]`, `an array, want an object at byte 0`},
-		"trailing data":               {spans(validIDs) + "x", `'x', want the end of the JSON at byte 123`},
+		"trailing data":               {spans(validIDs) + "x", `invalid character 'x' after top-level value at byte 123`},
 		"only unknown keys":           {`{"invalid":1}`, `not a traces export request: no known fields, want "resourceSpans" at byte 13`},
-		"no colon":                    {`{"resourceSpans"}`, `'}', want ':' at byte 16`},
-		"a trailing comma":            {`{"resourceSpans":[],}`, `'}', want a key in quotes at byte 20`},
-		"a bad escape":                {`{"\x":1}`, `unknown escape 'x' in a string at byte 3`},
-		"half an escape":              {`{"\u12`, "the JSON ends early, want four hex digits at byte 6"},
-		"a control character":         {"{\"\n\":1}", "control character 0x0a in a string at byte 2"},
-		"a leading zero":              {`{"a":01}`, `'0', want a JSON value at byte 5`},
-		"invalid literal":             {`{"a":nul}`, `'n', want a JSON value at byte 5`},
+		"no colon":                    {`{"resourceSpans"}`, `invalid character '}' after object name (expecting ':') at byte 16`},
+		"a trailing comma":            {`{"resourceSpans":[],}`, `invalid character ',' at start of value at byte 19`},
+		"a bad escape":                {`{"\x":1}`, "invalid escape sequence `\\x` in string at byte 2"},
+		"half an escape":              {`{"\u12`, "JSON input ends early at byte 2"},
+		"a control character":         {"{\"\n\":1}", "in string (expecting non-control character) at byte 2"},
+		"a leading zero":              {`{"a":01}`, `invalid character '1' after object value (expecting ',' or '}') at byte 6`},
+		"invalid literal":             {`{"a":nul}`, `invalid character '}' in literal null (expecting 'l') at byte 8`},
 		"nesting":                     {`{"a":` + strings.Repeat("[", 1e6), "JSON nested deeper than 320 at byte"},
 		"nesting in an unknown field": {spans(validIDs + `,"new":` + strings.Repeat(`{"a":`, 1e5)), "JSON nested deeper than 320 at byte"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := otlp.Transcode(nil, otlp.SignalTraces, []byte(c.json), limit)
 			require.ErrorContains(t, err, c.err)
-			var invalid *jsonscan.Error
+			var invalid *jsonreader.Error
 			require.ErrorAs(t, err, &invalid)
 		})
 	}

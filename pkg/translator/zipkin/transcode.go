@@ -3,212 +3,125 @@ package zipkin
 import (
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/triflow/triflow/pkg/jsonscan"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 )
 
-// maxDepth bounds the nesting of the document. Zipkin needs 4; keys that it does not know may hold anything.
-const maxDepth = 64
-
-// What is held of a mark beside its texts, and of a source or scope beside what is written of it, at least.
 const (
-	markBytes  = 64
-	placeBytes = 128
+	// maxDepth limits JSON nesting. Zipkin needs 4 levels, but unknown fields may have more.
+	maxDepth = 64
+
+	// Approximate bookkeeping overheads that count toward the limit.
+	itemErrorBytes = 64
+	groupBytes     = 256
 )
 
-// Transcode turns a list of spans in JSON into an export request of traces, appended to dst. Like otlp.Transcode it is
-// strict about JSON, passes over unknown keys, and marks a span with a value that does not fit, for otlp.Request.Scan to
-// refuse it alone; the paths of marks are those of the list, as "[2].tags.error". The request, its marks
-// and what holds its parts take at most limit bytes together. The error is a *jsonscan.Error, all of the list being lost with it, or wraps otlp.ErrTooLarge.
-func Transcode(dst, body []byte, limit int) (request []byte, marks []otlp.Mark, err error) {
-	t := transcoder{limit: limit, bySource: map[string]int{}, byScope: map[scopeKey]int{}}
-	err = jsonscan.Read(body, maxDepth, func(s *jsonscan.Scanner) {
-		t.Scanner = s
-		t.list()
+// Transcode converts a JSON array of spans to an OTLP export request and appends it to dst. The
+// request has one span per array element. Invalid ones are listed in itemErrs, with paths such as
+// "[2].tags.error", for otlp.Request.Scan to reject. Unknown keys are ignored.
+//
+// An error rejects the entire array. It wraps otlp.ErrTooLarge if the output and its bookkeeping
+// exceed limit bytes.
+func Transcode(dst, body []byte, limit int) (request []byte, itemErrs []otlp.Mark, err error) {
+	var d decoder
+	b := builder{limit: limit, resources: map[string]int{}, byKey: map[groupKey]*group{}}
+	err = jsonreader.Read(body, maxDepth, func(r *jsonreader.Reader) {
+		d.Reader = r
+		if r.Peek() != '[' {
+			got, offset := r.Describe(), r.Pos()
+			r.Skip()
+			r.FailAt(offset, "%s, want an array of spans", got)
+		}
+		d.array(func() {
+			d.readSpan()
+			encoded, err := translate(d.span)
+			if err == nil {
+				err = b.add(encoded, d.itemErr)
+			}
+			if err != nil {
+				r.Stop(err)
+			}
+		})
 	})
-	var bad *jsonscan.Error
-	if errors.As(err, &bad) {
-		bad.Path = t.pathText()
-	}
-	if err == nil {
-		err = t.within(t.requestSize())
+	if jsonErr, ok := errors.AsType[*jsonreader.Error](err); ok {
+		jsonErr.Path = d.pathText()
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	request, marks = t.appendRequest(dst)
-	return request, marks, nil
+	return b.appendRequest(dst)
 }
 
-// transcoder gathers spans by where they come from. What is in a list of it is in the order of the body.
-type transcoder struct {
-	*jsonscan.Scanner
-	path  []step
-	span  span // that is being read
-	limit int
-	size  int // bytes of the spans, resources and scopes
-	held  int // bytes of all else
-	marks int
-
-	sources  []source
-	bySource map[string]int // by service
-	byScope  map[scopeKey]int
+// builder groups encoded spans by resource and scope, in order of first appearance.
+type builder struct {
+	view        otlp.Traces
+	resources   map[string]int // encoded resource to its ordinal
+	byKey       map[groupKey]*group
+	groups      []*group
+	size, limit int // bytes
+	invalid     int
 }
 
-// step is one into a value: by a name, or by an index if there is none.
-type step struct {
-	name  string
-	index int
+type groupKey struct {
+	resource int
+	scope    string // encoded
 }
 
-// source is what one service sent.
-type source struct {
-	resource []byte // with its tag
-	scopes   []scope
+type group struct {
+	otlp.Writer
+	resource, spans int
+	itemErrs        []otlp.Mark // Item is relative to the group
 }
 
-type scope struct {
-	scope []byte // with its tag
-	spans []byte // with their tags
-	count int
-	marks []otlp.Mark // Item counts within spans
-}
-
-type scopeKey struct {
-	source        int
-	name, version string
-}
-
-// list reads all spans.
-func (t *transcoder) list() {
-	if t.Peek() != '[' {
-		what, at := t.Kind(), t.Pos()
-		t.Skip()
-		t.FailAt(at, "%s, want an array of spans", what)
+// add adds the only span of an encoded request.
+func (b *builder) add(request []byte, itemErr *otlp.Mark) error {
+	v := &b.view
+	if err := v.Scan(request, otlp.LevelFraming); err != nil {
+		return err
 	}
-	t.Array(func(i int) {
-		t.enter(step{index: i}, func() {
-			t.readSpan()
-			t.keep()
-		})
-	})
-}
-
-// enter calls read with one step more in the path; a member that is null counts as none.
-func (t *transcoder) enter(s step, read func()) {
-	t.path = append(t.path, s)
-	if t.Peek() == 'n' && s.name != "" {
-		t.Literal()
+	resource := v.Text(v.Resources[0].Self)
+	if _, ok := b.resources[resource]; !ok {
+		b.resources[resource] = len(b.resources)
+	}
+	key := groupKey{b.resources[resource], v.Text(v.Scopes[0].Self)}
+	g := b.byKey[key]
+	if g == nil {
+		g = &group{resource: key.resource}
+		b.byKey[key], b.groups = g, append(b.groups, g)
+		b.size += groupBytes + len(request)
 	} else {
-		read()
+		b.size += 1 + protowire.SizeBytes(int(v.Spans[0].Raw.Len))
 	}
-	t.path = t.path[:len(t.path)-1]
-}
-
-// keep puts the span that was read to those of its scope.
-func (t *transcoder) keep() {
-	to := t.scopeOf(&t.span)
-	before := len(to.spans)
-	to.spans = t.span.append(to.spans)
-	t.size += len(to.spans) - before
-	if m := t.span.mark; m != nil {
-		t.held += markBytes + len(m.Path) + len(m.Text)
-		m.Item = to.count
-		to.marks = append(to.marks, *m)
-		if t.marks++; t.marks > otlp.MaxMarks {
-			t.Stop(fmt.Errorf("%w: more than %d spans are faulty", otlp.ErrTooLarge, otlp.MaxMarks))
+	if itemErr != nil {
+		itemErr.Item = g.spans
+		g.itemErrs = append(g.itemErrs, *itemErr)
+		b.size += itemErrorBytes + len(itemErr.Path) + len(itemErr.Text)
+		if b.invalid++; b.invalid > otlp.MaxMarks {
+			return fmt.Errorf("%w: more than %d spans are invalid", otlp.ErrTooLarge, otlp.MaxMarks)
 		}
 	}
-	to.count++
-	if err := t.within(t.size); err != nil {
-		t.Stop(err)
+	if b.size > b.limit {
+		return fmt.Errorf("%w: more than %d bytes as protobuf", otlp.ErrTooLarge, b.limit)
 	}
-}
-
-// within is an error if a request of so many bytes is beyond the limit.
-func (t *transcoder) within(bytes int) error {
-	if bytes+t.held > t.limit {
-		return fmt.Errorf("%w: more than %d bytes as protobuf", otlp.ErrTooLarge, t.limit)
-	}
+	g.AddSpan(v, &v.Spans[0])
+	g.spans++
 	return nil
 }
 
-// scopeOf finds or makes the place of a span.
-func (t *transcoder) scopeOf(s *span) *scope {
-	at, known := t.bySource[string(s.service)]
-	if !known {
-		at = len(t.sources)
-		t.bySource[string(s.service)] = at
-		t.sources = append(t.sources, source{resource: appendResource(nil, s.service)})
-		t.size += len(t.sources[at].resource)
-		t.held += placeBytes
-	}
-	of := &t.sources[at]
-	key := scopeKey{at, string(s.scope), string(s.version)}
-	in, known := t.byScope[key]
-	if !known {
-		in = len(of.scopes)
-		t.byScope[key] = in
-		of.scopes = append(of.scopes, scope{scope: appendScope(nil, s.scope, s.version)})
-		t.size += len(of.scopes[in].scope)
-		t.held += placeBytes
-	}
-	return &of.scopes[in]
-}
-
-func (t *transcoder) pathText() string {
-	var b strings.Builder
-	for _, s := range t.path {
-		if s.name == "" {
-			b.WriteString("[" + strconv.Itoa(s.index) + "]")
-		} else {
-			b.WriteString("." + s.name)
+func (b *builder) appendRequest(dst []byte) (request []byte, itemErrs []otlp.Mark, err error) {
+	slices.SortStableFunc(b.groups, func(x, y *group) int { return x.resource - y.resource })
+	parts, spans := make([][]byte, len(b.groups)), 0
+	for i, g := range b.groups {
+		for _, e := range g.itemErrs {
+			e.Item += spans
+			itemErrs = append(itemErrs, e)
 		}
+		parts[i], spans = g.Bytes(), spans+g.spans
 	}
-	return b.String()
+	request, err = otlp.Join(otlp.SignalTraces, parts...)
+	return append(dst, request...), itemErrs, err
 }
-
-func (s *scope) bytes() int { return len(s.scope) + len(s.spans) }
-
-func (s *source) bytes() int {
-	n := len(s.resource)
-	for i := range s.scopes {
-		n += sizeField(s.scopes[i].bytes())
-	}
-	return n
-}
-
-func (t *transcoder) requestSize() (n int) {
-	for i := range t.sources {
-		n += sizeField(t.sources[i].bytes())
-	}
-	return n
-}
-
-// appendRequest writes all that was read, and gives the marks by their place in it.
-func (t *transcoder) appendRequest(dst []byte) (request []byte, marks []otlp.Mark) {
-	items := 0
-	for i := range t.sources {
-		from := &t.sources[i]
-		dst = append(appendHead(dst, requestResourceSpans, from.bytes()), from.resource...)
-		for j := range from.scopes {
-			in := &from.scopes[j]
-			dst = appendHead(dst, resourceSpansScopeSpans, in.bytes())
-			dst = append(append(dst, in.scope...), in.spans...)
-			for _, m := range in.marks {
-				m.Item += items
-				marks = append(marks, m)
-			}
-			items += in.count
-		}
-	}
-	return dst, marks
-}
-
-// sizeField is what a field of n bytes with a number below 16 takes.
-func sizeField(n int) int { return 1 + protowire.SizeBytes(n) }

@@ -3,6 +3,8 @@ package zipkin_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"sort"
 	"strings"
 	"testing"
 
@@ -12,36 +14,49 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/jsonscan"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 	"github.com/triflow/triflow/pkg/translator/zipkin"
 )
 
-// limit is beyond what these tests need.
+// limit is large enough never to be reached.
 const limit = 1 << 30
 
 const ids = `"traceId":"5B8EFFF798038103D269B633813FC60C","id":"eee19b7ec3c1b174"`
 
-// list gives a list of spans by their fields.
+// list returns a JSON array with one span per argument.
 func list(fields ...string) []byte { return []byte(`[{` + strings.Join(fields, `},{`) + `}]`) }
 
-// transcoded gives the request that a body of good spans makes.
+// transcoded returns the normalized OTLP request for a list of valid spans.
 func transcoded(t *testing.T, body []byte) *collectorv1.ExportTraceServiceRequest {
 	t.Helper()
-	b, marks, err := zipkin.Transcode(nil, body, limit)
+	b, itemErrs, err := zipkin.Transcode(nil, body, limit)
 	require.NoError(t, err)
-	require.Empty(t, marks)
+	require.Empty(t, itemErrs)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
 	require.Empty(t, r.Refusals())
 	m := new(collectorv1.ExportTraceServiceRequest)
 	require.NoError(t, proto.Unmarshal(b, m))
+	for _, r := range m.ResourceSpans {
+		if proto.Size(r.Resource) == 0 {
+			r.Resource = nil
+		}
+		for _, s := range r.ScopeSpans {
+			if proto.Size(s.Scope) == 0 {
+				s.Scope = nil
+			}
+			for _, span := range s.Spans {
+				normalize(span)
+			}
+		}
+	}
 	return m
 }
 
-func TestASpanOfZipkinBecomesOneOfOTLP(t *testing.T) {
+func TestSpanFields(t *testing.T) {
 	for name, c := range map[string]struct{ json, want string }{
-		"nothing but ids": {``, `kind:SPAN_KIND_INTERNAL`},
+		"only IDs": {``, `kind:SPAN_KIND_INTERNAL`},
 		"name and times": {
 			`,"name":"get /cart","timestamp":1472470996199000,"duration":207000`,
 			`kind:SPAN_KIND_INTERNAL name:"get /cart" start_time_unix_nano:1472470996199000000 end_time_unix_nano:1472470996406000000`,
@@ -63,12 +78,21 @@ func TestASpanOfZipkinBecomesOneOfOTLP(t *testing.T) {
 			`,"debug":true,"shared":true,"kind":"SERVER"`,
 			`kind:SPAN_KIND_SERVER attributes:{key:"zipkin.debug" value:{bool_value:true}} attributes:{key:"zipkin.shared" value:{bool_value:true}}`,
 		},
-		"neither": {`,"debug":false,"shared":false`, `kind:SPAN_KIND_INTERNAL`},
+		"false flags": {`,"debug":false,"shared":false`, `kind:SPAN_KIND_INTERNAL`},
 		"endpoints": {
 			`,"localEndpoint":{"ipv4":"10.0.0.1","ipv6":"::1","port":80},"remoteEndpoint":{"serviceName":"db","ipv6":"2001:db8::c001","port":"5432"}`,
 			`kind:SPAN_KIND_INTERNAL attributes:{key:"network.local.address" value:{string_value:"10.0.0.1"}} attributes:{key:"network.local.port" value:{int_value:80}}
 			attributes:{key:"peer.service" value:{string_value:"db"}} attributes:{key:"network.peer.address" value:{string_value:"2001:db8::c001"}}
 			attributes:{key:"network.peer.port" value:{int_value:5432}}`,
+		},
+		"annotation with a pipe": {`,"annotations":[{"value":"a|b"}]`, `kind:SPAN_KIND_INTERNAL events:{name:"a|b"}`},
+		"host name as address": {
+			`,"localEndpoint":{"ipv4":"localhost"}`,
+			`kind:SPAN_KIND_INTERNAL attributes:{key:"network.local.address" value:{string_value:"localhost"}}`,
+		},
+		"tags keep their names": {
+			`,"tags":{"http.status_code":"200","net.peer.port":"80"}`,
+			`kind:SPAN_KIND_INTERNAL attributes:{key:"http.status_code" value:{string_value:"200"}} attributes:{key:"net.peer.port" value:{string_value:"80"}}`,
 		},
 		"annotations": {
 			`,"annotations":[{"timestamp":1472470996238000,"value":"ws"},{"value":"wr"},{}]`,
@@ -86,13 +110,14 @@ func TestASpanOfZipkinBecomesOneOfOTLP(t *testing.T) {
 			require.NoError(t, prototext.Unmarshal([]byte(c.want), &want))
 			got := transcoded(t, list(ids+c.json)).ResourceSpans[0].ScopeSpans[0].Spans[0]
 			require.Equal(t, "5b8efff798038103d269b633813fc60c/eee19b7ec3c1b174", fmt.Sprintf("%x/%x", got.TraceId, got.SpanId))
+			normalize(&want)
 			want.TraceId, want.SpanId = got.TraceId, got.SpanId
 			require.True(t, proto.Equal(&want, got), "want %v\ngot %v", &want, got)
 		})
 	}
 }
 
-func TestTheTagsOfAnOutcomeBecomeAStatus(t *testing.T) {
+func TestStatusTags(t *testing.T) {
 	for tags, fields := range map[string]string{
 		`"error":"out of stock"`:  `status:{code:STATUS_CODE_ERROR message:"out of stock"}`,
 		`"error":"true"`:          `status:{code:STATUS_CODE_ERROR}`,
@@ -111,13 +136,14 @@ func TestTheTagsOfAnOutcomeBecomeAStatus(t *testing.T) {
 			var want tracev1.Span
 			require.NoError(t, prototext.Unmarshal([]byte("kind:SPAN_KIND_INTERNAL "+fields), &want))
 			got := transcoded(t, list(ids+`,"tags":{`+tags+`}`)).ResourceSpans[0].ScopeSpans[0].Spans[0]
+			normalize(&want)
 			want.TraceId, want.SpanId = got.TraceId, got.SpanId
 			require.True(t, proto.Equal(&want, got), "want %v\ngot %v", &want, got)
 		})
 	}
 }
 
-func TestIDsArePaddedOnTheLeft(t *testing.T) {
+func TestShortIDsAreZeroPadded(t *testing.T) {
 	for text, want := range map[string]string{
 		"5af7183fb1d4cf5f":                 "\x00\x00\x00\x00\x00\x00\x00\x00\x5a\xf7\x18\x3f\xb1\xd4\xcf\x5f",
 		"abC":                              "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0a\xbc",
@@ -129,7 +155,7 @@ func TestIDsArePaddedOnTheLeft(t *testing.T) {
 	}
 }
 
-func TestSpansComeTogetherByServiceAndScope(t *testing.T) {
+func TestGroupsByServiceAndScope(t *testing.T) {
 	span := func(service, tags string) string {
 		return ids + `,"name":"` + service + `","localEndpoint":{"serviceName":"` + service + `"},"tags":{` + tags + `}`
 	}
@@ -153,16 +179,16 @@ func TestSpansComeTogetherByServiceAndScope(t *testing.T) {
 	require.True(t, proto.Equal(&want, got), "want %v\ngot %v", &want, got)
 }
 
-func TestASpanWithAValueThatDoesNotFitIsRefusedAlone(t *testing.T) {
+func TestRejectsOnlyInvalidSpan(t *testing.T) {
 	for name, c := range map[string]struct {
 		json, path, text string
-		fault            otlp.Fault
+		violation        otlp.Fault
 	}{
-		"no object":         {"", "", "", 0},
-		"no trace id":       {`"id":"1"`, "traceId", "missing, want an id", otlp.FaultTraceID},
-		"no id":             {`"traceId":"1"`, "id", "missing, want an id", otlp.FaultSpanID},
+		"not an object":     {"", "", "", 0},
+		"no trace id":       {`"id":"1"`, "traceId", "missing, want an ID", otlp.FaultTraceID},
+		"no id":             {`"traceId":"1"`, "id", "missing, want an ID", otlp.FaultSpanID},
 		"long trace id":     {`"id":"1","traceId":"` + strings.Repeat("a", 33) + `"`, "traceId", `"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", want 1 to 32 hex digits`, otlp.FaultTraceID},
-		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "all zero, want an id", otlp.FaultTraceID},
+		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "must not be all zero", otlp.FaultTraceID},
 		"empty trace id":    {`"id":"1","traceId":""`, "traceId", `"", want 1 to 32 hex digits`, otlp.FaultTraceID},
 		"id not in hex":     {`"traceId":"1","id":"xyz"`, "id", `"xyz", want 1 to 16 hex digits`, otlp.FaultSpanID},
 		"long parent":       {ids + `,"parentId":"12345678901234567"`, "parentId", `"12345678901234567", want 1 to 16 hex digits`, otlp.FaultParentID},
@@ -184,28 +210,28 @@ func TestASpanWithAValueThatDoesNotFitIsRefusedAlone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			body, want := list(`"localEndpoint":{"serviceName":"a"},`+ids, c.json, ids, `"localEndpoint":{"serviceName":"a"},`+ids), c
 			path := "[1]." + c.path
-			if c.fault == 0 {
+			if c.violation == 0 {
 				body = []byte(`[{` + ids + `},null,{` + ids + `},{` + ids + `}]`)
-				path, want.text, want.fault = "[1]", "null, want an object", otlp.FaultValue
+				path, want.text, want.violation = "[1]", "null, want an object", otlp.FaultValue
 			}
-			b, marks, err := zipkin.Transcode(nil, body, limit)
+			b, itemErrs, err := zipkin.Transcode(nil, body, limit)
 			require.NoError(t, err)
 			var r otlp.Request
-			require.NoError(t, r.Scan(otlp.SignalTraces, b, marks))
+			require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
 			require.Equal(t, []int{4, 1}, []int{r.Items, r.Refused})
 			got := r.Refusals()
 			require.Len(t, got, 1)
-			require.Equal(t, []any{path, want.text, want.fault}, []any{got[0].Path, got[0].Text, got[0].Fault})
+			require.Equal(t, []any{path, want.text, want.violation}, []any{got[0].Path, got[0].Text, got[0].Fault})
 			var m collectorv1.ExportTraceServiceRequest
 			require.NoError(t, proto.Unmarshal(r.Kept(), &m))
 		})
 	}
 }
 
-func TestTextsThatAreNotUTF8AreMended(t *testing.T) {
-	b, marks, err := zipkin.Transcode(nil, list(ids+",\"name\":\"caf\xe9\",\"localEndpoint\":{\"serviceName\":\"\xff\"},\"tags\":{\"\xe9\":\"\xe9\",\"error\":\"\xe9\"}"), limit)
+func TestInvalidUTF8IsRepaired(t *testing.T) {
+	b, itemErrs, err := zipkin.Transcode(nil, list(ids+",\"name\":\"caf\xe9\",\"localEndpoint\":{\"serviceName\":\"\xff\"},\"tags\":{\"\xe9\":\"\xe9\",\"error\":\"\xe9\"}"), limit)
 	require.NoError(t, err)
-	require.Empty(t, marks)
+	require.Empty(t, itemErrs)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
 	require.Zero(t, r.Refused)
@@ -214,52 +240,52 @@ func TestTextsThatAreNotUTF8AreMended(t *testing.T) {
 	require.Equal(t, "caf\uFFFD", m.ResourceSpans[0].ScopeSpans[0].Spans[0].Name)
 }
 
-func TestABodyThatIsNoListIsRefusedAsAWhole(t *testing.T) {
+func TestRejectsMalformedBody(t *testing.T) {
 	for body, want := range map[string]string{
-		``:                          "the JSON ends early, want a JSON value at byte 0",
+		``:                          "JSON input ends early at byte 0",
 		`{}`:                        "an object, want an array of spans at byte 0",
-		`[{"tags":{"a":"b"`:         "[0].tags: the JSON ends early, want '}' at byte 17",
-		`[{},{"tags":{"a":nul}}]`:   "[1].tags.a: 'n', want a JSON value at byte 17",
-		`[]]`:                       "']', want the end of the JSON at byte 2",
+		`[{"tags":{"a":"b"`:         "[0].tags: JSON input ends early at byte 17",
+		`[{},{"tags":{"a":nul}}]`:   "[1].tags.a: invalid character '}' in literal null (expecting 'l') at byte 20",
+		`[]]`:                       "invalid character ']' after top-level value at byte 2",
 		strings.Repeat(`[`, 1e5):    "[0]: JSON nested deeper than 64 at byte 65",
-		`[{"localEndpoint":{"port"`: "[0].localEndpoint: the JSON ends early, want ':' at byte 25",
+		`[{"localEndpoint":{"port"`: "[0].localEndpoint.port: JSON input ends early at byte 25",
 	} {
-		b, marks, err := zipkin.Transcode([]byte("before"), []byte(body), limit)
+		b, itemErrs, err := zipkin.Transcode([]byte("before"), []byte(body), limit)
 		require.EqualError(t, err, want)
 		require.Nil(t, b)
-		require.Nil(t, marks)
-		var bad *jsonscan.Error
+		require.Nil(t, itemErrs)
+		var bad *jsonreader.Error
 		require.ErrorAs(t, err, &bad)
 	}
-	b, marks, err := zipkin.Transcode([]byte("before"), []byte(` [ ] `), limit)
+	b, itemErrs, err := zipkin.Transcode([]byte("before"), []byte(` [ ] `), limit)
 	require.NoError(t, err)
 	require.Equal(t, "before", string(b))
-	require.Empty(t, marks)
+	require.Empty(t, itemErrs)
 }
 
-func TestARequestTakesAtMostTheLimit(t *testing.T) {
+func TestSizeLimit(t *testing.T) {
 	body := list(ids+`,"name":"`+strings.Repeat("x", 300)+`"`, ids)
-	whole, _, err := zipkin.Transcode(nil, body, limit)
+	full, _, err := zipkin.Transcode(nil, body, limit)
 	require.NoError(t, err)
-	b, _, err := zipkin.Transcode(nil, body, len(whole)+256)
+	b, _, err := zipkin.Transcode(nil, body, len(full)+256)
 	require.NoError(t, err)
-	require.Equal(t, whole, b)
-	for most := range len(whole) {
-		b, _, err := zipkin.Transcode(nil, body, most)
+	require.Equal(t, full, b)
+	for maxBytes := range len(full) {
+		b, _, err := zipkin.Transcode(nil, body, maxBytes)
 		require.ErrorIs(t, err, otlp.ErrTooLarge)
 		require.Nil(t, b)
 	}
 	bad := strings.Repeat("1,", otlp.MaxMarks)
-	_, marks, err := zipkin.Transcode(nil, []byte(`[`+strings.TrimSuffix(bad, ",")+`]`), limit)
+	_, itemErrs, err := zipkin.Transcode(nil, []byte(`[`+strings.TrimSuffix(bad, ",")+`]`), limit)
 	require.NoError(t, err)
-	require.Len(t, marks, otlp.MaxMarks)
+	require.Len(t, itemErrs, otlp.MaxMarks)
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), limit)
-	require.EqualError(t, err, "request too large: more than 65536 spans are faulty")
+	require.EqualError(t, err, "request too large: more than 65536 spans are invalid")
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), 1<<20)
 	require.EqualError(t, err, "request too large: more than 1048576 bytes as protobuf")
 }
 
-func FuzzAsManySpansComeOutAsWentIn(f *testing.F) {
+func FuzzSpanCountIsPreserved(f *testing.F) {
 	for _, body := range [][]byte{
 		list(ids, ids+`,"kind":"SERVER","shared":true,"localEndpoint":{"serviceName":"a","port":1}`),
 		list(ids+`,"tags":{"error":"no","otel.scope.name":"s","n":5},"annotations":[{"timestamp":1,"value":"x"}]`, ids+`,"timestamp":1,"duration":2`),
@@ -268,15 +294,15 @@ func FuzzAsManySpansComeOutAsWentIn(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		b, marks, err := zipkin.Transcode(nil, body, 1<<20)
+		b, itemErrs, err := zipkin.Transcode(nil, body, 1<<20)
 		if err != nil {
 			return
 		}
 		var spans []json.RawMessage
 		require.NoError(t, json.Unmarshal(body, &spans))
 		var r otlp.Request
-		require.NoError(t, r.Scan(otlp.SignalTraces, b, marks))
-		require.Equal(t, []int{len(spans), len(marks)}, []int{r.Items, r.Refused})
+		require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
+		require.Equal(t, []int{len(spans), len(itemErrs)}, []int{r.Items, r.Refused})
 		kept := 0
 		var m collectorv1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(r.Kept(), &m))
@@ -285,6 +311,51 @@ func FuzzAsManySpansComeOutAsWentIn(f *testing.F) {
 				kept += len(in.Spans)
 			}
 		}
-		require.Equal(t, len(spans), kept+len(marks))
+		require.Equal(t, len(spans), kept+len(itemErrs))
 	})
+}
+
+// normalize sorts attributes and removes empty messages, neither of which is significant in OTLP.
+func normalize(s *tracev1.Span) {
+	sort.Slice(s.Attributes, func(i, j int) bool { return s.Attributes[i].Key < s.Attributes[j].Key })
+	if proto.Size(s.Status) == 0 {
+		s.Status = nil
+	}
+}
+
+func TestEachSpanKeepsItsResourceTags(t *testing.T) {
+	cart := ids + `,"localEndpoint":{"serviceName":"cart"}`
+	m := transcoded(t, list(cart+`,"tags":{"host.name":"a"}`, cart+`,"tags":{"host.name":"b"}`, ids+`,"tags":{"host.name":"c"}`))
+	var hosts []string
+	for _, r := range m.ResourceSpans {
+		hosts = append(hosts, r.Resource.Attributes[0].Value.GetStringValue())
+	}
+	require.Equal(t, []string{"a", "b", "c"}, hosts)
+}
+
+func TestManyTagsAreKeptInDeterministicOrder(t *testing.T) {
+	tags := `"host.name":"a","os.type":"linux"`
+	for i := range 300 {
+		tags += fmt.Sprintf(`,"tag%d":"x"`, i)
+	}
+	body := list(ids + `,"tags":{` + tags + `}`)
+	require.Len(t, transcoded(t, body).ResourceSpans[0].ScopeSpans[0].Spans[0].Attributes, 300)
+	outputs := map[string]bool{}
+	for range 10 {
+		b, _, err := zipkin.Transcode(nil, body, limit)
+		require.NoError(t, err)
+		outputs[string(b)] = true
+	}
+	require.Len(t, outputs, 1)
+}
+
+func BenchmarkTranscode(b *testing.B) {
+	span := ids + `,"name":"get /cart","kind":"SERVER","timestamp":1472470996199000,"duration":207000,` +
+		`"localEndpoint":{"serviceName":"cart","ipv4":"10.0.0.1"},"tags":{"http.method":"GET","http.path":"/cart","user":"17"}`
+	body := list(slices.Repeat([]string{span}, 500)...)
+	b.ReportAllocs()
+	for b.Loop() {
+		_, _, err := zipkin.Transcode(nil, body, limit)
+		require.NoError(b, err)
+	}
 }

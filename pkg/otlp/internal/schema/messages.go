@@ -1,6 +1,6 @@
 package schema
 
-func scalar(name string, k Kind) Field { return Field{Name: name, Kind: k} }
+func scalar(name string, k Kind) Field  { return Field{Name: name, Kind: k} }
 func scalars(name string, k Kind) Field { return Field{Name: name, Kind: k, Repeated: true} }
 
 func object(name string, id MessageID) Field {

@@ -1,46 +1,20 @@
-package jsonscan
+package jsonreader
 
 import (
+	"bytes"
 	"strconv"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
-// IsNumber is the grammar of RFC 8259 section 6.
-func IsNumber(b []byte) bool {
-	digits := func() bool {
-		n := 0
-		for n < len(b) && b[n] >= '0' && b[n] <= '9' {
-			n++
-		}
-		b = b[n:]
-		return n > 0
-	}
-	if len(b) > 0 && b[0] == '-' {
-		b = b[1:]
-	}
-	if len(b) > 1 && b[0] == '0' && b[1] >= '0' && b[1] <= '9' || !digits() {
-		return false
-	}
-	if len(b) > 0 && b[0] == '.' {
-		if b = b[1:]; !digits() {
-			return false
-		}
-	}
-	if len(b) > 0 && (b[0] == 'e' || b[0] == 'E') {
-		if b = b[1:]; len(b) > 0 && (b[0] == '+' || b[0] == '-') {
-			b = b[1:]
-		}
-		if !digits() {
-			return false
-		}
-	}
-	return len(b) == 0
-}
-
-// Integer reads a decimal without going through a float, which would lose digits. "1e3" and "5.0" are integers as
-// well, as in protobuf's JSON.
+// Integer parses a JSON number in [low, high] without loss of precision. Negative values are
+// returned in two's complement. Like protojson, it accepts forms such as 1e3 and 5.0.
 func Integer(text string, low int64, high uint64) (uint64, bool) {
-	digits, ok := wholeDigits(text)
+	if v, err := strconv.ParseUint(text, 10, 64); err == nil && text[0] != '0' {
+		return v, v <= high
+	}
+	digits, ok := integerDigits(text)
 	if !ok {
 		return 0, false
 	}
@@ -52,8 +26,8 @@ func Integer(text string, low int64, high uint64) (uint64, bool) {
 	return v, err == nil && v <= high
 }
 
-// wholeDigits writes a JSON number as plain digits, if it is whole and not far beyond 64 bits.
-func wholeDigits(text string) (string, bool) {
+// integerDigits rewrites an integral JSON number without its fraction and exponent.
+func integerDigits(text string) (string, bool) {
 	if !IsNumber([]byte(text)) {
 		return "", false
 	}
@@ -77,4 +51,9 @@ func wholeDigits(text string) (string, bool) {
 		}
 	}
 	return whole, strings.Trim(fraction, "0") == ""
+}
+
+// IsNumber reports whether b is a JSON number without surrounding white space.
+func IsNumber(b jsontext.Value) bool {
+	return b.Kind() == '0' && len(bytes.TrimSpace(b)) == len(b) && b.IsValid()
 }

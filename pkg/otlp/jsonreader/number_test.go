@@ -1,14 +1,14 @@
-package jsonscan_test
+package jsonreader_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/jsonscan"
+	"github.com/triflow/triflow/pkg/otlp/jsonreader"
 )
 
-func TestANumberIsReadWithoutLosingDigits(t *testing.T) {
+func TestInteger(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		low  int64
@@ -35,7 +35,7 @@ func TestANumberIsReadWithoutLosingDigits(t *testing.T) {
 		{text: "+5", high: 9},
 		{text: "05", high: 9},
 	} {
-		got, ok := jsonscan.Integer(c.text, c.low, c.high)
+		got, ok := jsonreader.Integer(c.text, c.low, c.high)
 		require.Equal(t, c.ok, ok, c.text)
 		if ok {
 			require.Equal(t, c.want, got, c.text)
