@@ -44,7 +44,7 @@ func parse(dst []byte, s string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("must not be all zero")
+	return fmt.Errorf("all zero, want a valid ID")
 }
 
 // String returns 32 lowercase hex digits.

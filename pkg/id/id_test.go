@@ -16,7 +16,7 @@ func TestParseTrace(t *testing.T) {
 		{in: "", err: "0 characters, want 32 hex digits"},
 		{in: "4bf92f3577b34da6", err: "16 characters, want 32 hex digits"},
 		{in: "4bf92f3577b34da6a3ce929d0e0e473g", err: `"4bf92f3577b34da6a3ce929d0e0e473g", want 32 hex digits`},
-		{in: "00000000000000000000000000000000", err: "must not be all zero"},
+		{in: "00000000000000000000000000000000", err: "all zero, want a valid ID"},
 	} {
 		got, err := id.ParseTrace(c.in)
 		if c.err != "" {
@@ -34,7 +34,7 @@ func TestParseSpan(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "00f067aa0ba902b7", got.String())
 	_, err = id.ParseSpan("0000000000000000")
-	require.EqualError(t, err, "must not be all zero")
+	require.EqualError(t, err, "all zero, want a valid ID")
 }
 
 func TestTraceCompare(t *testing.T) {

@@ -99,7 +99,7 @@ func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 	err := r.Scan(s, b, nil)
 	requireSameViolations(t, &r, err)
 	if err != nil {
-		if !strings.Contains(err.Error(), "duplicate field") && !strings.Contains(err.Error(), "multiple data types") && !strings.Contains(err.Error(), "more than") { // protobuf accepts these
+		if !strings.Contains(err.Error(), "field given twice") && !strings.Contains(err.Error(), "multiple data types") && !strings.Contains(err.Error(), "more than") { // protobuf accepts these
 			require.Error(t, proto.Unmarshal(b, want), "request rejected: %v", err)
 		}
 		return

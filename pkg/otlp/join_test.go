@@ -104,7 +104,7 @@ func TestJoinKeepsDistinctMetrics(t *testing.T) {
 func TestJoinSplitRejectMalformedInput(t *testing.T) {
 	body := append(wrap([]byte("\x0a\x00"), 2, 1), 0x0a, 0x05)
 	_, err := otlp.Join(otlp.SignalLogs, nil, body)
-	require.EqualError(t, err, "request 1: resource_logs[1]: length exceeds the enclosing message at byte 6")
+	require.EqualError(t, err, "request 1: resource_logs[1]: length runs past the end of the message at byte 6")
 	var m *otlp.Malformed
 	require.ErrorAs(t, err, &m)
 	_, err = otlp.Split(otlp.SignalLogs, body, otlp.Bounds{Items: 1})

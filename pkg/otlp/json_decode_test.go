@@ -77,7 +77,7 @@ func TestTranscodeAcceptsJSONVariants(t *testing.T) {
 func TestTranscodeRejectsOnlyInvalidItem(t *testing.T) {
 	for name, c := range map[string]struct {
 		json, path, text string
-		fault            otlp.Fault
+		violation        otlp.Fault
 	}{
 		"an id in base64":   {`"traceId":"S/kvNXezTaajzpKdAAAAAg==","spanId":"eee19b7ec3c1b174"`, ".trace_id", `"S/kvNXezTaajzpKdAAAAAg==", want 32 hex digits`, otlp.FaultTraceID},
 		"a short id":        {`"traceId":"5B8EFFF798038103D269B633813FC60C","spanId":"eee1"`, ".span_id", `"eee1", want 16 hex digits`, otlp.FaultSpanID},
@@ -100,7 +100,7 @@ func TestTranscodeRejectsOnlyInvalidItem(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
 			require.Equal(t, []int{3, 1}, []int{r.Items, r.Refused})
-			require.Equal(t, []otlp.Refusal{{Fault: c.fault, Items: 1, Path: "resource_spans[0].scope_spans[0].spans[1]" + c.path, Text: c.text}}, withoutRanges(r.Refusals()))
+			require.Equal(t, []otlp.Refusal{{Fault: c.violation, Items: 1, Path: "resource_spans[0].scope_spans[0].spans[1]" + c.path, Text: c.text}}, withoutRanges(r.Refusals()))
 			require.Len(t, transcoded(t, spans(validIDs, validIDs)), 2)
 		})
 	}
@@ -117,7 +117,7 @@ func TestTranscodeRejectsMalformedJSON(t *testing.T) {
 		"truncated":                   {`{"resourceSpans":[`, "resourceSpans[0]: JSON input ends early at byte 18"},
 		"a number for a list":         {`{"resourceSpans":5}`, "resourceSpans[0]: a number, want an array at byte 17"},
 		"an array":                    {`[]`, `an array, want an object at byte 0`},
-		"trailing data":               {spans(validIDs) + "x", `invalid character 'x' after top-level value at byte 123`},
+		"trailing data":               {spans(validIDs) + "x", `invalid character 'x' after the end of the JSON value at byte 123`},
 		"only unknown keys":           {`{"invalid":1}`, `not a traces export request: no known fields, want "resourceSpans" at byte 13`},
 		"no colon":                    {`{"resourceSpans"}`, `invalid character '}' after object name (expecting ':') at byte 16`},
 		"a trailing comma":            {`{"resourceSpans":[],}`, `invalid character ',' at start of value at byte 19`},
@@ -226,7 +226,7 @@ func FuzzTranscode(f *testing.F) {
 		require.True(t, json.Valid([]byte(body)))
 		var r otlp.Request
 		if err := r.Scan(s, b, itemErrs); err != nil {
-			require.Regexp(t, "duplicate field|multiple data types", err.Error())
+			require.Regexp(t, "field given twice|multiple data types", err.Error())
 			return
 		}
 		require.GreaterOrEqual(t, r.Refused, len(itemErrs))

@@ -243,8 +243,8 @@ func TestAppendJSONErrors(t *testing.T) {
 	_, err = otlp.AppendJSON(nil, otlp.SignalLogs, logs(nested(66)))
 	require.ErrorContains(t, err, "values nested deeper than 64 at byte")
 	for want, b := range map[string]string{
-		"resource_logs[0].scope_logs[0]: length exceeds the enclosing message at byte 2": "\x0a\x03\x12\x09\x12",
-		"truncated or overlong varint at byte 0":                                         "\xff",
+		"resource_logs[0].scope_logs[0]: length runs past the end of the message at byte 2": "\x0a\x03\x12\x09\x12",
+		"truncated or overlong varint at byte 0":                                            "\xff",
 	} {
 		_, err = otlp.AppendJSON(nil, otlp.SignalLogs, []byte(b))
 		require.EqualError(t, err, want)

@@ -23,10 +23,10 @@ func metrics(fields ...string) string {
 // of the response message, and kept is the expected output.
 func TestKnownReceiverBugs(t *testing.T) {
 	for name, c := range map[string]struct {
-		signal         otlp.Signal
-		body, kept     string
-		items, refused int
-		words          []string
+		signal          otlp.Signal
+		body, kept      string
+		items, rejected int
+		words           []string
 	}{
 		"64-bit precision": {
 			body: spans(`"traceId":"5B8EFFF798038103D269B633813FC60C","spanId":"EEE19B7EC3C1B174","endTimeUnixNano":1767225600000000123,` +
@@ -38,7 +38,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 		"base64 IDs": {
 			body:  spans(validIDs, `"traceId":"S/kvNXezTaajzpKdAAAAAg==","spanId":"APBnqgAAAAI="`, validIDs+`,"kind":"SPAN_KIND_CLIENT"`),
 			kept:  spans(validIDs, validIDs+`,"kind":3`),
-			items: 3, refused: 1, words: []string{"traceid", "hex", "spans[1]"},
+			items: 3, rejected: 1, words: []string{"traceid", "hex", "spans[1]"},
 		},
 		"all-zero IDs": {
 			body: spans(
@@ -47,7 +47,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 				`"traceId":"5b8efff798038103d269b633813fc60c","spanId":""`,
 			),
 			kept:  spans(validIDs + `,"links":[{` + validIDs + `}]`),
-			items: 3, refused: 2, words: []string{"traceid", "spanid", "zero", "warning", "links[0]", "parentspanid"},
+			items: 3, rejected: 2, words: []string{"traceid", "spanid", "zero", "warning", "links[0]", "parentspanid"},
 		},
 		"end before start": {
 			body:  spans(validIDs+`,"startTimeUnixNano":"9","endTimeUnixNano":"8"`, validIDs+`,"startTimeUnixNano":"9","endTimeUnixNano":"0"`, validIDs),
@@ -75,7 +75,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 				`"name":"wait","histogram":{"dataPoints":[{"count":2,"bucketCounts":[1,1],"explicitBounds":[1]},{"count":2,"bucketCounts":[2],"explicitBounds":[1]}]}`),
 			kept: metrics(`"name":"queue","gauge":{"dataPoints":[{"asDouble":"NaN"},{"asDouble":"-Infinity"},{"flags":1}]}`,
 				`"name":"wait","histogram":{"dataPoints":[{"count":2,"bucketCounts":[1,1],"explicitBounds":[1]}]}`),
-			items: 5, refused: 1, words: []string{`resourcemetrics[0].scopemetrics[0].metrics[1].histogram.datapoints[1].bucketcounts: metric "wait": 1 bucket counts, want 2 for 1 bounds`},
+			items: 5, rejected: 1, words: []string{`resourcemetrics[0].scopemetrics[0].metrics[1].histogram.datapoints[1].bucketcounts: metric "wait": 1 bucket counts, want 2 for 1 bounds`},
 		},
 		"inconsistent exponential histograms": {
 			signal: otlp.SignalMetrics,
@@ -89,7 +89,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 				`"name":"zero","exponentialHistogram":{"dataPoints":[{"count":3,"zeroCount":3}]}`,
 				`"name":"both","exponentialHistogram":{"dataPoints":[{"count":"6","zeroCount":1,"positive":{"bucketCounts":["2",0]},"negative":{"bucketCounts":[3]}}]}`,
 				`"name":"wrong","exponentialHistogram":{"dataPoints":[]}`),
-			items: 4, refused: 1, words: []string{`metrics[3].exponentialhistogram.datapoints[0].count: metric "wrong": count is 4, want 1, the sum of its bucket counts`},
+			items: 4, rejected: 1, words: []string{`metrics[3].exponentialhistogram.datapoints[0].count: metric "wrong": count is 4, want 1, the sum of its bucket counts`},
 		},
 		"uncommon body types": {
 			signal: otlp.SignalLogs,
@@ -107,7 +107,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 			signal: otlp.SignalLogs,
 			body:   records(`"timeUnixNano":"0","observedTimeUnixNano":"5"`, `"timeUnixNano":"-1"`, `"timeUnixNano":-7`, `"timeUnixNano":"7258118400000000000"`, ``),
 			kept:   records(`"timeUnixNano":"0","observedTimeUnixNano":"5"`, `"timeUnixNano":"7258118400000000000"`, ``),
-			items:  5, refused: 2, words: []string{`resourcelogs[0].scopelogs[0].logrecords[1].timeunixnano: "-1", want an integer from 0 to 18446744073709551615; and 1 more`},
+			items:  5, rejected: 2, words: []string{`resourcelogs[0].scopelogs[0].logrecords[1].timeunixnano: "-1", want an integer from 0 to 18446744073709551615; and 1 more`},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 			require.NoError(t, err)
 			var r otlp.Request
 			require.NoError(t, r.Scan(c.signal, b, itemErrs))
-			require.Equal(t, []int{c.items, c.refused}, []int{r.Items, r.Refused})
+			require.Equal(t, []int{c.items, c.rejected}, []int{r.Items, r.Refused})
 			msg := strings.ToLower(r.Message(true))
 			for _, word := range c.words {
 				require.Contains(t, msg, word)

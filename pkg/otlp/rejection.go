@@ -103,7 +103,7 @@ func (r *Request) idReason(e *edit, want int) string {
 	case n == 0:
 		return fmt.Sprintf("empty, want %d bytes", want)
 	case n == want:
-		return "must not be all zero"
+		return "all zero, want a valid ID"
 	default:
 		return fmt.Sprintf("%d bytes, want %d", n, want)
 	}

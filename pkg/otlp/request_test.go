@@ -45,17 +45,17 @@ func oneBadSpan(change func(*tracev1.Span)) *collectorv1.ExportTraceServiceReque
 
 func TestRejectsOnlyInvalidSpan(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*tracev1.Span)
-		fault  otlp.Fault
-		path   string
-		text   string
+		change    func(*tracev1.Span)
+		violation otlp.Fault
+		path      string
+		text      string
 	}{
 		"no trace id":    {func(s *tracev1.Span) { s.TraceId = nil }, otlp.FaultTraceID, ".trace_id", "missing, want 16 bytes"},
 		"short trace id": {func(s *tracev1.Span) { s.TraceId = s.TraceId[:7] }, otlp.FaultTraceID, ".trace_id", "7 bytes, want 16"},
-		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.FaultTraceID, ".trace_id", "must not be all zero"},
+		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.FaultTraceID, ".trace_id", "all zero, want a valid ID"},
 		"no span id":     {func(s *tracev1.Span) { s.SpanId = nil }, otlp.FaultSpanID, ".span_id", "missing, want 8 bytes"},
 		"long span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 9) }, otlp.FaultSpanID, ".span_id", "9 bytes, want 8"},
-		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.FaultSpanID, ".span_id", "must not be all zero"},
+		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.FaultSpanID, ".span_id", "all zero, want a valid ID"},
 		"long parent id": {func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 16) }, otlp.FaultParentID, ".parent_span_id", "16 bytes, want 8"},
 		"deep value":     {func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth + 1) }, otlp.FaultDepth, ".attributes[0].value", "values nested deeper than 64"},
 		"many events":    {func(s *tracev1.Span) { s.Events = make([]*tracev1.Span_Event, otlp.MaxCount+1); fill(s.Events) }, otlp.FaultCount, ".events[16384]", "more than 16384 elements"},
@@ -65,10 +65,10 @@ func TestRejectsOnlyInvalidSpan(t *testing.T) {
 			require.NoError(t, r.Scan(otlp.SignalTraces, encode(t, oneBadSpan(c.change)), nil))
 			require.Equal(t, []int{3, 1}, []int{r.Items, r.Refused})
 			path := "resource_spans[0].scope_spans[0].spans[1]" + c.path
-			if c.fault == otlp.FaultCount {
+			if c.violation == otlp.FaultCount {
 				path = "resource_spans[0].scope_spans[0].spans[1].events[16382]" // after two attributes
 			}
-			require.Equal(t, []otlp.Refusal{{Fault: c.fault, Items: 1, Path: path, Text: c.text}}, withoutRanges(r.Refusals()))
+			require.Equal(t, []otlp.Refusal{{Fault: c.violation, Items: 1, Path: path, Text: c.text}}, withoutRanges(r.Refusals()))
 
 			want := oneBadSpan(c.change)
 			spans := want.ResourceSpans[0].ScopeSpans[0]
@@ -181,14 +181,14 @@ func TestMalformedRequestErrors(t *testing.T) {
 		body []byte
 		err  string
 	}{
-		{"truncated", good[:len(good)-9], "resource_spans[0]: length exceeds the enclosing message at byte 0"},
+		{"truncated", good[:len(good)-9], "resource_spans[0]: length runs past the end of the message at byte 0"},
 		{"trailing garbage", append(good[:len(good):len(good)], 0xff), "truncated or overlong varint at byte"},
 		{"a field number of zero", []byte{0x02, 0x00}, "field number must be between 1 and 536870911 at byte 0"},
 		{"invalid wire type", []byte{0x0f}, "resource_spans[0]: invalid wire type at byte 0"},
 		{"a group that is not closed", []byte{0x9b, 0x06}, "field 99: unterminated group at byte 0"},
-		{"a length inside of a span", wrap([]byte{0x0a, 0x7f}, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].trace_id: length exceeds the enclosing message at byte 6"},
+		{"a length inside of a span", wrap([]byte{0x0a, 0x7f}, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].trace_id: length runs past the end of the message at byte 6"},
 		{"a length inside of an attribute", wrap([]byte{0x12, 0x01, 0x0a}, 9, 2, 2, 1), "resource_spans[0].scope_spans[0].spans[0].attributes[0].value.string_value: truncated or overlong varint at byte 10"},
-		{"two resources", wrap([]byte{0x0a, 0x00, 0x0a, 0x00}, 1), "resource_spans[0].resource: duplicate field at byte 4"},
+		{"two resources", wrap([]byte{0x0a, 0x00, 0x0a, 0x00}, 1), "resource_spans[0].resource: field given twice at byte 4"},
 		{"text", []byte("hello"), "field 13: invalid wire type at byte 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

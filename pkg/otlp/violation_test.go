@@ -102,7 +102,7 @@ func asBytes(violations []otlp.Fault) (out []byte) {
 
 func TestNestedWireErrorsRequireLevelAll(t *testing.T) {
 	attribute := wrap([]byte("\x0a\x100123456789abcdef\x12\x0801234567\x4a\x02\x0a\x05"), 2, 2, 1)
-	for level, want := range []string{"", "", "resource_spans[0].scope_spans[0].spans[0].attributes[0].key: length exceeds the enclosing message at byte 36"} {
+	for level, want := range []string{"", "", "resource_spans[0].scope_spans[0].spans[0].attributes[0].key: length runs past the end of the message at byte 36"} {
 		_, err := violations(otlp.SignalTraces, attribute, otlp.Level(level))
 		if want == "" {
 			require.NoError(t, err)

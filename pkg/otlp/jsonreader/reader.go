@@ -54,7 +54,7 @@ func Read(b []byte, maxDepth int, value func(*Reader)) (err error) {
 	r := &Reader{dec: dec, maxDepth: maxDepth}
 	value(r)
 	if rest := bytes.TrimLeft(b[dec.InputOffset():], " \t\r\n"); len(rest) > 0 {
-		r.FailAt(len(b)-len(rest), "invalid character %q after top-level value", rest[0])
+		r.FailAt(len(b)-len(rest), "invalid character %q after the end of the JSON value", rest[0])
 	}
 	return nil
 }

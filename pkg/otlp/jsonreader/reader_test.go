@@ -20,7 +20,7 @@ func TestSyntaxErrors(t *testing.T) {
 	for json, want := range map[string]string{
 		``:                          "JSON input ends early at byte 0",
 		`[1 2]`:                     "invalid character '2' after array element (expecting ',' or ']') at byte 3",
-		`{"a":1}{`:                  "invalid character '{' after top-level value at byte 7",
+		`{"a":1}{`:                  "invalid character '{' after the end of the JSON value at byte 7",
 		strings.Repeat(`[`, 1e6):    "JSON nested deeper than 50 at byte 51",
 		`"` + "\x01" + `"`:          "invalid character '\\x01' in string (expecting non-control character) at byte 1",
 		`{"a":1,}`:                  "invalid character ',' at start of value at byte 6",

@@ -137,7 +137,7 @@ func (d *decoder) id(digits int, violation otlp.Fault) model.TraceID {
 	case err != nil || len(text) > digits:
 		d.reject(violation, "%s, want 1 to %d hex digits", jsonreader.Quote([]byte(text)), digits)
 	case id.Empty() && violation != otlp.FaultParentID:
-		d.reject(violation, "must not be all zero")
+		d.reject(violation, "all zero, want a valid ID")
 	}
 	return id
 }

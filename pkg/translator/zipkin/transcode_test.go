@@ -188,7 +188,7 @@ func TestRejectsOnlyInvalidSpan(t *testing.T) {
 		"no trace id":       {`"id":"1"`, "traceId", "missing, want an ID", otlp.FaultTraceID},
 		"no id":             {`"traceId":"1"`, "id", "missing, want an ID", otlp.FaultSpanID},
 		"long trace id":     {`"id":"1","traceId":"` + strings.Repeat("a", 33) + `"`, "traceId", `"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", want 1 to 32 hex digits`, otlp.FaultTraceID},
-		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "must not be all zero", otlp.FaultTraceID},
+		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "all zero, want a valid ID", otlp.FaultTraceID},
 		"empty trace id":    {`"id":"1","traceId":""`, "traceId", `"", want 1 to 32 hex digits`, otlp.FaultTraceID},
 		"id not in hex":     {`"traceId":"1","id":"xyz"`, "id", `"xyz", want 1 to 16 hex digits`, otlp.FaultSpanID},
 		"long parent":       {ids + `,"parentId":"12345678901234567"`, "parentId", `"12345678901234567", want 1 to 16 hex digits`, otlp.FaultParentID},
@@ -246,7 +246,7 @@ func TestRejectsMalformedBody(t *testing.T) {
 		`{}`:                        "an object, want an array of spans at byte 0",
 		`[{"tags":{"a":"b"`:         "[0].tags: JSON input ends early at byte 17",
 		`[{},{"tags":{"a":nul}}]`:   "[1].tags.a: invalid character '}' in literal null (expecting 'l') at byte 20",
-		`[]]`:                       "invalid character ']' after top-level value at byte 2",
+		`[]]`:                       "invalid character ']' after the end of the JSON value at byte 2",
 		strings.Repeat(`[`, 1e5):    "[0]: JSON nested deeper than 64 at byte 65",
 		`[{"localEndpoint":{"port"`: "[0].localEndpoint.port: JSON input ends early at byte 25",
 	} {

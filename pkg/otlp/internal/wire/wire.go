@@ -48,11 +48,11 @@ func (r Status) String() string {
 	case BadWireType:
 		return "invalid wire type"
 	case Truncated:
-		return "length exceeds the enclosing message"
+		return "length runs past the end of the message"
 	case BadGroup:
 		return "unterminated group"
 	case DuplicateField:
-		return "duplicate field"
+		return "field given twice"
 	case MultipleDataTypes:
 		return "metric has multiple data types"
 	case BadPacked:
