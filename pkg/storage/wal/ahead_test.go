@@ -8,19 +8,18 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestAFileHasWhatWasWrittenAndZerosBehind writes one behind the other, as the log does, to files that are new.
-func TestAFileHasWhatWasWrittenAndZerosBehind(t *testing.T) {
-	d, err := openFolder(t.TempDir())
+func TestWritePartsZeroFillsAhead(t *testing.T) {
+	d, err := openDir(t.TempDir())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, d.Close()) }()
 	rapid.Check(t, func(rt *rapid.T) {
-		size := rapid.Int64Range(1, 3*clearBytes).Draw(rt, "size")
+		size := rapid.Int64Range(1, 3*zeroFillBytes).Draw(rt, "size")
 		f, err := d.Create("file", size)
 		require.NoError(rt, err)
 		defer f.Close()
 		want, at := make([]byte, size), int64(0)
 		for left := rapid.IntRange(1, 20).Draw(rt, "writes"); left > 0 && at < size; left-- {
-			n := min(rapid.Int64Range(1, clearBytes).Draw(rt, "length"), size-at)
+			n := min(rapid.Int64Range(1, zeroFillBytes).Draw(rt, "length"), size-at)
 			part := bytes.Repeat([]byte{byte(n) | 1}, int(n))
 			copy(want[at:], part)
 			require.NoError(rt, f.WriteParts([][]byte{part[:n/2], part[n/2:]}, at))
@@ -34,6 +33,6 @@ func TestAFileHasWhatWasWrittenAndZerosBehind(t *testing.T) {
 		}
 		now, err := f.Size()
 		require.NoError(rt, err)
-		require.Equal(rt, size, now, "it does not grow")
+		require.Equal(rt, size, now, "the file must not grow")
 	})
 }

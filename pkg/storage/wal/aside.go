@@ -6,29 +6,29 @@ import (
 	"strings"
 )
 
-// asideName is that of a damaged segment once nobody needs it. A log that is made anew in the same folder begins with the same
-// positions, and must not write over it.
-func (l *Log) asideName(s *segment) string {
-	return fmt.Sprintf("%016x-%016x%s", l.id, s.base, segmentSuffix+damagedSuffix)
+// quarantineName includes the log ID because a log recreated in the same directory reuses positions
+// and must not overwrite earlier quarantined segments.
+func (l *Log) quarantineName(s *segment) string {
+	return fmt.Sprintf("%016x-%016x%s", l.id, s.base, segmentSuffix+quarantineSuffix)
 }
 
-// setAside keeps a segment with what nobody could read. Nothing removes it but a person.
-func (l *Log) setAside(s *segment) error {
-	name := l.asideName(s)
+// quarantine renames a corrupt segment so that it is kept until an operator deletes it.
+func (l *Log) quarantine(s *segment) error {
+	name := l.quarantineName(s)
 	if err := l.disk.Rename(s.name, name); err != nil {
 		return err
 	}
-	l.opts.Log.Warn("log segment set aside", "file.name", name)
+	l.opts.Log.Warn("quarantined corrupt WAL segment", "file.name", name)
 	l.mu.Lock()
 	l.stats.Quarantined++
 	l.stats.Aside += s.size
 	l.mu.Unlock()
-	l.checkAside()
+	l.checkQuarantineSize()
 	return nil
 }
 
-// openAside counts what was set aside before. A log opens whatever became of that.
-func (l *Log) openAside(name string) {
+// countQuarantined adds an existing quarantined file to Stats. Errors do not fail Open.
+func (l *Log) countQuarantined(name string) {
 	f, err := l.disk.Open(name)
 	if err == nil {
 		var size int64
@@ -37,16 +37,15 @@ func (l *Log) openAside(name string) {
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
-		l.opts.Log.Warn("damaged log segment not counted", "file.name", name, "error", err)
+		l.opts.Log.Warn("failed to read size of quarantined WAL segment", "file.name", name, "error", err)
 	}
 }
 
-// checkAside says when more is set aside than somebody should leave there.
-func (l *Log) checkAside() {
+func (l *Log) checkQuarantineSize() {
 	if bytes := l.Stats().Aside; bytes > l.opts.AsideBytes {
-		l.opts.Log.Error("damaged log segments take more room than allowed: look at them and remove them",
-			"file.name", "*"+segmentSuffix+damagedSuffix, "bytes", bytes, "allowed", l.opts.AsideBytes)
+		l.opts.Log.Error("quarantined WAL segments exceed the warning threshold; inspect and delete them",
+			"file.name", "*"+segmentSuffix+quarantineSuffix, "bytes", bytes, "threshold", l.opts.AsideBytes)
 	}
 }
 
-func isAside(name string) bool { return strings.HasSuffix(name, segmentSuffix+damagedSuffix) }
+func isQuarantined(name string) bool { return strings.HasSuffix(name, segmentSuffix+quarantineSuffix) }

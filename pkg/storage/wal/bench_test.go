@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkAppend stores records from some callers on a real disk; every 64th caller releases what is behind it.
+// BenchmarkAppend appends concurrently to a real disk and releases after every 64th record.
 func BenchmarkAppend(b *testing.B) {
 	for _, policy := range []Sync{SyncNone, SyncInterval, SyncAlways} {
 		for _, callers := range []int{1, 8, 64} {

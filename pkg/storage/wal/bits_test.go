@@ -9,39 +9,37 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// everyBit in the environment flips all 524,288 bits instead of every 17th.
-const everyBit = "TRIFLOW_WAL_TEST_EVERY_BIT"
+// Setting everyBitEnv makes the test flip all 524,288 bits instead of every 17th.
+const everyBitEnv = "TRIFLOW_WAL_TEST_EVERY_BIT"
 
-var bitOptions = Options{SegmentBytes: 64 << 10}
+var options64KiB = Options{SegmentBytes: 64 << 10}
 
-// openBits opens the log on d with segments of 64 KiB.
-func openBits(d disk) (*Log, error) {
-	o := bitOptions
-	if err := o.complete(); err != nil {
+func open64KiB(d disk) (*Log, error) {
+	o := options64KiB
+	if err := o.normalize(); err != nil {
 		return nil, err
 	}
 	return open(d, o)
 }
 
-// fill gives a disk whose first segment is full, and sealed by the next; the spot of each record in it, and the total
-// weight of all.
-func fill(t *testing.T) (*memory, map[uint64]spot, []Record) {
-	d := newMemory()
-	l, err := openBits(d)
+// fillFirstSegment returns a disk with one sealed segment, the record extents and the records.
+func fillFirstSegment(t *testing.T) (*memDisk, map[uint64]extent, []Record) {
+	d := newMemDisk()
+	l, err := open64KiB(d)
 	require.NoError(t, err)
 	for i := 0; l.Stats().Segments < 2; i++ {
-		put(t, l, i%4+1, strings.Repeat("x", 300+i*37%900))
+		mustAppend(t, l, i%4+1, strings.Repeat("x", 300+i*37%900))
 	}
 	m := model{log: l}
-	spots, records := m.spots(), rest(t, l, 1)
+	extents, records := m.extents(), mustReadAll(t, l, 1)
 	require.NoError(t, l.Close())
-	return d, spots, records
+	return d, extents, records
 }
 
-func TestAFlippedBitCostsTheRecordThatItHits(t *testing.T) {
-	d, spots, records := fill(t)
+func TestBitFlipLosesAtMostOneRecord(t *testing.T) {
+	d, extents, records := fillFirstSegment(t)
 	stride, name := 17, segmentName(1)
-	if os.Getenv(everyBit) != "" {
+	if os.Getenv(everyBitEnv) != "" {
 		stride = 1
 	}
 	const parts = 4
@@ -52,10 +50,10 @@ func TestAFlippedBitCostsTheRecordThatItHits(t *testing.T) {
 			data := d.files[name].data
 			for bit := part * stride; bit < 8*len(data); bit += parts * stride {
 				want := Stats{}
-				hit := uint64(0)
-				for p, s := range spots {
+				corrupted := uint64(0)
+				for p, s := range extents {
 					if s.name == name && int64(bit/8) >= s.start && int64(bit/8) < s.end {
-						hit = p
+						corrupted = p
 						want = Stats{Damaged: 1, LostRecords: 1, LostWeight: records[p-1].Weight}
 					}
 				}
@@ -63,37 +61,37 @@ func TestAFlippedBitCostsTheRecordThatItHits(t *testing.T) {
 					want.Damaged = 1
 				}
 				data[bit/8] ^= 1 << (bit % 8)
-				require.NoError(t, survives(d, records, hit, want), "bit %d, in record %d", bit, hit)
+				require.NoError(t, verifyRecovery(d, records, corrupted, want), "bit %d, in record %d", bit, corrupted)
 				data[bit/8] ^= 1 << (bit % 8)
 			}
 		})
 	}
 }
 
-// survives opens what has damage in the record hit, or in none when it is 0, and says what is wrong beyond that.
-func survives(d *memory, records []Record, hit uint64, want Stats) error {
-	l, err := openBits(d)
+// verifyRecovery checks that only the record at position corrupted (0 for none) is lost.
+func verifyRecovery(d *memDisk, records []Record, corrupted uint64, want Stats) error {
+	l, err := open64KiB(d)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = l.Close() }() // on a disk without faults
+	defer func() { _ = l.Close() }() // cannot fail on this disk
 	read, err := readAll(l, 1)
 	if err != nil {
 		return err
 	}
 	for _, r := range records {
 		switch {
-		case r.Position == hit:
+		case r.Position == corrupted:
 			continue
 		case len(read) == 0:
-			return fmt.Errorf("record %d is gone", r.Position)
+			return fmt.Errorf("record %d is missing", r.Position)
 		case read[0].Position != r.Position || string(read[0].Data) != string(r.Data) || read[0].Total != r.Total:
-			return fmt.Errorf("record %d in the place of %d", read[0].Position, r.Position)
+			return fmt.Errorf("read record %d, want %d", read[0].Position, r.Position)
 		}
 		read = read[1:]
 	}
 	if len(read) > 0 {
-		return fmt.Errorf("record %d was hit and is read", read[0].Position)
+		return fmt.Errorf("corrupt record %d was returned", read[0].Position)
 	}
 	s := l.Stats()
 	got := Stats{Damaged: s.Damaged, LostRecords: s.LostRecords, LostWeight: s.LostWeight}

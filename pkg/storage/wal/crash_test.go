@@ -10,50 +10,50 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// happening is something that was begun or done when the journal of the disk had so many steps.
-type happening struct {
+// event is a log operation, stamped with the length of the disk journal at the time.
+type event struct {
 	steps    int
-	appended Record    // begun, when Data is set
-	stored   uint64    // acknowledged position
-	released [2]uint64 // how far the marks were told to go
+	appended Record    // append started, if Data is set
+	acked    uint64    // position returned by Append
+	released [2]uint64 // requested position of each checkpoint
 }
 
-// script is a run of a log on a disk that keeps a journal.
+// script records the operations of a log on a journaling disk.
 type script struct {
-	log   *Log
-	marks [2]*Mark
-	disk  *memory
-	past  []happening
+	log         *Log
+	checkpoints [2]*Mark
+	disk        *memDisk
+	events      []event
 }
 
-func (s *script) note(h happening) {
-	s.disk.set(func() { h.steps = len(s.disk.journal) })
-	s.past = append(s.past, h)
+func (s *script) record(h event) {
+	s.disk.withLock(func() { h.steps = len(s.disk.journal) })
+	s.events = append(s.events, h)
 }
 
-// append stores a record whose data says its position.
+// append stores a record whose payload starts with its position.
 func (s *script) append(t *testing.T, position uint64, size int) {
 	data := fmt.Sprintf("%d %s", position, strings.Repeat("x", size))
-	s.note(happening{appended: Record{Position: position, Weight: position % 3, Data: []byte(data)}})
-	require.Equal(t, position, put(t, s.log, int(position%3), data))
-	s.note(happening{stored: position})
+	s.record(event{appended: Record{Position: position, Weight: position % 3, Data: []byte(data)}})
+	require.Equal(t, position, mustAppend(t, s.log, int(position%3), data))
+	s.record(event{acked: position})
 }
 
-func (s *script) release(t *testing.T, mark int, position uint64) {
-	h := happening{}
-	h.released[mark] = position
-	s.note(h)
-	require.NoError(t, s.marks[mark].Release(position))
+func (s *script) release(t *testing.T, checkpoint int, position uint64) {
+	h := event{}
+	h.released[checkpoint] = position
+	s.record(h)
+	require.NoError(t, s.checkpoints[checkpoint].Release(position))
 }
 
-// play fills three segments of 4 KiB and begins a fourth, while two marks release, and closes.
-func play(t *testing.T) *script {
-	s := &script{disk: newMemory()}
-	s.disk.keep = true
+// runScript writes four 4 KiB segments while advancing two checkpoints, then closes the log.
+func runScript(t *testing.T) *script {
+	s := &script{disk: newMemDisk()}
+	s.disk.journaling = true
 	s.log = openMemory(t, s.disk, Options{})
-	s.marks[0] = s.log.own
+	s.checkpoints[0] = s.log.defaultCheckpoint
 	var err error
-	s.marks[1], err = s.log.Mark("second")
+	s.checkpoints[1], err = s.log.Mark("second")
 	require.NoError(t, err)
 	sizes := []int{700, 0, 1300, 513, 900, 60, 1, 1100, 400, 33, 1700, 800, 5, 250, 1200, 600}
 	for i, size := range sizes {
@@ -71,23 +71,23 @@ func play(t *testing.T) *script {
 	return s
 }
 
-// promise is what must hold after a crash at some step.
-type promise struct {
-	begun    map[uint64]Record
-	stored   uint64    // all up to it are acknowledged
-	released [2]uint64 // a crash may have kept it or not
+// expectation describes the state required after a crash at a given step.
+type expectation struct {
+	attempted map[uint64]Record
+	acked     uint64    // highest acknowledged position
+	released  [2]uint64 // may or may not survive the crash
 }
 
-func (s *script) promised(steps int) promise {
-	p := promise{begun: make(map[uint64]Record)}
-	for _, h := range s.past {
+func (s *script) expectedAt(steps int) expectation {
+	p := expectation{attempted: make(map[uint64]Record)}
+	for _, h := range s.events {
 		if h.steps > steps {
 			break
 		}
 		if h.appended.Data != nil {
-			p.begun[h.appended.Position] = h.appended
+			p.attempted[h.appended.Position] = h.appended
 		}
-		p.stored = max(p.stored, h.stored)
+		p.acked = max(p.acked, h.acked)
 		for i := range p.released {
 			p.released[i] = max(p.released[i], h.released[i])
 		}
@@ -95,76 +95,76 @@ func (s *script) promised(steps int) promise {
 	return p
 }
 
-// kept opens what a crash left, and says what is wrong with it.
-func (p promise) kept(d *memory) error {
+// verify recovers the log on d and compares it with the expectation.
+func (p expectation) verify(d *memDisk) error {
 	o := modelOptions
-	if err := o.complete(); err != nil {
+	if err := o.normalize(); err != nil {
 		return err
 	}
 	l, err := open(d, o)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = l.Close() }() // on a disk without faults
+	defer func() { _ = l.Close() }() // cannot fail on this disk
 	records, err := readAll(l, 1)
 	if err != nil {
 		return err
 	}
 	read := make(map[uint64]bool)
 	for _, r := range records {
-		want, ok := p.begun[r.Position]
+		want, ok := p.attempted[r.Position]
 		if !ok || string(want.Data) != string(r.Data) || want.Weight != r.Weight {
-			return fmt.Errorf("record %d is not what was appended: %d bytes", r.Position, len(r.Data))
+			return fmt.Errorf("record %d has unexpected content (%d bytes)", r.Position, len(r.Data))
 		}
 		read[r.Position] = true
 	}
-	for position := min(p.released[0], p.released[1]) + 1; position <= p.stored; position++ {
+	for position := min(p.released[0], p.released[1]) + 1; position <= p.acked; position++ {
 		if !read[position] {
-			return fmt.Errorf("record %d was acknowledged and is gone", position)
+			return fmt.Errorf("acknowledged record %d is missing", position)
 		}
 	}
 	for i, m := range l.Marks() {
 		if m.Released > p.released[i] {
-			return fmt.Errorf("mark %q is at %d, released %d", m.Name, m.Released, p.released[i])
+			return fmt.Errorf("checkpoint %q is at %d, want at most %d", m.Name, m.Released, p.released[i])
 		}
 	}
 	if s := l.Stats(); s.Damaged+s.LostRecords+s.LostWeight > 0 {
-		return fmt.Errorf("damage without any: %+v", s)
+		return fmt.Errorf("unexpected corruption: %+v", s)
 	}
 	next, err := l.Append(context.Background(), 1, []byte("next"))
 	if err != nil {
 		return err
 	}
-	if next <= p.stored {
-		return fmt.Errorf("position %d was given after %d", next, p.stored)
+	if next <= p.acked {
+		return fmt.Errorf("position %d was assigned after %d", next, p.acked)
 	}
 	for _, r := range records {
 		if next <= r.Position {
-			return fmt.Errorf("position %d was given after %d was read", next, r.Position)
+			return fmt.Errorf("position %d was assigned after %d was read", next, r.Position)
 		}
 	}
 	return nil
 }
 
-// TestACrashAtAnyByteCostsNothing dies at every operation of the disk and after every byte of every write: as a
-// process does, which keeps what was written; and as a machine does, by chance and losing all it may.
-func TestACrashAtAnyByteCostsNothing(t *testing.T) {
-	s := play(t)
+// The test simulates a process crash and a power loss at every disk operation and after every byte
+// of every write.
+func TestIntegrationCrashAtEveryByte(t *testing.T) {
+	s := runScript(t)
 	journal := s.disk.journal
 	const parts = 8
 	for part := range parts {
 		t.Run(fmt.Sprintf("part %d", part), func(t *testing.T) {
 			t.Parallel()
-			before := newMemory()
+			before := newMemDisk()
 			for i, step := range journal {
-				p := s.promised(i)
+				p := s.expectedAt(i)
 				for n := 0; i%parts == part && n <= step.bytes; n++ {
-					for name, w := range outages(i, n) {
+					for name, w := range crashModes(i, n) {
 						d := before.clone()
 						if step.bytes > 0 {
 							step.do(d, n)
 						}
-						require.NoError(t, p.kept(d.cut(w)), "step %d of %d, byte %d, %s", i, len(journal), n, name)
+						require.NoError(t, p.verify(d.crash(w)), "step %d of %d, byte %d, %s", i, len(journal), n, name)
 					}
 				}
 				step.do(before, step.bytes)
@@ -173,15 +173,16 @@ func TestACrashAtAnyByteCostsNothing(t *testing.T) {
 	}
 }
 
-// outages are the ways in which a crash may go at byte n of a step. What loses all it may is the same for every byte.
-func outages(step, n int) map[string]fate {
-	out := map[string]fate{
-		"the process dies":    {all, all, always},
-		"some of it survives": chance(rand.New(rand.NewPCG(uint64(step), uint64(n)))),
+// crashModes returns the crashes to simulate at byte n of a step. Modes that do not depend on n are
+// returned only for byte 0.
+func crashModes(step, n int) map[string]crashMode {
+	out := map[string]crashMode{
+		"process crash":                 {keepAll, keepAll, allSectors},
+		"random unsynced data survives": randomCrash(rand.New(rand.NewPCG(uint64(step), uint64(n)))),
 	}
 	if n == 0 {
-		out["only the synced survives"] = fate{nothing, nothing, always}
-		out["the folder is late"] = fate{nothing, all, always}
+		out["only synced data survives"] = crashMode{keepNone, keepNone, allSectors}
+		out["directory changes are lost"] = crashMode{keepNone, keepAll, allSectors}
 	}
 	return out
 }

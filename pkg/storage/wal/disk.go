@@ -9,44 +9,41 @@ import (
 	"slices"
 )
 
-// disk is what the log asks of a folder. Names are file names without a path. Tests put faults in here.
+// disk abstracts the log directory so that tests can inject faults. Names are base names.
 type disk interface {
 	List() ([]string, error)
-	// Create makes a new file of size bytes, whose space is reserved where the system can do so.
+	// Create creates a file of size bytes, preallocated where the platform supports it.
 	Create(name string, size int64) (file, error)
 	Open(name string) (file, error)
-	// Rename puts the file in the place of whatever has the new name.
+	// Rename replaces any existing file named to.
 	Rename(from, to string) error
 	Remove(name string) error
 	// Sync makes creations, renames and removals durable.
 	Sync() error
-	// Close gives the folder up.
+	// Close releases the directory lock.
 	Close() error
 }
 
-// file is what the log asks of a file.
 type file interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// WriteParts writes the parts one behind the other from at on, which is never before the end of what it wrote last:
-	// what is behind them may be cleared. After an error any of it may be written.
+	// WriteParts writes parts consecutively at offset at, which must not precede the end of the
+	// previous write. It may zero the bytes that follow. On error the write may be partial.
 	WriteParts(parts [][]byte, at int64) error
 	Size() (int64, error)
-	// Truncate gives back what lies behind size.
 	Truncate(size int64) error
-	// Sync makes the bytes written durable.
 	Sync() error
 }
 
-// folder is the disk of the operating system.
-type folder struct {
+// osDir implements disk on the operating system's file system.
+type osDir struct {
 	path string
 	dir  *os.File
 }
 
-// openFolder makes the folder when it is missing, and locks it for this process.
-func openFolder(path string) (disk, error) {
+// openDir creates the directory if necessary and locks it.
+func openDir(path string) (disk, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, err
 	}
@@ -57,10 +54,10 @@ func openFolder(path string) (disk, error) {
 	if err := lock(dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock %s: %w", path, err), dir.Close())
 	}
-	return folder{path: path, dir: dir}, nil
+	return osDir{path: path, dir: dir}, nil
 }
 
-func (d folder) List() ([]string, error) {
+func (d osDir) List() ([]string, error) {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return nil, err
@@ -74,7 +71,7 @@ func (d folder) List() ([]string, error) {
 	return names, nil
 }
 
-func (d folder) Create(name string, size int64) (file, error) {
+func (d osDir) Create(name string, size int64) (file, error) {
 	path := filepath.Join(d.path, name)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -86,7 +83,7 @@ func (d folder) Create(name string, size int64) (file, error) {
 	return &osFile{File: f, fresh: true, size: size}, nil
 }
 
-func (d folder) Open(name string) (file, error) {
+func (d osDir) Open(name string) (file, error) {
 	f, err := os.OpenFile(filepath.Join(d.path, name), os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -94,49 +91,49 @@ func (d folder) Open(name string) (file, error) {
 	return &osFile{File: f}, nil
 }
 
-func (d folder) Rename(from, to string) error {
+func (d osDir) Rename(from, to string) error {
 	return os.Rename(filepath.Join(d.path, from), filepath.Join(d.path, to))
 }
 
-func (d folder) Remove(name string) error { return os.Remove(filepath.Join(d.path, name)) }
-func (d folder) Sync() error              { return d.dir.Sync() }
-func (d folder) Close() error             { return d.dir.Close() }
+func (d osDir) Remove(name string) error { return os.Remove(filepath.Join(d.path, name)) }
+func (d osDir) Sync() error              { return d.dir.Sync() }
+func (d osDir) Close() error             { return d.dir.Close() }
 
-// clearBytes is how much of a new file is written with zeros at a time, ahead of small writes.
-const clearBytes = 1 << 20
+// zeroFillBytes is how far a new file is zero-filled ahead of small writes.
+const zeroFillBytes = 1 << 20
 
-// osFile is a file of the operating system. One goroutine at a time writes parts.
+// osFile implements file. WriteParts is not safe for concurrent use.
 type osFile struct {
 	*os.File
 	vectors vectors
 
-	fresh bool  // its blocks are reserved, but were never written but for those before clear
-	size  int64 // of a fresh one
-	clear int64
-	zeros []byte
+	fresh    bool  // blocks past zeroedTo are preallocated but have never been written
+	size     int64 // set only if fresh
+	zeroedTo int64
+	zeros    []byte
 }
 
-// WriteParts implements file. The sync behind the first write to a reserved block has to write the inode too, which takes
-// as long again as a small write. So a small write to a fresh file brings zeros along, which the next ones go over.
+// WriteParts implements file. Syncing the first write to a preallocated block also writes the
+// inode, which doubles the cost of a small write. Small writes to a fresh file therefore zero-fill
+// the following blocks.
 func (f *osFile) WriteParts(parts [][]byte, at int64) error {
 	end := at
 	for _, p := range parts {
 		end += int64(len(p))
 	}
-	if f.fresh && end > f.clear {
-		if f.clear = end; end-at < clearBytes/2 {
-			parts = f.ahead(slices.Clip(parts), min(clearBytes, f.size-end))
+	if f.fresh && end > f.zeroedTo {
+		if f.zeroedTo = end; end-at < zeroFillBytes/2 {
+			parts = f.appendZeros(slices.Clip(parts), min(zeroFillBytes, f.size-end))
 		}
 	}
 	return f.vectors.write(f.File, parts, at)
 }
 
-// ahead adds n zeros to parts.
-func (f *osFile) ahead(parts [][]byte, n int64) [][]byte {
+func (f *osFile) appendZeros(parts [][]byte, n int64) [][]byte {
 	if f.zeros == nil {
-		f.zeros = make([]byte, clearBytes/16)
+		f.zeros = make([]byte, zeroFillBytes/16)
 	}
-	f.clear += max(n, 0)
+	f.zeroedTo += max(n, 0)
 	for ; n > 0; n -= int64(len(f.zeros)) {
 		parts = append(parts, f.zeros[:min(n, int64(len(f.zeros)))])
 	}

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// allocate reserves the blocks, so that a full disk shows before the first record and not in the middle of one.
+// allocate preallocates blocks so that a full disk is detected before any record is written.
 func allocate(f *os.File, size int64) error {
 	for {
 		err := syscall.Fallocate(int(f.Fd()), 0, 0, size)
@@ -23,7 +23,7 @@ func allocate(f *os.File, size int64) error {
 	}
 }
 
-// datasync leaves out what reading does not need, such as the time of change: a journal write less than fsync.
+// datasync skips metadata such as mtime, which saves one journal write compared with fsync.
 func datasync(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))
@@ -33,15 +33,15 @@ func datasync(f *os.File) error {
 	}
 }
 
-// maxVectors is IOV_MAX of the kernel.
+// maxVectors is the kernel's IOV_MAX.
 const maxVectors = 1024
 
-// vectors is the list of one pwritev, kept for the next.
+// vectors is a reusable iovec list for pwritev.
 type vectors []syscall.Iovec
 
-// write puts the parts one behind the other from at on, in as few calls as it takes.
+// write writes parts consecutively at offset at, continuing after short writes.
 func (v *vectors) write(f *os.File, parts [][]byte, at int64) error {
-	skip := 0 // what is written of the first part
+	skip := 0 // bytes of parts[0] already written
 	for len(parts) > 0 {
 		list := (*v)[:0]
 		for i := 0; i < len(parts) && len(list) < maxVectors; i++ {
@@ -54,7 +54,8 @@ func (v *vectors) write(f *os.File, parts [][]byte, at int64) error {
 			list = append(list, entry)
 		}
 		*v = list
-		// The kernel joins the halves of the offset; where a word is 64 bits, the first holds all.
+		// The offset is passed as low and high words. On 64-bit platforms only the low word is
+		// used.
 		n, _, errno := syscall.Syscall6(syscall.SYS_PWRITEV, f.Fd(), uintptr(unsafe.Pointer(unsafe.SliceData(list))),
 			uintptr(len(list)), uintptr(at), uintptr(uint64(at)>>32), 0)
 		clear(list)

@@ -7,16 +7,15 @@ import (
 	"os"
 )
 
-// allocate only sets the size: a full disk shows at a write, and the writer seals the segment then.
+// allocate only sets the size. A full disk is detected by a later write, which seals the segment.
 func allocate(f *os.File, size int64) error { return f.Truncate(size) }
 
-// datasync is the full sync of the standard library, which on darwin also empties the cache of the drive.
+// datasync falls back to a full sync, which on darwin also flushes the drive cache.
 func datasync(f *os.File) error { return f.Sync() }
 
-// vectors is needed where a write takes several parts.
+// vectors emulates pwritev by concatenating the parts.
 type vectors struct{}
 
-// write joins the parts.
 func (*vectors) write(f *os.File, parts [][]byte, at int64) error {
 	_, err := f.WriteAt(bytes.Join(parts, nil), at)
 	return err

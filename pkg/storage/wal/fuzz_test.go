@@ -9,12 +9,11 @@ import (
 
 const fuzzID = 7
 
-// segmentOf lays records out as the writer does.
-func segmentOf(payloads ...[]byte) []byte {
+func encodeSegment(payloads ...[]byte) []byte {
 	var batch []*request
 	for _, p := range payloads {
 		r := newRequest()
-		if err := r.fill(1, [][]byte{p}, 1<<20, 0, 0); err != nil {
+		if err := r.init(1, [][]byte{p}, 1<<20, 0, 0); err != nil {
 			panic(err)
 		}
 		batch = append(batch, r)
@@ -24,15 +23,15 @@ func segmentOf(payloads ...[]byte) []byte {
 	return append(segmentHeader{id: fuzzID, base: 1}.encode(), bytes.Join(y.parts, nil)...)
 }
 
-// FuzzScanner reads anything: it ends, positions rise, and a payload has the sum that its header signs.
+// FuzzScanner checks that scanning arbitrary input terminates and yields increasing positions.
 func FuzzScanner(f *testing.F) {
-	good := segmentOf([]byte("one"), nil, bytes.Repeat([]byte("three"), 100))
+	good := encodeSegment([]byte("one"), nil, bytes.Repeat([]byte("three"), 100))
 	f.Add(good)
 	f.Add(good[:len(good)-20])
 	f.Add(append(bytes.Clone(good[:headerBytes+48]), good[headerBytes:]...))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, data []byte) {
-		d := newMemory()
+		d := newMemDisk()
 		file := d.add(segmentName(1), data)
 		sc := scanner{file: file, id: fuzzID, offset: headerBytes, end: int64(len(data))}
 		last := uint64(0)
@@ -45,7 +44,7 @@ func FuzzScanner(f *testing.F) {
 			require.LessOrEqual(t, len(r.payload), len(data))
 			last = r.position
 		}
-		sc.clean(int64(len(data)))
+		sc.atCleanEnd(int64(len(data)))
 		if len(data) >= headerBytes {
 			decodeSegmentHeader(data[:headerBytes])
 			decodeSlot(data[:headerBytes])
@@ -53,28 +52,28 @@ func FuzzScanner(f *testing.F) {
 	})
 }
 
-// FuzzOpen puts anything into the folder: Open does not fail, and what is appended afterwards is read back.
+// FuzzOpen checks that Open accepts arbitrary file contents and that later appends are readable.
 func FuzzOpen(f *testing.F) {
-	f.Add(segmentOf([]byte("one"), []byte("two")), slot{id: fuzzID, sequence: 1, released: 1, last: 2, total: 2}.encode())
+	f.Add(encodeSegment([]byte("one"), []byte("two")), slot{id: fuzzID, sequence: 1, released: 1, last: 2, total: 2}.encode())
 	f.Add([]byte("short"), []byte{})
-	f.Fuzz(func(t *testing.T, segment, markBytes []byte) {
+	f.Fuzz(func(t *testing.T, segment, checkpointData []byte) {
 		if v, ok := blockVersion(segment[:min(len(segment), headerBytes)], segmentMagic); ok && v != version {
-			t.Skip("a newer format is refused")
+			t.Skip("unsupported format version")
 		}
-		for at := 0; at < len(markBytes); at += markStride {
-			if refuseNewer(markBytes[at:min(len(markBytes), at+headerBytes)], markMagic) != nil {
-				t.Skip("a newer format is refused")
+		for at := 0; at < len(checkpointData); at += slotStride {
+			if checkVersion(checkpointData[at:min(len(checkpointData), at+headerBytes)], checkpointMagic) != nil {
+				t.Skip("unsupported format version")
 			}
 		}
-		d := newMemory()
+		d := newMemDisk()
 		d.add(segmentName(1), segment)
-		d.add(markName, markBytes)
+		d.add(checkpointFileName, checkpointData)
 		l := openMemory(t, d, Options{})
 		if l.Stats().Position > 1<<62 {
-			t.Skip("positions of a forged file have come to their end")
+			t.Skip("position would overflow")
 		}
-		p := put(t, l, 1, "new")
-		records := rest(t, l, p)
+		p := mustAppend(t, l, 1, "new")
+		records := mustReadAll(t, l, p)
 		require.Len(t, records, 1)
 		require.Equal(t, "new", string(records[0].Data))
 	})

@@ -9,28 +9,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// syncTime is what a sync takes by the clock of a bubble.
+// syncTime is the simulated duration of a sync.
 const syncTime = time.Millisecond
 
-// openInMemory opens a log within a bubble of synctest.
-func openInMemory(t *testing.T) *Log {
+// openWithSyncLatency must be called inside a synctest bubble.
+func openWithSyncLatency(t *testing.T) *Log {
 	t.Helper()
 	o := Options{SegmentBytes: 1 << 16}
-	require.NoError(t, o.complete())
-	d := newMemory()
-	d.syncing = func() { <-time.After(syncTime) }
+	require.NoError(t, o.normalize())
+	d := newMemDisk()
+	d.onSync = func() { <-time.After(syncTime) }
 	l, err := open(d, o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	return l
 }
 
-// TestAGroupWaitsForThoseWhoWereThere runs callers who append as soon as they have the answer. Time moves only when all
-// wait for it.
-func TestAGroupWaitsForThoseWhoWereThere(t *testing.T) {
+func TestGroupCommitWaitsForRecentAppenders(t *testing.T) {
 	const callers, each = 8, 100
 	synctest.Test(t, func(t *testing.T) {
-		l := openInMemory(t)
+		l := openWithSyncLatency(t)
 		var wg sync.WaitGroup
 		for range callers {
 			wg.Go(func() {
@@ -41,27 +39,27 @@ func TestAGroupWaitsForThoseWhoWereThere(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		require.LessOrEqual(t, int(l.Stats().Syncs), each+2, "but for the first, a group holds all callers")
+		require.LessOrEqual(t, int(l.Stats().Syncs), each+2, "every group after the first includes all callers")
 	})
 }
 
-func TestACallerWhoIsAloneIsNotKeptWaiting(t *testing.T) {
+func TestSingleAppenderDoesNotLinger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := openInMemory(t)
+		l := openWithSyncLatency(t)
 		start := time.Now()
 		for range 100 {
 			_, err := l.Append(t.Context(), 1, []byte("record"))
 			require.NoError(t, err)
 		}
 		require.Equal(t, 100, int(l.Stats().Syncs))
-		require.LessOrEqual(t, time.Since(start), 101*syncTime, "it waits for the disk, once also for a file to be made")
+		require.LessOrEqual(t, time.Since(start), 101*syncTime, "one sync per append plus one to create the segment")
 	})
 }
 
-func TestAGroupWaitsForThoseWhoLeftOnceAndNotForLong(t *testing.T) {
+func TestGroupCommitLingersOnceAfterAppendersStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := openInMemory(t)
-		for range 3 { // so that a group holds all of them
+		l := openWithSyncLatency(t)
+		for range 3 { // repeat until one group includes all appenders
 			var wg sync.WaitGroup
 			for range 5 {
 				wg.Go(func() {

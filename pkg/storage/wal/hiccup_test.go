@@ -8,60 +8,60 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hiccup is a disk of which some reads fail.
-type hiccup struct {
-	*memory
-	left atomic.Int32
+// flakyDisk fails a given number of reads.
+type flakyDisk struct {
+	*memDisk
+	failures atomic.Int32
 }
 
-type hiccupFile struct {
+type flakyFile struct {
 	file
-	d *hiccup
+	d *flakyDisk
 }
 
-func (d *hiccup) wrap(f file, err error) (file, error) {
+func (d *flakyDisk) wrap(f file, err error) (file, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &hiccupFile{f, d}, nil
+	return &flakyFile{f, d}, nil
 }
 
-func (d *hiccup) Create(name string, size int64) (file, error) {
-	return d.wrap(d.memory.Create(name, size))
+func (d *flakyDisk) Create(name string, size int64) (file, error) {
+	return d.wrap(d.memDisk.Create(name, size))
 }
 
-func (d *hiccup) Open(name string) (file, error) { return d.wrap(d.memory.Open(name)) }
+func (d *flakyDisk) Open(name string) (file, error) { return d.wrap(d.memDisk.Open(name)) }
 
-func (f *hiccupFile) ReadAt(b []byte, at int64) (int, error) {
-	if at >= headerBytes && f.d.left.Load() > 0 {
-		f.d.left.Add(-1)
+func (f *flakyFile) ReadAt(b []byte, at int64) (int, error) {
+	if at >= headerBytes && f.d.failures.Load() > 0 {
+		f.d.failures.Add(-1)
 		return 0, syscall.EIO
 	}
 	return f.file.ReadAt(b, at)
 }
 
-func TestReadsThatFailForAMomentLoseNothing(t *testing.T) {
-	d, o := &hiccup{memory: newMemory()}, Options{SegmentBytes: 1 << 20}
-	require.NoError(t, o.complete())
+func TestTransientReadErrorsAreRetried(t *testing.T) {
+	d, o := &flakyDisk{memDisk: newMemDisk()}, Options{SegmentBytes: 1 << 20}
+	require.NoError(t, o.normalize())
 	l, err := open(d, o)
 	require.NoError(t, err)
 	for range 100 {
-		put(t, l, 1, "record")
+		mustAppend(t, l, 1, "record")
 	}
 	r := l.Reader(1)
 	for p := range uint64(100) {
 		if p == 50 {
-			d.left.Store(2)
+			d.failures.Store(2)
 		}
 		rec, err := r.Next(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, p+1, rec.Position)
 	}
 	require.NoError(t, l.Close())
-	d.left.Store(2)
+	d.failures.Store(2)
 	l, err = open(d, o)
 	require.NoError(t, err)
-	require.Len(t, rest(t, l, 1), 100)
+	require.Len(t, mustReadAll(t, l, 1), 100)
 	require.Zero(t, l.Stats().Damaged)
 	require.NoError(t, l.Close())
 }

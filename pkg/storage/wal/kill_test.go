@@ -13,13 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// childDir names the folder in the environment of the child.
-const childDir = "TRIFLOW_WAL_TEST_CHILD"
+// childDirEnv passes the log directory to the child process.
+const childDirEnv = "TRIFLOW_WAL_TEST_CHILD"
 
-// killCycles in the environment says how many kills there are instead of 3.
-const killCycles = "TRIFLOW_WAL_TEST_KILLS"
+// killCyclesEnv overrides the default of 3 kills.
+const killCyclesEnv = "TRIFLOW_WAL_TEST_KILLS"
 
-// appendUntilKilled is the child: four goroutines append, and print what was acknowledged.
+// appendUntilKilled runs in the child. It appends concurrently and prints acknowledged records.
 func appendUntilKilled(dir string) int {
 	l, err := Open(dir, Options{SegmentBytes: 64 << 10})
 	if err != nil {
@@ -46,30 +46,30 @@ func appendUntilKilled(dir string) int {
 	return 0
 }
 
-func TestEveryAcknowledgedRecordSurvivesAKill(t *testing.T) {
+func TestAcknowledgedRecordsSurviveKill(t *testing.T) {
 	dir := t.TempDir()
 	acknowledged := make(map[uint64]string)
 	cycles := 3
-	if n, err := strconv.Atoi(os.Getenv(killCycles)); err == nil {
+	if n, err := strconv.Atoi(os.Getenv(killCyclesEnv)); err == nil {
 		cycles = n
 	}
 	for range cycles {
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), childDir+"="+dir)
+		cmd.Env = append(os.Environ(), childDirEnv+"="+dir)
 		cmd.Stderr = os.Stderr
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
-			p, data, whole := strings.Cut(lines.Text(), " ")
+			p, data, complete := strings.Cut(lines.Text(), " ")
 			position, err := strconv.ParseUint(p, 10, 64)
 			require.NoError(t, err)
 			if n == 100 {
 				require.NoError(t, cmd.Process.Kill())
 			}
-			if n < 100 && whole {
-				require.NotContains(t, acknowledged, position, "a position was given twice")
+			if n < 100 && complete {
+				require.NotContains(t, acknowledged, position, "position assigned twice")
 				acknowledged[position] = data
 			}
 		}
@@ -77,7 +77,7 @@ func TestEveryAcknowledgedRecordSurvivesAKill(t *testing.T) {
 	}
 	l := openLog(t, dir, Options{SegmentBytes: 64 << 10})
 	read := make(map[uint64]string)
-	for _, rec := range rest(t, l, 1) {
+	for _, rec := range mustReadAll(t, l, 1) {
 		read[rec.Position] = string(rec.Data)
 	}
 	require.Len(t, acknowledged, 100*cycles)

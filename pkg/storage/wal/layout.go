@@ -1,69 +1,70 @@
 package wal
 
-// inlineBytes is below which it is cheaper to copy a part than to name it in the write.
+// Parts smaller than inlineBytes are cheaper to copy than to pass as a separate iovec.
 const inlineBytes = 1 << 10
 
-// layout is a batch of records as it goes to the disk in one write: large parts stay where the callers have them, and
-// what is between them is gathered in small.
+// layout encodes a batch of records for one vectored write. Large parts are referenced in place;
+// headers, padding and small parts are copied to inline.
 type layout struct {
-	parts  [][]byte
-	small  []byte
-	cut    int // what of small is in parts
-	places []place
-	bytes  int64
-	last   recordHeader // of the last record
+	parts   [][]byte
+	inline  []byte
+	flushed int // bytes of inline already referenced by parts
+	cursors []cursor
+	bytes   int64
+	last    recordHeader
 }
 
 var (
-	padding [alignment]byte
-	room    [recordBytes]byte // for a header
+	padding     [alignment]byte
+	emptyHeader [recordHeaderBytes]byte
 )
 
-// set lays the records out behind position and total, the zero word behind them. The offsets of places are those in
-// the batch.
-func (y *layout) set(id, position, total uint64, batch []*request) {
-	y.reset()
-	y.last = recordHeader{position: position, total: total}
+// set encodes batch as the records following position and total, and appends the terminator. Cursor
+// offsets are relative to the start of the batch.
+func (l *layout) set(id, position, total uint64, batch []*request) {
+	l.reset()
+	l.last = recordHeader{position: position, total: total}
 	for _, r := range batch {
-		y.places = append(y.places, place{position: y.last.position, total: y.last.total, offset: y.bytes})
-		y.last = recordHeader{
-			length: uint32(r.length), payloadSum: r.sum,
-			position: y.last.position + 1, weight: r.weight, total: y.last.total + r.weight,
+		l.cursors = append(l.cursors, cursor{position: l.last.position, total: l.last.total, offset: l.bytes})
+		l.last = recordHeader{
+			length: uint32(r.length), payloadChecksum: r.sum,
+			position: l.last.position + 1, weight: r.weight, total: l.last.total + r.weight,
 		}
-		r.position = y.last.position
-		y.small = append(y.small, room[:]...)
-		y.last.encode(id, y.small[len(y.small)-recordBytes:])
-		y.bytes += recordBytes
+		r.position = l.last.position
+		l.inline = append(l.inline, emptyHeader[:]...)
+		l.last.encode(id, l.inline[len(l.inline)-recordHeaderBytes:])
+		l.bytes += recordHeaderBytes
 		for _, p := range r.parts {
-			y.add(p)
+			l.add(p)
 		}
-		y.add(padding[:y.last.size()-recordBytes-int64(r.length)])
+		l.add(padding[:l.last.size()-recordHeaderBytes-int64(r.length)])
 	}
-	y.add(padding[:endBytes])
-	y.seal()
-	y.bytes -= endBytes
+	l.add(padding[:terminatorBytes])
+	l.flushInline()
+	l.bytes -= terminatorBytes
 }
 
-func (y *layout) add(p []byte) {
-	y.bytes += int64(len(p))
+func (l *layout) add(p []byte) {
+	l.bytes += int64(len(p))
 	if len(p) < inlineBytes {
-		y.small = append(y.small, p...)
+		l.inline = append(l.inline, p...)
 		return
 	}
-	y.seal()
-	y.parts = append(y.parts, p)
+	l.flushInline()
+	l.parts = append(l.parts, p)
 }
 
-// seal names what was gathered. When small moves to grow, what was named keeps the bytes where they were.
-func (y *layout) seal() {
-	if len(y.small) > y.cut {
-		y.parts = append(y.parts, y.small[y.cut:])
-		y.cut = len(y.small)
+// flushInline adds the pending inline bytes to parts. Earlier parts remain valid if inline is
+// reallocated.
+func (l *layout) flushInline() {
+	if len(l.inline) > l.flushed {
+		l.parts = append(l.parts, l.inline[l.flushed:])
+		l.flushed = len(l.inline)
 	}
 }
 
-// reset lets go of what belongs to the callers.
-func (y *layout) reset() {
-	clear(y.parts)
-	y.parts, y.small, y.cut, y.places, y.bytes = y.parts[:0], y.small[:0], 0, y.places[:0], 0
+// reset drops all references to caller-owned memory.
+func (l *layout) reset() {
+	clear(l.parts)
+	l.parts, l.inline, l.flushed, l.cursors, l.bytes = l.parts[:0], l.inline[:0], 0, l.cursors[:0], 0
 }

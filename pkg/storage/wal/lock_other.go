@@ -4,5 +4,5 @@ package wal
 
 import "os"
 
-// lock does nothing where there is no advisory lock: the owner takes care.
+// lock is a no-op on platforms without advisory locks.
 func lock(*os.File) error { return nil }

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// lock takes the folder for this process; the system frees it when the file is closed or the process dies.
+// lock takes an exclusive advisory lock, held until dir is closed or the process exits.
 func lock(dir *os.File) error {
 	err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {

@@ -8,39 +8,40 @@ import (
 )
 
 var (
-	// ErrFull says that MaxBytes or the disk is used up; it passes when records are released.
-	ErrFull = errors.New("log is full")
-	// ErrTooLarge says that a record is above MaxRecordBytes; it will never fit.
+	// ErrFull is returned when MaxBytes is reached or the disk is full. Releasing records clears
+	// it.
+	ErrFull = errors.New("WAL is full")
+	// ErrTooLarge is returned for a record larger than MaxRecordBytes.
 	ErrTooLarge = errors.New("record is too large")
-	// ErrClosed says that Close was called.
-	ErrClosed = errors.New("log is closed")
-	// ErrInUse says that another process, or another Log of this one, has the folder.
-	ErrInUse = errors.New("folder is in use")
+	// ErrClosed is returned after Close.
+	ErrClosed = errors.New("WAL is closed")
+	// ErrLocked is returned when another Log, in any process, has the directory open.
+	ErrInUse = errors.New("directory is already in use")
 )
 
-// Stats tells how the log stands. Counts are since Open, but for Position, Total and Released.
+// Stats is a snapshot of the log. Counters restart at Open; Position, Total and Released persist.
 type Stats struct {
-	Bytes    int64 // of segments and spares on disk
-	Segments int   // files with records, the current one included
-	Spares   int   // files that wait to be used again
+	Bytes    int64 // size of segments and spares on disk
+	Segments int   // including the active segment
+	Spares   int   // files available for reuse
 
-	Position uint64 // of the newest durable record, or the last that is never given again
-	Total    uint64 // weight up to and with it
+	Position uint64 // newest durable position, or the last position skipped by recovery
+	Total    uint64 // cumulative weight through Position
 	Released uint64
 
 	Records      uint64 // appended
-	Syncs        uint64 // of data; Records/Syncs is the size of a group
-	SyncFailures uint64 // failed writes and syncs, each of which ended a segment
+	Syncs        uint64 // data syncs; Records/Syncs is the mean commit group size
+	SyncFailures uint64 // failed writes and syncs; each abandons a segment
 
-	Damaged     uint64 // places that could not be read; after a power cut perhaps the last group, of which nobody was told
-	LostRecords uint64 // records in them, as far as the neighbours tell
-	LostWeight  uint64 // their weight
-	Torn        uint64 // ends of segments that were not as they are left; most likely nothing acknowledged was there
-	Quarantined uint64 // segments set aside
-	Aside       int64  // bytes of all that are, those included that were there when the log was opened; not in Bytes
+	Damaged     uint64 // unreadable regions; may include an unacknowledged group after power loss
+	LostRecords uint64 // records in those regions, inferred from adjacent records
+	LostWeight  uint64 // weight of the lost records
+	Torn        uint64 // segments ending in a partial write, normally unacknowledged
+	Quarantined uint64 // segments quarantined
+	Aside       int64  // size of all quarantined files, including older ones; not part of Bytes
 }
 
-// Log is a write-ahead log in a folder. Its methods may be called by many goroutines.
+// Log is a write-ahead log stored in a directory. It is safe for concurrent use.
 type Log struct {
 	opts     Options
 	disk     disk
@@ -48,44 +49,44 @@ type Log struct {
 	queue    *queue
 	requests sync.Pool     // of *request
 	quit     chan struct{} // closed by Close
-	stopped  chan struct{} // closed when the writer has ended
+	stopped  chan struct{} // closed when the writer exits
 
-	own       *Mark
-	releasing sync.Mutex // makes releases one after the other; guards the files of the marks, and provided
-	provided  uint64     // base of the segment for whose successor a spare was made, or could not be
+	defaultCheckpoint *Mark
+	releaseMu         sync.Mutex // serializes releases; guards the checkpoint files and spareBase
+	spareBase         uint64     // base of the segment that was active at the last prepareSpare attempt
 
-	mu       sync.Mutex // guards what follows; never held during I/O
-	closed   bool
-	segments []*segment // by base; never empty once a record was appended
-	spares   []spare
-	marks    []*Mark       // by name, own first; replaced, never changed
-	position uint64        // up to it all is durable, or never given again
-	reserved uint64        // the marks say on disk that positions up to it may have been given; see reserve
-	newest   uint64        // position of the newest durable record
-	total    uint64        // weight up to it
-	advanced chan struct{} // closed when there is more to read; nil while nobody waits
-	stats    Stats
+	mu          sync.Mutex // guards the fields below; never held during I/O
+	closed      bool
+	segments    []*segment // sorted by base; never empty after the first append
+	spares      []spare
+	checkpoints []*Mark       // sorted by name, default first; copy-on-write
+	position    uint64        // all positions up to this one are durable or skipped
+	reserved    uint64        // highest position reserved in the checkpoint files; see reserve
+	newest      uint64        // position of the newest durable record
+	total       uint64        // cumulative weight through newest
+	advanced    chan struct{} // closed when new records are readable; nil if no reader is waiting
+	stats       Stats
 }
 
-// spare is a file that can become a segment.
+// spare is a preallocated file for a future segment.
 type spare struct {
 	name string
 	size int64
 }
 
-// Open opens or makes the log in dir, reads through all that is in it, and starts the writer. The error is ErrInUse
-// when somebody has the folder. Damage is no error: see Stats.
+// Open opens or creates the log in dir, verifies every record and starts the writer goroutine. It
+// returns ErrLocked if dir is in use. Corruption is reported in Stats, not as an error.
 func Open(dir string, o Options) (*Log, error) {
-	if err := o.complete(); err != nil {
-		return nil, fmt.Errorf("open log %s: %w", dir, err)
+	if err := o.normalize(); err != nil {
+		return nil, fmt.Errorf("open WAL %s: %w", dir, err)
 	}
-	d, err := openFolder(dir)
+	d, err := openDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("open log %s: %w", dir, err)
+		return nil, fmt.Errorf("open WAL %s: %w", dir, err)
 	}
 	l, err := open(d, o)
 	if err != nil {
-		return nil, fmt.Errorf("open log %s: %w", dir, errors.Join(err, d.Close()))
+		return nil, fmt.Errorf("open WAL %s: %w", dir, errors.Join(err, d.Close()))
 	}
 	return l, nil
 }
@@ -99,13 +100,13 @@ func open(d disk, o Options) (*Log, error) {
 		quit:     make(chan struct{}),
 		stopped:  make(chan struct{}),
 	}
-	next, err := l.restore()
+	next, err := l.recoverFromDisk()
 	if err != nil {
 		for _, s := range l.segments {
 			err = errors.Join(err, s.file.Close())
 		}
-		for _, m := range l.marks {
-			err = errors.Join(err, m.file.close())
+		for _, c := range l.checkpoints {
+			err = errors.Join(err, c.file.close())
 		}
 		return nil, err
 	}
@@ -114,26 +115,28 @@ func open(d disk, o Options) (*Log, error) {
 	return l, nil
 }
 
-// Append stores a record made of parts and gives its position; weight is how many items it holds, at least 0. It
-// returns when the record is durable; callers at the same time share a sync. While it waits for its turn it gives up
-// when ctx ends; when the writer has taken the record it stays until the disk has answered, since parts are read
-// until then. The errors are ErrFull, ErrTooLarge, ErrClosed, that of ctx, or of the disk; after one of the disk the
-// record may still come out after a crash.
+// Append stores the concatenation of parts as one record and returns its position once the record
+// is durable. weight is the number of items in the record and must not be negative. Concurrent
+// calls share a sync.
+//
+// Canceling ctx has an effect only until the writer dequeues the record, because parts are in use
+// from then on. Append returns ErrFull, ErrTooLarge, ErrClosed, the context's error or an I/O
+// error. After an I/O error the record may still appear during crash recovery.
 func (l *Log) Append(ctx context.Context, weight int, parts ...[]byte) (position uint64, err error) {
 	return l.append(ctx, weight, parts, 0, 0)
 }
 
-// AppendDigested is Append for a caller who knows digest, the CRC-32C of the first of the parts: it is not computed again.
-// With a wrong one the record is taken, and can never be read. There must be a part.
-func (l *Log) AppendDigested(ctx context.Context, weight int, digest uint32, parts ...[]byte) (position uint64, err error) {
-	return l.append(ctx, weight, parts, 1, digest)
+// AppendWithChecksum is like Append but takes the precomputed CRC-32C of parts[0], which must
+// exist. A record with a wrong checksum is accepted but cannot be read back.
+func (l *Log) AppendDigested(ctx context.Context, weight int, checksum uint32, parts ...[]byte) (position uint64, err error) {
+	return l.append(ctx, weight, parts, 1, checksum)
 }
 
-// append stores a record whose first parts, summed many, have that sum.
+// append stores a record. sum is the checksum of parts[:summed].
 func (l *Log) append(ctx context.Context, weight int, parts [][]byte, summed int, sum uint32) (position uint64, err error) {
 	r := l.requests.Get().(*request)
 	defer l.recycle(r)
-	if err := r.fill(weight, parts, l.opts.MaxRecordBytes, summed, sum); err != nil {
+	if err := r.init(weight, parts, l.opts.MaxRecordBytes, summed, sum); err != nil {
 		return 0, err
 	}
 	if !l.queue.add(r) {
@@ -142,7 +145,7 @@ func (l *Log) append(ctx context.Context, weight int, parts [][]byte, summed int
 	select {
 	case err = <-r.done:
 	case <-ctx.Done():
-		if l.queue.drop(r) {
+		if l.queue.remove(r) {
 			return 0, fmt.Errorf("append %d bytes: %w", r.length, ctx.Err())
 		}
 		err = <-r.done
@@ -153,26 +156,27 @@ func (l *Log) append(ctx context.Context, weight int, parts [][]byte, summed int
 	return r.position, nil
 }
 
-// recycle keeps r, but not what its caller gave, for the next append.
+// recycle returns r to the pool without retaining the caller's buffers.
 func (l *Log) recycle(r *request) {
 	clear(r.parts)
 	l.requests.Put(r)
 }
 
-// ID tells the log from all others, also from one that is made in its folder when it is lost: positions begin anew there.
+// ID returns the log's random identifier. A log recreated in the same directory has a new ID and
+// restarts its positions.
 func (l *Log) ID() uint64 { return l.id }
 
-// Stats tells how the log stands now.
+// Stats returns the current statistics.
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := l.stats
 	s.Bytes, s.Segments, s.Spares = l.bytes(), len(l.segments), len(l.spares)
-	s.Position, s.Total, s.Released = l.position, l.total, l.own.at.position
+	s.Position, s.Total, s.Released = l.position, l.total, l.defaultCheckpoint.cursor.position
 	return s
 }
 
-// bytes counts what stands against MaxBytes; mu is held.
+// bytes returns the disk usage that counts toward MaxBytes. The caller must hold mu.
 func (l *Log) bytes() int64 {
 	var n int64
 	for _, s := range l.segments {
@@ -184,8 +188,8 @@ func (l *Log) bytes() int64 {
 	return n
 }
 
-// Close lets the group in hand finish, makes what was written durable and frees the folder. Appends and readers that
-// wait get ErrClosed. A second call does nothing.
+// Close finishes the current commit, syncs and unlocks the directory. Blocked appends and readers
+// return ErrClosed. Close is idempotent.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	if l.closed {
@@ -197,26 +201,26 @@ func (l *Log) Close() error {
 	close(l.quit)
 	<-l.stopped
 
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
 	l.mu.Lock()
-	segments, marks := l.segments, l.marks
-	l.reserved = 0 // all that was given is known
-	slots := make([]slot, 0, len(marks))
-	for _, m := range marks {
-		slots = append(slots, m.slot())
+	segments, checkpoints := l.segments, l.checkpoints
+	l.reserved = 0 // the last assigned position is now known exactly
+	slots := make([]slot, 0, len(checkpoints))
+	for _, c := range checkpoints {
+		slots = append(slots, c.slot())
 	}
 	l.segments = nil
 	l.mu.Unlock()
-	var faults []error
-	for i, m := range marks {
-		faults = append(faults, m.file.write(slots[i]), m.file.sync(), m.file.close())
+	var errs []error
+	for i, c := range checkpoints {
+		errs = append(errs, c.file.write(slots[i]), c.file.sync(), c.file.close())
 	}
 	for _, s := range segments {
-		faults = append(faults, l.retire(s))
+		errs = append(errs, l.retire(s))
 	}
-	if err := errors.Join(append(faults, l.disk.Close())...); err != nil {
-		return fmt.Errorf("close log: %w", err)
+	if err := errors.Join(append(errs, l.disk.Close())...); err != nil {
+		return fmt.Errorf("close WAL: %w", err)
 	}
 	return nil
 }

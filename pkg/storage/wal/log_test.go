@@ -16,13 +16,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(childDir); dir != "" {
+	if dir := os.Getenv(childDirEnv); dir != "" {
 		os.Exit(appendUntilKilled(dir))
 	}
 	goleak.VerifyTestMain(m)
 }
 
-// openLog opens dir with small segments and closes it at the end of the test.
+// openLog opens a log with small segments and closes it when the test ends.
 func openLog(t testing.TB, dir string, o Options) *Log {
 	t.Helper()
 	if o.SegmentBytes == 0 {
@@ -34,24 +34,23 @@ func openLog(t testing.TB, dir string, o Options) *Log {
 	return l
 }
 
-func put(t testing.TB, l *Log, weight int, data string) uint64 {
+func mustAppend(t testing.TB, l *Log, weight int, data string) uint64 {
 	t.Helper()
 	p, err := l.Append(context.Background(), weight, []byte(data))
 	require.NoError(t, err)
 	return p
 }
 
-// rest reads from position to the newest record.
-func rest(t require.TestingT, l *Log, from uint64) []Record {
+func mustReadAll(t require.TestingT, l *Log, from uint64) []Record {
 	out, err := readAll(l, from)
 	require.NoError(t, err)
 	return out
 }
 
-// readAll is rest, for who has no test.
+// readAll returns all records at or after position from.
 func readAll(l *Log, from uint64) (out []Record, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // Next still gives what is there
+	cancel() // Next still returns available records
 	r := l.Reader(from)
 	for {
 		rec, err := r.Next(ctx)
@@ -65,18 +64,18 @@ func readAll(l *Log, from uint64) (out []Record, err error) {
 	}
 }
 
-func TestRecordsComeBackInOrderWithPositionsAndTotals(t *testing.T) {
+func TestAppendAndRead(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{})
 	p, err := l.Append(t.Context(), 3, []byte("he"), nil, []byte("llo"))
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), p)
-	require.Equal(t, uint64(2), put(t, l, 0, ""))
-	require.Equal(t, uint64(3), put(t, l, 4, "x"))
-	require.Equal(t, []Record{{1, 3, 3, []byte("hello")}, {2, 0, 3, nil}, {3, 4, 7, []byte("x")}}, rest(t, l, 1))
-	require.Len(t, rest(t, l, 3), 1)
+	require.Equal(t, uint64(2), mustAppend(t, l, 0, ""))
+	require.Equal(t, uint64(3), mustAppend(t, l, 4, "x"))
+	require.Equal(t, []Record{{1, 3, 3, []byte("hello")}, {2, 0, 3, nil}, {3, 4, 7, []byte("x")}}, mustReadAll(t, l, 1))
+	require.Len(t, mustReadAll(t, l, 3), 1)
 }
 
-func TestARecordOfKnownDigestIsTheSameAsAnother(t *testing.T) {
+func TestAppendWithChecksum(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{})
 	first := []byte("he")
 	_, err := l.AppendDigested(t.Context(), 1, crc32.Checksum(first, castagnoli), first, []byte("llo"))
@@ -85,20 +84,20 @@ func TestARecordOfKnownDigestIsTheSameAsAnother(t *testing.T) {
 	require.NoError(t, err)
 	_, err = l.AppendDigested(t.Context(), 1, 1, first)
 	require.NoError(t, err)
-	require.Equal(t, uint64(4), put(t, l, 1, "hello"))
-	require.Equal(t, []Record{{1, 1, 1, []byte("hello")}, {2, 1, 2, []byte("hello")}, {4, 1, 4, []byte("hello")}}, rest(t, l, 1),
-		"but the one whose digest was wrong, which is counted")
+	require.Equal(t, uint64(4), mustAppend(t, l, 1, "hello"))
+	require.Equal(t, []Record{{1, 1, 1, []byte("hello")}, {2, 1, 2, []byte("hello")}, {4, 1, 4, []byte("hello")}}, mustReadAll(t, l, 1),
+		"the record with the wrong checksum is skipped")
 	require.Equal(t, uint64(1), l.Stats().Damaged)
 }
 
-func TestPositionsAndTotalsGoOnWhenAllWasReleased(t *testing.T) {
+func TestPositionsContinueAfterFullRelease(t *testing.T) {
 	dir := t.TempDir()
 	for round := range uint64(4) {
 		l, err := Open(dir, Options{SegmentBytes: 4096})
 		require.NoError(t, err)
 		require.Equal(t, round*20, l.Released())
 		for i := range uint64(20) {
-			require.Equal(t, round*20+i+1, put(t, l, 2, string(make([]byte, 900))))
+			require.Equal(t, round*20+i+1, mustAppend(t, l, 2, string(make([]byte, 900))))
 		}
 		require.NoError(t, l.Release(1<<60))
 		s := l.Stats()
@@ -110,7 +109,7 @@ func TestPositionsAndTotalsGoOnWhenAllWasReleased(t *testing.T) {
 	}
 }
 
-func TestAReaderWaitsForMoreAndEndsWithTheLog(t *testing.T) {
+func TestReaderBlocksUntilAppendOrClose(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{})
 	got := make(chan error)
 	go func() {
@@ -123,7 +122,7 @@ func TestAReaderWaitsForMoreAndEndsWithTheLog(t *testing.T) {
 		_, err = r.Next(t.Context())
 		got <- err
 	}()
-	put(t, l, 1, "late")
+	mustAppend(t, l, 1, "late")
 	require.NoError(t, <-got)
 	require.NoError(t, l.Close())
 	require.ErrorIs(t, <-got, ErrClosed)
@@ -132,27 +131,27 @@ func TestAReaderWaitsForMoreAndEndsWithTheLog(t *testing.T) {
 	require.ErrorIs(t, l.Release(1), ErrClosed)
 }
 
-func TestAReaderUsesTheRoomThatItIsGiven(t *testing.T) {
+func TestReaderUsesAlloc(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{})
-	put(t, l, 1, "first")
-	put(t, l, 1, "the second")
+	mustAppend(t, l, 1, "first")
+	mustAppend(t, l, 1, "the second")
 	r := l.Reader(0)
-	room := make([]byte, 64)
-	r.Room = func(n int) []byte { return room[:n] }
+	buf := make([]byte, 64)
+	r.Room = func(n int) []byte { return buf[:n] }
 	for _, want := range []string{"first", "the second"} {
 		rec, err := r.Next(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, want, string(rec.Data))
-		require.Same(t, &room[0], &rec.Data[0])
+		require.Same(t, &buf[0], &rec.Data[0])
 	}
 	require.NoError(t, l.Close())
 }
 
-func TestAFullLogRefusesUntilSomethingIsReleased(t *testing.T) {
+func TestFullLogRejectsUntilRelease(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{MaxBytes: 3 * 4096})
 	data := string(make([]byte, 1800))
 	for range 6 {
-		put(t, l, 1, data)
+		mustAppend(t, l, 1, data)
 	}
 	_, err := l.Append(t.Context(), 1, []byte(data))
 	require.ErrorIs(t, err, ErrFull)
@@ -160,24 +159,24 @@ func TestAFullLogRefusesUntilSomethingIsReleased(t *testing.T) {
 	_, err = l.Append(t.Context(), 1, []byte(data))
 	require.ErrorIs(t, err, ErrFull, "record 2 still needs the segment")
 	require.NoError(t, l.Release(2))
-	require.Equal(t, uint64(7), put(t, l, 1, data))
-	require.Len(t, rest(t, l, 3), 5)
+	require.Equal(t, uint64(7), mustAppend(t, l, 1, data))
+	require.Len(t, mustReadAll(t, l, 3), 5)
 	require.LessOrEqual(t, l.Stats().Bytes, int64(3*4096))
 }
 
-func TestBadInputIsRefusedWithItsLimit(t *testing.T) {
+func TestInvalidInput(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{MaxRecordBytes: 10})
 	_, err := l.Append(t.Context(), 1, make([]byte, 11))
 	require.ErrorIs(t, err, ErrTooLarge)
 	_, err = l.Append(t.Context(), -1, nil)
-	require.ErrorContains(t, err, "weight: -1, want at least 0")
+	require.ErrorContains(t, err, "weight must not be negative, got -1")
 	_, err = Open(t.TempDir(), Options{SegmentBytes: 100, MaxBytes: 1, Sync: 9, SyncEvery: -1})
-	for _, field := range []string{"segment bytes: 100", "max bytes: 1", "sync: 9", "sync every: -1ns"} {
+	for _, field := range []string{"segment size must be between 4096", "maximum size must", "sync policy must", "sync period must be positive, got -1ns"} {
 		require.ErrorContains(t, err, field)
 	}
 }
 
-func TestASyncPolicyIsReadAsItIsWritten(t *testing.T) {
+func TestSyncPolicyTextRoundTrip(t *testing.T) {
 	for _, want := range []Sync{SyncAlways, SyncInterval, SyncNone} {
 		text, err := want.MarshalText()
 		require.NoError(t, err)
@@ -186,33 +185,33 @@ func TestASyncPolicyIsReadAsItIsWritten(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	var s Sync
-	require.EqualError(t, s.UnmarshalText([]byte("never")), `sync: "never", want always, interval or none`)
-	require.Equal(t, "Sync(9)", Sync(9).String())
+	require.EqualError(t, s.UnmarshalText([]byte("never")), `sync policy must be always, interval or none, got "never"`)
+	require.Equal(t, "SyncPolicy(9)", Sync(9).String())
 }
 
-func TestASecondOwnerIsRefused(t *testing.T) {
+func TestDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()
 	openLog(t, dir, Options{})
 	_, err := Open(dir, Options{})
 	require.ErrorIs(t, err, ErrInUse)
 }
 
-func TestANewerFormatIsRefused(t *testing.T) {
+func TestUnknownSegmentVersionIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	l := openLog(t, dir, Options{})
-	put(t, l, 1, "x")
+	mustAppend(t, l, 1, "x")
 	require.NoError(t, l.Close())
 	path := filepath.Join(dir, segmentName(1))
 	b, err := os.ReadFile(path)
 	require.NoError(t, err)
-	little.PutUint32(b[8:], version+1)
-	little.PutUint32(b[12:], blockSum(b[:headerBytes]))
+	byteOrder.PutUint32(b[8:], version+1)
+	byteOrder.PutUint32(b[12:], blockChecksum(b[:headerBytes]))
 	require.NoError(t, os.WriteFile(path, b, 0o600))
 	_, err = Open(dir, Options{})
-	require.ErrorContains(t, err, "version 2, want 1")
+	require.ErrorContains(t, err, "unsupported WAL format version 2, expected 1")
 }
 
-func TestCallersShareSyncsAndAllAreReadBack(t *testing.T) {
+func TestConcurrentAppends(t *testing.T) {
 	for _, policy := range []Sync{SyncAlways, SyncInterval, SyncNone} {
 		dir := t.TempDir()
 		l := openLog(t, dir, Options{SegmentBytes: 64 << 10, Sync: policy})
@@ -246,7 +245,7 @@ func TestCallersShareSyncsAndAllAreReadBack(t *testing.T) {
 		require.Equal(t, 800, <-read)
 		require.NoError(t, l.Close())
 		l = openLog(t, dir, Options{SegmentBytes: 64 << 10})
-		records := rest(t, l, 1)
+		records := mustReadAll(t, l, 1)
 		require.Len(t, records, 800)
 		for i, rec := range records {
 			require.Equal(t, uint64(i+1), rec.Position)
@@ -261,8 +260,8 @@ func TestCallersShareSyncsAndAllAreReadBack(t *testing.T) {
 	}
 }
 
-// poolForgets tells whether a pool loses what is put back, as it does one time in four under the race detector.
-func poolForgets() bool {
+// poolDropsItems reports whether sync.Pool discards items, as it does under the race detector.
+func poolDropsItems() bool {
 	var p sync.Pool
 	for range 1000 {
 		p.Put(new(int))
@@ -273,7 +272,7 @@ func poolForgets() bool {
 	return false
 }
 
-func TestAnAppendAllocatesNothing(t *testing.T) {
+func TestAppendDoesNotAllocate(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{SegmentBytes: 8 << 20, Sync: SyncNone})
 	header, payload := make([]byte, 13), make([]byte, 8<<10)
 	ctx := context.Background()
@@ -282,8 +281,8 @@ func TestAnAppendAllocatesNothing(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if poolForgets() {
-		require.LessOrEqual(t, n, 1.0, "what is made anew one time in four")
+	if poolDropsItems() {
+		require.LessOrEqual(t, n, 1.0, "the pool drops one request in four")
 		return
 	}
 	require.Zero(t, n)

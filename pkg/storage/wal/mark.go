@@ -9,211 +9,209 @@ import (
 	"strings"
 )
 
-// Mark is how far one destination has come: what lies behind it stays, so that a Reader from Released()+1 gives the
-// destination all that it still needs. Its methods may be called by many goroutines.
+// Checkpoint tracks the progress of one consumer. The log retains all later records, so the
+// consumer can resume reading at Released()+1. It is safe for concurrent use.
 type Mark struct {
 	log  *Log
 	name string
 	file slotFile
 
-	at        place // Log.mu guards what follows
-	forgotten bool
+	cursor  cursor // Log.mu guards this field and the next
+	deleted bool
 }
 
-// MarkStats tells how a mark stands.
+// CheckpointStats describes the position and backlog of a checkpoint.
 type MarkStats struct {
-	Name          string // empty for the mark that every log has
+	Name          string // empty for the default checkpoint
 	Released      uint64
-	ReleasedTotal uint64 // weight up to and with it, as Record.Total
+	ReleasedTotal uint64 // cumulative weight through Released; see Record.Total
 
-	Bytes   int64  // behind by so many bytes, headers of records included
-	Records uint64 // behind by so many records
-	Weight  uint64 // behind by that much weight
+	Bytes   int64  // backlog size, including record headers
+	Records uint64 // backlog records
+	Weight  uint64 // backlog weight
 }
 
-// Mark gives the mark of that name, 1 to 64 of a-z, 0-9 and -, and makes it when there is none. A new one begins where
-// the log's own mark stands, since what is before that may be gone; it is durable when Mark returns. From then on it
-// keeps the log from freeing what is behind it, over restarts too, until it is forgotten. The error is ErrClosed or
-// that of the disk.
+// Checkpoint returns the named checkpoint, creating it if necessary. A name has 1 to 64 characters
+// from a-z, 0-9 and -. A new checkpoint starts at the default checkpoint, since older records may
+// have been deleted. It is durable on return and retains records, across restarts, until it is
+// deleted. After Close the error is ErrClosed.
 func (l *Log) Mark(name string) (*Mark, error) {
-	if !validMark(name) {
-		return nil, fmt.Errorf("mark: %q, want 1 to 64 of a-z, 0-9 and -", name)
+	if !validCheckpointName(name) {
+		return nil, fmt.Errorf("checkpoint name must match [a-z0-9-]{1,64}, got %q", name)
 	}
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
-	if m, err := l.lookup(name); m != nil || err != nil {
-		return m, err
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	if c, err := l.lookup(name); c != nil || err != nil {
+		return c, err
 	}
 	l.mu.Lock()
-	m := l.newMark(name)
-	m.at = l.own.at
-	s := m.slot()
+	c := l.newCheckpoint(name)
+	c.cursor = l.defaultCheckpoint.cursor
+	s := c.slot()
 	l.mu.Unlock()
-	if err := m.file.create(s); err != nil {
-		return nil, fmt.Errorf("make mark %s: %w", name, err)
+	if err := c.file.create(s); err != nil {
+		return nil, fmt.Errorf("create checkpoint %s: %w", name, err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.addMark(m)
-	return m, nil
+	l.addCheckpoint(c)
+	return c, nil
 }
 
-func (l *Log) newMark(name string) *Mark {
-	m := &Mark{log: l, name: name}
-	m.file = slotFile{disk: l.disk, name: m.fileName()}
-	return m
+func (l *Log) newCheckpoint(name string) *Mark {
+	c := &Mark{log: l, name: name}
+	c.file = slotFile{disk: l.disk, name: c.fileName()}
+	return c
 }
 
-// lookup gives the mark of that name, nil when there is none.
+// lookup returns the named checkpoint, or nil if it does not exist.
 func (l *Log) lookup(name string) (*Mark, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		return nil, fmt.Errorf("mark %s: %w", name, ErrClosed)
+		return nil, fmt.Errorf("checkpoint %s: %w", name, ErrClosed)
 	}
-	for _, m := range l.marks {
-		if m.name == name {
-			return m, nil
+	for _, c := range l.checkpoints {
+		if c.name == name {
+			return c, nil
 		}
 	}
 	return nil, nil
 }
 
-// addMark keeps the marks by name, the log's own first; mu is held.
-func (l *Log) addMark(m *Mark) {
-	at, _ := slices.BinarySearchFunc(l.marks, m.name, func(m *Mark, name string) int { return cmp.Compare(m.name, name) })
-	l.marks = slices.Insert(slices.Clone(l.marks), at, m)
+// addCheckpoint inserts a checkpoint in name order. The caller must hold mu.
+func (l *Log) addCheckpoint(c *Mark) {
+	at, _ := slices.BinarySearchFunc(l.checkpoints, c.name, func(c *Mark, name string) int { return cmp.Compare(c.name, name) })
+	l.checkpoints = slices.Insert(slices.Clone(l.checkpoints), at, c)
 }
 
-// Forget removes the mark of a destination that is configured no more, and frees what only it has held. Without such
-// a mark it does nothing. Calls of the *Mark fail afterwards.
+// DeleteCheckpoint deletes the named checkpoint, if it exists, and frees the segments that only it
+// retained. Later calls to its Release method fail.
 func (l *Log) Forget(name string) error {
-	if !validMark(name) {
-		return fmt.Errorf("forget mark: %q, want 1 to 64 of a-z, 0-9 and -", name)
+	if !validCheckpointName(name) {
+		return fmt.Errorf("checkpoint name must match [a-z0-9-]{1,64}, got %q", name)
 	}
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
-	m, err := l.lookup(name)
-	if m == nil || err != nil {
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	c, err := l.lookup(name)
+	if c == nil || err != nil {
 		return err
 	}
-	// The file goes first: a mark that comes back after a power cut only keeps more than needed.
-	if err := l.disk.Remove(m.file.name); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("forget mark %s: %w", name, err)
+	// Remove the file first. If a power loss restores it, it merely retains extra records.
+	if err := l.disk.Remove(c.file.name); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("delete checkpoint %s: %w", name, err)
 	}
 	l.mu.Lock()
-	m.forgotten = true
-	l.marks = slices.DeleteFunc(slices.Clone(l.marks), func(other *Mark) bool { return other == m })
+	c.deleted = true
+	l.checkpoints = slices.DeleteFunc(slices.Clone(l.checkpoints), func(other *Mark) bool { return other == c })
 	l.mu.Unlock()
-	if err := errors.Join(m.file.close(), l.disk.Sync(), l.free()); err != nil {
-		return fmt.Errorf("forget mark %s: %w", name, err)
+	if err := errors.Join(c.file.close(), l.disk.Sync(), l.freeSegmentsLocked()); err != nil {
+		return fmt.Errorf("delete checkpoint %s: %w", name, err)
 	}
 	return nil
 }
 
-// Marks tells how all marks stand, the log's own first and the others by name.
+// Checkpoints returns the statistics of all checkpoints, sorted by name with the default first.
 func (l *Log) Marks() []MarkStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make([]MarkStats, len(l.marks))
-	for i, m := range l.marks {
-		out[i] = m.stats()
+	out := make([]MarkStats, len(l.checkpoints))
+	for i, c := range l.checkpoints {
+		out[i] = c.stats()
 	}
 	return out
 }
 
-// Stats tells how the mark stands now.
-func (m *Mark) Stats() MarkStats {
-	m.log.mu.Lock()
-	defer m.log.mu.Unlock()
-	return m.stats()
+// Stats returns the checkpoint's current statistics.
+func (c *Mark) Stats() MarkStats {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	return c.stats()
 }
 
-// stats is Stats; mu is held.
-func (m *Mark) stats() MarkStats {
-	l := m.log
-	records, bytes := l.behind(m.at)
+// stats requires Log.mu to be held.
+func (c *Mark) stats() MarkStats {
+	l := c.log
+	records, bytes := l.backlog(c.cursor)
 	return MarkStats{
-		Name: m.name, Released: m.at.position, ReleasedTotal: m.at.total,
-		Bytes: bytes, Records: records, Weight: l.total - m.at.total,
+		Name: c.name, Released: c.cursor.position, ReleasedTotal: c.cursor.total,
+		Bytes: bytes, Records: records, Weight: l.total - c.cursor.total,
 	}
 }
 
-// Released is the position up to which the destination needs nothing any more.
-func (m *Mark) Released() uint64 {
-	m.log.mu.Lock()
-	defer m.log.mu.Unlock()
-	return m.at.position
+// Released returns the highest released position.
+func (c *Mark) Released() uint64 {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	return c.cursor.position
 }
 
-// Release says that the destination needs the records up to and with position no more. A position that was never
-// given counts as the newest; one before Released does nothing. Segments that all marks are past make room; the
-// current one stays until there is a next. It is noted at once and survives the process; a power cut may set it back
-// to an earlier release. An error means that it is noted in memory only, or that a file is still there; the next call
-// tries again.
-func (m *Mark) Release(position uint64) error {
-	l := m.log
-	if ahead, err := m.ahead(position); !ahead {
+// Release advances the checkpoint to position, clamped to the newest record; it never moves
+// backward. Segments that every checkpoint has passed are freed, except the active one. The new
+// position survives a process crash, but a power loss may roll it back. An error means that the
+// position was not persisted or a segment was not freed; the next call retries.
+func (c *Mark) Release(position uint64) error {
+	l := c.log
+	if ok, err := c.canAdvance(position); !ok {
 		return err
 	}
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
-	if ahead, err := m.ahead(position); !ahead { // another call was faster
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	if ok, err := c.canAdvance(position); !ok { // a concurrent call already advanced it
 		return err
 	}
 	l.mu.Lock()
-	from, position := m.at, min(position, l.position)
+	from, position := c.cursor, min(position, l.position)
 	l.mu.Unlock()
 	to := l.locate(from, position)
 	l.mu.Lock()
-	m.at = to
-	s := m.slot()
+	c.cursor = to
+	s := c.slot()
 	l.mu.Unlock()
-	if err := errors.Join(m.file.write(s), l.free()); err != nil {
+	if err := errors.Join(c.file.write(s), l.freeSegmentsLocked()); err != nil {
 		return fmt.Errorf("release %d: %w", position, err)
 	}
-	l.provide()
+	l.prepareSpare()
 	return nil
 }
 
-// ahead tells whether there is something to release up to position.
-func (m *Mark) ahead(position uint64) (bool, error) {
-	l := m.log
+// canAdvance reports whether releasing position would move the checkpoint.
+func (c *Mark) canAdvance(position uint64) (bool, error) {
+	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.closed:
 		return false, fmt.Errorf("release %d: %w", position, ErrClosed)
-	case m.forgotten:
-		return false, fmt.Errorf("release %d: mark %s is forgotten", position, m.name)
+	case c.deleted:
+		return false, fmt.Errorf("release %d: checkpoint %s was deleted", position, c.name)
 	}
-	return min(position, l.position) > m.at.position, nil
+	return min(position, l.position) > c.cursor.position, nil
 }
 
-// slot is what the file of the mark should say; mu is held.
-func (m *Mark) slot() slot {
-	l := m.log
-	return slot{id: l.id, released: m.at.position, last: l.newest, total: l.total, given: max(l.position, l.reserved)}
+// slot returns the state to persist. The caller must hold Log.mu.
+func (c *Mark) slot() slot {
+	l := c.log
+	return slot{id: l.id, released: c.cursor.position, last: l.newest, total: l.total, assigned: max(l.position, l.reserved)}
 }
 
-// fileName is mark, or mark-NAME.
-func (m *Mark) fileName() string {
-	if m.name == "" {
-		return markName
+func (c *Mark) fileName() string {
+	if c.name == "" {
+		return checkpointFileName
 	}
-	return markName + "-" + m.name
+	return checkpointFileName + "-" + c.name
 }
 
-// parseMarkName is the reverse of fileName.
-func parseMarkName(file string) (name string, ok bool) {
-	if file == markName {
+// parseCheckpointName is the inverse of fileName.
+func parseCheckpointName(file string) (name string, ok bool) {
+	if file == checkpointFileName {
 		return "", true
 	}
-	name, ok = strings.CutPrefix(file, markName+"-")
-	return name, ok && validMark(name)
+	name, ok = strings.CutPrefix(file, checkpointFileName+"-")
+	return name, ok && validCheckpointName(name)
 }
 
-func validMark(name string) bool {
+func validCheckpointName(name string) bool {
 	if len(name) < 1 || len(name) > 64 {
 		return false
 	}

@@ -8,18 +8,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestASegmentStaysUntilEveryMarkIsPastIt(t *testing.T) {
-	d := newMemory()
+func TestSlowestCheckpointRetainsSegments(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	slow, err := l.Mark("slow-1")
 	require.NoError(t, err)
-	for range 12 { // four in a segment
-		put(t, l, 2, strings.Repeat("x", 960))
+	for range 12 { // four per segment
+		mustAppend(t, l, 2, strings.Repeat("x", 960))
 	}
 	require.NoError(t, l.Release(10))
-	require.Len(t, rest(t, l, 1), 12)
+	require.Len(t, mustReadAll(t, l, 1), 12)
 	require.NoError(t, slow.Release(5))
-	require.Len(t, rest(t, l, 1), 8)
+	require.Len(t, mustReadAll(t, l, 1), 8)
 	same, err := l.Mark("slow-1")
 	require.NoError(t, err)
 	require.Same(t, slow, same)
@@ -28,13 +28,13 @@ func TestASegmentStaysUntilEveryMarkIsPastIt(t *testing.T) {
 		{Name: "slow-1", Released: 5, ReleasedTotal: 10, Bytes: 7 * 1000, Records: 7, Weight: 14},
 	}, l.Marks())
 	require.NoError(t, l.Forget("slow-1"))
-	require.NoError(t, l.Forget("slow-1"), "there is none any more")
-	require.Len(t, rest(t, l, 1), 4)
-	require.ErrorContains(t, slow.Release(9), "forgotten")
-	require.NotContains(t, d.files, "mark-slow-1")
+	require.NoError(t, l.Forget("slow-1"), "deletion is idempotent")
+	require.Len(t, mustReadAll(t, l, 1), 4)
+	require.ErrorContains(t, slow.Release(9), "was deleted")
+	require.NotContains(t, d.files, "checkpoint-slow-1")
 }
 
-func TestAMarkIsThereAfterARestartAndHoldsTheLog(t *testing.T) {
+func TestCheckpointSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	for round := range uint64(3) {
 		l := openLog(t, dir, Options{})
@@ -43,19 +43,19 @@ func TestAMarkIsThereAfterARestartAndHoldsTheLog(t *testing.T) {
 		require.Equal(t, round*4, m.Released())
 		require.Equal(t, round*12, m.Stats().ReleasedTotal)
 		for range 8 {
-			put(t, l, 3, strings.Repeat("x", 960))
+			mustAppend(t, l, 3, strings.Repeat("x", 960))
 		}
 		require.NoError(t, l.Release(1<<60))
 		require.NoError(t, m.Release(round*4+4))
-		require.Equal(t, round*4+5, rest(t, l, m.Released()+1)[0].Position)
+		require.Equal(t, round*4+5, mustReadAll(t, l, m.Released()+1)[0].Position)
 		require.NoError(t, l.Close())
 	}
 }
 
-func TestANewMarkBeginsWhereTheLogsOwnStands(t *testing.T) {
-	l := openMemory(t, newMemory(), Options{})
+func TestNewCheckpointStartsAtDefault(t *testing.T) {
+	l := openMemory(t, newMemDisk(), Options{})
 	for range 3 {
-		put(t, l, 1, "x")
+		mustAppend(t, l, 1, "x")
 	}
 	require.NoError(t, l.Release(2))
 	m, err := l.Mark("late")
@@ -64,18 +64,18 @@ func TestANewMarkBeginsWhereTheLogsOwnStands(t *testing.T) {
 	require.Equal(t, uint64(1), m.Stats().Weight)
 }
 
-func TestAMarkThatCannotBeReadBeginsWithWhatIsThere(t *testing.T) {
-	d := newMemory()
+func TestCorruptCheckpointRewindsToOldestRecord(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	_, err := l.Mark("hit")
 	require.NoError(t, err)
 	for range 12 {
-		put(t, l, 1, strings.Repeat("x", 960))
+		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
 	require.NoError(t, l.Release(6))
 	require.NoError(t, l.Close())
-	for slot := range markSlots {
-		d.flip("mark-hit", slot*markStride+20, 1)
+	for slot := range slotCount {
+		d.flip("checkpoint-hit", slot*slotStride+20, 1)
 	}
 	l = openMemory(t, d, Options{})
 	require.Equal(t, uint64(6), l.Released())
@@ -85,38 +85,38 @@ func TestAMarkThatCannotBeReadBeginsWithWhatIsThere(t *testing.T) {
 	require.Zero(t, l.Stats().LostRecords)
 }
 
-func TestAMarkNeedsAName(t *testing.T) {
-	l := openMemory(t, newMemory(), Options{})
+func TestInvalidCheckpointName(t *testing.T) {
+	l := openMemory(t, newMemDisk(), Options{})
 	for _, name := range []string{"", "A", "a/b", "a.tmp", strings.Repeat("x", 65)} {
 		_, err := l.Mark(name)
-		require.ErrorContains(t, err, "want 1 to 64 of a-z, 0-9 and -")
+		require.ErrorContains(t, err, "must match [a-z0-9-]{1,64}")
 		require.Error(t, l.Forget(name))
 	}
 }
 
-func TestAMarkOfANewerFormatIsRefusedAndLeftAlone(t *testing.T) {
-	d := newMemory()
+func TestUnknownCheckpointVersionIsRejected(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	require.NoError(t, l.Close())
-	b := d.files[markName].data
-	for at := 0; at < len(b); at += markStride {
-		little.PutUint32(b[at+8:], version+1)
-		little.PutUint32(b[at+12:], blockSum(b[at:at+headerBytes]))
+	b := d.files[checkpointFileName].data
+	for at := 0; at < len(b); at += slotStride {
+		byteOrder.PutUint32(b[at+8:], version+1)
+		byteOrder.PutUint32(b[at+12:], blockChecksum(b[at:at+headerBytes]))
 	}
 	d.add("junk.tmp", nil)
 	before := slices.Clone(b)
 	o := modelOptions
-	require.NoError(t, o.complete())
+	require.NoError(t, o.normalize())
 	_, err := open(d, o)
 	require.ErrorIs(t, err, errVersion)
-	require.Equal(t, before, d.files[markName].data)
+	require.Equal(t, before, d.files[checkpointFileName].data)
 	require.Contains(t, d.files, "junk.tmp")
 }
 
-func TestALaggardCanGiveUpItsOldest(t *testing.T) {
-	l := openMemory(t, newMemory(), Options{})
+func TestPositionWithin(t *testing.T) {
+	l := openMemory(t, newMemDisk(), Options{})
 	for range 12 {
-		put(t, l, 1, strings.Repeat("x", 960))
+		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
 	require.Equal(t, uint64(12), l.Within(0))
 	require.Equal(t, uint64(8), l.Within(5000))
@@ -125,10 +125,10 @@ func TestALaggardCanGiveUpItsOldest(t *testing.T) {
 	require.LessOrEqual(t, l.Marks()[0].Bytes, int64(5000))
 }
 
-func TestAReaderGoesWhereItIsTold(t *testing.T) {
+func TestReaderSeek(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{SegmentBytes: 256 << 10})
 	for range 40 {
-		put(t, l, 1, strings.Repeat("x", 20<<10))
+		mustAppend(t, l, 1, strings.Repeat("x", 20<<10))
 	}
 	r := l.Reader(1)
 	for _, position := range []uint64{1, 30, 31, 7, 40, 12} {
@@ -138,36 +138,36 @@ func TestAReaderGoesWhereItIsTold(t *testing.T) {
 		require.Equal(t, position, record.Position)
 	}
 	r.Seek(41)
-	put(t, l, 1, "new")
+	mustAppend(t, l, 1, "new")
 	record, err := r.Next(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, uint64(41), record.Position)
 	require.Zero(t, l.Stats().Damaged)
 }
 
-func TestALowerLimitRefusesUntilThereIsRoomAndThenHolds(t *testing.T) {
-	d := newMemory()
+func TestReopenWithLowerMaxBytes(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{MaxBytes: 8 * 4096})
-	data := strings.Repeat("x", 3000) // one in a segment
+	data := strings.Repeat("x", 3000) // one per segment
 	for range 8 {
-		put(t, l, 1, data)
+		mustAppend(t, l, 1, data)
 	}
 	require.NoError(t, l.Release(2))
 	require.NoError(t, l.Close())
 	l = openMemory(t, d, Options{MaxBytes: 3 * 4096})
-	require.Len(t, rest(t, l, 3), 6)
+	require.Len(t, mustReadAll(t, l, 3), 6)
 	_, err := l.Append(t.Context(), 1, []byte(data))
 	require.ErrorIs(t, err, ErrFull)
 	require.NoError(t, l.Release(7))
-	require.Equal(t, uint64(9), put(t, l, 1, data))
+	require.Equal(t, uint64(9), mustAppend(t, l, 1, data))
 	require.LessOrEqual(t, l.Stats().Bytes, int64(3*4096))
 }
 
-func TestWhatAMarkHasSeenAtTheEndIsCountedWhenItIsGone(t *testing.T) {
-	d := newMemory()
+func TestCheckpointRevealsLostTail(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{})
 	for range 3 {
-		put(t, l, 5, "x")
+		mustAppend(t, l, 5, "x")
 	}
 	require.NoError(t, l.Close())
 	d.flip(segmentName(1), headerBytes+2*int(recordSize(1))+20, 1) // the header of record 3
@@ -177,24 +177,24 @@ func TestWhatAMarkHasSeenAtTheEndIsCountedWhenItIsGone(t *testing.T) {
 	require.Equal(t, uint64(1), l.Stats().Torn)
 }
 
-func TestAMarkFileWhoseSyncFailedIsMadeAnewAndNotSyncedAgain(t *testing.T) {
-	d := newMemory()
+func TestCheckpointFileIsRecreatedAfterFailedSync(t *testing.T) {
+	d := newMemDisk()
 	l := openMemory(t, d, Options{})
-	for range 12 { // four in a segment
-		put(t, l, 1, strings.Repeat("x", 960))
+	for range 12 { // four per segment
+		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
-	broken := d.files[markName]
-	d.set(func() { d.failSync = 1 })
+	broken := d.files[checkpointFileName]
+	d.withLock(func() { d.failSync = 1 })
 	require.ErrorIs(t, l.Release(6), errBroken)
-	require.Contains(t, d.files, segmentName(1), "nothing goes before the mark is on disk")
-	require.Len(t, rest(t, l, 1), 12)
+	require.Contains(t, d.files, segmentName(1), "segments must not be freed before the checkpoint is durable")
+	require.Len(t, mustReadAll(t, l, 1), 12)
 
 	require.NoError(t, l.Release(7))
 	require.NotContains(t, d.files, segmentName(1))
-	require.NotSame(t, broken, d.files[markName])
-	require.True(t, broken.pending[len(broken.pending)-1].lost, "not written after its failure")
-	l = openMemory(t, d.cut(fate{nothing, nothing, always}), Options{})
+	require.NotSame(t, broken, d.files[checkpointFileName])
+	require.True(t, broken.pending[len(broken.pending)-1].lost, "the file was written after its sync failed")
+	l = openMemory(t, d.crash(crashMode{keepNone, keepNone, allSectors}), Options{})
 	require.Equal(t, uint64(7), l.Released())
-	require.Len(t, rest(t, l, 1), 8)
+	require.Len(t, mustReadAll(t, l, 1), 8)
 	require.Zero(t, l.Stats().Damaged)
 }

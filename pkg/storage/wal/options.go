@@ -8,24 +8,25 @@ import (
 	"time"
 )
 
-// Sync says when a record counts as stored.
+// SyncPolicy determines when Append acknowledges a record.
 type Sync int
 
 const (
 	// SyncAlways acknowledges after fdatasync.
 	SyncAlways Sync = iota
-	// SyncInterval acknowledges after the write and syncs every Options.SyncEvery: a power cut may cost that much.
+	// SyncInterval acknowledges after the write and syncs every Options.SyncPeriod. A power loss
+	// can lose up to one period of records.
 	SyncInterval
-	// SyncNone acknowledges after the write and leaves the rest to the system.
+	// SyncNone acknowledges after the write and leaves flushing to the operating system.
 	SyncNone
 )
 
 var syncNames = [...]string{SyncAlways: "always", SyncInterval: "interval", SyncNone: "none"}
 
-// String gives always, interval or none.
+// String returns "always", "interval" or "none".
 func (s Sync) String() string {
 	if s < 0 || int(s) >= len(syncNames) {
-		return fmt.Sprintf("Sync(%d)", int(s))
+		return fmt.Sprintf("SyncPolicy(%d)", int(s))
 	}
 	return syncNames[s]
 }
@@ -37,32 +38,33 @@ func (s Sync) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 func (s *Sync) UnmarshalText(text []byte) error {
 	i := slices.Index(syncNames[:], string(text))
 	if i < 0 {
-		return fmt.Errorf("sync: %q, want always, interval or none", text)
+		return fmt.Errorf("sync policy must be always, interval or none, got %q", text)
 	}
 	*s = Sync(i)
 	return nil
 }
 
-// Options are the limits of a log. A zero field takes its default.
+// Options configures a Log. Zero values select the defaults.
 type Options struct {
-	// SegmentBytes is the size of a file; 64 MiB by default, 4 KiB to 32 GiB.
+	// SegmentBytes is the size of a segment file, from 4 KiB to 32 GiB. The default is 64 MiB.
 	SegmentBytes int64
-	// MaxBytes bounds all files that can still be needed; 4 GiB by default, at least two segments.
+	// MaxBytes limits the size of segments and spares. The default is 4 GiB; the minimum is two
+	// segments.
 	MaxBytes int64
-	// AsideBytes is how much may be set aside before Log is told of an error, again with each segment that comes to it; 1 GiB by default.
-	// Nothing of it is ever removed.
+	// QuarantineWarnBytes is the total size of quarantined segments above which an error is logged
+	// for each additional one. They are never deleted. The default is 1 GiB.
 	AsideBytes int64
-	// MaxRecordBytes bounds one record; by default, and at most, what fits in a segment.
+	// MaxRecordBytes limits the size of a record. It defaults to the capacity of a segment.
 	MaxRecordBytes int
-	// Sync is SyncAlways by default.
+	// Sync defaults to SyncAlways.
 	Sync Sync
-	// SyncEvery is the pace of SyncInterval; 1 s by default.
+	// SyncPeriod is the time between syncs under SyncInterval. The default is 1s.
 	SyncEvery time.Duration
-	// Log hears of damage and failures of the disk; nobody does by default.
+	// Log, if set, receives reports of corruption and I/O errors.
 	Log *slog.Logger
 }
 
-func (o *Options) complete() error {
+func (o *Options) normalize() error {
 	if o.SegmentBytes == 0 {
 		o.SegmentBytes = 64 << 20
 	}
@@ -72,9 +74,9 @@ func (o *Options) complete() error {
 	if o.AsideBytes == 0 {
 		o.AsideBytes = 1 << 30
 	}
-	room := o.SegmentBytes - headerBytes - recordBytes - endBytes - alignment
+	capacity := o.SegmentBytes - headerBytes - recordHeaderBytes - terminatorBytes - alignment
 	if o.MaxRecordBytes == 0 {
-		o.MaxRecordBytes = int(min(room, 1<<30))
+		o.MaxRecordBytes = int(min(capacity, 1<<30))
 	}
 	if o.SyncEvery == 0 {
 		o.SyncEvery = time.Second
@@ -82,20 +84,20 @@ func (o *Options) complete() error {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	var faults []error
-	want := func(ok bool, format string, args ...any) {
+	var errs []error
+	check := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf(format, args...))
+			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(o.SegmentBytes >= 4<<10 && o.SegmentBytes < maxSegmentBytes, "segment bytes: %d, want 4096 to %d",
-		o.SegmentBytes, maxSegmentBytes-alignment)
-	want(o.SegmentBytes%alignment == 0, "segment bytes: %d, want a multiple of %d", o.SegmentBytes, alignment)
-	want(o.MaxBytes >= 2*o.SegmentBytes, "max bytes: %d, want at least two segments of %d", o.MaxBytes, o.SegmentBytes)
-	want(o.AsideBytes > 0, "aside bytes: %d, want more than 0", o.AsideBytes)
-	want(o.MaxRecordBytes > 0 && int64(o.MaxRecordBytes) <= room && o.MaxRecordBytes <= 1<<30,
-		"max record bytes: %d, want 1 to %d", o.MaxRecordBytes, min(room, 1<<30))
-	want(o.Sync >= SyncAlways && o.Sync <= SyncNone, "sync: %d, want always, interval or none", o.Sync)
-	want(o.SyncEvery > 0, "sync every: %v, want more than 0", o.SyncEvery)
-	return errors.Join(faults...)
+	check(o.SegmentBytes >= 4<<10 && o.SegmentBytes < maxSegmentBytes, "segment size must be between 4096 and %d bytes, got %d",
+		maxSegmentBytes-alignment, o.SegmentBytes)
+	check(o.SegmentBytes%alignment == 0, "segment size must be a multiple of %d, got %d", alignment, o.SegmentBytes)
+	check(o.MaxBytes >= 2*o.SegmentBytes, "maximum size must be at least two segments of %d bytes, got %d", o.SegmentBytes, o.MaxBytes)
+	check(o.AsideBytes > 0, "quarantine warning threshold must be positive, got %d", o.AsideBytes)
+	check(o.MaxRecordBytes > 0 && int64(o.MaxRecordBytes) <= capacity && o.MaxRecordBytes <= 1<<30,
+		"maximum record size must be between 1 and %d bytes, got %d", min(capacity, 1<<30), o.MaxRecordBytes)
+	check(o.Sync >= SyncAlways && o.Sync <= SyncNone, "sync policy must be always, interval or none, got %d", o.Sync)
+	check(o.SyncEvery > 0, "sync period must be positive, got %v", o.SyncEvery)
+	return errors.Join(errs...)
 }

@@ -8,23 +8,22 @@ import (
 
 const sector = 512
 
-// fate says what a cut leaves of what was not synced. The changes of the folder are in a journal, as in the usual file
-// systems: a number of the first ones survives. Writes survive each by itself.
-type fate struct {
-	folder func(n int) int       // so many of n changes
-	prefix func(n int) int       // so many of the n bytes of a write
-	sector func(number int) bool // whether that sector of a file takes part in a write
+// crashMode determines which unsynced changes survive a crash. As in a journaling file system, a
+// prefix of the directory changes survives. Each write survives independently.
+type crashMode struct {
+	dirChanges func(n int) int       // number of the n directory changes that survive
+	prefix     func(n int) int       // number of the n bytes of a write that survive
+	sector     func(number int) bool // whether the sector is written
 }
 
-// all is what the death of a process leaves, nothing what a cut leaves at least.
-func all(n int) int { return n }
+// keepAll models a process crash and keepNone the worst-case power loss.
+func keepAll(n int) int { return n }
 
-func nothing(int) int { return 0 }
+func keepNone(int) int { return 0 }
 
-func always(int) bool { return true }
+func allSectors(int) bool { return true }
 
-// chance is a cut where all is up to the dice.
-func chance(rng *rand.Rand) fate {
+func randomCrash(rng *rand.Rand) crashMode {
 	some := func(n int) int {
 		switch rng.IntN(3) {
 		case 0:
@@ -34,52 +33,51 @@ func chance(rng *rand.Rand) fate {
 		}
 		return rng.IntN(n + 1)
 	}
-	return fate{folder: some, prefix: some, sector: func(int) bool { return rng.IntN(3) > 0 }}
+	return crashMode{dirChanges: some, prefix: some, sector: func(int) bool { return rng.IntN(3) > 0 }}
 }
 
-// cut gives the disk after a loss of power.
-func (d *memory) cut(w fate) *memory {
+// crash returns the state of the disk after a crash.
+func (d *memDisk) crash(mode crashMode) *memDisk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	names := maps.Clone(d.synced)
-	for _, change := range d.pending[:w.folder(len(d.pending))] {
+	for _, change := range d.pending[:mode.dirChanges(len(d.pending))] {
 		change(names, d.inodes)
 	}
-	after := newMemory()
+	after := newMemDisk()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		after.add(name, names[name].survive(w))
+		after.add(name, names[name].afterCrash(mode))
 	}
 	return after
 }
 
-// survive is what a cut leaves of f.
-func (f *memoryFile) survive(w fate) []byte {
-	data := slices.Clone(f.solid)
+func (f *memFile) afterCrash(mode crashMode) []byte {
+	data := slices.Clone(f.durable)
 	for _, c := range f.pending {
 		if c.data != nil {
-			c.data = c.data[:w.prefix(len(c.data))]
-		} else if w.prefix(1) == 0 {
+			c.data = c.data[:mode.prefix(len(c.data))]
+		} else if mode.prefix(1) == 0 {
 			continue
 		}
-		data = c.apply(data, w.sector)
+		data = c.apply(data, mode.sector)
 	}
 	return data
 }
 
-// settle is a sync, or the failure of one.
-func (f *memoryFile) settle(fails bool) {
+// flush makes the pending changes durable, or drops them if the sync fails.
+func (f *memFile) flush(fails bool) {
 	var rest []change
 	for _, c := range f.pending {
 		if c.lost = c.lost || fails; c.lost {
 			rest = append(rest, c)
 			continue
 		}
-		f.solid = c.apply(f.solid, always)
+		f.durable = c.apply(f.durable, allSectors)
 	}
 	f.pending = rest
 }
 
-// apply makes the change in those sectors of data that it is allowed to touch.
+// apply applies the change to the allowed sectors of data.
 func (c change) apply(data []byte, allowed func(number int) bool) []byte {
 	if c.data == nil {
 		if c.at < len(data) {
@@ -101,22 +99,21 @@ func (c change) apply(data []byte, allowed func(number int) bool) []byte {
 	return data
 }
 
-// clone is another disk in the same state.
-func (d *memory) clone() *memory {
+func (d *memDisk) clone() *memDisk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	same := newMemory()
-	same.pending = slices.Clone(d.pending)
+	clone := newMemDisk()
+	clone.pending = slices.Clone(d.pending)
 	for _, f := range d.inodes {
-		same.inodes = append(same.inodes, &memoryFile{
-			disk: same, number: f.number, data: slices.Clone(f.data), solid: slices.Clone(f.solid), pending: slices.Clone(f.pending),
+		clone.inodes = append(clone.inodes, &memFile{
+			disk: clone, number: f.number, data: slices.Clone(f.data), durable: slices.Clone(f.durable), pending: slices.Clone(f.pending),
 		})
 	}
 	for name, f := range d.files {
-		same.files[name] = same.inodes[f.number]
+		clone.files[name] = clone.inodes[f.number]
 	}
 	for name, f := range d.synced {
-		same.synced[name] = same.inodes[f.number]
+		clone.synced[name] = clone.inodes[f.number]
 	}
-	return same
+	return clone
 }

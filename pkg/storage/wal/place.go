@@ -6,33 +6,33 @@ import (
 	"sort"
 )
 
-// indexStride is how far apart, at least, the places are that a segment remembers: 0.1 % of its size in memory.
+// indexStride is the minimum distance between entries of a segment's sparse in-memory index, which
+// limits the index to 0.1% of the segment size.
 const indexStride = 32 << 10
 
-// place is a spot between two records: all up to position are before it and weigh total, counted from the beginning of
-// the log, and the next one is at offset in the segment of that base, or behind it.
-type place struct {
+// cursor points between two records. position and total are those of the preceding record. The next
+// record is at or after offset in the segment with the given base.
+type cursor struct {
 	position, total uint64
 	base            uint64
 	offset          int64
 }
 
-// start is the place before the first record of s.
-func (s *segment) start() place {
-	return place{position: s.base - 1, total: s.baseTotal, base: s.base, offset: headerBytes}
+func (s *segment) startCursor() cursor {
+	return cursor{position: s.base - 1, total: s.baseTotal, base: s.base, offset: headerBytes}
 }
 
-// finish is the place behind the last record of s; Log.mu is held.
-func (s *segment) finish() place {
-	return place{position: s.last, total: s.total, base: s.base, offset: s.end}
+// endCursor returns the cursor after the last record. The caller must hold Log.mu.
+func (s *segment) endCursor() cursor {
+	return cursor{position: s.last, total: s.total, base: s.base, offset: s.end}
 }
 
-// near gives the last place in s that is known and not behind position; Log.mu is held.
-func (s *segment) near(position uint64) place {
+// floorCursor returns the last indexed cursor at or before position. The caller must hold Log.mu.
+func (s *segment) floorCursor(position uint64) cursor {
 	if position >= s.last {
-		return s.finish()
+		return s.endCursor()
 	}
-	n, found := slices.BinarySearchFunc(s.index, position, func(p place, position uint64) int {
+	n, found := slices.BinarySearchFunc(s.index, position, func(p cursor, position uint64) int {
 		return cmp.Compare(p.position, position)
 	})
 	switch {
@@ -41,11 +41,11 @@ func (s *segment) near(position uint64) place {
 	case n > 0:
 		return s.index[n-1]
 	}
-	return s.start()
+	return s.startCursor()
 }
 
-// note remembers p when it is far enough behind the one before; Log.mu is held.
-func (s *segment) note(p place) {
+// addToIndex indexes p if it is indexStride past the last entry. The caller must hold Log.mu.
+func (s *segment) addToIndex(p cursor) {
 	last := int64(headerBytes)
 	if n := len(s.index); n > 0 {
 		last = s.index[n-1].offset
@@ -55,46 +55,46 @@ func (s *segment) note(p place) {
 	}
 }
 
-// holding gives the number of the segment that position is in, or would be: the last that begins at or before it, else
-// the first; Log.mu is held.
-func (l *Log) holding(position uint64) int {
+// findSegment returns the index of the last segment starting at or before position, or 0 if there
+// is none. The caller must hold mu.
+func (l *Log) findSegment(position uint64) int {
 	return max(sort.Search(len(l.segments), func(i int) bool { return l.segments[i].base > position })-1, 0)
 }
 
-// locate finds the place right behind position, which is durable, on the way from an earlier place. It reads headers
-// of the at most indexStride bytes of records that the index leaves out.
-func (l *Log) locate(from place, position uint64) place {
+// locate returns the cursor just after a durable position, starting from an earlier cursor. It
+// scans the headers of at most indexStride bytes of records.
+func (l *Log) locate(from cursor, position uint64) cursor {
 	l.mu.Lock()
 	if len(l.segments) == 0 {
 		defer l.mu.Unlock()
-		return place{position: position, total: l.total}
+		return cursor{position: position, total: l.total}
 	}
-	s := l.segments[l.holding(position)]
-	at := s.near(position)
+	s := l.segments[l.findSegment(position)]
+	at := s.floorCursor(position)
 	if from.base == s.base && from.position > at.position {
 		at = from
 	}
 	s.refs++
 	end := s.end
 	l.mu.Unlock()
-	defer l.leave(s)
+	defer l.unref(s)
 	sc := scanner{file: s.file, id: l.id, offset: at.offset, end: end, after: at.position}
 	for at.position < position {
 		h, ok := sc.step()
 		if !ok || h.position > position {
 			break
 		}
-		at = place{position: h.position, total: h.total, base: s.base, offset: sc.offset}
+		at = cursor{position: h.position, total: h.total, base: s.base, offset: sc.offset}
 	}
-	at.position = position // also when that record is damaged, or was never there
+	at.position = position // even if that record is corrupt or was skipped
 	return at
 }
 
-// behind counts the durable records behind p, and their bytes; mu is held.
-func (l *Log) behind(p place) (records uint64, bytes int64) {
+// backlog returns the number and size of the durable records after p. The caller must hold mu.
+func (l *Log) backlog(p cursor) (records uint64, bytes int64) {
 	for i := len(l.segments) - 1; i >= 0 && l.segments[i].base >= p.base; i-- {
 		s := l.segments[i]
-		from := s.start()
+		from := s.startCursor()
 		if s.base == p.base {
 			from = p
 		}
@@ -104,9 +104,9 @@ func (l *Log) behind(p place) (records uint64, bytes int64) {
 	return records, bytes
 }
 
-// Within gives the earliest position known behind which the records take at most so many bytes; at 0 bytes it is the
-// newest. It may leave out up to 32 KiB and a record that would fit. A Release of it drops the oldest of what a mark is
-// behind by; ReleasedTotal before and after tells what that was.
+// PositionWithin returns the earliest indexed position whose backlog is at most the given size, or
+// the newest position if bytes is 0. It may overshoot by 32 KiB plus one record. Releasing the
+// result drops a checkpoint's oldest records; the change in ReleasedTotal is their weight.
 func (l *Log) Within(bytes int64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,29 +7,29 @@ import (
 	"sync"
 )
 
-// request is a record on its way to the disk. It is used again for the next when its caller has the answer.
+// request is a pending append. Requests are pooled.
 type request struct {
 	parts    [][]byte
 	length   int
 	sum      uint32
 	weight   uint64
-	position uint64     // set before done
-	done     chan error // has room for the answer
+	position uint64     // set before done is signaled
+	done     chan error // buffered
 }
 
 func newRequest() *request { return &request{done: make(chan error, 1)} }
 
-// fill digests the parts, in the caller's goroutine, but for the first ones, summed many, whose sum is known. They are the
-// caller's, and looked at until done.
-func (r *request) fill(weight int, parts [][]byte, limit, summed int, sum uint32) error {
+// init validates the record and checksums it on the caller's goroutine. sum is the checksum of
+// parts[:summed]. The parts are referenced until done is signaled.
+func (r *request) init(weight int, parts [][]byte, limit, summed int, sum uint32) error {
 	if weight < 0 {
-		return fmt.Errorf("append: weight: %d, want at least 0", weight)
+		return fmt.Errorf("append: weight must not be negative, got %d", weight)
 	}
 	r.length, r.sum, r.weight = 0, sum, uint64(weight)
 	for _, p := range parts {
 		r.length += len(p)
 		if r.length > limit {
-			return fmt.Errorf("append: %d bytes or more, want at most %d: %w", r.length, limit, ErrTooLarge)
+			return fmt.Errorf("append: %w: limit is %d bytes, got at least %d", ErrTooLarge, limit, r.length)
 		}
 	}
 	for _, p := range parts[summed:] {
@@ -41,18 +41,18 @@ func (r *request) fill(weight int, parts [][]byte, limit, summed int, sum uint32
 
 func (r *request) size() int64 { return recordSize(int64(r.length)) }
 
-// queue holds the requests that the writer has not taken yet, one of each caller that waits.
+// queue holds requests for the writer, one per blocked Append call.
 type queue struct {
 	mu      sync.Mutex // guards what follows
 	waiting []*request
-	bytes   int64 // of those
+	bytes   int64 // total size of waiting
 	closed  bool
-	filled  chan struct{} // holds a token when there may be more than before
+	notify  chan struct{} // signaled when requests may be waiting
 }
 
-func newQueue() *queue { return &queue{filled: make(chan struct{}, 1)} }
+func newQueue() *queue { return &queue{notify: make(chan struct{}, 1)} }
 
-// add is false when the queue is closed.
+// add enqueues r. It returns false if the queue is closed.
 func (q *queue) add(r *request) bool {
 	q.mu.Lock()
 	if q.closed {
@@ -68,13 +68,13 @@ func (q *queue) add(r *request) bool {
 
 func (q *queue) wake() {
 	select {
-	case q.filled <- struct{}{}:
+	case q.notify <- struct{}{}:
 	default:
 	}
 }
 
-// drop takes r back; it is false when the writer was faster.
-func (q *queue) drop(r *request) bool {
+// remove cancels r. It returns false if the writer has already dequeued it.
+func (q *queue) remove(r *request) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	i := slices.Index(q.waiting, r)
@@ -86,21 +86,20 @@ func (q *queue) drop(r *request) bool {
 	return true
 }
 
-// full tells whether n wait, or as much as a group may hold.
-func (q *queue) full(n int) bool {
+// groupReady reports whether at least n requests or groupBytes bytes are waiting.
+func (q *queue) groupReady(n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting) >= n || q.bytes >= groupBytes
 }
 
-// length is how many wait.
 func (q *queue) length() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting)
 }
 
-// take moves those who wait to group, up to bytes, but at least one.
+// take moves waiting requests to group until their size reaches bytes.
 func (q *queue) take(group []*request, bytes int64) []*request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -119,7 +118,7 @@ func (q *queue) take(group []*request, bytes int64) []*request {
 	return group
 }
 
-// close refuses all who wait, and whoever comes.
+// close fails all waiting and future requests.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

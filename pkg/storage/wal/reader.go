@@ -5,45 +5,45 @@ import (
 	"fmt"
 )
 
-// Record is what Append stored.
+// Record is an entry of the log.
 type Record struct {
 	Position uint64
 	Weight   uint64
-	Total    uint64 // weight of all records of the log up to and with this one, since it began
-	Data     []byte // the parts, joined; the caller's to keep
+	Total    uint64 // cumulative weight of the log, including this record
+	Data     []byte // owned by the caller
 }
 
-// Reader walks the durable records. One goroutine uses it; a log may have many. It needs no closing.
+// Reader iterates over durable records. It is not safe for concurrent use, but a log may have many
+// readers. It does not need to be closed.
 type Reader struct {
-	// Room, if it is set, gives memory for n bytes of data; else each record has new memory. What it gives last may be asked for
-	// again, if the record turns out to be damaged.
+	// Alloc, if set, returns an n-byte buffer for a record's data. If the record is corrupt, the
+	// buffer is discarded and Alloc is called again.
 	Room func(n int) []byte
 
 	log    *Log
 	next   uint64
-	base   uint64 // of the segment it is in; 0 before the first
-	offset int64  // of the next record there, or of one before it
-	after  uint64 // positions before offset are up to it
+	base   uint64 // base of the current segment; 0 before the first read
+	offset int64  // at or before the next record in that segment
+	after  uint64 // highest position before offset
 }
 
-// Reader starts at the first record with a position of at least from. Records that were released may be gone.
+// Reader returns a reader starting at the first retained record at or after position from.
 func (l *Log) Reader(from uint64) *Reader {
 	return &Reader{log: l, next: max(from, 1)}
 }
 
-// Seek goes to the first record with a position of at least from, wherever the reader was; it reads nothing itself.
-// Who got records elsewhere, from what was just appended, goes past them at no cost.
+// Seek moves the reader to the first record at or after position from. It performs no I/O.
 func (r *Reader) Seek(from uint64) {
 	if from = max(from, 1); from != r.next {
 		*r = Reader{Room: r.Room, log: r.log, next: from}
 	}
 }
 
-// Next gives the next record. At the end it waits until there is more, ctx ends, or the log is closed (ErrClosed).
-// What cannot be read any more is passed over and counted in Stats.
+// Next returns the next record. At the end of the log it blocks until a record is available, ctx is
+// done or the log is closed (ErrClosed). Corrupt records are skipped and counted in Stats.
 func (r *Reader) Next(ctx context.Context) (Record, error) {
 	for {
-		s, end, more, err := r.enter()
+		s, end, more, err := r.acquireSegment()
 		if err != nil {
 			return Record{}, fmt.Errorf("read record %d: %w", r.next, err)
 		}
@@ -58,16 +58,16 @@ func (r *Reader) Next(ctx context.Context) (Record, error) {
 			}
 		}
 		f, ok := r.read(s, end)
-		r.log.leave(s)
+		r.log.unref(s)
 		if ok {
 			return Record{Position: f.position, Weight: f.weight, Total: f.total, Data: f.payload}, nil
 		}
 	}
 }
 
-// enter finds the segment to read in, up to end, and keeps it from being closed until leave. Without anything to
-// read it gives the channel that is closed when there is.
-func (r *Reader) enter() (s *segment, end int64, more <-chan struct{}, err error) {
+// acquireSegment returns the next segment to read and its readable size. The caller must unref it.
+// At the end of the log it instead returns a channel that is closed when new records are readable.
+func (r *Reader) acquireSegment() (s *segment, end int64, more <-chan struct{}, err error) {
 	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,10 +78,10 @@ func (r *Reader) enter() (s *segment, end int64, more <-chan struct{}, err error
 	if at == 0 {
 		at = r.next
 	}
-	for i := l.holding(at); i < len(l.segments); i++ {
+	for i := l.findSegment(at); i < len(l.segments); i++ {
 		s := l.segments[i]
 		if s.base != r.base {
-			p := s.near(r.next - 1)
+			p := s.floorCursor(r.next - 1)
 			r.base, r.offset, r.after = s.base, p.offset, p.position
 		}
 		if r.offset < s.end {
@@ -95,25 +95,25 @@ func (r *Reader) enter() (s *segment, end int64, more <-chan struct{}, err error
 	return nil, 0, l.advanced, nil
 }
 
-// read gives the next record of s before end, if there is one, and moves on.
-func (r *Reader) read(s *segment, end int64) (found, bool) {
-	sc := scanner{file: s.file, id: r.log.id, offset: r.offset, end: end, after: r.after, room: r.Room}
+// read returns the next record of s before end, if any, and advances the reader.
+func (r *Reader) read(s *segment, end int64) (scannedRecord, bool) {
+	sc := scanner{file: s.file, id: r.log.id, offset: r.offset, end: end, after: r.after, alloc: r.Room}
 	f, ok := sc.next(r.next)
 	r.offset, r.after = sc.offset, sc.after
 	if ok {
 		r.next = f.position + 1
 	} else if sc.offset < end {
-		sc.note(sc.offset)
+		sc.markCorrupt(sc.offset)
 		r.offset = end
 	}
-	if sc.fault != 0 {
-		r.log.damaged(s, sc.fault)
+	if sc.corruptAt != 0 {
+		r.log.reportCorruption(s, sc.corruptAt)
 	}
 	return f, ok
 }
 
-// leave ends what enter began.
-func (l *Log) leave(s *segment) {
+// unref drops a reference to s and closes it if it is retired and unused.
+func (l *Log) unref(s *segment) {
 	l.mu.Lock()
 	s.refs--
 	last := s.retired && s.refs == 0
@@ -123,20 +123,20 @@ func (l *Log) leave(s *segment) {
 	}
 }
 
-// damaged counts a place that could not be read, once, and keeps the file from being used again.
-func (l *Log) damaged(s *segment, at int64) {
+// reportCorruption counts and logs each corrupt offset once and marks s for quarantine.
+func (l *Log) reportCorruption(s *segment, at int64) {
 	l.mu.Lock()
-	_, known := s.faults[at]
+	_, known := s.corruptOffsets[at]
 	if !known {
-		if s.faults == nil {
-			s.faults = make(map[int64]struct{})
+		if s.corruptOffsets == nil {
+			s.corruptOffsets = make(map[int64]struct{})
 		}
-		s.faults[at] = struct{}{}
-		s.damaged = true
+		s.corruptOffsets[at] = struct{}{}
+		s.corrupt = true
 		l.stats.Damaged++
 	}
 	l.mu.Unlock()
 	if !known {
-		l.opts.Log.Error("log record unreadable", "file.name", s.name, "offset", at)
+		l.opts.Log.Error("corrupt WAL record", "file.name", s.name, "offset", at)
 	}
 }

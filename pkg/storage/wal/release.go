@@ -6,114 +6,113 @@ import (
 	"slices"
 )
 
-// maxSpares is how many released files wait to be used again; writing and releasing go at the same pace.
+// maxSpares can be small because segments are normally freed as fast as they are filled.
 const maxSpares = 2
 
-// Released is the position up to which the log's own mark needs nothing any more.
-func (l *Log) Released() uint64 { return l.own.Released() }
+// Released returns the position of the default checkpoint.
+func (l *Log) Released() uint64 { return l.defaultCheckpoint.Released() }
 
-// Release moves the log's own mark; see Mark.Release.
-func (l *Log) Release(position uint64) error { return l.own.Release(position) }
+// Release advances the default checkpoint; see Checkpoint.Release.
+func (l *Log) Release(position uint64) error { return l.defaultCheckpoint.Release(position) }
 
-// release is free for who has no lock.
-func (l *Log) release() error {
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
-	return l.free()
+func (l *Log) freeSegments() error {
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	return l.freeSegmentsLocked()
 }
 
-// free frees the segments that all marks are past; releasing is held.
-func (l *Log) free() error {
+// freeSegmentsLocked frees the segments that every checkpoint has passed. The caller must hold
+// releaseMu.
+func (l *Log) freeSegmentsLocked() error {
 	l.mu.Lock()
 	n := 0
-	for n < len(l.segments)-1 && l.segments[n].last <= l.oldest() {
+	for n < len(l.segments)-1 && l.segments[n].last <= l.minReleased() {
 		n++
 	}
 	l.mu.Unlock()
 	if n == 0 {
 		return nil
 	}
-	// Once a segment is gone, only the marks know that nobody misses it.
-	if err := l.settle(); err != nil {
+	// Persist the checkpoints first, or recovery would count the freed segments as lost.
+	if err := l.syncCheckpointsLocked(); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	gone := slices.Clone(l.segments[:n])
+	released := slices.Clone(l.segments[:n])
 	l.segments = slices.Clone(l.segments[n:])
 	l.mu.Unlock()
-	var faults []error
-	for _, s := range gone {
-		faults = append(faults, l.dispose(s))
+	var errs []error
+	for _, s := range released {
+		errs = append(errs, l.dispose(s))
 	}
-	return errors.Join(append(faults, l.disk.Sync())...)
+	return errors.Join(append(errs, l.disk.Sync())...)
 }
 
-// provide makes a spare when there is none, so that the writer finds one when it needs it: to make a file takes the disk
-// longer than to write to one. It tries once a segment; without a spare the writer makes the file itself and says what is
-// in the way. releasing is held.
-func (l *Log) provide() {
+// prepareSpare preallocates the next segment off the write path, at most once per segment. Errors
+// are ignored: without a spare the writer creates the file itself and reports any error. The caller
+// must hold releaseMu.
+func (l *Log) prepareSpare() {
 	size := l.opts.SegmentBytes
 	l.mu.Lock()
 	last := len(l.segments) - 1
-	if len(l.spares) > 0 || last < 0 || l.provided == l.segments[last].base || l.bytes()+2*size > l.opts.MaxBytes {
+	if len(l.spares) > 0 || last < 0 || l.spareBase == l.segments[last].base || l.bytes()+2*size > l.opts.MaxBytes {
 		l.mu.Unlock()
 		return
 	}
-	l.provided = l.segments[last].base
-	made := spare{name: fmt.Sprintf("%016x.next%s", l.provided, spareSuffix), size: size}
+	l.spareBase = l.segments[last].base
+	created := spare{name: fmt.Sprintf("%016x.next%s", l.spareBase, spareSuffix), size: size}
 	l.mu.Unlock()
-	f, err := l.disk.Create(made.name, size)
+	f, err := l.disk.Create(created.name, size)
 	if err != nil || f.Close() != nil {
 		return
 	}
 	l.mu.Lock()
-	l.spares = append(l.spares, made)
+	l.spares = append(l.spares, created)
 	l.mu.Unlock()
 }
 
-// settleAll is settle for who has no lock.
-func (l *Log) settleAll() error {
-	l.releasing.Lock()
-	defer l.releasing.Unlock()
-	return l.settle()
+func (l *Log) syncCheckpoints() error {
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	return l.syncCheckpointsLocked()
 }
 
-// settle makes durable what the marks should say; releasing is held.
-func (l *Log) settle() error {
+// syncCheckpointsLocked makes all checkpoints durable. The caller must hold releaseMu.
+func (l *Log) syncCheckpointsLocked() error {
 	l.mu.Lock()
-	marks := l.marks
-	slots := make([]slot, 0, len(marks))
-	for _, m := range marks {
-		slots = append(slots, m.slot())
+	checkpoints := l.checkpoints
+	slots := make([]slot, 0, len(checkpoints))
+	for _, c := range checkpoints {
+		slots = append(slots, c.slot())
 	}
 	l.mu.Unlock()
-	for i, m := range marks {
-		if err := m.file.settle(slots[i]); err != nil {
+	for i, c := range checkpoints {
+		if err := c.file.persist(slots[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// oldest is the position that all marks are past; mu is held.
-func (l *Log) oldest() uint64 {
+// minReleased returns the position of the slowest checkpoint. The caller must hold mu.
+func (l *Log) minReleased() uint64 {
 	oldest := l.position
-	for _, m := range l.marks {
-		oldest = min(oldest, m.at.position)
+	for _, c := range l.checkpoints {
+		oldest = min(oldest, c.cursor.position)
 	}
 	return oldest
 }
 
-// dispose makes a spare of a segment, sets it aside when it holds what nobody could read, or removes it.
+// dispose recycles, quarantines or deletes a released segment.
 func (l *Log) dispose(s *segment) error {
 	l.mu.Lock()
-	damaged := s.damaged
-	reuse := !damaged && !s.failed && !s.torn && s.refs == 0 && l.spareable(s.size)
+	corrupt := s.corrupt
+	reuse := !corrupt && !s.failed && !s.torn && s.refs == 0 && l.canRecycle(s.size)
 	l.mu.Unlock()
 	err := l.retire(s)
 	switch {
-	case damaged:
-		return errors.Join(err, l.setAside(s))
+	case corrupt:
+		return errors.Join(err, l.quarantine(s))
 	case !reuse:
 		return errors.Join(err, l.disk.Remove(s.name))
 	}
@@ -127,19 +126,19 @@ func (l *Log) dispose(s *segment) error {
 	return nil
 }
 
-// spareable tells whether a file may wait to be used again: MaxBytes, which may be less than it once was, must allow
-// it, so that a spare never keeps the log full; mu is held.
-func (l *Log) spareable(size int64) bool {
+// canRecycle reports whether a file may be kept as a spare. It checks MaxBytes, which may have been
+// lowered, so that spares never keep the log full. The caller must hold mu.
+func (l *Log) canRecycle(size int64) bool {
 	return size == l.opts.SegmentBytes && len(l.spares) < maxSpares && l.bytes()+size <= l.opts.MaxBytes
 }
 
-// retire closes the file of a segment, or leaves that to the reader which is still inside.
+// retire closes the segment's file, or defers that to its last reader.
 func (l *Log) retire(s *segment) error {
 	l.mu.Lock()
 	s.retired = true
-	inside := s.refs > 0
+	inUse := s.refs > 0
 	l.mu.Unlock()
-	if inside {
+	if inUse {
 		return nil
 	}
 	return s.file.Close()

@@ -2,36 +2,38 @@ package wal
 
 import "fmt"
 
-// reservation is for how many positions the marks say at once that they may have been given.
+// reservation is the number of positions reserved at a time.
 const reservation = 1 << 32
 
-// ahead is up to where the marks must say that positions may have been given, for a segment that begins with next. It
-// is for the policies that give positions before they are durable: a reader may have passed a record on that a power
-// cut takes back, and who counts each position once would drop another record in its place. So the log goes on behind
-// what was reserved, unless Close has said how far it came. mu is held, or nobody else has the log yet.
-func (l *Log) ahead(next uint64) uint64 {
-	most := uint64(l.opts.SegmentBytes / recordBytes) // of a segment
-	if l.opts.Sync == SyncAlways || next+most <= l.reserved {
+// reservationLimit returns the highest position to reserve for a segment starting at next. The
+// caller must hold mu or have exclusive access.
+//
+// SyncInterval and SyncNone assign positions before they are durable. If a position were reused
+// after a power loss, consumers that deduplicate by position would drop the new record. After an
+// unclean shutdown the log therefore resumes past the reservation.
+func (l *Log) reservationLimit(next uint64) uint64 {
+	maxRecords := uint64(l.opts.SegmentBytes / recordHeaderBytes) // per segment
+	if l.opts.Sync == SyncAlways || next+maxRecords <= l.reserved {
 		return l.reserved
 	}
-	return next + max(reservation, most)
+	return next + max(reservation, maxRecords)
 }
 
-// reserve makes what is ahead of next durable, before a segment begins with it.
+// reserve durably reserves positions for a segment starting at next.
 func (l *Log) reserve(next uint64) error {
 	l.mu.Lock()
-	before, to := l.reserved, l.ahead(next)
+	before, to := l.reserved, l.reservationLimit(next)
 	l.reserved = to
 	l.mu.Unlock()
 	if to == before {
 		return nil
 	}
-	err := l.settleAll()
+	err := l.syncCheckpoints()
 	if err == nil {
 		return nil
 	}
 	l.mu.Lock()
 	l.reserved = before
 	l.mu.Unlock()
-	return full(fmt.Errorf("reserve positions behind %d: %w", next, err))
+	return wrapFull(fmt.Errorf("reserve positions after %d: %w", next, err))
 }

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// restore reads the folder and gives the position of the next record. Every record is checked, so that Stats tells
-// all damage, and what only the page cache holds after the death of the process before is synced. Nothing is changed
-// before all versions are known.
-func (l *Log) restore() (next uint64, err error) {
+// recoverFromDisk loads the directory and returns the next position. It verifies every record so
+// that Stats is complete, and syncs data that a crashed process left in the page cache. No file is
+// modified until all format versions have been checked.
+func (l *Log) recoverFromDisk() (next uint64, err error) {
 	names, err := l.disk.List()
 	if err != nil {
 		return 0, err
 	}
-	slots, err := l.openMarks(names)
+	slots, err := l.openCheckpoints(names)
 	if err != nil {
 		return 0, err
 	}
@@ -25,53 +25,52 @@ func (l *Log) restore() (next uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := l.tidy(names); err != nil {
+	if err := l.cleanDir(names); err != nil {
 		return 0, err
 	}
-	l.checkAside()
-	k := l.recall(slots)
-	next = k.given + 1
+	l.checkQuarantineSize()
+	summary := l.summarizeCheckpoints(slots)
+	next = summary.assigned + 1
 	for i := range l.segments {
-		if next, err = l.check(headers, i, next, k); err != nil {
+		if next, err = l.verifySegment(headers, i, next, summary); err != nil {
 			return 0, err
 		}
 	}
 	if len(l.segments) == 0 {
-		l.lost(k.last-min(k.last, k.released), 0)
+		l.countLost(summary.last-min(summary.last, summary.released), 0)
 	}
-	l.position, l.newest = next-1, max(l.newest, k.last)
+	l.position, l.newest = next-1, max(l.newest, summary.last)
 	if l.id == 0 {
 		if l.id, err = newID(); err != nil {
 			return 0, err
 		}
 	}
-	l.reserved = l.ahead(next)
-	if err := l.restoreMarks(slots); err != nil {
+	l.reserved = l.reservationLimit(next)
+	if err := l.restoreCheckpoints(slots); err != nil {
 		return 0, err
 	}
-	return next, l.release()
+	return next, l.freeSegments()
 }
 
-// openMarks opens the files of the marks that are there, the log's own first, and gives what they say; nil stands for
-// what cannot be read.
-func (l *Log) openMarks(names []string) ([]*slot, error) {
-	l.own = l.newMark("")
-	l.addMark(l.own)
+// openCheckpoints opens the checkpoint files and returns their slots, nil where unreadable.
+func (l *Log) openCheckpoints(names []string) ([]*slot, error) {
+	l.defaultCheckpoint = l.newCheckpoint("")
+	l.addCheckpoint(l.defaultCheckpoint)
 	for _, file := range names {
-		if name, ok := parseMarkName(file); ok && name != "" {
-			l.addMark(l.newMark(name))
+		if name, ok := parseCheckpointName(file); ok && name != "" {
+			l.addCheckpoint(l.newCheckpoint(name))
 		}
 	}
-	slots := make([]*slot, len(l.marks))
-	for i, m := range l.marks {
-		if !slices.Contains(names, m.file.name) {
+	slots := make([]*slot, len(l.checkpoints))
+	for i, c := range l.checkpoints {
+		if !slices.Contains(names, c.file.name) {
 			continue
 		}
 		var err error
-		if m.file.file, err = l.disk.Open(m.file.name); err != nil {
+		if c.file.file, err = l.disk.Open(c.file.name); err != nil {
 			return nil, err
 		}
-		s, ok, err := m.file.read()
+		s, ok, err := c.file.read()
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +81,7 @@ func (l *Log) openMarks(names []string) ([]*slot, error) {
 	return slots, nil
 }
 
-// openSegments opens the segments and gives their headers, nil for those that cannot be read.
+// openSegments opens the segments and returns their headers, nil where unreadable.
 func (l *Log) openSegments(names []string) ([]*segmentHeader, error) {
 	for _, name := range names {
 		base, ok := parseSegmentName(name)
@@ -106,7 +105,7 @@ func (l *Log) openSegments(names []string) ([]*segmentHeader, error) {
 		if _, err := s.file.ReadAt(b, 0); err != nil {
 			continue
 		}
-		if err := refuseNewer(b, segmentMagic); err != nil {
+		if err := checkVersion(b, segmentMagic); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 		if h, ok := decodeSegmentHeader(b); ok && h.base == s.base {
@@ -116,17 +115,17 @@ func (l *Log) openSegments(names []string) ([]*segmentHeader, error) {
 	return headers, nil
 }
 
-// tidy clears what was in the making, gathers the spares of the right size, and counts what was set aside.
-func (l *Log) tidy(names []string) error {
+// cleanDir removes temporary files, collects spares and counts quarantined files.
+func (l *Log) cleanDir(names []string) error {
 	for _, name := range names {
 		var err error
 		switch {
-		case strings.HasSuffix(name, makingSuffix):
+		case strings.HasSuffix(name, tmpSuffix):
 			err = l.disk.Remove(name)
 		case strings.HasSuffix(name, spareSuffix):
 			err = l.openSpare(name)
-		case isAside(name):
-			l.openAside(name)
+		case isQuarantined(name):
+			l.countQuarantined(name)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -135,7 +134,7 @@ func (l *Log) tidy(names []string) error {
 	return nil
 }
 
-// openSpare keeps a spare of the right size and removes others.
+// openSpare keeps the spare if it is reusable and deletes it otherwise.
 func (l *Log) openSpare(name string) error {
 	f, err := l.disk.Open(name)
 	if err != nil {
@@ -145,57 +144,58 @@ func (l *Log) openSpare(name string) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if !l.spareable(size) {
+	if !l.canRecycle(size) {
 		return l.disk.Remove(name)
 	}
 	l.spares = append(l.spares, spare{name, size})
 	return nil
 }
 
-// known is what the marks remember of the log.
-type known struct {
-	last, total uint64 // a record that was durable
-	given       uint64
-	released    uint64 // nobody misses what is up to it; the highest number when no mark can be read
+// checkpointSummary is the log state recorded in the checkpoint files.
+type checkpointSummary struct {
+	last, total uint64 // newest record known to have been durable
+	assigned    uint64
+	released    uint64 // minimum over all checkpoints; MaxUint64 if none is readable
 }
 
-// recall sums up the marks that belong to the log, whose id comes from its own mark, or from whatever else has one.
-func (l *Log) recall(slots []*slot) known {
+// summarizeCheckpoints merges the slots that belong to this log and sets the others to nil. The
+// first readable slot determines the log ID.
+func (l *Log) summarizeCheckpoints(slots []*slot) checkpointSummary {
 	for _, s := range slots {
 		if s != nil && l.id == 0 {
 			l.id = s.id
 		}
 	}
-	k := known{released: ^uint64(0)}
+	summary := checkpointSummary{released: ^uint64(0)}
 	for i, s := range slots {
 		if s == nil || s.id != l.id {
 			slots[i] = nil
 			continue
 		}
-		k.last, k.total, k.given = max(k.last, s.last), max(k.total, s.total), max(k.given, s.given)
-		k.released = min(k.released, s.released)
+		summary.last, summary.total, summary.assigned = max(summary.last, s.last), max(summary.total, s.total), max(summary.assigned, s.assigned)
+		summary.released = min(summary.released, s.released)
 	}
-	l.total = k.total
-	return k
+	l.total = summary.total
+	return summary
 }
 
-// restoreMarks puts the marks where they were. One that cannot be read, or lags behind what is there, begins with what
-// is there: what a destination gets twice costs less than what it does not get.
-func (l *Log) restoreMarks(slots []*slot) error {
-	var start place
+// restoreCheckpoints positions the checkpoints. One that is unreadable or precedes the oldest
+// segment starts at the oldest record, because duplicates are preferable to data loss.
+func (l *Log) restoreCheckpoints(slots []*slot) error {
+	var start cursor
 	if len(l.segments) > 0 {
-		start = l.segments[0].start()
+		start = l.segments[0].startCursor()
 	}
-	for i, m := range l.marks {
-		m.at = start
+	for i, c := range l.checkpoints {
+		c.cursor = start
 		if s := slots[i]; s != nil && s.released > start.position {
-			m.at = l.locate(start, min(s.released, l.position))
+			c.cursor = l.locate(start, min(s.released, l.position))
 		}
-		write := m.file.settle
-		if m.file.file == nil {
-			write = m.file.create
+		write := c.file.persist
+		if c.file.file == nil {
+			write = c.file.create
 		}
-		if err := write(m.slot()); err != nil {
+		if err := write(c.slot()); err != nil {
 			return err
 		}
 	}
@@ -207,5 +207,5 @@ func newID() (uint64, error) {
 	if _, err := rand.Read(b[:]); err != nil {
 		return 0, err
 	}
-	return little.Uint64(b[:]) | 1, nil
+	return byteOrder.Uint64(b[:]) | 1, nil
 }

@@ -5,28 +5,28 @@ import (
 	"fmt"
 )
 
-// rotate makes the segment that the next record goes into. Until its name is in the folder for good, nothing is in it
-// that anyone was told of, so a failure leaves all as it was.
+// rotate starts a new segment. Nothing is written to it until its directory entry is durable, so a
+// failure leaves the log unchanged.
 func (w *writer) rotate() error {
 	l := w.log
 	if l.opts.Sync == SyncInterval {
-		w.syncLate()
+		w.syncPending()
 	}
 	if err := l.reserve(w.next); err != nil {
 		return err
 	}
-	previous, replaced := l.before(w.next)
+	previous, replaced := l.predecessor(w.next)
 	h := segmentHeader{id: l.id, base: w.next, baseTotal: w.total, size: l.opts.SegmentBytes}
 	if previous != nil {
 		l.seal(&h, previous)
 	}
-	s, err := l.begin(h, replaced)
-	if errors.Is(full(err), ErrFull) { // what became free with the last record of a segment may still be there
-		l.warn(l.release(), segmentName(h.base))
-		s, err = l.begin(h, replaced)
+	s, err := l.createSegment(h, replaced)
+	if errors.Is(wrapFull(err), ErrFull) { // released segments may not have been freed yet
+		l.warn(l.freeSegments(), segmentName(h.base))
+		s, err = l.createSegment(h, replaced)
 	}
 	if err != nil {
-		return full(fmt.Errorf("begin segment %s: %w", segmentName(h.base), err))
+		return wrapFull(fmt.Errorf("create segment %s: %w", segmentName(h.base), err))
 	}
 	l.mu.Lock()
 	if replaced != nil {
@@ -44,9 +44,9 @@ func (w *writer) rotate() error {
 	return nil
 }
 
-// before gives the segment before the one to be made, and the one in whose place it comes: a segment without a record
-// has the same base, hence the same name.
-func (l *Log) before(base uint64) (previous, replaced *segment) {
+// predecessor returns the segment before a new one with the given base. If the last segment is
+// empty, it has the same base and file name and is returned as replaced.
+func (l *Log) predecessor(base uint64) (previous, replaced *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := len(l.segments)
@@ -60,7 +60,7 @@ func (l *Log) before(base uint64) (previous, replaced *segment) {
 	return previous, replaced
 }
 
-// seal says in h how far the segment before went.
+// seal records the extent of the previous segment in h.
 func (l *Log) seal(h *segmentHeader, previous *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,24 +68,24 @@ func (l *Log) seal(h *segmentHeader, previous *segment) {
 	h.records = uint32(previous.last + 1 - previous.base)
 }
 
-// begin puts a segment with header h into the folder, in a spare file when there is one.
-func (l *Log) begin(h segmentHeader, replaced *segment) (*segment, error) {
+// createSegment atomically creates a segment with header h.
+func (l *Log) createSegment(h segmentHeader, replaced *segment) (*segment, error) {
 	name := segmentName(h.base)
-	making := name + makingSuffix
-	f, err := l.space(making, replaced)
+	tmpName := name + tmpSuffix
+	f, err := l.allocateFile(tmpName, replaced)
 	if err != nil {
 		return nil, err
 	}
 	undo := func(err error) (*segment, error) {
-		return nil, errors.Join(err, f.Close(), l.disk.Remove(making))
+		return nil, errors.Join(err, f.Close(), l.disk.Remove(tmpName))
 	}
-	if _, err := f.WriteAt(append(h.encode(), make([]byte, endBytes)...), 0); err != nil {
+	if _, err := f.WriteAt(append(h.encode(), make([]byte, terminatorBytes)...), 0); err != nil {
 		return undo(err)
 	}
 	if err := f.Sync(); err != nil {
 		return undo(err)
 	}
-	if err := l.disk.Rename(making, name); err != nil {
+	if err := l.disk.Rename(tmpName, name); err != nil {
 		return undo(err)
 	}
 	if err := l.disk.Sync(); err != nil {
@@ -97,8 +97,8 @@ func (l *Log) begin(h segmentHeader, replaced *segment) (*segment, error) {
 	}, nil
 }
 
-// space finds a file of SegmentBytes: a spare, or a new one while MaxBytes allows.
-func (l *Log) space(name string, replaced *segment) (file, error) {
+// allocateFile reuses a spare or, if MaxBytes allows, creates a file of SegmentBytes.
+func (l *Log) allocateFile(name string, replaced *segment) (file, error) {
 	l.mu.Lock()
 	var used spare
 	bytes := l.bytes()
@@ -121,12 +121,12 @@ func (l *Log) space(name string, replaced *segment) (file, error) {
 	return l.disk.Create(name, l.opts.SegmentBytes)
 }
 
-// trim gives back the space behind the last record of a segment that was left early, as every restart does. A torn end goes with it:
-// nobody was told of what is there.
+// trim truncates the unused space, including any torn tail, of a segment that was sealed early, as
+// happens on every restart.
 func (l *Log) trim(s *segment) error {
 	l.mu.Lock()
-	size := s.end + endBytes
-	skip := s.damaged || s.failed || size > s.size/2
+	size := s.end + terminatorBytes
+	skip := s.corrupt || s.failed || size > s.size/2
 	l.mu.Unlock()
 	if skip {
 		return nil
@@ -140,9 +140,9 @@ func (l *Log) trim(s *segment) error {
 	return nil
 }
 
-// warn reports what costs space but no record.
+// warn logs an error that wastes disk space but loses no data.
 func (l *Log) warn(err error, name string) {
 	if err != nil {
-		l.opts.Log.Warn("log segment not put away", "file.name", name, "error", err)
+		l.opts.Log.Warn("failed to clean up WAL segment", "file.name", name, "error", err)
 	}
 }

@@ -11,31 +11,31 @@ import (
 )
 
 const (
-	segmentSuffix = ".wal"
-	spareSuffix   = ".wal.spare"
-	damagedSuffix = ".damaged"
-	makingSuffix  = ".tmp"
-	searchBytes   = 64 << 10
+	segmentSuffix    = ".wal"
+	spareSuffix      = ".wal.spare"
+	quarantineSuffix = ".damaged"
+	tmpSuffix        = ".tmp"
+	searchBytes      = 64 << 10
 )
 
-// segment is one file of records. Log.mu guards the fields after base.
+// segment is a file of records. Log.mu guards the fields after base.
 type segment struct {
 	name      string
 	file      file
-	base      uint64 // positions in it are at least base
+	base      uint64 // first position
 	baseTotal uint64
 
-	size    int64
-	end     int64  // records before it are durable and can be read
-	last    uint64 // highest position in it; base-1 without records
-	total   uint64 // weight up to last
-	index   []place
-	faults  map[int64]struct{}
-	damaged bool // holds what could not be read, or lacks what was there: is set aside
-	failed  bool // a write or a sync of it did: is never changed again
-	torn    bool // ended with what nobody was told of when it was opened: is not used again, since a sync of that may have failed
-	refs    int  // readers that are inside
-	retired bool // to be closed by whoever leaves last
+	size           int64
+	end            int64  // end offset of the readable records
+	last           uint64 // last position; base-1 if empty
+	total          uint64 // cumulative weight through last
+	index          []cursor
+	corruptOffsets map[int64]struct{}
+	corrupt        bool // has unreadable or missing records; quarantined on release
+	failed         bool // a write or sync failed; never modified again
+	torn           bool // had a torn tail at Open; not recycled, because a sync may have failed
+	refs           int  // active readers
+	retired        bool // the last reader closes the file
 }
 
 func segmentName(base uint64) string { return fmt.Sprintf("%016x%s", base, segmentSuffix) }
@@ -49,50 +49,49 @@ func parseSegmentName(name string) (base uint64, ok bool) {
 	return base, err == nil && base > 0
 }
 
-// scanner walks the records of a file and gets over damage. It reads only what lies before end.
+// scanner iterates over the records of a file up to end, skipping corrupt regions.
 type scanner struct {
-	file   file
-	id     uint64
-	offset int64
-	end    int64
-	after  uint64 // positions up to it are not of this file, or were read
-	seen   recordHeader
-	fault  int64 // where the last next came over something unreadable; 0 without
-	buf    []byte
-	room   func(n int) []byte // gives memory for payloads instead of buf, if it is set
-	tries  int                // after reads that failed
+	file       file
+	id         uint64
+	offset     int64
+	end        int64
+	after      uint64 // positions up to this one are stale or already read
+	lastHeader recordHeader
+	corruptAt  int64 // first corrupt offset seen by the last call to next; 0 if none
+	buf        []byte
+	alloc      func(n int) []byte // optional payload allocator that overrides buf
+	retries    int
 }
 
-// readPauses are how long a scanner waits after reads that fail, in all.
-var readPauses = [...]time.Duration{10 * time.Millisecond, 100 * time.Millisecond, time.Second}
+// readRetryDelays is the retry budget of a scanner. It is shared by all reads so that a broken disk
+// does not add delays at every offset.
+var readRetryDelays = [...]time.Duration{10 * time.Millisecond, 100 * time.Millisecond, time.Second}
 
-// readAt reads again what the disk did not give: that may pass, and what is behind it is not lost. A disk that stays broken is not
-// waited for at each place.
+// readAt retries read errors, which may be transient.
 func (s *scanner) readAt(b []byte, at int64) error {
 	for {
 		_, err := s.file.ReadAt(b, at)
-		if err == nil || errors.Is(err, io.EOF) || s.tries == len(readPauses) {
+		if err == nil || errors.Is(err, io.EOF) || s.retries == len(readRetryDelays) {
 			return err
 		}
-		time.Sleep(readPauses[s.tries])
-		s.tries++
+		time.Sleep(readRetryDelays[s.retries])
+		s.retries++
 	}
 }
 
-// found is a readable record.
-type found struct {
+type scannedRecord struct {
 	recordHeader
 	payload []byte
 }
 
-// next gives the next record whose payload is sound. The payload is in a new slice unless buf has room for it or there is room. Without
-// a record, offset is behind the last one whose header could be read. fault tells whether there was damage before.
-func (s *scanner) next(from uint64) (found, bool) {
-	s.fault = 0
+// next returns the next intact record at or after position from. The payload comes from alloc, buf
+// or a new slice. If there is no such record, offset is left after the last valid header's record.
+func (s *scanner) next(from uint64) (scannedRecord, bool) {
+	s.corruptAt = 0
 	for {
 		h, ok := s.step()
 		if !ok {
-			return found{}, false
+			return scannedRecord{}, false
 		}
 		if h.position < from {
 			continue
@@ -100,22 +99,22 @@ func (s *scanner) next(from uint64) (found, bool) {
 		at := s.offset - h.size()
 		payload := s.buf
 		switch {
-		case s.room != nil:
-			payload = s.room(int(h.length))
+		case s.alloc != nil:
+			payload = s.alloc(int(h.length))
 		case cap(payload) < int(h.length):
 			payload = make([]byte, h.length)
 		}
 		payload = payload[:h.length]
-		err := s.readAt(payload, at+recordBytes)
-		if err != nil || crc32.Checksum(payload, castagnoli) != h.payloadSum {
-			s.note(at)
+		err := s.readAt(payload, at+recordHeaderBytes)
+		if err != nil || crc32.Checksum(payload, castagnoli) != h.payloadChecksum {
+			s.markCorrupt(at)
 			continue
 		}
-		return found{h, payload}, true
+		return scannedRecord{h, payload}, true
 	}
 }
 
-// step goes over the next record whose header is sound.
+// step advances past the next record with a valid header.
 func (s *scanner) step() (recordHeader, bool) {
 	h, ok := s.header()
 	if !ok {
@@ -123,28 +122,27 @@ func (s *scanner) step() (recordHeader, bool) {
 		if !found {
 			return recordHeader{}, false
 		}
-		s.note(s.offset)
+		s.markCorrupt(s.offset)
 		s.offset = to
 		if h, ok = s.header(); !ok {
-			return recordHeader{}, false // the disk gave it a moment ago, and does not any more
+			return recordHeader{}, false // the second read of the header failed
 		}
 	}
 	s.offset += h.size()
-	s.after, s.seen = h.position, h
+	s.after, s.lastHeader = h.position, h
 	return h, true
 }
 
-// note keeps the first place of damage.
-func (s *scanner) note(at int64) {
-	if s.fault == 0 {
-		s.fault = at
+func (s *scanner) markCorrupt(at int64) {
+	if s.corruptAt == 0 {
+		s.corruptAt = at
 	}
 }
 
-// header reads the header at offset. A length that does not fit before end is never believed.
+// header reads the header at offset and rejects lengths that extend past end.
 func (s *scanner) header() (recordHeader, bool) {
-	var b [recordBytes]byte
-	if s.offset+recordBytes > s.end {
+	var b [recordHeaderBytes]byte
+	if s.offset+recordHeaderBytes > s.end {
 		return recordHeader{}, false
 	}
 	if err := s.readAt(b[:], s.offset); err != nil {
@@ -155,19 +153,19 @@ func (s *scanner) header() (recordHeader, bool) {
 
 func (s *scanner) accept(b []byte, at int64) (recordHeader, bool) {
 	h, ok := decodeRecordHeader(s.id, b)
-	return h, ok && h.position > s.after && at+recordBytes+int64(h.length) <= s.end
+	return h, ok && h.position > s.after && at+recordHeaderBytes+int64(h.length) <= s.end
 }
 
-// search looks behind offset for the next header.
+// search returns the offset of the next valid header after offset.
 func (s *scanner) search() (int64, bool) {
-	window := make([]byte, searchBytes+recordBytes)
-	for from := s.offset + alignment; from+recordBytes <= s.end; from += searchBytes {
+	window := make([]byte, searchBytes+recordHeaderBytes)
+	for from := s.offset + alignment; from+recordHeaderBytes <= s.end; from += searchBytes {
 		w := window[:min(int64(len(window)), s.end-from)]
 		if err := s.readAt(w, from); err != nil {
-			continue // a block that the disk does not give is damage like any other
+			continue // treat an unreadable block as corrupt
 		}
-		for i := 0; i+recordBytes <= len(w) && i < searchBytes; i += alignment {
-			if little.Uint32(w[i:]) != recordMarker {
+		for i := 0; i+recordHeaderBytes <= len(w) && i < searchBytes; i += alignment {
+			if byteOrder.Uint32(w[i:]) != recordMarker {
 				continue
 			}
 			if _, ok := s.accept(w[i:], from+int64(i)); ok {
@@ -178,12 +176,12 @@ func (s *scanner) search() (int64, bool) {
 	return 0, false
 }
 
-// clean tells whether nothing was begun at offset: the zero word stands there, or the file ends.
-func (s *scanner) clean(size int64) bool {
-	if s.offset+endBytes > size {
+// atCleanEnd reports whether offset is at the zero terminator or the end of the file.
+func (s *scanner) atCleanEnd(size int64) bool {
+	if s.offset+terminatorBytes > size {
 		return s.offset == size
 	}
-	var b [endBytes]byte
+	var b [terminatorBytes]byte
 	err := s.readAt(b[:], s.offset)
-	return err == nil && b == [endBytes]byte{}
+	return err == nil && b == [terminatorBytes]byte{}
 }

@@ -6,78 +6,78 @@ import (
 )
 
 const (
-	markName   = "mark"
-	markSlots  = 2
-	markStride = 4096 // a torn write hits one slot only
+	checkpointFileName = "checkpoint"
+	slotCount          = 2
+	slotStride         = 4096 // a torn write can affect only one slot
 )
 
-// slot is what a mark file says.
+// slot is the persistent state of a checkpoint.
 type slot struct {
 	id          uint64
-	sequence    uint64 // counts the writes of the file
+	sequence    uint64 // incremented on each write
 	released    uint64
-	last, total uint64 // position and total of the newest durable record when it was written
-	given       uint64 // positions up to it may have been given, and must not be given again
+	last, total uint64 // position and total of the newest durable record
+	assigned    uint64 // highest position that may have been assigned
 }
 
 func (s slot) encode() []byte {
 	b := make([]byte, headerBytes)
-	copy(b, markMagic[:])
-	little.PutUint32(b[8:], version)
-	for i, v := range []uint64{s.id, s.sequence, s.released, s.last, s.total, s.given} {
-		little.PutUint64(b[16+8*i:], v)
+	copy(b, checkpointMagic[:])
+	byteOrder.PutUint32(b[8:], version)
+	for i, v := range []uint64{s.id, s.sequence, s.released, s.last, s.total, s.assigned} {
+		byteOrder.PutUint64(b[16+8*i:], v)
 	}
-	little.PutUint32(b[12:], blockSum(b))
+	byteOrder.PutUint32(b[12:], blockChecksum(b))
 	return b
 }
 
 func decodeSlot(b []byte) (slot, bool) {
-	if !checkBlock(b, markMagic) {
+	if !checkBlock(b, checkpointMagic) {
 		return slot{}, false
 	}
-	at := func(i int) uint64 { return little.Uint64(b[16+8*i:]) }
-	return slot{id: at(0), sequence: at(1), released: at(2), last: at(3), total: at(4), given: max(at(3), at(5))}, true
+	at := func(i int) uint64 { return byteOrder.Uint64(b[16+8*i:]) }
+	return slot{id: at(0), sequence: at(1), released: at(2), last: at(3), total: at(4), assigned: at(5)}, true
 }
 
-// slotFile is the file of a mark. Log.releasing guards it.
+// slotFile is a checkpoint file. Log.releaseMu guards it.
 type slotFile struct {
 	disk     disk
 	name     string
 	file     file
 	sequence uint64
-	unsynced bool // since the last write
-	broken   bool // a sync failed: what the file holds is unknown, and it is not synced again
+	unsynced bool
+	broken   bool // a sync failed, so the file must be recreated
 }
 
-// create puts a file that says s into the folder for good, in the place of one that is there, or changes nothing.
+// create atomically and durably replaces the file with one containing s.
 func (f *slotFile) create(s slot) error {
-	making := f.name + makingSuffix
-	made, err := f.disk.Create(making, markSlots*markStride)
+	tmpName := f.name + tmpSuffix
+	created, err := f.disk.Create(tmpName, slotCount*slotStride)
 	if err != nil {
-		return full(fmt.Errorf("create %s: %w", making, err))
+		return wrapFull(fmt.Errorf("create %s: %w", tmpName, err))
 	}
-	fresh := slotFile{disk: f.disk, name: f.name, file: made, sequence: f.sequence}
+	fresh := slotFile{disk: f.disk, name: f.name, file: created, sequence: f.sequence}
 	if err := errors.Join(fresh.write(s), fresh.sync()); err != nil {
-		return errors.Join(err, made.Close(), f.disk.Remove(making))
+		return errors.Join(err, created.Close(), f.disk.Remove(tmpName))
 	}
-	if err := f.disk.Rename(making, f.name); err != nil {
-		return errors.Join(err, made.Close(), f.disk.Remove(making))
+	if err := f.disk.Rename(tmpName, f.name); err != nil {
+		return errors.Join(err, created.Close(), f.disk.Remove(tmpName))
 	}
 	if err := f.disk.Sync(); err != nil {
-		return errors.Join(err, made.Close())
+		return errors.Join(err, created.Close())
 	}
 	err = f.close()
 	*f = fresh
 	return err
 }
 
-// write puts s into the slot that is not the newest.
+// write overwrites the older slot with s.
 func (f *slotFile) write(s slot) error {
 	if f.broken {
 		return f.create(s)
 	}
 	s.sequence = f.sequence + 1
-	if _, err := f.file.WriteAt(s.encode(), int64(s.sequence%markSlots)*markStride); err != nil {
+	if _, err := f.file.WriteAt(s.encode(), int64(s.sequence%slotCount)*slotStride); err != nil {
 		return fmt.Errorf("write %s: %w", f.name, err)
 	}
 	f.sequence, f.unsynced = s.sequence, true
@@ -96,9 +96,9 @@ func (f *slotFile) sync() error {
 	return nil
 }
 
-// settle writes s to both slots and makes it durable, so that no damage of one of them brings back an earlier one.
-func (f *slotFile) settle(s slot) error {
-	for range markSlots {
+// persist writes and syncs both slots so that corruption of one cannot roll the checkpoint back.
+func (f *slotFile) persist(s slot) error {
+	for range slotCount {
 		if err := f.write(s); err != nil {
 			return err
 		}
@@ -116,14 +116,14 @@ func (f *slotFile) close() error {
 	return f.file.Close()
 }
 
-// read gives the newest slot; false without one. The error is errVersion when a newer program wrote the file.
+// read returns the newest valid slot, if any. It returns errVersion for an unsupported format.
 func (f *slotFile) read() (newest slot, ok bool, err error) {
-	for n := range int64(markSlots) {
+	for n := range int64(slotCount) {
 		b := make([]byte, headerBytes)
-		if _, err := f.file.ReadAt(b, n*markStride); err != nil {
+		if _, err := f.file.ReadAt(b, n*slotStride); err != nil {
 			continue
 		}
-		if err := refuseNewer(b, markMagic); err != nil {
+		if err := checkVersion(b, checkpointMagic); err != nil {
 			return slot{}, false, fmt.Errorf("%s: %w", f.name, err)
 		}
 		if s, valid := decodeSlot(b); valid && (!ok || s.sequence > newest.sequence) {

@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// groupBytes is where a group is cut off, so that one sync is never kept waiting by an endless row of appends.
+// groupBytes caps a commit group so that a stream of appends cannot delay a sync indefinitely.
 const groupBytes = 8 << 20
 
-// linger is how long a group waits, at most, for those who were there a moment ago. A sync costs as much processor time
-// as some thousand spans, whatever it carries. Callers who wait for each answer come again within that time; who comes
-// alone waits for nobody.
+// linger is the longest a commit waits for the appenders of the previous group to return. A sync
+// costs as much CPU as several thousand spans regardless of its size. A single appender never
+// waits.
 const linger = 1 * time.Millisecond
 
-// writer is the goroutine that writes. It alone touches its fields.
+// writer holds the state owned by the writer goroutine.
 type writer struct {
-	log    *Log
-	active *segment // nil until the first record, and after a failure
-	offset int64    // where the next group goes
-	synced int64    // what lies before it was synced
-	next   uint64
-	total  uint64
-	group  []*request
-	expect int // callers who were there at the last sync, those included who came while it went on
-	layout layout
+	log      *Log
+	active   *segment // nil before the first record and after a failure
+	offset   int64    // offset of the next write
+	synced   int64    // offset up to which the segment is synced
+	next     uint64
+	total    uint64
+	group    []*request
+	expected int // appenders in the last group plus those that arrived during its sync
+	layout   layout
 }
 
 func (w *writer) run() {
@@ -38,36 +38,36 @@ func (w *writer) run() {
 	}
 	for {
 		select {
-		case <-w.log.queue.filled:
+		case <-w.log.queue.notify:
 			if w.log.queue.length() == 0 {
-				continue // they went with the group before
+				continue // already committed with the previous group
 			}
-			w.gather()
+			w.waitForGroup()
 			w.group = w.log.queue.take(w.group, groupBytes)
 			w.commit(w.group)
 			clear(w.group)
 		case <-tick:
-			w.syncLate()
+			w.syncPending()
 		case <-w.log.quit:
 			w.log.queue.close()
-			w.syncLate()
+			w.syncPending()
 			return
 		}
 	}
 }
 
-// gather waits until as many callers are there as before, or a group is full, but no longer than linger.
-func (w *writer) gather() {
+// waitForGroup waits up to linger for the expected number of appenders or a full group.
+func (w *writer) waitForGroup() {
 	q := w.log.queue
-	if w.log.opts.Sync != SyncAlways || q.full(w.expect) {
+	if w.log.opts.Sync != SyncAlways || q.groupReady(w.expected) {
 		return
 	}
-	over := time.NewTimer(linger)
-	defer over.Stop()
-	for !q.full(w.expect) {
+	timer := time.NewTimer(linger)
+	defer timer.Stop()
+	for !q.groupReady(w.expected) {
 		select {
-		case <-q.filled:
-		case <-over.C:
+		case <-q.notify:
+		case <-timer.C:
 			return
 		case <-w.log.quit:
 			return
@@ -75,8 +75,8 @@ func (w *writer) gather() {
 	}
 }
 
-// commit stores the group, in as many writes as it takes segments, and answers everyone. Who has the answer may use
-// the request for something else.
+// commit writes the group, one write per segment, and completes every request. A request must not
+// be accessed after its done channel is signaled.
 func (w *writer) commit(group []*request) {
 	for len(group) > 0 {
 		n, err := w.fit(group)
@@ -86,7 +86,7 @@ func (w *writer) commit(group []*request) {
 		if err != nil {
 			n = len(group)
 		}
-		w.expect = len(group) + w.log.queue.length() // before those who have an answer come again
+		w.expected = len(group) + w.log.queue.length() // count before the completed appenders enqueue again
 		for _, r := range group[:n] {
 			r.done <- err
 		}
@@ -94,14 +94,14 @@ func (w *writer) commit(group []*request) {
 	}
 }
 
-// fit counts the first requests that go into the current segment, after it made one with room for the first.
+// fit returns how many leading requests fit in the active segment, rotating first if none does.
 func (w *writer) fit(group []*request) (int, error) {
-	if w.active == nil || w.offset+group[0].size()+endBytes > w.log.opts.SegmentBytes {
+	if w.active == nil || w.offset+group[0].size()+terminatorBytes > w.log.opts.SegmentBytes {
 		if err := w.rotate(); err != nil {
 			return 0, err
 		}
 	}
-	offset := w.offset + endBytes
+	offset := w.offset + terminatorBytes
 	for i, r := range group {
 		if offset += r.size(); offset > w.log.opts.SegmentBytes {
 			return i, nil
@@ -110,11 +110,11 @@ func (w *writer) fit(group []*request) (int, error) {
 	return len(group), nil
 }
 
-// store writes requests, which fit, in one piece. When the disk fails, the segment is given up and a new one tried, once.
+// store writes a batch that fits in the active segment. On failure it retries once in a new one.
 func (w *writer) store(batch []*request) error {
 	w.layout.set(w.log.id, w.next-1, w.total, batch)
 	defer w.layout.reset()
-	err := w.put(len(batch))
+	err := w.write(len(batch))
 	if err == nil {
 		return nil
 	}
@@ -122,15 +122,15 @@ func (w *writer) store(batch []*request) error {
 	if err := w.rotate(); err != nil {
 		return err
 	}
-	if err := w.put(len(batch)); err != nil {
+	if err := w.write(len(batch)); err != nil {
 		w.abandon(err)
-		return full(err)
+		return wrapFull(err)
 	}
 	return nil
 }
 
-// put writes the layout at offset, syncs as the policy wants, and shows the records to the readers.
-func (w *writer) put(records int) error {
+// write writes the encoded batch, then syncs and publishes it according to the sync policy.
+func (w *writer) write(records int) error {
 	if err := w.active.file.WriteParts(w.layout.parts, w.offset); err != nil {
 		return fmt.Errorf("write %s at %d: %w", w.active.name, w.offset, err)
 	}
@@ -145,23 +145,23 @@ func (w *writer) put(records int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stats.Records += uint64(records)
-	for _, p := range w.layout.places {
+	for _, p := range w.layout.cursors {
 		p.base, p.offset = w.active.base, start+p.offset
-		w.active.note(p)
+		w.active.addToIndex(p)
 	}
 	switch l.opts.Sync {
 	case SyncAlways:
 		l.stats.Syncs++
-		w.show()
+		w.publish()
 	case SyncNone:
-		w.show()
-	case SyncInterval: // readers see them after the sync
+		w.publish()
+	case SyncInterval: // published by syncPending
 	}
 	return nil
 }
 
-// show lets readers go up to offset; Log.mu is held.
-func (w *writer) show() {
+// publish makes the written records visible to readers. The caller must hold Log.mu.
+func (w *writer) publish() {
 	l := w.log
 	w.active.end, w.active.last, w.active.total = w.offset, w.next-1, w.total
 	l.position, l.newest, l.total = w.next-1, w.next-1, w.total
@@ -171,9 +171,9 @@ func (w *writer) show() {
 	}
 }
 
-// syncLate makes durable what SyncInterval left, and at the end also what SyncNone did. A failure cannot be made good
-// any more, since the bytes are gone from memory: it ends the segment, and readers get what the file still gives.
-func (w *writer) syncLate() {
+// syncPending syncs records that were acknowledged without a sync. They are no longer in memory, so
+// a failure cannot be repaired: the segment is abandoned and readers get whatever is readable.
+func (w *writer) syncPending() {
 	if w.active == nil || w.synced == w.offset {
 		return
 	}
@@ -181,25 +181,25 @@ func (w *writer) syncLate() {
 	w.synced = w.offset
 	w.log.mu.Lock()
 	w.log.stats.Syncs++
-	w.show()
+	w.publish()
 	w.log.mu.Unlock()
 	if err != nil {
 		w.abandon(fmt.Errorf("sync %s: %w", w.active.name, err))
 	}
 }
 
-// abandon gives the segment up after a failure: what the system does with the pages afterwards is unknown, and a
-// second sync would say yes though they were dropped. What was acknowledged before the failed write is synced for the
-// first time here.
+// abandon stops using the active segment after an I/O error. The kernel may have dropped the dirty
+// pages, in which case a second sync would falsely succeed. Records acknowledged before a failed
+// write get their first sync here.
 func (w *writer) abandon(err error) {
 	l := w.log
 	if l.opts.Sync == SyncInterval && w.synced != w.offset {
-		w.syncLate()
+		w.syncPending()
 	}
 	if w.active == nil {
-		return // the sync failed as well, and has given it up
+		return // syncPending also failed and abandoned the segment
 	}
-	l.opts.Log.Error("log segment given up", "file.name", w.active.name, "error", err)
+	l.opts.Log.Error("abandoned WAL segment after I/O error", "file.name", w.active.name, "error", err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w.active.failed = true
@@ -207,8 +207,8 @@ func (w *writer) abandon(err error) {
 	w.active = nil
 }
 
-// full adds ErrFull to the errors that pass when there is room.
-func full(err error) error {
+// wrapFull wraps out-of-space errors with ErrFull.
+func wrapFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
