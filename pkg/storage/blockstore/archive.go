@@ -13,40 +13,42 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Options say where an archive is. FS and Dir are required.
+// Options configures a Store. FS and Dir are required.
 type Options struct {
 	FS  vfs.FS
 	Dir string
-	// SegmentBytes is the size from which a segment is full; 0: 128 MiB.
+	// SegmentBytes is the size at which a segment is sealed. The default is 128 MiB.
 	SegmentBytes uint64
-	// BlockBytes is about what goes into a block before it is compressed; a much larger piece has one of its own. 0: 256 KiB.
+	// BlockBytes is the target uncompressed block size. A much larger chunk gets its own block. The
+	// default is 256 KiB.
 	BlockBytes int
-	// Damaged is told once of every part that cannot be read, if it is set. Any goroutine may call it.
+	// OnCorruption, if set, is called once per corrupt region, from any goroutine.
 	Damaged func(*Damage)
 }
 
-// SegmentFor gives a size of segments that makes room in small parts within so many bytes, and that is not too small to be searched.
+// SegmentBytesFor returns a segment size for a store limited to maxBytes: small enough for
+// fine-grained retention and large enough for efficient searches.
 func SegmentFor(maxBytes int64) uint64 { return uint64(min(max(maxBytes/64, 64<<10), 128<<20)) }
 
-// End is where the archive ends. The zero End is that of an empty one.
+// End is the end of the committed data. The zero value denotes an empty store.
 type End struct{ Segment, Offset uint64 }
 
-// Archive is the pieces in one folder, which it has for itself.
+// Store holds chunks in a directory that it uses exclusively.
 type Archive struct {
 	opt Options
 
-	mu       sync.RWMutex // guards segments, what is in them, and tail; held while one block or page is read
-	segments []*segment   // by number; only the last may be written
+	mu       sync.RWMutex // guards segments, their contents and tail; held while reading a block or page
+	segments []*segment   // sorted by number; only the last is writable
 	tail     tail
 
 	reporting sync.Mutex // guards reported
 	reported  map[Damage]struct{}
 
-	writer writer // of Write, Keep and Drop
+	writer writer // used only by Write, Commit and DropOldest
 }
 
-// Open opens or makes the archive that ends at end; what is behind is not part of it. loose are the pieces that did not fill a
-// block, in their order; they are kept.
+// Open opens or creates a store and discards any data after end. It takes ownership of the
+// unflushed chunks, which must be in write order.
 func Open(opt Options, end End, loose []Piece) (*Archive, error) {
 	if opt.SegmentBytes == 0 {
 		opt.SegmentBytes = 128 << 20
@@ -56,16 +58,16 @@ func Open(opt Options, end End, loose []Piece) (*Archive, error) {
 	}
 	a := &Archive{opt: opt, reported: make(map[Damage]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
 	if err := opt.FS.MkdirAll(opt.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make folder of archive: %w", err)
+		return nil, fmt.Errorf("create block store directory: %w", err)
 	}
 	if err := syncDir(opt.FS, opt.FS.PathDir(opt.Dir)); err != nil {
-		return nil, fmt.Errorf("sync folder of archive: %w", err)
+		return nil, fmt.Errorf("sync block store directory: %w", err)
 	}
 	numbers, err := a.tidy(end)
 	if err != nil {
 		return nil, err
 	}
-	// From the newest, as a header says where the segment before ends.
+	// Load the newest segment first, because each header records the end of its predecessor.
 	previous := uint64(0)
 	for _, n := range slices.Backward(numbers) {
 		s := &segment{number: n}
@@ -84,22 +86,22 @@ func Open(opt Options, end End, loose []Piece) (*Archive, error) {
 	return a, nil
 }
 
-// tidy removes what does not belong to the archive, and gives the numbers of its segments in order.
+// cleanDir removes temporary and uncommitted files and returns the sorted segment numbers.
 func (a *Archive) tidy(end End) ([]uint64, error) {
 	names, err := a.opt.FS.List(a.opt.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("list archive: %w", err)
+		return nil, fmt.Errorf("list block store directory: %w", err)
 	}
 	var numbers []uint64
 	for _, name := range names {
 		base, kind, _ := strings.Cut(name, ".")
 		n, err := strconv.ParseUint(base, 16, 64)
 		if err != nil || kind != "segment" && kind != "index" && !strings.HasSuffix(kind, ".tmp") {
-			continue // of somebody else
+			continue // not a block store file
 		}
 		if n > end.Segment || strings.HasSuffix(kind, ".tmp") {
 			if err := a.opt.FS.Remove(a.opt.FS.PathJoin(a.opt.Dir, name)); err != nil {
-				return nil, fmt.Errorf("remove what is behind the end: %w", err)
+				return nil, fmt.Errorf("remove uncommitted file: %w", err)
 			}
 		} else if kind == "segment" {
 			numbers = append(numbers, n)
@@ -109,22 +111,21 @@ func (a *Archive) tidy(end End) ([]uint64, error) {
 	return numbers, nil
 }
 
-// load opens a segment that ends at end, 0 if that is not known, and tells where the one before it ends.
+// load opens a segment that ends at end (0 if unknown) and returns the end of its predecessor.
 func (a *Archive) load(s *segment, end uint64, last bool) (previous uint64, err error) {
 	if s.file, err = a.opt.FS.OpenReadWrite(a.path(s.number, "segment"), vfs.WriteCategoryUnspecified); err != nil {
 		return 0, err
 	}
 	h, b := header{}, make([]byte, headerSize)
 	if _, err := s.file.ReadAt(b, 0); err != nil || !unframe(b, &h, headerSize, headerSummed) || h.Magic != segmentMagic {
-		a.report(s.damage(0, "its header cannot be read"))
-	} else if h.Version > version {
-		return 0, fmt.Errorf("it has version %d, want at most %d", h.Version, version)
-	}
-	if h.Version == version {
+		a.report(s.damage(0, "invalid segment header"))
+	} else if h.Version != version {
+		return 0, fmt.Errorf("unsupported block store format version %d, expected %d", h.Version, version)
+	} else {
 		s.previous = h.Previous
 	}
 	if last {
-		a.writer.over = h.Version < version
+		a.writer.over = h.Version != version // do not append after a corrupt header
 		return h.Previous, s.scan(end, a.report)
 	}
 	file, err := a.opt.FS.Open(a.path(s.number, "index"))
@@ -134,9 +135,7 @@ func (a *Archive) load(s *segment, end uint64, last bool) (previous uint64, err 
 		}
 		err = errors.Join(err, file.Close())
 	}
-	if !errors.Is(err, errOld) {
-		a.report(s.damage(0, "its index is made again: "+err.Error()))
-	}
+	a.report(s.damage(0, "rebuilding index: "+err.Error()))
 	if end == 0 {
 		info, err := s.file.Stat()
 		if err != nil {
@@ -150,7 +149,7 @@ func (a *Archive) load(s *segment, end uint64, last bool) (previous uint64, err 
 	return h.Previous, a.seal(s)
 }
 
-// Close closes the files. Later calls find nothing.
+// Close closes all files. Subsequent lookups find no flushed chunks.
 func (a *Archive) Close() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -173,7 +172,7 @@ func (s *segment) close() (err error) {
 	return err
 }
 
-// Size gives the bytes on disk, without indexes, and those of the loose pieces.
+// Size returns the size of the segments and unflushed chunks, excluding indexes.
 func (a *Archive) Size() (bytes uint64) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -183,7 +182,7 @@ func (a *Archive) Size() (bytes uint64) {
 	return bytes + uint64(a.tail.bytes)
 }
 
-// Find gives the newest piece of an id; its duration may be left out. What is damaged counts as not there.
+// Find returns the newest readable chunk with the given ID. The entry's Duration may be unset.
 func (a *Archive) Find(t id.Trace) (Found, bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -208,13 +207,13 @@ func (a *Archive) Find(t id.Trace) (Found, bool) {
 	return Found{}, false
 }
 
-// spoilt reports a damaged index, and removes it: the next Open makes it again.
+// discardIndex reports a corrupt index and deletes it so that the next Open rebuilds it.
 func (a *Archive) spoilt(s *segment, err error) {
 	a.report(err)
 	a.report(a.opt.FS.Remove(a.path(s.number, "index")))
 }
 
-// seek does what the index of a segment should.
+// findByScan looks up an ID without using the segment's index.
 func (a *Archive) seek(s *segment, t id.Trace) (Found, bool) {
 	for i := len(s.blocks) - 1; i >= 0; i-- {
 		found, err := s.entries(&s.blocks[i])
@@ -228,7 +227,8 @@ func (a *Archive) seek(s *segment, t id.Trace) (Found, bool) {
 	return Found{}, false
 }
 
-// Read gives the data of a piece. The error is ErrGone if it was dropped, a *Damage if it cannot be read.
+// Read returns a chunk's data. It returns ErrDropped if the segment was dropped and a
+// *CorruptionError if the block is corrupt.
 func (a *Archive) Read(p Place) ([]byte, error) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -241,12 +241,12 @@ func (a *Archive) Read(p Place) ([]byte, error) {
 		return nil, err
 	}
 	if int(p.Index) >= len(b.data) {
-		return nil, &Damage{p.Segment, p.Offset, fmt.Sprintf("it has %d pieces, and none %d", len(b.data), p.Index)}
+		return nil, &Damage{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.data), p.Index)}
 	}
 	return b.data[p.Index], nil
 }
 
-// Check tells whether the block of a piece can be read, by its sum and without unpacking it. The errors are those of Read.
+// Verify checks the checksum of a chunk's block without decompressing it. Errors are as for Read.
 func (a *Archive) Check(p Place) error {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -258,7 +258,7 @@ func (a *Archive) Check(p Place) error {
 	return err
 }
 
-// report tells of damage, once.
+// report passes each distinct CorruptionError to OnCorruption and ignores other errors.
 func (a *Archive) report(err error) {
 	var d *Damage
 	if !errors.As(err, &d) {

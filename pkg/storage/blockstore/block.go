@@ -7,15 +7,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// block is one that is being read.
+// block is a block loaded for reading.
 type block struct {
 	segment *segment
 	head    head
 	found   []Found
-	data    [][]byte // of each piece, once it is unpacked
+	data    [][]byte // data of each chunk; nil until decompressed
 }
 
-// open gives the block at a place, nil if it was dropped or cannot be read, which is reported.
+// openBlock returns the block at p, or nil if it is dropped or unreadable. Corruption is reported.
 func (a *Archive) open(p Place) *block {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -27,7 +27,7 @@ func (a *Archive) open(p Place) *block {
 	return b
 }
 
-// block reads the entries of the block at a place. It is called under mu.
+// block reads the entries of the block at p. The caller must hold mu.
 func (a *Archive) block(p Place) (*block, error) {
 	if a.tail.holds(p) {
 		return a.tail.block(nil), nil
@@ -47,7 +47,7 @@ func (a *Archive) block(p Place) (*block, error) {
 	return &block{segment: s, head: *h, found: found}, err
 }
 
-// segment gives the one with a number, nil without one. It is called under mu.
+// segment returns the segment with the given number, or nil. The caller must hold mu.
 func (a *Archive) segment(number uint64) *segment {
 	i, ok := slices.BinarySearchFunc(a.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
 	if !ok {
@@ -56,7 +56,7 @@ func (a *Archive) segment(number uint64) *segment {
 	return a.segments[i]
 }
 
-// unpack reads the pieces. It is called under mu.
+// decompress loads the chunk data. The caller must hold Store.mu.
 func (b *block) unpack() error {
 	if b.data != nil {
 		return nil
@@ -65,7 +65,7 @@ func (b *block) unpack() error {
 	if err != nil {
 		return err
 	}
-	data, wrong := make([][]byte, len(b.found)), b.segment.damage(b.head.Offset, "its pieces have other lengths than it says")
+	data, wrong := make([][]byte, len(b.found)), b.segment.damage(b.head.Offset, "chunk lengths do not match the block size")
 	for i := range b.found {
 		n := int(b.found[i].length)
 		if n > len(raw) {
@@ -80,7 +80,6 @@ func (b *block) unpack() error {
 	return nil
 }
 
-// syncDir makes the names in a folder durable.
 func syncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err != nil {

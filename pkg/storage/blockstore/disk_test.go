@@ -7,13 +7,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-var errDisk = errors.New("disk fails")
+var errDisk = errors.New("injected disk error")
 
-// disk is one of which a step fails: a write after half of it.
+// faultyFS fails one operation. A failing write stores half of its data.
 type disk struct {
 	*vfs.MemFS
 	mu   sync.Mutex // guards fail
-	fail int        // steps until one fails; 0: none does
+	fail int        // operations until the failure; 0 for none
 }
 
 func (d *disk) step() bool {

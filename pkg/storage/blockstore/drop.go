@@ -7,18 +7,19 @@ import (
 	"slices"
 )
 
-// Segment tells of the pieces that go together.
+// SegmentInfo describes a segment, the unit of retention.
 type Segment struct {
 	Number uint64
-	// Written is when its last pieces were, or when a loose one that goes with it started, in Unix ns.
+	// Written is the time of the last write in Unix nanoseconds. For the only segment, the start
+	// times of unflushed chunks count as writes.
 	Written int64
-	// Over is when the last of its pieces is over at the latest, in Unix ns.
+	// MaxEnd is an upper bound on the end time of its chunks in Unix nanoseconds.
 	Over int64
-	// Blocks in it.
+	// Blocks is the number of blocks.
 	Blocks int
 }
 
-// Oldest gives the segment that is to go first, and whether there is one.
+// Oldest returns the oldest segment, or false if there is none.
 func (a *Archive) Oldest() (Segment, bool) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -36,8 +37,8 @@ func (a *Archive) Oldest() (Segment, bool) {
 	return out, true
 }
 
-// Pieces gives what is in a block of a segment, counted from 0, and behind the last one the loose pieces if they go with it;
-// nothing of a block that is damaged.
+// BlockEntries returns the entries of a segment's nth block, or nil if it is corrupt. For the only
+// segment, an index past the last block returns the unflushed chunks.
 func (a *Archive) Pieces(segment uint64, block int) []Found {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -55,7 +56,8 @@ func (a *Archive) Pieces(segment uint64, block int) []Found {
 	return nil
 }
 
-// Drop removes the oldest segment with all its pieces. With the only one go the loose pieces; the owner has to forget them before.
+// DropOldest deletes the oldest segment. Dropping the only segment also drops the unflushed chunks,
+// so the caller must delete its copies of them first.
 func (a *Archive) Drop() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -1,6 +1,6 @@
 package blockstore
 
-// HeaderOfVersion is the header of a segment of some version.
+// EncodeSegmentHeader returns a segment header with the given format version.
 func HeaderOfVersion(v uint32, number uint64) []byte {
 	b := make([]byte, headerSize)
 	frame(b, &header{Magic: segmentMagic, Version: v, Number: number}, headerSize, headerSummed)

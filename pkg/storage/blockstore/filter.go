@@ -1,36 +1,31 @@
 package blockstore
 
-import (
-	"encoding/binary"
-	"math/bits"
-)
+import "math/bits"
 
-// A filter is a power of two of lines. A term has all its bits in one of them, so that a look-up reads one line (blocked Bloom
-// filter: Putze, Sanders, Singler, 2007). Those in blocks have a sum in each line.
+// A blocked Bloom filter (Putze, Sanders and Singler, 2007) keeps all bits of a key in one cache
+// line. The number of lines is a power of two. The last 4 bytes of a line are unused.
 const (
 	lineSize = 64
 	lineBits = (lineSize - 4) * 8
-	// termBits are set for a term; with at least room bits a term, one in a hundred of those that are not there seems to be.
+	// These parameters yield a false positive rate of about 1%.
 	termBits = 6
 	room     = 10
 )
 
 type filter []byte
 
-// newFilter gives an empty filter for so many terms.
 func newFilter(terms int) filter { return make(filter, linesFor(terms)*lineSize) }
 
-// linesFor is the least power of two that has room.
+// linesFor returns the smallest power-of-two line count that holds the given number of terms.
 func linesFor(terms int) int {
 	return 1 << bits.Len(uint(max(terms*room-1, 0)/lineBits))
 }
 
-// line gives the line that a term is in.
 func (f filter) line(term uint64) []byte {
 	return f[lineOf(term, len(f)/lineSize)*lineSize:][:lineSize]
 }
 
-// lineOf uses the low bits of a term; its bits in the line come from the high ones.
+// lineOf selects a line by the low bits of term; bitOf uses the high bits.
 func lineOf(term uint64, lines int) int { return int(term & uint64(lines-1)) }
 
 func bitOf(term uint64, i int) int { return int((term>>(10+9*i))&511) * lineBits >> 9 }
@@ -43,7 +38,6 @@ func (f filter) add(term uint64) {
 	}
 }
 
-// has tells that a term may be in its line.
 func has(line []byte, term uint64) bool {
 	for i := range termBits {
 		if bit := bitOf(term, i); line[bit>>3]&(1<<(bit&7)) == 0 {
@@ -51,9 +45,4 @@ func has(line []byte, term uint64) bool {
 		}
 	}
 	return true
-}
-
-// sound tells that the sum of a line is right.
-func sound(line []byte) bool {
-	return binary.LittleEndian.Uint32(line[lineSize-4:]) == sum(line[:lineSize-4])
 }

@@ -13,12 +13,10 @@ const (
 	segmentMagic = 0x676573_65636172 // "racesg"
 	indexMagic   = 0x786469_65636172
 	blockMagic   = 0x6b6c6272
-	// version 1 had a Bloom filter in each block instead of a list of its terms. It is read, and not written to.
-	version = 2
+	version      = 2
 
-	// align is what blocks and filters begin at a multiple of.
-	align = 64
-	// entrySize is that of an entry in a block.
+	// align is the alignment of blocks and term lists.
+	align     = 64
 	entrySize = 16 + 8 + 8 + 4
 )
 
@@ -26,14 +24,15 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// header begins a file. Of a segment, Previous is where the one before it ends.
+// fileHeader starts a segment or index file. Previous is the end offset of the preceding segment.
 type header struct {
 	Magic    uint64
 	Version  uint32
-	Sum      uint32 // of the rest of the header
+	Sum      uint32 // covers the rest of the header
 	Number   uint64
 	Previous uint64
-	// Of an index only: where its segment ends, what is in it, and the sum of all before the pages.
+	// Index files only: the segment's end offset, the section sizes, and the checksum of the
+	// sections that stay in memory.
 	End                  uint64
 	Blocks, Lines, Pages uint32
 	Resident             uint32
@@ -43,67 +42,64 @@ type header struct {
 
 const headerSize, headerSummed = 64, 16
 
-// head begins a block and says what is in it.
+// blockHeader starts a block.
 type head struct {
 	Magic uint32
-	Sum   uint32 // of the rest of the head
-	// Segment and Offset say where it is, so that what was left from before is not taken for a block.
+	Sum   uint32 // covers the rest of the header
+	// Segment and Offset prevent stale data from being mistaken for a block.
 	Segment, Offset uint64
-	// Unlisted is 1 in memory and in an index where the list of terms could not be read.
+	// TermsCorrupt is set to 1, in memory and in the index, if the term list is unreadable.
 	Unlisted uint32
 	_        [4]byte
-	// Count of entries, Lines of the filter in a block of version 1, bytes of the pieces as they are on disk and unpacked.
-	Count, Lines, Packed, Raw uint32
+	// Count is the number of entries. The sizes are those of the body in bytes.
+	Count, _, Packed, Raw uint32
 	bounds
-	// Written is the time of the Write, in Unix ns.
+	// Written is the write time in Unix nanoseconds.
 	Written             int64
 	EntriesSum, BodySum uint32
-	// Terms is the size of the list of terms, 0 if they are not known.
+	// TermsSize is the size of the term list in bytes, or 0 if the terms are unknown.
 	Terms, TermsSum uint32
 }
 
 const headSize, headSummed = 104, 8
 
-// bounds of pieces, inclusive, in ns.
+// bounds holds inclusive ranges of chunk start times and durations in nanoseconds.
 type bounds struct{ MinStart, MaxStart, MinDuration, MaxDuration int64 }
 
-// noBounds are those of nothing.
 func noBounds() bounds { return bounds{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64} }
 
-// and gives the bounds around both.
 func (b bounds) and(o bounds) bounds {
 	return bounds{min(b.MinStart, o.MinStart), max(b.MaxStart, o.MaxStart), min(b.MinDuration, o.MinDuration), max(b.MaxDuration, o.MaxDuration)}
 }
 
-// over is when what is within the bounds is over at the latest.
+// maxEnd returns the latest possible end time, saturating on overflow.
 func (b bounds) over() int64 {
 	return b.MaxStart + max(min(b.MaxDuration, math.MaxInt64-max(b.MaxStart, 0)), 0)
 }
 
-// filterAt is where the filter begins in the block, and else the list of terms, bodyAt where the pieces do; size is that of the
-// block with the zeros.
+// Offsets are relative to the start of the block; size includes padding.
 func (h *head) filterAt() int { return up(headSize + int(h.Count)*entrySize) }
-func (h *head) bodyAt() int   { return h.filterAt() + int(h.Lines)*lineSize + int(h.Terms) }
+func (h *head) bodyAt() int   { return h.filterAt() + int(h.Terms) }
 func (h *head) size() int     { return up(h.bodyAt() + int(h.Packed)) }
 
-// up rounds up to align.
 func up(n int) int { return (n + align - 1) &^ (align - 1) }
 
-// frame writes a header or head, v, to the beginning of b. Its sum ends at summed, and is that of all the rest.
+// encodeHeader writes the fileHeader or blockHeader v to b and fills in the checksum field, which
+// ends at checksumEnd.
 func frame(b []byte, v any, size, summed int) {
 	n, err := binary.Encode(b[:size], binary.LittleEndian, v)
 	if err != nil || n != size {
-		panic(fmt.Sprintf("archive: a %T has %d bytes, want %d: %v", v, n, size, err))
+		panic(fmt.Sprintf("blockstore: encoded %T has %d bytes, expected %d: %v", v, n, size, err))
 	}
 	binary.LittleEndian.PutUint32(b[summed-4:], sumAround(b[:size], summed))
 }
 
-// sumAround is the sum of b without itself, which ends at summed.
+// headerChecksum returns the checksum of b excluding its checksum field.
 func sumAround(b []byte, summed int) uint32 {
 	return crc32.Update(sum(b[:summed-4]), castagnoli, b[summed:])
 }
 
-// unframe reads what frame wrote, and tells whether its sum is right.
+// decodeHeader decodes b into v and reports whether its checksum is valid.
 func unframe(b []byte, v any, size, summed int) bool {
 	if len(b) < size || binary.LittleEndian.Uint32(b[summed-4:]) != sumAround(b[:size], summed) {
 		return false
@@ -112,27 +108,27 @@ func unframe(b []byte, v any, size, summed int) bool {
 	return err == nil
 }
 
-// Position orders pieces: the latest start first, then by id.
+// Position is the sort key of search results: descending start time, then ascending ID.
 type Position struct {
 	Start int64
 	ID    id.Trace
 }
 
-// Before tells that p comes before q.
+// Before reports whether p sorts before q.
 func (p Position) Before(q Position) bool {
 	return p.Start > q.Start || p.Start == q.Start && p.ID.Compare(q.ID) < 0
 }
 
-// Place says where a piece is. It is given before the block is written; if that comes to be in the next segment, as its first one,
-// the place stays what it is.
+// Location identifies a stored chunk. It is assigned before the block is written and remains valid
+// if that block ends up at the start of the next segment.
 type Place struct {
-	// Segment by number, and where in it the block begins or would have begun.
+	// Segment and Offset are where the block starts, or would have started.
 	Segment, Offset uint64
-	// Index in the block.
+	// Index is the chunk's index within the block.
 	Index uint32
 }
 
-// Found is a piece without its data.
+// Entry is the metadata of a chunk.
 type Found struct {
 	Position
 	Duration int64
@@ -147,7 +143,7 @@ func appendEntry(dst []byte, p *Piece) []byte {
 	return binary.LittleEndian.AppendUint32(dst, uint32(len(p.Data)))
 }
 
-// parseEntry reads entry i of the block at a place.
+// parseEntry decodes entry i of block b.
 func parseEntry(at Place, b []byte, i int) Found {
 	b = b[headSize+i*entrySize:][:entrySize]
 	at.Index = uint32(i)

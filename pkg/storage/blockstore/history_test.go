@@ -16,13 +16,12 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// kept is a piece that the owner refers to.
 type kept struct {
 	blockstore.Piece
 	place blockstore.Place
 }
 
-// owner writes to an archive and notes what he must.
+// model drives a store and records the state that a real caller would persist.
 type owner struct {
 	t       *rapid.T
 	disk    *disk
@@ -35,13 +34,13 @@ type owner struct {
 func (o *owner) open() {
 	var err error
 	o.archive, err = blockstore.Open(blockstore.Options{
-		FS: o.disk, Dir: "pieces", SegmentBytes: 1500, BlockBytes: 300,
+		FS: o.disk, Dir: "chunks", SegmentBytes: 1500, BlockBytes: 300,
 		Damaged: func(d *blockstore.Damage) { o.t.Fatal(d) },
 	}, o.end, slices.Clone(o.loose))
 	require.NoError(o.t, err)
 }
 
-// termOf spreads a small number over all bits, as a hash does.
+// termOf hashes n.
 func termOf(n uint64) uint64 {
 	n = (n + 1) * 0x9e3779b97f4a7c15
 	return n ^ n>>29
@@ -64,15 +63,15 @@ var pieces = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Piece {
 }), 0, 6)
 
 func (o *owner) write() {
-	all := pieces.Draw(o.t, "pieces")
+	all := pieces.Draw(o.t, "chunks")
 	d, err := o.archive.Write(time.Unix(0, 1), all)
 	if err != nil {
 		require.ErrorIs(o.t, err, errDisk)
 		return
 	}
 	require.Len(o.t, d.Places, len(all))
-	if rapid.IntRange(0, 4).Draw(o.t, "noted") == 0 {
-		return // the owner could not note the end
+	if rapid.IntRange(0, 4).Draw(o.t, "commit") == 0 {
+		return // simulate a failure to persist End
 	}
 	o.end = d.End
 	if d.Filled {
@@ -106,15 +105,13 @@ func (o *owner) drop() {
 		return
 	}
 	forget()
-	// So that nothing comes back with the power, which would be allowed.
-	d, err := o.disk.OpenDir("pieces")
+	// Sync the directory, because a power loss may otherwise restore the dropped files.
+	d, err := o.disk.OpenDir("chunks")
 	require.NoError(o.t, err)
-	require.NoError(o.t, errorsJoin(d.Sync(), d.Close()))
+	require.NoError(o.t, cmp.Or(d.Sync(), d.Close()))
 }
 
-func errorsJoin(a, b error) error { return cmp.Or(a, b) }
-
-// cut takes the power away, and some of what was not synced.
+// crash simulates a power loss that discards some unsynced data.
 func (o *owner) cut() {
 	after := o.disk.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: rapid.IntRange(0, 100).Draw(o.t, "unsynced"), RNG: rand.New(rand.NewPCG(rapid.Uint64().Draw(o.t, "seed"), 0)),
@@ -143,12 +140,12 @@ func (o *owner) check() {
 	}
 }
 
-// search compares pages of hits with what a look at every piece gives.
+// search compares paginated results with a full scan.
 func (o *owner) search() {
 	bound := func(name string, from, to int64) int64 { return rapid.Int64Range(from, to).Draw(o.t, name) }
 	q := blockstore.Query{
 		MinStart: bound("from", -6, 10), MaxStart: bound("until", 5, 21), MinDuration: bound("at least", 0, 5), MaxDuration: bound("at most", 4, 10),
-		Limit: rapid.IntRange(1, 5).Draw(o.t, "limit"), Effort: rapid.IntRange(1, 20).Draw(o.t, "effort"),
+		Limit: rapid.IntRange(1, 5).Draw(o.t, "limit"), Effort: rapid.IntRange(1, 20).Draw(o.t, "scan limit"),
 	}
 	for range rapid.IntRange(0, 2).Draw(o.t, "terms") {
 		q.Terms = append(q.Terms, termOf(rapid.Uint64Range(0, 11).Draw(o.t, "term")))
@@ -192,7 +189,7 @@ func (o *owner) search() {
 	o.searchParts(q)
 }
 
-// partsOf gives the parts of a piece: one for each ns that it lasts, with the place in its id, as pieces may come twice.
+// partsOf returns one part per nanosecond of a chunk. The location makes their IDs unique.
 func partsOf(p blockstore.Place, start, duration int64) (parts []blockstore.Position) {
 	for at := range duration + 1 {
 		parts = append(parts, blockstore.Position{Start: start + at, ID: id.Trace{1, byte(p.Segment), byte(p.Offset >> 8), byte(p.Offset), byte(p.Index)}})
@@ -200,7 +197,7 @@ func partsOf(p blockstore.Place, start, duration int64) (parts []blockstore.Posi
 	return parts
 }
 
-// searchParts compares pages of parts with what a look at every piece gives.
+// searchParts compares paginated parts with a full scan.
 func (o *owner) searchParts(q blockstore.Query) {
 	q.After, q.MinDuration, q.MaxDuration = nil, 0, math.MaxInt64
 	missing := func(p kept) bool {
@@ -239,7 +236,7 @@ func (o *owner) searchParts(q blockstore.Query) {
 	require.Equal(o.t, want, got)
 }
 
-// look goes through the chosen blocks, in which every piece that fits must be once.
+// scanBlocks checks that the selected blocks contain every matching chunk exactly once.
 func (o *owner) look(q blockstore.Query, fits func(kept) bool) {
 	q.After = nil
 	seen := make(map[blockstore.Place]int)
@@ -261,19 +258,18 @@ func (o *owner) look(q blockstore.Query, fits func(kept) bool) {
 	require.True(o.t, len(starts) < 4 && slices.IsSortedFunc(starts, func(a, b int64) int { return cmp.Compare(b, a) }))
 }
 
-// TestWhatIsKeptIsFoundOverFailuresAndPowerCuts draws histories and compares with a list of the pieces.
-func TestWhatIsKeptIsFoundOverFailuresAndPowerCuts(t *testing.T) {
+func TestStoreMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := &owner{t: t, disk: &disk{MemFS: vfs.NewCrashableMem()}}
 		o.open()
 		t.Repeat(map[string]func(*rapid.T){
-			"write":  func(*rapid.T) { o.write() },
-			"more":   func(*rapid.T) { o.write() },
-			"search": func(*rapid.T) { o.search() },
-			"drop":   func(*rapid.T) { o.drop() },
-			"cut":    func(*rapid.T) { o.cut() },
-			"fail":   func(t *rapid.T) { o.disk.fail = rapid.IntRange(1, 12).Draw(t, "step") },
-			"":       func(*rapid.T) { o.check() },
+			"write":       func(*rapid.T) { o.write() },
+			"write again": func(*rapid.T) { o.write() },
+			"search":      func(*rapid.T) { o.search() },
+			"drop":        func(*rapid.T) { o.drop() },
+			"crash":       func(*rapid.T) { o.cut() },
+			"fail":        func(t *rapid.T) { o.disk.fail = rapid.IntRange(1, 12).Draw(t, "step") },
+			"":            func(*rapid.T) { o.check() },
 		})
 		require.NoError(t, o.archive.Close())
 	})

@@ -16,24 +16,23 @@ import (
 
 const (
 	pageSize = 4096
-	// recordSize is that of an id in a page: id, start, offset of the block in 5 bytes, index in 3.
-	recordSize  = 16 + 8 + 8
-	pageRecords = (pageSize - 8) / recordSize
-	// maxOffset and maxIndex are what a record can say.
+	// An ID page record holds the ID, start time, block offset (5 bytes) and chunk index (3 bytes).
+	recordSize          = 16 + 8 + 8
+	pageRecords         = (pageSize - 8) / recordSize
 	maxOffset, maxIndex = 1<<40 - 1, 1<<24 - 1
 )
 
-// index finds the ids of a full segment. Its file has one page read at a time.
+// index is the in-memory part of a sealed segment's index. Pages are read on demand.
 type index struct {
 	file  vfs.File
 	ids   filter
-	first []id.Trace // of each page
-	pages int64      // offset of the first page
+	first []id.Trace // first ID of each ID page
+	pages int64      // file offset of the ID pages
 	sheets
-	postings int64 // offset of the first sheet
+	postings int64 // file offset of the postings pages
 }
 
-// find gives the newest piece of an id.
+// find returns the newest chunk with the given ID.
 func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 	if term := termOf(t); !has(x.ids.line(term), term) {
 		return Found{}, false, nil
@@ -44,11 +43,11 @@ func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 	}
 	b := make([]byte, pageSize)
 	if n, err := x.file.ReadAt(b, x.pages+int64(page)*pageSize); n < pageSize {
-		return Found{}, false, errors.Join(s.damage(0, "its index is cut"), err)
+		return Found{}, false, errors.Join(s.damage(0, "truncated index"), err)
 	}
 	count := int(binary.LittleEndian.Uint32(b[4:]))
 	if binary.LittleEndian.Uint32(b) != sum(b[4:]) || count > pageRecords {
-		return Found{}, false, s.damage(0, "wrong sum in its index")
+		return Found{}, false, s.damage(0, "index checksum mismatch")
 	}
 	record := func(i int) []byte { return b[8+i*recordSize:][:recordSize] }
 	i := sort.Search(count, func(i int) bool { return id.Trace(record(i)).Compare(t) >= 0 })
@@ -61,10 +60,9 @@ func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 	return f, true, nil
 }
 
-// termOf makes a term of an id, which need not be random.
+// termOf hashes an ID, since IDs are not necessarily random.
 func termOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
 
-// pack gives the bytes of the index of a full segment.
 func (s *segment) pack() []byte {
 	ids := slices.SortedFunc(maps.Keys(s.newest), id.Trace.Compare)
 	known, pages, p := newFilter(len(ids)), (len(ids)+pageRecords-1)/pageRecords, invert(s.marks)
@@ -108,14 +106,9 @@ func (s *segment) pack() []byte {
 	return append(b, p.bytes...)
 }
 
-var (
-	// errIndex says that an index is not what pack writes.
-	errIndex = errors.New("index is damaged")
-	// errOld says that an index is of a version before.
-	errOld = errors.New("index is old")
-)
+var errIndex = errors.New("index is corrupt")
 
-// loadIndex fills a segment from its index, which it keeps open.
+// loadIndex initializes s from its index file and, on success, takes ownership of the file.
 func (s *segment) loadIndex(file vfs.File) error {
 	var h header
 	b := make([]byte, headerSize)
@@ -125,11 +118,8 @@ func (s *segment) loadIndex(file vfs.File) error {
 	if !unframe(b, &h, headerSize, headerSummed) || h.Magic != indexMagic || h.Number != s.number {
 		return errIndex
 	}
-	if h.Version < version {
-		return errOld
-	}
-	if h.Version > version {
-		return fmt.Errorf("index has version %d, want %d", h.Version, version)
+	if h.Version != version {
+		return fmt.Errorf("unsupported index format version %d, expected %d", h.Version, version)
 	}
 	heads, lines, pages := int(h.Blocks)*headSize, int(h.Lines)*lineSize, int(h.Pages)*16
 	b = make([]byte, heads+lines+pages+int(h.Sheets)*sheetEntry)

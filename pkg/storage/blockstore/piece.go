@@ -10,31 +10,32 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Piece is what is stored.
+// Chunk is the unit of storage.
 type Piece struct {
 	ID id.Trace
-	// Start in Unix ns and Duration in ns: what searches are bounded by.
+	// Start is in Unix nanoseconds and Duration in nanoseconds.
 	Start, Duration int64
-	// Terms are hashes, even in all bits, of what the piece can be found by. Nil means that they are not known: then any
-	// search looks at it.
+	// Terms are uniformly distributed hashes of the searchable values; see Term. Nil means unknown
+	// and matches every search.
 	Terms []uint64
-	// Data, at most MaxData bytes.
+	// Data must not exceed MaxChunkBytes.
 	Data []byte
 }
 
-// MaxData bounds the data of a piece.
+// MaxChunkBytes is the maximum size of a chunk's data.
 const MaxData = 1 << 30
 
-// Term is a hash for what a piece has: two texts of a kind that its owner numbers. Owners keep it on disk.
+// Term hashes a pair of strings in a caller-defined namespace. Terms are persisted, so the hash
+// function must not change.
 func Term(kind uint64, a, b []byte) uint64 {
 	h := (xxhash.Sum64(a)+kind)*0x9e3779b97f4a7c15 ^ xxhash.Sum64(b)
 	h = (h ^ h>>32) * 0xd6e8feb86659fd93
 	return h ^ h>>32
 }
 
-// AppendTo writes a piece, for the owner of one that does not fill a block:
+// AppendTo appends the encoded chunk to dst. Callers use it to persist unflushed chunks:
 //
-//	id, start and duration as varints, number of terms + 1 or 0 where they are not known, terms, data in an s2 block
+//	ID | start, duration (varints) | term count + 1, or 0 if unknown | terms | S2-compressed data
 func (p *Piece) AppendTo(dst []byte) []byte {
 	dst = binary.AppendVarint(binary.AppendVarint(append(dst, p.ID[:]...), p.Start), p.Duration)
 	if p.Terms == nil {
@@ -48,15 +49,15 @@ func (p *Piece) AppendTo(dst []byte) []byte {
 	return append(dst, s2.Encode(nil, p.Data)...)
 }
 
-// ErrPiece says that bytes are not what AppendTo writes.
-var ErrPiece = errors.New("a piece that does not fill a block is damaged")
+// ErrCorruptChunk is returned by ParseChunk for malformed input.
+var ErrPiece = errors.New("unflushed chunk is corrupt")
 
-// ParsePiece reads what AppendTo writes; it keeps nothing of b. The error is ErrPiece.
+// ParseChunk decodes the output of AppendTo. It does not retain b.
 func ParsePiece(b []byte) (p Piece, err error) {
 	if len(b) < len(p.ID) {
 		return p, ErrPiece
 	}
-	r := reader{b[copy(p.ID[:], b):]} // where it is cut, no data is left
+	r := reader{b[copy(p.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
 	p.Start, p.Duration = r.varint(), r.varint()
 	terms := r.uvarint()
 	if terms > uint64(len(r.b)/8)+1 {

@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-func TestPiecesSurviveTheirEncodingAndNothingElseDoes(t *testing.T) {
+func TestChunkEncodingRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := blockstore.Piece{ID: id.Trace(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "id")), Start: rapid.Int64().Draw(t, "start"), Duration: rapid.Int64().Draw(t, "duration")}
 		if rapid.Bool().Draw(t, "known") {
@@ -21,7 +21,7 @@ func TestPiecesSurviveTheirEncodingAndNothingElseDoes(t *testing.T) {
 		got, err := blockstore.ParsePiece(b)
 		require.NoError(t, err)
 		require.Equal(t, p, got)
-		_, err = blockstore.ParsePiece(b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")])
+		_, err = blockstore.ParsePiece(b[:rapid.IntRange(0, len(b)-1).Draw(t, "truncated length")])
 		require.ErrorIs(t, err, blockstore.ErrPiece)
 	})
 }

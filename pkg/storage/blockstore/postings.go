@@ -7,22 +7,23 @@ import (
 	"sort"
 )
 
-// postings say of every mark in a full segment which blocks list it. They are cut into sheets; a search for a term reads one.
+// postings is the inverted index of a sealed segment, mapping fingerprints to blocks. It is divided
+// into pages so that a term lookup reads only one.
 //
-// A record has the gap to the mark before in the sheet, the number of blocks, and the blocks: the gaps between them, or a
-// bit each if that takes less. Such an inverted file is smaller than signatures of the blocks, as Bloom filters are, and
-// names no blocks in vain (Zobel, Moffat, Ramamohanarao: Inverted Files Versus Signature Files for Text Indexing, 1998).
+// A record holds the delta from the previous fingerprint, the block count, and the blocks as deltas
+// or as a bitmap, whichever is smaller. This is smaller and more precise than per-block Bloom
+// filters (Zobel, Moffat and Ramamohanarao, "Inverted Files Versus Signature Files for Text
+// Indexing", 1998).
 type postings struct {
 	sheets sheets
 	bytes  []byte
-	last   uint32 // mark
+	last   uint32 // most recently added fingerprint
 }
 
-// sheets lists them by their first marks, and says where each ends, counted from the beginning of the first one. A sheet
-// begins with the sum of the rest of it.
+// postingsPages holds the first fingerprint and the end offset of each page, relative to the first
+// page. Each page starts with its checksum.
 type sheets []struct{ first, end uint32 }
 
-// begin tells where sheet i begins.
 func (s sheets) begin(i int) uint32 {
 	if i == 0 {
 		return 0
@@ -31,18 +32,19 @@ func (s sheets) begin(i int) uint32 {
 }
 
 const (
-	// sheetFull is the size from which a sheet takes no more.
+	// postingsPageBytes is the size at which a new page is started.
 	sheetFull = 4096
-	// sheetEntry is the size of what the index keeps in memory of a sheet.
+	// postingsEntrySize is the encoded size of one element of postingsPages.
 	sheetEntry = 8
 )
 
-// invert makes postings of the lists of all blocks: of a 256th of the marks at a time, as that stays in the cache.
+// buildPostings inverts the sorted fingerprint lists of all blocks. It processes one value of the
+// high byte at a time to stay within the CPU cache.
 func invert(lists [][]uint32) *postings {
 	p, next := new(postings), make([]int, len(lists))
 	var part []uint64
 	for upper := range uint32(256) {
-		pairs := part[:0] // mark, block
+		pairs := part[:0] // fingerprint<<32 | block
 		for block, marks := range lists {
 			at := next[block]
 			for ; at < len(marks) && marks[at]>>24 == upper; at++ {
@@ -65,7 +67,7 @@ func invert(lists [][]uint32) *postings {
 	return p
 }
 
-// record appends the blocks, out of so many, that list a mark.
+// appendRecord encodes the postings of one fingerprint. blocks is the segment's block count.
 func (p *postings) record(pairs []uint64, blocks int) {
 	m := uint32(pairs[0] >> 32)
 	if n := len(p.sheets); n == 0 || len(p.bytes)-int(p.sheets.begin(n-1)) >= sheetFull {
@@ -90,7 +92,6 @@ func (p *postings) record(pairs []uint64, blocks int) {
 	}
 }
 
-// close ends the last sheet.
 func (p *postings) close() {
 	if n := len(p.sheets); n > 0 {
 		p.sheets[n-1].end = uint32(len(p.bytes))
@@ -99,7 +100,7 @@ func (p *postings) close() {
 	}
 }
 
-// post adds the blocks of s that list a mark.
+// lookupTerm adds the blocks of s that contain the fingerprint to the set.
 func (x *index) post(s *segment, m uint32, to blocks) error {
 	i := sort.Search(len(x.sheets), func(i int) bool { return x.sheets[i].first > m }) - 1
 	if i < 0 {
@@ -108,10 +109,10 @@ func (x *index) post(s *segment, m uint32, to blocks) error {
 	begin := x.sheets.begin(i)
 	b := make([]byte, x.sheets[i].end-begin)
 	if n, err := x.file.ReadAt(b, x.postings+int64(begin)); n < len(b) {
-		return errors.Join(s.damage(0, "its index is cut"), err)
+		return errors.Join(s.damage(0, "truncated index"), err)
 	}
 	if len(b) < 4 || binary.LittleEndian.Uint32(b) != sum(b[4:]) {
-		return s.damage(0, "wrong sum in its index")
+		return s.damage(0, "index checksum mismatch")
 	}
 	r, bits := reader{b[4:]}, (len(s.blocks)+7)/8
 	for at := x.sheets[i].first; len(r.b) > 0 && at <= m; {

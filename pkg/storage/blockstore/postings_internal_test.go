@@ -9,14 +9,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestPostingsNameTheBlocksThatListAMark(t *testing.T) {
+func TestPostingsLookup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spread := rapid.SampledFrom([]uint32{1, 1 << 20, 1<<32 - 1}).Draw(t, "spread")
 		var lists [][]uint32
 		for range rapid.IntRange(0, 100).Draw(t, "blocks") {
 			var marks []uint32
-			for range rapid.IntRange(0, 40).Draw(t, "marks") {
-				marks = append(marks, rapid.Uint32Range(0, 300).Draw(t, "mark")*(spread/300+1))
+			for range rapid.IntRange(0, 40).Draw(t, "fingerprints") {
+				marks = append(marks, rapid.Uint32Range(0, 300).Draw(t, "fingerprint")*(spread/300+1))
 			}
 			slices.Sort(marks)
 			lists = append(lists, slices.Compact(marks))
@@ -32,15 +32,15 @@ func TestPostingsNameTheBlocksThatListAMark(t *testing.T) {
 			found := newBlocks(len(lists))
 			require.NoError(t, x.post(s, m, found))
 			for block, marks := range lists {
-				require.Equal(t, slices.Contains(marks, m), found.has(block), "mark %d, block %d", m, block)
+				require.Equal(t, slices.Contains(marks, m), found.has(block), "fingerprint %d, block %d", m, block)
 			}
 		}
 	})
 }
 
-func TestMarksSurviveTheirEncoding(t *testing.T) {
+func TestFingerprintEncodingRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		marks := rapid.SliceOf(rapid.Uint32()).Draw(t, "marks")
+		marks := rapid.SliceOf(rapid.Uint32()).Draw(t, "fingerprints")
 		slices.Sort(marks)
 		got := parseMarks(appendMarks(nil, marks))
 		require.Equal(t, append([]uint32{}, marks...), got)

@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// Query selects pieces.
+// Query selects chunks.
 type Query struct {
-	// Bounds of the start in Unix ns, and of the duration in ns, all inclusive.
+	// Inclusive bounds on the start time (Unix nanoseconds) and the duration (nanoseconds).
 	MinStart, MaxStart, MinDuration, MaxDuration int64
-	// Parts tells that pieces have parts, each with a start from that of its piece until the duration of it is over. The bounds of the
-	// start are for the parts then.
+	// Parts applies the start bounds to the parts of a chunk, whose timestamps lie between the
+	// chunk's start and end.
 	Parts bool
-	// Terms that a piece must have, all of them.
+	// Terms must all be present in a chunk.
 	Terms []uint64
-	// After is where the search before ended; nil for the first.
+	// After is the cursor returned for the previous page, or nil.
 	After *Position
-	// Limit is how many pieces are given, Effort how many a call looks at, about; an answer may have fewer than Limit
-	// for it. To look into a segment or a block counts as a piece.
+	// Limit is the maximum number of results. ScanLimit is the approximate number of segments,
+	// blocks and chunks that one call may examine; reaching it yields a short page.
 	Limit, Effort int
 }
 
-// All gives the query without bounds. Limit and Effort are zero.
+// MatchAll returns an unbounded query with zero Limit and ScanLimit.
 func All() Query {
 	return Query{MinStart: math.MinInt64, MaxStart: math.MaxInt64, MaxDuration: math.MaxInt64}
 }
 
-// UnixNano gives the Unix time of t in ns, or the nearest that there is.
+// UnixNano is like t.UnixNano but saturates instead of overflowing.
 func UnixNano(t time.Time) int64 {
 	switch {
 	case t.Before(time.Unix(0, math.MinInt64)):
@@ -39,14 +39,14 @@ func UnixNano(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// Hit is a piece that a search looks at.
+// Hit is a candidate chunk passed to a search callback.
 type Hit struct {
 	Found
 	archive *Archive
 	block   *block
 }
 
-// Data gives the data of the piece. It is good as long as the search asks about it.
+// Data returns the chunk's data, which is valid only during the callback.
 func (h *Hit) Data() ([]byte, error) {
 	h.archive.mu.RLock()
 	defer h.archive.mu.RUnlock()
@@ -57,8 +57,9 @@ func (h *Hit) Data() ([]byte, error) {
 	return h.block.data[h.Place.Index], nil
 }
 
-// Search gives the pieces that accept takes, in the order of Position, and where to go on; nil at the end. It asks in no
-// order, and about pieces that do not have the terms too. Blocks that are damaged or dropped meanwhile are passed over.
+// Search returns one page of accepted chunks in Position order, and the cursor for the next page or
+// nil at the end. accept is called in no particular order and may see chunks that lack the terms.
+// Corrupt and concurrently dropped blocks are skipped.
 func (a *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found, next *Position, err error) {
 	return a.search(&q, func(h *Hit, take func(Position)) (int, error) {
 		ok, err := accept(h)
@@ -69,8 +70,9 @@ func (a *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found
 	})
 }
 
-// SearchParts is Search for parts. look is asked about a piece, takes those that are wanted of its parts for which q.Has, and tells at
-// how many it looked: each is a piece for Effort. No two parts have the same position, and none has an id of zeros.
+// SearchParts is like Search but returns parts. visit calls emit for each matching part for which
+// q.Contains is true and returns the number of parts examined, which counts toward ScanLimit.
+// Positions of parts must be unique and have nonzero IDs.
 func (a *Archive) SearchParts(q Query, look func(h *Hit, take func(Position)) (looked int, err error)) (hits []Found, next *Position, err error) {
 	q.Parts = true
 	return a.search(&q, look)
@@ -86,7 +88,8 @@ func (a *Archive) search(q *Query, look func(*Hit, func(Position)) (int, error))
 			}
 			continue
 		}
-		// Everything before c has been given. From there the next call makes headway, if this one has.
+		// All results before c have been collected. Stop only if the cursor has advanced, so that
+		// pagination always makes progress.
 		if work >= q.Effort && (q.After == nil || c.Start < q.After.Start) {
 			return hits, &Position{Start: c.Start}, nil
 		}
@@ -118,7 +121,7 @@ func (a *Archive) search(q *Query, look func(*Hit, func(Position)) (int, error))
 	return hits, nil, nil
 }
 
-// Choose gives the blocks that may have what q asks for, in no order. Limit and Effort do not count.
+// SelectBlocks returns the blocks that may match q, unordered. It ignores Limit and ScanLimit.
 func (a *Archive) Choose(q Query) (at []Place) {
 	front := a.candidates(&q)
 	for len(front) > 0 {
@@ -132,8 +135,8 @@ func (a *Archive) Choose(q Query) (at []Place) {
 	return at
 }
 
-// Look asks about the pieces in a block that are within the bounds of q, also about those that do not have the terms. What is damaged
-// or dropped is passed over.
+// ScanBlock calls visit for each chunk of a block that is within the bounds of q, regardless of
+// terms. A corrupt or dropped block is skipped.
 func (a *Archive) Look(q *Query, at Place, ask func(*Hit) error) error {
 	b := a.open(at)
 	if b == nil {
@@ -150,7 +153,8 @@ func (a *Archive) Look(q *Query, at Place, ask func(*Hit) error) error {
 	return nil
 }
 
-// Spread gives at most n-1 starts, the latest first, between which there are about as many pieces in each of n parts.
+// SplitPoints returns up to n-1 start times, newest first, that divide the store into n ranges of
+// similar size.
 func (a *Archive) Spread(n int) (starts []int64) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -167,22 +171,22 @@ func (a *Archive) Spread(n int) (starts []int64) {
 	return slices.Compact(starts)
 }
 
-// fits tells that a piece is within the bounds and comes after the search before.
+// matches reports whether a chunk is within the bounds and after the cursor.
 func (q *Query) fits(f *Found) bool {
 	return q.reaches(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
 }
 
-// Has tells that a part with this position is within the bounds and comes after the search before.
+// Contains reports whether p is within the time bounds and after the cursor.
 func (q *Query) Has(p Position) bool {
 	return p.Start >= q.MinStart && p.Start <= q.MaxStart && (q.After == nil || q.After.Before(p))
 }
 
-// reaches tells that something within b may be within the bounds.
+// overlaps reports whether b intersects the bounds of q.
 func (q *Query) reaches(b *bounds) bool {
 	return q.last(b) >= q.MinStart && b.MinStart <= q.latest() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
 }
 
-// last is the latest start of what lies within b.
+// maxStartIn returns the latest start time of any chunk or part within b.
 func (q *Query) last(b *bounds) int64 {
 	if q.Parts {
 		return b.over()
@@ -190,7 +194,7 @@ func (q *Query) last(b *bounds) int64 {
 	return b.MaxStart
 }
 
-// latest is the latest start that is not behind the search.
+// upperBound returns the latest start time allowed by MaxStart and the cursor.
 func (q *Query) latest() int64 {
 	if q.After != nil {
 		return min(q.MaxStart, q.After.Start)
@@ -198,8 +202,8 @@ func (q *Query) latest() int64 {
 	return q.MaxStart
 }
 
-// candidates gives the segments that may have pieces within the bounds, and the loose pieces, each where its first could be. The
-// place of a segment is its end: a search does not see what comes behind, where the loose pieces may come to be.
+// candidates returns the segments and unflushed chunks that overlap q. A segment's location is its
+// current end. Later blocks are ignored, so chunks flushed during the search are not seen twice.
 func (a *Archive) candidates(q *Query) front {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -218,7 +222,7 @@ func (a *Archive) candidates(q *Query) front {
 	return f
 }
 
-// choose adds the blocks of a segment that may have pieces with the terms, each where its first could be.
+// expandSegment pushes the blocks of a segment that may match q.
 func (a *Archive) choose(q *Query, end Place, f *front) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
@@ -238,11 +242,11 @@ func (q *Query) candidate(what uint8, b *bounds, p Place) candidate {
 	return candidate{Found: Found{Position: Position{Start: min(q.last(b), q.latest())}, Place: p}, what: what}
 }
 
-// candidate is a piece that was accepted, or what is to be looked into.
+// candidate is an accepted chunk, or a block or segment that has not been expanded yet.
 type candidate struct {
 	Found
 	what  uint8
-	block *block // of loose pieces
+	block *block // set only for unflushed chunks
 }
 
 const (
@@ -251,7 +255,8 @@ const (
 	wholeSegment
 )
 
-// front is a heap of what comes next. What is whole has no id, and so comes before the pieces with its start.
+// candidateHeap orders candidates by Position. Blocks and segments have a zero ID, so they are
+// expanded before chunks with the same start time are returned.
 type front []candidate
 
 func (f front) Len() int           { return len(f) }

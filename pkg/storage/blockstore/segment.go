@@ -14,10 +14,10 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// ErrGone says that a piece was dropped with its segment.
-var ErrGone = errors.New("dropped")
+// ErrDropped is returned when reading a chunk whose segment has been dropped.
+var ErrGone = errors.New("segment was dropped")
 
-// Damage is the error for a part of the archive that cannot be read.
+// CorruptionError describes an unreadable region of the store.
 type Damage struct {
 	Segment, Offset uint64
 	What            string
@@ -25,32 +25,32 @@ type Damage struct {
 
 // Error implements error.
 func (d *Damage) Error() string {
-	return fmt.Sprintf("segment %d is damaged at byte %d: %s", d.Segment, d.Offset, d.What)
+	return fmt.Sprintf("segment %d is corrupt at byte %d: %s", d.Segment, d.Offset, d.What)
 }
 
-// Lost tells of an error that some pieces cannot be read any more, and not that reading failed.
+// IsLost reports whether err indicates dropped or corrupt data rather than an I/O error.
 func Lost(err error) bool {
 	var d *Damage
 	return errors.Is(err, ErrGone) || errors.As(err, &d)
 }
 
-// segment is one file of blocks. Its blocks, end and newest are guarded by the archive's mu.
+// segment is a file of blocks. Store.mu guards its mutable fields.
 type segment struct {
 	number uint64
-	// previous is where the segment before ended. That is the place of the first block; 0: it has one of its own.
+	// previous is the end offset of the preceding segment. If nonzero, it serves as the Location of
+	// this segment's first block.
 	previous uint64
 	file     vfs.File // nil once closed
 	blocks   []head
 	bounds   bounds
 	end      uint64
-	// index finds ids and terms once the segment is full, newest and marks before. Those have the marks of each block, nil if
-	// its terms are not known.
+	// A sealed segment uses index; the active one uses newest and fingerprints. fingerprints has
+	// one list per block, nil if the block's terms are unknown.
 	index  *index
 	newest map[id.Trace]Found
 	marks  [][]uint32
 }
 
-// written is the time of the last Write.
 func (s *segment) written() int64 {
 	if len(s.blocks) == 0 {
 		return 0
@@ -58,7 +58,6 @@ func (s *segment) written() int64 {
 	return s.blocks[len(s.blocks)-1].Written
 }
 
-// add makes a block part of the segment.
 func (s *segment) add(h *head, found []Found, marks []uint32) {
 	s.blocks, s.marks, s.bounds = append(s.blocks, *h), append(s.marks, marks), s.bounds.and(h.bounds)
 	for _, f := range found {
@@ -67,16 +66,16 @@ func (s *segment) add(h *head, found []Found, marks []uint32) {
 	s.end = h.Offset + uint64(h.size())
 }
 
-// block gives the head of the block at an offset.
+// block returns the header of the block at offset.
 func (s *segment) block(offset uint64) (*head, error) {
 	i, ok := slices.BinarySearchFunc(s.blocks, offset, func(h head, at uint64) int { return cmp.Compare(h.Offset, at) })
 	if !ok {
-		return nil, s.damage(offset, "no block can be read there")
+		return nil, s.damage(offset, "no valid block at this offset")
 	}
 	return &s.blocks[i], nil
 }
 
-// place gives the place of the block at an offset.
+// location returns the Location of the block at offset.
 func (s *segment) place(offset uint64) Place {
 	if offset == headerSize && s.previous != 0 {
 		return Place{Segment: s.number - 1, Offset: s.previous}
@@ -86,7 +85,7 @@ func (s *segment) place(offset uint64) Place {
 
 func (s *segment) damage(offset uint64, what string) *Damage { return &Damage{s.number, offset, what} }
 
-// read gives so many bytes from an offset. A file that is too short is damaged.
+// read returns n bytes at offset. A short read is reported as corruption.
 func (s *segment) read(offset uint64, n int) ([]byte, error) {
 	if s.file == nil {
 		return nil, ErrGone
@@ -97,19 +96,18 @@ func (s *segment) read(offset uint64, n int) ([]byte, error) {
 		return b, nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return nil, s.damage(offset, "the file ends before")
+		return nil, s.damage(offset, "unexpected end of file")
 	}
 	return nil, fmt.Errorf("read segment %d: %w", s.number, err)
 }
 
-// entries reads what is in a block.
 func (s *segment) entries(h *head) ([]Found, error) {
 	b, err := s.read(h.Offset, headSize+int(h.Count)*entrySize)
 	if err != nil {
 		return nil, err
 	}
 	if sum(b[headSize:]) != h.EntriesSum {
-		return nil, s.damage(h.Offset, "wrong sum of its entries")
+		return nil, s.damage(h.Offset, "entries checksum mismatch")
 	}
 	found := make([]Found, h.Count)
 	for i := range found {
@@ -118,7 +116,7 @@ func (s *segment) entries(h *head) ([]Found, error) {
 	return found, nil
 }
 
-// listed reads the marks of a block, nil if its terms are not known.
+// readFingerprints returns nil if the block's terms are unknown.
 func (s *segment) listed(h *head) ([]uint32, error) {
 	if h.Terms == 0 {
 		return nil, nil
@@ -128,21 +126,20 @@ func (s *segment) listed(h *head) ([]uint32, error) {
 		return nil, err
 	}
 	if sum(b) != h.TermsSum {
-		return nil, s.damage(h.Offset, "wrong sum of its terms")
+		return nil, s.damage(h.Offset, "terms checksum mismatch")
 	}
 	return parseMarks(b), nil
 }
 
-// packed reads the pieces of a block.
 func (s *segment) packed(h *head) ([]byte, error) {
 	b, err := s.read(h.Offset+uint64(h.bodyAt()), int(h.Packed))
 	if err == nil && sum(b) != h.BodySum {
-		err = s.damage(h.Offset, "wrong sum of its pieces")
+		err = s.damage(h.Offset, "body checksum mismatch")
 	}
 	return b, err
 }
 
-// body reads and unpacks the pieces of a block.
+// body returns the decompressed chunk data of a block.
 func (s *segment) body(h *head) ([]byte, error) {
 	b, err := s.packed(h)
 	if err != nil {
@@ -150,33 +147,15 @@ func (s *segment) body(h *head) ([]byte, error) {
 	}
 	raw, err := s2.Decode(make([]byte, h.Raw), b)
 	if err != nil || len(raw) != int(h.Raw) {
-		return nil, s.damage(h.Offset, "its pieces do not unpack")
+		return nil, s.damage(h.Offset, "body cannot be decompressed")
 	}
 	return raw, nil
 }
 
-// may tells by the filter of a block whether it may have a piece with all terms.
-func (s *segment) may(h *head, terms []uint64) (bool, error) {
-	for _, t := range terms {
-		at := h.Offset + uint64(h.filterAt()+lineOf(t, int(h.Lines))*lineSize)
-		line, err := s.read(at, lineSize)
-		if err != nil {
-			return false, err
-		}
-		if !sound(line) {
-			return false, s.damage(h.Offset, "wrong sum in its filter")
-		}
-		if !has(line, t) {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-// scan finds the blocks up to end by reading the file. What cannot be read is told to report, and passed over.
+// scan rebuilds the block list from the file up to end, reporting and skipping corrupt regions.
 func (s *segment) scan(end uint64, report func(error)) error {
 	s.newest, s.blocks, s.marks, s.bounds = make(map[id.Trace]Found), nil, nil, noBounds()
-	lost := uint64(0) // where unreadable bytes begin
+	lost := uint64(0) // start of the current corrupt region
 	for at := uint64(headerSize); at < end; {
 		h, err := s.headAt(at, end)
 		if err != nil {
@@ -188,7 +167,7 @@ func (s *segment) scan(end uint64, report func(error)) error {
 			continue
 		}
 		if lost != 0 {
-			report(s.damage(lost, fmt.Sprintf("%d bytes have no block", at-lost)))
+			report(s.damage(lost, fmt.Sprintf("%d bytes contain no valid block", at-lost)))
 			lost = 0
 		}
 		found, err := s.entries(h)
@@ -196,7 +175,7 @@ func (s *segment) scan(end uint64, report func(error)) error {
 			report(err)
 		} else {
 			marks, err := s.listed(h)
-			if err != nil { // then it may have anything
+			if err != nil { // the block must then match every term
 				report(err)
 				h.Unlisted = 1
 			}
@@ -205,13 +184,13 @@ func (s *segment) scan(end uint64, report func(error)) error {
 		at += uint64(h.size())
 	}
 	if lost != 0 {
-		report(s.damage(lost, fmt.Sprintf("%d bytes have no block", end-lost)))
+		report(s.damage(lost, fmt.Sprintf("%d bytes contain no valid block", end-lost)))
 	}
 	s.end = end
 	return nil
 }
 
-// headAt reads the head of a block that begins at an offset; nil if none does.
+// headerAt returns the block header at the offset, or nil if there is no valid one.
 func (s *segment) headAt(at, end uint64) (*head, error) {
 	var b [headSize]byte
 	n, err := s.file.ReadAt(b[:], int64(at))

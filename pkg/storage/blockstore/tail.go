@@ -2,16 +2,15 @@ package blockstore
 
 import "slices"
 
-// tail is the loose pieces: those that will be in the next block. Their owner keeps them until that is written. What is in it stays
-// as it is; only more comes.
+// tail is the append-only buffer of unflushed chunks that will form the next block.
 type tail struct {
-	at     Place // of the first
+	at     Place // location of the first chunk
 	pieces []Piece
 	found  []Found
-	bytes  int // of data
+	bytes  int // total data size
 }
 
-// add appends pieces, which it keeps, if they are behind those that are there.
+// add appends chunks and takes ownership of them. The location is used only if the tail is empty.
 func (t *tail) add(at Place, pieces []Piece) {
 	if len(t.pieces) == 0 {
 		t.at = at
@@ -25,12 +24,11 @@ func (t *tail) add(at Place, pieces []Piece) {
 	}
 }
 
-// holds tells whether a place is in the tail.
 func (t *tail) holds(p Place) bool {
 	return len(t.pieces) > 0 && p.Segment == t.at.Segment && p.Offset == t.at.Offset
 }
 
-// block gives the pieces that may have all terms.
+// block returns an in-memory block listing the chunks that may contain all terms.
 func (t *tail) block(terms []uint64) *block {
 	b := &block{data: make([][]byte, len(t.pieces)), head: head{bounds: noBounds()}}
 	for i := range t.pieces {

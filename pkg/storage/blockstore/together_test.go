@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-func TestReadersGoOnWhilePiecesAreWrittenAndDropped(t *testing.T) {
+func TestConcurrentReadWriteAndDrop(t *testing.T) {
 	a, err := blockstore.Open(blockstore.Options{FS: vfs.Default, Dir: t.TempDir(), SegmentBytes: 1000, BlockBytes: 10}, blockstore.End{}, nil)
 	require.NoError(t, err)
 	done := make(chan struct{})
@@ -54,7 +54,7 @@ func TestReadersGoOnWhilePiecesAreWrittenAndDropped(t *testing.T) {
 	require.NoError(t, a.Close())
 }
 
-func TestASearchFindsAllThatWasKeptBeforeOnceWhileBlocksFill(t *testing.T) {
+func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 	a, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1500, BlockBytes: 100}, blockstore.End{}, nil)
 	require.NoError(t, err)
 	var kept atomic.Int64
@@ -93,9 +93,9 @@ func TestASearchFindsAllThatWasKeptBeforeOnceWhileBlocksFill(t *testing.T) {
 	require.NoError(t, a.Close())
 }
 
-// FuzzOpen gives the archive files of anything.
+// FuzzOpen opens a store with arbitrary file contents.
 func FuzzOpen(f *testing.F) {
-	f.Add(blockstore.HeaderOfVersion(1, 1), []byte("index"), uint64(500))
+	f.Add(blockstore.HeaderOfVersion(2, 1), []byte("index"), uint64(500))
 	f.Fuzz(func(t *testing.T, segment, index []byte, end uint64) {
 		fs := vfs.NewMem()
 		require.NoError(t, fs.MkdirAll("a", 0o755))

@@ -12,14 +12,14 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Draft is pieces that are not yet part of the archive.
+// PendingWrite is the result of a Write that has not been committed.
 type Draft struct {
-	// Places of the pieces, in their order.
+	// Locations has one element per chunk, in order.
 	Places []Place
-	// End of the archive once the draft is kept.
+	// End is the end of the store after Commit.
 	End End
-	// Filled tells that the pieces are on disk, and with them those that were loose before. Otherwise they are loose: the owner
-	// notes them together with End, to be given to Open.
+	// Flushed reports whether these chunks and all earlier unflushed ones are on disk. If false,
+	// the caller must persist the chunks together with End and pass them to the next Open.
 	Filled bool
 
 	segment *segment
@@ -29,10 +29,10 @@ type Draft struct {
 	loose   []Piece
 }
 
-// writer is what Write uses again.
+// writer holds the state and reusable buffers of Write.
 type writer struct {
 	next uint64 // number of the next segment
-	over bool   // the last segment takes no more: a write or sync of it failed, or a version before made it
+	over bool   // a write or sync of the last segment failed
 	size int    // BlockBytes
 	raw  []byte
 	out  []byte
@@ -40,14 +40,14 @@ type writer struct {
 	marks, spare []uint32
 }
 
-// Write takes pieces, which may be used again when it returns. If they fill a block with those that are loose, it puts them on disk
-// behind the end, over what was written and not kept. Neighbours share a block; those that start at about the same time are
-// best next to each other.
+// Write stages chunks and does not retain them. If they fill a block together with the unflushed
+// chunks, it writes and syncs all of them, overwriting any uncommitted data. Adjacent chunks share
+// a block, so searches are fastest if chunks are ordered by start time.
 func (a *Archive) Write(now time.Time, pieces []Piece) (*Draft, error) {
 	bytes := a.tail.bytes
 	for i := range pieces {
 		if n := len(pieces[i].Data); n > MaxData {
-			return nil, fmt.Errorf("piece of %s has %d bytes, want at most %d", pieces[i].ID, n, MaxData)
+			return nil, fmt.Errorf("chunk %s has %d bytes, exceeding the limit of %d", pieces[i].ID, n, MaxData)
 		}
 		bytes += len(pieces[i].Data)
 	}
@@ -75,7 +75,7 @@ func (a *Archive) Write(now time.Time, pieces []Piece) (*Draft, error) {
 	return d, nil
 }
 
-// hold makes copies of pieces that stay loose behind n others.
+// buffer copies chunks that will follow n existing unflushed chunks.
 func (d *Draft) hold(at Place, n int, pieces []Piece) {
 	for i, p := range pieces {
 		p.Data, p.Terms = slices.Clone(p.Data), slices.Clone(p.Terms)
@@ -84,8 +84,8 @@ func (d *Draft) hold(at Place, n int, pieces []Piece) {
 	}
 }
 
-// blocks appends blocks of about the same size to out and to the draft. The first one has at least the loose pieces, whose places are
-// in it.
+// appendBlocks encodes chunks into blocks of similar size. The first block must include all
+// previously unflushed chunks, because their locations are already assigned.
 func (w *writer) blocks(d *Draft, now time.Time, pieces []Piece, loose, bytes int) {
 	full := w.size
 	share := bytes / max((bytes+full/2)/full, 1)
@@ -103,7 +103,7 @@ func (w *writer) blocks(d *Draft, now time.Time, pieces []Piece, loose, bytes in
 	}
 }
 
-// block appends one block to out and to the draft.
+// appendBlock encodes one block to w.out and records it in d.
 func (w *writer) block(d *Draft, now time.Time, pieces []Piece) {
 	h := head{
 		Magic: blockMagic, Segment: d.segment.number, Offset: d.End.Offset, Count: uint32(len(pieces)), Written: now.UnixNano(),
@@ -116,7 +116,7 @@ func (w *writer) block(d *Draft, now time.Time, pieces []Piece) {
 		h.bounds = h.and(bounds{p.Start, p.Start, p.Duration, p.Duration})
 		w.out = appendEntry(w.out, p)
 	}
-	raw := pieces[0].Data // a large piece is alone, and not copied
+	raw := pieces[0].Data // avoid copying a single, possibly large chunk
 	if len(pieces) > 1 {
 		w.raw = w.raw[:0]
 		for i := range pieces {
@@ -150,13 +150,13 @@ func (w *writer) block(d *Draft, now time.Time, pieces []Piece) {
 	d.End.Offset += uint64(h.size())
 }
 
-// pad fills up with zeros, counted from the start of a block.
+// pad aligns w.out relative to the start of the block.
 func (w *writer) pad(start int) {
 	n := len(w.out) - start
 	w.out = append(w.out, make([]byte, up(n)-n)...)
 }
 
-// Keep makes the last draft part of the archive.
+// Commit makes the most recent Write visible to readers.
 func (a *Archive) Keep(d *Draft) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -171,8 +171,8 @@ func (a *Archive) Keep(d *Draft) {
 	}
 }
 
-// current gives the last segment, or a new one if there has to be one and there is none, or if that is to be written to and takes
-// no more.
+// activeSegment returns the last segment. It creates one if needed is set and there is none, or if
+// flushing is set and the last one is full, sealed or failed.
 func (a *Archive) current(needed, written bool) (*segment, error) {
 	var last *segment
 	if n := len(a.segments); n > 0 {
@@ -184,7 +184,7 @@ func (a *Archive) current(needed, written bool) (*segment, error) {
 	s := &segment{number: a.writer.next, newest: make(map[id.Trace]Found), bounds: noBounds(), end: headerSize}
 	switch {
 	case last == nil:
-	case last.end == headerSize: // its first write failed
+	case last.end == headerSize: // the first write failed, so replace the segment
 		s.number, s.previous = last.number, last.previous
 	default:
 		s.previous = last.end
@@ -196,7 +196,7 @@ func (a *Archive) current(needed, written bool) (*segment, error) {
 	}
 	var err error
 	if s.file, err = a.create(s.number, s.previous); err != nil {
-		return nil, fmt.Errorf("begin segment %d: %w", s.number, err)
+		return nil, fmt.Errorf("create segment %d: %w", s.number, err)
 	}
 	a.writer.next, a.writer.over = s.number+1, false
 	a.mu.Lock()
@@ -209,7 +209,7 @@ func (a *Archive) current(needed, written bool) (*segment, error) {
 	return s, err
 }
 
-// create makes the file of a segment, in the place of one that may be there.
+// create atomically creates or replaces a segment file.
 func (a *Archive) create(number, previous uint64) (vfs.File, error) {
 	name := a.path(number, "segment")
 	file, err := a.opt.FS.OpenReadWrite(name+".tmp", vfs.WriteCategoryUnspecified)
@@ -233,7 +233,7 @@ func (a *Archive) create(number, previous uint64) (vfs.File, error) {
 	return file, nil
 }
 
-// seal writes the index of a full segment and goes over to it.
+// seal writes the index of a full segment and switches lookups to it.
 func (a *Archive) seal(s *segment) error {
 	name := a.path(s.number, "index")
 	err := func() error {

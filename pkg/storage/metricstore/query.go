@@ -19,50 +19,51 @@ import (
 )
 
 const (
-	// MaxTimeout is how long a query may take.
+	// MaxTimeout is the maximum duration of a query.
 	MaxTimeout = time.Minute
-	// lookback is for how long the last sample of a series holds.
+	// lookback is the default PromQL lookback delta.
 	lookback = 5 * time.Minute
-	// maxSamples a query may hold in memory, and maxQueries that run at once; further ones wait.
+	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
 	maxSamples, maxQueries = 10_000_000, 8
-	// recallFor is how far back the total of a series is looked for.
+	// totalLookback is how far back to search for the running total of a delta series.
 	recallFor = 2 * time.Hour
 )
 
-// Instant prepares a query at one time. lookback is for how long the last sample of a series holds; 0 for five minutes.
-// The caller runs and closes it. An error is the query's fault.
+// InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
+// lookback means five minutes. An error indicates an invalid query.
 func (s *Store) Instant(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
 }
 
-// Range is steps of time, both ends included.
+// Range is the inclusive time range and resolution of a range query.
 type Range struct {
 	Start, End time.Time
 	Step       time.Duration
 }
 
-// Range prepares a query over a range, as Instant does.
+// RangeQuery is like InstantQuery for a range query.
 func (s *Store) Range(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
-// Parse reads an expression.
+// Parse parses a PromQL expression.
 func (s *Store) Parse(query string) (parser.Expr, error) { return s.parser.ParseExpr(query) }
 
-// Selection of series: those that match one of the sets, with samples between two times; zero times are open.
+// Selection selects series that match any of the matcher sets and have samples between Start and
+// End. A zero time is unbounded.
 type Selection struct {
 	Matchers   [][]*labels.Matcher
 	Start, End time.Time
-	// Limit of answers, at least 1. A warning tells of more.
+	// Limit is the maximum number of results and must be positive. Truncation adds a warning.
 	Limit int
 }
 
-// Select reads selectors such as up{job="cart"}; none select all series.
+// ParseSelectors parses series selectors such as up{job="cart"}.
 func (s *Store) Select(selectors []string) ([][]*labels.Matcher, error) {
 	return s.parser.ParseMetricSelectors(selectors)
 }
 
-// Series gives the labels of the series selected, each once.
+// Series returns the distinct label sets of the selected series.
 func (s *Store) Series(ctx context.Context, of Selection) (found []labels.Labels, warnings []string, err error) {
 	start, end := span(of.Start, of.End)
 	q, err := s.db.Querier(start, end)
@@ -86,21 +87,21 @@ func (s *Store) Series(ctx context.Context, of Selection) (found []labels.Labels
 	return found, warnings, nil
 }
 
-// LabelNames gives the names of the labels of the series selected, in order.
+// LabelNames returns the sorted label names of the selected series, and any warnings.
 func (s *Store) LabelNames(ctx context.Context, of Selection) ([]string, []string, error) {
 	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelNames(ctx, h, m...)
 	})
 }
 
-// LabelValues gives the values of a label of the series selected, in order.
+// LabelValues returns the sorted values of a label in the selected series, and any warnings.
 func (s *Store) LabelValues(ctx context.Context, label string, of Selection) ([]string, []string, error) {
 	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelValues(ctx, label, h, m...)
 	})
 }
 
-// list joins what read gives for each set of matchers.
+// list merges the results of read for each matcher set.
 func (s *Store) list(of Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
 	q, err := s.db.Querier(span(of.Start, of.End))
 	if err != nil {
@@ -125,7 +126,7 @@ func (s *Store) list(of Selection, read func(storage.Querier, *storage.LabelHint
 	return sorted, warnings, nil
 }
 
-// cut keeps the first of all, and makes text of what else there is to know.
+// truncate applies limit and converts annotations to warnings.
 func cut[T any](all []T, limit int, notes annotations.Annotations) (kept []T, warnings []string) {
 	warnings, _ = notes.AsStrings("", 0, 0)
 	if len(all) > limit {
@@ -134,7 +135,7 @@ func cut[T any](all []T, limit int, notes annotations.Annotations) (kept []T, wa
 	return all, warnings
 }
 
-// Exemplars gives the exemplars of the series that an expression reads, by series.
+// Exemplars returns the exemplars of the series selected by query.
 func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.Time) ([]exemplar.QueryResult, error) {
 	selectors := parser.ExtractSelectors(query)
 	if len(selectors) == 0 {
@@ -148,7 +149,7 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 	return q.Select(start, end, selectors...)
 }
 
-// Families gives what is known of metrics by name, or of one.
+// Families returns the metadata of the named metric, or of all metrics if name is empty.
 func (s *Store) Families(name string, limit int) []Family {
 	s.about.mu.RLock()
 	defer s.about.mu.RUnlock()
@@ -165,8 +166,8 @@ func (s *Store) Families(name string, limit int) []Family {
 	return found
 }
 
-// last reads the last sample of a series that is no gap; zero if there is none. What cannot be read is as if it were not
-// there: the total begins again.
+// lastSample returns the last non-stale sample of a series. If there is none or the read fails, it
+// returns zero, which resets the running total.
 func (s *Store) last(ls labels.Labels) (t total) {
 	var matchers []*labels.Matcher
 	ls.Range(func(l labels.Label) {
@@ -180,7 +181,7 @@ func (s *Store) last(ls labels.Labels) (t total) {
 	set := q.Select(context.Background(), false, nil, matchers...)
 	for set.Next() {
 		if !labels.Equal(set.At().Labels(), ls) {
-			continue // one with more labels
+			continue // the series has additional labels
 		}
 		for it := set.At().Iterator(nil); ; {
 			switch it.Next() {
@@ -200,7 +201,7 @@ func (s *Store) last(ls labels.Labels) (t total) {
 	return t
 }
 
-// slots let a bounded number of queries run; others wait. It is a promql.QueryTracker.
+// querySemaphore is a promql.QueryTracker that limits concurrent queries.
 type slots chan struct{}
 
 // GetMaxConcurrent implements promql.QueryTracker.

@@ -1,11 +1,9 @@
-// Package metricstore keeps metrics so that PromQL can ask for them: Prometheus's own database, translation of OTLP and query
-// engine, with bounds, in one folder.
+// Package metricstore stores OTLP metrics in an embedded Prometheus TSDB and queries them with
+// PromQL. Metrics are translated with Prometheus's OTLP converter, and deltas are accumulated into
+// cumulative series.
 //
-//	Write ── names, labels ── totals of deltas ──► TSDB (write-ahead log, blocks of 2 h and more)
-//	Instant, Range ── PromQL engine ──────────────► TSDB
-//
-// What is written survives the end of the process; of a power cut, what the system had not yet put on disk is lost. A
-// sample that comes again changes nothing. A Store may be used by many goroutines.
+// Writes are idempotent and survive a process crash. A power loss discards data that the operating
+// system has not flushed.
 package metricstore
 
 import (
@@ -27,26 +25,24 @@ import (
 )
 
 const (
-	// lateness is how long after a later one a sample of a series may come.
 	lateness = time.Hour
-	// maxExemplars are kept in memory, of all series together.
+	// maxExemplars limits the in-memory exemplars across all series.
 	maxExemplars = 20_000
-	// maxBlock is the longest stretch of time in one block.
-	maxBlock = 31 * 24 * time.Hour
+	maxBlock     = 31 * 24 * time.Hour
 )
 
-// Options say how much is kept. Dir is the store's own.
+// Options configures a Store, which uses Dir exclusively.
 type Options struct {
 	Dir string
 	Log *slog.Logger
-	// Retention is the age, and MaxBytes the size on disk, at which the oldest blocks go.
+	// The oldest blocks are deleted when they exceed Retention or the store exceeds MaxBytes.
 	Retention time.Duration
 	MaxBytes  int64
-	// MaxSeries bounds the series with samples in the last two to three hours. Samples of further ones are refused.
+	// MaxSeries limits the active series. Samples that would create more are rejected.
 	MaxSeries int
 }
 
-// Store holds series.
+// Store is a time series database. It is safe for concurrent use.
 type Store struct {
 	opts   Options
 	db     *tsdb.DB
@@ -54,13 +50,13 @@ type Store struct {
 	parser parser.Parser
 	bound  bound
 
-	mu     sync.Mutex // guards totals: batches are written one after the other
+	mu     sync.Mutex // guards totals and serializes writes
 	totals totals
 
 	about families
 }
 
-// Open reads what is in the folder and starts the database's own upkeep, which ends with Close.
+// Open opens or creates the store and starts background compaction, which Close stops.
 func Open(o Options) (*Store, error) {
 	s := &Store{opts: o, parser: parser.NewParser(parser.Options{})}
 	s.bound.max = uint64(o.MaxSeries)
@@ -71,13 +67,13 @@ func Open(o Options) (*Store, error) {
 	settings.WALCompression = compression.Snappy
 	settings.OutOfOrderTimeWindow = lateness.Milliseconds()
 	settings.EnableExemplarStorage, settings.MaxExemplars = true, maxExemplars
-	settings.EnableSTAsZeroSample = true // or rate() would miss what a series begins with, such as the first errors
+	settings.EnableSTAsZeroSample = true // otherwise rate() misses the initial value, such as the first errors
 	settings.SeriesLifecycleCallback = &s.bound
-	settings.StripeSize = 1 << 11 // for one writer at a time
+	settings.StripeSize = 1 << 11 // there is only one writer
 	log := slog.New(quiet{o.Log.Handler()})
 	db, err := tsdb.Open(o.Dir, log, nil, settings, nil)
 	if err != nil {
-		return nil, fmt.Errorf("open series in %s: %w", o.Dir, err)
+		return nil, fmt.Errorf("open metric store in %s: %w", o.Dir, err)
 	}
 	s.db = db
 	s.bound.head.Store(db.Head())
@@ -90,18 +86,18 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Len is how many series had samples in the last two to three hours.
+// NumSeries returns the number of active series: those with samples in the last two to three hours.
 func (s *Store) Len() int64 { return int64(s.db.Head().NumSeries()) }
 
-// Close ends the upkeep. No other method may be running, or be called later.
+// Close closes the store. No other method may be called concurrently or afterward.
 func (s *Store) Close() error {
 	if err := errors.Join(s.engine.Close(), s.db.Close()); err != nil {
-		return fmt.Errorf("close series: %w", err)
+		return fmt.Errorf("close metric store: %w", err)
 	}
 	return nil
 }
 
-// bound keeps the database from making more series than there may be. What it reads when it opens is let in.
+// seriesLimiter enforces MaxSeries. Series replayed during Open are exempt.
 type bound struct {
 	max  uint64
 	head atomic.Pointer[tsdb.Head]
@@ -123,7 +119,7 @@ func (*bound) PostCreation(labels.Labels) {}
 // PostDeletion implements tsdb.SeriesLifecycleCallback.
 func (*bound) PostDeletion(map[chunks.HeadSeriesRef]labels.Labels) {}
 
-// quiet passes on what a person has to know: the database tells at length what it does.
+// warnHandler drops the TSDB's verbose log records below warning level.
 type quiet struct{ slog.Handler }
 
 // Enabled implements slog.Handler.
@@ -137,7 +133,7 @@ func (q quiet) WithAttrs(a []slog.Attr) slog.Handler { return quiet{q.Handler.Wi
 // WithGroup implements slog.Handler.
 func (q quiet) WithGroup(name string) slog.Handler { return quiet{q.Handler.WithGroup(name)} }
 
-// span of time in Unix ms; zero times are open.
+// millisRange converts a time range to Unix milliseconds. A zero time is unbounded.
 func span(from, to time.Time) (start, end int64) {
 	start, end = math.MinInt64, math.MaxInt64
 	if !from.IsZero() {

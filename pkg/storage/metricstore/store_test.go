@@ -25,7 +25,7 @@ func open(t testing.TB, dir string, maxSeries int) *Store {
 	return s
 }
 
-// batch is metrics of a service cart, instance c1.
+// batch builds metrics for instance c1 of the cart service.
 type batch struct {
 	pmetric.Metrics
 	metrics pmetric.MetricSlice
@@ -53,7 +53,7 @@ func (b batch) sum(name, unit string, of pmetric.AggregationTemporality, at time
 	p.Attributes().PutStr("http.route", "/cart")
 }
 
-// spread is an exponential histogram with one observation in each of n buckets of scale 0, from 1 on.
+// histogram adds a scale-0 exponential histogram with one observation in each of n buckets.
 func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Duration, n int) {
 	m := b.metrics.AppendEmpty()
 	m.SetName(name)
@@ -78,7 +78,7 @@ func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
 	return tally
 }
 
-// ask gives the value of an expression as the library writes it.
+// evaluate runs an instant query and returns the formatted result.
 func ask(t testing.TB, s *Store, query string, at time.Duration) string {
 	q, err := s.Instant(context.Background(), query, begin.Add(at), 0)
 	require.NoError(t, err)
@@ -88,7 +88,7 @@ func ask(t testing.TB, s *Store, query string, at time.Duration) string {
 	return result.String()
 }
 
-func TestMetricsAreNamedAsPrometheusNamesThem(t *testing.T) {
+func TestPrometheusNaming(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
@@ -112,8 +112,7 @@ func TestMetricsAreNamedAsPrometheusNamesThem(t *testing.T) {
 	require.Equal(t, "01000000000000000000000000000000", exemplars[0].Exemplars[0].Labels.Get("trace_id"))
 }
 
-// However deltas come, again and after restarts, the total is the sum of what was added, each once.
-func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
+func TestDeltasAccumulateOnceAcrossRestarts(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		dir := t.TempDir()
 		s := open(t, dir, 100)
@@ -139,8 +138,8 @@ func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
 	})
 }
 
-// The folder is copied while it is in use, which is what is left of it when the process is killed.
-func TestWhatWasWrittenSurvivesAKill(t *testing.T) {
+// Copying the directory of an open store simulates a process crash.
+func TestWritesSurviveCrash(t *testing.T) {
 	dir, left := t.TempDir(), t.TempDir()
 	s := open(t, dir, 100)
 	defer func() { require.NoError(t, s.Close()) }()
@@ -159,19 +158,19 @@ func TestWhatWasWrittenSurvivesAKill(t *testing.T) {
 	}
 }
 
-func TestSeriesBeyondTheBoundAreRefusedAndCounted(t *testing.T) {
+func TestSeriesLimit(t *testing.T) {
 	s := open(t, t.TempDir(), 5)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
 	for i := range 10 {
 		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
 	}
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "target_info is one")
+	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "target_info counts as a series")
 	require.EqualValues(t, 5, s.Len())
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "those that are there go on")
+	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "existing series are still accepted")
 }
 
-func TestWhatCannotBeASampleIsCountedAndHoldsNothingUp(t *testing.T) {
+func TestInvalidSamplesAreSkipped(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
@@ -189,7 +188,7 @@ func TestWhatCannotBeASampleIsCountedAndHoldsNothingUp(t *testing.T) {
 	require.Contains(t, ask(t, s, "good_total", 0), "=> 1")
 }
 
-func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
+func TestListSeriesAndLabels(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
@@ -218,13 +217,13 @@ func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
 	require.Empty(t, none)
 }
 
-func TestAQueryThatNobodyWaitsForEnds(t *testing.T) {
+func TestQueryCancellation(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	q, err := s.Instant(ctx, "vector(1)", begin, 0)
-	if err == nil { // it had found a free place first
+	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
 		err = q.Exec(ctx).Err
 	}
@@ -249,8 +248,8 @@ func BenchmarkWrite(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*metrics), "ns/point")
 }
 
-// An error that never happened before is a new series, which begins with more than zero.
-func TestRatesKnowWhatASeriesBeginsWith(t *testing.T) {
+// The first occurrence of an error creates a series that starts above zero.
+func TestRateIncludesInitialValue(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	for i, value := range []float64{25, 30} {

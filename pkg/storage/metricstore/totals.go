@@ -6,26 +6,26 @@ import (
 	"github.com/prometheus/prometheus/model/value"
 )
 
-// totals make of what was added since the last point of a series what PromQL wants: a total. It goes on from the last
-// sample in the store, so that a restart is no reset, and a delta that comes again is known by its time.
+// deltaAccumulator converts deltas to cumulative values. It resumes from the last stored sample, so
+// a restart causes no counter reset and duplicate deltas are recognized by their timestamps.
 type totals struct {
-	// recall reads the last sample of a series.
+	// load reads the last stored sample of a series.
 	recall func(labels.Labels) total
-	// max bounds last, which is read again from the store beyond it.
+	// max limits the size of the last cache, which is cleared when full.
 	max  int
 	last map[string]total // by labels
 	key  []byte
 }
 
-// total is a sample: a number or a distribution, at a time in Unix ms.
+// total is a cumulative float or histogram sample with a timestamp in Unix milliseconds.
 type total struct {
 	at           int64
 	value        float64
 	distribution *histogram.FloatHistogram
-	first        bool // none came before it
+	first        bool // first sample of the series
 }
 
-// after gives the total with a delta added; fresh is false if the total has it, or a later one.
+// add returns the total after adding a delta. fresh is false if t is not after the last sample.
 func (s *totals) after(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
 	s.key = ls.Bytes(s.key[:0])
 	was, known := s.last[string(s.key)]
@@ -37,7 +37,7 @@ func (s *totals) after(ls labels.Labels, t int64, v float64, h *histogram.Histog
 		next.value, next.distribution = 0, h.ToFloat(nil)
 		next.distribution.CounterResetHint = histogram.UnknownCounterReset
 		if was.distribution != nil && !value.IsStaleNaN(h.Sum) {
-			// Without a common scheme of buckets it begins again, which is a reset.
+			// Incompatible bucket layouts cause a counter reset.
 			if sum, _, _, err := was.distribution.Copy().Add(next.distribution); err == nil {
 				next.distribution = sum
 			}
@@ -46,7 +46,7 @@ func (s *totals) after(ls labels.Labels, t int64, v float64, h *histogram.Histog
 	return next, t > was.at
 }
 
-// set notes that a total is in the store. A gap is none.
+// set caches a stored total, ignoring staleness markers.
 func (s *totals) set(ls labels.Labels, t total) {
 	if value.IsStaleNaN(t.value) || t.distribution != nil && value.IsStaleNaN(t.distribution.Sum) {
 		return
@@ -57,5 +57,5 @@ func (s *totals) set(ls labels.Labels, t total) {
 	s.last[string(ls.Bytes(s.key[:0]))] = t
 }
 
-// forget lets all totals be read again, since what is in the store is not known any more.
+// invalidate clears the cache after a failed write.
 func (s *totals) forget() { s.last = nil }

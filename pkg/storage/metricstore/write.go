@@ -18,29 +18,29 @@ import (
 )
 
 const (
-	// ahead is how far in the future a sample may lie: one far ahead would make all later ones late.
+	// maxFutureSkew limits future timestamps, which would make subsequent samples out of order.
 	ahead = time.Minute
-	// maxLabels and maxLabelBytes bound the labels of a series.
+	// Per-series label limits.
 	maxLabels, maxLabelBytes = 64, 16 << 10
-	// maxFamilies bounds the metrics whose type and description are known.
+	// maxFamilies limits the metadata cache.
 	maxFamilies = 20_000
 )
 
-// Tally says what became of samples. An OTLP histogram with explicit buckets has many: one for each bucket.
+// WriteStats counts samples by outcome. An explicit-bucket histogram has one sample per bucket.
 type Tally struct {
-	// Stored ones, among them those that had come before with the same value.
+	// Stored includes exact duplicates of existing samples.
 	Stored int
-	// Late ones are too old, too far in the future, or there with another value.
+	// Late counts samples that are too old, too far in the future or conflict with a stored value.
 	Late int
-	// Over ones are of series beyond Options.MaxSeries.
+	// OverLimit counts samples rejected because of Options.MaxSeries.
 	Over int
-	// Invalid ones cannot be a Prometheus sample: without temporality, or with more labels than there may be.
+	// Invalid counts samples that lack a temporality or exceed the label limits.
 	Invalid int
 }
 
-// Write adds the points of OTLP metrics that came at the given time, under the names and labels that Prometheus gives
-// them by default: units and _total as suffixes, job and instance from the resource, which is target_info itself,
-// exponential histograms as native ones. Deltas are added up to totals. An error says that the batch has to come again.
+// Write stores OTLP metrics using Prometheus's default translation: unit and _total suffixes, job,
+// instance and target_info from the resource, and native histograms for exponential ones. Deltas
+// are accumulated. On error the caller should retry the whole batch.
 func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received time.Time) (Tally, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received tim
 	return w.tally, nil
 }
 
-// leaves counts the errors that were joined to one.
+// countErrors returns the number of leaves in a tree of joined errors.
 func leaves(err error) (n int) {
 	if err == nil {
 		return 0
@@ -79,8 +79,7 @@ func leaves(err error) (n int) {
 	return n
 }
 
-// writer takes what the translation of one batch makes. A sample that cannot be taken is counted, and the others are not
-// held up by it.
+// writer appends the translated samples of one batch, counting and skipping invalid ones.
 type writer struct {
 	storage.AppenderV2
 	store            *Store
@@ -99,7 +98,7 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 		w.tally.Invalid++
 		return 0, nil
 	}
-	delta := o.Metadata.Type == model.MetricTypeUnknown // which the translation gives to deltas alone
+	delta := o.Metadata.Type == model.MetricTypeUnknown // the converter uses this type only for deltas
 	if delta {
 		o.Metadata.Type = typeOf(ls.Get(model.MetricNameLabel), o.MetricFamilyName, h != nil)
 	}
@@ -108,7 +107,7 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 		w.store.about.learn(w.family, o.Metadata)
 	}
 	if o.Metadata.Type != model.MetricTypeCounter && o.Metadata.Type != model.MetricTypeHistogram {
-		start = 0 // since it did not begin with zero
+		start = 0 // other types do not start at zero
 	}
 	if !delta {
 		ref, err := w.AppenderV2.Append(ref, ls, start, t, v, h, fh, o)
@@ -121,7 +120,7 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 		return 0, nil
 	}
 	if !next.first {
-		start = 0 // of the delta, not of the total
+		start = 0 // the start time applies to the delta, not the total
 	}
 	ref, err := w.AppenderV2.Append(ref, ls, start, t, next.value, nil, next.distribution, o)
 	if w.count(err) {
@@ -130,9 +129,9 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 	return ref, nil
 }
 
-// count tells whether the sample is stored.
+// count records the outcome of an append and reports whether the sample was stored.
 func (w *writer) count(err error) bool {
-	var partial *storage.AppendPartialError // of exemplars, which are kept if they can be
+	var partial *storage.AppendPartialError // only exemplars failed; they are best effort
 	switch {
 	case err == nil, errors.As(err, &partial):
 		w.tally.Stored++
@@ -148,7 +147,7 @@ func (w *writer) count(err error) bool {
 	return false
 }
 
-// typeOf tells the type of a metric of deltas by what the translation made of it.
+// typeOf infers the type of a delta metric from its translated name.
 func typeOf(name, family string, native bool) model.MetricType {
 	switch {
 	case native || name != family:
@@ -159,13 +158,12 @@ func typeOf(name, family string, native bool) model.MetricType {
 	return model.MetricTypeGauge
 }
 
-// Family is what came with a metric last.
+// Family is the most recent metadata of a metric.
 type Family struct {
 	Name string
 	metadata.Metadata
 }
 
-// families hold what is known of metrics, by name.
 type families struct {
 	mu  sync.RWMutex // guards all
 	all map[string]metadata.Metadata

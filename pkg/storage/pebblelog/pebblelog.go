@@ -1,18 +1,17 @@
-// Package pebblelog is what Triflow's stores give Pebble to log to. What Pebble tells of its own housekeeping is nothing
-// an operator acts on, and a fault that matters comes back as the error of a call.
+// Package pebblelog silences Pebble's logging. Its background messages are not actionable, and
+// relevant errors are returned to callers.
 package pebblelog
 
 import "fmt"
 
-// Silent is a pebble.Logger that says nothing. It panics where Pebble cannot go on, as Pebble's own logger ends the
-// process there.
+// Silent is a pebble.Logger that discards everything except fatal errors.
 type Silent struct{}
 
-// Infof drops what it is told.
+// Infof does nothing.
 func (Silent) Infof(string, ...any) {}
 
-// Errorf drops what it is told.
+// Errorf does nothing.
 func (Silent) Errorf(string, ...any) {}
 
-// Fatalf panics with what it is told.
+// Fatalf panics, because Pebble requires that it not return.
 func (Silent) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }

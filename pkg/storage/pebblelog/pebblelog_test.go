@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/pebblelog"
 )
 
-func TestOnlyWhatPebbleCannotSurviveIsHeard(t *testing.T) {
+func TestOnlyFatalfPanics(t *testing.T) {
 	var log pebble.Logger = pebblelog.Silent{}
 	log.Infof("compacted %d", 1)
 	log.Errorf("slow %d", 2)

@@ -1,10 +1,7 @@
-// Package table keeps protobuf messages in a folder, under ids that sort by time, and lists them newest first.
+// Package table stores a bounded number of protobuf messages in Pebble under time-ordered IDs.
 //
-// A put is on disk when it returns. The table holds at most its limit of rows; the oldest go first. Keys are
-//
-//	"r" id        → message
-//
-// and the folder belongs to one process at a time.
+// Writes are durable on return, and the oldest rows are evicted first. The key of a row is "r"
+// followed by its ID. Only one process may open a directory at a time.
 package table
 
 import (
@@ -18,20 +15,20 @@ import (
 	"github.com/triflow/triflow/pkg/storage/pebblelog"
 )
 
-// ErrNotFound says that there is no row with the id.
+// ErrNotFound is returned when no row has the requested ID.
 var ErrNotFound = errors.New("not found")
 
-// Table is a durable, ordered set of messages of type T. Its methods may be called by many goroutines.
+// Table is a durable, ordered collection of messages. It is safe for concurrent use.
 type Table[T proto.Message] struct {
 	db    *pebble.DB
 	fresh func() T
 	limit int
 
-	mu   sync.Mutex // guards rows, and makes put and trim one step
+	mu   sync.Mutex // guards rows and makes insertion and eviction atomic
 	rows int
 }
 
-// Open opens or makes the table in dir. fresh gives an empty message; limit is the most rows kept, at least 1.
+// Open opens or creates the table in dir. limit is the maximum row count and must be positive.
 func Open[T proto.Message](dir string, limit int, fresh func() T) (*Table[T], error) {
 	db, err := pebble.Open(dir, &pebble.Options{MemTableSize: 4 << 20, Logger: pebblelog.Silent{}})
 	if err != nil {
@@ -45,7 +42,7 @@ func Open[T proto.Message](dir string, limit int, fresh func() T) (*Table[T], er
 	return t, nil
 }
 
-// Put stores m under id, in place of what was there, and drops the oldest rows beyond the limit.
+// Put inserts or replaces a row and evicts the oldest rows over the limit.
 func (t *Table[T]) Put(id string, m T) error {
 	value, err := proto.Marshal(m)
 	if err != nil {
@@ -84,7 +81,7 @@ func (t *Table[T]) Put(id string, m T) error {
 	return nil
 }
 
-// Get reads the row of id. The error is ErrNotFound without one.
+// Get returns the row with the given ID, or ErrNotFound.
 func (t *Table[T]) Get(id string) (T, error) {
 	var none T
 	value, closer, err := t.db.Get(key(id))
@@ -102,8 +99,8 @@ func (t *Table[T]) Get(id string) (T, error) {
 	return m, nil
 }
 
-// List gives up to limit rows with an id below before ("" for all), newest first, that keep accepts, and the id to
-// pass as before for the next ones; "" when there are no more. A nil keep accepts every row.
+// List returns up to limit rows with IDs less than before ("" for all), newest first, filtered by
+// keep if it is not nil. next is the value of before for the next page, or "" on the last page.
 func (t *Table[T]) List(before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
 	var last string
 	err = t.scan(before, func(id string, value []byte) (bool, error) {
@@ -124,7 +121,7 @@ func (t *Table[T]) List(before string, limit int, keep func(T) bool) (rows []T, 
 	return rows, next, err
 }
 
-// Close ends the table; nothing may be called afterwards.
+// Close closes the table, which must not be used afterward.
 func (t *Table[T]) Close() error {
 	if err := t.db.Close(); err != nil {
 		return fmt.Errorf("close table: %w", err)
@@ -132,7 +129,7 @@ func (t *Table[T]) Close() error {
 	return nil
 }
 
-// scan walks the rows below before, newest first, until visit says stop.
+// scan visits rows with IDs less than before, newest first, until visit returns false.
 func (t *Table[T]) scan(before string, visit func(id string, value []byte) (bool, error)) error {
 	upper := []byte{'r' + 1}
 	if before != "" {
@@ -161,7 +158,7 @@ func (t *Table[T]) scan(before string, visit func(id string, value []byte) (bool
 	return nil
 }
 
-// dropOldest deletes the n first of the rows that are on disk, and tells how many it found.
+// dropOldest deletes up to n of the oldest committed rows and returns the number deleted.
 func (t *Table[T]) dropOldest(batch *pebble.Batch, n int) (int, error) {
 	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: []byte{'r'}, UpperBound: []byte{'r' + 1}})
 	if err != nil {

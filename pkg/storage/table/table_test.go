@@ -32,7 +32,7 @@ func titles(rows []*diagnosisv1.Incident) (out []string) {
 	return out
 }
 
-func TestRowsComeNewestFirstPageByPage(t *testing.T) {
+func TestListPaginatesNewestFirst(t *testing.T) {
 	tb := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, tb.Close()) }()
 	for i := range 5 {
@@ -56,7 +56,7 @@ func TestRowsComeNewestFirstPageByPage(t *testing.T) {
 	require.Empty(t, next)
 }
 
-func TestAPutReplacesAndSurvivesAReopen(t *testing.T) {
+func TestPutReplacesAndPersists(t *testing.T) {
 	dir := t.TempDir()
 	tb := open(t, dir, 100)
 	put(t, tb, "a", "first")
@@ -72,7 +72,7 @@ func TestAPutReplacesAndSurvivesAReopen(t *testing.T) {
 	require.ErrorIs(t, err, table.ErrNotFound)
 }
 
-func TestTheOldestRowsGoBeyondTheLimit(t *testing.T) {
+func TestOldestRowsAreEvicted(t *testing.T) {
 	dir := t.TempDir()
 	tb := open(t, dir, 3)
 	for i := range 6 {
@@ -89,5 +89,5 @@ func TestTheOldestRowsGoBeyondTheLimit(t *testing.T) {
 	put(t, tb, "06", "6")
 	rows, _, err = tb.List("", 10, nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"6", "five"}, titles(rows), "a smaller limit holds from the next put")
+	require.Equal(t, []string{"6", "five"}, titles(rows), "a lower limit applies from the next Put")
 }
