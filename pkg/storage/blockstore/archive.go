@@ -41,29 +41,29 @@ type Archive struct {
 	segments []*segment   // sorted by number; only the last is writable
 	tail     tail
 
-	reporting sync.Mutex // guards reported
-	reported  map[Damage]struct{}
+	reportMu sync.Mutex // guards reported
+	reported map[Damage]struct{}
 
 	writer writer // used only by Write, Commit and DropOldest
 }
 
 // Open opens or creates a store and discards any data after end. It takes ownership of the
 // unflushed chunks, which must be in write order.
-func Open(opt Options, end End, loose []Piece) (*Archive, error) {
+func Open(opt Options, end End, unflushed []Piece) (*Archive, error) {
 	if opt.SegmentBytes == 0 {
 		opt.SegmentBytes = 128 << 20
 	}
 	if opt.BlockBytes == 0 {
 		opt.BlockBytes = 256 << 10
 	}
-	a := &Archive{opt: opt, reported: make(map[Damage]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
+	st := &Archive{opt: opt, reported: make(map[Damage]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
 	if err := opt.FS.MkdirAll(opt.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create block store directory: %w", err)
 	}
 	if err := syncDir(opt.FS, opt.FS.PathDir(opt.Dir)); err != nil {
 		return nil, fmt.Errorf("sync block store directory: %w", err)
 	}
-	numbers, err := a.tidy(end)
+	numbers, err := st.cleanDir(end)
 	if err != nil {
 		return nil, err
 	}
@@ -71,24 +71,24 @@ func Open(opt Options, end End, loose []Piece) (*Archive, error) {
 	previous := uint64(0)
 	for _, n := range slices.Backward(numbers) {
 		s := &segment{number: n}
-		a.segments = append(a.segments, s)
+		st.segments = append(st.segments, s)
 		if n == end.Segment {
 			previous = end.Offset
 		}
-		if previous, err = a.load(s, previous, n == end.Segment); err != nil {
-			return nil, errors.Join(fmt.Errorf("open segment %d: %w", n, err), a.Close())
+		if previous, err = st.load(s, previous, n == end.Segment); err != nil {
+			return nil, errors.Join(fmt.Errorf("open segment %d: %w", n, err), st.Close())
 		}
 	}
-	slices.Reverse(a.segments)
-	if n := len(a.segments); n > 0 {
-		a.tail.add(a.segments[n-1].place(end.Offset), loose)
+	slices.Reverse(st.segments)
+	if n := len(st.segments); n > 0 {
+		st.tail.add(st.segments[n-1].location(end.Offset), unflushed)
 	}
-	return a, nil
+	return st, nil
 }
 
 // cleanDir removes temporary and uncommitted files and returns the sorted segment numbers.
-func (a *Archive) tidy(end End) ([]uint64, error) {
-	names, err := a.opt.FS.List(a.opt.Dir)
+func (st *Archive) cleanDir(end End) ([]uint64, error) {
+	names, err := st.opt.FS.List(st.opt.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("list block store directory: %w", err)
 	}
@@ -100,7 +100,7 @@ func (a *Archive) tidy(end End) ([]uint64, error) {
 			continue // not a block store file
 		}
 		if n > end.Segment || strings.HasSuffix(kind, ".tmp") {
-			if err := a.opt.FS.Remove(a.opt.FS.PathJoin(a.opt.Dir, name)); err != nil {
+			if err := st.opt.FS.Remove(st.opt.FS.PathJoin(st.opt.Dir, name)); err != nil {
 				return nil, fmt.Errorf("remove uncommitted file: %w", err)
 			}
 		} else if kind == "segment" {
@@ -112,30 +112,30 @@ func (a *Archive) tidy(end End) ([]uint64, error) {
 }
 
 // load opens a segment that ends at end (0 if unknown) and returns the end of its predecessor.
-func (a *Archive) load(s *segment, end uint64, last bool) (previous uint64, err error) {
-	if s.file, err = a.opt.FS.OpenReadWrite(a.path(s.number, "segment"), vfs.WriteCategoryUnspecified); err != nil {
+func (st *Archive) load(s *segment, end uint64, last bool) (previous uint64, err error) {
+	if s.file, err = st.opt.FS.OpenReadWrite(st.path(s.number, "segment"), vfs.WriteCategoryUnspecified); err != nil {
 		return 0, err
 	}
-	h, b := header{}, make([]byte, headerSize)
-	if _, err := s.file.ReadAt(b, 0); err != nil || !unframe(b, &h, headerSize, headerSummed) || h.Magic != segmentMagic {
-		a.report(s.damage(0, "invalid segment header"))
+	h, b := fileHeader{}, make([]byte, fileHeaderSize)
+	if _, err := s.file.ReadAt(b, 0); err != nil || !decodeHeader(b, &h, fileHeaderSize, fileChecksumEnd) || h.Magic != segmentMagic {
+		st.report(s.corruption(0, "invalid segment header"))
 	} else if h.Version != version {
 		return 0, fmt.Errorf("unsupported block store format version %d, expected %d", h.Version, version)
 	} else {
 		s.previous = h.Previous
 	}
 	if last {
-		a.writer.over = h.Version != version // do not append after a corrupt header
-		return h.Previous, s.scan(end, a.report)
+		st.writer.failed = h.Version != version // do not append after a corrupt header
+		return h.Previous, s.scan(end, st.report)
 	}
-	file, err := a.opt.FS.Open(a.path(s.number, "index"))
+	file, err := st.opt.FS.Open(st.path(s.number, "index"))
 	if err == nil {
 		if err = s.loadIndex(file); err == nil {
 			return h.Previous, nil
 		}
 		err = errors.Join(err, file.Close())
 	}
-	a.report(s.damage(0, "rebuilding index: "+err.Error()))
+	st.report(s.corruption(0, "rebuilding index: "+err.Error()))
 	if end == 0 {
 		info, err := s.file.Stat()
 		if err != nil {
@@ -143,22 +143,22 @@ func (a *Archive) load(s *segment, end uint64, last bool) (previous uint64, err 
 		}
 		end = uint64(info.Size())
 	}
-	if err := s.scan(end, a.report); err != nil {
+	if err := s.scan(end, st.report); err != nil {
 		return 0, err
 	}
-	return h.Previous, a.seal(s)
+	return h.Previous, st.seal(s)
 }
 
 // Close closes all files. Subsequent lookups find no flushed chunks.
-func (a *Archive) Close() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	var faults []error
-	for _, s := range a.segments {
-		faults = append(faults, s.close())
+func (st *Archive) Close() error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	var errs []error
+	for _, s := range st.segments {
+		errs = append(errs, s.close())
 	}
-	a.segments = nil
-	return errors.Join(faults...)
+	st.segments = nil
+	return errors.Join(errs...)
 }
 
 func (s *segment) close() (err error) {
@@ -173,31 +173,31 @@ func (s *segment) close() (err error) {
 }
 
 // Size returns the size of the segments and unflushed chunks, excluding indexes.
-func (a *Archive) Size() (bytes uint64) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	for _, s := range a.segments {
+func (st *Archive) Size() (bytes uint64) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	for _, s := range st.segments {
 		bytes += s.end
 	}
-	return bytes + uint64(a.tail.bytes)
+	return bytes + uint64(st.tail.bytes)
 }
 
 // Find returns the newest readable chunk with the given ID. The entry's Duration may be unset.
-func (a *Archive) Find(t id.Trace) (Found, bool) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	for _, f := range slices.Backward(a.tail.found) {
+func (st *Archive) Find(t id.Trace) (Found, bool) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	for _, f := range slices.Backward(st.tail.entries) {
 		if f.ID == t {
 			return f, true
 		}
 	}
-	for _, s := range slices.Backward(a.segments) {
+	for _, s := range slices.Backward(st.segments) {
 		f, ok := s.newest[t]
 		if s.index != nil {
 			var err error
 			if f, ok, err = s.index.find(s, t); err != nil {
-				a.spoilt(s, err)
-				f, ok = a.seek(s, t)
+				st.discardIndex(s, err)
+				f, ok = st.findByScan(s, t)
 			}
 		}
 		if ok {
@@ -208,16 +208,16 @@ func (a *Archive) Find(t id.Trace) (Found, bool) {
 }
 
 // discardIndex reports a corrupt index and deletes it so that the next Open rebuilds it.
-func (a *Archive) spoilt(s *segment, err error) {
-	a.report(err)
-	a.report(a.opt.FS.Remove(a.path(s.number, "index")))
+func (st *Archive) discardIndex(s *segment, err error) {
+	st.report(err)
+	st.report(st.opt.FS.Remove(st.path(s.number, "index")))
 }
 
 // findByScan looks up an ID without using the segment's index.
-func (a *Archive) seek(s *segment, t id.Trace) (Found, bool) {
+func (st *Archive) findByScan(s *segment, t id.Trace) (Found, bool) {
 	for i := len(s.blocks) - 1; i >= 0; i-- {
 		found, err := s.entries(&s.blocks[i])
-		a.report(err)
+		st.report(err)
 		for _, f := range slices.Backward(found) {
 			if f.ID == t {
 				return f, true
@@ -229,15 +229,15 @@ func (a *Archive) seek(s *segment, t id.Trace) (Found, bool) {
 
 // Read returns a chunk's data. It returns ErrDropped if the segment was dropped and a
 // *CorruptionError if the block is corrupt.
-func (a *Archive) Read(p Place) ([]byte, error) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	b, err := a.block(p)
+func (st *Archive) Read(p Place) ([]byte, error) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	b, err := st.block(p)
 	if err == nil {
-		err = b.unpack()
+		err = b.decompress()
 	}
 	if err != nil {
-		a.report(err)
+		st.report(err)
 		return nil, err
 	}
 	if int(p.Index) >= len(b.data) {
@@ -247,32 +247,32 @@ func (a *Archive) Read(p Place) ([]byte, error) {
 }
 
 // Verify checks the checksum of a chunk's block without decompressing it. Errors are as for Read.
-func (a *Archive) Check(p Place) error {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	b, err := a.block(p)
+func (st *Archive) Check(p Place) error {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	b, err := st.block(p)
 	if err == nil && b.data == nil {
-		_, err = b.segment.packed(&b.head)
+		_, err = b.segment.compressedBody(&b.header)
 	}
-	a.report(err)
+	st.report(err)
 	return err
 }
 
 // report passes each distinct CorruptionError to OnCorruption and ignores other errors.
-func (a *Archive) report(err error) {
+func (st *Archive) report(err error) {
 	var d *Damage
 	if !errors.As(err, &d) {
 		return
 	}
-	a.reporting.Lock()
-	_, known := a.reported[*d]
-	a.reported[*d] = struct{}{}
-	a.reporting.Unlock()
-	if !known && a.opt.Damaged != nil {
-		a.opt.Damaged(d)
+	st.reportMu.Lock()
+	_, known := st.reported[*d]
+	st.reported[*d] = struct{}{}
+	st.reportMu.Unlock()
+	if !known && st.opt.Damaged != nil {
+		st.opt.Damaged(d)
 	}
 }
 
-func (a *Archive) path(number uint64, kind string) string {
-	return a.opt.FS.PathJoin(a.opt.Dir, fmt.Sprintf("%016x.%s", number, kind))
+func (st *Archive) path(number uint64, kind string) string {
+	return st.opt.FS.PathJoin(st.opt.Dir, fmt.Sprintf("%016x.%s", number, kind))
 }

@@ -10,31 +10,31 @@ import (
 // block is a block loaded for reading.
 type block struct {
 	segment *segment
-	head    head
-	found   []Found
+	header  blockHeader
+	entries []Found
 	data    [][]byte // data of each chunk; nil until decompressed
 }
 
 // openBlock returns the block at p, or nil if it is dropped or unreadable. Corruption is reported.
-func (a *Archive) open(p Place) *block {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	b, err := a.block(p)
+func (st *Archive) openBlock(p Place) *block {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	b, err := st.block(p)
 	if err != nil {
-		a.report(err)
+		st.report(err)
 		return nil
 	}
 	return b
 }
 
 // block reads the entries of the block at p. The caller must hold mu.
-func (a *Archive) block(p Place) (*block, error) {
-	if a.tail.holds(p) {
-		return a.tail.block(nil), nil
+func (st *Archive) block(p Place) (*block, error) {
+	if st.tail.contains(p) {
+		return st.tail.block(nil), nil
 	}
-	s, offset := a.segment(p.Segment), p.Offset
-	if next := a.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
-		s, offset = next, headerSize
+	s, offset := st.segment(p.Segment), p.Offset
+	if next := st.segment(p.Segment + 1); next != nil && offset != 0 && next.previous == offset {
+		s, offset = next, fileHeaderSize
 	}
 	if s == nil {
 		return nil, ErrGone
@@ -44,37 +44,37 @@ func (a *Archive) block(p Place) (*block, error) {
 		return nil, err
 	}
 	found, err := s.entries(h)
-	return &block{segment: s, head: *h, found: found}, err
+	return &block{segment: s, header: *h, entries: found}, err
 }
 
 // segment returns the segment with the given number, or nil. The caller must hold mu.
-func (a *Archive) segment(number uint64) *segment {
-	i, ok := slices.BinarySearchFunc(a.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
+func (st *Archive) segment(number uint64) *segment {
+	i, ok := slices.BinarySearchFunc(st.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
 	if !ok {
 		return nil
 	}
-	return a.segments[i]
+	return st.segments[i]
 }
 
 // decompress loads the chunk data. The caller must hold Store.mu.
-func (b *block) unpack() error {
+func (b *block) decompress() error {
 	if b.data != nil {
 		return nil
 	}
-	raw, err := b.segment.body(&b.head)
+	raw, err := b.segment.body(&b.header)
 	if err != nil {
 		return err
 	}
-	data, wrong := make([][]byte, len(b.found)), b.segment.damage(b.head.Offset, "chunk lengths do not match the block size")
-	for i := range b.found {
-		n := int(b.found[i].length)
+	data, errLengths := make([][]byte, len(b.entries)), b.segment.corruption(b.header.Offset, "chunk lengths do not match the block size")
+	for i := range b.entries {
+		n := int(b.entries[i].length)
 		if n > len(raw) {
-			return wrong
+			return errLengths
 		}
 		data[i], raw = raw[:n:n], raw[n:]
 	}
 	if len(raw) > 0 {
-		return wrong
+		return errLengths
 	}
 	b.data = data
 	return nil

@@ -13,11 +13,11 @@ import (
 )
 
 // populatedStore writes several segments, each with several blocks of 3 chunks.
-func shelf(t *testing.T) (*vfs.MemFS, []kept, blockstore.End) {
+func populatedStore(t *testing.T) (*vfs.MemFS, []storedChunk, blockstore.End) {
 	fs := vfs.NewMem()
-	a, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1000, BlockBytes: 150}, blockstore.End{}, nil)
+	store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1000, BlockBytes: 150}, blockstore.End{}, nil)
 	require.NoError(t, err)
-	var all []kept
+	var all []storedChunk
 	var end blockstore.End
 	for i := range 10 {
 		var batch []blockstore.Piece
@@ -27,19 +27,19 @@ func shelf(t *testing.T) (*vfs.MemFS, []kept, blockstore.End) {
 				ID: idOf(n), Start: int64(n), Terms: []uint64{termOf(uint64(n))}, Data: []byte(strings.Repeat(fmt.Sprint(n, " "), 30)),
 			})
 		}
-		d, err := a.Write(time.Unix(1, 0), batch)
+		d, err := store.Write(time.Unix(1, 0), batch)
 		require.NoError(t, err)
-		a.Keep(d)
+		store.Keep(d)
 		end = d.End
 		for j := range batch {
-			all = append(all, kept{batch[j], d.Places[j]})
+			all = append(all, storedChunk{batch[j], d.Places[j]})
 		}
 	}
-	require.NoError(t, a.Close())
+	require.NoError(t, store.Close())
 	return fs, all, end
 }
 
-func flip(t *testing.T, fs vfs.FS, name string, at int64) {
+func flipBit(t *testing.T, fs vfs.FS, name string, at int64) {
 	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
 	defer f.Close()
@@ -52,7 +52,7 @@ func flip(t *testing.T, fs vfs.FS, name string, at int64) {
 }
 
 func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
-	fs, all, end := shelf(t)
+	fs, all, end := populatedStore(t)
 	names, err := fs.List("a")
 	require.NoError(t, err)
 	require.Greater(t, len(names), 4)
@@ -65,18 +65,18 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 			if at > 2500 {
 				at = max(at, info.Size()-40)
 			}
-			flip(t, fs, "a/"+name, at)
+			flipBit(t, fs, "a/"+name, at)
 			reported := 0
-			a, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500, Damaged: func(*blockstore.Damage) { reported++ }}, end, nil)
+			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500, Damaged: func(*blockstore.Damage) { reported++ }}, end, nil)
 			require.NoError(t, err)
 			lost := 0
 			for _, p := range all {
-				hits, next, err := a.Search(blockstore.Query{MaxStart: 99, MaxDuration: 1, Terms: p.Terms, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
+				hits, next, err := store.Search(blockstore.Query{MaxStart: 99, MaxDuration: 1, Terms: p.Terms, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
 					return h.ID == p.ID, nil
 				})
 				require.NoError(t, err)
 				require.Nil(t, next)
-				data, err := a.Read(p.place)
+				data, err := store.Read(p.location)
 				if err != nil {
 					require.True(t, blockstore.Lost(err), err)
 					lost++
@@ -84,21 +84,21 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				}
 				require.Equal(t, string(p.Data), string(data))
 				require.Len(t, hits, 1)
-				found, ok := a.Find(p.ID)
+				found, ok := store.Find(p.ID)
 				require.True(t, ok)
-				require.Equal(t, p.place, found.Place)
+				require.Equal(t, p.location, found.Place)
 			}
 			require.LessOrEqual(t, lost, 3, "%s %d", name, at)
 			require.True(t, lost == 0 || reported > 0 && strings.HasSuffix(name, "segment"))
 			lostOnce = lostOnce || lost > 0
-			require.NoError(t, a.Close())
+			require.NoError(t, store.Close())
 			if strings.HasSuffix(name, "segment") {
-				flip(t, fs, "a/"+name, at)
+				flipBit(t, fs, "a/"+name, at)
 				continue
 			}
-			a, err = blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500}, end, nil) // rebuilds the index
+			store, err = blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500}, end, nil) // rebuilds the index
 			require.NoError(t, err)
-			require.NoError(t, a.Close())
+			require.NoError(t, store.Close())
 		}
 	}
 	require.True(t, lostOnce)
@@ -106,10 +106,10 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 
 func TestUnknownVersionIsRejected(t *testing.T) {
 	for _, version := range []uint32{1, 3} {
-		fs, _, end := shelf(t)
+		fs, _, end := populatedStore(t)
 		f, err := fs.Create("a/0000000000000001.segment", vfs.WriteCategoryUnspecified)
 		require.NoError(t, err)
-		_, err = f.Write(blockstore.HeaderOfVersion(version, 1))
+		_, err = f.Write(blockstore.EncodeSegmentHeader(version, 1))
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
 		_, err = blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, end, nil)
@@ -118,9 +118,9 @@ func TestUnknownVersionIsRejected(t *testing.T) {
 }
 
 func TestOversizedChunkIsRejected(t *testing.T) {
-	a, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a"}, blockstore.End{}, nil)
+	store, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a"}, blockstore.End{}, nil)
 	require.NoError(t, err)
-	_, err = a.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(1), Data: make([]byte, blockstore.MaxData+1)}})
+	_, err = store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(1), Data: make([]byte, blockstore.MaxData+1)}})
 	require.ErrorContains(t, err, "has 1073741825 bytes, exceeding the limit of 1073741824")
-	require.NoError(t, a.Close())
+	require.NoError(t, store.Close())
 }

@@ -10,42 +10,42 @@ import (
 var errDisk = errors.New("injected disk error")
 
 // faultyFS fails one operation. A failing write stores half of its data.
-type disk struct {
+type faultyFS struct {
 	*vfs.MemFS
 	mu   sync.Mutex // guards fail
 	fail int        // operations until the failure; 0 for none
 }
 
-func (d *disk) step() bool {
+func (d *faultyFS) step() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fail = max(d.fail-1, -1)
 	return d.fail != 0
 }
 
-func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (d *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.MemFS.Create(name, c)
-	return &file{f, d}, err
+	return &faultyFile{f, d}, err
 }
 
-func (d *disk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+func (d *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
 	f, err := d.MemFS.OpenReadWrite(name, c, o...)
-	return &file{f, d}, err
+	return &faultyFile{f, d}, err
 }
 
-func (d *disk) Remove(name string) error {
+func (d *faultyFS) Remove(name string) error {
 	if !d.step() {
 		return errDisk
 	}
 	return d.MemFS.Remove(name)
 }
 
-type file struct {
+type faultyFile struct {
 	vfs.File
-	disk *disk
+	disk *faultyFS
 }
 
-func (f *file) Write(b []byte) (int, error) {
+func (f *faultyFile) Write(b []byte) (int, error) {
 	if !f.disk.step() {
 		n, _ := f.File.Write(b[:len(b)/2])
 		return n, errDisk
@@ -53,7 +53,7 @@ func (f *file) Write(b []byte) (int, error) {
 	return f.File.Write(b)
 }
 
-func (f *file) WriteAt(b []byte, at int64) (int, error) {
+func (f *faultyFile) WriteAt(b []byte, at int64) (int, error) {
 	if !f.disk.step() {
 		n, _ := f.File.WriteAt(b[:len(b)/2], at)
 		return n, errDisk
@@ -61,11 +61,11 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	return f.File.WriteAt(b, at)
 }
 
-func (f *file) Sync() error {
+func (f *faultyFile) Sync() error {
 	if !f.disk.step() {
 		return errDisk
 	}
 	return f.File.Sync()
 }
 
-func (f *file) SyncData() error { return f.Sync() }
+func (f *faultyFile) SyncData() error { return f.Sync() }

@@ -20,18 +20,18 @@ type Segment struct {
 }
 
 // Oldest returns the oldest segment, or false if there is none.
-func (a *Archive) Oldest() (Segment, bool) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	if len(a.segments) == 0 {
+func (st *Archive) Oldest() (Segment, bool) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	if len(st.segments) == 0 {
 		return Segment{}, false
 	}
-	s := a.segments[0]
-	out := Segment{Number: s.number, Written: s.written(), Blocks: len(s.blocks), Over: s.bounds.over()}
-	if len(a.segments) == 1 {
-		for _, f := range a.tail.found {
+	s := st.segments[0]
+	out := Segment{Number: s.number, Written: s.lastWriteTime(), Blocks: len(s.blocks), Over: s.bounds.maxEnd()}
+	if len(st.segments) == 1 {
+		for _, f := range st.tail.entries {
 			out.Written = max(out.Written, f.Start)
-			out.Over = max(out.Over, bounds{MaxStart: f.Start, MaxDuration: f.Duration}.over())
+			out.Over = max(out.Over, bounds{MaxStart: f.Start, MaxDuration: f.Duration}.maxEnd())
 		}
 	}
 	return out, true
@@ -39,40 +39,40 @@ func (a *Archive) Oldest() (Segment, bool) {
 
 // BlockEntries returns the entries of a segment's nth block, or nil if it is corrupt. For the only
 // segment, an index past the last block returns the unflushed chunks.
-func (a *Archive) Pieces(segment uint64, block int) []Found {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	s := a.segment(segment)
+func (st *Archive) Pieces(segment uint64, block int) []Found {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	s := st.segment(segment)
 	switch {
 	case s == nil:
 		return nil
 	case block < len(s.blocks):
 		found, err := s.entries(&s.blocks[block])
-		a.report(err)
+		st.report(err)
 		return found
-	case len(a.segments) == 1:
-		return slices.Clone(a.tail.found)
+	case len(st.segments) == 1:
+		return slices.Clone(st.tail.entries)
 	}
 	return nil
 }
 
 // DropOldest deletes the oldest segment. Dropping the only segment also drops the unflushed chunks,
 // so the caller must delete its copies of them first.
-func (a *Archive) Drop() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.segments) == 0 {
+func (st *Archive) Drop() error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if len(st.segments) == 0 {
 		return nil
 	}
-	if len(a.segments) == 1 {
-		a.tail = tail{}
+	if len(st.segments) == 1 {
+		st.tail = tail{}
 	}
-	s := a.segments[0]
+	s := st.segments[0]
 	for _, kind := range []string{"index", "segment"} {
-		if err := a.opt.FS.Remove(a.path(s.number, kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := st.opt.FS.Remove(st.path(s.number, kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("drop segment %d: %w", s.number, err)
 		}
 	}
-	a.segments = append([]*segment(nil), a.segments[1:]...)
-	return errors.Join(s.close(), syncDir(a.opt.FS, a.opt.Dir))
+	st.segments = append([]*segment(nil), st.segments[1:]...)
+	return errors.Join(s.close(), syncDir(st.opt.FS, st.opt.Dir))
 }

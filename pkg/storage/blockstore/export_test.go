@@ -1,8 +1,8 @@
 package blockstore
 
 // EncodeSegmentHeader returns a segment header with the given format version.
-func HeaderOfVersion(v uint32, number uint64) []byte {
-	b := make([]byte, headerSize)
-	frame(b, &header{Magic: segmentMagic, Version: v, Number: number}, headerSize, headerSummed)
+func EncodeSegmentHeader(v uint32, number uint64) []byte {
+	b := make([]byte, fileHeaderSize)
+	encodeHeader(b, &fileHeader{Magic: segmentMagic, Version: v, Number: number}, fileHeaderSize, fileChecksumEnd)
 	return b
 }

@@ -8,20 +8,20 @@ const (
 	lineSize = 64
 	lineBits = (lineSize - 4) * 8
 	// These parameters yield a false positive rate of about 1%.
-	termBits = 6
-	room     = 10
+	bloomHashes     = 6
+	bloomBitsPerKey = 10
 )
 
-type filter []byte
+type bloomFilter []byte
 
-func newFilter(terms int) filter { return make(filter, linesFor(terms)*lineSize) }
+func newBloomFilter(terms int) bloomFilter { return make(bloomFilter, linesFor(terms)*lineSize) }
 
 // linesFor returns the smallest power-of-two line count that holds the given number of terms.
 func linesFor(terms int) int {
-	return 1 << bits.Len(uint(max(terms*room-1, 0)/lineBits))
+	return 1 << bits.Len(uint(max(terms*bloomBitsPerKey-1, 0)/lineBits))
 }
 
-func (f filter) line(term uint64) []byte {
+func (f bloomFilter) line(term uint64) []byte {
 	return f[lineOf(term, len(f)/lineSize)*lineSize:][:lineSize]
 }
 
@@ -30,16 +30,16 @@ func lineOf(term uint64, lines int) int { return int(term & uint64(lines-1)) }
 
 func bitOf(term uint64, i int) int { return int((term>>(10+9*i))&511) * lineBits >> 9 }
 
-func (f filter) add(term uint64) {
+func (f bloomFilter) add(term uint64) {
 	line := f.line(term)
-	for i := range termBits {
+	for i := range bloomHashes {
 		bit := bitOf(term, i)
 		line[bit>>3] |= 1 << (bit & 7)
 	}
 }
 
-func has(line []byte, term uint64) bool {
-	for i := range termBits {
+func mayContain(line []byte, term uint64) bool {
+	for i := range bloomHashes {
 		if bit := bitOf(term, i); line[bit>>3]&(1<<(bit&7)) == 0 {
 			return false
 		}

@@ -22,86 +22,86 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 // fileHeader starts a segment or index file. Previous is the end offset of the preceding segment.
-type header struct {
+type fileHeader struct {
 	Magic    uint64
 	Version  uint32
-	Sum      uint32 // covers the rest of the header
+	Checksum uint32 // covers the rest of the header
 	Number   uint64
 	Previous uint64
 	// Index files only: the segment's end offset, the section sizes, and the checksum of the
 	// sections that stay in memory.
-	End                  uint64
-	Blocks, Lines, Pages uint32
-	Resident             uint32
-	Sheets               uint32
-	_                    [4]byte
+	End                         uint64
+	Blocks, BloomLines, IDPages uint32
+	ResidentChecksum            uint32
+	PostingsPages               uint32
+	_                           [4]byte
 }
 
-const headerSize, headerSummed = 64, 16
+const fileHeaderSize, fileChecksumEnd = 64, 16
 
 // blockHeader starts a block.
-type head struct {
-	Magic uint32
-	Sum   uint32 // covers the rest of the header
+type blockHeader struct {
+	Magic    uint32
+	Checksum uint32 // covers the rest of the header
 	// Segment and Offset prevent stale data from being mistaken for a block.
 	Segment, Offset uint64
 	// TermsCorrupt is set to 1, in memory and in the index, if the term list is unreadable.
-	Unlisted uint32
-	_        [4]byte
+	TermsCorrupt uint32
+	_            [4]byte
 	// Count is the number of entries. The sizes are those of the body in bytes.
-	Count, _, Packed, Raw uint32
+	Count, _, CompressedSize, RawSize uint32
 	bounds
 	// Written is the write time in Unix nanoseconds.
-	Written             int64
-	EntriesSum, BodySum uint32
+	Written                       int64
+	EntriesChecksum, BodyChecksum uint32
 	// TermsSize is the size of the term list in bytes, or 0 if the terms are unknown.
-	Terms, TermsSum uint32
+	TermsSize, TermsChecksum uint32
 }
 
-const headSize, headSummed = 104, 8
+const blockHeaderSize, blockChecksumEnd = 104, 8
 
 // bounds holds inclusive ranges of chunk start times and durations in nanoseconds.
 type bounds struct{ MinStart, MaxStart, MinDuration, MaxDuration int64 }
 
-func noBounds() bounds { return bounds{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64} }
+func emptyBounds() bounds { return bounds{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64} }
 
-func (b bounds) and(o bounds) bounds {
+func (b bounds) union(o bounds) bounds {
 	return bounds{min(b.MinStart, o.MinStart), max(b.MaxStart, o.MaxStart), min(b.MinDuration, o.MinDuration), max(b.MaxDuration, o.MaxDuration)}
 }
 
 // maxEnd returns the latest possible end time, saturating on overflow.
-func (b bounds) over() int64 {
+func (b bounds) maxEnd() int64 {
 	return b.MaxStart + max(min(b.MaxDuration, math.MaxInt64-max(b.MaxStart, 0)), 0)
 }
 
 // Offsets are relative to the start of the block; size includes padding.
-func (h *head) filterAt() int { return up(headSize + int(h.Count)*entrySize) }
-func (h *head) bodyAt() int   { return h.filterAt() + int(h.Terms) }
-func (h *head) size() int     { return up(h.bodyAt() + int(h.Packed)) }
+func (h *blockHeader) termsOffset() int { return alignUp(blockHeaderSize + int(h.Count)*entrySize) }
+func (h *blockHeader) bodyOffset() int  { return h.termsOffset() + int(h.TermsSize) }
+func (h *blockHeader) size() int        { return alignUp(h.bodyOffset() + int(h.CompressedSize)) }
 
-func up(n int) int { return (n + align - 1) &^ (align - 1) }
+func alignUp(n int) int { return (n + align - 1) &^ (align - 1) }
 
 // encodeHeader writes the fileHeader or blockHeader v to b and fills in the checksum field, which
 // ends at checksumEnd.
-func frame(b []byte, v any, size, summed int) {
+func encodeHeader(b []byte, v any, size, checksumEnd int) {
 	n, err := binary.Encode(b[:size], binary.LittleEndian, v)
 	if err != nil || n != size {
 		panic(fmt.Sprintf("blockstore: encoded %T has %d bytes, expected %d: %v", v, n, size, err))
 	}
-	binary.LittleEndian.PutUint32(b[summed-4:], sumAround(b[:size], summed))
+	binary.LittleEndian.PutUint32(b[checksumEnd-4:], headerChecksum(b[:size], checksumEnd))
 }
 
 // headerChecksum returns the checksum of b excluding its checksum field.
-func sumAround(b []byte, summed int) uint32 {
-	return crc32.Update(sum(b[:summed-4]), castagnoli, b[summed:])
+func headerChecksum(b []byte, checksumEnd int) uint32 {
+	return crc32.Update(checksum(b[:checksumEnd-4]), castagnoli, b[checksumEnd:])
 }
 
 // decodeHeader decodes b into v and reports whether its checksum is valid.
-func unframe(b []byte, v any, size, summed int) bool {
-	if len(b) < size || binary.LittleEndian.Uint32(b[summed-4:]) != sumAround(b[:size], summed) {
+func decodeHeader(b []byte, v any, size, checksumEnd int) bool {
+	if len(b) < size || binary.LittleEndian.Uint32(b[checksumEnd-4:]) != headerChecksum(b[:size], checksumEnd) {
 		return false
 	}
 	_, err := binary.Decode(b[:size], binary.LittleEndian, v)
@@ -145,7 +145,7 @@ func appendEntry(dst []byte, p *Piece) []byte {
 
 // parseEntry decodes entry i of block b.
 func parseEntry(at Place, b []byte, i int) Found {
-	b = b[headSize+i*entrySize:][:entrySize]
+	b = b[blockHeaderSize+i*entrySize:][:entrySize]
 	at.Index = uint32(i)
 	return Found{
 		Position: Position{ID: id.Trace(b[:16]), Start: int64(binary.LittleEndian.Uint64(b[16:]))},

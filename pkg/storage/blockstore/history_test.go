@@ -16,28 +16,28 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-type kept struct {
+type storedChunk struct {
 	blockstore.Piece
-	place blockstore.Place
+	location blockstore.Place
 }
 
 // model drives a store and records the state that a real caller would persist.
-type owner struct {
-	t       *rapid.T
-	disk    *disk
-	archive *blockstore.Archive
-	end     blockstore.End
-	loose   []blockstore.Piece
-	pieces  []kept
+type model struct {
+	t         *rapid.T
+	disk      *faultyFS
+	store     *blockstore.Archive
+	end       blockstore.End
+	unflushed []blockstore.Piece
+	chunks    []storedChunk
 }
 
-func (o *owner) open() {
+func (m *model) open() {
 	var err error
-	o.archive, err = blockstore.Open(blockstore.Options{
-		FS: o.disk, Dir: "chunks", SegmentBytes: 1500, BlockBytes: 300,
-		Damaged: func(d *blockstore.Damage) { o.t.Fatal(d) },
-	}, o.end, slices.Clone(o.loose))
-	require.NoError(o.t, err)
+	m.store, err = blockstore.Open(blockstore.Options{
+		FS: m.disk, Dir: "chunks", SegmentBytes: 1500, BlockBytes: 300,
+		Damaged: func(d *blockstore.Damage) { m.t.Fatal(d) },
+	}, m.end, slices.Clone(m.unflushed))
+	require.NoError(m.t, err)
 }
 
 // termOf hashes n.
@@ -48,7 +48,7 @@ func termOf(n uint64) uint64 {
 
 func idOf(n byte) id.Trace { return id.Trace{15: n} }
 
-var pieces = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Piece {
+var chunks = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Piece {
 	p := blockstore.Piece{
 		ID: idOf(rapid.ByteRange(1, 9).Draw(t, "id")), Start: rapid.Int64Range(-5, 20).Draw(t, "start"),
 		Duration: rapid.Int64Range(0, 9).Draw(t, "duration"), Data: rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "data"),
@@ -62,106 +62,106 @@ var pieces = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Piece {
 	return p
 }), 0, 6)
 
-func (o *owner) write() {
-	all := pieces.Draw(o.t, "chunks")
-	d, err := o.archive.Write(time.Unix(0, 1), all)
+func (m *model) write() {
+	all := chunks.Draw(m.t, "chunks")
+	d, err := m.store.Write(time.Unix(0, 1), all)
 	if err != nil {
-		require.ErrorIs(o.t, err, errDisk)
+		require.ErrorIs(m.t, err, errDisk)
 		return
 	}
-	require.Len(o.t, d.Places, len(all))
-	if rapid.IntRange(0, 4).Draw(o.t, "commit") == 0 {
+	require.Len(m.t, d.Places, len(all))
+	if rapid.IntRange(0, 4).Draw(m.t, "commit") == 0 {
 		return // simulate a failure to persist End
 	}
-	o.end = d.End
+	m.end = d.End
 	if d.Filled {
-		o.loose = nil
+		m.unflushed = nil
 	} else {
-		o.loose = append(o.loose, all...)
+		m.unflushed = append(m.unflushed, all...)
 	}
-	o.archive.Keep(d)
+	m.store.Keep(d)
 	for i := range all {
-		o.pieces = append(o.pieces, kept{all[i], d.Places[i]})
+		m.chunks = append(m.chunks, storedChunk{all[i], d.Places[i]})
 	}
 }
 
-func (o *owner) drop() {
-	oldest, _ := o.archive.Oldest()
-	gone := make(map[blockstore.Place]bool)
-	forget := func() {
-		o.pieces = slices.DeleteFunc(o.pieces, func(p kept) bool { return gone[p.place] })
+func (m *model) drop() {
+	oldest, _ := m.store.Oldest()
+	dropped := make(map[blockstore.Place]bool)
+	removeDropped := func() {
+		m.chunks = slices.DeleteFunc(m.chunks, func(p storedChunk) bool { return dropped[p.location] })
 	}
-	for _, f := range o.archive.Pieces(oldest.Number, oldest.Blocks) {
-		gone[f.Place], o.loose = true, nil
+	for _, f := range m.store.Pieces(oldest.Number, oldest.Blocks) {
+		dropped[f.Place], m.unflushed = true, nil
 	}
-	forget()
+	removeDropped()
 	for i := range oldest.Blocks {
-		for _, f := range o.archive.Pieces(oldest.Number, i) {
-			gone[f.Place] = true
+		for _, f := range m.store.Pieces(oldest.Number, i) {
+			dropped[f.Place] = true
 		}
 	}
-	if err := o.archive.Drop(); err != nil {
-		require.ErrorIs(o.t, err, errDisk)
+	if err := m.store.Drop(); err != nil {
+		require.ErrorIs(m.t, err, errDisk)
 		return
 	}
-	forget()
+	removeDropped()
 	// Sync the directory, because a power loss may otherwise restore the dropped files.
-	d, err := o.disk.OpenDir("chunks")
-	require.NoError(o.t, err)
-	require.NoError(o.t, cmp.Or(d.Sync(), d.Close()))
+	d, err := m.disk.OpenDir("chunks")
+	require.NoError(m.t, err)
+	require.NoError(m.t, cmp.Or(d.Sync(), d.Close()))
 }
 
 // crash simulates a power loss that discards some unsynced data.
-func (o *owner) cut() {
-	after := o.disk.CrashClone(vfs.CrashCloneCfg{
-		UnsyncedDataPercent: rapid.IntRange(0, 100).Draw(o.t, "unsynced"), RNG: rand.New(rand.NewPCG(rapid.Uint64().Draw(o.t, "seed"), 0)),
+func (m *model) crash() {
+	after := m.disk.CrashClone(vfs.CrashCloneCfg{
+		UnsyncedDataPercent: rapid.IntRange(0, 100).Draw(m.t, "unsynced"), RNG: rand.New(rand.NewPCG(rapid.Uint64().Draw(m.t, "seed"), 0)),
 	})
-	require.NoError(o.t, o.archive.Close())
-	o.disk = &disk{MemFS: after}
-	o.open()
+	require.NoError(m.t, m.store.Close())
+	m.disk = &faultyFS{MemFS: after}
+	m.open()
 }
 
-func (o *owner) check() {
-	newest := make(map[id.Trace]kept)
-	for _, p := range o.pieces {
-		data, err := o.archive.Read(p.place)
-		require.NoError(o.t, err)
-		require.Equal(o.t, string(p.Data), string(data))
+func (m *model) check() {
+	newest := make(map[id.Trace]storedChunk)
+	for _, p := range m.chunks {
+		data, err := m.store.Read(p.location)
+		require.NoError(m.t, err)
+		require.Equal(m.t, string(p.Data), string(data))
 		newest[p.ID] = p
 	}
 	for n := range byte(11) {
-		found, ok := o.archive.Find(idOf(n))
-		want, there := newest[idOf(n)]
-		require.Equal(o.t, there, ok)
-		if there {
-			require.Equal(o.t, want.place, found.Place)
-			require.Equal(o.t, want.Start, found.Start)
+		found, ok := m.store.Find(idOf(n))
+		want, exists := newest[idOf(n)]
+		require.Equal(m.t, exists, ok)
+		if exists {
+			require.Equal(m.t, want.location, found.Place)
+			require.Equal(m.t, want.Start, found.Start)
 		}
 	}
 }
 
 // search compares paginated results with a full scan.
-func (o *owner) search() {
-	bound := func(name string, from, to int64) int64 { return rapid.Int64Range(from, to).Draw(o.t, name) }
+func (m *model) search() {
+	bound := func(name string, from, to int64) int64 { return rapid.Int64Range(from, to).Draw(m.t, name) }
 	q := blockstore.Query{
 		MinStart: bound("from", -6, 10), MaxStart: bound("until", 5, 21), MinDuration: bound("at least", 0, 5), MaxDuration: bound("at most", 4, 10),
-		Limit: rapid.IntRange(1, 5).Draw(o.t, "limit"), Effort: rapid.IntRange(1, 20).Draw(o.t, "scan limit"),
+		Limit: rapid.IntRange(1, 5).Draw(m.t, "limit"), Effort: rapid.IntRange(1, 20).Draw(m.t, "scan limit"),
 	}
-	for range rapid.IntRange(0, 2).Draw(o.t, "terms") {
-		q.Terms = append(q.Terms, termOf(rapid.Uint64Range(0, 11).Draw(o.t, "term")))
+	for range rapid.IntRange(0, 2).Draw(m.t, "terms") {
+		q.Terms = append(q.Terms, termOf(rapid.Uint64Range(0, 11).Draw(m.t, "term")))
 	}
-	at := make(map[blockstore.Place]kept)
-	for _, p := range o.pieces {
-		at[p.place] = p
+	at := make(map[blockstore.Place]storedChunk)
+	for _, p := range m.chunks {
+		at[p.location] = p
 	}
-	fits := func(p kept) bool {
-		newest, _ := o.archive.Find(p.ID)
+	matches := func(p storedChunk) bool {
+		newest, _ := m.store.Find(p.ID)
 		missing := slices.ContainsFunc(q.Terms, func(t uint64) bool { return p.Terms != nil && !slices.Contains(p.Terms, t) })
-		return newest.Place == p.place && !missing
+		return newest.Place == p.location && !missing
 	}
 	var want, got []blockstore.Position
-	for _, p := range o.pieces {
-		if fits(p) && p.Start >= q.MinStart && p.Start <= q.MaxStart && p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration {
+	for _, p := range m.chunks {
+		if matches(p) && p.Start >= q.MinStart && p.Start <= q.MaxStart && p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration {
 			want = append(want, blockstore.Position{Start: p.Start, ID: p.ID})
 		}
 	}
@@ -169,14 +169,14 @@ func (o *owner) search() {
 		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
 	})
 	for {
-		hits, next, err := o.archive.Search(q, func(h *blockstore.Hit) (bool, error) {
+		hits, next, err := m.store.Search(q, func(h *blockstore.Hit) (bool, error) {
 			data, err := h.Data()
-			require.NoError(o.t, err)
-			require.Equal(o.t, string(at[h.Place].Data), string(data))
-			return fits(at[h.Place]), nil
+			require.NoError(m.t, err)
+			require.Equal(m.t, string(at[h.Place].Data), string(data))
+			return matches(at[h.Place]), nil
 		})
-		require.NoError(o.t, err)
-		require.LessOrEqual(o.t, len(hits), q.Limit)
+		require.NoError(m.t, err)
+		require.LessOrEqual(m.t, len(hits), q.Limit)
 		for _, h := range hits {
 			got = append(got, h.Position)
 		}
@@ -184,9 +184,9 @@ func (o *owner) search() {
 			break
 		}
 	}
-	require.Equal(o.t, want, got)
-	o.look(q, fits)
-	o.searchParts(q)
+	require.Equal(m.t, want, got)
+	m.scanBlocks(q, matches)
+	m.searchParts(q)
 }
 
 // partsOf returns one part per nanosecond of a chunk. The location makes their IDs unique.
@@ -198,16 +198,16 @@ func partsOf(p blockstore.Place, start, duration int64) (parts []blockstore.Posi
 }
 
 // searchParts compares paginated parts with a full scan.
-func (o *owner) searchParts(q blockstore.Query) {
+func (m *model) searchParts(q blockstore.Query) {
 	q.After, q.MinDuration, q.MaxDuration = nil, 0, math.MaxInt64
-	missing := func(p kept) bool {
+	missing := func(p storedChunk) bool {
 		return slices.ContainsFunc(q.Terms, func(t uint64) bool { return p.Terms != nil && !slices.Contains(p.Terms, t) })
 	}
 	var want, got []blockstore.Position
-	at := make(map[blockstore.Place]kept)
-	for _, p := range o.pieces {
-		at[p.place] = p
-		for _, part := range partsOf(p.place, p.Start, p.Duration) {
+	at := make(map[blockstore.Place]storedChunk)
+	for _, p := range m.chunks {
+		at[p.location] = p
+		for _, part := range partsOf(p.location, p.Start, p.Duration) {
 			if !missing(p) && q.Has(part) {
 				want = append(want, part)
 			}
@@ -215,17 +215,17 @@ func (o *owner) searchParts(q blockstore.Query) {
 	}
 	slices.SortFunc(want, func(a, b blockstore.Position) int { return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID)) })
 	for {
-		hits, next, err := o.archive.SearchParts(q, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
+		hits, next, err := m.store.SearchParts(q, func(h *blockstore.Hit, emit func(blockstore.Position)) (int, error) {
 			parts := partsOf(h.Place, h.Start, h.Duration)
 			for _, part := range parts {
 				if !missing(at[h.Place]) && q.Has(part) {
-					take(part)
+					emit(part)
 				}
 			}
 			return len(parts), nil
 		})
-		require.NoError(o.t, err)
-		require.LessOrEqual(o.t, len(hits), q.Limit)
+		require.NoError(m.t, err)
+		require.LessOrEqual(m.t, len(hits), q.Limit)
 		for _, h := range hits {
 			got = append(got, h.Position)
 		}
@@ -233,44 +233,44 @@ func (o *owner) searchParts(q blockstore.Query) {
 			break
 		}
 	}
-	require.Equal(o.t, want, got)
+	require.Equal(m.t, want, got)
 }
 
 // scanBlocks checks that the selected blocks contain every matching chunk exactly once.
-func (o *owner) look(q blockstore.Query, fits func(kept) bool) {
+func (m *model) scanBlocks(q blockstore.Query, matches func(storedChunk) bool) {
 	q.After = nil
 	seen := make(map[blockstore.Place]int)
-	for _, at := range o.archive.Choose(q) {
-		require.NoError(o.t, o.archive.Look(&q, at, func(h *blockstore.Hit) error {
+	for _, at := range m.store.Choose(q) {
+		require.NoError(m.t, m.store.Look(&q, at, func(h *blockstore.Hit) error {
 			seen[h.Place]++
 			return nil
 		}))
 	}
-	for _, p := range o.pieces {
+	for _, p := range m.chunks {
 		within := p.Start >= q.MinStart && p.Start <= q.MaxStart && p.Duration >= q.MinDuration && p.Duration <= q.MaxDuration
-		require.LessOrEqual(o.t, seen[p.place], 1)
-		require.False(o.t, !within && seen[p.place] > 0)
-		require.False(o.t, within && fits(p) && seen[p.place] == 0)
-		delete(seen, p.place)
+		require.LessOrEqual(m.t, seen[p.location], 1)
+		require.False(m.t, !within && seen[p.location] > 0)
+		require.False(m.t, within && matches(p) && seen[p.location] == 0)
+		delete(seen, p.location)
 	}
-	require.Empty(o.t, seen)
-	starts := o.archive.Spread(4)
-	require.True(o.t, len(starts) < 4 && slices.IsSortedFunc(starts, func(a, b int64) int { return cmp.Compare(b, a) }))
+	require.Empty(m.t, seen)
+	starts := m.store.Spread(4)
+	require.True(m.t, len(starts) < 4 && slices.IsSortedFunc(starts, func(a, b int64) int { return cmp.Compare(b, a) }))
 }
 
 func TestStoreMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o := &owner{t: t, disk: &disk{MemFS: vfs.NewCrashableMem()}}
-		o.open()
+		m := &model{t: t, disk: &faultyFS{MemFS: vfs.NewCrashableMem()}}
+		m.open()
 		t.Repeat(map[string]func(*rapid.T){
-			"write":       func(*rapid.T) { o.write() },
-			"write again": func(*rapid.T) { o.write() },
-			"search":      func(*rapid.T) { o.search() },
-			"drop":        func(*rapid.T) { o.drop() },
-			"crash":       func(*rapid.T) { o.cut() },
-			"fail":        func(t *rapid.T) { o.disk.fail = rapid.IntRange(1, 12).Draw(t, "step") },
-			"":            func(*rapid.T) { o.check() },
+			"write":       func(*rapid.T) { m.write() },
+			"write again": func(*rapid.T) { m.write() },
+			"search":      func(*rapid.T) { m.search() },
+			"drop":        func(*rapid.T) { m.drop() },
+			"crash":       func(*rapid.T) { m.crash() },
+			"fail":        func(t *rapid.T) { m.disk.fail = rapid.IntRange(1, 12).Draw(t, "step") },
+			"":            func(*rapid.T) { m.check() },
 		})
-		require.NoError(t, o.archive.Close())
+		require.NoError(t, m.store.Close())
 	})
 }

@@ -24,17 +24,17 @@ const (
 
 // index is the in-memory part of a sealed segment's index. Pages are read on demand.
 type index struct {
-	file  vfs.File
-	ids   filter
-	first []id.Trace // first ID of each ID page
-	pages int64      // file offset of the ID pages
-	sheets
-	postings int64 // file offset of the postings pages
+	file          vfs.File
+	ids           bloomFilter
+	first         []id.Trace // first ID of each ID page
+	idPagesOffset int64      // file offset of the ID pages
+	postingsPages
+	postingsOffset int64 // file offset of the postings pages
 }
 
 // find returns the newest chunk with the given ID.
 func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
-	if term := termOf(t); !has(x.ids.line(term), term) {
+	if term := termOf(t); !mayContain(x.ids.line(term), term) {
 		return Found{}, false, nil
 	}
 	page := sort.Search(len(x.first), func(i int) bool { return x.first[i].Compare(t) > 0 }) - 1
@@ -42,12 +42,12 @@ func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 		return Found{}, false, nil
 	}
 	b := make([]byte, pageSize)
-	if n, err := x.file.ReadAt(b, x.pages+int64(page)*pageSize); n < pageSize {
-		return Found{}, false, errors.Join(s.damage(0, "truncated index"), err)
+	if n, err := x.file.ReadAt(b, x.idPagesOffset+int64(page)*pageSize); n < pageSize {
+		return Found{}, false, errors.Join(s.corruption(0, "truncated index"), err)
 	}
 	count := int(binary.LittleEndian.Uint32(b[4:]))
-	if binary.LittleEndian.Uint32(b) != sum(b[4:]) || count > pageRecords {
-		return Found{}, false, s.damage(0, "index checksum mismatch")
+	if binary.LittleEndian.Uint32(b) != checksum(b[4:]) || count > pageRecords {
+		return Found{}, false, s.corruption(0, "index checksum mismatch")
 	}
 	record := func(i int) []byte { return b[8+i*recordSize:][:recordSize] }
 	i := sort.Search(count, func(i int) bool { return id.Trace(record(i)).Compare(t) >= 0 })
@@ -55,7 +55,7 @@ func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 		return Found{}, false, nil
 	}
 	at := binary.LittleEndian.Uint64(record(i)[24:])
-	f := Found{Position: Position{ID: t, Start: int64(binary.LittleEndian.Uint64(record(i)[16:]))}, Place: s.place(at & maxOffset)}
+	f := Found{Position: Position{ID: t, Start: int64(binary.LittleEndian.Uint64(record(i)[16:]))}, Place: s.location(at & maxOffset)}
 	f.Place.Index = uint32(at >> 40)
 	return f, true, nil
 }
@@ -63,31 +63,31 @@ func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
 // termOf hashes an ID, since IDs are not necessarily random.
 func termOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
 
-func (s *segment) pack() []byte {
+func (s *segment) encodeIndex() []byte {
 	ids := slices.SortedFunc(maps.Keys(s.newest), id.Trace.Compare)
-	known, pages, p := newFilter(len(ids)), (len(ids)+pageRecords-1)/pageRecords, invert(s.marks)
-	h := header{
+	bloom, pages, p := newBloomFilter(len(ids)), (len(ids)+pageRecords-1)/pageRecords, buildPostings(s.fingerprints)
+	h := fileHeader{
 		Magic: indexMagic, Version: version, Number: s.number, End: s.end,
-		Blocks: uint32(len(s.blocks)), Lines: uint32(len(known) / lineSize), Pages: uint32(pages), Sheets: uint32(len(p.sheets)),
+		Blocks: uint32(len(s.blocks)), BloomLines: uint32(len(bloom) / lineSize), IDPages: uint32(pages), PostingsPages: uint32(len(p.pages)),
 	}
-	size := headerSize + len(s.blocks)*headSize + len(known) + pages*(16+pageSize) + len(p.sheets)*sheetEntry + len(p.bytes)
-	b := make([]byte, headerSize, size)
+	size := fileHeaderSize + len(s.blocks)*blockHeaderSize + len(bloom) + pages*(16+pageSize) + len(p.pages)*postingsEntrySize + len(p.bytes)
+	b := make([]byte, fileHeaderSize, size)
 	for i := range s.blocks {
-		b = append(b, make([]byte, headSize)...)
-		frame(b[len(b)-headSize:], &s.blocks[i], headSize, headSummed)
+		b = append(b, make([]byte, blockHeaderSize)...)
+		encodeHeader(b[len(b)-blockHeaderSize:], &s.blocks[i], blockHeaderSize, blockChecksumEnd)
 	}
 	for _, t := range ids {
-		known.add(termOf(t))
+		bloom.add(termOf(t))
 	}
-	b = append(b, known...)
+	b = append(b, bloom...)
 	for i := 0; i < len(ids); i += pageRecords {
 		b = append(b, ids[i][:]...)
 	}
-	for _, sheet := range p.sheets {
-		b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, sheet.first), sheet.end)
+	for _, page := range p.pages {
+		b = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, page.first), page.end)
 	}
-	h.Resident = sum(b[headerSize:])
-	frame(b, &h, headerSize, headerSummed)
+	h.ResidentChecksum = checksum(b[fileHeaderSize:])
+	encodeHeader(b, &h, fileHeaderSize, fileChecksumEnd)
 	for page := range slices.Chunk(ids, pageRecords) {
 		start := len(b)
 		b = binary.LittleEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(len(page)))
@@ -95,55 +95,55 @@ func (s *segment) pack() []byte {
 			f := s.newest[t]
 			offset := f.Place.Offset
 			if f.Place.Segment != s.number {
-				offset = headerSize
+				offset = fileHeaderSize
 			}
 			b = binary.LittleEndian.AppendUint64(append(b, t[:]...), uint64(f.Start))
 			b = binary.LittleEndian.AppendUint64(b, offset|uint64(f.Place.Index)<<40)
 		}
 		b = append(b, make([]byte, start+pageSize-len(b))...)
-		binary.LittleEndian.PutUint32(b[start:], sum(b[start+4:]))
+		binary.LittleEndian.PutUint32(b[start:], checksum(b[start+4:]))
 	}
 	return append(b, p.bytes...)
 }
 
-var errIndex = errors.New("index is corrupt")
+var errCorruptIndex = errors.New("index is corrupt")
 
 // loadIndex initializes s from its index file and, on success, takes ownership of the file.
 func (s *segment) loadIndex(file vfs.File) error {
-	var h header
-	b := make([]byte, headerSize)
+	var h fileHeader
+	b := make([]byte, fileHeaderSize)
 	if _, err := file.ReadAt(b, 0); err != nil {
 		return fmt.Errorf("read index: %w", err)
 	}
-	if !unframe(b, &h, headerSize, headerSummed) || h.Magic != indexMagic || h.Number != s.number {
-		return errIndex
+	if !decodeHeader(b, &h, fileHeaderSize, fileChecksumEnd) || h.Magic != indexMagic || h.Number != s.number {
+		return errCorruptIndex
 	}
 	if h.Version != version {
 		return fmt.Errorf("unsupported index format version %d, expected %d", h.Version, version)
 	}
-	heads, lines, pages := int(h.Blocks)*headSize, int(h.Lines)*lineSize, int(h.Pages)*16
-	b = make([]byte, heads+lines+pages+int(h.Sheets)*sheetEntry)
-	if _, err := file.ReadAt(b, headerSize); err != nil {
+	headers, lines, pages := int(h.Blocks)*blockHeaderSize, int(h.BloomLines)*lineSize, int(h.IDPages)*16
+	b = make([]byte, headers+lines+pages+int(h.PostingsPages)*postingsEntrySize)
+	if _, err := file.ReadAt(b, fileHeaderSize); err != nil {
 		return fmt.Errorf("read index: %w", err)
 	}
-	if sum(b) != h.Resident {
-		return errIndex
+	if checksum(b) != h.ResidentChecksum {
+		return errCorruptIndex
 	}
-	s.blocks, s.bounds = make([]head, h.Blocks), noBounds()
+	s.blocks, s.bounds = make([]blockHeader, h.Blocks), emptyBounds()
 	for i := range s.blocks {
-		if !unframe(b[i*headSize:], &s.blocks[i], headSize, headSummed) {
-			return errIndex
+		if !decodeHeader(b[i*blockHeaderSize:], &s.blocks[i], blockHeaderSize, blockChecksumEnd) {
+			return errCorruptIndex
 		}
-		s.bounds = s.bounds.and(s.blocks[i].bounds)
+		s.bounds = s.bounds.union(s.blocks[i].bounds)
 	}
-	x := &index{file: file, ids: filter(slices.Clone(b[heads : heads+lines])), pages: headerSize + int64(len(b))}
-	x.postings = x.pages + int64(h.Pages)*pageSize
-	for b := b[heads+lines:][:pages]; len(b) > 0; b = b[16:] {
+	x := &index{file: file, ids: bloomFilter(slices.Clone(b[headers : headers+lines])), idPagesOffset: fileHeaderSize + int64(len(b))}
+	x.postingsOffset = x.idPagesOffset + int64(h.IDPages)*pageSize
+	for b := b[headers+lines:][:pages]; len(b) > 0; b = b[16:] {
 		x.first = append(x.first, id.Trace(b))
 	}
-	for b := b[heads+lines+pages:]; len(b) > 0; b = b[sheetEntry:] {
-		x.sheets = append(x.sheets, struct{ first, end uint32 }{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])})
+	for b := b[headers+lines+pages:]; len(b) > 0; b = b[postingsEntrySize:] {
+		x.postingsPages = append(x.postingsPages, struct{ first, end uint32 }{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])})
 	}
-	s.index, s.newest, s.marks, s.end = x, nil, nil, h.End
+	s.index, s.newest, s.fingerprints, s.end = x, nil, nil, h.End
 	return nil
 }

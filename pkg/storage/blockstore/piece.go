@@ -36,41 +36,41 @@ func Term(kind uint64, a, b []byte) uint64 {
 // AppendTo appends the encoded chunk to dst. Callers use it to persist unflushed chunks:
 //
 //	ID | start, duration (varints) | term count + 1, or 0 if unknown | terms | S2-compressed data
-func (p *Piece) AppendTo(dst []byte) []byte {
-	dst = binary.AppendVarint(binary.AppendVarint(append(dst, p.ID[:]...), p.Start), p.Duration)
-	if p.Terms == nil {
+func (c *Piece) AppendTo(dst []byte) []byte {
+	dst = binary.AppendVarint(binary.AppendVarint(append(dst, c.ID[:]...), c.Start), c.Duration)
+	if c.Terms == nil {
 		dst = append(dst, 0)
 	} else {
-		dst = binary.AppendUvarint(dst, uint64(len(p.Terms))+1)
+		dst = binary.AppendUvarint(dst, uint64(len(c.Terms))+1)
 	}
-	for _, t := range p.Terms {
+	for _, t := range c.Terms {
 		dst = binary.LittleEndian.AppendUint64(dst, t)
 	}
-	return append(dst, s2.Encode(nil, p.Data)...)
+	return append(dst, s2.Encode(nil, c.Data)...)
 }
 
 // ErrCorruptChunk is returned by ParseChunk for malformed input.
 var ErrPiece = errors.New("unflushed chunk is corrupt")
 
 // ParseChunk decodes the output of AppendTo. It does not retain b.
-func ParsePiece(b []byte) (p Piece, err error) {
-	if len(b) < len(p.ID) {
-		return p, ErrPiece
+func ParsePiece(b []byte) (c Piece, err error) {
+	if len(b) < len(c.ID) {
+		return c, ErrPiece
 	}
-	r := reader{b[copy(p.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
-	p.Start, p.Duration = r.varint(), r.varint()
+	r := reader{b[copy(c.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
+	c.Start, c.Duration = r.varint(), r.varint()
 	terms := r.uvarint()
 	if terms > uint64(len(r.b)/8)+1 {
-		return p, ErrPiece
+		return c, ErrPiece
 	}
 	if terms > 0 {
-		p.Terms = make([]uint64, terms-1)
+		c.Terms = make([]uint64, terms-1)
 	}
-	for i := range p.Terms {
-		p.Terms[i] = binary.LittleEndian.Uint64(r.bytes(8))
+	for i := range c.Terms {
+		c.Terms[i] = binary.LittleEndian.Uint64(r.bytes(8))
 	}
-	if p.Data, err = s2.Decode(nil, r.b); err != nil {
-		return p, ErrPiece
+	if c.Data, err = s2.Decode(nil, r.b); err != nil {
+		return c, ErrPiece
 	}
-	return p, nil
+	return c, nil
 }

@@ -42,16 +42,16 @@ func UnixNano(t time.Time) int64 {
 // Hit is a candidate chunk passed to a search callback.
 type Hit struct {
 	Found
-	archive *Archive
-	block   *block
+	store *Archive
+	block *block
 }
 
 // Data returns the chunk's data, which is valid only during the callback.
 func (h *Hit) Data() ([]byte, error) {
-	h.archive.mu.RLock()
-	defer h.archive.mu.RUnlock()
-	if err := h.block.unpack(); err != nil {
-		h.archive.report(err)
+	h.store.mu.RLock()
+	defer h.store.mu.RUnlock()
+	if err := h.block.decompress(); err != nil {
+		h.store.report(err)
 		return nil, err
 	}
 	return h.block.data[h.Place.Index], nil
@@ -60,11 +60,11 @@ func (h *Hit) Data() ([]byte, error) {
 // Search returns one page of accepted chunks in Position order, and the cursor for the next page or
 // nil at the end. accept is called in no particular order and may see chunks that lack the terms.
 // Corrupt and concurrently dropped blocks are skipped.
-func (a *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found, next *Position, err error) {
-	return a.search(&q, func(h *Hit, take func(Position)) (int, error) {
+func (st *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found, next *Position, err error) {
+	return st.search(&q, func(h *Hit, emit func(Position)) (int, error) {
 		ok, err := accept(h)
 		if ok && err == nil {
-			take(h.Position)
+			emit(h.Position)
 		}
 		return 1, err
 	})
@@ -73,17 +73,17 @@ func (a *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found
 // SearchParts is like Search but returns parts. visit calls emit for each matching part for which
 // q.Contains is true and returns the number of parts examined, which counts toward ScanLimit.
 // Positions of parts must be unique and have nonzero IDs.
-func (a *Archive) SearchParts(q Query, look func(h *Hit, take func(Position)) (looked int, err error)) (hits []Found, next *Position, err error) {
+func (st *Archive) SearchParts(q Query, visit func(h *Hit, emit func(Position)) (scanned int, err error)) (hits []Found, next *Position, err error) {
 	q.Parts = true
-	return a.search(&q, look)
+	return st.search(&q, visit)
 }
 
-func (a *Archive) search(q *Query, look func(*Hit, func(Position)) (int, error)) (hits []Found, next *Position, err error) {
-	front := a.candidates(q)
-	for work := 0; len(front) > 0; {
-		c := heap.Pop(&front).(candidate)
-		if c.what == piece {
-			if hits = append(hits, c.Found); len(hits) == q.Limit && len(front) > 0 {
+func (st *Archive) search(q *Query, visit func(*Hit, func(Position)) (int, error)) (hits []Found, next *Position, err error) {
+	queue := st.candidates(q)
+	for work := 0; len(queue) > 0; {
+		c := heap.Pop(&queue).(candidate)
+		if c.kind == kindChunk {
+			if hits = append(hits, c.Found); len(hits) == q.Limit && len(queue) > 0 {
 				return hits, &c.Position, nil
 			}
 			continue
@@ -94,40 +94,40 @@ func (a *Archive) search(q *Query, look func(*Hit, func(Position)) (int, error))
 			return hits, &Position{Start: c.Start}, nil
 		}
 		work++
-		if c.what == wholeSegment {
-			a.choose(q, c.Place, &front)
+		if c.kind == kindSegment {
+			st.expandSegment(q, c.Place, &queue)
 			continue
 		}
 		b := c.block
 		if b == nil {
-			if b = a.open(c.Place); b == nil {
+			if b = st.openBlock(c.Place); b == nil {
 				continue
 			}
 		}
-		for _, f := range b.found {
-			if !q.fits(&f) {
+		for _, f := range b.entries {
+			if !q.matches(&f) {
 				continue
 			}
-			looked, err := look(&Hit{Found: f, archive: a, block: b}, func(p Position) {
+			scanned, err := visit(&Hit{Found: f, store: st, block: b}, func(p Position) {
 				f.Position = p
-				heap.Push(&front, candidate{Found: f})
+				heap.Push(&queue, candidate{Found: f})
 			})
 			if err != nil && !Lost(err) {
 				return nil, nil, err
 			}
-			work += looked
+			work += scanned
 		}
 	}
 	return hits, nil, nil
 }
 
 // SelectBlocks returns the blocks that may match q, unordered. It ignores Limit and ScanLimit.
-func (a *Archive) Choose(q Query) (at []Place) {
-	front := a.candidates(&q)
-	for len(front) > 0 {
-		c := heap.Pop(&front).(candidate)
-		if c.what == wholeSegment {
-			a.choose(&q, c.Place, &front)
+func (st *Archive) Choose(q Query) (at []Place) {
+	queue := st.candidates(&q)
+	for len(queue) > 0 {
+		c := heap.Pop(&queue).(candidate)
+		if c.kind == kindSegment {
+			st.expandSegment(&q, c.Place, &queue)
 		} else {
 			at = append(at, c.Place)
 		}
@@ -137,16 +137,16 @@ func (a *Archive) Choose(q Query) (at []Place) {
 
 // ScanBlock calls visit for each chunk of a block that is within the bounds of q, regardless of
 // terms. A corrupt or dropped block is skipped.
-func (a *Archive) Look(q *Query, at Place, ask func(*Hit) error) error {
-	b := a.open(at)
+func (st *Archive) Look(q *Query, at Place, visit func(*Hit) error) error {
+	b := st.openBlock(at)
 	if b == nil {
 		return nil
 	}
-	for _, f := range b.found {
-		if !q.fits(&f) {
+	for _, f := range b.entries {
+		if !q.matches(&f) {
 			continue
 		}
-		if err := ask(&Hit{Found: f, archive: a, block: b}); err != nil && !Lost(err) {
+		if err := visit(&Hit{Found: f, store: st, block: b}); err != nil && !Lost(err) {
 			return err
 		}
 	}
@@ -155,11 +155,11 @@ func (a *Archive) Look(q *Query, at Place, ask func(*Hit) error) error {
 
 // SplitPoints returns up to n-1 start times, newest first, that divide the store into n ranges of
 // similar size.
-func (a *Archive) Spread(n int) (starts []int64) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
+func (st *Archive) Spread(n int) (starts []int64) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
 	var all []int64
-	for _, s := range a.segments {
+	for _, s := range st.segments {
 		for i := range s.blocks {
 			all = append(all, s.blocks[i].MaxStart)
 		}
@@ -172,8 +172,8 @@ func (a *Archive) Spread(n int) (starts []int64) {
 }
 
 // matches reports whether a chunk is within the bounds and after the cursor.
-func (q *Query) fits(f *Found) bool {
-	return q.reaches(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
+func (q *Query) matches(f *Found) bool {
+	return q.overlaps(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
 }
 
 // Contains reports whether p is within the time bounds and after the cursor.
@@ -182,20 +182,20 @@ func (q *Query) Has(p Position) bool {
 }
 
 // overlaps reports whether b intersects the bounds of q.
-func (q *Query) reaches(b *bounds) bool {
-	return q.last(b) >= q.MinStart && b.MinStart <= q.latest() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
+func (q *Query) overlaps(b *bounds) bool {
+	return q.maxStartIn(b) >= q.MinStart && b.MinStart <= q.upperBound() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
 }
 
 // maxStartIn returns the latest start time of any chunk or part within b.
-func (q *Query) last(b *bounds) int64 {
+func (q *Query) maxStartIn(b *bounds) int64 {
 	if q.Parts {
-		return b.over()
+		return b.maxEnd()
 	}
 	return b.MaxStart
 }
 
 // upperBound returns the latest start time allowed by MaxStart and the cursor.
-func (q *Query) latest() int64 {
+func (q *Query) upperBound() int64 {
 	if q.After != nil {
 		return min(q.MaxStart, q.After.Start)
 	}
@@ -204,17 +204,17 @@ func (q *Query) latest() int64 {
 
 // candidates returns the segments and unflushed chunks that overlap q. A segment's location is its
 // current end. Later blocks are ignored, so chunks flushed during the search are not seen twice.
-func (a *Archive) candidates(q *Query) front {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	var f front
-	for _, s := range a.segments {
-		if q.reaches(&s.bounds) {
-			f = append(f, q.candidate(wholeSegment, &s.bounds, Place{Segment: s.number, Offset: s.end}))
+func (st *Archive) candidates(q *Query) candidateHeap {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	var f candidateHeap
+	for _, s := range st.segments {
+		if q.overlaps(&s.bounds) {
+			f = append(f, q.candidate(kindSegment, &s.bounds, Place{Segment: s.number, Offset: s.end}))
 		}
 	}
-	if b := a.tail.block(q.Terms); len(b.found) > 0 && q.reaches(&b.head.bounds) {
-		c := q.candidate(wholeBlock, &b.head.bounds, a.tail.at)
+	if b := st.tail.block(q.Terms); len(b.entries) > 0 && q.overlaps(&b.header.bounds) {
+		c := q.candidate(kindBlock, &b.header.bounds, st.tail.start)
 		c.block = b
 		f = append(f, c)
 	}
@@ -223,47 +223,47 @@ func (a *Archive) candidates(q *Query) front {
 }
 
 // expandSegment pushes the blocks of a segment that may match q.
-func (a *Archive) choose(q *Query, end Place, f *front) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	s := a.segment(end.Segment)
+func (st *Archive) expandSegment(q *Query, end Place, f *candidateHeap) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	s := st.segment(end.Segment)
 	if s == nil {
 		return
 	}
-	may := a.with(s, q.Terms)
+	matching := st.matchingBlocks(s, q.Terms)
 	for i := range s.blocks {
-		if h := &s.blocks[i]; h.Offset < end.Offset && may.has(i) && q.reaches(&h.bounds) {
-			heap.Push(f, q.candidate(wholeBlock, &h.bounds, s.place(h.Offset)))
+		if h := &s.blocks[i]; h.Offset < end.Offset && matching.has(i) && q.overlaps(&h.bounds) {
+			heap.Push(f, q.candidate(kindBlock, &h.bounds, s.location(h.Offset)))
 		}
 	}
 }
 
-func (q *Query) candidate(what uint8, b *bounds, p Place) candidate {
-	return candidate{Found: Found{Position: Position{Start: min(q.last(b), q.latest())}, Place: p}, what: what}
+func (q *Query) candidate(kind uint8, b *bounds, p Place) candidate {
+	return candidate{Found: Found{Position: Position{Start: min(q.maxStartIn(b), q.upperBound())}, Place: p}, kind: kind}
 }
 
 // candidate is an accepted chunk, or a block or segment that has not been expanded yet.
 type candidate struct {
 	Found
-	what  uint8
+	kind  uint8
 	block *block // set only for unflushed chunks
 }
 
 const (
-	piece uint8 = iota
-	wholeBlock
-	wholeSegment
+	kindChunk uint8 = iota
+	kindBlock
+	kindSegment
 )
 
 // candidateHeap orders candidates by Position. Blocks and segments have a zero ID, so they are
 // expanded before chunks with the same start time are returned.
-type front []candidate
+type candidateHeap []candidate
 
-func (f front) Len() int           { return len(f) }
-func (f front) Less(i, j int) bool { return f[i].Before(f[j].Position) }
-func (f front) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
-func (f *front) Push(c any)        { *f = append(*f, c.(candidate)) }
-func (f *front) Pop() any {
+func (f candidateHeap) Len() int           { return len(f) }
+func (f candidateHeap) Less(i, j int) bool { return f[i].Before(f[j].Position) }
+func (f candidateHeap) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
+func (f *candidateHeap) Push(c any)        { *f = append(*f, c.(candidate)) }
+func (f *candidateHeap) Pop() any {
 	old := *f
 	c := old[len(old)-1]
 	*f = old[:len(old)-1]

@@ -41,25 +41,25 @@ type segment struct {
 	// this segment's first block.
 	previous uint64
 	file     vfs.File // nil once closed
-	blocks   []head
+	blocks   []blockHeader
 	bounds   bounds
 	end      uint64
 	// A sealed segment uses index; the active one uses newest and fingerprints. fingerprints has
 	// one list per block, nil if the block's terms are unknown.
-	index  *index
-	newest map[id.Trace]Found
-	marks  [][]uint32
+	index        *index
+	newest       map[id.Trace]Found
+	fingerprints [][]uint32
 }
 
-func (s *segment) written() int64 {
+func (s *segment) lastWriteTime() int64 {
 	if len(s.blocks) == 0 {
 		return 0
 	}
 	return s.blocks[len(s.blocks)-1].Written
 }
 
-func (s *segment) add(h *head, found []Found, marks []uint32) {
-	s.blocks, s.marks, s.bounds = append(s.blocks, *h), append(s.marks, marks), s.bounds.and(h.bounds)
+func (s *segment) add(h *blockHeader, found []Found, fingerprints []uint32) {
+	s.blocks, s.fingerprints, s.bounds = append(s.blocks, *h), append(s.fingerprints, fingerprints), s.bounds.union(h.bounds)
 	for _, f := range found {
 		s.newest[f.ID] = f
 	}
@@ -67,23 +67,25 @@ func (s *segment) add(h *head, found []Found, marks []uint32) {
 }
 
 // block returns the header of the block at offset.
-func (s *segment) block(offset uint64) (*head, error) {
-	i, ok := slices.BinarySearchFunc(s.blocks, offset, func(h head, at uint64) int { return cmp.Compare(h.Offset, at) })
+func (s *segment) block(offset uint64) (*blockHeader, error) {
+	i, ok := slices.BinarySearchFunc(s.blocks, offset, func(h blockHeader, at uint64) int { return cmp.Compare(h.Offset, at) })
 	if !ok {
-		return nil, s.damage(offset, "no valid block at this offset")
+		return nil, s.corruption(offset, "no valid block at this offset")
 	}
 	return &s.blocks[i], nil
 }
 
 // location returns the Location of the block at offset.
-func (s *segment) place(offset uint64) Place {
-	if offset == headerSize && s.previous != 0 {
+func (s *segment) location(offset uint64) Place {
+	if offset == fileHeaderSize && s.previous != 0 {
 		return Place{Segment: s.number - 1, Offset: s.previous}
 	}
 	return Place{Segment: s.number, Offset: offset}
 }
 
-func (s *segment) damage(offset uint64, what string) *Damage { return &Damage{s.number, offset, what} }
+func (s *segment) corruption(offset uint64, reason string) *Damage {
+	return &Damage{s.number, offset, reason}
+}
 
 // read returns n bytes at offset. A short read is reported as corruption.
 func (s *segment) read(offset uint64, n int) ([]byte, error) {
@@ -96,109 +98,109 @@ func (s *segment) read(offset uint64, n int) ([]byte, error) {
 		return b, nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		return nil, s.damage(offset, "unexpected end of file")
+		return nil, s.corruption(offset, "unexpected end of file")
 	}
 	return nil, fmt.Errorf("read segment %d: %w", s.number, err)
 }
 
-func (s *segment) entries(h *head) ([]Found, error) {
-	b, err := s.read(h.Offset, headSize+int(h.Count)*entrySize)
+func (s *segment) entries(h *blockHeader) ([]Found, error) {
+	b, err := s.read(h.Offset, blockHeaderSize+int(h.Count)*entrySize)
 	if err != nil {
 		return nil, err
 	}
-	if sum(b[headSize:]) != h.EntriesSum {
-		return nil, s.damage(h.Offset, "entries checksum mismatch")
+	if checksum(b[blockHeaderSize:]) != h.EntriesChecksum {
+		return nil, s.corruption(h.Offset, "entries checksum mismatch")
 	}
 	found := make([]Found, h.Count)
 	for i := range found {
-		found[i] = parseEntry(s.place(h.Offset), b, i)
+		found[i] = parseEntry(s.location(h.Offset), b, i)
 	}
 	return found, nil
 }
 
 // readFingerprints returns nil if the block's terms are unknown.
-func (s *segment) listed(h *head) ([]uint32, error) {
-	if h.Terms == 0 {
+func (s *segment) readFingerprints(h *blockHeader) ([]uint32, error) {
+	if h.TermsSize == 0 {
 		return nil, nil
 	}
-	b, err := s.read(h.Offset+uint64(h.filterAt()), int(h.Terms))
+	b, err := s.read(h.Offset+uint64(h.termsOffset()), int(h.TermsSize))
 	if err != nil {
 		return nil, err
 	}
-	if sum(b) != h.TermsSum {
-		return nil, s.damage(h.Offset, "terms checksum mismatch")
+	if checksum(b) != h.TermsChecksum {
+		return nil, s.corruption(h.Offset, "terms checksum mismatch")
 	}
-	return parseMarks(b), nil
+	return parseFingerprints(b), nil
 }
 
-func (s *segment) packed(h *head) ([]byte, error) {
-	b, err := s.read(h.Offset+uint64(h.bodyAt()), int(h.Packed))
-	if err == nil && sum(b) != h.BodySum {
-		err = s.damage(h.Offset, "body checksum mismatch")
+func (s *segment) compressedBody(h *blockHeader) ([]byte, error) {
+	b, err := s.read(h.Offset+uint64(h.bodyOffset()), int(h.CompressedSize))
+	if err == nil && checksum(b) != h.BodyChecksum {
+		err = s.corruption(h.Offset, "body checksum mismatch")
 	}
 	return b, err
 }
 
 // body returns the decompressed chunk data of a block.
-func (s *segment) body(h *head) ([]byte, error) {
-	b, err := s.packed(h)
+func (s *segment) body(h *blockHeader) ([]byte, error) {
+	b, err := s.compressedBody(h)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := s2.Decode(make([]byte, h.Raw), b)
-	if err != nil || len(raw) != int(h.Raw) {
-		return nil, s.damage(h.Offset, "body cannot be decompressed")
+	raw, err := s2.Decode(make([]byte, h.RawSize), b)
+	if err != nil || len(raw) != int(h.RawSize) {
+		return nil, s.corruption(h.Offset, "body cannot be decompressed")
 	}
 	return raw, nil
 }
 
 // scan rebuilds the block list from the file up to end, reporting and skipping corrupt regions.
 func (s *segment) scan(end uint64, report func(error)) error {
-	s.newest, s.blocks, s.marks, s.bounds = make(map[id.Trace]Found), nil, nil, noBounds()
-	lost := uint64(0) // start of the current corrupt region
-	for at := uint64(headerSize); at < end; {
-		h, err := s.headAt(at, end)
+	s.newest, s.blocks, s.fingerprints, s.bounds = make(map[id.Trace]Found), nil, nil, emptyBounds()
+	corruptStart := uint64(0) // start of the current corrupt region
+	for at := uint64(fileHeaderSize); at < end; {
+		h, err := s.headerAt(at, end)
 		if err != nil {
 			return err
 		}
 		if h == nil {
-			lost = cmp.Or(lost, at)
+			corruptStart = cmp.Or(corruptStart, at)
 			at += align
 			continue
 		}
-		if lost != 0 {
-			report(s.damage(lost, fmt.Sprintf("%d bytes contain no valid block", at-lost)))
-			lost = 0
+		if corruptStart != 0 {
+			report(s.corruption(corruptStart, fmt.Sprintf("%d bytes contain no valid block", at-corruptStart)))
+			corruptStart = 0
 		}
 		found, err := s.entries(h)
 		if err != nil {
 			report(err)
 		} else {
-			marks, err := s.listed(h)
+			fingerprints, err := s.readFingerprints(h)
 			if err != nil { // the block must then match every term
 				report(err)
-				h.Unlisted = 1
+				h.TermsCorrupt = 1
 			}
-			s.add(h, found, marks)
+			s.add(h, found, fingerprints)
 		}
 		at += uint64(h.size())
 	}
-	if lost != 0 {
-		report(s.damage(lost, fmt.Sprintf("%d bytes contain no valid block", end-lost)))
+	if corruptStart != 0 {
+		report(s.corruption(corruptStart, fmt.Sprintf("%d bytes contain no valid block", end-corruptStart)))
 	}
 	s.end = end
 	return nil
 }
 
 // headerAt returns the block header at the offset, or nil if there is no valid one.
-func (s *segment) headAt(at, end uint64) (*head, error) {
-	var b [headSize]byte
+func (s *segment) headerAt(at, end uint64) (*blockHeader, error) {
+	var b [blockHeaderSize]byte
 	n, err := s.file.ReadAt(b[:], int64(at))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("read segment %d: %w", s.number, err)
 	}
-	var h head
-	if n < headSize || binary.LittleEndian.Uint32(b[:]) != blockMagic || !unframe(b[:], &h, headSize, headSummed) {
+	var h blockHeader
+	if n < blockHeaderSize || binary.LittleEndian.Uint32(b[:]) != blockMagic || !decodeHeader(b[:], &h, blockHeaderSize, blockChecksumEnd) {
 		return nil, nil
 	}
 	if h.Segment != s.number || h.Offset != at || at+uint64(h.size()) > end {

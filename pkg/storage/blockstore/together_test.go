@@ -13,7 +13,7 @@ import (
 )
 
 func TestConcurrentReadWriteAndDrop(t *testing.T) {
-	a, err := blockstore.Open(blockstore.Options{FS: vfs.Default, Dir: t.TempDir(), SegmentBytes: 1000, BlockBytes: 10}, blockstore.End{}, nil)
+	store, err := blockstore.Open(blockstore.Options{FS: vfs.Default, Dir: t.TempDir(), SegmentBytes: 1000, BlockBytes: 10}, blockstore.End{}, nil)
 	require.NoError(t, err)
 	done := make(chan struct{})
 	var readers sync.WaitGroup
@@ -25,13 +25,13 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 					return
 				default:
 				}
-				_, _, err := a.Search(blockstore.Query{MaxStart: 999, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
+				_, _, err := store.Search(blockstore.Query{MaxStart: 999, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
 					data, err := h.Data()
 					return string(data) == "data", err
 				})
 				if err == nil {
-					if f, ok := a.Find(idOf(7)); ok {
-						_, err = a.Read(f.Place)
+					if f, ok := store.Find(idOf(7)); ok {
+						_, err = store.Read(f.Place)
 					}
 				}
 				if err != nil && !blockstore.Lost(err) {
@@ -42,29 +42,29 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 		})
 	}
 	for i := range 300 {
-		d, err := a.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
+		d, err := store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
 		require.NoError(t, err)
-		a.Keep(d)
+		store.Keep(d)
 		if i%20 == 19 {
-			require.NoError(t, a.Drop())
+			require.NoError(t, store.Drop())
 		}
 	}
 	close(done)
 	readers.Wait()
-	require.NoError(t, a.Close())
+	require.NoError(t, store.Close())
 }
 
 func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
-	a, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1500, BlockBytes: 100}, blockstore.End{}, nil)
+	store, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1500, BlockBytes: 100}, blockstore.End{}, nil)
 	require.NoError(t, err)
-	var kept atomic.Int64
+	var committed atomic.Int64
 	var readers sync.WaitGroup
-	const pieces = 5000
+	const chunks = 5000
 	for range 2 {
 		readers.Go(func() {
-			for before := kept.Load(); before < pieces; before = kept.Load() {
+			for before := committed.Load(); before < chunks; before = committed.Load() {
 				seen := make(map[int64]bool)
-				_, _, err := a.Search(blockstore.Query{MinStart: max(before-200, 0), MaxStart: pieces, Limit: pieces, Effort: pieces}, func(h *blockstore.Hit) (bool, error) {
+				_, _, err := store.Search(blockstore.Query{MinStart: max(before-200, 0), MaxStart: chunks, Limit: chunks, Effort: chunks}, func(h *blockstore.Hit) (bool, error) {
 					if seen[h.Start] {
 						t.Error("seen twice", h.Start)
 					}
@@ -83,19 +83,19 @@ func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 			}
 		})
 	}
-	for i := range int64(pieces) {
-		d, err := a.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
+	for i := range int64(chunks) {
+		d, err := store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
 		require.NoError(t, err)
-		a.Keep(d)
-		kept.Store(i + 1)
+		store.Keep(d)
+		committed.Store(i + 1)
 	}
 	readers.Wait()
-	require.NoError(t, a.Close())
+	require.NoError(t, store.Close())
 }
 
 // FuzzOpen opens a store with arbitrary file contents.
 func FuzzOpen(f *testing.F) {
-	f.Add(blockstore.HeaderOfVersion(2, 1), []byte("index"), uint64(500))
+	f.Add(blockstore.EncodeSegmentHeader(2, 1), []byte("index"), uint64(500))
 	f.Fuzz(func(t *testing.T, segment, index []byte, end uint64) {
 		fs := vfs.NewMem()
 		require.NoError(t, fs.MkdirAll("a", 0o755))
@@ -107,10 +107,10 @@ func FuzzOpen(f *testing.F) {
 			require.NoError(t, file.Close())
 		}
 		for _, last := range []uint64{1, 2} {
-			a, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, blockstore.End{Segment: last, Offset: end % 10_000}, nil)
+			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a"}, blockstore.End{Segment: last, Offset: end % 10_000}, nil)
 			if err == nil {
-				a.Find(idOf(1))
-				require.NoError(t, a.Close())
+				store.Find(idOf(1))
+				require.NoError(t, store.Close())
 			}
 		}
 	})

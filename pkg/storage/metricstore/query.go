@@ -26,7 +26,7 @@ const (
 	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
 	maxSamples, maxQueries = 10_000_000, 8
 	// totalLookback is how far back to search for the running total of a delta series.
-	recallFor = 2 * time.Hour
+	totalLookback = 2 * time.Hour
 )
 
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
@@ -64,71 +64,71 @@ func (s *Store) Select(selectors []string) ([][]*labels.Matcher, error) {
 }
 
 // Series returns the distinct label sets of the selected series.
-func (s *Store) Series(ctx context.Context, of Selection) (found []labels.Labels, warnings []string, err error) {
-	start, end := span(of.Start, of.End)
+func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Labels, warnings []string, err error) {
+	start, end := millisRange(sel.Start, sel.End)
 	q, err := s.db.Querier(start, end)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
 	defer q.Close()
 	var sets []storage.SeriesSet
-	for _, m := range of.Matchers {
-		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: of.Limit + 1}
+	for _, m := range sel.Matchers {
+		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: sel.Limit + 1}
 		sets = append(sets, q.Select(ctx, true, hints, m...))
 	}
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
-	for set.Next() && len(found) <= of.Limit {
+	for set.Next() && len(found) <= sel.Limit {
 		found = append(found, set.At().Labels())
 	}
 	if err := set.Err(); err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
-	found, warnings = cut(found, of.Limit, set.Warnings())
+	found, warnings = truncate(found, sel.Limit, set.Warnings())
 	return found, warnings, nil
 }
 
 // LabelNames returns the sorted label names of the selected series, and any warnings.
-func (s *Store) LabelNames(ctx context.Context, of Selection) ([]string, []string, error) {
-	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+func (s *Store) LabelNames(ctx context.Context, sel Selection) ([]string, []string, error) {
+	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelNames(ctx, h, m...)
 	})
 }
 
 // LabelValues returns the sorted values of a label in the selected series, and any warnings.
-func (s *Store) LabelValues(ctx context.Context, label string, of Selection) ([]string, []string, error) {
-	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+func (s *Store) LabelValues(ctx context.Context, label string, sel Selection) ([]string, []string, error) {
+	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelValues(ctx, label, h, m...)
 	})
 }
 
 // list merges the results of read for each matcher set.
-func (s *Store) list(of Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
-	q, err := s.db.Querier(span(of.Start, of.End))
+func (s *Store) list(sel Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
+	q, err := s.db.Querier(millisRange(sel.Start, sel.End))
 	if err != nil {
 		return nil, nil, fmt.Errorf("read labels: %w", err)
 	}
 	defer q.Close()
-	if len(of.Matchers) == 0 {
-		of.Matchers = [][]*labels.Matcher{nil}
+	if len(sel.Matchers) == 0 {
+		sel.Matchers = [][]*labels.Matcher{nil}
 	}
-	all, notes := make(map[string]struct{}), annotations.New()
-	for _, m := range of.Matchers {
-		found, more, err := read(q, &storage.LabelHints{Limit: of.Limit + 1}, m)
+	all, annos := make(map[string]struct{}), annotations.New()
+	for _, m := range sel.Matchers {
+		found, more, err := read(q, &storage.LabelHints{Limit: sel.Limit + 1}, m)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read labels: %w", err)
 		}
-		notes.Merge(more)
+		annos.Merge(more)
 		for _, text := range found {
 			all[text] = struct{}{}
 		}
 	}
-	sorted, warnings := cut(slices.Sorted(maps.Keys(all)), of.Limit, *notes)
+	sorted, warnings := truncate(slices.Sorted(maps.Keys(all)), sel.Limit, *annos)
 	return sorted, warnings, nil
 }
 
 // truncate applies limit and converts annotations to warnings.
-func cut[T any](all []T, limit int, notes annotations.Annotations) (kept []T, warnings []string) {
-	warnings, _ = notes.AsStrings("", 0, 0)
+func truncate[T any](all []T, limit int, annos annotations.Annotations) (kept []T, warnings []string) {
+	warnings, _ = annos.AsStrings("", 0, 0)
 	if len(all) > limit {
 		return all[:limit], append(warnings, "results truncated due to limit")
 	}
@@ -145,21 +145,21 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 	if err != nil {
 		return nil, fmt.Errorf("read exemplars: %w", err)
 	}
-	start, end := span(from, to)
+	start, end := millisRange(from, to)
 	return q.Select(start, end, selectors...)
 }
 
 // Families returns the metadata of the named metric, or of all metrics if name is empty.
 func (s *Store) Families(name string, limit int) []Family {
-	s.about.mu.RLock()
-	defer s.about.mu.RUnlock()
+	s.metadata.mu.RLock()
+	defer s.metadata.mu.RUnlock()
 	names := []string{name}
 	if name == "" {
-		names = slices.Sorted(maps.Keys(s.about.all))
+		names = slices.Sorted(maps.Keys(s.metadata.byName))
 	}
 	var found []Family
 	for _, n := range names {
-		if m, known := s.about.all[n]; known && len(found) < limit {
+		if m, known := s.metadata.byName[n]; known && len(found) < limit {
 			found = append(found, Family{n, m})
 		}
 	}
@@ -168,12 +168,12 @@ func (s *Store) Families(name string, limit int) []Family {
 
 // lastSample returns the last non-stale sample of a series. If there is none or the read fails, it
 // returns zero, which resets the running total.
-func (s *Store) last(ls labels.Labels) (t total) {
+func (s *Store) lastSample(ls labels.Labels) (t total) {
 	var matchers []*labels.Matcher
 	ls.Range(func(l labels.Label) {
 		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
 	})
-	q, err := s.db.Querier(s.db.Head().MaxTime()-recallFor.Milliseconds(), math.MaxInt64)
+	q, err := s.db.Querier(s.db.Head().MaxTime()-totalLookback.Milliseconds(), math.MaxInt64)
 	if err != nil {
 		return total{}
 	}
@@ -202,13 +202,13 @@ func (s *Store) last(ls labels.Labels) (t total) {
 }
 
 // querySemaphore is a promql.QueryTracker that limits concurrent queries.
-type slots chan struct{}
+type querySemaphore chan struct{}
 
 // GetMaxConcurrent implements promql.QueryTracker.
-func (s slots) GetMaxConcurrent() int { return cap(s) }
+func (s querySemaphore) GetMaxConcurrent() int { return cap(s) }
 
 // Insert implements promql.QueryTracker.
-func (s slots) Insert(ctx context.Context, _ string) (int, error) {
+func (s querySemaphore) Insert(ctx context.Context, _ string) (int, error) {
 	select {
 	case s <- struct{}{}:
 		return 0, nil
@@ -218,7 +218,7 @@ func (s slots) Insert(ctx context.Context, _ string) (int, error) {
 }
 
 // Delete implements promql.QueryTracker.
-func (s slots) Delete(int) { <-s }
+func (s querySemaphore) Delete(int) { <-s }
 
 // Close implements promql.QueryTracker.
-func (slots) Close() error { return nil }
+func (querySemaphore) Close() error { return nil }

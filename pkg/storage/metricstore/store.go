@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	lateness = time.Hour
+	outOfOrderWindow = time.Hour
 	// maxExemplars limits the in-memory exemplars across all series.
-	maxExemplars = 20_000
-	maxBlock     = 31 * 24 * time.Hour
+	maxExemplars     = 20_000
+	maxBlockDuration = 31 * 24 * time.Hour
 )
 
 // Options configures a Store, which uses Dir exclusively.
@@ -44,43 +44,43 @@ type Options struct {
 
 // Store is a time series database. It is safe for concurrent use.
 type Store struct {
-	opts   Options
-	db     *tsdb.DB
-	engine *promql.Engine
-	parser parser.Parser
-	bound  bound
+	opts    Options
+	db      *tsdb.DB
+	engine  *promql.Engine
+	parser  parser.Parser
+	limiter seriesLimiter
 
 	mu     sync.Mutex // guards totals and serializes writes
-	totals totals
+	totals deltaAccumulator
 
-	about families
+	metadata metadataCache
 }
 
 // Open opens or creates the store and starts background compaction, which Close stops.
 func Open(o Options) (*Store, error) {
 	s := &Store{opts: o, parser: parser.NewParser(parser.Options{})}
-	s.bound.max = uint64(o.MaxSeries)
+	s.limiter.max = uint64(o.MaxSeries)
 	settings := tsdb.DefaultOptions()
 	settings.RetentionDuration = o.Retention.Milliseconds()
 	settings.MaxBytes = o.MaxBytes
-	settings.MaxBlockDuration = max(settings.MinBlockDuration, min(o.Retention/10, maxBlock).Milliseconds())
+	settings.MaxBlockDuration = max(settings.MinBlockDuration, min(o.Retention/10, maxBlockDuration).Milliseconds())
 	settings.WALCompression = compression.Snappy
-	settings.OutOfOrderTimeWindow = lateness.Milliseconds()
+	settings.OutOfOrderTimeWindow = outOfOrderWindow.Milliseconds()
 	settings.EnableExemplarStorage, settings.MaxExemplars = true, maxExemplars
 	settings.EnableSTAsZeroSample = true // otherwise rate() misses the initial value, such as the first errors
-	settings.SeriesLifecycleCallback = &s.bound
+	settings.SeriesLifecycleCallback = &s.limiter
 	settings.StripeSize = 1 << 11 // there is only one writer
-	log := slog.New(quiet{o.Log.Handler()})
+	log := slog.New(warnHandler{o.Log.Handler()})
 	db, err := tsdb.Open(o.Dir, log, nil, settings, nil)
 	if err != nil {
 		return nil, fmt.Errorf("open metric store in %s: %w", o.Dir, err)
 	}
 	s.db = db
-	s.bound.head.Store(db.Head())
-	s.totals.recall, s.totals.max = s.last, 2*o.MaxSeries
+	s.limiter.head.Store(db.Head())
+	s.totals.load, s.totals.max = s.lastSample, 2*o.MaxSeries
 	s.engine = promql.NewEngine(promql.EngineOpts{
 		Logger: log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
-		ActiveQueryTracker: make(slots, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
+		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return time.Minute.Milliseconds() },
 	})
 	return s, nil
@@ -98,43 +98,47 @@ func (s *Store) Close() error {
 }
 
 // seriesLimiter enforces MaxSeries. Series replayed during Open are exempt.
-type bound struct {
+type seriesLimiter struct {
 	max  uint64
 	head atomic.Pointer[tsdb.Head]
 }
 
-var errBound = errors.New("too many series")
+var errSeriesLimit = errors.New("too many series")
 
 // PreCreation implements tsdb.SeriesLifecycleCallback.
-func (b *bound) PreCreation(labels.Labels) error {
+func (b *seriesLimiter) PreCreation(labels.Labels) error {
 	if h := b.head.Load(); h != nil && h.NumSeries() >= b.max {
-		return errBound
+		return errSeriesLimit
 	}
 	return nil
 }
 
 // PostCreation implements tsdb.SeriesLifecycleCallback.
-func (*bound) PostCreation(labels.Labels) {}
+func (*seriesLimiter) PostCreation(labels.Labels) {}
 
 // PostDeletion implements tsdb.SeriesLifecycleCallback.
-func (*bound) PostDeletion(map[chunks.HeadSeriesRef]labels.Labels) {}
+func (*seriesLimiter) PostDeletion(map[chunks.HeadSeriesRef]labels.Labels) {}
 
 // warnHandler drops the TSDB's verbose log records below warning level.
-type quiet struct{ slog.Handler }
+type warnHandler struct{ slog.Handler }
 
 // Enabled implements slog.Handler.
-func (q quiet) Enabled(ctx context.Context, l slog.Level) bool {
+func (q warnHandler) Enabled(ctx context.Context, l slog.Level) bool {
 	return l >= slog.LevelWarn && q.Handler.Enabled(ctx, l)
 }
 
 // WithAttrs implements slog.Handler.
-func (q quiet) WithAttrs(a []slog.Attr) slog.Handler { return quiet{q.Handler.WithAttrs(a)} }
+func (q warnHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return warnHandler{q.Handler.WithAttrs(a)}
+}
 
 // WithGroup implements slog.Handler.
-func (q quiet) WithGroup(name string) slog.Handler { return quiet{q.Handler.WithGroup(name)} }
+func (q warnHandler) WithGroup(name string) slog.Handler {
+	return warnHandler{q.Handler.WithGroup(name)}
+}
 
 // millisRange converts a time range to Unix milliseconds. A zero time is unbounded.
-func span(from, to time.Time) (start, end int64) {
+func millisRange(from, to time.Time) (start, end int64) {
 	start, end = math.MinInt64, math.MaxInt64
 	if !from.IsZero() {
 		start = from.UnixMilli()

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+var baseTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func open(t testing.TB, dir string, maxSeries int) *Store {
 	s, err := Open(Options{Dir: dir, Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: maxSeries})
@@ -40,27 +40,27 @@ func newBatch() batch {
 	return batch{m, r.ScopeMetrics().AppendEmpty().Metrics()}
 }
 
-func (b batch) sum(name, unit string, of pmetric.AggregationTemporality, at time.Duration, value float64) {
+func (b batch) sum(name, unit string, temporality pmetric.AggregationTemporality, at time.Duration, value float64) {
 	m := b.metrics.AppendEmpty()
 	m.SetName(name)
 	m.SetUnit(unit)
 	m.SetDescription("about " + name)
 	m.SetEmptySum().SetIsMonotonic(true)
-	m.Sum().SetAggregationTemporality(of)
+	m.Sum().SetAggregationTemporality(temporality)
 	p := m.Sum().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
 	p.SetDoubleValue(value)
 	p.Attributes().PutStr("http.route", "/cart")
 }
 
 // histogram adds a scale-0 exponential histogram with one observation in each of n buckets.
-func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Duration, n int) {
+func (b batch) histogram(name string, temporality pmetric.AggregationTemporality, at time.Duration, n int) {
 	m := b.metrics.AppendEmpty()
 	m.SetName(name)
 	m.SetUnit("s")
-	m.SetEmptyExponentialHistogram().SetAggregationTemporality(of)
+	m.SetEmptyExponentialHistogram().SetAggregationTemporality(temporality)
 	p := m.ExponentialHistogram().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
 	p.SetCount(uint64(n))
 	p.SetSum(float64(n))
 	for range n {
@@ -73,14 +73,14 @@ func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Du
 }
 
 func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
-	tally, err := s.Write(context.Background(), b.Metrics, begin.Add(at))
+	stats, err := s.Write(context.Background(), b.Metrics, baseTime.Add(at))
 	require.NoError(t, err)
-	return tally
+	return stats
 }
 
 // evaluate runs an instant query and returns the formatted result.
-func ask(t testing.TB, s *Store, query string, at time.Duration) string {
-	q, err := s.Instant(context.Background(), query, begin.Add(at), 0)
+func evaluate(t testing.TB, s *Store, query string, at time.Duration) string {
+	q, err := s.Instant(context.Background(), query, baseTime.Add(at), 0)
 	require.NoError(t, err)
 	defer q.Close()
 	result := q.Exec(context.Background())
@@ -94,12 +94,12 @@ func TestPrometheusNaming(t *testing.T) {
 	b := newBatch()
 	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
 	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
-	b.spread("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
+	b.histogram("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
 	require.Equal(t, Tally{Stored: 4}, write(t, s, b, 0))
-	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, ask(t, s, "http_server_requests_total", 0))
-	require.Contains(t, ask(t, s, "io_bytes_total", 0), "=> 8")
-	require.Contains(t, ask(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
-	require.Contains(t, ask(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
+	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, evaluate(t, s, "http_server_requests_total", 0))
+	require.Contains(t, evaluate(t, s, "io_bytes_total", 0), "=> 8")
+	require.Contains(t, evaluate(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
+	require.Contains(t, evaluate(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
 	families := s.Families("", 10)
 	require.Equal(t, "counter", string(s.Families("io_bytes_total", 10)[0].Type))
 	require.Equal(t, "about io", s.Families("io_bytes_total", 10)[0].Help)
@@ -124,7 +124,7 @@ func TestDeltasAccumulateOnceAcrossRestarts(t *testing.T) {
 			want += float64(n)
 			at := time.Duration(i+1) * time.Minute
 			b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, float64(n))
-			b.spread("duration", pmetric.AggregationTemporalityDelta, at, n)
+			b.histogram("duration", pmetric.AggregationTemporalityDelta, at, n)
 			sent = append(sent, b)
 			write(t, s, b, at)
 			if rapid.Bool().Draw(r, "restart") {
@@ -132,29 +132,29 @@ func TestDeltasAccumulateOnceAcrossRestarts(t *testing.T) {
 				s = open(t, dir, 100)
 			}
 			write(t, s, sent[rapid.IntRange(0, i).Draw(r, "again")], at)
-			require.Contains(r, ask(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
-			require.Contains(r, ask(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
+			require.Contains(r, evaluate(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
+			require.Contains(r, evaluate(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
 		}
 	})
 }
 
 // Copying the directory of an open store simulates a process crash.
 func TestWritesSurviveCrash(t *testing.T) {
-	dir, left := t.TempDir(), t.TempDir()
+	dir, snapshot := t.TempDir(), t.TempDir()
 	s := open(t, dir, 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	for i := range 10 {
 		b, at := newBatch(), time.Duration(i)*time.Minute
 		b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, 1)
-		b.spread("duration", pmetric.AggregationTemporalityDelta, at, 1)
+		b.histogram("duration", pmetric.AggregationTemporalityDelta, at, 1)
 		write(t, s, b, at)
 	}
-	require.NoError(t, os.CopyFS(left, os.DirFS(dir)))
-	after := open(t, left, 100)
+	require.NoError(t, os.CopyFS(snapshot, os.DirFS(dir)))
+	after := open(t, snapshot, 100)
 	defer func() { require.NoError(t, after.Close()) }()
 	for _, query := range []string{"requests_total[10m]", "duration_seconds[10m]", "target_info"} {
-		require.NotEmpty(t, ask(t, s, query, 9*time.Minute))
-		require.Equal(t, ask(t, s, query, 9*time.Minute), ask(t, after, query, 9*time.Minute))
+		require.NotEmpty(t, evaluate(t, s, query, 9*time.Minute))
+		require.Equal(t, evaluate(t, s, query, 9*time.Minute), evaluate(t, after, query, 9*time.Minute))
 	}
 }
 
@@ -182,10 +182,10 @@ func TestInvalidSamplesAreSkipped(t *testing.T) {
 	b.sum("future", "", pmetric.AggregationTemporalityCumulative, time.Hour, 1)
 	b.sum("past", "", pmetric.AggregationTemporalityCumulative, -25*time.Hour, 1)
 	b.sum("good", "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	tally := write(t, s, b, 0)
-	require.Equal(t, 2, tally.Invalid)
-	require.GreaterOrEqual(t, tally.Late, 2)
-	require.Contains(t, ask(t, s, "good_total", 0), "=> 1")
+	stats := write(t, s, b, 0)
+	require.Equal(t, 2, stats.Invalid)
+	require.GreaterOrEqual(t, stats.Late, 2)
+	require.Contains(t, evaluate(t, s, "good_total", 0), "=> 1")
 }
 
 func TestListSeriesAndLabels(t *testing.T) {
@@ -212,7 +212,7 @@ func TestListSeriesAndLabels(t *testing.T) {
 	values, _, err := s.LabelValues(t.Context(), "__name__", Selection{Limit: 2})
 	require.NoError(t, err)
 	require.Equal(t, []string{"m0_total", "m1_total"}, values)
-	none, _, err := s.LabelNames(t.Context(), Selection{Start: begin.Add(5 * time.Hour), Limit: 10})
+	none, _, err := s.LabelNames(t.Context(), Selection{Start: baseTime.Add(5 * time.Hour), Limit: 10})
 	require.NoError(t, err)
 	require.Empty(t, none)
 }
@@ -222,7 +222,7 @@ func TestQueryCancellation(t *testing.T) {
 	defer func() { require.NoError(t, s.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	q, err := s.Instant(ctx, "vector(1)", begin, 0)
+	q, err := s.Instant(ctx, "vector(1)", baseTime, 0)
 	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
 		err = q.Exec(ctx).Err
@@ -259,13 +259,13 @@ func TestRateIncludesInitialValue(t *testing.T) {
 		b.sum("queued", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
 		b.metrics.At(2).Sum().SetIsMonotonic(false)
 		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
-			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(begin.Add(start)))
+			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(start)))
 		}
 		require.Equal(t, Tally{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
 	}
 	for query, want := range map[string]string{
 		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",
 	} {
-		require.Contains(t, ask(t, s, "round("+query+")", 2*time.Minute), want, query)
+		require.Contains(t, evaluate(t, s, "round("+query+")", 2*time.Minute), want, query)
 	}
 }

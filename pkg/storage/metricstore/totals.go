@@ -8,9 +8,9 @@ import (
 
 // deltaAccumulator converts deltas to cumulative values. It resumes from the last stored sample, so
 // a restart causes no counter reset and duplicate deltas are recognized by their timestamps.
-type totals struct {
+type deltaAccumulator struct {
 	// load reads the last stored sample of a series.
-	recall func(labels.Labels) total
+	load func(labels.Labels) total
 	// max limits the size of the last cache, which is cleared when full.
 	max  int
 	last map[string]total // by labels
@@ -26,28 +26,28 @@ type total struct {
 }
 
 // add returns the total after adding a delta. fresh is false if t is not after the last sample.
-func (s *totals) after(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
+func (s *deltaAccumulator) add(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
 	s.key = ls.Bytes(s.key[:0])
-	was, known := s.last[string(s.key)]
+	prev, known := s.last[string(s.key)]
 	if !known {
-		was = s.recall(ls)
+		prev = s.load(ls)
 	}
-	next = total{at: t, value: was.value + v, first: was.at == 0}
+	next = total{at: t, value: prev.value + v, first: prev.at == 0}
 	if h != nil {
 		next.value, next.distribution = 0, h.ToFloat(nil)
 		next.distribution.CounterResetHint = histogram.UnknownCounterReset
-		if was.distribution != nil && !value.IsStaleNaN(h.Sum) {
+		if prev.distribution != nil && !value.IsStaleNaN(h.Sum) {
 			// Incompatible bucket layouts cause a counter reset.
-			if sum, _, _, err := was.distribution.Copy().Add(next.distribution); err == nil {
+			if sum, _, _, err := prev.distribution.Copy().Add(next.distribution); err == nil {
 				next.distribution = sum
 			}
 		}
 	}
-	return next, t > was.at
+	return next, t > prev.at
 }
 
 // set caches a stored total, ignoring staleness markers.
-func (s *totals) set(ls labels.Labels, t total) {
+func (s *deltaAccumulator) set(ls labels.Labels, t total) {
 	if value.IsStaleNaN(t.value) || t.distribution != nil && value.IsStaleNaN(t.distribution.Sum) {
 		return
 	}
@@ -58,4 +58,4 @@ func (s *totals) set(ls labels.Labels, t total) {
 }
 
 // invalidate clears the cache after a failed write.
-func (s *totals) forget() { s.last = nil }
+func (s *deltaAccumulator) invalidate() { s.last = nil }

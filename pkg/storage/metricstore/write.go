@@ -19,7 +19,7 @@ import (
 
 const (
 	// maxFutureSkew limits future timestamps, which would make subsequent samples out of order.
-	ahead = time.Minute
+	maxFutureSkew = time.Minute
 	// Per-series label limits.
 	maxLabels, maxLabelBytes = 64, 16 << 10
 	// maxFamilies limits the metadata cache.
@@ -46,35 +46,35 @@ func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received tim
 	defer s.mu.Unlock()
 	w := &writer{
 		AppenderV2: s.db.AppenderV2(ctx), store: s,
-		earliest: received.Add(-s.opts.Retention).UnixMilli(), latest: received.Add(ahead).UnixMilli(),
+		earliest: received.Add(-s.opts.Retention).UnixMilli(), latest: received.Add(maxFutureSkew).UnixMilli(),
 	}
-	_, faults := prometheusremotewrite.NewPrometheusConverter(w).FromMetrics(ctx, metrics, prometheusremotewrite.Settings{
+	_, convertErr := prometheusremotewrite.NewPrometheusConverter(w).FromMetrics(ctx, metrics, prometheusremotewrite.Settings{
 		AddMetricSuffixes: true, AllowDeltaTemporality: true, LookbackDelta: lookback,
 		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 	})
 	if err := ctx.Err(); err != nil {
-		s.totals.forget()
+		s.totals.invalidate()
 		return Tally{}, errors.Join(err, w.Rollback())
 	}
 	if err := w.Commit(); err != nil {
-		s.totals.forget()
+		s.totals.invalidate()
 		return Tally{}, fmt.Errorf("write samples: %w", err)
 	}
-	w.tally.Invalid += leaves(faults)
-	return w.tally, nil
+	w.stats.Invalid += countErrors(convertErr)
+	return w.stats, nil
 }
 
 // countErrors returns the number of leaves in a tree of joined errors.
-func leaves(err error) (n int) {
+func countErrors(err error) (n int) {
 	if err == nil {
 		return 0
 	}
-	joined, is := err.(interface{ Unwrap() []error })
-	if !is {
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
 		return 1
 	}
 	for _, e := range joined.Unwrap() {
-		n += leaves(e)
+		n += countErrors(e)
 	}
 	return n
 }
@@ -85,17 +85,17 @@ type writer struct {
 	store            *Store
 	earliest, latest int64 // Unix ms
 	family           string
-	tally            Tally
+	stats            Tally
 }
 
 // Append implements storage.AppenderV2.
 func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AOptions) (storage.SeriesRef, error) {
 	switch {
 	case t < w.earliest || t > w.latest:
-		w.tally.Late++
+		w.stats.Late++
 		return 0, nil
 	case ls.Len() > maxLabels || ls.ByteSize() > maxLabelBytes:
-		w.tally.Invalid++
+		w.stats.Invalid++
 		return 0, nil
 	}
 	delta := o.Metadata.Type == model.MetricTypeUnknown // the converter uses this type only for deltas
@@ -104,7 +104,7 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 	}
 	if o.MetricFamilyName != w.family {
 		w.family = o.MetricFamilyName
-		w.store.about.learn(w.family, o.Metadata)
+		w.store.metadata.set(w.family, o.Metadata)
 	}
 	if o.Metadata.Type != model.MetricTypeCounter && o.Metadata.Type != model.MetricTypeHistogram {
 		start = 0 // other types do not start at zero
@@ -114,9 +114,9 @@ func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64,
 		w.count(err)
 		return ref, nil
 	}
-	next, fresh := w.store.totals.after(ls, t, v, h)
+	next, fresh := w.store.totals.add(ls, t, v, h)
 	if !fresh {
-		w.tally.Late++
+		w.stats.Late++
 		return 0, nil
 	}
 	if !next.first {
@@ -134,15 +134,15 @@ func (w *writer) count(err error) bool {
 	var partial *storage.AppendPartialError // only exemplars failed; they are best effort
 	switch {
 	case err == nil, errors.As(err, &partial):
-		w.tally.Stored++
+		w.stats.Stored++
 		return true
-	case errors.Is(err, errBound):
-		w.tally.Over++
+	case errors.Is(err, errSeriesLimit):
+		w.stats.Over++
 	case errors.Is(err, storage.ErrDuplicateSampleForTimestamp), errors.Is(err, storage.ErrOutOfOrderSample),
 		errors.Is(err, storage.ErrOutOfBounds), errors.Is(err, storage.ErrTooOldSample):
-		w.tally.Late++
+		w.stats.Late++
 	default:
-		w.tally.Invalid++
+		w.stats.Invalid++
 	}
 	return false
 }
@@ -164,19 +164,19 @@ type Family struct {
 	metadata.Metadata
 }
 
-type families struct {
-	mu  sync.RWMutex // guards all
-	all map[string]metadata.Metadata
+type metadataCache struct {
+	mu     sync.RWMutex // guards byName
+	byName map[string]metadata.Metadata
 }
 
-func (f *families) learn(name string, m metadata.Metadata) {
+func (f *metadataCache) set(name string, m metadata.Metadata) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if _, known := f.all[name]; !known && len(f.all) >= maxFamilies {
+	if _, known := f.byName[name]; !known && len(f.byName) >= maxFamilies {
 		return
 	}
-	if f.all == nil {
-		f.all = make(map[string]metadata.Metadata)
+	if f.byName == nil {
+		f.byName = make(map[string]metadata.Metadata)
 	}
-	f.all[name] = m
+	f.byName[name] = m
 }

@@ -20,21 +20,21 @@ var ErrNotFound = errors.New("not found")
 
 // Table is a durable, ordered collection of messages. It is safe for concurrent use.
 type Table[T proto.Message] struct {
-	db    *pebble.DB
-	fresh func() T
-	limit int
+	db         *pebble.DB
+	newMessage func() T
+	limit      int
 
 	mu   sync.Mutex // guards rows and makes insertion and eviction atomic
 	rows int
 }
 
 // Open opens or creates the table in dir. limit is the maximum row count and must be positive.
-func Open[T proto.Message](dir string, limit int, fresh func() T) (*Table[T], error) {
+func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T], error) {
 	db, err := pebble.Open(dir, &pebble.Options{MemTableSize: 4 << 20, Logger: pebblelog.Silent{}})
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
-	t := &Table[T]{db: db, fresh: fresh, limit: limit}
+	t := &Table[T]{db: db, newMessage: newMessage, limit: limit}
 	err = t.scan("", func(string, []byte) (bool, error) { t.rows++; return true, nil })
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -83,18 +83,18 @@ func (t *Table[T]) Put(id string, m T) error {
 
 // Get returns the row with the given ID, or ErrNotFound.
 func (t *Table[T]) Get(id string) (T, error) {
-	var none T
+	var zero T
 	value, closer, err := t.db.Get(key(id))
 	if errors.Is(err, pebble.ErrNotFound) {
-		return none, ErrNotFound
+		return zero, ErrNotFound
 	}
 	if err != nil {
-		return none, fmt.Errorf("get %s: %w", id, err)
+		return zero, fmt.Errorf("get %s: %w", id, err)
 	}
 	defer closer.Close()
-	m := t.fresh()
+	m := t.newMessage()
 	if err := proto.Unmarshal(value, m); err != nil {
-		return none, fmt.Errorf("get %s: %w", id, err)
+		return zero, fmt.Errorf("get %s: %w", id, err)
 	}
 	return m, nil
 }
@@ -104,7 +104,7 @@ func (t *Table[T]) Get(id string) (T, error) {
 func (t *Table[T]) List(before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
 	var last string
 	err = t.scan(before, func(id string, value []byte) (bool, error) {
-		m := t.fresh()
+		m := t.newMessage()
 		if err := proto.Unmarshal(value, m); err != nil {
 			return false, fmt.Errorf("read row %s: %w", id, err)
 		}
