@@ -1,195 +1,136 @@
+// Package breaker adapts the two-step circuit breaker of sony/gobreaker.
+//
+// gobreaker counts failures, admits one probe at a time while half-open and ignores the results of
+// calls admitted before a state change. Its open timeout is constant and uses the wall clock, so this
+// package times the open state instead, which allows backoff and an injected clock.
 package breaker
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/sony/gobreaker/v2"
 )
 
-// ErrOpen says that the call is not to be made now; Ready tells when to ask again.
-var ErrOpen = errors.New("breaker is open")
+// ErrOpen is returned by Allow while the breaker is open or a probe is in flight.
+var ErrOpen = gobreaker.ErrOpenState
 
-// State is where a breaker stands.
-type State uint8
+// State is the state of a circuit breaker.
+type State = gobreaker.State
 
+// Circuit breaker states.
 const (
-	// Closed lets calls through.
-	Closed State = iota
-	// Open lets none through.
-	Open
-	// HalfOpen lets one through at a time, to see how it goes.
-	HalfOpen
+	Closed   = gobreaker.StateClosed
+	Open     = gobreaker.StateOpen
+	HalfOpen = gobreaker.StateHalfOpen
 )
 
-// String is the word for s.
-func (s State) String() string { return [...]string{"closed", "open", "half open"}[s] }
-
-// Outcome is how a call went.
+// Outcome classifies the result of a call.
 type Outcome uint8
 
+// Call outcomes.
 const (
-	// Ignored says nothing about what was called, such as a call that the caller gave up.
-	Ignored Outcome = iota
-	// Success is an answer, a refusal for the caller's own fault included.
-	Success
-	// Failure is no answer, or one that says that the other side is ill.
-	Failure
+	Ignored Outcome = iota // not counted, such as a canceled call
+	Success                // the server responded, even if it rejected an invalid request
+	Failure                // no response, or a server error
 )
 
-// Settings tell when a breaker opens and closes. A zero takes the default; the zero Settings are usable.
+var outcomeErrors = [...]error{Ignored: errors.New("ignored"), Success: nil, Failure: errors.New("failed")}
+
+// Settings configures a Breaker. Zero values select the defaults.
 type Settings struct {
-	// Failures in a row open it; 5 by default.
+	// FailureThreshold is the number of consecutive failures that open the breaker. The default is 5.
 	Failures int
-	// Ratio of failures among the calls of the last Window, above 0 to 1, opens it as well if there were Least calls;
-	// 0 is never. Window is 10 s and Least 20 by default.
-	Ratio  float64
-	Window time.Duration
-	Least  int
-	// Successes of probes in a row close it; 1 by default.
-	Successes int
-	// Wait tells how long it stays open for the nth time in a row, from 1; growth and jitter are the caller's. It is
-	// called under the breaker's lock and must not block. 10 s each time by default.
+	// OpenTimeout returns how long the breaker stays open after the nth consecutive trip, starting at
+	// 1. It must not block. The default is always 10s.
 	Wait func(n int) time.Duration
 }
 
-func (s Settings) withDefaults() Settings {
-	if s.Failures <= 0 {
-		s.Failures = 5
-	}
-	if s.Window <= 0 {
-		s.Window = 10 * time.Second
-	}
-	if s.Least <= 0 {
-		s.Least = 20
-	}
-	if s.Successes <= 0 {
-		s.Successes = 1
-	}
+// Breaker is a circuit breaker. It is safe for concurrent use.
+type Breaker struct {
+	openTimeout func(n int) time.Duration
+
+	mu        sync.Mutex // guards the fields below; not held between Allow and Done
+	cb        *gobreaker.TwoStepCircuitBreaker[struct{}]
+	trips     int // times opened since the last success in the closed state
+	openUntil time.Time
+}
+
+// New returns a closed breaker.
+func New(s Settings) *Breaker {
 	if s.Wait == nil {
 		s.Wait = func(int) time.Duration { return 10 * time.Second }
 	}
-	return s
+	b := &Breaker{openTimeout: s.Wait}
+	b.cb = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
+		MaxRequests: 1,
+		Timeout:     time.Nanosecond, // superseded by openUntil
+		ReadyToTrip: func(c gobreaker.Counts) bool { return int(c.ConsecutiveFailures) >= cmp.Or(s.Failures, 5) },
+		IsExcluded:  func(err error) bool { return errors.Is(err, outcomeErrors[Ignored]) },
+		OnStateChange: func(_ string, _, to State) {
+			if to == Open {
+				b.trips++
+			}
+		},
+	})
+	return b
 }
 
-// Breaker guards one thing that is called. Its methods may be called by many goroutines.
-type Breaker struct {
-	set Settings
-
-	mu      sync.Mutex // guards what follows; never held during a call
-	state   State
-	term    uint64 // rises with every change of state and every probe: permits of an older one are void
-	row     int    // failures in a row, while closed
-	good    int    // successes in a row, while half open
-	probing bool   // a permit is out, while half open
-	opened  int    // openings in a row without a closing between them
-	until   time.Time
-	recent  window
-}
-
-// New makes a closed breaker.
-func New(s Settings) *Breaker { return &Breaker{set: s.withDefaults()} }
-
-// Permit is leave to make one call. The zero Permit is of no breaker.
+// Permit admits one call.
 type Permit struct {
-	of   *Breaker
-	term uint64
+	breaker *Breaker
+	done    func(error)
 }
 
-// Allow gives a permit, whose Done must be called once when the call has ended, or ErrOpen. It does not block.
+// Allow returns a permit or ErrOpen without blocking.
 func (b *Breaker) Allow(now time.Time) (Permit, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.state == Open && !now.Before(b.until) {
-		b.move(HalfOpen)
-	}
-	if b.state == Open || b.state == HalfOpen && b.probing {
+	if now.Before(b.openUntil) {
 		return Permit{}, ErrOpen
 	}
-	b.probing = b.state == HalfOpen
-	return Permit{b, b.term}, nil
+	b.openUntil = time.Time{}
+	done, err := b.cb.Allow()
+	if err != nil {
+		return Permit{}, ErrOpen
+	}
+	return Permit{b, done}, nil
 }
 
-// Done tells how the call went.
+// Done records the outcome of the call. It must be called exactly once per granted permit.
 func (p Permit) Done(now time.Time, o Outcome) {
-	if p.of == nil {
-		return
-	}
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	if p.term != p.of.term {
-		return
-	}
-	if p.of.state == HalfOpen {
-		p.of.probed(now, o)
-	} else {
-		p.of.called(now, o)
+	b := p.breaker
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	trips := b.trips
+	p.done(outcomeErrors[o])
+	if b.trips > trips {
+		b.openUntil = now.Add(b.openTimeout(b.trips))
+	} else if b.cb.Counts().TotalSuccesses > 0 {
+		b.trips = 0
 	}
 }
 
-// called counts while closed.
-func (b *Breaker) called(now time.Time, o Outcome) {
-	switch o {
-	case Success:
-		b.row, b.opened = 0, 0
-	case Failure:
-		b.row++
-	default:
-		return
-	}
-	good, bad := b.recent.add(now, b.set.Window, o == Failure)
-	often := b.set.Ratio > 0 && good+bad >= b.set.Least && float64(bad) >= b.set.Ratio*float64(good+bad)
-	if o == Failure && (often || b.row >= b.set.Failures) {
-		b.open(now)
-	}
-}
-
-// probed ends a probe. Its permit is void from then on.
-func (b *Breaker) probed(now time.Time, o Outcome) {
-	b.probing = false
-	b.term++
-	switch o {
-	case Success:
-		if b.good++; b.good >= b.set.Successes {
-			b.move(Closed)
-		}
-	case Failure:
-		b.open(now)
-	}
-}
-
-func (b *Breaker) open(now time.Time) {
-	b.move(Open)
-	b.opened++
-	b.until = now.Add(b.set.Wait(b.opened))
-}
-
-func (b *Breaker) move(to State) {
-	b.state = to
-	b.term++
-	b.row, b.good, b.probing = 0, 0, false
-	b.recent = window{}
-}
-
-// State tells where b stands. An open one whose time is over is half open: the next call is a probe.
+// State returns the state at the given time.
 func (b *Breaker) State(now time.Time) State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.state == Open && !now.Before(b.until) {
-		return HalfOpen
+	if now.Before(b.openUntil) {
+		return Open
 	}
-	return b.state
+	return b.cb.State()
 }
 
-// Ready tells whether Allow would give a permit. If not, at is when to ask again; it is zero while a probe is under
-// way, whose end nobody knows.
-func (b *Breaker) Ready(now time.Time) (ok bool, at time.Time) {
+// Ready reports whether Allow would succeed. If not, retryAt is the end of the open state, or zero
+// while a probe is in flight.
+func (b *Breaker) Ready(now time.Time) (ok bool, retryAt time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case b.state == Open && now.Before(b.until):
-		return false, b.until
-	case b.state == HalfOpen && b.probing:
-		return false, time.Time{}
+	if now.Before(b.openUntil) {
+		return false, b.openUntil
 	}
-	return true, now
+	counts := b.cb.Counts()
+	return b.cb.State() == Closed || counts.Requests == counts.TotalExclusions, time.Time{}
 }

@@ -1,6 +1,7 @@
 package breaker
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,16 +16,25 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var start = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// call makes one call at now and tells whether it was allowed.
+// done reports the outcome and waits for the wall clock to tick. The tests advance their own clock
+// instantly, but gobreaker's 1ns timeout must also expire on systems with a coarse clock.
+func done(p Permit, now time.Time, o Outcome) {
+	p.Done(now, o)
+	for t := time.Now(); time.Since(t) <= time.Nanosecond; {
+		runtime.Gosched()
+	}
+}
+
+// call simulates one call and reports whether it was admitted.
 func call(b *Breaker, now time.Time, o Outcome) bool {
 	p, err := b.Allow(now)
 	if err == nil {
-		p.Done(now, o)
+		done(p, now, o)
 	}
 	return err == nil
 }
 
-func TestFailuresInARowOpenIt(t *testing.T) {
+func TestConsecutiveFailuresOpen(t *testing.T) {
 	b := New(Settings{Failures: 3, Wait: func(int) time.Duration { return time.Second }})
 	for _, o := range []Outcome{Failure, Failure, Success, Failure, Failure, Ignored} {
 		require.True(t, call(b, start, o))
@@ -39,30 +49,8 @@ func TestFailuresInARowOpenIt(t *testing.T) {
 	require.Equal(t, start.Add(time.Second), at)
 }
 
-func TestAShareOfFailuresOpensItOnceThereAreEnoughCalls(t *testing.T) {
-	b := New(Settings{Failures: 100, Ratio: 0.5, Least: 10, Window: 10 * time.Second})
-	for i := range 9 {
-		require.True(t, call(b, start, []Outcome{Success, Failure}[i%2]))
-	}
-	require.Equal(t, Closed, b.State(start))
-	require.True(t, call(b, start, Failure))
-	require.Equal(t, Open, b.State(start))
-}
-
-func TestFailuresThatAreLongAgoAreForgotten(t *testing.T) {
-	b := New(Settings{Failures: 100, Ratio: 0.5, Least: 10, Window: 10 * time.Second})
-	for range 9 {
-		call(b, start, Failure)
-	}
-	for range 9 {
-		call(b, start.Add(11*time.Second), Success)
-	}
-	call(b, start.Add(11*time.Second), Failure)
-	require.Equal(t, Closed, b.State(start.Add(11*time.Second)))
-}
-
-func TestAProbeThatFailsOpensItForLongerAndOneThatSucceedsClosesIt(t *testing.T) {
-	b := New(Settings{Failures: 1, Successes: 2, Wait: func(n int) time.Duration { return time.Duration(n) * time.Second }})
+func TestFailedProbeBacksOffAndSuccessfulProbeCloses(t *testing.T) {
+	b := New(Settings{Failures: 1, Wait: func(n int) time.Duration { return time.Duration(n) * time.Second }})
 	now := start
 	call(b, now, Failure)
 	now = now.Add(time.Second)
@@ -72,28 +60,25 @@ func TestAProbeThatFailsOpensItForLongerAndOneThatSucceedsClosesIt(t *testing.T)
 	require.Equal(t, Open, b.State(now), "the second wait is longer")
 	now = now.Add(time.Second)
 	require.True(t, call(b, now, Success))
-	require.Equal(t, HalfOpen, b.State(now))
-	require.True(t, call(b, now, Success))
 	require.Equal(t, Closed, b.State(now))
 }
 
-func TestAProbeThatIsGivenUpMakesWayForTheNext(t *testing.T) {
+func TestIgnoredProbeAdmitsNextProbe(t *testing.T) {
 	b := New(Settings{Failures: 1})
 	call(b, start, Failure)
 	now := start.Add(time.Minute)
 	p, err := b.Allow(now)
 	require.NoError(t, err)
-	require.False(t, call(b, now, Success), "one at a time")
+	require.False(t, call(b, now, Success), "only one probe at a time")
 	ok, at := b.Ready(now)
 	require.False(t, ok)
 	require.Zero(t, at)
 	p.Done(now, Ignored)
-	p.Done(now, Failure) // void
 	require.Equal(t, HalfOpen, b.State(now))
 	require.True(t, call(b, now, Success))
 }
 
-func TestACallFromBeforeTheOpeningSaysNothing(t *testing.T) {
+func TestStaleOutcomeIsIgnored(t *testing.T) {
 	b := New(Settings{Failures: 1})
 	late, err := b.Allow(start)
 	require.NoError(t, err)
@@ -106,25 +91,22 @@ func TestACallFromBeforeTheOpeningSaysNothing(t *testing.T) {
 	late.Done(now, Failure)
 	probe.Done(now, Success)
 	require.Equal(t, Closed, b.State(now))
-	Permit{}.Done(now, Failure)
 }
 
-// The model says what the doc says, by remembering every permit that is out.
-func TestItFollowsItsModel(t *testing.T) {
+func TestBreakerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		failures := rapid.IntRange(1, 4).Draw(t, "failures")
-		successes := rapid.IntRange(1, 3).Draw(t, "successes")
 		wait := func(n int) time.Duration { return time.Duration(n) * time.Second }
-		b := New(Settings{Failures: failures, Successes: successes, Wait: wait})
+		b := New(Settings{Failures: failures, Wait: wait})
 		type out struct {
 			p    Permit
-			live bool // its end counts
+			live bool // granted in the current state
 		}
 		now, state, until := start, Closed, time.Time{}
-		row, good, opened := 0, 0, 0
+		row, opened := 0, 0
 		var permits []out
 		move := func(to State) {
-			state, row, good = to, 0, 0
+			state, row = to, 0
 			for i := range permits {
 				permits[i].live = false
 			}
@@ -153,7 +135,7 @@ func TestItFollowsItsModel(t *testing.T) {
 				want := state == Closed || state == HalfOpen && live() == 0
 				p, err := b.Allow(now)
 				if (err == nil) != want {
-					t.Fatalf("allow in %v with %d out: %v", state, live(), err)
+					t.Fatalf("Allow in state %v with %d calls in flight: %v", state, live(), err)
 				}
 				if want {
 					permits = append(permits, out{p, true})
@@ -161,14 +143,14 @@ func TestItFollowsItsModel(t *testing.T) {
 			},
 			"done": func(t *rapid.T) {
 				if len(permits) == 0 {
-					t.Skip("nothing is out")
+					t.Skip("no calls in flight")
 				}
 				i := rapid.IntRange(0, len(permits)-1).Draw(t, "which")
 				o := rapid.SampledFrom([]Outcome{Ignored, Success, Failure}).Draw(t, "outcome")
-				done := permits[i]
+				finished := permits[i]
 				permits = append(permits[:i], permits[i+1:]...)
-				done.p.Done(now, o)
-				if !done.live {
+				done(finished.p, now, o)
+				if !finished.live {
 					return
 				}
 				switch {
@@ -179,9 +161,7 @@ func TestItFollowsItsModel(t *testing.T) {
 						trip()
 					}
 				case state == HalfOpen && o == Success:
-					if good++; good == successes {
-						move(Closed)
-					}
+					move(Closed)
 				case state == HalfOpen && o == Failure:
 					trip()
 				}
@@ -199,8 +179,8 @@ func TestItFollowsItsModel(t *testing.T) {
 	})
 }
 
-func TestManyCallersNeverProbeTogether(t *testing.T) {
-	b := New(Settings{Failures: 1, Successes: 1000, Wait: func(int) time.Duration { return time.Nanosecond }})
+func TestConcurrentCallersProbeOneAtATime(t *testing.T) {
+	b := New(Settings{Failures: 1, Wait: func(int) time.Duration { return time.Nanosecond }})
 	call(b, start, Failure)
 	now := start.Add(time.Second)
 	var out, worst atomic.Int64
