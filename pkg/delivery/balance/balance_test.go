@@ -17,28 +17,28 @@ import (
 
 var start = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-func TestTurnsAreFairAlsoWhenOneIsAway(t *testing.T) {
+func TestRoundRobinSkipsMissingEndpoint(t *testing.T) {
 	var r RoundRobin
-	pick := func(among ...int) int { return r.Pick(among) }
+	pick := func(candidates ...int) int { return r.Pick(candidates) }
 	require.Equal(t, []int{0, 1, 2, 0}, []int{pick(0, 1, 2), pick(0, 1, 2), pick(0, 1, 2), pick(0, 1, 2)})
 	require.Equal(t, []int{2, 0, 2, 0}, []int{pick(0, 2), pick(0, 2), pick(0, 2), pick(0, 2)})
 	require.Equal(t, 1, pick(0, 1, 2))
 }
 
-func TestTurnsAreEqual(t *testing.T) {
+func TestRoundRobinIsEven(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(t, "endpoints")
-		among := make([]int, n)
-		for i := range among {
-			among[i] = i * 3
+		candidates := make([]int, n)
+		for i := range candidates {
+			candidates[i] = i * 3
 		}
 		var r RoundRobin
 		r.Pick([]int{rapid.IntRange(0, 30).Draw(t, "begin")})
 		counts := map[int]int{}
 		for range 5 * n {
-			counts[r.Pick(among)]++
+			counts[r.Pick(candidates)]++
 		}
-		for _, i := range among {
+		for _, i := range candidates {
 			if counts[i] != 5 {
 				t.Fatalf("endpoint %d: %d of %d", i, counts[i], 5*n)
 			}
@@ -46,10 +46,10 @@ func TestTurnsAreEqual(t *testing.T) {
 	})
 }
 
-func TestTheLeastBusyIsPickedAndTiesTakeTurns(t *testing.T) {
+func TestLeastConnectionsRotatesTies(t *testing.T) {
 	var l LeastConnections
 	busy := []int{3, 1, 2, 1}
-	pick := func(among ...int) int { return l.Pick(among, func(i int) int { return busy[i] }) }
+	pick := func(candidates ...int) int { return l.Pick(candidates, func(i int) int { return busy[i] }) }
 	require.Equal(t, []int{1, 3, 1, 3}, []int{pick(0, 1, 2, 3), pick(0, 1, 2, 3), pick(0, 1, 2, 3), pick(0, 1, 2, 3)})
 	require.Equal(t, 2, pick(0, 2))
 	busy[0] = 0
@@ -82,23 +82,23 @@ func all(n int) []int {
 	return out
 }
 
-func TestOnlyTheTracesOfAnEndpointThatGoesMove(t *testing.T) {
+func TestRemovingEndpointMovesOnlyItsTraces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 12).Draw(t, "endpoints")
-		gone := rapid.IntRange(0, n-1).Draw(t, "gone")
+		removed := rapid.IntRange(0, n-1).Draw(t, "gone")
 		c, moved := NewConsistent(names(n)), 0
 		const count = 2000
 		for _, trace := range traces(rapid.Uint64().Draw(t, "seed"), count) {
 			before := c.Pick(all(n), trace)
-			after := c.Pick(slices.Delete(all(n), gone, gone+1), trace)
-			if before != gone && after != before {
-				t.Fatalf("trace %s moved from %d to %d though %d went", trace, before, after, gone)
+			after := c.Pick(slices.Delete(all(n), removed, removed+1), trace)
+			if before != removed && after != before {
+				t.Fatalf("trace %s moved from %d to %d after removing %d", trace, before, after, removed)
 			}
 			if before != after {
 				moved++
 			}
 		}
-		// The share of one endpoint is 1/n; 5 standard deviations of a binomial are allowed above it.
+		// Expect 1/n of the traces to move, plus at most 5 binomial standard deviations.
 		if share := float64(count) / float64(n); float64(moved) > share+5*sigma(count, n) {
 			t.Fatalf("%d of %d moved with %d endpoints", moved, count, n)
 		}
@@ -110,7 +110,7 @@ func sigma(count, n int) float64 {
 	return math.Sqrt(float64(count) * p * (1 - p))
 }
 
-func TestTheOrderInWhichEndpointsAreListedDoesNotMatter(t *testing.T) {
+func TestConsistentHashIgnoresEndpointOrder(t *testing.T) {
 	forward, backward := names(7), names(7)
 	slices.Reverse(backward)
 	a, b := NewConsistent(forward), NewConsistent(backward)
@@ -119,7 +119,7 @@ func TestTheOrderInWhichEndpointsAreListedDoesNotMatter(t *testing.T) {
 	}
 }
 
-func TestTracesSpreadEvenlyEvenIfTheirIdsHardlyDiffer(t *testing.T) {
+func TestConsistentHashSpreadsSequentialIDs(t *testing.T) {
 	const count, n = 20000, 5
 	c := NewConsistent(names(n))
 	counts := make([]int, n)
@@ -133,62 +133,61 @@ func TestTracesSpreadEvenlyEvenIfTheirIdsHardlyDiffer(t *testing.T) {
 	}
 }
 
-func TestThreeFailuresMakeItIllAndTwoSuccessesHealIt(t *testing.T) {
+func TestHealthThresholds(t *testing.T) {
 	var h Health
 	now := start
-	var ill []bool
-	for _, answered := range []bool{true, false, false, true, false, false, false, true, false, true, true} {
+	var unhealthy []bool
+	for _, succeeded := range []bool{true, false, false, true, false, false, false, true, false, true, true} {
 		now = now.Add(10 * time.Second)
-		h = h.Probed(answered, now, HealthSettings{})
+		h = h.Probed(succeeded, now, HealthSettings{})
 		require.Equal(t, now.Add(10*time.Second), h.Next)
-		ill = append(ill, h.Ill)
+		unhealthy = append(unhealthy, h.Ill)
 	}
-	require.Equal(t, []bool{false, false, false, false, false, false, true, true, true, true, false}, ill)
+	require.Equal(t, []bool{false, false, false, false, false, false, true, true, true, true, false}, unhealthy)
 	require.Equal(t, now, h.Changed)
 }
 
-func TestAStandbyWorksOnlyWhileNoPrimaryCan(t *testing.T) {
+func TestCandidatesPreferPrimaries(t *testing.T) {
 	up, down, busy := Member{Healthy: true, Ready: true}, Member{Ready: true}, Member{Healthy: true}
 	at := func(priority int, m Member) Member { m.Priority = priority; return m }
 	for name, c := range map[string]struct {
 		members []Member
 		want    []int
 	}{
-		"the primaries share":                   {[]Member{at(1, up), at(0, up), at(0, up)}, []int{1, 2}},
-		"one primary is left":                   {[]Member{at(1, up), at(0, down), at(0, up)}, []int{2}},
-		"the standby takes over":                {[]Member{at(1, up), at(0, down), at(0, busy)}, []int{0}},
-		"a last resort when none is healthy":    {[]Member{at(1, down), at(0, down)}, []int{1}},
-		"nobody, since the healthy one is busy": {[]Member{at(1, busy), at(0, down)}, nil},
-		"nobody at all":                         {nil, nil},
+		"all primaries available":    {[]Member{at(1, up), at(0, up), at(0, up)}, []int{1, 2}},
+		"one primary available":      {[]Member{at(1, up), at(0, down), at(0, up)}, []int{2}},
+		"failover to standby":        {[]Member{at(1, up), at(0, down), at(0, busy)}, []int{0}},
+		"all unhealthy":              {[]Member{at(1, down), at(0, down)}, []int{1}},
+		"healthy endpoint not ready": {[]Member{at(1, busy), at(0, down)}, nil},
+		"no endpoints":               {nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, Candidates(nil, c.members)) })
 	}
 }
 
-// However many endpoints are down, a round ends.
-func TestARoundTriesEveryEndpointOnceAndEnds(t *testing.T) {
+func TestRoundBoundsAttempts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(t, "endpoints")
 		limit := rapid.IntRange(1, 8).Draw(t, "limit")
 		var round Round
 		attempts := 0
-		for going := true; going; attempts++ {
+		for more := true; more; attempts++ {
 			members := make([]Member, n)
 			for i := range members {
 				members[i] = Member{Priority: i % 2, Healthy: true, Ready: !round.Tried(i)}
 			}
-			among := Candidates(nil, members)
-			if len(among) == 0 {
+			candidates := Candidates(nil, members)
+			if len(candidates) == 0 {
 				break
 			}
-			going = round.Failed(among[0], limit)
+			more = round.Failed(candidates[0], limit)
 		}
 		if attempts != min(n, limit) {
 			t.Fatalf("%d attempts, want %d", attempts, min(n, limit))
 		}
 		round.Reset()
 		if round.Tried(0) {
-			t.Fatal("a new round remembers the last")
+			t.Fatal("Reset did not clear the failures")
 		}
 	})
 }

@@ -1,13 +1,9 @@
-// Package balance chooses which of several endpoints a call goes to.
+// Package balance implements health tracking, priority failover and load balancing.
 //
-//	probes ──► Health ──► Candidates ──► RoundRobin | LeastConnections | Consistent ──► one endpoint
-//	                          ▲                                                              │
-//	                          └───────── Round: what failed in this round ◄──────────────────┘
+// Endpoints are indexes into a list kept by the caller. Health tracks probe results, Candidates
+// selects the usable endpoints with the best priority, and RoundRobin, LeastConnections or
+// ConsistentHash picks one of them. Round limits the attempts between backoffs.
 //
-// Endpoints are numbers, their places in a list that the caller keeps. Candidates are those of the first priority that
-// has any, so that a standby works only while no primary can, and gives way when one is healthy again. Endpoints of one
-// priority share the load.
-//
-// All of it is pure: it reads no clock, starts nothing and calls nobody. Nothing in it may be used by several
-// goroutines at a time, but for Consistent, which never changes.
+// The package performs no I/O and takes time as an argument. Only ConsistentHash, which is
+// immutable, is safe for concurrent use.
 package balance

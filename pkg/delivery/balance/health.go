@@ -2,17 +2,18 @@ package balance
 
 import "time"
 
-// HealthSettings tell how an endpoint is watched. A zero takes the default.
+// HealthSettings configures health checking. Zero values select the defaults.
 type HealthSettings struct {
-	// Interval between the ends of two probes; 10 s by default.
+	// Interval is the delay between probes. The default is 10s.
 	Interval time.Duration
-	// Timeout of a probe; 5 s by default.
+	// Timeout limits one probe. The default is 5s.
 	Timeout time.Duration
-	// Unhealthy failures in a row make it unhealthy, 3 by default; Healthy successes make it healthy again, 2 by default.
+	// The numbers of consecutive failures and successes that change the state. The defaults are 3
+	// and 2.
 	Unhealthy, Healthy int
 }
 
-// WithDefaults fills in what is zero.
+// WithDefaults returns s with unset fields replaced by their defaults.
 func (s HealthSettings) WithDefaults() HealthSettings {
 	if s.Interval <= 0 {
 		s.Interval = 10 * time.Second
@@ -29,24 +30,22 @@ func (s HealthSettings) WithDefaults() HealthSettings {
 	return s
 }
 
-// Health is what the probes of one endpoint have shown. The zero value is healthy and to be probed at once: an endpoint
-// is believed in until it fails.
+// Health is the health check state of an endpoint. The zero value is healthy and due for a probe.
 type Health struct {
-	// Ill is whether it is unhealthy.
 	Ill bool
-	// Changed is when Ill changed last.
+	// Changed is the time of the last state change.
 	Changed time.Time
-	// Next is when to probe.
+	// NextProbe is when the next probe is due.
 	Next time.Time
-	// Row counts the latest probes that speak against the state, without a gap.
+	// Streak counts consecutive probe results that contradict the current state.
 	Row int
 }
 
-// Probed gives the health after a probe that ended at now.
-func (h Health) Probed(answered bool, now time.Time, s HealthSettings) Health {
+// AfterProbe returns the state after a probe that finished at now.
+func (h Health) Probed(succeeded bool, now time.Time, s HealthSettings) Health {
 	s = s.WithDefaults()
 	h.Next = now.Add(s.Interval)
-	if answered != h.Ill {
+	if succeeded != h.Ill {
 		h.Row = 0
 		return h
 	}

@@ -6,14 +6,14 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// RoundRobin takes turns. The zero value begins with the first.
+// RoundRobin picks endpoints in rotation. The zero value is ready to use.
 type RoundRobin struct{ next int }
 
-// Pick gives the endpoint whose turn it is. among has at least one, rising; it may differ from call to call, and those
-// that stay keep their turns.
-func (r *RoundRobin) Pick(among []int) int {
-	picked := among[0]
-	for _, i := range among {
+// Pick returns the next endpoint. candidates must be sorted and non-empty, and may differ between
+// calls.
+func (r *RoundRobin) Pick(candidates []int) int {
+	picked := candidates[0]
+	for _, i := range candidates {
 		if i >= r.next {
 			picked = i
 			break
@@ -23,18 +23,19 @@ func (r *RoundRobin) Pick(among []int) int {
 	return picked
 }
 
-// LeastConnections picks what is least busy; those that are equally busy take turns.
+// LeastConnections picks the least busy endpoint and breaks ties by round robin.
 type LeastConnections struct {
-	turns RoundRobin
-	ties  []int
+	roundRobin RoundRobin
+	ties       []int
 }
 
-// Pick gives the endpoint with the fewest calls under way. among has at least one, rising.
-func (l *LeastConnections) Pick(among []int, underWay func(endpoint int) int) int {
+// Pick returns the endpoint with the fewest calls in flight. candidates must be sorted and
+// non-empty.
+func (l *LeastConnections) Pick(candidates []int, inFlight func(endpoint int) int) int {
 	l.ties = l.ties[:0]
 	least := 0
-	for _, i := range among {
-		n := underWay(i)
+	for _, i := range candidates {
+		n := inFlight(i)
 		if len(l.ties) > 0 && n > least {
 			continue
 		}
@@ -44,16 +45,15 @@ func (l *LeastConnections) Pick(among []int, underWay func(endpoint int) int) in
 		least = n
 		l.ties = append(l.ties, i)
 	}
-	return l.turns.Pick(l.ties)
+	return l.roundRobin.Pick(l.ties)
 }
 
-// Consistent picks by the trace: the same endpoint each time, as long as that is among those to choose from. It is
-// rendezvous hashing (Thaler and Ravishankar, 1996): when an endpoint goes only its traces move, spread over all
-// others, and when it returns just these come back. Names count, not places, so that every process with the same
-// endpoints agrees.
+// ConsistentHash implements rendezvous hashing (Thaler and Ravishankar, 1996). Removing an endpoint
+// moves only its keys. The mapping depends on endpoint names and not their order, so all processes
+// with the same endpoints agree.
 type Consistent struct{ seeds []uint64 }
 
-// NewConsistent knows endpoints by their names, which differ.
+// NewConsistentHash returns a picker for the endpoints with the given unique names.
 func NewConsistent(names []string) *Consistent {
 	c := &Consistent{seeds: make([]uint64, len(names))}
 	for i, name := range names {
@@ -62,15 +62,15 @@ func NewConsistent(names []string) *Consistent {
 	return c
 }
 
-// Pick gives the endpoint of a trace. among has at least one.
-func (c *Consistent) Pick(among []int, trace id.Trace) int {
-	return c.PickFor(among, xxhash.Sum64(trace[:]))
+// Pick returns the endpoint for a trace. candidates must not be empty.
+func (c *Consistent) Pick(candidates []int, trace id.Trace) int {
+	return c.PickFor(candidates, xxhash.Sum64(trace[:]))
 }
 
-// PickFor gives the endpoint of anything that has a number. among has at least one.
-func (c *Consistent) PickFor(among []int, key uint64) int {
-	picked, best := among[0], uint64(0)
-	for _, i := range among {
+// PickKey returns the endpoint for an arbitrary key. candidates must not be empty.
+func (c *Consistent) PickFor(candidates []int, key uint64) int {
+	picked, best := candidates[0], uint64(0)
+	for _, i := range candidates {
 		score := mix(key ^ c.seeds[i])
 		if score > best || score == best && c.seeds[i] > c.seeds[picked] {
 			picked, best = i, score

@@ -98,15 +98,15 @@ func TestBreakerMatchesModel(t *testing.T) {
 		failures := rapid.IntRange(1, 4).Draw(t, "failures")
 		wait := func(n int) time.Duration { return time.Duration(n) * time.Second }
 		b := New(Settings{Failures: failures, Wait: wait})
-		type out struct {
+		type inFlight struct {
 			p    Permit
 			live bool // granted in the current state
 		}
 		now, state, until := start, Closed, time.Time{}
-		row, opened := 0, 0
-		var permits []out
+		streak, trips := 0, 0
+		var permits []inFlight
 		move := func(to State) {
-			state, row = to, 0
+			state, streak = to, 0
 			for i := range permits {
 				permits[i].live = false
 			}
@@ -121,8 +121,8 @@ func TestBreakerMatchesModel(t *testing.T) {
 		}
 		trip := func() {
 			move(Open)
-			opened++
-			until = now.Add(wait(opened))
+			trips++
+			until = now.Add(wait(trips))
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"wait": func(t *rapid.T) {
@@ -138,7 +138,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 					t.Fatalf("Allow in state %v with %d calls in flight: %v", state, live(), err)
 				}
 				if want {
-					permits = append(permits, out{p, true})
+					permits = append(permits, inFlight{p, true})
 				}
 			},
 			"done": func(t *rapid.T) {
@@ -155,9 +155,9 @@ func TestBreakerMatchesModel(t *testing.T) {
 				}
 				switch {
 				case state == Closed && o == Success:
-					row, opened = 0, 0
+					streak, trips = 0, 0
 				case state == Closed && o == Failure:
-					if row++; row == failures {
+					if streak++; streak == failures {
 						trip()
 					}
 				case state == HalfOpen && o == Success:
@@ -183,7 +183,7 @@ func TestConcurrentCallersProbeOneAtATime(t *testing.T) {
 	b := New(Settings{Failures: 1, Wait: func(int) time.Duration { return time.Nanosecond }})
 	call(b, start, Failure)
 	now := start.Add(time.Second)
-	var out, worst atomic.Int64
+	var inFlight, peak atomic.Int64
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
@@ -192,14 +192,14 @@ func TestConcurrentCallersProbeOneAtATime(t *testing.T) {
 				if err != nil {
 					continue
 				}
-				if n := out.Add(1); n > worst.Load() {
-					worst.Store(n)
+				if n := inFlight.Add(1); n > peak.Load() {
+					peak.Store(n)
 				}
-				out.Add(-1)
+				inFlight.Add(-1)
 				p.Done(now, Ignored)
 			}
 		})
 	}
 	wg.Wait()
-	require.Equal(t, int64(1), worst.Load())
+	require.Equal(t, int64(1), peak.Load())
 }

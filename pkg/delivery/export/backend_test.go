@@ -35,35 +35,35 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const traces = handoffv1.Signal_SIGNAL_TRACES
 
-// reply is how a backend behaves towards one request; the zero reply accepts it.
+// reply is a scripted response. The zero value accepts the request.
 type reply struct {
 	err      error // gRPC
 	status   int   // HTTP
 	header   http.Header
-	body     []byte // HTTP, instead of an acknowledgement
+	body     []byte // HTTP; replaces the OTLP response
 	rejected int64
 	hang     bool
-	cut      bool // HTTP
+	abort    bool // HTTP
 }
 
-// backend is an OTLP server on a port of its own, which can be killed and started again.
+// backend is a restartable OTLP server.
 type backend struct {
-	scheme string
-	script func(n int) reply                                  // of the nth request with spans, from 0; nil accepts all
-	judge  func(*collectorv1.ExportTraceServiceRequest) reply // to a request that the script accepts; nil accepts all
-	tls    *tls.Config                                        // of grpcs and https
-	plain  bool                                               // knows no zstd
+	scheme   string
+	script   func(n int) reply                                  // reply to the nth non-empty request, from 0; nil accepts all
+	validate func(*collectorv1.ExportTraceServiceRequest) reply // optional check of requests that script accepts
+	tls      *tls.Config                                        // for grpcs and https
+	noZstd   bool
 
 	mu       sync.Mutex // guards what follows
 	address  string
 	stop     func()
 	requests int
 	probes   int
-	spans    []string // names of what was accepted
+	spans    []string // names of accepted spans
 	traces   map[string]bool
-	header   http.Header   // of the last request, or its metadata
-	protocol string        // of HTTP, of the last one
-	more     chan struct{} // closed when something came
+	header   http.Header   // headers or metadata of the last request
+	protocol string        // HTTP version of the last request
+	more     chan struct{} // closed on each request
 }
 
 func newBackend(t *testing.T, scheme string, script func(n int) reply) *backend {
@@ -88,12 +88,12 @@ func (b *backend) start(t *testing.T) {
 		if b.tls != nil {
 			options = append(options, grpc.Creds(credentials.NewTLS(b.tls)))
 		}
-		if !b.plain {
-			options = append(options, grpc.RPCDecompressor(unzstd{})) //nolint:staticcheck // the other way is one for the whole process
+		if !b.noZstd {
+			options = append(options, grpc.RPCDecompressor(zstdDecompressor{})) //nolint:staticcheck // the alternative is a process-wide registration
 		}
 		server := grpc.NewServer(options...)
-		collectorv1.RegisterTraceServiceServer(server, overGRPC{b: b})
-		go func() { _ = server.Serve(listener) }() // it ends with kill
+		collectorv1.RegisterTraceServiceServer(server, traceService{b: b})
+		go func() { _ = server.Serve(listener) }() // returns when killed
 		b.stop = server.Stop
 		return
 	}
@@ -116,8 +116,8 @@ func (b *backend) start(t *testing.T) {
 
 func (b *backend) kill() { b.stop() }
 
-// take decides on a request and remembers it.
-func (b *backend) take(r *collectorv1.ExportTraceServiceRequest, header http.Header, protocol string) reply {
+// handle records a request and returns its reply.
+func (b *backend) handle(r *collectorv1.ExportTraceServiceRequest, header http.Header, protocol string) reply {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	defer func() {
@@ -134,10 +134,10 @@ func (b *backend) take(r *collectorv1.ExportTraceServiceRequest, header http.Hea
 		out = b.script(b.requests)
 	}
 	b.requests++
-	if b.judge != nil && out.err == nil && out.status == 0 {
-		out = b.judge(r)
+	if b.validate != nil && out.err == nil && out.status == 0 {
+		out = b.validate(r)
 	}
-	if out.err != nil || out.status != 0 || out.body != nil || out.hang || out.cut {
+	if out.err != nil || out.status != 0 || out.body != nil || out.hang || out.abort {
 		return out
 	}
 	for _, rs := range r.GetResourceSpans() {
@@ -151,7 +151,7 @@ func (b *backend) take(r *collectorv1.ExportTraceServiceRequest, header http.Hea
 	return out
 }
 
-// wait returns when ok is true; it is called under mu.
+// wait blocks until ok, which is called with mu held, returns true.
 func (b *backend) wait(t *testing.T, ok func() bool) {
 	t.Helper()
 	for {
@@ -169,7 +169,7 @@ func (b *backend) wait(t *testing.T, ok func() bool) {
 	}
 }
 
-// waitProbes waits for n more probes to have come; what the last but one of them said is then known to the exporter.
+// waitProbes waits for n more probes. The exporter has then processed all but the last of them.
 func (b *backend) waitProbes(t *testing.T, n int) {
 	t.Helper()
 	b.mu.Lock()
@@ -193,13 +193,12 @@ func partial(rejected int64) *collectorv1.ExportTraceServiceResponse {
 	}
 }
 
-type overGRPC struct {
+type traceService struct {
 	collectorv1.UnimplementedTraceServiceServer
 	b *backend
 }
 
-// Export implements the service of OTLP.
-func (o overGRPC) Export(
+func (o traceService) Export(
 	ctx context.Context, r *collectorv1.ExportTraceServiceRequest,
 ) (*collectorv1.ExportTraceServiceResponse, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
@@ -207,7 +206,7 @@ func (o overGRPC) Export(
 	for name, values := range md {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
-	p := o.b.take(r, header, "")
+	p := o.b.handle(r, header, "")
 	if p.hang {
 		<-ctx.Done()
 		return nil, status.FromContextError(ctx.Err()).Err()
@@ -215,20 +214,19 @@ func (o overGRPC) Export(
 	return partial(p.rejected), p.err
 }
 
-// unzstd is the grpc.Decompressor of zstd.
-type unzstd struct{}
+type zstdDecompressor struct{}
 
-func (unzstd) Type() string { return "zstd" }
+func (zstdDecompressor) Type() string { return "zstd" }
 
-func (unzstd) Do(r io.Reader) ([]byte, error) {
-	packed, err := io.ReadAll(r)
+func (zstdDecompressor) Do(r io.Reader) ([]byte, error) {
+	compressed, err := io.ReadAll(r)
 	if err != nil {
 		return nil, err
 	}
-	return unpack("zstd", packed)
+	return decompress("zstd", compressed)
 }
 
-func unpack(encoding string, body []byte) ([]byte, error) {
+func decompress(encoding string, body []byte) ([]byte, error) {
 	var from io.Reader
 	var err error
 	switch encoding {
@@ -248,23 +246,23 @@ func unpack(encoding string, body []byte) ([]byte, error) {
 func (b *backend) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	encoding := r.Header.Get("Content-Encoding")
-	if encoding == "zstd" && b.plain {
+	if encoding == "zstd" && b.noZstd {
 		w.WriteHeader(http.StatusUnsupportedMediaType)
 		return
 	}
 	if encoding != "" {
-		body, err = unpack(encoding, body)
+		body, err = decompress(encoding, body)
 	}
 	var request collectorv1.ExportTraceServiceRequest
 	if err = errors.Join(err, proto.Unmarshal(body, &request)); err != nil || r.URL.Path != "/v1/traces" {
 		http.Error(w, "bad request", http.StatusBadRequest)
 		return
 	}
-	p := b.take(&request, r.Header, r.Proto)
+	p := b.handle(&request, r.Header, r.Proto)
 	switch {
 	case p.hang:
 		<-r.Context().Done()
-	case p.cut:
+	case p.abort:
 		panic(http.ErrAbortHandler)
 	case p.status != 0:
 		for name := range p.header {
@@ -275,7 +273,7 @@ func (b *backend) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	case p.body != nil:
 		_, _ = w.Write(p.body)
 	default:
-		answer, _ := proto.Marshal(partial(p.rejected))
-		_, _ = w.Write(answer)
+		resp, _ := proto.Marshal(partial(p.rejected))
+		_, _ = w.Write(resp)
 	}
 }

@@ -22,8 +22,9 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// typical is a request of so many spans of some 380 bytes, with ten attributes each and a resource of twelve.
-func typical(b *testing.B, spans int, seed uint64) []byte {
+// typicalRequest returns spans of about 380 bytes with 10 attributes each and 12 resource
+// attributes.
+func typicalRequest(b *testing.B, spans int, seed uint64) []byte {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	attributes := func(n int) (out []*commonv1.KeyValue) {
 		for i := range n {
@@ -48,15 +49,14 @@ func typical(b *testing.B, spans int, seed uint64) []byte {
 	return out
 }
 
-// BenchmarkPack packs a request of 512 spans as exports do.
-func BenchmarkPack(b *testing.B) {
-	payload := typical(b, 512, 1)
+func BenchmarkCompress(b *testing.B) {
+	payload := typicalRequest(b, 512, 1)
 	for _, kind := range []Compression{Gzip, Zstd} {
 		b.Run(string(kind), func(b *testing.B) {
-			p, size := newPacker(kind), 0
+			p, size := newCompressor(kind), 0
 			b.SetBytes(int64(len(payload)))
 			for b.Loop() {
-				size = len(p.packed(payload))
+				size = len(p.compress(payload))
 			}
 			b.ReportMetric(float64(len(payload))/float64(size), "ratio")
 			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N)/512, "µs/span")
@@ -64,74 +64,71 @@ func BenchmarkPack(b *testing.B) {
 	}
 }
 
-// BenchmarkExport delivers requests of 50 spans to a server on the same machine that acknowledges at once, one after the
-// other and joined. An operation is a span.
+// BenchmarkExport sends 50-span requests to a local no-op server. One operation is one span.
 func BenchmarkExport(b *testing.B) {
-	var payloads [64][]byte // they differ, lest a joint request be packed to nothing
+	var payloads [64][]byte // distinct, so that batching does not inflate the compression ratio
 	for i := range payloads {
-		payloads[i] = typical(b, 50, uint64(i))
+		payloads[i] = typicalRequest(b, 50, uint64(i))
 	}
-	for name, join := range map[string]Join{"alone": {Items: 1}, "joined": {}} {
+	for name, batch := range map[string]Join{"unbatched": {Items: 1}, "batched": {}} {
 		for _, kind := range []Compression{None, Gzip, Zstd} {
 			b.Run(name+"/"+string(kind), func(b *testing.B) {
 				x, err := New(Config{
-					Name: "tempo", Signal: traces, Join: join, Compression: kind, Endpoints: []Endpoint{{URL: "grpc://" + yesSayer(b, kind)}},
+					Name: "tempo", Signal: traces, Join: batch, Compression: kind, Endpoints: []Endpoint{{URL: "grpc://" + startNoopServer(b, kind)}},
 				}, Deps{Now: time.Now, Rand: rand.Float64})
 				require.NoError(b, err)
 				ctx, cancel := context.WithCancel(b.Context())
-				ended := make(chan error, 1)
-				go func() { ended <- x.Run(ctx) }()
-				var open sync.WaitGroup
+				runErr := make(chan error, 1)
+				go func() { runErr <- x.Run(ctx) }()
+				var pending sync.WaitGroup
 				b.ResetTimer()
 				for n := 0; n < b.N; n += 50 {
-					open.Add(1)
-					require.NoError(b, x.Push(ctx, handoff.Batch{Signal: traces, Items: 50, Payload: payloads[n/50%len(payloads)], Done: open.Done}))
+					pending.Add(1)
+					require.NoError(b, x.Push(ctx, handoff.Batch{Signal: traces, Items: 50, Payload: payloads[n/50%len(payloads)], Done: pending.Done}))
 				}
-				open.Wait()
+				pending.Wait()
 				b.StopTimer()
 				b.ReportMetric(float64(x.Stats().Endpoints[0].Sent)*50/float64(b.N), "requests/batch")
 				cancel()
-				require.NoError(b, <-ended)
+				require.NoError(b, <-runErr)
 			})
 		}
 	}
 }
 
-// yesSayer gives the address of a server that acknowledges what it does not look at.
-func yesSayer(b *testing.B, kind Compression) string {
+// startNoopServer returns the address of a server that accepts requests without decoding them.
+func startNoopServer(b *testing.B, kind Compression) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
-	server := grpc.NewServer(grpc.ForceServerCodecV2(blind{}),
-		grpc.RPCDecompressor(discard(kind))) //nolint:staticcheck // the other way is one for the whole process
-	collectorv1.RegisterTraceServiceServer(server, yesServer{})
-	go func() { _ = server.Serve(listener) }() // it ends with Stop
+	server := grpc.NewServer(grpc.ForceServerCodecV2(noopCodec{}),
+		grpc.RPCDecompressor(noopDecompressor(kind))) //nolint:staticcheck // the alternative is a process-wide registration
+	collectorv1.RegisterTraceServiceServer(server, noopServer{})
+	go func() { _ = server.Serve(listener) }() // returns on Stop
 	b.Cleanup(server.Stop)
 	return listener.Addr().String()
 }
 
-type yesServer struct {
+type noopServer struct {
 	collectorv1.UnimplementedTraceServiceServer
 }
 
-func (yesServer) Export(context.Context, *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
+func (noopServer) Export(context.Context, *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	return &collectorv1.ExportTraceServiceResponse{}, nil
 }
 
-// blind is a codec that reads nothing and writes empty messages.
-type blind struct{}
+type noopCodec struct{}
 
-func (blind) Name() string { return "proto" }
+func (noopCodec) Name() string { return "proto" }
 
-func (blind) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
+func (noopCodec) Marshal(any) (mem.BufferSlice, error) { return nil, nil }
 
-func (blind) Unmarshal(mem.BufferSlice, any) error { return nil }
+func (noopCodec) Unmarshal(mem.BufferSlice, any) error { return nil }
 
-// discard is a grpc.Decompressor that unpacks nothing.
-type discard string
+type noopDecompressor string
 
-func (d discard) Type() string { return string(d) }
+func (d noopDecompressor) Type() string { return string(d) }
 
-func (discard) Do(r io.Reader) ([]byte, error) {
+func (noopDecompressor) Do(r io.Reader) ([]byte, error) {
 	_, err := io.Copy(io.Discard, r)
 	return nil, err
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// slow is a backend that refuses connections until it is up, and then takes a second for an answer.
-type slow struct {
-	mu       sync.Mutex // guards what follows
-	up       bool
-	underWay int
-	most     int // of them at a time
-	taken    int
+// slowTransport refuses connections until it is up and then takes one second per request.
+type slowTransport struct {
+	mu          sync.Mutex // guards what follows
+	up          bool
+	inFlight    int
+	maxInFlight int
+	accepted    int
 }
 
-func (s *slow) send(_ context.Context, p part, _ bool) outcome {
+func (s *slowTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
 	s.mu.Lock()
-	s.underWay++
-	s.most = max(s.most, s.underWay)
+	s.inFlight++
+	s.maxInFlight = max(s.maxInFlight, s.inFlight)
 	up := s.up
 	s.mu.Unlock()
 	if up && p.size() > 0 {
@@ -35,40 +35,40 @@ func (s *slow) send(_ context.Context, p part, _ bool) outcome {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.underWay--
+	s.inFlight--
 	if !up {
 		return unreachable(errors.New("connection refused"))
 	}
 	if p.size() > 0 {
-		s.taken++
+		s.accepted++
 	}
-	return outcome{verdict: accepted}
+	return outcome{result: resultAccepted}
 }
 
-func (s *slow) close() error { return nil }
+func (s *slowTransport) close() error { return nil }
 
-func TestABackendThatComesBackIsTriedByOneRequestUntilThatSucceeds(t *testing.T) {
+func TestRecoveringBackendGetsOneProbeRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, _ := scriptedExporter(t, 1, []outcome{yes})
-		s := &slow{}
+		x, _ := scriptedExporter(t, 1, []outcome{acceptOutcome})
+		s := &slowTransport{}
 		x.endpoints[0].transport = s
 		x.cfg.Concurrency = 8
-		running(t, x, func() {
+		whileRunning(t, x, func() {
 			var all sync.WaitGroup
 			for i := range 8 {
 				all.Add(1)
-				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: named(t, fmt.Sprint(i)), Done: all.Done}))
+				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: all.Done}))
 			}
 			<-time.After(time.Minute)
 			require.NotEqual(t, breaker.Closed, x.Stats().Endpoints[0].Breaker)
 			s.mu.Lock()
-			s.up, s.most = true, 0
+			s.up, s.maxInFlight = true, 0
 			s.mu.Unlock()
-			for !s.has(1) { // while the first is under way, no other is
+			for !s.acceptedAtLeast(1) { // only one request may be in flight until the first succeeds
 				<-time.After(time.Millisecond)
 				s.mu.Lock()
-				if s.taken == 0 {
-					require.LessOrEqual(t, s.most, 1)
+				if s.accepted == 0 {
+					require.LessOrEqual(t, s.maxInFlight, 1)
 				}
 				s.mu.Unlock()
 			}
@@ -78,24 +78,24 @@ func TestABackendThatComesBackIsTriedByOneRequestUntilThatSucceeds(t *testing.T)
 	})
 }
 
-func (s *slow) has(n int) bool {
+func (s *slowTransport) acceptedAtLeast(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.taken >= n
+	return s.accepted >= n
 }
 
-func TestPeersGetEqualSharesFromManyWorkers(t *testing.T) {
+func TestConcurrentWorkersBalanceEvenly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, backends := scriptedExporter(t, 1, []outcome{yes}, []outcome{yes}, []outcome{yes})
+		x, backends := scriptedExporter(t, 1, []outcome{acceptOutcome}, []outcome{acceptOutcome}, []outcome{acceptOutcome})
 		for _, e := range x.endpoints {
 			e.Priority = 0
 		}
 		x.cfg.Concurrency = 8
-		running(t, x, func() {
+		whileRunning(t, x, func() {
 			var all sync.WaitGroup
 			for i := range 300 {
 				all.Add(1)
-				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: named(t, fmt.Sprint(i)), Done: all.Done}))
+				require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: all.Done}))
 			}
 			all.Wait()
 			for _, b := range backends {

@@ -7,7 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/breaker"
 )
 
-// candidates are the endpoints that an export may go to now and that have not failed in round.
+// candidates returns the usable endpoints that have not failed in round.
 func (x *Exporter) candidates(round *balance.Round) []int {
 	now := x.deps.Now()
 	x.mu.Lock()
@@ -20,36 +20,36 @@ func (x *Exporter) candidates(round *balance.Round) []int {
 	return balance.Candidates(nil, members)
 }
 
-// reserve picks an endpoint for each share that has none, and counts all of them as in flight.
-func (x *Exporter) reserve(shares []share, among []int) {
+// reserve picks an endpoint for each unassigned request and counts all requests as in flight.
+func (x *Exporter) reserve(assignments []assignment, candidates []int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for i := range shares {
-		s := &shares[i]
-		if s.endpoint == anyone {
-			s.endpoint = x.pick(among)
+	for i := range assignments {
+		s := &assignments[i]
+		if s.endpoint == anyEndpoint {
+			s.endpoint = x.pick(candidates)
 		}
 		x.endpoints[s.endpoint].inFlight++
 	}
 }
 
-// pick is called under mu.
-func (x *Exporter) pick(among []int) int {
+// pick requires mu to be held.
+func (x *Exporter) pick(candidates []int) int {
 	if x.cfg.Balance == LeastConnections {
-		return x.least.Pick(among, func(i int) int { return x.endpoints[i].inFlight })
+		return x.leastConn.Pick(candidates, func(i int) int { return x.endpoints[i].inFlight })
 	}
-	return x.turns.Pick(among)
+	return x.roundRobin.Pick(candidates)
 }
 
-// release gives back what was reserved and not used.
+// release cancels an unused reservation.
 func (x *Exporter) release(e *endpoint) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	e.inFlight--
 }
 
-// settle takes in how an export of items went.
-func (x *Exporter) settle(e *endpoint, p breaker.Permit, o outcome, items int) {
+// recordOutcome updates the endpoint and the statistics after an export.
+func (x *Exporter) recordOutcome(e *endpoint, p breaker.Permit, o outcome, items int) {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -58,21 +58,22 @@ func (x *Exporter) settle(e *endpoint, p breaker.Permit, o outcome, items int) {
 		p.Done(now, breaker.Ignored)
 		return
 	}
-	e.ended(now, p, o)
-	switch o.verdict {
-	case accepted:
+	e.record(now, p, o)
+	switch o.result {
+	case resultAccepted:
 		x.rejected += uint64(o.rejected)
-	case refused:
+	case resultRejected:
 		x.dropped[o.reason] += uint64(items)
-	case again:
+	case resultRetry:
 		x.retries++
-	case cut:
-		x.cuts++
+	case resultSplit:
+		x.splits++
 	}
 }
 
-// pause tells how long to wait after round n, from 0: until an endpoint may be used again, and a random time more.
-func (x *Exporter) pause(n int) time.Duration {
+// retryDelay returns the delay after round n, counted from 0: the time until an endpoint is usable
+// plus a jittered backoff.
+func (x *Exporter) retryDelay(n int) time.Duration {
 	now, random := x.deps.Now(), backoff(x.cfg.Retry, n, x.deps.Rand())
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -10,44 +10,43 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Compression is how requests are packed.
+// Compression is the compression algorithm for requests.
 type Compression string
 
 const (
-	// Gzip is the default, since OTLP wants every server to unpack it. It is used at its fastest, which takes 0.87 CPU-µs
-	// for a span of 473 bytes and makes it 6.4 times smaller; the standard library at its usual level takes 4.7 for 7.0
-	// times. As such a span is 3.8 µs on a wire of 1 Gbit/s as it is, packing is no loss even there.
+	// Gzip is the default because OTLP requires servers to support it. At the fastest level it
+	// takes 0.87 µs of CPU per 473-byte span for a ratio of 6.4 (compress/gzip at its default
+	// level: 4.7 µs for 7.0). That pays off even at 1 Gbit/s, where the raw span takes 3.8 µs.
 	Gzip Compression = "gzip"
-	// Zstd takes 1.0 CPU-µs for such a span and makes it 8.5 times smaller. A server need not know it.
+	// Zstd takes 1.0 µs for the same span and reaches a ratio of 8.5. Server support is optional.
 	Zstd Compression = "zstd"
-	// None is for a backend on the same machine.
+	// None suits a backend on the same host.
 	None Compression = "none"
 )
 
-// writer is what packs.
-type writer interface {
+type compressWriter interface {
 	io.WriteCloser
 	Reset(io.Writer)
 }
 
-// packer packs requests. Many goroutines may use it. A nil packer leaves them as they are.
-type packer struct {
+// compressor compresses requests. It is safe for concurrent use.
+type compressor struct {
 	kind Compression
-	free sync.Pool // of writer
+	pool sync.Pool // of compressWriter
 }
 
-// newPacker gives nil for None.
-func newPacker(kind Compression) *packer {
-	p := &packer{kind: kind}
+// newCompressor returns nil for None.
+func newCompressor(kind Compression) *compressor {
+	p := &compressor{kind: kind}
 	switch kind {
 	case Gzip:
-		p.free.New = func() any {
-			w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is one
+		p.pool.New = func() any {
+			w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // the level is valid
 			return w
 		}
 	case Zstd:
-		p.free.New = func() any {
-			w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest)) // so are the options
+		p.pool.New = func() any {
+			w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest)) // the options are valid
 			return w
 		}
 	default:
@@ -56,31 +55,30 @@ func newPacker(kind Compression) *packer {
 	return p
 }
 
-// pack writes the request that pieces are together to out.
-func (p *packer) pack(out io.Writer, pieces ...[]byte) error {
-	w := p.free.Get().(writer)
-	defer p.free.Put(w)
+// compressTo compresses the concatenation of fragments to out.
+func (p *compressor) compressTo(out io.Writer, fragments ...[]byte) error {
+	w := p.pool.Get().(compressWriter)
+	defer p.pool.Put(w)
 	w.Reset(out)
-	for _, b := range pieces {
+	for _, b := range fragments {
 		if _, err := w.Write(b); err != nil {
-			return fmt.Errorf("pack by %s: %w", p.kind, err)
+			return fmt.Errorf("compress with %s: %w", p.kind, err)
 		}
 	}
 	if err := w.Close(); err != nil {
-		return fmt.Errorf("pack by %s: %w", p.kind, err)
+		return fmt.Errorf("compress with %s: %w", p.kind, err)
 	}
 	return nil
 }
 
-// packed gives the request that pieces are together in one.
-func (p *packer) packed(pieces ...[]byte) []byte {
+func (p *compressor) compress(fragments ...[]byte) []byte {
 	var out bytes.Buffer
-	_ = p.pack(&out, pieces...) // memory takes all
+	_ = p.compressTo(&out, fragments...) // writes to a bytes.Buffer cannot fail
 	return out.Bytes()
 }
 
 // Type implements grpc.Compressor.
-func (p *packer) Type() string { return string(p.kind) }
+func (p *compressor) Type() string { return string(p.kind) }
 
 // Do implements grpc.Compressor.
-func (p *packer) Do(w io.Writer, message []byte) error { return p.pack(w, message) }
+func (p *compressor) Do(w io.Writer, message []byte) error { return p.compressTo(w, message) }

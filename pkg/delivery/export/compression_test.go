@@ -10,13 +10,13 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/export"
 )
 
-func TestABackendThatDoesNotKnowTheCompressionGetsRequestsAsTheyAre(t *testing.T) {
+func TestFallsBackToUncompressed(t *testing.T) {
 	for _, scheme := range []string{"grpc", "http"} {
 		t.Run(scheme, func(t *testing.T) {
-			b := &backend{scheme: scheme, plain: true, more: make(chan struct{}), traces: make(map[string]bool)}
+			b := &backend{scheme: scheme, noZstd: true, more: make(chan struct{}), traces: make(map[string]bool)}
 			b.start(t)
 			t.Cleanup(b.kill)
-			cfg := quick(export.RoundRobin, b)
+			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Compression = export.Zstd
 			r := run(t, cfg)
 			<-r.push(request(t, "one", 1), 1)
@@ -29,9 +29,9 @@ func TestABackendThatDoesNotKnowTheCompressionGetsRequestsAsTheyAre(t *testing.T
 	}
 }
 
-func TestABackendThatDoesNotKnowTheSignalIsNotAskedForEver(t *testing.T) {
+func TestUnimplementedSignalIsDropped(t *testing.T) {
 	b := newBackend(t, "grpc", func(int) reply { return reply{err: status.Error(codes.Unimplemented, "no traces here")} })
-	r := run(t, quick(export.RoundRobin, b))
+	r := run(t, fastConfig(export.RoundRobin, b))
 	<-r.push(request(t, "one", 1, 2), 2)
 	r.stop()
 	require.Equal(t, map[string]uint64{"Unimplemented": 2}, r.Stats().Dropped)

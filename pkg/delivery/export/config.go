@@ -15,68 +15,70 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// Balance is how endpoints of one priority share the load.
+// BalancePolicy selects among endpoints of equal priority.
 type Balance string
 
 const (
-	// RoundRobin takes turns; it is the default.
+	// RoundRobin uses the endpoints in rotation. It is the default.
 	RoundRobin Balance = "round_robin"
-	// LeastConnections prefers whoever has the fewest exports under way.
+	// LeastConnections prefers the endpoint with the fewest exports in flight.
 	LeastConnections Balance = "least_connections"
-	// TraceID sends all spans of a trace to one endpoint, cutting requests up for it. Logs and metrics take turns.
+	// TraceID splits requests so that all spans of a trace reach the same endpoint. Logs and
+	// metrics use round robin.
 	TraceID Balance = "trace_id"
 )
 
-// Endpoint is one backend.
+// Endpoint configures one OTLP backend.
 type Endpoint struct {
-	// URL is grpc:// or grpcs://host:port, or http:// or https:// to which /v1/<signal> is added.
+	// URL is grpc[s]://host:port, or an http[s] base URL to which /v1/<signal> is appended.
 	URL string `yaml:"url"`
-	// Priority 0 is tried first; a higher one only while no endpoint of a lower one can be used.
+	// Priority orders endpoints for failover; lower values are preferred.
 	Priority int `yaml:"priority"`
-	// Headers go with every request: HTTP headers, or gRPC metadata.
+	// Headers are added to every request as HTTP headers or gRPC metadata.
 	Headers map[string]string `yaml:"headers"`
-	// Secrets are headers too, by their names.
+	// Secrets are headers with sensitive values, keyed by header name.
 	Secrets map[string]Secret `yaml:"secrets"`
-	// TLS is of grpcs:// and https://.
+	// TLS applies to grpcs and https URLs.
 	TLS TLS `yaml:"tls"`
 }
 
-// Retry bounds the waits between rounds: a random share of a ceiling that doubles from Initial to Max.
+// RetryConfig configures exponential backoff with full jitter. The ceiling doubles from Initial to
+// Max.
 type Retry struct {
 	Initial, Max time.Duration
 }
 
-// Join bounds the requests that batches of one tenant are joined to: all are sent that were pushed within Linger, or
-// while every worker was busy. A batch that is larger than that goes alone and whole.
+// BatchConfig limits how a tenant's batches are merged into one request. Batches accumulate for
+// Linger, or longer while all workers are busy. A batch over the limits is sent on its own.
 type Join struct {
-	// Items is 8192 by default; 1 joins nothing.
+	// Items is the maximum item count. The default is 8192; 1 disables merging.
 	Items int `yaml:"items"`
-	// Bytes is 1 MiB by default. Many servers take 4 MiB at most.
+	// Bytes is the maximum size. The default is 1 MiB; many servers reject more than 4 MiB.
 	Bytes int `yaml:"bytes"`
-	// Linger is 20 ms by default.
+	// Linger defaults to 20ms.
 	Linger time.Duration `yaml:"linger"`
 }
 
-// Config is a destination. Name, Signal and Endpoints are needed; any other zero takes its default. In YAML it has what users choose.
+// Config configures a destination. Name, Signal and Endpoints are required; other zero values
+// select the defaults.
 type Config struct {
-	// Name of the destination, for findings and logs.
-	Name string `yaml:"name"`
-	// Signal that it takes.
+	// Name identifies the destination in faults and logs.
+	Name      string           `yaml:"name"`
 	Signal    handoffv1.Signal `yaml:"-"`
 	Endpoints []Endpoint       `yaml:"endpoints"`
 	Balance   Balance          `yaml:"balance"`
-	// Concurrency is how many batches are under way at a time; 4 by default.
+	// Concurrency is the maximum number of requests in flight. The default is 4.
 	Concurrency int `yaml:"concurrency"`
-	// Timeout of one export; 10 s by default.
+	// Timeout limits one export. The default is 10s.
 	Timeout time.Duration `yaml:"timeout"`
-	// Compression is Gzip by default.
+	// Compression defaults to Gzip.
 	Compression Compression `yaml:"compression"`
-	// TenantHeader is the header that says whose a request is, if that is known; none by default.
+	// TenantHeader, if set, names the header that carries the tenant.
 	TenantHeader string `yaml:"tenant_header"`
-	Join         Join   `yaml:"join"`
-	// Retry is 1 s to 30 s by default.
+	Join         Join   `yaml:"batch"`
+	// Retry defaults to an Initial of 1s and a Max of 30s.
 	Retry Retry `yaml:"-"`
-	// Breaker and Health are of each endpoint.
+	// Breaker and Health apply to each endpoint separately.
 	Breaker breaker.Settings       `yaml:"-"`
 	Health  balance.HealthSettings `yaml:"-"`
 }
@@ -95,38 +97,38 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate gives every fault at once.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var faults []error
-	want := func(ok bool, format string, args ...any) {
+	var errs []error
+	check := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf("export: "+format, args...))
+			errs = append(errs, fmt.Errorf("export: "+format, args...))
 		}
 	}
 	d := c.withDefaults()
-	want(c.Name != "", "name: empty, want one")
-	want(pathOf(c.Signal) != "", "signal: %v, want traces, logs or metrics", c.Signal)
-	want(slices.Contains([]Balance{RoundRobin, LeastConnections, TraceID}, d.Balance),
-		"balance: %q, want %s, %s or %s", c.Balance, RoundRobin, LeastConnections, TraceID)
-	want(d.Concurrency > 0, "concurrency: %d, want at least 1", c.Concurrency)
-	want(d.Timeout > 0, "timeout: %s, want more than 0", c.Timeout)
-	want(slices.Contains([]Compression{Gzip, Zstd, None}, d.Compression),
-		"compression: %q, want %s, %s or %s", c.Compression, Gzip, Zstd, None)
-	want(c.TenantHeader == "" || isHeader(c.TenantHeader), "tenant_header: %q, want "+headerName, c.TenantHeader)
-	want(d.Join.Items > 0, "join.items: %d, want at least 1", c.Join.Items)
-	want(d.Join.Bytes > 0, "join.bytes: %d, want at least 1", c.Join.Bytes)
-	want(d.Join.Linger > 0, "join.linger: %s, want more than 0", c.Join.Linger)
-	want(d.Retry.Initial > 0, "retry.initial: %s, want more than 0", c.Retry.Initial)
-	want(d.Retry.Max >= d.Retry.Initial, "retry.max: %s, want at least retry.initial, %s", d.Retry.Max, d.Retry.Initial)
-	want(len(c.Endpoints) > 0, "endpoints: none, want at least one")
-	known := make(map[string]bool)
+	check(c.Name != "", "name is required")
+	check(httpPath(c.Signal) != "", "signal must be traces, logs or metrics, got %v", c.Signal)
+	check(slices.Contains([]Balance{RoundRobin, LeastConnections, TraceID}, d.Balance),
+		"balance must be %s, %s or %s, got %q", RoundRobin, LeastConnections, TraceID, c.Balance)
+	check(d.Concurrency > 0, "concurrency must be positive, got %d", c.Concurrency)
+	check(d.Timeout > 0, "timeout must be positive, got %s", c.Timeout)
+	check(slices.Contains([]Compression{Gzip, Zstd, None}, d.Compression),
+		"compression must be %s, %s or %s, got %q", Gzip, Zstd, None, c.Compression)
+	check(c.TenantHeader == "" || validHeaderName(c.TenantHeader), "tenant_header must be %s, got %q", headerNameRule, c.TenantHeader)
+	check(d.Join.Items > 0, "batch.items must be positive, got %d", c.Join.Items)
+	check(d.Join.Bytes > 0, "batch.bytes must be positive, got %d", c.Join.Bytes)
+	check(d.Join.Linger > 0, "batch.linger must be positive, got %s", c.Join.Linger)
+	check(d.Retry.Initial > 0, "retry.initial must be positive, got %s", c.Retry.Initial)
+	check(d.Retry.Max >= d.Retry.Initial, "retry.max must be at least retry.initial (%s), got %s", d.Retry.Initial, d.Retry.Max)
+	check(len(c.Endpoints) > 0, "endpoints must not be empty")
+	seen := make(map[string]bool)
 	for i, e := range c.Endpoints {
 		err := e.validate()
-		want(err == nil, "endpoints[%d].%w", i, err)
-		want(!known[e.URL], "endpoints[%d].url: %q is given twice, want it once", i, e.URL)
-		known[e.URL] = true
+		check(err == nil, "endpoints[%d].%w", i, err)
+		check(!seen[e.URL], "endpoints[%d].url %q is a duplicate", i, e.URL)
+		seen[e.URL] = true
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func (e Endpoint) validate() error {
@@ -135,28 +137,28 @@ func (e Endpoint) validate() error {
 		return fmt.Errorf("url: %w", err)
 	}
 	switch {
-	case u.User != nil: // and not shown
-		return errors.New("url: user and password in it, want an Authorization header in secrets")
+	case u.User != nil: // keep the credentials out of the error
+		return errors.New("url must not contain credentials; set an Authorization header in secrets")
 	case u.Host == "" || u.RawQuery != "" || u.Fragment != "":
-		return fmt.Errorf("url: %q, want scheme://host:port", e.URL)
-	case overGRPC(u):
+		return fmt.Errorf("url must have the form scheme://host:port, got %q", e.URL)
+	case isGRPC(u):
 		if _, port, err := net.SplitHostPort(u.Host); err != nil || port == "" || strings.Trim(u.Path, "/") != "" {
-			return fmt.Errorf("url: %q, want %s://host:port", e.URL, u.Scheme)
+			return fmt.Errorf("url must have the form %s://host:port, got %q", u.Scheme, e.URL)
 		}
 	case u.Scheme != "http" && u.Scheme != "https":
-		return fmt.Errorf("url: scheme %q, want grpc, grpcs, http or https", u.Scheme)
+		return fmt.Errorf("url scheme must be grpc, grpcs, http or https, got %q", u.Scheme)
 	}
-	if e.TLS != (TLS{}) && !overTLS(u) {
-		return fmt.Errorf("tls: given for %s, want grpcs:// or https://", e.URL)
+	if e.TLS != (TLS{}) && !isTLS(u) {
+		return fmt.Errorf("tls requires a grpcs or https URL, got %s", e.URL)
 	}
 	for name, value := range e.Headers {
-		if !isHeader(name) || !isPrintable(value) {
-			return fmt.Errorf("headers: %q, want %s, and a printable value", name, headerName)
+		if !validHeaderName(name) || !isPrintable(value) {
+			return fmt.Errorf("headers: %q must be %s and have a printable value", name, headerNameRule)
 		}
 	}
 	for name, s := range e.Secrets {
-		if !isHeader(name) {
-			return fmt.Errorf("secrets: %q, want %s", name, headerName)
+		if !validHeaderName(name) {
+			return fmt.Errorf("secrets: %q must be %s", name, headerNameRule)
 		}
 		if err := s.validate(); err != nil {
 			return fmt.Errorf("secrets.%s.%w", name, err)
@@ -165,8 +167,8 @@ func (e Endpoint) validate() error {
 	return e.TLS.validate()
 }
 
-const headerName = "a name of letters, digits, - and _, not one of the protocol"
+const headerNameRule = "a non-reserved header name (letters, digits, - and _)"
 
-func overGRPC(u *url.URL) bool { return u.Scheme == "grpc" || u.Scheme == "grpcs" }
+func isGRPC(u *url.URL) bool { return u.Scheme == "grpc" || u.Scheme == "grpcs" }
 
-func overTLS(u *url.URL) bool { return u.Scheme == "grpcs" || u.Scheme == "https" }
+func isTLS(u *url.URL) bool { return u.Scheme == "grpcs" || u.Scheme == "https" }

@@ -7,136 +7,135 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// piece is a request with what is to be delivered of one batch.
-type piece struct {
+// fragment is an encoded OTLP request holding all or part of one batch.
+type fragment struct {
 	payload []byte
 	items   int
 }
 
-// part is what is to be delivered together: the pieces one after the other are one request.
-type part struct {
-	tenant string
-	pieces []piece
-	items  int // of all
+// exportRequest is a list of fragments that are concatenated on the wire.
+type exportRequest struct {
+	tenant    string
+	fragments []fragment
+	items     int // total over all fragments
 }
 
-// halves cuts p between its pieces, of which there are two at least.
-func (p part) halves() []part {
-	out := []part{{tenant: p.tenant}, {tenant: p.tenant}}
-	for i, one := range p.pieces {
-		half := &out[i*2/len(p.pieces)]
-		half.pieces = append(half.pieces, one)
-		half.items += one.items
+// halves splits a request of at least two fragments.
+func (p exportRequest) halves() []exportRequest {
+	out := []exportRequest{{tenant: p.tenant}, {tenant: p.tenant}}
+	for i, frag := range p.fragments {
+		half := &out[i*2/len(p.fragments)]
+		half.fragments = append(half.fragments, frag)
+		half.items += frag.items
 	}
 	return out
 }
 
-// size is in bytes.
-func (p part) size() (n int) {
-	for _, one := range p.pieces {
-		n += len(one.payload)
+// size returns the uncompressed size in bytes.
+func (p exportRequest) size() (n int) {
+	for _, frag := range p.fragments {
+		n += len(frag.payload)
 	}
 	return n
 }
 
-// share is a part that one endpoint is to get.
-type share struct {
-	part
-	endpoint int // anyone, until it is picked
+// assignment is a request and its target endpoint.
+type assignment struct {
+	exportRequest
+	endpoint int // anyEndpoint until one is picked
 }
 
-const anyone = -1
+const anyEndpoint = -1
 
-// delivery is one joint request on its way, in one goroutine.
+// delivery is the state of one worker goroutine.
 type delivery struct {
 	x     *Exporter
-	joint *joint
-	split func(open []part, among []int) []share
+	group *batchGroup
+	split func(pending []exportRequest, candidates []int) []assignment
 }
 
-// work delivers one joint after another until ctx ends.
-func (x *Exporter) work(ctx context.Context) {
-	d := delivery{x: x, split: whole}
+// runWorker delivers batch groups until ctx is done.
+func (x *Exporter) runWorker(ctx context.Context) {
+	d := delivery{x: x, split: assignAny}
 	if x.cfg.Balance == TraceID && x.cfg.Signal == handoffv1.Signal_SIGNAL_TRACES {
 		d.split = (&splitter{owners: x.owners}).split
 	}
 	for {
 		select {
-		case d.joint = <-x.joined:
+		case d.group = <-x.groups:
 			if d.run(ctx) {
-				for _, b := range d.joint.batches {
+				for _, b := range d.group.batches {
 					b.Done()
 				}
 			}
-			d.joint = nil
+			d.group = nil
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// run is true when all of the joint is done, and false when ctx ended before.
+// run retries until the whole group is accepted or rejected. It returns false if ctx is done first.
 func (d *delivery) run(ctx context.Context) bool {
-	open := []part{d.joint.whole()}
+	pending := []exportRequest{d.group.request()}
 	for n := 0; ; n++ {
-		if open = d.round(ctx, open); len(open) == 0 {
+		if pending = d.round(ctx, pending); len(pending) == 0 {
 			return true
 		}
-		if !sleep(ctx, d.x.pause(n)) {
+		if !sleep(ctx, d.x.retryDelay(n)) {
 			return false
 		}
 	}
 }
 
-// round tries to deliver open and gives what it could not. It ends when each endpoint that can be used has failed, so
-// the number of its attempts is bounded, however many of them are down. What was refused and cut is no failure: it gets
-// smaller each time, down to one batch.
-func (d *delivery) round(ctx context.Context, open []part) []part {
+// round tries to deliver the pending requests and returns those that remain. It ends once every
+// usable endpoint has failed. Splitting a rejected request does not count as a failure; it
+// terminates at single batches.
+func (d *delivery) round(ctx context.Context, pending []exportRequest) []exportRequest {
 	var round balance.Round
-	for going := true; going && len(open) > 0 && ctx.Err() == nil; {
-		among := d.x.candidates(&round)
-		if len(among) == 0 {
+	for more := true; more && len(pending) > 0 && ctx.Err() == nil; {
+		candidates := d.x.candidates(&round)
+		if len(candidates) == 0 {
 			break
 		}
-		shares := d.split(open, among)
-		d.x.reserve(shares, among)
-		open = nil
-		for _, s := range shares {
+		assignments := d.split(pending, candidates)
+		d.x.reserve(assignments, candidates)
+		pending = nil
+		for _, s := range assignments {
 			v := d.deliver(ctx, s)
 			switch {
-			case v == again:
-				open = append(open, s.part)
-				going = round.Failed(s.endpoint, len(d.x.endpoints)) && going
-			case v == cut:
-				open = append(open, s.halves()...)
+			case v == resultRetry:
+				pending = append(pending, s.exportRequest)
+				more = round.Failed(s.endpoint, len(d.x.endpoints)) && more
+			case v == resultSplit:
+				pending = append(pending, s.halves()...)
 			}
 		}
 	}
-	return open
+	return pending
 }
 
-// deliver gives accepted or refused when that is the end of s, again when it has to be delivered yet, and cut when its
-// halves have.
-func (d *delivery) deliver(ctx context.Context, s share) verdict {
+// deliver makes one export attempt and returns its result.
+func (d *delivery) deliver(ctx context.Context, s assignment) result {
 	x, e := d.x, d.x.endpoints[s.endpoint]
 	permit, err := e.breaker.Allow(x.deps.Now())
-	if err != nil { // another worker's failure has opened it, or another's probe is under way
+	if err != nil { // another worker opened the breaker or is probing
 		x.release(e)
-		return again
+		return resultRetry
 	}
-	began := x.deps.Now()
-	o := e.export(ctx, s.part, x.cfg.Timeout)
-	took := x.deps.Now().Sub(began)
-	o.aborted = o.verdict == again && ctx.Err() != nil
-	if o.verdict == refused && o.content && len(s.pieces) > 1 {
-		o.verdict = cut
+	start := x.deps.Now()
+	o := e.export(ctx, s.exportRequest, x.cfg.Timeout)
+	latency := x.deps.Now().Sub(start)
+	o.aborted = o.result == resultRetry && ctx.Err() != nil
+	if o.result == resultRejected && o.contentError && len(s.fragments) > 1 {
+		o.result = resultSplit
 	}
-	x.settle(e, permit, o, s.items)
+	x.recordOutcome(e, permit, o, s.items)
 	if !o.aborted {
-		x.tell(e, o, d.joint, s.items)
+		x.reportOutcome(e, o, d.group, s.items)
 	}
-	if o.verdict == accepted {
-		x.paced(e, took)
+	if o.result == resultAccepted {
+		x.observeLatency(e, latency)
 	}
-	return o.verdict
+	return o.result
 }

@@ -21,18 +21,18 @@ import (
 
 const traces = handoffv1.Signal_SIGNAL_TRACES
 
-// scripted is a backend in the time of a test: its answers come at once and in turn, the last one for ever.
-type scripted struct {
+// scriptedTransport returns its outcomes in order and then repeats the last one.
+type scriptedTransport struct {
 	outcomes []outcome
 	probe    outcome
 
 	mu     sync.Mutex // guards what follows
 	probes int
 	calls  []time.Time
-	got    map[string]int // verdicts other than again, by payload
+	got    map[string]int // number of final results per payload
 }
 
-func (s *scripted) send(_ context.Context, p part, _ bool) outcome {
+func (s *scriptedTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.size() == 0 {
@@ -41,23 +41,23 @@ func (s *scripted) send(_ context.Context, p part, _ bool) outcome {
 	}
 	o := s.outcomes[min(len(s.calls), len(s.outcomes)-1)]
 	s.calls = append(s.calls, time.Now())
-	if o.verdict != again {
-		for _, one := range p.pieces {
-			s.got[string(one.payload)]++
+	if o.result != resultRetry {
+		for _, frag := range p.fragments {
+			s.got[string(frag.payload)]++
 		}
 	} else {
-		o.err = errors.New("not now")
+		o.err = errors.New("temporary failure")
 	}
-	if o.verdict == refused {
-		o.err = errors.New("never")
+	if o.result == resultRejected {
+		o.err = errors.New("permanent failure")
 	}
 	return o
 }
 
-func (s *scripted) close() error { return nil }
+func (s *scriptedTransport) close() error { return nil }
 
-// scriptedExporter has one endpoint for each script; it is called in a bubble of synctest.
-func scriptedExporter(t *testing.T, seed uint64, scripts ...[]outcome) (*Exporter, []*scripted) {
+// scriptedExporter returns an exporter with one endpoint per script.
+func scriptedExporter(t *testing.T, seed uint64, scripts ...[]outcome) (*Exporter, []*scriptedTransport) {
 	cfg := Config{Name: "tempo", Signal: traces, Concurrency: 3, Join: Join{Items: 1}}
 	for i := range scripts {
 		cfg.Endpoints = append(cfg.Endpoints, Endpoint{URL: fmt.Sprintf("http://backend-%d:4318", i), Priority: i % 2})
@@ -70,9 +70,9 @@ func scriptedExporter(t *testing.T, seed uint64, scripts ...[]outcome) (*Exporte
 		return rng.Float64()
 	}})
 	require.NoError(t, err)
-	var out []*scripted
+	var out []*scriptedTransport
 	for i, script := range scripts {
-		s := &scripted{outcomes: script, probe: yes, got: make(map[string]int)}
+		s := &scriptedTransport{outcomes: script, probe: acceptOutcome, got: make(map[string]int)}
 		x.endpoints[i].transport = s
 		out = append(out, s)
 	}
@@ -80,41 +80,41 @@ func scriptedExporter(t *testing.T, seed uint64, scripts ...[]outcome) (*Exporte
 }
 
 var (
-	yes = outcome{verdict: accepted}
-	no  = outcome{verdict: refused, reason: "no"}
-	try = outcome{}
+	acceptOutcome = outcome{result: resultAccepted}
+	rejectOutcome = outcome{result: resultRejected, reason: "no"}
+	retryOutcome  = outcome{}
 )
 
-// running runs x for f.
-func running(t *testing.T, x *Exporter, f func()) {
+// whileRunning calls f while x is running.
+func whileRunning(t *testing.T, x *Exporter, f func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- x.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- x.Run(ctx) }()
 	f()
 	cancel()
-	require.NoError(t, <-ended)
+	require.NoError(t, <-runErr)
 }
 
-func TestAThrottledEndpointIsLeftAloneAsLongAsItAsked(t *testing.T) {
+func TestThrottleDelayIsHonored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, backends := scriptedExporter(t, 1, []outcome{{wait: 4 * time.Minute}, yes})
-		running(t, x, func() {
+		x, backends := scriptedExporter(t, 1, []outcome{{retryAfter: 4 * time.Minute}, acceptOutcome})
+		whileRunning(t, x, func() {
 			done := make(chan struct{})
 			start := time.Now()
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Payload: []byte("a"), Done: func() { close(done) }}))
 			<-done
 			require.Len(t, backends[0].calls, 2)
 			require.False(t, backends[0].calls[1].Before(start.Add(4*time.Minute)))
-			require.LessOrEqual(t, backends[0].probes, 2, "one at the beginning, one when the time was over")
+			require.LessOrEqual(t, backends[0].probes, 2, "one probe at startup and one after the delay")
 		})
 	})
 }
 
-func TestAProbeThatIsToldToWaitIsNotRepeatedMeanwhileAndHoldsNoExportUp(t *testing.T) {
+func TestThrottledProbeDoesNotDelayExports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, backends := scriptedExporter(t, 1, []outcome{yes})
-		backends[0].probe = outcome{wait: 4 * time.Minute, err: errors.New("HTTP 429")}
-		running(t, x, func() {
+		x, backends := scriptedExporter(t, 1, []outcome{acceptOutcome})
+		backends[0].probe = outcome{retryAfter: 4 * time.Minute, err: errors.New("HTTP 429")}
+		whileRunning(t, x, func() {
 			synctest.Wait()
 			done := make(chan struct{})
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Payload: []byte("a"), Done: func() { close(done) }}))
@@ -127,33 +127,33 @@ func TestAProbeThatIsToldToWaitIsNotRepeatedMeanwhileAndHoldsNoExportUp(t *testi
 	})
 }
 
-func TestABatchWaitsAsLongAsNoEndpointMayBeUsed(t *testing.T) {
+func TestRetryDelayWaitsForFirstUsableEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, _ := scriptedExporter(t, 1, []outcome{yes}, []outcome{yes})
+		x, _ := scriptedExporter(t, 1, []outcome{acceptOutcome}, []outcome{acceptOutcome})
 		x.endpoints[0].notBefore = time.Now().Add(4 * time.Minute)
-		require.LessOrEqual(t, x.pause(0), time.Second, "the other one may")
+		require.LessOrEqual(t, x.retryDelay(0), time.Second, "the other endpoint is usable")
 		x.endpoints[1].notBefore = time.Now().Add(3 * time.Minute)
-		require.Greater(t, x.pause(0), 3*time.Minute)
-		require.LessOrEqual(t, x.pause(0), 3*time.Minute+time.Second)
+		require.Greater(t, x.retryDelay(0), 3*time.Minute)
+		require.LessOrEqual(t, x.retryDelay(0), 3*time.Minute+time.Second)
 	})
 }
 
-func TestAnEndpointThatAsksForTimeIsNotIll(t *testing.T) {
+func TestProbeOutcomeDeterminesHealth(t *testing.T) {
 	for name, c := range map[string]struct {
 		probe   outcome
 		healthy bool
 	}{
-		"answers":       {yes, true},
-		"refuses":       {outcome{verdict: refused, err: errors.New("HTTP 401")}, true},
-		"asks for time": {outcome{wait: time.Second, err: errors.New("HTTP 429")}, true},
-		"is broken":     {outcome{verdict: refused, ill: true, err: errors.New("HTTP 500")}, false},
-		"is away":       {outcome{err: errors.New("connection refused")}, false},
+		"accepted":     {acceptOutcome, true},
+		"rejected":     {outcome{result: resultRejected, err: errors.New("HTTP 401")}, true},
+		"throttled":    {outcome{retryAfter: time.Second, err: errors.New("HTTP 429")}, true},
+		"server error": {outcome{result: resultRejected, serverError: true, err: errors.New("HTTP 500")}, false},
+		"unreachable":  {outcome{err: errors.New("connection refused")}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				x, backends := scriptedExporter(t, 1, []outcome{yes})
+				x, backends := scriptedExporter(t, 1, []outcome{acceptOutcome})
 				backends[0].probe = c.probe
-				running(t, x, func() {
+				whileRunning(t, x, func() {
 					<-time.After(time.Minute)
 					require.Equal(t, c.healthy, x.Stats().Endpoints[0].Healthy)
 				})
@@ -162,10 +162,10 @@ func TestAnEndpointThatAsksForTimeIsNotIll(t *testing.T) {
 	}
 }
 
-func TestWhileOneEndpointIsThrottledTheOtherWorks(t *testing.T) {
+func TestThrottledEndpointFailsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, backends := scriptedExporter(t, 1, []outcome{{wait: 4 * time.Minute}}, []outcome{yes})
-		running(t, x, func() {
+		x, backends := scriptedExporter(t, 1, []outcome{{retryAfter: 4 * time.Minute}}, []outcome{acceptOutcome})
+		whileRunning(t, x, func() {
 			for i := range 5 {
 				done := make(chan struct{})
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{
@@ -179,13 +179,13 @@ func TestWhileOneEndpointIsThrottledTheOtherWorks(t *testing.T) {
 	})
 }
 
-func TestAnEndThatComesWhileABatchWaitsEndsTheWait(t *testing.T) {
+func TestShutdownInterruptsBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, _ := scriptedExporter(t, 1, []outcome{{wait: 4 * time.Minute}})
+		x, _ := scriptedExporter(t, 1, []outcome{{retryAfter: 4 * time.Minute}})
 		start := time.Now()
-		running(t, x, func() {
+		whileRunning(t, x, func() {
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{
-				Signal: traces, Payload: []byte("a"), Done: func() { t.Error("done though nobody took it") },
+				Signal: traces, Payload: []byte("a"), Done: func() { t.Error("batch completed without being delivered") },
 			}))
 			synctest.Wait()
 		})
@@ -193,11 +193,10 @@ func TestAnEndThatComesWhileABatchWaitsEndsTheWait(t *testing.T) {
 	})
 }
 
-// However many endpoints are down, a batch is tried a bounded number of times before it waits.
-func TestTheAttemptsOfARoundAreBounded(t *testing.T) {
+func TestRoundTriesEachEndpointOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, backends := scriptedExporter(t, 1, []outcome{try}, []outcome{try}, []outcome{try})
-		running(t, x, func() {
+		x, backends := scriptedExporter(t, 1, []outcome{retryOutcome}, []outcome{retryOutcome}, []outcome{retryOutcome})
+		whileRunning(t, x, func() {
 			require.NoError(t, x.Push(t.Context(), handoff.Batch{Signal: traces, Payload: []byte("a"), Done: func() {}}))
 			synctest.Wait()
 			for _, b := range backends {
@@ -207,42 +206,42 @@ func TestTheAttemptsOfARoundAreBounded(t *testing.T) {
 	})
 }
 
-func TestAShareWhoseEndpointWasClosedMeanwhileStaysOpen(t *testing.T) {
-	x, backends := scriptedExporter(t, 1, []outcome{yes})
-	s := share{alone([]byte("a"), 1), 0}
-	x.reserve([]share{s}, []int{0})
+func TestRetryWhenBreakerOpensAfterReservation(t *testing.T) {
+	x, backends := scriptedExporter(t, 1, []outcome{acceptOutcome})
+	s := assignment{singleFragment([]byte("a"), 1), 0}
+	x.reserve([]assignment{s}, []int{0})
 	for range 5 {
 		p, err := x.endpoints[0].breaker.Allow(time.Now())
 		require.NoError(t, err)
 		p.Done(time.Now(), breaker.Failure)
 	}
-	require.Equal(t, again, (&delivery{x: x}).deliver(t.Context(), s))
+	require.Equal(t, resultRetry, (&delivery{x: x}).deliver(t.Context(), s))
 	require.Empty(t, backends[0].calls)
 	require.Equal(t, EndpointStats{Address: "http://backend-0:4318", Healthy: true, Breaker: breaker.Open}, x.Stats().Endpoints[0])
 }
 
-func alone(payload []byte, items int) part {
-	return part{pieces: []piece{{payload, items}}, items: items}
+func singleFragment(payload []byte, items int) exportRequest {
+	return exportRequest{fragments: []fragment{{payload, items}}, items: items}
 }
 
-func TestWhatCannotBeCutUpGoesWhole(t *testing.T) {
+func TestUnparsableRequestIsNotSplit(t *testing.T) {
 	s := splitter{owners: balance.NewConsistent([]string{"a", "b"})}
-	open := []part{alone(nil, 0), alone([]byte{0xff}, 7)}
-	require.Equal(t, []share{{open[0], anyone}, {open[1], anyone}}, s.split(open, []int{0, 1}))
+	pending := []exportRequest{singleFragment(nil, 0), singleFragment([]byte{0xff}, 7)}
+	require.Equal(t, []assignment{{pending[0], anyEndpoint}, {pending[1], anyEndpoint}}, s.split(pending, []int{0, 1}))
 }
 
-func TestABatchIsDoneOnceAndOnlyAfterABackendHasSpoken(t *testing.T) {
-	verdicts := rapid.SliceOfN(rapid.SampledFrom([]outcome{yes, no, try, {wait: time.Minute}, {verdict: again, ill: true, lie: true}}), 0, 12)
+func TestDoneIsCalledOnceAfterFinalResponse(t *testing.T) {
+	outcomes := rapid.SliceOfN(rapid.SampledFrom([]outcome{acceptOutcome, rejectOutcome, retryOutcome, {retryAfter: time.Minute}, {result: resultRetry, serverError: true, invalidResponse: true}}), 0, 12)
 	rapid.Check(t, func(rt *rapid.T) {
-		scripts := rapid.SliceOfN(verdicts, 1, 4).Draw(rt, "scripts")
+		scripts := rapid.SliceOfN(outcomes, 1, 4).Draw(rt, "scripts")
 		for i := range scripts {
-			scripts[i] = append(scripts[i], rapid.SampledFrom([]outcome{yes, no}).Draw(rt, "last"))
+			scripts[i] = append(scripts[i], rapid.SampledFrom([]outcome{acceptOutcome, rejectOutcome}).Draw(rt, "last"))
 		}
 		n := rapid.IntRange(1, 20).Draw(rt, "batches")
 		seed := rapid.Uint64().Draw(rt, "seed")
 		synctest.Test(t, func(t *testing.T) {
 			x, backends := scriptedExporter(t, seed, scripts...)
-			spoken := func(payload string) (n int) {
+			finalResponses := func(payload string) (n int) {
 				for _, b := range backends {
 					b.mu.Lock()
 					n += b.got[payload]
@@ -250,16 +249,16 @@ func TestABatchIsDoneOnceAndOnlyAfterABackendHasSpoken(t *testing.T) {
 				}
 				return n
 			}
-			running(t, x, func() {
+			whileRunning(t, x, func() {
 				var all sync.WaitGroup
-				all.Add(n) // a Done too many panics
+				all.Add(n) // an extra Done panics
 				for i := range n {
 					payload := fmt.Append(nil, "batch ", i)
 					require.NoError(t, x.Push(t.Context(), handoff.Batch{
 						Signal: traces, Position: uint64(i + 1), Items: 1, Payload: payload,
 						Done: func() {
-							if got := spoken(string(payload)); got != 1 {
-								t.Errorf("batch %d is done, though backends spoke %d times", i, got)
+							if got := finalResponses(string(payload)); got != 1 {
+								t.Errorf("batch %d completed after %d final responses, want 1", i, got)
 							}
 							all.Done()
 						},

@@ -1,23 +1,18 @@
-// Package export delivers telemetry of one signal to a set of OTLP backends that stand in for one another.
+// Package export sends one telemetry signal to a set of interchangeable OTLP backends.
 //
-//	Pump ──► Exporter.Push ──► join ──► workers ──► balance: which endpoint ──► gRPC or HTTP ──► outcome
-//	                                     ▲  ▲           ▲ healthy, breaker, throttle                │
-//	                                     │  │           └──── probes                                │
-//	                                     │  └─ cut in two ◄─────────────────────────────────────────┤ refused, perhaps for a part
-//	                                     └──── wait: exponential, full jitter, what was asked for ◄─┘ retryable
+//	Push ──► batcher ──► workers ──► endpoint selection ──► gRPC or HTTP transport
 //
-// A batch is done when backends have acknowledged all of it or refused it for good, and never before: what fails
-// otherwise is tried again until Run ends, and the log behind the pump keeps it beyond that. In one round every endpoint
-// fails a request at most once; then its worker waits. Workers are the bulkhead: a destination that is down holds as many
-// requests as it has workers, and those that are gathered for the next.
+// A batch is done only after backends have accepted or permanently rejected all of it. Other
+// failures are retried until Run returns, after which the WAL still holds the batch. A worker tries
+// each endpoint once and then backs off. The worker pool acts as a bulkhead: an unavailable
+// destination holds one request per worker plus those in the batcher.
 //
-// Small batches of a tenant go as one request, within the bounds of Join, and its batches are done together. When a
-// joint request is refused for good, for what may be in it, it is cut between its batches until those at fault are
-// alone: only they are dropped. A refusal that would be everyone's, such as of the credentials, is not looked into.
+// Small batches of a tenant are merged into one request; see BatchConfig. If a backend rejects a
+// merged request because of its content, the request is bisected so that only the offending batches
+// are dropped. Other rejections, such as authentication errors, drop the whole request.
 //
-// What may be tried again is what OTLP 1.11 says, no more: the rest would be refused again. A refusal is counted, told
-// and passed over. An acknowledgement that makes no sense is none: the batch is tried again, since to have it twice is
-// better than not at all.
+// Retryable errors are those defined by OTLP 1.11. Rejections are counted and reported. An invalid
+// success response is retried, because duplicates are preferable to data loss.
 //
-// Secrets and certificates are read from files again when these change, and secrets are never shown.
+// Secret and certificate files are reloaded when they change. Secrets are redacted from all output.
 package export

@@ -13,17 +13,17 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// endpoint is a backend and what is known about it. All but what New set is guarded by Exporter.mu.
+// endpoint is the state of a backend. Exporter.mu guards health and the fields after it.
 type endpoint struct {
 	Endpoint
 	headers   *headers
 	transport transport
-	packs     atomic.Bool // requests to it
+	compress  atomic.Bool // cleared if the backend does not support the compression
 	breaker   *breaker.Breaker
 
 	health       balance.Health
-	pace         pace
-	notBefore    time.Time // it asked to be left alone until then
+	latency      latencyMonitor
+	notBefore    time.Time // end of the throttling delay requested by the backend
 	inFlight     int
 	sent, failed uint64
 	lastError    string
@@ -35,19 +35,19 @@ func newEndpoint(e Endpoint, cfg Config, deps Deps) (*endpoint, error) {
 		return nil, fmt.Errorf("url: %w", err)
 	}
 	out := &endpoint{Endpoint: e, breaker: breaker.New(cfg.Breaker)}
-	out.packs.Store(cfg.Compression != None)
+	out.compress.Store(cfg.Compression != None)
 	if out.headers, err = newHeaders(e, deps); err != nil {
 		return nil, err
 	}
 	protocols := []string{"h2", "http/1.1"}
-	if overGRPC(u) {
+	if isGRPC(u) {
 		protocols = protocols[:1]
 	}
-	k, err := newKeys(e.TLS, deps, protocols...)
+	k, err := loadTLS(e.TLS, deps, protocols...)
 	if err != nil {
 		return nil, err
 	}
-	if overGRPC(u) {
+	if isGRPC(u) {
 		out.transport, err = newGRPC(u, cfg, out.headers, k)
 	} else {
 		out.transport = newHTTP(u, cfg, out.headers, k, deps.Now)
@@ -55,27 +55,27 @@ func newEndpoint(e Endpoint, cfg Config, deps Deps) (*endpoint, error) {
 	return out, err
 }
 
-// export makes one request. If the backend does not know how it is packed, it goes once more as it is, and so do those
-// that follow if that helps.
-func (e *endpoint) export(ctx context.Context, p part, timeout time.Duration) outcome {
+// export sends one request. If the backend rejects the compression, it retries uncompressed and, if
+// that succeeds, disables compression for the endpoint.
+func (e *endpoint) export(ctx context.Context, p exportRequest, timeout time.Duration) outcome {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	packs := e.packs.Load()
-	o := e.transport.send(ctx, p, packs)
-	if packs && o.encoding {
-		if plain := e.transport.send(ctx, p, false); !plain.encoding {
-			e.packs.Store(plain.verdict != accepted)
+	compress := e.compress.Load()
+	o := e.transport.send(ctx, p, compress)
+	if compress && o.encodingError {
+		if plain := e.transport.send(ctx, p, false); !plain.encodingError {
+			e.compress.Store(plain.result != resultAccepted)
 			o = plain
 		}
 	}
-	o.message = e.headers.hide(o.message)
+	o.message = e.headers.redact(o.message)
 	if o.err != nil {
-		o.err = errors.New(e.headers.hide(o.err.Error()))
+		o.err = errors.New(e.headers.redact(o.err.Error()))
 	}
 	return o
 }
 
-// ready tells whether an export may begin; if not, at is when to ask again, zero if nobody knows.
+// ready reports whether an export may start. If not, at is when to check again, or zero if unknown.
 func (e *endpoint) ready(now time.Time) (ok bool, at time.Time) {
 	if now.Before(e.notBefore) {
 		return false, e.notBefore
@@ -83,17 +83,17 @@ func (e *endpoint) ready(now time.Time) (ok bool, at time.Time) {
 	return e.breaker.Ready(now)
 }
 
-// ended takes in how an export went.
-func (e *endpoint) ended(now time.Time, p breaker.Permit, o outcome) {
-	if o.verdict == again || o.ill {
+// record updates the breaker, throttle and counters after an export.
+func (e *endpoint) record(now time.Time, p breaker.Permit, o outcome) {
+	if o.result == resultRetry || o.serverError {
 		p.Done(now, breaker.Failure)
 	} else {
 		p.Done(now, breaker.Success)
 	}
-	if o.wait > 0 {
-		e.notBefore = now.Add(o.wait)
+	if o.retryAfter > 0 {
+		e.notBefore = now.Add(o.retryAfter)
 	}
-	if o.verdict == accepted {
+	if o.result == resultAccepted {
 		e.sent++
 		return
 	}
@@ -101,16 +101,16 @@ func (e *endpoint) ended(now time.Time, p breaker.Permit, o outcome) {
 	e.lastError = o.err.Error()
 }
 
-// pathOf is where OTLP takes a signal over HTTP; empty if it is none.
-func pathOf(s handoffv1.Signal) string {
+// httpPath returns the OTLP/HTTP path for s, or "" if s is invalid.
+func httpPath(s handoffv1.Signal) string {
 	return map[handoffv1.Signal]string{
 		handoffv1.Signal_SIGNAL_TRACES: "/v1/traces", handoffv1.Signal_SIGNAL_LOGS: "/v1/logs",
 		handoffv1.Signal_SIGNAL_METRICS: "/v1/metrics",
 	}[s]
 }
 
-// methodOf is where OTLP takes a signal over gRPC; empty if it is none.
-func methodOf(s handoffv1.Signal) string {
+// grpcMethod returns the OTLP/gRPC method for s, or "" if s is invalid.
+func grpcMethod(s handoffv1.Signal) string {
 	return map[handoffv1.Signal]string{
 		handoffv1.Signal_SIGNAL_TRACES:  "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
 		handoffv1.Signal_SIGNAL_LOGS:    "/opentelemetry.proto.collector.logs.v1.LogsService/Export",

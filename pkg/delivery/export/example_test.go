@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// A pump empties a log into two backends; the second one stands by.
+// This example exports a WAL to a primary backend with a standby.
 func Example() {
 	deliver := func(ctx context.Context, log handoff.Source) error {
 		x, err := export.New(export.Config{

@@ -16,58 +16,58 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// Finding is a fault that the exporter detected.
+// Fault describes a problem with an endpoint.
 type Finding struct {
 	Class ingestionv1.FaultClass
-	// Kind is unreachable, slow, validation or refused.
+	// Kind is "unreachable", "slow", "validation" or "refused".
 	Kind string
-	// Subject is the destination and the endpoint.
+	// Subject is the destination name and endpoint URL.
 	Subject string
 	Signal  handoffv1.Signal
-	// Items that it cost.
+	// Items is the number of items lost.
 	Items uint64
-	// Text tells it to a person.
-	Text string
+	Text  string
 }
 
-// Deps are what an exporter is given. Log, LookupEnv and OnFault may be left out.
+// Deps holds an exporter's dependencies. Log, LookupEnv and OnFault are optional.
 type Deps struct {
 	Now func() time.Time
-	// Rand gives numbers in [0, 1). Many goroutines call it.
+	// Rand returns numbers in [0, 1). It must be safe for concurrent use.
 	Rand func() float64
 	Log  *slog.Logger
-	// LookupEnv gives the variables that secrets name; without it none is set.
+	// LookupEnv resolves Secret.Env. If nil, all variables are unset.
 	LookupEnv func(name string) (value string, ok bool)
-	// OnFault hears of every finding, also of those that repeat. Many goroutines call it, and it does not block.
+	// OnFault is called for every fault, including repeats. It must be safe for concurrent use and
+	// must not block.
 	OnFault func(Finding)
 }
 
-// Exporter is a handoff.Receiver that delivers to OTLP backends.
+// Exporter is a handoff.Consumer that sends batches to OTLP backends.
 type Exporter struct {
-	cfg    Config
-	deps   Deps
-	owners *balance.Consistent
-	in     chan handoff.Batch // from Push to gather
-	joined chan *joint        // from gather to the workers; without a buffer, so that who waits may still grow
-	ended  chan struct{}      // closed when Run has
+	cfg     Config
+	deps    Deps
+	owners  *balance.Consistent
+	in      chan handoff.Batch // from Push to the batcher
+	groups  chan *batchGroup   // to the workers; unbuffered so that a waiting group can still grow
+	stopped chan struct{}      // closed when Run returns
 
-	mu        sync.Mutex // guards what follows, and the state of each endpoint; never held during a call
-	endpoints []*endpoint
-	turns     balance.RoundRobin
-	least     balance.LeastConnections
-	retries   uint64
-	cuts      uint64
-	rejected  uint64
-	dropped   map[string]uint64 // items by reason
+	mu         sync.Mutex // guards the fields below and endpoint state; never held during I/O
+	endpoints  []*endpoint
+	roundRobin balance.RoundRobin
+	leastConn  balance.LeastConnections
+	retries    uint64
+	splits     uint64
+	rejected   uint64
+	dropped    map[string]uint64 // items by reason
 }
 
-// New makes an exporter. It connects to nothing and starts nothing until Run, which must be called to free what it holds.
+// New returns an exporter without connecting. Run must be called to release its resources.
 func New(cfg Config, deps Deps) (*Exporter, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if deps.Now == nil || deps.Rand == nil {
-		return nil, errors.New("export: now and rand: want both")
+		return nil, errors.New("export: Deps.Now and Deps.Rand are required")
 	}
 	if deps.Log == nil {
 		deps.Log = slog.New(slog.DiscardHandler)
@@ -80,49 +80,51 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 	}
 	x := &Exporter{
 		cfg: cfg.withDefaults(), deps: deps, dropped: make(map[string]uint64),
-		in: make(chan handoff.Batch), joined: make(chan *joint), ended: make(chan struct{}),
+		in: make(chan handoff.Batch), groups: make(chan *batchGroup), stopped: make(chan struct{}),
 	}
 	names := make([]string, len(cfg.Endpoints))
 	for i, e := range cfg.Endpoints {
-		made, err := newEndpoint(e, x.cfg, deps)
+		ep, err := newEndpoint(e, x.cfg, deps)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("export to %s: endpoints[%d]: %w", cfg.Name, i, err), x.close())
 		}
-		x.endpoints = append(x.endpoints, made)
+		x.endpoints = append(x.endpoints, ep)
 		names[i] = e.URL
 	}
 	x.owners = balance.NewConsistent(names)
 	return x, nil
 }
 
-// Push takes b over. While all workers are busy and a full request waits for them, it waits until ctx ends, and returns handoff.ErrStopped after the end of Run. A
-// batch of another signal is refused for good. Many goroutines may call it.
+// Push takes ownership of b. It blocks while a full request is waiting for a worker, until ctx is
+// done. It returns handoff.ErrStopped after Run has returned and a permanent error for the wrong
+// signal. It is safe for concurrent use.
 func (x *Exporter) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != x.cfg.Signal {
-		return handoff.Final(fmt.Errorf("signal: %v, want %v", b.Signal, x.cfg.Signal))
+		return handoff.Final(fmt.Errorf("signal must be %v, got %v", x.cfg.Signal, b.Signal))
 	}
 	select {
 	case x.in <- b:
 		return nil
-	case <-x.ended:
+	case <-x.stopped:
 		return handoff.ErrStopped
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// Run delivers and probes until ctx ends, then gives up what is under way, which is not done. It is called once.
+// Run exports batches and probes endpoints until ctx is done. Batches in flight are then abandoned
+// without calling Done. Run must be called only once.
 func (x *Exporter) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { x.gather(ctx) })
+	wg.Go(func() { x.runBatcher(ctx) })
 	for range x.cfg.Concurrency {
-		wg.Go(func() { x.work(ctx) })
+		wg.Go(func() { x.runWorker(ctx) })
 	}
 	for _, e := range x.endpoints {
-		wg.Go(func() { x.watch(ctx, e) })
+		wg.Go(func() { x.runProbes(ctx, e) })
 	}
 	wg.Wait()
-	close(x.ended)
+	close(x.stopped)
 	return x.close()
 }
 
@@ -134,52 +136,52 @@ func (x *Exporter) close() error {
 	return errors.Join(errs...)
 }
 
-// EndpointStats tell about one endpoint since the exporter was made.
+// EndpointStats holds the state and cumulative counters of an endpoint.
 type EndpointStats struct {
 	Address  string
 	Priority int
 	Healthy  bool
-	// Changed is when Healthy changed last; zero if never.
+	// Changed is when Healthy last changed, or zero.
 	Changed  time.Time
 	Breaker  breaker.State
 	InFlight int
-	// Sent and Failed count exports that were and were not acknowledged.
+	// Sent and Failed count export attempts.
 	Sent, Failed uint64
 	LastError    string
-	// Latency is the median of the latest answers, Usual what it was before; 0 while that is not known.
+	// Recent and long-term median latency; zero until there are enough samples.
 	Latency, Usual time.Duration
 }
 
-// Stats tell about an exporter since it was made.
+// Stats holds the cumulative counters of an exporter.
 type Stats struct {
 	Endpoints []EndpointStats
-	// Retries counts exports that failed and are to be tried again.
+	// Retries counts retryable failures.
 	Retries uint64
-	// Cuts counts joint requests that were refused and cut in two, to find the batch at fault.
+	// Splits counts merged requests that were bisected after a rejection.
 	Cuts uint64
-	// Dropped counts the items that were refused for good, by reason: a gRPC code, or "HTTP" and the status.
+	// Dropped counts permanently rejected items by gRPC code or "HTTP <status>".
 	Dropped map[string]uint64
-	// Rejected counts the items that a backend did not take of requests that it did.
+	// Rejected counts items rejected in partial success responses.
 	Rejected uint64
 }
 
-// Stats may be called by many goroutines.
+// Stats returns the current statistics. It is safe for concurrent use.
 func (x *Exporter) Stats() Stats {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	s := Stats{Retries: x.retries, Cuts: x.cuts, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
+	s := Stats{Retries: x.retries, Cuts: x.splits, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
 	for _, e := range x.endpoints {
 		s.Endpoints = append(s.Endpoints, EndpointStats{
 			Address: e.URL, Priority: e.Priority, Healthy: !e.health.Ill, Changed: e.health.Changed,
 			Breaker: e.breaker.State(now), InFlight: e.inFlight, Sent: e.sent, Failed: e.failed, LastError: e.lastError,
-			Latency: e.pace.latest, Usual: e.pace.usual,
+			Latency: e.latency.latest, Usual: e.latency.baseline,
 		})
 	}
 	return s
 }
 
-// sleep is false if ctx ended first.
+// sleep waits for d and returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -9,13 +9,13 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/export"
 )
 
-func TestWhatIsPushedArrivesAndIsDone(t *testing.T) {
+func TestExport(t *testing.T) {
 	for _, scheme := range []string{"grpc", "http"} {
-		for _, by := range []export.Compression{"", export.Gzip, export.Zstd, export.None} {
-			t.Run(fmt.Sprintf("%s %s", scheme, by), func(t *testing.T) {
+		for _, policy := range []export.Compression{"", export.Gzip, export.Zstd, export.None} {
+			t.Run(fmt.Sprintf("%s %s", scheme, policy), func(t *testing.T) {
 				b := newBackend(t, scheme, nil)
-				cfg := quick(export.RoundRobin, b)
-				cfg.Compression = by
+				cfg := fastConfig(export.RoundRobin, b)
+				cfg.Compression = policy
 				r := run(t, cfg)
 				<-r.push(request(t, "one", 1, 2), 2)
 				<-r.push(request(t, "two", 3), 1)

@@ -19,99 +19,100 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// transport carries requests to one backend. Many goroutines may use it.
+// transport sends requests to one backend. It must be safe for concurrent use.
 type transport interface {
-	// send exports p, packed if it may be, and does not read the payloads after it returned. It waits until ctx ends at
-	// most.
-	send(ctx context.Context, p part, packed bool) outcome
+	// send exports a request. It returns when ctx is done and does not access the payloads
+	// afterward.
+	send(ctx context.Context, p exportRequest, compressed bool) outcome
 	close() error
 }
 
-// raw is a codec that leaves messages the bytes they are.
-type raw struct{}
+// rawCodec passes encoded messages through unchanged.
+type rawCodec struct{}
 
 // Name implements encoding.CodecV2.
-func (raw) Name() string { return "proto" }
+func (rawCodec) Name() string { return "proto" }
 
-// Marshal implements encoding.CodecV2. It copies, since gRPC may still read after a call has ended early.
-func (raw) Marshal(v any) (mem.BufferSlice, error) {
-	p, ok := v.(part)
+// Marshal implements encoding.CodecV2. It copies the payloads because gRPC may still read them
+// after a canceled call returns.
+func (rawCodec) Marshal(v any) (mem.BufferSlice, error) {
+	p, ok := v.(exportRequest)
 	if !ok {
-		return nil, fmt.Errorf("marshal %T: want a part", v)
+		return nil, fmt.Errorf("cannot marshal %T: expected exportRequest", v)
 	}
 	var out mem.BufferSlice
-	for _, one := range p.pieces {
-		out = append(out, mem.Copy(one.payload, mem.DefaultBufferPool()))
+	for _, frag := range p.fragments {
+		out = append(out, mem.Copy(frag.payload, mem.DefaultBufferPool()))
 	}
 	return out, nil
 }
 
 // Unmarshal implements encoding.CodecV2.
-func (raw) Unmarshal(data mem.BufferSlice, v any) error {
+func (rawCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	b, ok := v.(*[]byte)
 	if !ok {
-		return fmt.Errorf("unmarshal %T: want bytes", v)
+		return fmt.Errorf("cannot unmarshal into %T: expected *[]byte", v)
 	}
 	*b = data.Materialize()
 	return nil
 }
 
 type grpcTransport struct {
-	conn    *grpc.ClientConn
-	method  string
-	headers *headers
-	tenant  string // header, if any
-	options []grpc.CallOption
+	conn         *grpc.ClientConn
+	method       string
+	headers      *headers
+	tenantHeader string // optional
+	options      []grpc.CallOption
 }
 
-func newGRPC(u *url.URL, cfg Config, h *headers, k *keys) (*grpcTransport, error) {
-	// gRPC's own wait before it connects again must not outlast ours.
+func newGRPC(u *url.URL, cfg Config, h *headers, k *reloadingTLS) (*grpcTransport, error) {
+	// Keep gRPC's reconnect backoff no longer than the retry backoff.
 	reconnect := grpcbackoff.Config{BaseDelay: cfg.Retry.Initial, Multiplier: 2, Jitter: 0.2, MaxDelay: cfg.Retry.Max}
 	options := []grpc.DialOption{
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: cfg.Timeout}),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 	}
-	if overTLS(u) {
-		options = append(options, grpc.WithTransportCredentials(handshaker{k}))
+	if isTLS(u) {
+		options = append(options, grpc.WithTransportCredentials(reloadingCredentials{k}))
 	} else {
 		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	}
 	if name := k.Get().ServerName; name != "" {
 		options = append(options, grpc.WithAuthority(name))
 	}
-	if p := newPacker(cfg.Compression); p != nil {
-		options = append(options, grpc.WithCompressor(p)) //nolint:staticcheck // the other way is one for the whole process
+	if p := newCompressor(cfg.Compression); p != nil {
+		options = append(options, grpc.WithCompressor(p)) //nolint:staticcheck // the alternative is a process-wide registration
 	}
 	conn, err := grpc.NewClient("dns:///"+u.Host, options...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
-	return &grpcTransport{conn, methodOf(cfg.Signal), h, strings.ToLower(cfg.TenantHeader), []grpc.CallOption{
-		grpc.ForceCodecV2(raw{}), grpc.MaxCallRecvMsgSize(maxAnswer), experimental.AcceptCompressors(gzip.Name),
+	return &grpcTransport{conn, grpcMethod(cfg.Signal), h, strings.ToLower(cfg.TenantHeader), []grpc.CallOption{
+		grpc.ForceCodecV2(rawCodec{}), grpc.MaxCallRecvMsgSize(maxResponseBytes), experimental.AcceptCompressors(gzip.Name),
 	}}, nil
 }
 
-func (t *grpcTransport) send(ctx context.Context, p part, packed bool) outcome {
+func (t *grpcTransport) send(ctx context.Context, p exportRequest, compressed bool) outcome {
 	md := metadata.MD{}
-	t.headers.all(func(name, value string) { md.Set(name, value) })
-	if t.tenant != "" && p.tenant != "" {
-		md.Set(t.tenant, p.tenant)
+	t.headers.forEach(func(name, value string) { md.Set(name, value) })
+	if t.tenantHeader != "" && p.tenant != "" {
+		md.Set(t.tenantHeader, p.tenant)
 	}
 	options := t.options
-	if !packed {
+	if !compressed {
 		options = append(slices.Clone(options), grpc.UseCompressor(encoding.Identity))
 	}
-	var answer []byte
-	if err := t.conn.Invoke(metadata.NewOutgoingContext(ctx, md), t.method, p, &answer, options...); err != nil {
-		return failedCall(err)
+	var resp []byte
+	if err := t.conn.Invoke(metadata.NewOutgoingContext(ctx, md), t.method, p, &resp, options...); err != nil {
+		return classifyGRPCError(err)
 	}
-	return answered(answer, "", p.items)
+	return parseResponse(resp, "", p.items)
 }
 
 func (t *grpcTransport) close() error { return t.conn.Close() }
 
-// messageOf gives the message of a google.rpc.Status.
-func messageOf(body []byte) (string, error) {
+// statusMessage returns the message of an encoded google.rpc.Status.
+func statusMessage(body []byte) (string, error) {
 	var s statusv1.Status
 	err := proto.Unmarshal(body, &s)
 	return s.GetMessage(), err

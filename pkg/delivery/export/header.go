@@ -11,46 +11,44 @@ import (
 	"github.com/triflow/triflow/pkg/config/reload"
 )
 
-// Secret is where the value of a header comes from: one of Env and File. It is never shown, neither in logs and
-// findings nor in what a backend said.
+// Secret is the source of a sensitive header value. Exactly one of Env and File must be set. The
+// value is redacted from logs, faults and backend messages.
 type Secret struct {
-	// Env names a variable of the environment.
+	// Env is the name of an environment variable.
 	Env string `yaml:"env"`
-	// File holds the value, but for white space around it. It is read again when it changes.
+	// File is a path. The content is trimmed and is reloaded when it changes.
 	File string `yaml:"file"`
-	// Prefix goes before the value, such as "Bearer ".
+	// Prefix is prepended to the value, for example "Bearer ".
 	Prefix string `yaml:"prefix"`
 }
 
-// headers are those of the requests to an endpoint. Many goroutines may use them.
+// headers holds the request headers of an endpoint. It is safe for concurrent use.
 type headers struct {
 	fixed   map[string]string
 	secrets []secret
 }
 
-// secret is a header whose value is not to be seen.
 type secret struct {
 	name, prefix string
 	value        func() string
 }
 
-// newHeaders reads the secrets for the first time.
 func newHeaders(e Endpoint, deps Deps) (*headers, error) {
 	h := &headers{fixed: e.Headers}
-	var faults []error
+	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(e.Secrets)) {
 		s := e.Secrets[name]
 		value, err := s.open(deps)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("secrets.%s: %w", name, err))
+			errs = append(errs, fmt.Errorf("secrets.%s: %w", name, err))
 			continue
 		}
 		h.secrets = append(h.secrets, secret{name, s.Prefix, value})
 	}
-	return h, errors.Join(faults...)
+	return h, errors.Join(errs...)
 }
 
-// open gives how to get the value.
+// open loads the secret and returns a function that yields its current value.
 func (s Secret) open(deps Deps) (func() string, error) {
 	if s.Env != "" {
 		value, ok := deps.LookupEnv(s.Env)
@@ -67,7 +65,7 @@ func (s Secret) open(deps Deps) (func() string, error) {
 		}
 		return secretValue(content)
 	}, func(err error) {
-		deps.Log.Warn("secret not read again, the one before is used", "error", err)
+		deps.Log.Warn("failed to reload secret; keeping the previous value", "error", err)
 	}, 0)
 	if err != nil {
 		return nil, fmt.Errorf("file: %w", err)
@@ -75,17 +73,16 @@ func (s Secret) open(deps Deps) (func() string, error) {
 	return r.Get, nil
 }
 
-// secretValue leaves off the white space around a secret.
+// secretValue trims and validates a secret.
 func secretValue(content []byte) (string, error) {
 	value := string(bytes.TrimSpace(content))
 	if value == "" || !isPrintable(value) {
-		return "", fmt.Errorf("value of %d bytes, want a printable line", len(value))
+		return "", fmt.Errorf("value must be one non-empty printable line, got %d bytes", len(value))
 	}
 	return value, nil
 }
 
-// all gives every header to f.
-func (h *headers) all(f func(name, value string)) {
+func (h *headers) forEach(f func(name, value string)) {
 	for name, value := range h.fixed {
 		f(name, value)
 	}
@@ -94,8 +91,8 @@ func (h *headers) all(f func(name, value string)) {
 	}
 }
 
-// hide takes the secrets out of what a backend said: some repeat the token that they do not like.
-func (h *headers) hide(text string) string {
+// redact removes secrets from text, because some backends echo rejected tokens.
+func (h *headers) redact(text string) string {
 	for _, s := range h.secrets {
 		text = strings.ReplaceAll(text, s.value(), "***")
 	}
@@ -105,21 +102,21 @@ func (h *headers) hide(text string) string {
 func (s Secret) validate() error {
 	switch {
 	case (s.Env == "") == (s.File == ""):
-		return fmt.Errorf("env and file: %q and %q, want one of them", s.Env, s.File)
+		return fmt.Errorf("env or file must be set, but not both; got %q and %q", s.Env, s.File)
 	case !isPrintable(s.Prefix):
-		return errors.New("prefix: want printable characters")
+		return errors.New("prefix must contain only printable characters")
 	}
 	return nil
 }
 
-// isHeader keeps out what a transport would refuse with every request, and the headers that it writes itself.
-func isHeader(name string) bool {
+// validHeaderName reports whether name is well formed and not reserved by a transport.
+func validHeaderName(name string) bool {
 	lower := strings.ToLower(name)
 	if strings.HasPrefix(lower, "grpc-") || slices.Contains([]string{"content-type", "content-encoding", "content-length", "te"}, lower) {
 		return false
 	}
-	odd := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' }
-	return name != "" && !strings.ContainsFunc(lower, odd)
+	invalid := func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' }
+	return name != "" && !strings.ContainsFunc(lower, invalid)
 }
 
 func isPrintable(value string) bool {

@@ -20,7 +20,6 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
-// deps has TOKEN in its environment.
 func deps(log slog.Handler) export.Deps {
 	return export.Deps{
 		Now: time.Now, Rand: rand.Float64, Log: slog.New(log),
@@ -31,13 +30,13 @@ func deps(log slog.Handler) export.Deps {
 	}
 }
 
-func TestASecretComesFromTheEnvironmentOrFromAFileAsItIsNow(t *testing.T) {
+func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 	for _, scheme := range []string{"grpc", "http"} {
 		t.Run(scheme, func(t *testing.T) {
 			b := newBackend(t, scheme, nil)
 			path := filepath.Join(t.TempDir(), "token")
 			authority.Write(t, path, []byte("first\n"))
-			cfg := quick(export.RoundRobin, b)
+			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Endpoints[0].Secrets = map[string]export.Secret{
 				"X-Key": {Env: "TOKEN"}, "Authorization": {File: path, Prefix: "Bearer "},
 			}
@@ -45,7 +44,7 @@ func TestASecretComesFromTheEnvironmentOrFromAFileAsItIsNow(t *testing.T) {
 			for _, c := range []struct{ content, want string }{
 				{"first\n", "Bearer first"},
 				{"second", "Bearer second"},
-				{"", "Bearer second"}, // whoever writes it has not come further
+				{"", "Bearer second"}, // partially written file
 				{"third", "Bearer third"},
 			} {
 				authority.Write(t, path, []byte(c.content))
@@ -56,17 +55,17 @@ func TestASecretComesFromTheEnvironmentOrFromAFileAsItIsNow(t *testing.T) {
 	}
 }
 
-func TestASecretThatIsNotThereIsToldAtTheStart(t *testing.T) {
+func TestInvalidSecretFailsNew(t *testing.T) {
 	for want, s := range map[string]export.Secret{
-		"env: ABSENT is not set":        {Env: "ABSENT"},
-		"value of 0 bytes":              {Env: "EMPTY"},
-		"value of 3 bytes":              {Env: "ODD"},
-		"no such file":                  {File: filepath.Join(t.TempDir(), "absent")},
-		"want one of them":              {File: "a", Env: "b"},
-		`env and file: "" and "", want`: {},
-		"prefix:":                       {Env: "TOKEN", Prefix: "\n"},
+		"env: ABSENT is not set": {Env: "ABSENT"},
+		"got 0 bytes":            {Env: "EMPTY"},
+		"got 3 bytes":            {Env: "ODD"},
+		"no such file":           {File: filepath.Join(t.TempDir(), "absent")},
+		"but not both":           {File: "a", Env: "b"},
+		`must be set, but not both; got "" and ""`: {},
+		"prefix must": {Env: "TOKEN", Prefix: "\n"},
 	} {
-		cfg := quick(export.RoundRobin, &backend{scheme: "http", address: "127.0.0.1:1"})
+		cfg := fastConfig(export.RoundRobin, &backend{scheme: "http", address: "127.0.0.1:1"})
 		cfg.Endpoints[0].Secrets = map[string]export.Secret{"Authorization": s}
 		_, err := export.New(cfg, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, "endpoints[0]", want)
@@ -75,52 +74,51 @@ func TestASecretThatIsNotThereIsToldAtTheStart(t *testing.T) {
 	}
 }
 
-// buffer is a log that many write.
-type buffer struct {
+type syncBuffer struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
 }
 
-func (b *buffer) Write(p []byte) (int, error) {
+func (b *syncBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(p)
 }
 
-func (b *buffer) String() string {
+func (b *syncBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
 }
 
-func TestASecretIsNeverShownEvenIfTheBackendRepeatsIt(t *testing.T) {
-	says := "who is Bearer hunter2?"
-	for scheme, odd := range map[string]reply{
-		"grpc": {err: status.Error(codes.Unauthenticated, says)}, "http": {status: 401, body: []byte(says)},
+func TestEchoedSecretIsRedacted(t *testing.T) {
+	message := "invalid token Bearer hunter2?"
+	for scheme, rejection := range map[string]reply{
+		"grpc": {err: status.Error(codes.Unauthenticated, message)}, "http": {status: 401, body: []byte(message)},
 	} {
 		t.Run(scheme, func(t *testing.T) {
-			b := newBackend(t, scheme, func(int) reply { return odd })
-			cfg := quick(export.RoundRobin, b)
+			b := newBackend(t, scheme, func(int) reply { return rejection })
+			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Endpoints[0].Secrets = map[string]export.Secret{"Authorization": {Env: "TOKEN", Prefix: "Bearer "}}
-			log := &buffer{}
+			log := &syncBuffer{}
 			r := runWith(t, cfg, deps(slog.NewJSONHandler(log, nil)))
 			<-r.push(request(t, "one", 1), 1)
-			finding := r.fault("refused")
-			require.Contains(t, finding.Text, "who is Bearer ***?")
+			fault := r.waitFault("refused")
+			require.Contains(t, fault.Text, "invalid token Bearer ***?")
 			r.stop()
 			b.wait(t, func() bool { return b.header.Get("Authorization") == "Bearer hunter2" })
-			for _, shown := range []string{log.String(), fmt.Sprintf("%+v", finding), fmt.Sprintf("%+v", r.Stats()), fmt.Sprintf("%+v", cfg)} {
-				require.NotEmpty(t, shown)
-				require.False(t, strings.Contains(shown, "hunter2"), shown)
+			for _, output := range []string{log.String(), fmt.Sprintf("%+v", fault), fmt.Sprintf("%+v", r.Stats()), fmt.Sprintf("%+v", cfg)} {
+				require.NotEmpty(t, output)
+				require.False(t, strings.Contains(output, "hunter2"), output)
 			}
 		})
 	}
 }
 
-func TestTheTenantIsToldToABackendThatWantsToKnow(t *testing.T) {
+func TestTenantHeader(t *testing.T) {
 	for _, scheme := range []string{"grpc", "http"} {
 		b := newBackend(t, scheme, nil)
-		cfg := quick(export.RoundRobin, b)
+		cfg := fastConfig(export.RoundRobin, b)
 		cfg.TenantHeader = "X-Tenant"
 		r := run(t, cfg)
 		done := make(chan struct{})

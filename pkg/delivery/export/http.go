@@ -14,15 +14,15 @@ import (
 )
 
 type httpTransport struct {
-	client  *http.Client
-	url     string
-	headers *headers
-	tenant  string // header, if any
-	packer  *packer
-	now     func() time.Time
+	client       *http.Client
+	url          string
+	headers      *headers
+	tenantHeader string // optional
+	compressor   *compressor
+	now          func() time.Time
 }
 
-func newHTTP(u *url.URL, cfg Config, h *headers, k *keys, now func() time.Time) *httpTransport {
+func newHTTP(u *url.URL, cfg Config, h *headers, k *reloadingTLS, now func() time.Time) *httpTransport {
 	dialer := &net.Dialer{Timeout: cfg.Timeout}
 	return &httpTransport{
 		client: &http.Client{
@@ -33,23 +33,23 @@ func newHTTP(u *url.URL, cfg Config, h *headers, k *keys, now func() time.Time) 
 					return (&tls.Dialer{NetDialer: dialer, Config: k.Get()}).DialContext(ctx, network, address)
 				},
 			},
-			// Telemetry goes where it was told to, and nowhere else.
+			// Never follow redirects: send telemetry only to the configured URL.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-		url:     u.JoinPath(pathOf(cfg.Signal)).String(),
-		headers: h, tenant: cfg.TenantHeader, packer: newPacker(cfg.Compression), now: now,
+		url:     u.JoinPath(httpPath(cfg.Signal)).String(),
+		headers: h, tenantHeader: cfg.TenantHeader, compressor: newCompressor(cfg.Compression), now: now,
 	}
 }
 
-// request gives the request of p, whose body is to be given back.
-func (t *httpTransport) request(ctx context.Context, p part, packed bool) (*http.Request, *borrowed, error) {
-	body := &borrowed{}
-	for _, one := range p.pieces {
-		body.rest = append(body.rest, one.payload)
+// request builds the HTTP request. The caller must revoke the returned body.
+func (t *httpTransport) request(ctx context.Context, p exportRequest, compressed bool) (*http.Request, *revocableBody, error) {
+	body := &revocableBody{}
+	for _, frag := range p.fragments {
+		body.rest = append(body.rest, frag.payload)
 	}
 	size := p.size()
-	if packed {
-		b := t.packer.packed(body.rest...)
+	if compressed {
+		b := t.compressor.compress(body.rest...)
 		size, body.rest = len(b), [][]byte{b}
 	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.url, body)
@@ -59,38 +59,38 @@ func (t *httpTransport) request(ctx context.Context, p part, packed bool) (*http
 	if r.ContentLength = int64(size); size == 0 {
 		r.Body = http.NoBody
 	}
-	t.headers.all(r.Header.Set)
-	if t.tenant != "" && p.tenant != "" {
-		r.Header.Set(t.tenant, p.tenant)
+	t.headers.forEach(r.Header.Set)
+	if t.tenantHeader != "" && p.tenant != "" {
+		r.Header.Set(t.tenantHeader, p.tenant)
 	}
 	r.Header.Set("Content-Type", "application/x-protobuf")
-	if packed {
-		r.Header.Set("Content-Encoding", t.packer.Type())
+	if compressed {
+		r.Header.Set("Content-Encoding", t.compressor.Type())
 	}
 	return r, body, nil
 }
 
-func (t *httpTransport) send(ctx context.Context, p part, packed bool) outcome {
-	r, body, err := t.request(ctx, p, packed && t.packer != nil)
+func (t *httpTransport) send(ctx context.Context, p exportRequest, compressed bool) outcome {
+	r, body, err := t.request(ctx, p, compressed && t.compressor != nil)
 	if err != nil {
 		return unreachable(err)
 	}
-	defer body.giveBack()
-	answer, err := t.client.Do(r)
+	defer body.revoke()
+	resp, err := t.client.Do(r)
 	if err != nil {
 		return unreachable(err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
-	switch success := answer.StatusCode/100 == 2; {
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	switch success := resp.StatusCode/100 == 2; {
 	case !success:
-		return failedStatus(answer.StatusCode, answer.Header, text, t.now())
+		return classifyHTTPStatus(resp.StatusCode, resp.Header, text, t.now())
 	case err != nil:
 		return unreachable(err)
-	case len(text) > maxAnswer:
-		return lie(fmt.Errorf("acknowledgement: more than %d bytes", maxAnswer))
+	case len(text) > maxResponseBytes:
+		return invalidResponse(fmt.Errorf("response exceeds %d bytes", maxResponseBytes))
 	}
-	return answered(text, answer.Header.Get("Content-Type"), p.items)
+	return parseResponse(text, resp.Header.Get("Content-Type"), p.items)
 }
 
 func (t *httpTransport) close() error {
@@ -98,21 +98,22 @@ func (t *httpTransport) close() error {
 	return nil
 }
 
-// borrowed is a body whose bytes can be taken back: net/http may go on reading after a request has ended.
-type borrowed struct {
-	mu    sync.Mutex // guards what follows
-	rest  [][]byte
-	ended bool
+// revocableBody is a request body that can be detached from its buffers, because net/http may keep
+// reading after a request has finished.
+type revocableBody struct {
+	mu      sync.Mutex // guards what follows
+	rest    [][]byte
+	revoked bool
 }
 
-var errGivenBack = errors.New("request has ended")
+var errBodyRevoked = errors.New("request body was revoked")
 
 // Read implements io.Reader.
-func (r *borrowed) Read(p []byte) (int, error) {
+func (r *revocableBody) Read(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.ended {
-		return 0, errGivenBack
+	if r.revoked {
+		return 0, errBodyRevoked
 	}
 	for len(r.rest) > 0 && len(r.rest[0]) == 0 {
 		r.rest = r.rest[1:]
@@ -126,10 +127,10 @@ func (r *borrowed) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (r *borrowed) Close() error { return nil }
+func (r *revocableBody) Close() error { return nil }
 
-func (r *borrowed) giveBack() {
+func (r *revocableBody) revoke() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.rest, r.ended = nil, true
+	r.rest, r.revoked = nil, true
 }

@@ -10,111 +10,110 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// maxOpen bounds the tenants whose batches are gathered at a time.
-const maxOpen = 64
+// maxOpenGroups limits the number of tenants being batched at once.
+const maxOpenGroups = 64
 
-// joint is batches of one tenant that go as one request. Requests of OTLP are joined by writing one after the other,
-// since all that they have is a repeated field (Protocol Buffers, "Encoding": last one wins, or is added).
-type joint struct {
+// batchGroup holds batches of one tenant that are sent as one request. An OTLP request has a single
+// repeated field, so concatenating encoded requests merges them.
+type batchGroup struct {
 	tenant       string
 	batches      []handoff.Batch
 	items, bytes int
-	due          time.Time // when it goes though it is not full
+	due          time.Time // when the group may be sent even if it is not full
 }
 
-func (j *joint) add(b handoff.Batch) {
-	j.batches = append(j.batches, b)
-	j.items += b.Items
-	j.bytes += len(b.Payload)
+func (group *batchGroup) add(b handoff.Batch) {
+	group.batches = append(group.batches, b)
+	group.items += b.Items
+	group.bytes += len(b.Payload)
 }
 
-// whole is all of it.
-func (j *joint) whole() part {
-	p := part{tenant: j.tenant, items: j.items}
-	for _, b := range j.batches {
-		p.pieces = append(p.pieces, piece{b.Payload, b.Items})
+func (group *batchGroup) request() exportRequest {
+	p := exportRequest{tenant: group.tenant, items: group.items}
+	for _, b := range group.batches {
+		p.fragments = append(p.fragments, fragment{b.Payload, b.Items})
 	}
 	return p
 }
 
-// joiner gathers batches. A joint that is due still grows until it is taken, so that requests are as large as they
-// have to be: the busier the backend, the larger. It reads no clock, and one goroutine uses it.
-type joiner struct {
+// batcher merges batches into groups. A due group keeps growing until a worker takes it, so a
+// busier backend gets larger requests. It is not safe for concurrent use.
+type batcher struct {
 	limits Join
-	open   []*joint // in the order in which they are due, of different tenants
-	full   []*joint
+	open   []*batchGroup // one per tenant, ordered by due time
+	full   []*batchGroup
 }
 
-// add takes b over.
-func (g *joiner) add(b handoff.Batch, now time.Time) {
-	if !framed(b.Payload) { // it would take a neighbour's bytes for its own
-		g.full = append(g.full, g.begin(b, now))
+func (bt *batcher) add(b handoff.Batch, now time.Time) {
+	if !wellFramed(b.Payload) { // a truncated field would consume the next batch's bytes
+		bt.full = append(bt.full, bt.newGroup(b, now))
 		return
 	}
-	i := slices.IndexFunc(g.open, func(j *joint) bool { return j.tenant == b.Tenant })
-	if i >= 0 && (g.open[i].items+b.Items > g.limits.Items || g.open[i].bytes+len(b.Payload) > g.limits.Bytes) {
-		g.close(i)
+	i := slices.IndexFunc(bt.open, func(group *batchGroup) bool { return group.tenant == b.Tenant })
+	if i >= 0 && (bt.open[i].items+b.Items > bt.limits.Items || bt.open[i].bytes+len(b.Payload) > bt.limits.Bytes) {
+		bt.close(i)
 		i = -1
 	}
 	if i >= 0 {
-		g.open[i].add(b)
+		bt.open[i].add(b)
 	} else {
-		g.open = append(g.open, g.begin(b, now))
-		i = len(g.open) - 1
+		bt.open = append(bt.open, bt.newGroup(b, now))
+		i = len(bt.open) - 1
 	}
-	if g.open[i].items >= g.limits.Items || g.open[i].bytes >= g.limits.Bytes {
-		g.close(i)
+	if bt.open[i].items >= bt.limits.Items || bt.open[i].bytes >= bt.limits.Bytes {
+		bt.close(i)
 	}
-	if len(g.open) > maxOpen {
-		g.close(0)
+	if len(bt.open) > maxOpenGroups {
+		bt.close(0)
 	}
 }
 
-func (g *joiner) begin(b handoff.Batch, now time.Time) *joint {
-	j := &joint{tenant: b.Tenant, due: now.Add(g.limits.Linger)}
-	j.add(b)
-	return j
+func (bt *batcher) newGroup(b handoff.Batch, now time.Time) *batchGroup {
+	group := &batchGroup{tenant: b.Tenant, due: now.Add(bt.limits.Linger)}
+	group.add(b)
+	return group
 }
 
-func (g *joiner) close(i int) {
-	g.full = append(g.full, g.open[i])
-	g.open = slices.Delete(g.open, i, i+1)
+func (bt *batcher) close(i int) {
+	bt.full = append(bt.full, bt.open[i])
+	bt.open = slices.Delete(bt.open, i, i+1)
 }
 
-// first is what is to go next, or nil; wait is how long until there is, if nothing else comes, and 0 if that is never.
-func (g *joiner) first(now time.Time) (j *joint, wait time.Duration) {
+// peek returns the next group to send. If none is ready, it returns the time until one is due, or 0
+// if the batcher is empty.
+func (bt *batcher) peek(now time.Time) (group *batchGroup, wait time.Duration) {
 	switch {
-	case len(g.full) > 0:
-		return g.full[0], 0
-	case len(g.open) == 0:
+	case len(bt.full) > 0:
+		return bt.full[0], 0
+	case len(bt.open) == 0:
 		return nil, 0
-	case g.open[0].due.After(now):
-		return nil, g.open[0].due.Sub(now)
+	case bt.open[0].due.After(now):
+		return nil, bt.open[0].due.Sub(now)
 	}
-	return g.open[0], 0
+	return bt.open[0], 0
 }
 
-// took removes what first gave.
-func (g *joiner) took() {
-	if len(g.full) > 0 {
-		g.full = slices.Delete(g.full, 0, 1)
+// pop removes the group returned by peek.
+func (bt *batcher) pop() {
+	if len(bt.full) > 0 {
+		bt.full = slices.Delete(bt.full, 0, 1)
 	} else {
-		g.open = slices.Delete(g.open, 0, 1)
+		bt.open = slices.Delete(bt.open, 0, 1)
 	}
 }
 
-// gather joins what is pushed and gives it to workers, until ctx ends. It takes nothing in while a full joint waits.
-func (x *Exporter) gather(ctx context.Context) {
-	g := joiner{limits: x.cfg.Join}
+// runBatcher feeds the workers until ctx is done. It applies backpressure while a full group waits.
+func (x *Exporter) runBatcher(ctx context.Context) {
+	bt := batcher{limits: x.cfg.Join}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		in, out := x.in, x.joined
-		first, wait := g.first(x.deps.Now())
+		in, out := x.in, x.groups
+		first, wait := bt.peek(x.deps.Now())
 		if first == nil {
 			out = nil
 		}
-		if len(g.full) > 0 {
+		if len(bt.full) > 0 {
 			in = nil
 		}
 		if timer.Stop(); wait > 0 {
@@ -122,9 +121,9 @@ func (x *Exporter) gather(ctx context.Context) {
 		}
 		select {
 		case b := <-in:
-			g.add(b, x.deps.Now())
+			bt.add(b, x.deps.Now())
 		case out <- first:
-			g.took()
+			bt.pop()
 		case <-timer.C:
 		case <-ctx.Done():
 			return
@@ -132,8 +131,8 @@ func (x *Exporter) gather(ctx context.Context) {
 	}
 }
 
-// framed tells whether the fields of a request end where it ends.
-func framed(b []byte) bool {
+// wellFramed reports whether b consists of complete protobuf fields.
+func wellFramed(b []byte) bool {
 	for len(b) > 0 {
 		_, _, n := protowire.ConsumeField(b)
 		if n < 0 {

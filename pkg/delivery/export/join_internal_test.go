@@ -16,8 +16,8 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// named is a request with a span of that name, or more.
-func named(t require.TestingT, names ...string) []byte {
+// requestWithSpans returns an encoded request with one span per name.
+func requestWithSpans(t require.TestingT, names ...string) []byte {
 	var spans []*tracev1.Span
 	for _, name := range names {
 		spans = append(spans, &tracev1.Span{Name: name, TraceId: make([]byte, 16)})
@@ -29,37 +29,36 @@ func named(t require.TestingT, names ...string) []byte {
 	return b
 }
 
-// TestEveryBatchIsInOneJointOfItsTenantWithinTheLimits adds, takes and lets time pass as it comes.
-func TestEveryBatchIsInOneJointOfItsTenantWithinTheLimits(t *testing.T) {
+func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := joiner{limits: Join{
+		g := batcher{limits: Join{
 			Items: rapid.IntRange(1, 20).Draw(t, "items"), Bytes: rapid.IntRange(1, 400).Draw(t, "bytes"), Linger: time.Second,
 		}}
 		now, added := noon, uint64(0)
 		var seen []uint64
 		take := func(t *rapid.T) {
-			j, wait := g.first(now)
-			if j == nil {
+			group, wait := g.peek(now)
+			if group == nil {
 				if wait < 0 || wait > time.Second || wait == 0 && len(g.open) > 0 {
-					t.Fatalf("it waits %s with %d open", wait, len(g.open))
+					t.Fatalf("wait is %s with %d open groups", wait, len(g.open))
 				}
 				return
 			}
-			g.took()
+			g.pop()
 			items, bytes := 0, 0
-			for _, b := range j.batches {
-				require.Equal(t, j.tenant, b.Tenant)
+			for _, b := range group.batches {
+				require.Equal(t, group.tenant, b.Tenant)
 				seen, items, bytes = append(seen, b.Position), items+b.Items, bytes+len(b.Payload)
 			}
-			require.Equal(t, []int{items, bytes}, []int{j.items, j.bytes})
-			if len(j.batches) > 1 && (items > g.limits.Items || bytes > g.limits.Bytes) {
-				t.Fatalf("%d items of %d bytes in %d batches", items, bytes, len(j.batches))
+			require.Equal(t, []int{items, bytes}, []int{group.items, group.bytes})
+			if len(group.batches) > 1 && (items > g.limits.Items || bytes > g.limits.Bytes) {
+				t.Fatalf("%d items of %d bytes in %d batches", items, bytes, len(group.batches))
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				added++
-				payload := named(t, slices.Repeat([]string{"a"}, rapid.IntRange(1, 8).Draw(t, "spans"))...)
+				payload := requestWithSpans(t, slices.Repeat([]string{"a"}, rapid.IntRange(1, 8).Draw(t, "spans"))...)
 				if rapid.IntRange(0, 9).Draw(t, "broken") == 0 {
 					payload = payload[:len(payload)-1]
 				}
@@ -68,8 +67,8 @@ func TestEveryBatchIsInOneJointOfItsTenantWithinTheLimits(t *testing.T) {
 					Items: rapid.IntRange(0, 8).Draw(t, "items"), Payload: payload,
 				}, now)
 			},
-			"take": take,
-			"pass": func(*rapid.T) { now = now.Add(300 * time.Millisecond) },
+			"take":          take,
+			"advance clock": func(*rapid.T) { now = now.Add(300 * time.Millisecond) },
 		})
 		for now = now.Add(time.Second); len(g.open)+len(g.full) > 0; {
 			take(t)
@@ -82,13 +81,13 @@ func TestEveryBatchIsInOneJointOfItsTenantWithinTheLimits(t *testing.T) {
 	})
 }
 
-func TestAJointHasTheSpansOfItsBatchesInOrder(t *testing.T) {
-	g := joiner{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+func TestMergedRequestPreservesOrder(t *testing.T) {
+	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
 	for _, name := range []string{"one", "two", "three"} {
-		g.add(handoff.Batch{Items: 1, Payload: named(t, name)}, noon)
+		g.add(handoff.Batch{Items: 1, Payload: requestWithSpans(t, name)}, noon)
 	}
-	j, _ := g.first(noon.Add(time.Second))
-	data, err := raw{}.Marshal(j.whole())
+	group, _ := g.peek(noon.Add(time.Second))
+	data, err := rawCodec{}.Marshal(group.request())
 	require.NoError(t, err)
 	var got collectorv1.ExportTraceServiceRequest
 	require.NoError(t, proto.Unmarshal(data.Materialize(), &got))
@@ -99,9 +98,9 @@ func TestAJointHasTheSpansOfItsBatchesInOrder(t *testing.T) {
 	require.Equal(t, []string{"one", "two", "three"}, names)
 }
 
-func TestARequestThatDoesNotEndWhereItShouldIsNotJoined(t *testing.T) {
-	g := joiner{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
-	good := named(t, "good")
+func TestTruncatedRequestIsNotMerged(t *testing.T) {
+	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+	good := requestWithSpans(t, "good")
 	for _, payload := range [][]byte{good, good[:len(good)-1], good, {0xff}, good} {
 		g.add(handoff.Batch{Items: 1, Payload: payload}, noon)
 	}
@@ -109,31 +108,31 @@ func TestARequestThatDoesNotEndWhereItShouldIsNotJoined(t *testing.T) {
 	require.Len(t, g.open[0].batches, 3)
 }
 
-func TestSoManyTenantsAreGatheredAtATime(t *testing.T) {
-	g := joiner{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
-	for i := range maxOpen + 3 {
+func TestOpenGroupsAreBounded(t *testing.T) {
+	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+	for i := range maxOpenGroups + 3 {
 		g.add(handoff.Batch{Tenant: fmt.Sprint(i), Items: 1}, noon)
 	}
-	require.Len(t, g.open, maxOpen)
+	require.Len(t, g.open, maxOpenGroups)
 	require.Len(t, g.full, 3)
-	require.Equal(t, "0", g.full[0].tenant, "the one that waited for longest goes")
+	require.Equal(t, "0", g.full[0].tenant, "the oldest group is closed first")
 }
 
-// joining is an exporter of one worker that joins.
-func joining(t *testing.T, script ...outcome) (*Exporter, *scripted) {
+// batchingExporter returns an exporter with one worker and batching enabled.
+func batchingExporter(t *testing.T, script ...outcome) (*Exporter, *scriptedTransport) {
 	x, backends := scriptedExporter(t, 1, script)
 	x.cfg.Join, x.cfg.Concurrency = Join{Items: 100, Bytes: 1000, Linger: time.Second}, 1
 	return x, backends[0]
 }
 
-func TestWhatIsPushedWithinTheLingerIsOneRequest(t *testing.T) {
+func TestBatchesWithinLingerAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, b := joining(t, yes)
-		running(t, x, func() {
+		x, b := batchingExporter(t, acceptOutcome)
+		whileRunning(t, x, func() {
 			start, done := time.Now(), make(chan struct{}, 10)
 			for i := range 10 {
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{
-					Signal: traces, Items: 1, Payload: named(t, fmt.Sprint(i)), Done: func() { done <- struct{}{} },
+					Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: func() { done <- struct{}{} },
 				}))
 			}
 			synctest.Wait()
@@ -147,14 +146,14 @@ func TestWhatIsPushedWithinTheLingerIsOneRequest(t *testing.T) {
 	})
 }
 
-func TestWhileTheBackendIsBusyRequestsGrow(t *testing.T) {
+func TestGroupsGrowWhileBackendIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, b := joining(t, outcome{wait: time.Minute}, yes)
-		running(t, x, func() {
+		x, b := batchingExporter(t, outcome{retryAfter: time.Minute}, acceptOutcome)
+		whileRunning(t, x, func() {
 			done := make(chan struct{}, 10)
 			push := func(name string) {
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{
-					Signal: traces, Items: 1, Payload: named(t, name), Done: func() { done <- struct{}{} },
+					Signal: traces, Items: 1, Payload: requestWithSpans(t, name), Done: func() { done <- struct{}{} },
 				}))
 			}
 			push("first")
@@ -165,27 +164,26 @@ func TestWhileTheBackendIsBusyRequestsGrow(t *testing.T) {
 			for range 10 {
 				<-done
 			}
-			require.Len(t, b.calls, 3, "the first twice, the others once")
+			require.Len(t, b.calls, 3, "two attempts for the first batch and one for the rest")
 		})
 	})
 }
 
-// TestABadBatchCostsItsNeighboursNothing lets a backend refuse every request with a bad batch in it.
-func TestABadBatchCostsItsNeighboursNothing(t *testing.T) {
+func TestBisectionDropsOnlyInvalidBatches(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		bad := rapid.SliceOfN(rapid.Bool(), 1, 40).Draw(rt, "bad")
-		by := rapid.SampledFrom([]Balance{RoundRobin, TraceID}).Draw(rt, "balance")
+		policy := rapid.SampledFrom([]Balance{RoundRobin, TraceID}).Draw(rt, "balance")
 		synctest.Test(t, func(t *testing.T) {
 			x, err := New(Config{
-				Name: "tempo", Signal: traces, Balance: by, Endpoints: []Endpoint{{URL: "http://a:1"}, {URL: "http://b:1"}},
+				Name: "tempo", Signal: traces, Balance: policy, Endpoints: []Endpoint{{URL: "http://a:1"}, {URL: "http://b:1"}},
 			}, Deps{Now: time.Now, Rand: func() float64 { return 0.5 }})
 			require.NoError(t, err)
-			p := &picky{got: make(map[string]int)}
+			p := &strictTransport{got: make(map[string]int)}
 			for _, e := range x.endpoints {
 				e.transport = p
 			}
 			want, dropped, done := make(map[string]int), 0, make(chan struct{}, len(bad))
-			running(t, x, func() {
+			whileRunning(t, x, func() {
 				for i, isBad := range bad {
 					name := fmt.Sprint("good ", i)
 					if isBad {
@@ -195,7 +193,7 @@ func TestABadBatchCostsItsNeighboursNothing(t *testing.T) {
 						want[name] = 2
 					}
 					require.NoError(t, x.Push(t.Context(), handoff.Batch{
-						Signal: traces, Items: 2, Payload: named(t, name, name), Done: func() { done <- struct{}{} },
+						Signal: traces, Items: 2, Payload: requestWithSpans(t, name, name), Done: func() { done <- struct{}{} },
 					}))
 				}
 				for range bad {
@@ -205,20 +203,20 @@ func TestABadBatchCostsItsNeighboursNothing(t *testing.T) {
 			require.Equal(t, want, p.got)
 			s := x.Stats()
 			require.Equal(t, dropped, int(s.Dropped["InvalidArgument"]))
-			require.Less(t, int(s.Cuts), len(bad), "a cut makes two of one")
+			require.Less(t, int(s.Cuts), len(bad), "n batches need at most n-1 splits")
 			require.Zero(t, s.Retries)
 		})
 	})
 }
 
-func TestARefusalOfEverythingIsNotCut(t *testing.T) {
+func TestAuthErrorIsNotBisected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x, b := joining(t, outcome{verdict: refused, reason: "HTTP 401"})
-		running(t, x, func() {
+		x, b := batchingExporter(t, outcome{result: resultRejected, reason: "HTTP 401"})
+		whileRunning(t, x, func() {
 			done := make(chan struct{}, 10)
 			for i := range 10 {
 				require.NoError(t, x.Push(t.Context(), handoff.Batch{
-					Signal: traces, Items: 1, Payload: named(t, fmt.Sprint(i)), Done: func() { done <- struct{}{} },
+					Signal: traces, Items: 1, Payload: requestWithSpans(t, fmt.Sprint(i)), Done: func() { done <- struct{}{} },
 				}))
 			}
 			for range 10 {

@@ -12,10 +12,10 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/export"
 )
 
-func TestSmallRequestsGoOutAsFewAndEachIsDoneOnce(t *testing.T) {
+func TestSmallBatchesAreMerged(t *testing.T) {
 	const n = 500
-	b := newBackend(t, "grpc", first(reply{err: status.Error(codes.Unavailable, "starting")}))
-	cfg := quick(export.RoundRobin, b)
+	b := newBackend(t, "grpc", firstReplies(reply{err: status.Error(codes.Unavailable, "starting")}))
+	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Concurrency, cfg.Join.Items = 1, 100
 	r := run(t, cfg)
 	var done []<-chan struct{}
@@ -32,7 +32,7 @@ func TestSmallRequestsGoOutAsFewAndEachIsDoneOnce(t *testing.T) {
 	require.GreaterOrEqual(t, b.requests, 1+n/100)
 }
 
-func TestABackendThatChokesOnOneBatchGetsTheOthers(t *testing.T) {
+func TestPoisonBatchIsIsolated(t *testing.T) {
 	for reason, poisoned := range map[string]reply{
 		"InvalidArgument": {err: status.Error(codes.InvalidArgument, "bad")}, "ResourceExhausted": {err: status.Error(codes.ResourceExhausted, "too large")},
 		"Internal": {err: status.Error(codes.Internal, "a panic")}, "Unknown": {err: status.Error(codes.Unknown, "odd")},
@@ -44,7 +44,7 @@ func TestABackendThatChokesOnOneBatchGetsTheOthers(t *testing.T) {
 				scheme = "http"
 			}
 			b := newBackend(t, scheme, nil)
-			b.judge = func(r *collectorv1.ExportTraceServiceRequest) reply {
+			b.validate = func(r *collectorv1.ExportTraceServiceRequest) reply {
 				for _, rs := range r.GetResourceSpans() {
 					if rs.GetScopeSpans()[0].GetSpans()[0].GetName() == "poison" {
 						return poisoned
@@ -52,31 +52,31 @@ func TestABackendThatChokesOnOneBatchGetsTheOthers(t *testing.T) {
 				}
 				return reply{}
 			}
-			r := run(t, quick(export.RoundRobin, b))
+			r := run(t, fastConfig(export.RoundRobin, b))
 			var done []<-chan struct{}
 			var want []string
 			for i := range 20 {
-				of := fmt.Sprint("good ", i)
+				name := fmt.Sprint("good ", i)
 				if i == 13 {
-					of = "poison"
+					name = "poison"
 				} else {
-					want = append(want, of)
+					want = append(want, name)
 				}
-				done = append(done, r.push(request(t, of, 1), 1))
+				done = append(done, r.push(request(t, name, 1), 1))
 			}
 			for _, d := range done {
 				<-d
 			}
 			require.ElementsMatch(t, want, b.names())
 			require.Equal(t, map[string]uint64{reason: 1}, r.Stats().Dropped)
-			require.Equal(t, uint64(1), r.fault("refused").Items)
+			require.Equal(t, uint64(1), r.waitFault("refused").Items)
 		})
 	}
 }
 
-func TestWhatAPartOfAJointRequestLacksIsCountedOnce(t *testing.T) {
-	b := newBackend(t, "http", first(reply{rejected: 2}))
-	cfg := quick(export.RoundRobin, b)
+func TestPartialSuccessOfMergedRequestIsCountedOnce(t *testing.T) {
+	b := newBackend(t, "http", firstReplies(reply{rejected: 2}))
+	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Join.Items = 6
 	cfg.Join.Linger = 1 << 40
 	r := run(t, cfg)
@@ -84,12 +84,12 @@ func TestWhatAPartOfAJointRequestLacksIsCountedOnce(t *testing.T) {
 	<-one
 	<-two
 	require.Equal(t, uint64(2), r.Stats().Rejected)
-	require.Equal(t, uint64(2), r.fault("refused").Items)
+	require.Equal(t, uint64(2), r.waitFault("refused").Items)
 	require.Equal(t, 1, b.requests)
 }
 
-func TestEveryFaultOfJoiningAndTLSIsTold(t *testing.T) {
-	cfg := quick(export.RoundRobin, &backend{scheme: "http", address: "a:1"})
+func TestValidateBatchingAndTLS(t *testing.T) {
+	cfg := fastConfig(export.RoundRobin, &backend{scheme: "http", address: "a:1"})
 	cfg.Compression, cfg.TenantHeader, cfg.Join = "lzma", "a b", export.Join{Items: -1, Bytes: -1, Linger: -1}
 	cfg.Endpoints = append(cfg.Endpoints, []export.Endpoint{
 		{URL: "https://a:2", TLS: export.TLS{InsecureSkipVerify: true}},
@@ -101,12 +101,12 @@ func TestEveryFaultOfJoiningAndTLSIsTold(t *testing.T) {
 	}...)
 	err := cfg.Validate()
 	for _, want := range []string{
-		`compression: "lzma", want gzip, zstd or none`, `tenant_header: "a b", want a name`, "join.items: -1, want at least 1",
-		"join.bytes: -1, want at least 1", "join.linger: -1ns, want more than 0",
-		"endpoints[1].tls.insecure_skip_verify: true, want the certificate in ca_file",
-		`endpoints[2].tls.cert_file and key_file: "cert.pem" and "", want both or none`,
-		"endpoints[3].tls: given for grpc://a:4, want grpcs:// or https://",
-		"endpoints[4].url: user and password in it", `endpoints[5].secrets: "grpc-odd"`, "want grpcs://host:port",
+		`compression must be gzip, zstd or none, got "lzma"`, "tenant_header must be a non-reserved header name", "batch.items must be positive, got -1",
+		"batch.bytes must be positive, got -1", "batch.linger must be positive, got -1ns",
+		"endpoints[1].tls.insecure_skip_verify is not supported; set ca_file",
+		`endpoints[2].tls.cert_file and key_file must be set together, got "cert.pem" and ""`,
+		"endpoints[3].tls requires a grpcs or https URL, got grpc://a:4",
+		"endpoints[4].url must not contain credentials", `endpoints[5].secrets: "grpc-odd"`, "must have the form grpcs://host:port",
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -20,121 +20,121 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Bounds on what a backend may make us do.
+// Limits on values controlled by the backend.
 const (
-	maxAnswer   = 4 << 20 // bytes
-	maxThrottle = 5 * time.Minute
-	maxText     = 512 // bytes of its words that are kept
+	maxResponseBytes = 4 << 20
+	maxThrottle      = 5 * time.Minute
+	maxMessageBytes  = 512
 )
 
-type verdict uint8
+type result uint8
 
 const (
-	// again is that of what is not known to have arrived.
-	again verdict = iota
-	accepted
-	// refused is for good.
-	refused
-	// cut is refused as well, but the parts of the request may not be.
-	cut
+	// resultRetry means that the request may not have been delivered.
+	resultRetry result = iota
+	resultAccepted
+	// resultRejected is a permanent failure.
+	resultRejected
+	// resultSplit is a rejection after which the halves of the request are tried separately.
+	resultSplit
 )
 
-// outcome is what an export came to. The zero value is to be tried again.
+// outcome describes an export attempt. The zero value is a retryable failure.
 type outcome struct {
-	verdict verdict
-	// reason is a word for what is counted by it.
+	result result
+	// reason is the key for Stats.Dropped.
 	reason string
 	err    error
-	// wait is how long the backend asked to be left alone.
-	wait time.Duration
-	// rejected counts items that the backend did not take of what it accepted.
-	rejected int64
-	// message is what it said to that.
-	message string
-	// late: no answer in time. lie: an answer that makes no sense. ill: the backend says that it is broken.
-	late, lie, ill bool
-	// encoding: what is refused may be how the request is packed.
-	encoding bool
-	// content: what is refused may be something in the request, so that the rest of it may be taken.
-	content bool
-	// aborted: we gave up, which says nothing about the backend.
+	// parseRetryAfter is the delay requested by the backend.
+	retryAfter time.Duration
+	// rejected and message come from a partial success response.
+	rejected                               int64
+	message                                string
+	timedOut, invalidResponse, serverError bool
+	// encodingError means that the compression may have caused the rejection.
+	encodingError bool
+	// contentError means that part of the payload may have caused the rejection.
+	contentError bool
+	// aborted means that the exporter canceled the attempt, so it does not count against the
+	// backend.
 	aborted bool
 }
 
-// answered reads the body of an acknowledgement of items. The answers of all signals are the same on the wire. Some backends write JSON
-// whatever they got; of that only what is said of spans is counted. An empty body
-// is a whole acknowledgement in protobuf, and taken for one whatever its type.
-func answered(body []byte, contentType string, items int) outcome {
+// parseResponse interprets the body of a success response. All signals share one protobuf layout.
+// Some backends always respond in JSON, where only rejectedSpans is recognized. An empty body means
+// full success regardless of content type.
+func parseResponse(body []byte, contentType string, items int) outcome {
 	var r collectorv1.ExportTraceServiceResponse
 	read := proto.Unmarshal
 	if len(body) > 0 && strings.HasPrefix(contentType, "application/json") {
 		read = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal
 	}
 	if err := read(body, &r); err != nil {
-		return lie(fmt.Errorf("read acknowledgement: %w", err))
+		return invalidResponse(fmt.Errorf("decode response: %w", err))
 	}
 	p := r.GetPartialSuccess()
 	if n := p.GetRejectedSpans(); n < 0 || n > int64(items) {
-		return lie(fmt.Errorf("acknowledgement rejects %d items, want 0 to %d", n, items))
+		return invalidResponse(fmt.Errorf("response rejects %d items, but the request had %d", n, items))
 	}
-	return outcome{verdict: accepted, rejected: p.GetRejectedSpans(), message: clip(p.GetErrorMessage())}
+	return outcome{result: resultAccepted, rejected: p.GetRejectedSpans(), message: truncateMessage(p.GetErrorMessage())}
 }
 
-func lie(err error) outcome { return outcome{reason: "bad answer", err: err, lie: true, ill: true} }
+func invalidResponse(err error) outcome {
+	return outcome{reason: "invalid response", err: err, invalidResponse: true, serverError: true}
+}
 
-// failedCall judges the error of a gRPC call.
-func failedCall(err error) outcome {
+func classifyGRPCError(err error) outcome {
 	st := status.Convert(err)
-	o := outcome{reason: st.Code().String(), err: fmt.Errorf("%s: %s", st.Code(), clip(st.Message()))}
-	asked := false
+	o := outcome{reason: st.Code().String(), err: fmt.Errorf("%s: %s", st.Code(), truncateMessage(st.Message()))}
+	hasRetryInfo := false
 	for _, d := range st.Details() {
 		if r, ok := d.(*errdetails.RetryInfo); ok {
-			asked, o.wait = true, throttle(r.GetRetryDelay().AsDuration())
+			hasRetryInfo, o.retryAfter = true, clampThrottle(r.GetRetryDelay().AsDuration())
 		}
 	}
 	switch st.Code() {
 	case codes.Canceled, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 	case codes.DeadlineExceeded:
-		o.late = true
+		o.timedOut = true
 	case codes.ResourceExhausted:
-		if !asked {
-			o.verdict, o.content = refused, true
+		if !hasRetryInfo {
+			o.result, o.contentError = resultRejected, true
 		}
 	default:
-		o.verdict, o.wait = refused, 0
-		o.content = slices.Contains([]codes.Code{codes.InvalidArgument, codes.FailedPrecondition, codes.Internal, codes.Unknown}, st.Code())
-		o.encoding = st.Code() == codes.Unimplemented
-		o.ill = st.Code() == codes.Internal || st.Code() == codes.Unknown
+		o.result, o.retryAfter = resultRejected, 0
+		o.contentError = slices.Contains([]codes.Code{codes.InvalidArgument, codes.FailedPrecondition, codes.Internal, codes.Unknown}, st.Code())
+		o.encodingError = st.Code() == codes.Unimplemented
+		o.serverError = st.Code() == codes.Internal || st.Code() == codes.Unknown
 	}
 	return o
 }
 
-// failedStatus judges an HTTP status that is none of success.
-func failedStatus(code int, header http.Header, body []byte, now time.Time) outcome {
-	o := outcome{reason: "HTTP " + strconv.Itoa(code), verdict: refused, ill: code >= http.StatusInternalServerError}
+// classifyHTTPStatus interprets a non-2xx response.
+func classifyHTTPStatus(code int, header http.Header, body []byte, now time.Time) outcome {
+	o := outcome{reason: "HTTP " + strconv.Itoa(code), result: resultRejected, serverError: code >= http.StatusInternalServerError}
 	o.err = fmt.Errorf("%s: %s", o.reason, statusText(body))
 	switch code {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		o.verdict, o.wait = again, retryAfter(header.Get("Retry-After"), now)
+		o.result, o.retryAfter = resultRetry, parseRetryAfter(header.Get("Retry-After"), now)
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity, http.StatusInternalServerError:
-		o.content = true
+		o.contentError = true
 	case http.StatusUnsupportedMediaType:
-		o.encoding = true
+		o.encodingError = true
 	}
 	return o
 }
 
-// unreachable judges a request without an answer.
+// unreachable returns the outcome of a request that got no response.
 func unreachable(err error) outcome {
-	o := outcome{reason: "unreachable", err: err, late: errors.Is(err, context.DeadlineExceeded)}
-	if o.late {
+	o := outcome{reason: "unreachable", err: err, timedOut: errors.Is(err, context.DeadlineExceeded)}
+	if o.timedOut {
 		o.reason = "timeout"
 	}
 	return o
 }
 
-// retryAfter reads the header: seconds or a date (RFC 9110, §10.2.3). What it cannot read is 0.
-func retryAfter(value string, now time.Time) time.Duration {
+// parseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3). It returns 0 if invalid.
+func parseRetryAfter(value string, now time.Time) time.Duration {
 	value = strings.TrimSpace(value)
 	seconds, err := strconv.ParseUint(value, 10, 64)
 	switch {
@@ -144,31 +144,31 @@ func retryAfter(value string, now time.Time) time.Duration {
 		return maxThrottle
 	}
 	if at, err := http.ParseTime(value); err == nil {
-		return throttle(at.Sub(now))
+		return clampThrottle(at.Sub(now))
 	}
 	return 0
 }
 
-func throttle(d time.Duration) time.Duration { return min(max(d, 0), maxThrottle) }
+func clampThrottle(d time.Duration) time.Duration { return min(max(d, 0), maxThrottle) }
 
-// backoff gives the wait after round n, from 0: a share of a ceiling that doubles, in [0, 1) (full jitter, Brooker,
-// "Exponential Backoff And Jitter", 2015). Unlike there it is never nothing, lest bad luck make a busy loop.
-func backoff(r Retry, n int, share float64) time.Duration {
-	// A float cannot overflow into a short wait, as a shift can.
+// backoff returns the delay after round n, counted from 0, using full jitter (Brooker, "Exponential
+// Backoff And Jitter", 2015). jitter is in [0, 1). The delay is never zero, to avoid a busy loop.
+func backoff(r Retry, n int, jitter float64) time.Duration {
+	// Use floating point because a shift could overflow.
 	ceiling := min(float64(r.Max), float64(r.Initial)*math.Pow(2, float64(n)))
-	return time.Duration(max(ceiling*share, float64(r.Initial)/10, 1))
+	return time.Duration(max(ceiling*jitter, float64(r.Initial)/10, 1))
 }
 
-// statusText gives the words of an error body: those of a google.rpc.Status, which OTLP asks for, else all of it.
+// statusText returns the message of a google.rpc.Status body, as OTLP specifies, or the raw body.
 func statusText(body []byte) string {
-	text, err := messageOf(body)
+	text, err := statusMessage(body)
 	if err != nil {
 		text = string(body)
 	}
-	return clip(cmp.Or(text, "no explanation"))
+	return truncateMessage(cmp.Or(text, "no error message"))
 }
 
-// clip bounds words of a stranger.
-func clip(s string) string {
-	return strings.ToValidUTF8(s[:min(len(s), maxText)], "\uFFFD")
+// truncateMessage limits untrusted text and makes it valid UTF-8.
+func truncateMessage(s string) string {
+	return strings.ToValidUTF8(s[:min(len(s), maxMessageBytes)], "\uFFFD")
 }

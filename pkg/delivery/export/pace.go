@@ -6,46 +6,47 @@ import (
 )
 
 const (
-	// paceGroup is how many answers are judged together, by their median: single ones are late for many reasons.
-	paceGroup = 16
-	// paceMemory is how many groups make the baseline, paceLeast how many there must be before anything is judged.
-	paceMemory, paceLeast = 64, 8
-	// paceFactor is how many times its baseline an endpoint is slow from on, and paceFloor how much more that has to be at least.
-	paceFactor, paceFloor = 3, 50 * time.Millisecond
+	// windowSamples is the number of responses per window. Medians suppress single outliers.
+	windowSamples = 16
+	// The baseline covers up to baselineWindows windows and needs at least minBaselineWindows.
+	baselineWindows, minBaselineWindows = 64, 8
+	// A slow window exceeds the baseline by both slowFactor and slowMargin.
+	slowFactor, slowMargin = 3, 50 * time.Millisecond
 )
 
-// pace is how fast an endpoint answers. It is slow when half of its answers take much longer than the baseline, and longer than
-// nearly all did, twice in a row: a link that now and then begins with a new connection has two speeds, and neither is a fault. Answers count,
-// not time, so that a link that is used once an hour is judged by such answers alone. What lasts becomes the baseline, after half
-// of its memory.
-type pace struct {
-	group   [paceGroup]time.Duration
-	n       int                       // in group
-	medians [paceMemory]time.Duration // of the groups before
-	tails   [paceMemory]time.Duration // what all but one of a group did not exceed
-	learned int                       // groups so far
-	late    bool                      // the latest group was slow
+// latencyMonitor detects latency regressions of an endpoint. It fires when the medians of two
+// consecutive windows exceed both the baseline median and the baseline tail. The tail check
+// tolerates bimodal latency caused by reconnects. Windows are counted in responses rather than
+// time, so rarely used endpoints work too. A lasting change becomes the baseline after
+// baselineWindows/2 windows.
+type latencyMonitor struct {
+	window  [windowSamples]time.Duration
+	n       int                            // samples in window
+	medians [baselineWindows]time.Duration // of previous windows
+	tails   [baselineWindows]time.Duration // second-highest sample of each previous window
+	windows int                            // completed windows
+	slow    bool                           // the last window was slow
 
-	latest, usual time.Duration
+	latest, baseline time.Duration
 }
 
-// note takes in an answer. It tells whether the answers since the last judgement were slow.
-func (p *pace) note(took time.Duration) (slow bool) {
-	p.group[p.n] = took
-	if p.n++; p.n < paceGroup {
+// observe records a latency and reports whether it completes a second consecutive slow window.
+func (m *latencyMonitor) observe(latency time.Duration) (slow bool) {
+	m.window[m.n] = latency
+	if m.n++; m.n < windowSamples {
 		return false
 	}
-	slices.Sort(p.group[:])
-	p.n, p.latest = 0, p.group[paceGroup/2]
-	if n := min(p.learned, paceMemory); n >= paceLeast {
-		before := p.late
-		p.usual = median(p.medians[:n])
-		p.late = p.latest > max(paceFactor*p.usual, p.usual+paceFloor, median(p.tails[:n])*3/2)
-		slow = before && p.late
+	slices.Sort(m.window[:])
+	m.n, m.latest = 0, m.window[windowSamples/2]
+	if n := min(m.windows, baselineWindows); n >= minBaselineWindows {
+		wasSlow := m.slow
+		m.baseline = median(m.medians[:n])
+		m.slow = m.latest > max(slowFactor*m.baseline, m.baseline+slowMargin, median(m.tails[:n])*3/2)
+		slow = wasSlow && m.slow
 	}
-	at := p.learned % paceMemory
-	p.medians[at], p.tails[at] = p.latest, p.group[paceGroup-2]
-	p.learned++
+	at := m.windows % baselineWindows
+	m.medians[at], m.tails[at] = m.latest, m.window[windowSamples-2]
+	m.windows++
 	return slow
 }
 

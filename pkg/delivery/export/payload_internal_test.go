@@ -11,26 +11,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// keeper keeps the body of a request, as net/http may when an answer comes early.
-type keeper struct{ body io.Reader }
+// retainingRoundTripper keeps the request body, as net/http may after an early response.
+type retainingRoundTripper struct{ body io.Reader }
 
-func (k *keeper) RoundTrip(r *http.Request) (*http.Response, error) {
+func (k *retainingRoundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	k.body = r.Body
-	return nil, errors.New("cut")
+	return nil, errors.New("connection reset")
 }
 
-func TestNothingReadsAPayloadAfterItsRequestHasEnded(t *testing.T) {
+func TestPayloadIsNotReadAfterSend(t *testing.T) {
 	u, err := url.Parse("http://127.0.0.1:4318")
 	require.NoError(t, err)
-	h, k := newHTTP(u, Config{Signal: traces}.withDefaults(), &headers{}, nil, time.Now), new(keeper)
+	h, k := newHTTP(u, Config{Signal: traces}.withDefaults(), &headers{}, nil, time.Now), new(retainingRoundTripper)
 	h.client.Transport = k
-	require.Equal(t, again, h.send(t.Context(), alone([]byte("payload"), 1), false).verdict)
+	require.Equal(t, resultRetry, h.send(t.Context(), singleFragment([]byte("payload"), 1), false).result)
 	_, err = k.body.Read(make([]byte, 1))
-	require.ErrorIs(t, err, errGivenBack)
+	require.ErrorIs(t, err, errBodyRevoked)
 
-	for _, size := range []int{10, 1 << 20} { // gRPC treats short messages in a way of their own
+	for _, size := range []int{10, 1 << 20} { // below and above gRPC's buffer pooling threshold
 		payload := make([]byte, size)
-		message, err := raw{}.Marshal(alone(payload, 1))
+		message, err := rawCodec{}.Marshal(singleFragment(payload, 1))
 		require.NoError(t, err)
 		payload[0] = 1
 		require.Zero(t, message.Materialize()[0])

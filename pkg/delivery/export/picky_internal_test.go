@@ -11,27 +11,27 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// picky is a backend that refuses every request with a span whose name begins with bad, as a strict one does.
-type picky struct {
+// strictTransport rejects any request containing a span whose name starts with "bad".
+type strictTransport struct {
 	mu  sync.Mutex     // guards got
-	got map[string]int // spans that it took, by name
+	got map[string]int // accepted spans by name
 }
 
-func (b *picky) send(_ context.Context, p part, _ bool) outcome {
-	data, err := raw{}.Marshal(p)
+func (b *strictTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
+	data, err := rawCodec{}.Marshal(p)
 	if err != nil {
-		return failedCall(err)
+		return classifyGRPCError(err)
 	}
 	var r collectorv1.ExportTraceServiceRequest
 	if err := proto.Unmarshal(data.Materialize(), &r); err != nil {
-		return failedCall(status.Error(codes.InvalidArgument, err.Error()))
+		return classifyGRPCError(status.Error(codes.InvalidArgument, err.Error()))
 	}
 	names := make(map[string]int)
 	for _, rs := range r.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
 			for _, s := range ss.GetSpans() {
 				if strings.HasPrefix(s.GetName(), "bad") {
-					return failedCall(status.Error(codes.InvalidArgument, s.GetName()))
+					return classifyGRPCError(status.Error(codes.InvalidArgument, s.GetName()))
 				}
 				names[s.GetName()]++
 			}
@@ -42,7 +42,7 @@ func (b *picky) send(_ context.Context, p part, _ bool) outcome {
 	for name, n := range names {
 		b.got[name] += n
 	}
-	return outcome{verdict: accepted}
+	return outcome{result: resultAccepted}
 }
 
-func (b *picky) close() error { return nil }
+func (b *strictTransport) close() error { return nil }

@@ -7,35 +7,35 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/balance"
 )
 
-// watch probes an endpoint until ctx ends.
-func (x *Exporter) watch(ctx context.Context, e *endpoint) {
+// runProbes checks an endpoint's health with empty requests until ctx is done.
+func (x *Exporter) runProbes(ctx context.Context, e *endpoint) {
 	var h balance.Health
 	for sleep(ctx, x.untilProbe(e, h)) {
-		if x.untilProbe(e, h) > 0 { // it has asked meanwhile
+		if x.untilProbe(e, h) > 0 { // throttled while sleeping
 			continue
 		}
-		o := e.export(ctx, part{}, x.cfg.Health.Timeout)
+		o := e.export(ctx, exportRequest{}, x.cfg.Health.Timeout)
 		if ctx.Err() != nil {
 			return
 		}
-		was := h
-		alive := o.verdict != again && !o.ill || o.wait > 0 // who asks for time is there
+		prev := h
+		alive := o.result != resultRetry && !o.serverError || o.retryAfter > 0 // a throttling backend is alive
 		h = h.Probed(alive, x.deps.Now(), x.cfg.Health)
-		x.probed(e, h, o)
-		if quiet := x.deps.Now().Add(o.wait); quiet.After(h.Next) { // it goes for probes: an export asks for itself
-			h.Next = quiet
+		x.recordProbe(e, h, o)
+		if until := x.deps.Now().Add(o.retryAfter); until.After(h.Next) { // a throttled probe delays only probes, not exports
+			h.Next = until
 		}
-		if h.Ill != was.Ill {
-			x.deps.Log.Warn("health of an endpoint changed",
+		if h.Ill != prev.Ill {
+			x.deps.Log.Warn("endpoint health changed",
 				"destination", x.cfg.Name, "endpoint", e.URL, "healthy", !h.Ill, "error", o.err)
 		}
 		if h.Ill && o.err != nil {
-			x.fault(e, crash, "unreachable", 0, o.err.Error())
+			x.reportFault(e, classCrash, "unreachable", 0, o.err.Error())
 		}
 	}
 }
 
-// untilProbe is how long to wait: who asked to be left alone is not even probed.
+// untilProbe returns the time until the next probe, honoring throttling.
 func (x *Exporter) untilProbe(e *endpoint, h balance.Health) time.Duration {
 	now := x.deps.Now()
 	x.mu.Lock()
@@ -43,7 +43,7 @@ func (x *Exporter) untilProbe(e *endpoint, h balance.Health) time.Duration {
 	return max(h.Next.Sub(now), e.notBefore.Sub(now))
 }
 
-func (x *Exporter) probed(e *endpoint, h balance.Health, o outcome) {
+func (x *Exporter) recordProbe(e *endpoint, h balance.Health, o outcome) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	e.health = h

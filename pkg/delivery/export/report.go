@@ -7,53 +7,53 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// tell reports how an export of items of j went, if that is worth a word.
-func (x *Exporter) tell(e *endpoint, o outcome, j *joint, items int) {
-	first := j.batches[0]
+// reportOutcome logs and reports any problems with an export.
+func (x *Exporter) reportOutcome(e *endpoint, o outcome, group *batchGroup, items int) {
+	first := group.batches[0]
 	log := x.deps.Log.With("destination", x.cfg.Name, "endpoint", e.URL, "sender", first.Sender, "position", first.Position,
-		"batches", len(j.batches))
-	switch o.verdict {
-	case refused:
-		log.Error("batch refused for good", "items", items, "error", o.err)
-		x.fault(e, response, "refused", items, o.err.Error())
-	case cut:
-		log.Warn("joint request refused, cut in two", "items", items, "error", o.err)
-	case again:
+		"batches", len(group.batches))
+	switch o.result {
+	case resultRejected:
+		log.Error("batch permanently rejected", "items", items, "error", o.err)
+		x.reportFault(e, classResponse, "refused", items, o.err.Error())
+	case resultSplit:
+		log.Warn("merged request rejected; splitting it", "items", items, "error", o.err)
+	case resultRetry:
 		log.Warn("export failed", "items", items, "error", o.err)
-	case accepted:
+	case resultAccepted:
 		if o.rejected > 0 {
 			log.Error("items rejected", "items", o.rejected, "error", o.message)
-			x.fault(e, response, "refused", int(o.rejected), o.message)
+			x.reportFault(e, classResponse, "refused", int(o.rejected), o.message)
 		} else if o.message != "" {
-			log.Warn("backend warns", "warning", o.message)
+			log.Warn("backend returned a warning", "warning", o.message)
 		}
 	}
-	if o.lie {
-		x.fault(e, response, "validation", 0, o.err.Error())
+	if o.invalidResponse {
+		x.reportFault(e, classResponse, "validation", 0, o.err.Error())
 	}
-	if o.late {
-		x.fault(e, timing, "slow", 0, fmt.Sprintf("no answer in %s: %s", x.cfg.Timeout, o.err))
+	if o.timedOut {
+		x.reportFault(e, classTiming, "slow", 0, fmt.Sprintf("no response within %s: %s", x.cfg.Timeout, o.err))
 	}
 }
 
-// paced takes in how long an endpoint took to accept a request, and reports one that has left its pace.
-func (x *Exporter) paced(e *endpoint, took time.Duration) {
+// observeLatency records the latency of an accepted request and reports regressions.
+func (x *Exporter) observeLatency(e *endpoint, latency time.Duration) {
 	x.mu.Lock()
-	slow := e.pace.note(took)
-	latest, usual := e.pace.latest, e.pace.usual
+	slow := e.latency.observe(latency)
+	latest, baseline := e.latency.latest, e.latency.baseline
 	x.mu.Unlock()
 	if slow {
-		x.fault(e, timing, "slow", 0, fmt.Sprintf("half of the last %d answers took %v or longer, which was about %v before", paceGroup, latest, usual))
+		x.reportFault(e, classTiming, "slow", 0, fmt.Sprintf("median latency of the last %d requests is %v, up from %v", windowSamples, latest, baseline))
 	}
 }
 
 const (
-	response = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE
-	timing   = ingestionv1.FaultClass_FAULT_CLASS_TIMING
-	crash    = ingestionv1.FaultClass_FAULT_CLASS_CRASH
+	classResponse = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE
+	classTiming   = ingestionv1.FaultClass_FAULT_CLASS_TIMING
+	classCrash    = ingestionv1.FaultClass_FAULT_CLASS_CRASH
 )
 
-func (x *Exporter) fault(e *endpoint, class ingestionv1.FaultClass, kind string, items int, text string) {
+func (x *Exporter) reportFault(e *endpoint, class ingestionv1.FaultClass, kind string, items int, text string) {
 	x.deps.OnFault(Finding{
 		Class: class, Kind: kind, Subject: x.cfg.Name + " " + e.URL, Signal: x.cfg.Signal, Items: uint64(items), Text: text,
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// request has one span for each trace; they are named after the batch.
+// request returns an encoded request with one span of the given name per trace ID.
 func request(t *testing.T, name string, ids ...byte) []byte {
 	var spans []*tracev1.Span
 	for _, id := range ids {
@@ -39,18 +39,18 @@ func request(t *testing.T, name string, ids ...byte) []byte {
 	return b
 }
 
-// rig is an exporter that runs, and what it says.
-type rig struct {
+// fixture is a running exporter and its reported faults.
+type fixture struct {
 	*export.Exporter
 	t      *testing.T
 	faults chan export.Finding
 	stop   func()
 }
 
-// quick has waits of a test; the breaker opens for as long.
-func quick(by export.Balance, backends ...*backend) export.Config {
+// fastConfig returns a configuration with millisecond backoff, probe and breaker intervals.
+func fastConfig(policy export.Balance, backends ...*backend) export.Config {
 	cfg := export.Config{
-		Name: "tempo", Signal: traces, Balance: by, Timeout: 20 * time.Second,
+		Name: "tempo", Signal: traces, Balance: policy, Timeout: 20 * time.Second,
 		Retry:   export.Retry{Initial: time.Millisecond, Max: 5 * time.Millisecond},
 		Join:    export.Join{Linger: time.Millisecond},
 		Breaker: breaker.Settings{Wait: func(int) time.Duration { return 5 * time.Millisecond }},
@@ -64,44 +64,44 @@ func quick(by export.Balance, backends ...*backend) export.Config {
 	return cfg
 }
 
-func run(t *testing.T, cfg export.Config) *rig { return runWith(t, cfg, deps(slog.DiscardHandler)) }
+func run(t *testing.T, cfg export.Config) *fixture { return runWith(t, cfg, deps(slog.DiscardHandler)) }
 
-func runWith(t *testing.T, cfg export.Config, d export.Deps) *rig {
-	r := &rig{t: t, faults: make(chan export.Finding, 1000)}
+func runWith(t *testing.T, cfg export.Config, d export.Deps) *fixture {
+	r := &fixture{t: t, faults: make(chan export.Finding, 1000)}
 	d.OnFault = func(f export.Finding) {
 		select {
 		case r.faults <- f:
-		default: // a test that does not look
+		default: // the test is not consuming faults
 		}
 	}
 	x, err := export.New(cfg, d)
 	require.NoError(t, err)
 	r.Exporter = x
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- x.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- x.Run(ctx) }()
 	r.stop = sync.OnceFunc(func() {
 		cancel()
-		require.NoError(t, <-ended)
+		require.NoError(t, <-runErr)
 	})
 	t.Cleanup(r.stop)
 	return r
 }
 
-// push gives a channel that is closed when the batch is done. To be done twice panics.
-func (r *rig) push(payload []byte, items int) <-chan struct{} {
+// push returns a channel that is closed by Done. A second Done panics.
+func (r *fixture) push(payload []byte, items int) <-chan struct{} {
 	r.t.Helper()
 	done := make(chan struct{})
 	own := bytes.Clone(payload)
 	require.NoError(r.t, r.Push(r.t.Context(), handoff.Batch{
 		Sender: "a", Position: 1, Items: items, Signal: traces, Payload: own,
-		Done: func() { clear(own); close(done) }, // its memory is used again
+		Done: func() { clear(own); close(done) }, // simulate buffer reuse
 	}))
 	return done
 }
 
-// fault waits for a finding.
-func (r *rig) fault(kind string) export.Finding {
+// waitFault returns the next fault of the given kind.
+func (r *fixture) waitFault(kind string) export.Finding {
 	r.t.Helper()
 	for {
 		select {

@@ -5,76 +5,77 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// whole leaves parts as they are, for anyone.
-func whole(open []part, _ []int) []share {
-	shares := make([]share, len(open))
-	for i, p := range open {
-		shares[i] = share{p, anyone}
+// assignAny assigns each request, unsplit, to any endpoint.
+func assignAny(pending []exportRequest, _ []int) []assignment {
+	assignments := make([]assignment, len(pending))
+	for i, p := range pending {
+		assignments[i] = assignment{p, anyEndpoint}
 	}
-	return shares
+	return assignments
 }
 
-// splitter cuts requests with spans up, so that all spans of a trace go to one endpoint. One goroutine uses it.
+// splitter divides trace requests among endpoints by trace ID. It is not safe for concurrent use.
 type splitter struct {
 	owners *balance.Consistent
 	view   otlp.Traces
 }
 
-// split gives each endpoint shares with the spans that it owns. What holds no span, or cannot be read, goes to anyone:
-// to refuse it is up to a backend. What is apart stays apart, for it was cut.
-func (s *splitter) split(open []part, among []int) []share {
-	var shares []share
-	for _, p := range open {
-		owned := make(map[int]*part)
-		for _, one := range p.pieces {
-			s.cut(owned, one, among)
+// split assigns each span to the endpoint that owns its trace. Empty or malformed fragments go to
+// any endpoint, which decides whether to reject them. Separate requests are never merged, since
+// that would undo bisection.
+func (s *splitter) split(pending []exportRequest, candidates []int) []assignment {
+	var assignments []assignment
+	for _, p := range pending {
+		owned := make(map[int]*exportRequest)
+		for _, frag := range p.fragments {
+			s.splitFragment(owned, frag, candidates)
 		}
-		for _, i := range append([]int{anyone}, among...) {
+		for _, i := range append([]int{anyEndpoint}, candidates...) {
 			if o := owned[i]; o != nil {
 				o.tenant = p.tenant
-				shares = append(shares, share{*o, i})
+				assignments = append(assignments, assignment{*o, i})
 			}
 		}
 	}
-	s.view.Bytes = nil // the payload is not ours after the batch is done
-	return shares
+	s.view.Bytes = nil // do not retain the payload after the batch is done
+	return assignments
 }
 
-// cut adds what each endpoint owns of one to its part.
-func (s *splitter) cut(owned map[int]*part, one piece, among []int) {
-	if err := s.view.Scan(one.payload, otlp.LevelFraming); err != nil || len(s.view.Spans) == 0 {
-		give(owned, anyone, one)
+// splitFragment adds each endpoint's spans to its request in owned.
+func (s *splitter) splitFragment(owned map[int]*exportRequest, frag fragment, candidates []int) {
+	if err := s.view.Scan(frag.payload, otlp.LevelFraming); err != nil || len(s.view.Spans) == 0 {
+		addFragment(owned, anyEndpoint, frag)
 		return
 	}
-	bundles := make(map[int]*bundle)
+	builders := make(map[int]*fragmentBuilder)
 	for i := range s.view.Spans {
 		span := &s.view.Spans[i]
-		owner := s.owners.Pick(among, span.Trace)
-		b := bundles[owner]
+		owner := s.owners.Pick(candidates, span.Trace)
+		b := builders[owner]
 		if b == nil {
-			b = new(bundle)
-			bundles[owner] = b
+			b = new(fragmentBuilder)
+			builders[owner] = b
 		}
 		b.items++
 		b.writer.AddSpan(&s.view, span)
 	}
-	for owner, b := range bundles {
-		give(owned, owner, piece{b.writer.Bytes(), b.items})
+	for owner, b := range builders {
+		addFragment(owned, owner, fragment{b.writer.Bytes(), b.items})
 	}
 }
 
-func give(owned map[int]*part, owner int, one piece) {
+func addFragment(owned map[int]*exportRequest, owner int, frag fragment) {
 	p := owned[owner]
 	if p == nil {
-		p = new(part)
+		p = new(exportRequest)
 		owned[owner] = p
 	}
-	p.pieces = append(p.pieces, one)
-	p.items += one.items
+	p.fragments = append(p.fragments, frag)
+	p.items += frag.items
 }
 
-// bundle is what one endpoint is to get of a batch.
-type bundle struct {
+// fragmentBuilder collects one endpoint's spans from a batch.
+type fragmentBuilder struct {
 	writer otlp.Writer
 	items  int
 }

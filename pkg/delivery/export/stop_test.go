@@ -16,44 +16,44 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestWhatIsUnderWayAtTheEndIsNotDone(t *testing.T) {
+func TestShutdownDoesNotCompleteInFlightBatches(t *testing.T) {
 	b := newBackend(t, "http", func(int) reply { return reply{status: 503} })
-	r := run(t, quick(export.RoundRobin, b))
+	r := run(t, fastConfig(export.RoundRobin, b))
 	done := r.push(request(t, "one", 1), 1)
 	b.wait(t, func() bool { return b.requests > 1 })
 	r.stop()
 	select {
 	case <-done:
-		t.Fatal("done though nobody took it")
+		t.Fatal("batch completed without being delivered")
 	default:
 	}
 	require.ErrorIs(t, r.Push(t.Context(), handoff.Batch{Signal: traces}), handoff.ErrStopped)
 }
 
-func TestPushWaitsWhileAFullRequestWaitsForAWorker(t *testing.T) {
+func TestPushAppliesBackpressure(t *testing.T) {
 	b := newBackend(t, "grpc", func(int) reply { return reply{hang: true} })
-	cfg := quick(export.RoundRobin, b)
+	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Concurrency, cfg.Join.Items = 1, 1
 	r := run(t, cfg)
-	r.push(request(t, "under way", 1), 1)
+	r.push(request(t, "in flight", 1), 1)
 	r.push(request(t, "waits", 1), 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, r.Push(ctx, handoff.Batch{Signal: traces}), context.Canceled)
 }
 
-func TestABatchOfAnotherSignalIsRefused(t *testing.T) {
-	r := run(t, quick(export.RoundRobin, newBackend(t, "grpc", nil)))
+func TestWrongSignalIsRejected(t *testing.T) {
+	r := run(t, fastConfig(export.RoundRobin, newBackend(t, "grpc", nil)))
 	require.ErrorIs(t, r.Push(t.Context(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS}), handoff.ErrFinal)
 }
 
-// list is a log that is all there.
-type list struct {
+// sliceSource is an in-memory handoff.Source.
+type sliceSource struct {
 	entries  []handoff.Entry
 	released chan uint64
 }
 
-func (l *list) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
+func (l *sliceSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	if after < uint64(len(l.entries)) {
 		return l.entries[after], nil
 	}
@@ -62,18 +62,18 @@ func (l *list) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 }
 
 // Read implements handoff.Source.
-func (l *list) Read(context.Context, uint64) ([]byte, error) { return nil, handoff.ErrEnded }
+func (l *sliceSource) Read(context.Context, uint64) ([]byte, error) { return nil, handoff.ErrEnded }
 
-func (l *list) Released() uint64 { return 0 }
+func (l *sliceSource) Released() uint64 { return 0 }
 
-func (l *list) Release(position uint64) error {
+func (l *sliceSource) Release(position uint64) error {
 	l.released <- position
 	return nil
 }
 
-func TestAPumpEmptiesItsLogThroughAnExporter(t *testing.T) {
+func TestDispatcherDrainsWALThroughExporter(t *testing.T) {
 	const n = 50
-	odd := func(n int) reply {
+	flaky := func(n int) reply {
 		switch rand.IntN(4) {
 		case 0:
 			return reply{status: 503}
@@ -82,9 +82,9 @@ func TestAPumpEmptiesItsLogThroughAnExporter(t *testing.T) {
 		}
 		return reply{}
 	}
-	a, b := newBackend(t, "http", odd), newBackend(t, "http", odd)
-	r := run(t, peers(export.RoundRobin, a, b))
-	l := &list{released: make(chan uint64, n)}
+	a, b := newBackend(t, "http", flaky), newBackend(t, "http", flaky)
+	r := run(t, samePriority(export.RoundRobin, a, b))
+	l := &sliceSource{released: make(chan uint64, n)}
 	for i := range n {
 		l.entries = append(l.entries, handoff.Entry{
 			Position: uint64(i + 1), Total: uint64(i + 1), Items: 1, Payload: request(t, fmt.Sprint(i), 1),
@@ -93,15 +93,15 @@ func TestAPumpEmptiesItsLogThroughAnExporter(t *testing.T) {
 	p, err := handoff.NewPump(handoff.PumpConfig{Sender: "a", Signal: traces, Log: l, Receiver: r})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- p.Run(ctx) }()
 	for position := range l.released {
 		if position == n {
 			break
 		}
 	}
 	cancel()
-	require.NoError(t, <-ended)
+	require.NoError(t, <-runErr)
 	var dropped uint64
 	for _, items := range r.Stats().Dropped {
 		dropped += items
@@ -109,7 +109,7 @@ func TestAPumpEmptiesItsLogThroughAnExporter(t *testing.T) {
 	require.Equal(t, n, int(dropped)+len(a.names())+len(b.names()))
 }
 
-func TestEveryFaultOfAConfigIsTold(t *testing.T) {
+func TestValidateReportsAllErrors(t *testing.T) {
 	cfg := export.Config{
 		Balance: "random", Concurrency: -1, Timeout: -1, Retry: export.Retry{Initial: time.Minute, Max: time.Second},
 		Endpoints: []export.Endpoint{
@@ -128,9 +128,9 @@ func TestEveryFaultOfAConfigIsTold(t *testing.T) {
 	}
 	_, err := export.New(cfg, export.Deps{})
 	want := []string{
-		"name:", "signal:", "balance:", "concurrency:", "timeout:", "retry.max:",
-		"endpoints[0].url:", "endpoints[1].url:", "endpoints[2].url:", "endpoints[3].url:", "endpoints[4].url:",
-		"endpoints[5].url:", "endpoints[7].url:", "endpoints[8].headers:", "endpoints[9].headers:", "endpoints[10].headers:",
+		"name ", "signal ", "balance ", "concurrency ", "timeout ", "retry.max ",
+		"endpoints[0].url", "endpoints[1].url", "endpoints[2].url", "endpoints[3].url", "endpoints[4].url",
+		"endpoints[5].url", "endpoints[7].url", "endpoints[8].headers:", "endpoints[9].headers:", "endpoints[10].headers:",
 	}
 	lines := strings.Split(err.Error(), "\n")
 	require.Len(t, lines, len(want), err)
@@ -140,5 +140,5 @@ func TestEveryFaultOfAConfigIsTold(t *testing.T) {
 	_, err = export.New(export.Config{
 		Name: "a", Signal: traces, Endpoints: []export.Endpoint{{URL: "grpc://127.0.0.1:1"}},
 	}, export.Deps{})
-	require.Equal(t, errors.New("export: now and rand: want both"), err)
+	require.Equal(t, errors.New("export: Deps.Now and Deps.Rand are required"), err)
 }

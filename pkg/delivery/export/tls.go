@@ -14,40 +14,39 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
-// TLS is how an endpoint of grpcs:// or https:// proves who it is, and we to it. The zero value trusts the roots of the
-// system and shows no certificate. Files are in PEM. They are read again when they change, and new connections use them.
+// TLS configures a grpcs or https endpoint. The zero value uses the system roots and no client
+// certificate. Files are PEM-encoded and are reloaded for new connections when they change.
 type TLS struct {
-	// CAFile has the certificates of who may sign the endpoint's, instead of the roots of the system.
+	// CAFile is a CA bundle that replaces the system roots.
 	CAFile string `yaml:"ca_file"`
-	// CertFile and KeyFile are our certificate with its chain, and its key.
+	// CertFile and KeyFile are the client certificate chain and its private key.
 	CertFile string `yaml:"cert_file"`
 	KeyFile  string `yaml:"key_file"`
-	// ServerName is the name in the endpoint's certificate if that is not the host of its URL.
+	// ServerName overrides the host name expected in the server's certificate.
 	ServerName string `yaml:"server_name"`
-	// InsecureSkipVerify is refused: telemetry and tokens would go to whoever answers.
+	// InsecureSkipVerify is always rejected, because it would expose telemetry and credentials.
 	InsecureSkipVerify bool `yaml:"insecure_skip_verify"`
 }
 
 func (t TLS) validate() error {
 	switch {
 	case t.InsecureSkipVerify:
-		return errors.New("tls.insecure_skip_verify: true, want the certificate in ca_file, and its name in server_name if the host has another")
+		return errors.New("tls.insecure_skip_verify is not supported; set ca_file and, if needed, server_name")
 	case (t.CertFile == "") != (t.KeyFile == ""):
-		return fmt.Errorf("tls.cert_file and key_file: %q and %q, want both or none", t.CertFile, t.KeyFile)
+		return fmt.Errorf("tls.cert_file and key_file must be set together, got %q and %q", t.CertFile, t.KeyFile)
 	}
 	return nil
 }
 
-// keys gives the TLS configuration for a new connection.
-type keys = reload.Value[*tls.Config]
+type reloadingTLS = reload.Value[*tls.Config]
 
-// newKeys reads the files for the first time. protocols are those that are offered, the best one first.
-func newKeys(t TLS, deps Deps, protocols ...string) (*keys, error) {
+// loadTLS loads the certificate files. protocols are the ALPN protocols in order of preference.
+func loadTLS(t TLS, deps Deps, protocols ...string) (*reloadingTLS, error) {
 	files := certificate.Files{CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}
-	k, err := files.Open(func(c *tls.Config, authorities *x509.CertPool) {
-		c.ServerName, c.NextProtos, c.RootCAs = t.ServerName, protocols, authorities
+	k, err := files.Open(func(c *tls.Config, caPool *x509.CertPool) {
+		c.ServerName, c.NextProtos, c.RootCAs = t.ServerName, protocols, caPool
 	}, func(err error) {
-		deps.Log.Warn("certificates not read again, those before are used", "error", err)
+		deps.Log.Warn("failed to reload certificates; keeping the previous ones", "error", err)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("tls: %w", err)
@@ -55,28 +54,28 @@ func newKeys(t TLS, deps Deps, protocols ...string) (*keys, error) {
 	return k, nil
 }
 
-// handshaker is the gRPC credentials of keys.
-type handshaker struct{ keys *keys }
+// reloadingCredentials uses the current TLS configuration for each gRPC connection.
+type reloadingCredentials struct{ config *reloadingTLS }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (h handshaker) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return credentials.NewTLS(h.keys.Get()).ClientHandshake(ctx, authority, c)
+func (h reloadingCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return credentials.NewTLS(h.config.Get()).ClientHandshake(ctx, authority, c)
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (h handshaker) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("credentials of a client: no server can use them")
+func (h reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return nil, nil, errors.New("server handshake is not supported by client credentials")
 }
 
 // Info implements credentials.TransportCredentials.
-func (h handshaker) Info() credentials.ProtocolInfo {
+func (h reloadingCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
 // Clone implements credentials.TransportCredentials.
-func (h handshaker) Clone() credentials.TransportCredentials { return h }
+func (h reloadingCredentials) Clone() credentials.TransportCredentials { return h }
 
-// OverrideServerName implements credentials.TransportCredentials. gRPC calls it no more.
-func (h handshaker) OverrideServerName(string) error {
-	return errors.New("server name: want it in the settings")
+// OverrideServerName implements credentials.TransportCredentials. gRPC no longer calls it.
+func (h reloadingCredentials) OverrideServerName(string) error {
+	return errors.New("OverrideServerName is not supported; set tls.server_name")
 }

@@ -15,19 +15,18 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
-// secured starts a backend that proves to be name and wants a certificate of the same authority.
-func secured(t *testing.T, scheme string, a *authority.Authority, name string, protocols ...string) *backend {
+// newTLSBackend starts a backend that requires mutual TLS.
+func newTLSBackend(t *testing.T, scheme string, a *authority.Authority, name string, protocols ...string) *backend {
 	b := &backend{
 		scheme: scheme, more: make(chan struct{}), traces: make(map[string]bool),
-		tls: served(t, a, name, protocols...),
+		tls: serverTLSConfig(t, a, name, protocols...),
 	}
 	b.start(t)
 	t.Cleanup(b.kill)
 	return b
 }
 
-// served is of a server with a certificate of the name, which wants one of the same authority from its clients.
-func served(t *testing.T, a *authority.Authority, name string, protocols ...string) *tls.Config {
+func serverTLSConfig(t *testing.T, a *authority.Authority, name string, protocols ...string) *tls.Config {
 	pair, err := tls.X509KeyPair(a.Sign(name))
 	require.NoError(t, err)
 	pool := x509.NewCertPool()
@@ -37,10 +36,10 @@ func served(t *testing.T, a *authority.Authority, name string, protocols ...stri
 	}
 }
 
-// trusting is of a client that a has issued files to in dir.
-func trusting(a *authority.Authority, dir string, b *backend) export.Config {
+// clientTLSConfig issues a client certificate to dir and returns a configuration that uses it.
+func clientTLSConfig(a *authority.Authority, dir string, b *backend) export.Config {
 	a.Issue(dir, "client")
-	cfg := quick(export.RoundRobin, b)
+	cfg := fastConfig(export.RoundRobin, b)
 	cfg.Endpoints[0].TLS = export.TLS{
 		CAFile: filepath.Join(dir, "ca.pem"), CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"),
 		ServerName: "backend",
@@ -48,7 +47,7 @@ func trusting(a *authority.Authority, dir string, b *backend) export.Config {
 	return cfg
 }
 
-func TestBothSidesProveWhoTheyAre(t *testing.T) {
+func TestMutualTLS(t *testing.T) {
 	for name, c := range map[string]struct {
 		scheme    string
 		protocols []string
@@ -60,8 +59,8 @@ func TestBothSidesProveWhoTheyAre(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := authority.New(t, "acme")
-			b := secured(t, c.scheme, a, "backend", c.protocols...)
-			r := run(t, trusting(a, t.TempDir(), b))
+			b := newTLSBackend(t, c.scheme, a, "backend", c.protocols...)
+			r := run(t, clientTLSConfig(a, t.TempDir(), b))
 			<-r.push(request(t, "one", 1), 1)
 			require.Equal(t, []string{"one"}, b.names())
 			b.wait(t, func() bool { return b.protocol == c.want })
@@ -69,19 +68,19 @@ func TestBothSidesProveWhoTheyAre(t *testing.T) {
 	}
 }
 
-func TestNothingIsSentToWhoCannotProveWhoItIs(t *testing.T) {
+func TestUntrustedServerGetsNoData(t *testing.T) {
 	a, other := authority.New(t, "acme"), authority.New(t, "other")
 	for _, scheme := range []string{"grpcs", "https"} {
-		for name, signs := range map[string]*authority.Authority{"backend": other, "someone": a} {
+		for name, ca := range map[string]*authority.Authority{"backend": other, "someone": a} {
 			t.Run(scheme+" "+name, func(t *testing.T) {
-				b := secured(t, scheme, signs, name, "h2")
-				r := run(t, trusting(a, t.TempDir(), b))
+				b := newTLSBackend(t, scheme, ca, name, "h2")
+				r := run(t, clientTLSConfig(a, t.TempDir(), b))
 				done := r.push(request(t, "one", 1), 1)
-				require.Contains(t, r.fault("unreachable").Text, "certificate")
+				require.Contains(t, r.waitFault("unreachable").Text, "certificate")
 				require.Empty(t, b.names())
 				select {
 				case <-done:
-					t.Fatal("done though nobody took it")
+					t.Fatal("batch completed without being delivered")
 				default:
 				}
 			})
@@ -89,19 +88,19 @@ func TestNothingIsSentToWhoCannotProveWhoItIs(t *testing.T) {
 	}
 }
 
-func TestCertificatesThatChangeAreUsedWithoutARestart(t *testing.T) {
+func TestCertificateRotation(t *testing.T) {
 	for _, scheme := range []string{"grpcs", "https"} {
 		t.Run(scheme, func(t *testing.T) {
 			a, next := authority.New(t, "acme"), authority.New(t, "acme, a year later")
 			dir := t.TempDir()
-			b := secured(t, scheme, a, "backend", "h2")
-			r := run(t, trusting(a, dir, b))
+			b := newTLSBackend(t, scheme, a, "backend", "h2")
+			r := run(t, clientTLSConfig(a, dir, b))
 			<-r.push(request(t, "one", 1), 1)
 			b.kill()
-			b.tls = served(t, next, "backend", "h2")
+			b.tls = serverTLSConfig(t, next, "backend", "h2")
 			b.start(t)
 			done := r.push(request(t, "two", 2), 1)
-			r.fault("unreachable")
+			r.waitFault("unreachable")
 			next.Issue(dir, "client")
 			<-done
 			require.Equal(t, []string{"one", "two"}, b.names())
@@ -109,14 +108,14 @@ func TestCertificatesThatChangeAreUsedWithoutARestart(t *testing.T) {
 	}
 }
 
-func TestFilesThatDoNotFitLeaveThoseBeforeInUse(t *testing.T) {
+func TestInvalidCertificateReloadKeepsPrevious(t *testing.T) {
 	a := authority.New(t, "acme")
 	dir := t.TempDir()
-	b := secured(t, "https", a, "backend", "http/1.1")
-	r := run(t, trusting(a, dir, b))
+	b := newTLSBackend(t, "https", a, "backend", "http/1.1")
+	r := run(t, clientTLSConfig(a, dir, b))
 	<-r.push(request(t, "one", 1), 1)
 	_, key := a.Sign("another")
-	authority.Write(t, filepath.Join(dir, "key.pem"), key) // its certificate is yet to come
+	authority.Write(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
 	b.kill()
 	b.start(t)
 	<-r.push(request(t, "two", 2), 1)
@@ -127,10 +126,10 @@ func TestFilesThatDoNotFitLeaveThoseBeforeInUse(t *testing.T) {
 	require.Equal(t, []string{"one", "two", "three"}, b.names())
 }
 
-func TestCertificatesThatCannotBeReadAreToldAtTheStart(t *testing.T) {
+func TestInvalidCertificateFailsNew(t *testing.T) {
 	a := authority.New(t, "acme")
 	dir := t.TempDir()
-	cfg := trusting(a, dir, &backend{scheme: "https", address: "127.0.0.1:1"})
+	cfg := clientTLSConfig(a, dir, &backend{scheme: "https", address: "127.0.0.1:1"})
 	for file, want := range map[string]string{"ca.pem": "certificate", "cert.pem": "certificate", "key.pem": "key"} {
 		content, err := os.ReadFile(filepath.Join(dir, file))
 		require.NoError(t, err)

@@ -8,39 +8,40 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// Batch is one OTLP export request on its way from ingestion to the service that owns its signal.
+// Batch is an OTLP export request in transit from ingestion to the service that handles its signal.
 type Batch struct {
-	// Sender names the log that the batch comes from, the same over restarts.
+	// Sender identifies the source WAL and is stable across restarts.
 	Sender string
-	// Position is where the batch stands in that log, rising, from 1.
+	// Position is the batch's position in the WAL, starting at 1.
 	Position uint64
-	// TotalItems counts the items of the log up to and with this batch.
+	// TotalItems is the cumulative item count of the WAL, including this batch.
 	TotalItems uint64
-	// Items counts the items of this batch.
+	// Items is the number of spans, log records or data points.
 	Items int
-	// Signal tells what Payload is.
+	// Signal is the type of Payload.
 	Signal handoffv1.Signal
-	// ReceiveTime is when ingestion took it in.
+	// ReceiveTime is when ingestion received the request.
 	ReceiveTime time.Time
-	// Tenant is whose it is, if that is known.
+	// Tenant is empty if unknown.
 	Tenant string
-	// Payload holds an OTLP export request of the signal. It must not be changed by anyone, nor be read after Done was
-	// called, unless Own was before: its memory is used again.
+	// Payload is the encoded request. It is read-only, and its memory is reused after Done unless
+	// Retain was called.
 	Payload []byte
-	// Digest is the CRC-32C of Payload; 0 if nobody has computed it yet.
+	// Checksum is the CRC-32C of Payload, or 0 if not computed.
 	Digest uint32
-	// Own, if not nil, makes Payload the receiver's, which then frees it by what Own gives, once, before or after Done.
-	// What is never freed is left to the garbage collector. It is called once at most, before Done.
+	// Retain, if not nil, transfers ownership of Payload to the consumer. It may be called once,
+	// before Done. The consumer may call free once, at any time; otherwise the payload is garbage
+	// collected.
 	Own func() (free func())
-	// Read, if not nil, gives Payload once more, in memory of its own, until Done. A receiver in which it waits for long
-	// need not hold it. The error is that of ctx, ErrEnded when the log was closed, or says that it cannot be had any more.
+	// Reload, if not nil, returns a new copy of Payload until Done is called, so a consumer need
+	// not keep it in memory. It fails with the context's error, ErrSourceClosed or a read error.
 	Read func(ctx context.Context) ([]byte, error)
-	// Done is called exactly once, from any goroutine, when the receiver needs the batch no more: every item is
-	// stored, counted or decided. It does not block.
+	// Done must be called exactly once, from any goroutine, when every item has been stored,
+	// counted or decided. It does not block.
 	Done func()
 }
 
-// After gives what is the Done of each of n parts of a batch: it calls done when it was called n times.
+// DoneAfter returns a function that calls done on its nth call, for a batch split into n parts.
 func After(n int, done func()) func() {
 	if n <= 1 {
 		return done
@@ -54,10 +55,11 @@ func After(n int, done func()) func() {
 	}
 }
 
-// Receiver is a service that owns a signal.
+// Consumer processes the batches of one signal.
 type Receiver interface {
-	// Push takes b over. It waits while the receiver is full, until ctx ends, and returns an error when b was not
-	// taken. Batches of one sender come in the order of their positions, from one goroutine; after a restart of either
-	// side the sender pushes again what was not done, so a receiver counts and stores each position once.
+	// Push takes ownership of b unless it returns an error. It blocks while the consumer is full,
+	// until ctx is done. Each sender pushes from one goroutine in position order. Unfinished
+	// batches are redelivered after either side restarts, so consumers must deduplicate by
+	// position.
 	Push(ctx context.Context, b Batch) error
 }

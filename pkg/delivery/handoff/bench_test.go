@@ -10,10 +10,10 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// BenchmarkStream hands batches of 512 spans of 470 bytes over a stream, and waits until all are acknowledged.
+// BenchmarkStream sends batches of 512 470-byte spans and waits for all acknowledgments.
 func BenchmarkStream(b *testing.B) {
 	payload := make([]byte, 512*470)
-	w := newWire(b, taker{})
+	w := newTestServer(b, noopConsumer{})
 	c := runClient(b, w.conn, 0)
 	b.SetBytes(int64(len(payload)))
 	b.ResetTimer()
@@ -28,10 +28,9 @@ func BenchmarkStream(b *testing.B) {
 	b.ReportMetric(float64(b.N*512)/b.Elapsed().Seconds(), "spans/s")
 }
 
-// taker takes everything.
-type taker struct{}
+type noopConsumer struct{}
 
-func (taker) Push(_ context.Context, b handoff.Batch) error {
+func (noopConsumer) Push(_ context.Context, b handoff.Batch) error {
 	b.Done()
 	return nil
 }

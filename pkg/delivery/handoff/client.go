@@ -15,69 +15,69 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// outboxBytes is how much waits in memory to be sent; one batch above it goes alone.
+// outboxBytes limits the unsent payloads in memory. A larger batch is admitted on its own.
 const outboxBytes = 4 << 20
 
-// ClientOptions are the bounds of a client. All but Signal may be left out.
+// ClientOptions configures a Client. Only Signal is required.
 type ClientOptions struct {
 	Signal     handoffv1.Signal
-	MaxBatches int   // not acknowledged; 65536 by default
-	MaxBytes   int64 // of their payloads, at least what the receiver holds undone; 512 MiB by default
-	// Defer makes Push go on while no stream is open: what can be read again is then taken without its payload. Otherwise
-	// a sender that serves others as well would wait for this one.
+	MaxBatches int   // limit on unacknowledged batches; default 65536
+	MaxBytes   int64 // limit on unacknowledged bytes, at least the consumer's capacity; default 512 MiB
+	// QueueWhileDisconnected lets Push queue reloadable batches without their payloads while no
+	// stream is open, so that one unavailable consumer does not block a sender's other clients.
 	Defer  bool
 	Logger *slog.Logger
 }
 
-// Client is a Receiver in another process. It serves one sender. Of a batch that can be read again it holds the payload
-// only until it is on the connection.
+// Client is a Consumer that forwards one sender's batches to a remote Server. It frees a reloadable
+// payload as soon as it has been written to the connection.
 type Client struct {
 	conn    grpc.ClientConnInterface
 	opts    ClientOptions
-	window  *window       // what is not acknowledged
-	outbox  *window       // what of that is in memory and not yet on the connection
-	more    chan struct{} // holds a token when there may be something to send
-	stopped chan struct{} // closed when Run has ended
+	window  *window       // unacknowledged batches
+	outbox  *window       // unsent payloads
+	notify  chan struct{} // signaled when there may be batches to send
+	stopped chan struct{} // closed when Run returns
 	onFault func(Fault)
 
-	mu     sync.Mutex    // guards what follows; never held during a call
-	cut    chan struct{} // closed while no stream is open
-	sender string
-	kept   []letter // not acknowledged, by position
-	sent   int      // how many of them went out on this stream
-	acked  uint64
+	mu           sync.Mutex    // guards the fields below; never held during I/O
+	disconnected chan struct{} // closed while no stream is open
+	sender       string
+	unacked      []unackedBatch // sorted by position
+	sent         int            // number of unacked batches sent on the current stream
+	acked        uint64
 }
 
-// letter is a batch that is kept.
-type letter struct {
+type unackedBatch struct {
 	Batch
-	bytes  int64
-	posted bool // it is not in the outbox any more
+	bytes      int64
+	leftOutbox bool
 }
 
-// NewClient makes a client on conn. Nothing is sent until Run.
+// NewClient returns a client that sends on conn once Run is called.
 func NewClient(conn grpc.ClientConnInterface, o ClientOptions) *Client {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Client{
 		conn: conn, opts: o, window: newWindow(o.MaxBatches, o.MaxBytes), outbox: newWindow(o.MaxBatches, outboxBytes),
-		more: make(chan struct{}, 1), stopped: make(chan struct{}), cut: make(chan struct{}), onFault: func(Fault) {},
+		notify: make(chan struct{}, 1), stopped: make(chan struct{}), disconnected: make(chan struct{}), onFault: func(Fault) {},
 	}
-	close(c.cut)
+	close(c.disconnected)
 	return c
 }
 
-// OnFault makes f hear of each fault on the way to the receiver, also of those that repeat. It is set before Run, which
-// calls f from one goroutine; f must not block.
+// OnFault registers a callback for every delivery fault, including repeats. It must be called
+// before Run. f is called from one goroutine and must not block.
 func (c *Client) OnFault(f func(Fault)) { c.onFault = f }
 
-// Push takes b over: it is kept until the other side acknowledges it, and sent again on each new stream. It waits
-// while too much is not acknowledged, or not sent, until ctx or Run ends (ErrStopped). A batch that came before is not
-// sent twice; its Done is called as well. The other side may refuse a batch for good; that is logged, and counts as done.
+// Push takes ownership of b and resends it on each new stream until it is acknowledged. It blocks
+// while the unacknowledged or unsent limit is reached, until ctx is done or Run returns
+// (ErrStopped). A duplicate is not sent again, but its Done is called. A batch that the server
+// permanently rejects is logged and marked done.
 func (c *Client) Push(ctx context.Context, b Batch) error {
 	if b.Signal != c.opts.Signal {
-		return Final(fmt.Errorf("push batch %d of %s: signal %v, want %v", b.Position, b.Sender, b.Signal, c.opts.Signal))
+		return Final(fmt.Errorf("push batch %d of %s: got signal %v, expected %v", b.Position, b.Sender, b.Signal, c.opts.Signal))
 	}
 	select {
 	case <-c.stopped:
@@ -85,33 +85,33 @@ func (c *Client) Push(ctx context.Context, b Batch) error {
 	default:
 	}
 	n := int64(len(b.Payload))
-	if err := c.window.enter(ctx, n, c.stopped); err != nil {
+	if err := c.window.acquire(ctx, n, c.stopped); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
-	l := letter{Batch: b, bytes: n}
-	if err := c.post(ctx, &l); err != nil {
-		c.window.leave(n)
+	u := unackedBatch{Batch: b, bytes: n}
+	if err := c.reserveOutbox(ctx, &u); err != nil {
+		c.window.release(n)
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
-	kept, err := c.keep(l)
-	if !kept {
-		if !l.posted {
-			c.outbox.leave(n)
+	queued, err := c.enqueue(u)
+	if !queued {
+		if !u.leftOutbox {
+			c.outbox.release(n)
 		}
-		c.window.leave(n)
+		c.window.release(n)
 	}
 	return err
 }
 
-// post waits for room in the outbox, or lets go of the payload if nobody takes anything out of there and it can be had again.
-func (c *Client) post(ctx context.Context, l *letter) error {
-	if !c.opts.Defer || l.Read == nil {
-		return c.outbox.enter(ctx, l.bytes, c.stopped)
+// reserveOutbox waits for outbox capacity, or drops the payload; see QueueWhileDisconnected.
+func (c *Client) reserveOutbox(ctx context.Context, u *unackedBatch) error {
+	if !c.opts.Defer || u.Read == nil {
+		return c.outbox.acquire(ctx, u.bytes, c.stopped)
 	}
 	c.mu.Lock()
-	cut := c.cut
+	disconnected := c.disconnected
 	c.mu.Unlock()
-	err := c.outbox.enter(ctx, l.bytes, cut)
+	err := c.outbox.acquire(ctx, u.bytes, disconnected)
 	if !errors.Is(err, ErrStopped) {
 		return err
 	}
@@ -120,81 +120,82 @@ func (c *Client) post(ctx context.Context, l *letter) error {
 		return err
 	default:
 	}
-	if l.Own != nil {
-		l.Own()()
+	if u.Own != nil {
+		u.Own()()
 	}
-	l.Payload, l.posted = nil, true
+	u.Payload, u.leftOutbox = nil, true
 	return nil
 }
 
-// Idle waits until all that was pushed is done; false when ctx ended first.
-func (c *Client) Idle(ctx context.Context) bool { return c.window.idle(ctx) }
+// WaitIdle waits until all pushed batches are done. It returns false if ctx is done first.
+func (c *Client) Idle(ctx context.Context) bool { return c.window.waitIdle(ctx) }
 
-// Open counts the batches that are not done.
+// Pending returns the number of unacknowledged batches.
 func (c *Client) Open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.kept)
+	return len(c.unacked)
 }
 
-// keep puts l at the end of what is kept, unless it is there or was acknowledged.
-func (c *Client) keep(l letter) (bool, error) {
-	b := l.Batch
+// enqueue appends the batch and returns true unless it is already queued or acknowledged.
+func (c *Client) enqueue(u unackedBatch) (bool, error) {
+	b := u.Batch
 	c.mu.Lock()
 	if c.sender == "" {
 		c.sender = b.Sender
 	}
-	n := len(c.kept)
+	n := len(c.unacked)
 	switch {
 	case b.Sender != c.sender:
 		c.mu.Unlock()
-		return false, Final(fmt.Errorf("push batch %d of %s: this client serves %s", b.Position, b.Sender, c.sender))
-	case n > 0 && b.Position > c.kept[n-1].Position, n == 0 && b.Position > c.acked:
-		c.kept = append(c.kept, l)
+		return false, Final(fmt.Errorf("push batch %d of %s: client is bound to sender %s", b.Position, b.Sender, c.sender))
+	case n > 0 && b.Position > c.unacked[n-1].Position, n == 0 && b.Position > c.acked:
+		c.unacked = append(c.unacked, u)
 		c.mu.Unlock()
 		c.wake()
 		return true, nil
 	}
 	defer c.mu.Unlock()
-	i := sort.Search(n, func(i int) bool { return c.kept[i].Position >= b.Position })
-	if i < n && c.kept[i].Position == b.Position {
-		before := c.kept[i].Done
-		c.kept[i].Done = func() { before(); b.Done() }
+	i := sort.Search(n, func(i int) bool { return c.unacked[i].Position >= b.Position })
+	if i < n && c.unacked[i].Position == b.Position {
+		before := c.unacked[i].Done
+		c.unacked[i].Done = func() { before(); b.Done() }
 		return false, nil
 	}
-	b.Done() // it does not block
+	b.Done() // safe under mu because Done does not block
 	return false, nil
 }
 
 func (c *Client) wake() {
 	select {
-	case c.more <- struct{}{}:
+	case c.notify <- struct{}{}:
 	default:
 	}
 }
 
-// Run keeps a stream open until ctx ends; it is called once. What is not acknowledged then is never done.
+// Run maintains a stream until ctx is done and must be called only once. Done is never called for
+// batches that are still unacknowledged.
 func (c *Client) Run(ctx context.Context) error {
 	defer close(c.stopped)
-	wait := pace()
+	wait := newBackoff()
 	for ctx.Err() == nil {
 		before := c.position()
 		err := c.stream(ctx)
 		if ctx.Err() != nil {
 			break
 		}
-		refused, dropped := c.refused(err)
+		rejected, dropped := c.dropRejected(err)
 		level := slog.LevelInfo
-		if f, is := faultOf(err); is {
-			level, f.Items = slog.LevelWarn, uint64(refused.Items)
+		if f, isFault := faultOf(err); isFault {
+			level, f.Items = slog.LevelWarn, uint64(rejected.Items)
 			c.onFault(f)
 		}
 		if dropped || c.position() > before {
 			wait.Reset()
 		}
-		pause := wait.NextBackOff()
-		c.opts.Logger.Log(ctx, level, "handoff stream broke", "error", err, "wait", pause)
-		timer := time.NewTimer(pause)
+		delay := wait.NextBackOff()
+		c.opts.Logger.Log(ctx, level, "handoff stream ended; reconnecting", "error", err, "wait", delay)
+		timer := time.NewTimer(delay)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -210,50 +211,50 @@ func (c *Client) position() uint64 {
 	return c.acked
 }
 
-// stream sends all that is kept, and what comes, on one stream until it breaks.
+// stream opens a stream, resends all unacknowledged batches and runs until the stream fails.
 func (c *Client) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	c.mu.Lock()
 	c.sent = 0
 	c.mu.Unlock()
 	s, err := c.conn.NewStream(ctx, &handoffv1.HandoffService_ServiceDesc.Streams[0], handoffv1.HandoffService_Push_FullMethodName,
-		grpc.ForceCodecV2(frames{}))
+		grpc.ForceCodecV2(frameCodec{}))
 	if err != nil {
 		cancel()
 		return err
 	}
-	cut := make(chan struct{})
+	disconnected := make(chan struct{})
 	c.mu.Lock()
-	c.cut = cut
+	c.disconnected = disconnected
 	c.mu.Unlock()
 	var wg sync.WaitGroup
 	wg.Go(func() { c.send(ctx, s) })
 	defer wg.Wait()
-	defer close(cut)
+	defer close(disconnected)
 	defer cancel()
-	for repeated := uint64(0); ; {
+	for reportedDuplicates := uint64(0); ; {
 		r := new(handoffv1.PushResponse)
 		if err := s.RecvMsg(r); err != nil {
 			return err
 		}
-		if n := r.GetDuplicates(); n > repeated {
-			c.onFault(Fault{Kind: Duplicate, Batches: n - repeated, Text: fmt.Sprintf("%d batches came twice on a stream", n-repeated)})
-			repeated = n
+		if n := r.GetDuplicates(); n > reportedDuplicates {
+			c.onFault(Fault{Kind: Duplicate, Batches: n - reportedDuplicates, Text: fmt.Sprintf("%d duplicate batches on the stream", n-reportedDuplicates)})
+			reportedDuplicates = n
 		}
 		c.acknowledge(r.GetDonePosition())
 	}
 }
 
-// send ends with the stream, whose error is told to the receiving side.
+// send writes batches until the stream ends. Stream errors surface in RecvMsg.
 func (c *Client) send(ctx context.Context, s grpc.ClientStream) {
 	for sequence := uint64(1); ; {
-		b, ok := c.unsent(ctx)
+		b, ok := c.nextUnsent(ctx)
 		if !ok {
 			return
 		}
 		f, err := b.frame(ctx, sequence)
 		if ctx.Err() != nil || errors.Is(err, ErrEnded) {
-			return // the next process hands on what the log holds
+			return // the batch is redelivered from the WAL after a restart
 		}
 		if err != nil {
 			c.opts.Logger.Error("batch lost", "sender", b.Sender, "position", b.Position, "items", b.Items, "error", err)
@@ -267,7 +268,7 @@ func (c *Client) send(ctx context.Context, s grpc.ClientStream) {
 	}
 }
 
-// frame encodes b with the payload that it holds, or reads it again.
+// frame encodes b, reloading its payload if necessary.
 func (b Batch) frame(ctx context.Context, sequence uint64) (*frame, error) {
 	payload, sum := b.Payload, b.Digest
 	var free func()
@@ -286,45 +287,45 @@ func (b Batch) frame(ctx context.Context, sequence uint64) (*frame, error) {
 	return newFrame(b, payload, sum, sequence, free), nil
 }
 
-// unsent waits for the next batch that this stream has not seen; false when ctx ended. A payload that can be read again
-// is the caller's from then on.
-func (c *Client) unsent(ctx context.Context) (Batch, bool) {
+// nextUnsent waits for the next batch to send on this stream, or returns false when ctx is done.
+// Ownership of a reloadable payload passes to the caller.
+func (c *Client) nextUnsent(ctx context.Context) (Batch, bool) {
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		if c.sent < len(c.kept) {
-			l := &c.kept[c.sent]
-			b := l.Batch
-			if l.Read != nil {
-				l.Payload = nil
+		if c.sent < len(c.unacked) {
+			u := &c.unacked[c.sent]
+			b := u.Batch
+			if u.Read != nil {
+				u.Payload = nil
 			}
-			first := !l.posted
-			l.posted = true
+			first := !u.leftOutbox
+			u.leftOutbox = true
 			c.sent++
 			c.mu.Unlock()
 			if first {
-				c.outbox.leave(l.bytes)
+				c.outbox.release(u.bytes)
 			}
 			return b, true
 		}
 		c.mu.Unlock()
 		select {
-		case <-c.more:
+		case <-c.notify:
 		case <-ctx.Done():
 		}
 	}
 	return Batch{}, false
 }
 
-// acknowledge drops what is done on the other side. A position of something this stream has not sent is not believed.
+// acknowledge completes the batches up to position that were sent on the current stream.
 func (c *Client) acknowledge(position uint64) {
 	c.mu.Lock()
 	n := 0
-	for n < c.sent && c.kept[n].Position <= position {
+	for n < c.sent && c.unacked[n].Position <= position {
 		n++
 	}
-	done := slices.Clone(c.kept[:n])
-	clear(c.kept[:n]) // the payloads are free
-	c.kept = c.kept[n:]
+	done := slices.Clone(c.unacked[:n])
+	clear(c.unacked[:n]) // release the payloads
+	c.unacked = c.unacked[n:]
 	c.sent -= n
 	if n > 0 {
 		c.acked = max(c.acked, done[n-1].Position)
@@ -333,43 +334,43 @@ func (c *Client) acknowledge(position uint64) {
 	c.finish(done)
 }
 
-// refused drops the batch that the other side refused for good, if err tells which one it is, and gives it.
-func (c *Client) refused(err error) (b Batch, ok bool) {
-	position, ok := refusedPosition(err)
+// dropRejected drops and returns the batch that err identifies as permanently rejected, if any.
+func (c *Client) dropRejected(err error) (b Batch, ok bool) {
+	position, ok := rejectedPosition(err)
 	if !ok {
 		return Batch{}, false
 	}
 	b, ok = c.drop(position)
 	if ok {
-		c.opts.Logger.Error("batch refused for good", "sender", b.Sender, "position", b.Position, "items", b.Items, "error", err)
+		c.opts.Logger.Error("batch permanently rejected", "sender", b.Sender, "position", b.Position, "items", b.Items, "error", err)
 	}
 	return b, ok
 }
 
-// drop ends a batch that will not be sent again, if it is kept.
+// drop removes the batch at position, if it is queued, and marks it done.
 func (c *Client) drop(position uint64) (Batch, bool) {
 	c.mu.Lock()
-	i := sort.Search(len(c.kept), func(i int) bool { return c.kept[i].Position >= position })
-	if i == len(c.kept) || c.kept[i].Position != position {
+	i := sort.Search(len(c.unacked), func(i int) bool { return c.unacked[i].Position >= position })
+	if i == len(c.unacked) || c.unacked[i].Position != position {
 		c.mu.Unlock()
 		return Batch{}, false
 	}
-	l := c.kept[i]
-	c.kept = slices.Delete(c.kept, i, i+1)
+	u := c.unacked[i]
+	c.unacked = slices.Delete(c.unacked, i, i+1)
 	if i < c.sent {
 		c.sent--
 	}
 	c.mu.Unlock()
-	c.finish([]letter{l})
-	return l.Batch, true
+	c.finish([]unackedBatch{u})
+	return u.Batch, true
 }
 
-func (c *Client) finish(done []letter) {
-	for _, l := range done {
-		l.Done()
-		c.window.leave(l.bytes)
-		if !l.posted {
-			c.outbox.leave(l.bytes)
+func (c *Client) finish(done []unackedBatch) {
+	for _, u := range done {
+		u.Done()
+		c.window.release(u.bytes)
+		if !u.leftOutbox {
+			c.outbox.release(u.bytes)
 		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-type linker = func(*testing.T, handoff.Receiver) handoff.Receiver
+type connectFunc = func(*testing.T, handoff.Receiver) handoff.Receiver
 
-// batch makes the batch at position, and a channel that gets a token at each Done.
+// batch returns a batch and a channel that is signaled on each Done.
 func batch(position uint64) (handoff.Batch, chan struct{}) {
 	done := make(chan struct{}, 10)
 	payload := fmt.Appendf(nil, "batch %d", position)
@@ -27,12 +27,12 @@ func batch(position uint64) (handoff.Batch, chan struct{}) {
 	}, done
 }
 
-func TestABatchArrivesAsItWasSent(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestBatchRoundTrip(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		r := newRecorder()
-		l := link(t, r)
+		l := connect(t, r)
 		for p := uint64(1); p <= 20; p++ {
-			b, done := batch(p * 10) // logs have gaps
+			b, done := batch(p * 10) // positions may have gaps
 			require.NoError(t, l.Push(t.Context(), b))
 			<-done
 			got := r.wait(t, int(p))[p-1]
@@ -42,11 +42,11 @@ func TestABatchArrivesAsItWasSent(t *testing.T) {
 	})
 }
 
-func TestDoneMayComeInAnyOrderAndComesOnce(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestDoneOutOfOrder(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		r := newRecorder()
 		r.hold = true
-		l := link(t, r)
+		l := connect(t, r)
 		var dones []chan struct{}
 		for p := range uint64(4) {
 			b, done := batch(p + 1)
@@ -64,11 +64,11 @@ func TestDoneMayComeInAnyOrderAndComesOnce(t *testing.T) {
 	})
 }
 
-func TestASlowReceiverHoldsTheSenderBack(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestSlowConsumerAppliesBackpressure(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		r := newRecorder()
 		r.gate = make(chan struct{})
-		l := link(t, r)
+		l := connect(t, r)
 		ctx, cancel := context.WithCancel(t.Context())
 		var taken atomic.Int64
 		ended := make(chan error)
@@ -88,21 +88,21 @@ func TestASlowReceiverHoldsTheSenderBack(t *testing.T) {
 		r.wait(t, 3)
 		cancel()
 		require.ErrorIs(t, <-ended, context.Canceled)
-		require.LessOrEqual(t, taken.Load(), int64(3+4), "four may wait in the window")
+		require.LessOrEqual(t, taken.Load(), int64(3+4), "the window holds 4 batches")
 	})
 }
 
-func TestAPumpEmptiesTheLogAndPassesWhatCannotBeTaken(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestDispatcherSkipsUnreadableAndRejectedBatches(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		r := newRecorder()
-		r.judge = func(b handoff.Batch) error {
+		r.validate = func(b handoff.Batch) error {
 			if b.Position == 5 {
 				return handoff.Final(fmt.Errorf("batch %d is bad", b.Position))
 			}
 			return nil
 		}
 		l := openWAL(t, 100)
-		p, reached, stop := startPump(t, l, link(t, r))
+		p, reached, stop := startDispatcher(t, l, connect(t, r))
 		awaitPosition(t, reached, 100)
 		require.Equal(t, uint64(100), l.Released())
 		seen := make(map[uint64]bool)
@@ -120,44 +120,44 @@ func TestAPumpEmptiesTheLogAndPassesWhatCannotBeTaken(t *testing.T) {
 	})
 }
 
-func TestWhatWasNotDoneComesAgainFromTheNextPump(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestUnfinishedBatchesAreRedelivered(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		first := newRecorder()
 		first.hold = true
 		l := openWAL(t, 20)
-		_, reached, stop := startPump(t, l, link(t, first))
+		_, reached, stop := startDispatcher(t, l, connect(t, first))
 		got := first.wait(t, 4)
 		got[0].Done()
 		awaitPosition(t, reached, 1)
-		got[2].Done() // 2 is open, so 4 must come again
+		got[2].Done() // position 2 is pending, so 4 must be redelivered
 		stop()
 		require.Equal(t, uint64(1), l.Released())
 
 		second := newRecorder()
-		_, reached, _ = startPump(t, l, link(t, second))
+		_, reached, _ = startDispatcher(t, l, connect(t, second))
 		awaitPosition(t, reached, 20)
 		require.Equal(t, uint64(2), second.wait(t, 1)[0].Position)
 	})
 }
 
-func TestARefusalThatPassesIsTriedAgain(t *testing.T) {
-	overLinks(t, func(t *testing.T, link linker) {
+func TestTransientErrorIsRetried(t *testing.T) {
+	forEachTransport(t, func(t *testing.T, connect connectFunc) {
 		r := newRecorder()
 		var tries atomic.Int64
-		r.judge = func(handoff.Batch) error {
+		r.validate = func(handoff.Batch) error {
 			if tries.Add(1) < 3 {
 				return context.DeadlineExceeded
 			}
 			return nil
 		}
-		_, reached, _ := startPump(t, openWAL(t, 2), link(t, r))
+		_, reached, _ := startDispatcher(t, openWAL(t, 2), connect(t, r))
 		awaitPosition(t, reached, 2)
 	})
 }
 
-func TestBadSettingsAreNamed(t *testing.T) {
+func TestInvalidConfig(t *testing.T) {
 	_, err := handoff.NewPump(handoff.PumpConfig{})
-	for _, field := range []string{"sender: 0 bytes", "signal: unspecified", "log and receiver"} {
+	for _, field := range []string{"sender must be 1 to 128 bytes long, got 0", "signal is required", "source and consumer are required"} {
 		require.ErrorContains(t, err, field)
 	}
 	_, err = handoff.NewServer(newRecorder(), handoffv1.Signal_SIGNAL_LOGS, noop.Meter{})

@@ -9,36 +9,35 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// FaultKind is what went wrong between a client and its receiver.
+// FaultKind classifies a delivery fault.
 type FaultKind uint8
 
 const (
-	// Unreachable is that of a stream that could not be opened, or broke.
+	// Unreachable means that the stream could not be opened or failed.
 	Unreachable FaultKind = iota
-	// Gap, Duplicate and Reordered are those of batches that the receiver missed, got twice or got out of order.
+	// Gap, Duplicate and Reordered mean that batches were missing, repeated or out of order.
 	Gap
 	Duplicate
 	Reordered
-	// Corrupt is that of a batch whose payload has not the digest that it was sent with.
+	// Corrupt means that a payload did not match its checksum.
 	Corrupt
-	// Refused is that of a batch that the receiver will never take.
+	// Rejected means that the consumer permanently rejected a batch.
 	Refused
 )
 
-// Fault is told by a client, whichever side found it.
+// Fault is a delivery problem detected by either side and reported by the client.
 type Fault struct {
 	Kind FaultKind
-	// Batches that it is about; 0 if that is not known.
+	// Batches is the number of affected batches, or 0 if unknown.
 	Batches uint64
-	// Items that are lost with them; 0 if none is, or that is not known.
+	// Items is the number of lost items, or 0 if unknown.
 	Items uint64
-	// Text tells it to a person.
-	Text string
+	Text  string
 }
 
-// The reasons that a server gives for the end of a stream, as google.rpc.ErrorInfo.
+// Values used in the google.rpc.ErrorInfo with which a server ends a stream.
 const (
-	refusedReason   = "BATCH_REFUSED"
+	rejectedReason  = "BATCH_REJECTED"
 	gapReason       = "BATCH_GAP"
 	reorderedReason = "BATCH_REORDERED"
 	corruptReason   = "BATCH_CORRUPT"
@@ -47,19 +46,18 @@ const (
 	positionKey = "position"
 )
 
-// because is an error with a reason that a client can read.
-func because(code codes.Code, reason, format string, args ...any) error {
-	return explained(code, &errdetails.ErrorInfo{Reason: reason, Domain: "triflow"}, format, args...)
+func reasonError(code codes.Code, reason, format string, args ...any) error {
+	return statusWithInfo(code, &errdetails.ErrorInfo{Reason: reason, Domain: "triflow"}, format, args...)
 }
 
-// refuse is the error for a batch that is never taken; it names the batch, so that the sender can pass it over.
-func refuse(position uint64, reason string) error {
-	return explained(codes.InvalidArgument, &errdetails.ErrorInfo{
-		Reason: refusedReason, Domain: "triflow", Metadata: map[string]string{positionKey: strconv.FormatUint(position, 10)},
+// rejectError permanently rejects a batch. It includes the position so that the client can skip it.
+func rejectError(position uint64, reason string) error {
+	return statusWithInfo(codes.InvalidArgument, &errdetails.ErrorInfo{
+		Reason: rejectedReason, Domain: "triflow", Metadata: map[string]string{positionKey: strconv.FormatUint(position, 10)},
 	}, "batch %d: %s", position, reason)
 }
 
-func explained(code codes.Code, info *errdetails.ErrorInfo, format string, args ...any) error {
+func statusWithInfo(code codes.Code, info *errdetails.ErrorInfo, format string, args ...any) error {
 	st := status.New(code, fmt.Sprintf(format, args...))
 	if detailed, err := st.WithDetails(info); err == nil {
 		return detailed.Err()
@@ -67,8 +65,8 @@ func explained(code codes.Code, info *errdetails.ErrorInfo, format string, args 
 	return st.Err()
 }
 
-// infoOf reads what explained wrote; nil if there is nothing.
-func infoOf(err error) *errdetails.ErrorInfo {
+// errorInfo returns the ErrorInfo detail of err, or nil.
+func errorInfo(err error) *errdetails.ErrorInfo {
 	for _, d := range status.Convert(err).Details() {
 		if info, ok := d.(*errdetails.ErrorInfo); ok {
 			return info
@@ -77,20 +75,20 @@ func infoOf(err error) *errdetails.ErrorInfo {
 	return nil
 }
 
-// refusedPosition tells which batch was refused for good.
-func refusedPosition(err error) (uint64, bool) {
-	info := infoOf(err)
-	if status.Code(err) != codes.InvalidArgument || info.GetReason() != refusedReason {
+// rejectedPosition returns the position in an error created by rejectError.
+func rejectedPosition(err error) (uint64, bool) {
+	info := errorInfo(err)
+	if status.Code(err) != codes.InvalidArgument || info.GetReason() != rejectedReason {
 		return 0, false
 	}
 	position, err := strconv.ParseUint(info.GetMetadata()[positionKey], 10, 64)
 	return position, err == nil
 }
 
-// faultOf judges the end of a stream. A receiver that goes down in order is at no fault, nor is one that got a newer stream.
-func faultOf(err error) (f Fault, is bool) {
+// faultOf classifies the error that ended a stream. Draining and superseded streams are not faults.
+func faultOf(err error) (f Fault, isFault bool) {
 	f = Fault{Text: status.Convert(err).Message()}
-	switch infoOf(err).GetReason() {
+	switch errorInfo(err).GetReason() {
 	case drainingReason:
 		return Fault{}, false
 	case gapReason:
@@ -99,7 +97,7 @@ func faultOf(err error) (f Fault, is bool) {
 		f.Kind = Reordered
 	case corruptReason:
 		f.Kind, f.Batches = Corrupt, 1
-	case refusedReason:
+	case rejectedReason:
 		f.Kind, f.Batches = Refused, 1
 	}
 	return f, err != nil && status.Code(err) != codes.Aborted

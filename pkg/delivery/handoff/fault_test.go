@@ -13,72 +13,72 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// tamperer is between a client and a server, and does harm to batch 3 when it comes for the first time.
+// tamperer is a server interceptor that interferes with the first delivery of batch 3.
 type tamperer struct {
-	harm func(t *tampered, r *handoffv1.PushRequest) error
-	done atomic.Bool
+	tamper func(t *tamperedStream, r *handoffv1.PushRequest) error
+	done   atomic.Bool
 }
 
-func (t *tamperer) between(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	return next(srv, &tampered{ServerStream: stream, by: t})
+func (t *tamperer) intercept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	return next(srv, &tamperedStream{ServerStream: stream, tamperer: t})
 }
 
-type tampered struct {
+type tamperedStream struct {
 	grpc.ServerStream
-	by    *tamperer
-	again *handoffv1.PushRequest // comes next
+	tamperer *tamperer
+	replay   *handoffv1.PushRequest // returned by the next RecvMsg
 }
 
-func (t *tampered) RecvMsg(m any) error {
+func (t *tamperedStream) RecvMsg(m any) error {
 	r := m.(*handoffv1.PushRequest)
-	if t.again != nil {
-		proto.Merge(r, t.again)
-		t.again = nil
+	if t.replay != nil {
+		proto.Merge(r, t.replay)
+		t.replay = nil
 		return nil
 	}
 	if err := t.ServerStream.RecvMsg(r); err != nil {
 		return err
 	}
-	if r.GetPosition() == 3 && t.by.done.CompareAndSwap(false, true) {
-		return t.by.harm(t, r)
+	if r.GetPosition() == 3 && t.tamperer.done.CompareAndSwap(false, true) {
+		return t.tamperer.tamper(t, r)
 	}
 	return nil
 }
 
-func TestAClientHearsWhatGoesWrongOnTheWayAndNothingIsLost(t *testing.T) {
+func TestStreamFaultsAreReportedAndRecovered(t *testing.T) {
 	for name, c := range map[string]struct {
-		harm func(t *tampered, r *handoffv1.PushRequest) error
-		want handoff.Fault
+		tamper func(t *tamperedStream, r *handoffv1.PushRequest) error
+		want   handoff.Fault
 	}{
-		"gap": {func(t *tampered, r *handoffv1.PushRequest) error {
+		"gap": {func(t *tamperedStream, r *handoffv1.PushRequest) error {
 			proto.Reset(r)
 			return t.ServerStream.RecvMsg(r)
-		}, handoff.Fault{Kind: handoff.Gap, Text: "sequence: 4, want 3"}},
-		"duplicate": {func(t *tampered, r *handoffv1.PushRequest) error {
-			t.again = proto.CloneOf(r)
+		}, handoff.Fault{Kind: handoff.Gap, Text: "got sequence number 4, expected 3"}},
+		"duplicate": {func(t *tamperedStream, r *handoffv1.PushRequest) error {
+			t.replay = proto.CloneOf(r)
 			return nil
-		}, handoff.Fault{Kind: handoff.Duplicate, Batches: 1, Text: "1 batches came twice on a stream"}},
-		"reordered": {func(_ *tampered, r *handoffv1.PushRequest) error {
+		}, handoff.Fault{Kind: handoff.Duplicate, Batches: 1, Text: "1 duplicate batches on the stream"}},
+		"reordered": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Position = 1
 			return nil
-		}, handoff.Fault{Kind: handoff.Reordered, Text: "position: 1, want above 2"}},
-		"corrupt": {func(_ *tampered, r *handoffv1.PushRequest) error {
+		}, handoff.Fault{Kind: handoff.Reordered, Text: "position 1 is not greater than the previous position 2"}},
+		"corrupt": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Payload[0] ^= 1
 			return nil
 		}, handoff.Fault{Kind: handoff.Corrupt, Batches: 1}},
-		"refused": {func(_ *tampered, r *handoffv1.PushRequest) error {
+		"rejected": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Signal = handoffv1.Signal_SIGNAL_LOGS
 			return nil
-		}, handoff.Fault{Kind: handoff.Refused, Batches: 1, Items: 3, Text: "batch 3: signal: SIGNAL_LOGS, want SIGNAL_TRACES"}},
-		"unreachable": {func(*tampered, *handoffv1.PushRequest) error {
+		}, handoff.Fault{Kind: handoff.Refused, Batches: 1, Items: 3, Text: "batch 3: got signal SIGNAL_LOGS, expected SIGNAL_TRACES"}},
+		"unreachable": {func(*tamperedStream, *handoffv1.PushRequest) error {
 			return fmt.Errorf("connection reset")
 		}, handoff.Fault{Kind: handoff.Unreachable, Text: "connection reset"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRecorder()
-			w := newWire(t, r)
+			w := newTestServer(t, r)
 			w.kill()
-			w.between = (&tamperer{harm: c.harm}).between
+			w.intercept = (&tamperer{tamper: c.tamper}).intercept
 			w.start(t, r)
 			client := handoff.NewClient(w.conn, handoff.ClientOptions{Signal: traces})
 			found := make(chan handoff.Fault, 10)
@@ -103,9 +103,9 @@ func TestAClientHearsWhatGoesWrongOnTheWayAndNothingIsLost(t *testing.T) {
 	}
 }
 
-func TestAServerThatGoesDownInOrderIsNoFault(t *testing.T) {
+func TestDrainIsNotAFault(t *testing.T) {
 	r := newRecorder()
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	client := handoff.NewClient(w.conn, handoff.ClientOptions{Signal: traces})
 	found := make(chan handoff.Fault, 10)
 	client.OnFault(func(f handoff.Fault) { found <- f })
@@ -115,7 +115,7 @@ func TestAServerThatGoesDownInOrderIsNoFault(t *testing.T) {
 	<-done
 	w.service.Drain()
 	w.kill()
-	f := <-found // it did not come back
+	f := <-found // caused by the failed reconnect
 	require.Equal(t, handoff.Unreachable, f.Kind)
 	require.NotContains(t, f.Text, "draining")
 }

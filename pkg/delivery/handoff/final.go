@@ -10,22 +10,21 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrFinal marks a refusal that pushing again does not change; wrap it with the reason.
-var ErrFinal = errors.New("batch is refused for good")
+// ErrPermanent marks an error that retrying cannot fix; see Permanent.
+var ErrFinal = errors.New("batch permanently rejected")
 
-// ErrStopped says that a client takes nothing any more.
+// ErrStopped is returned by Push after the consumer has shut down.
 var ErrStopped = errors.New("handoff has stopped")
 
-// Final marks err as a refusal for good.
+// Permanent wraps err with ErrPermanent.
 func Final(err error) error { return fmt.Errorf("%w: %w", ErrFinal, err) }
 
-// IsFinal tells whether pushing again is in vain: err is marked, or has the code INVALID_ARGUMENT.
+// IsPermanent reports whether err wraps ErrPermanent or has the gRPC code InvalidArgument.
 func IsFinal(err error) bool {
 	return errors.Is(err, ErrFinal) || status.Code(err) == codes.InvalidArgument
 }
 
-// pace is the wait between attempts: exponential, with jitter, and never ending.
-func pace() *backoff.ExponentialBackOff {
+func newBackoff() *backoff.ExponentialBackOff {
 	return &backoff.ExponentialBackOff{
 		InitialInterval: 50 * time.Millisecond, Multiplier: 2, RandomizationFactor: 0.5, MaxInterval: 5 * time.Second,
 	}

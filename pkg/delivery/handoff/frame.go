@@ -12,53 +12,53 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// frame is a PushRequest on its way out. Its payload goes to the connection as it is: a generated message would be copied
-// to be encoded, which costs as much as all else that is done to it here.
+// frame is a hand-encoded PushRequest that references its payload. Marshaling the generated message
+// would copy the payload and double the cost of sending.
 type frame struct {
-	head    []byte // all fields but the payload, and its tag and length
+	head    []byte // all other fields, followed by the payload's tag and length
 	payload []byte
-	free    func() // when the payload is needed no more; may be nil
+	free    func() // optional; called when the payload is no longer in use
 }
 
-// newFrame encodes b, whose payload must not change until free was called. Nothing is done with free if it fails.
-func newFrame(b Batch, payload []byte, digest uint32, sequence uint64, free func()) *frame {
+// newFrame encodes b. The payload must not be modified until free is called.
+func newFrame(b Batch, payload []byte, checksum uint32, sequence uint64, free func()) *frame {
 	h := make([]byte, 0, 96+len(b.Sender)+len(b.Tenant))
-	h = appendText(h, 1, b.Sender)
-	h = appendNumber(h, 2, sequence)
-	h = appendNumber(h, 3, b.Position)
-	h = appendNumber(h, 4, b.TotalItems)
-	h = appendNumber(h, 5, uint64(b.Items))
-	h = appendNumber(h, 6, uint64(b.Signal))
-	h = protowire.AppendFixed32(protowire.AppendTag(h, 7, protowire.Fixed32Type), digest)
+	h = appendStringField(h, 1, b.Sender)
+	h = appendVarintField(h, 2, sequence)
+	h = appendVarintField(h, 3, b.Position)
+	h = appendVarintField(h, 4, b.TotalItems)
+	h = appendVarintField(h, 5, uint64(b.Items))
+	h = appendVarintField(h, 6, uint64(b.Signal))
+	h = protowire.AppendFixed32(protowire.AppendTag(h, 7, protowire.Fixed32Type), checksum)
 	if !b.ReceiveTime.IsZero() {
 		var at [24]byte
-		t := appendNumber(at[:0], 1, uint64(b.ReceiveTime.Unix()))
-		t = appendNumber(t, 2, uint64(b.ReceiveTime.Nanosecond()))
+		t := appendVarintField(at[:0], 1, uint64(b.ReceiveTime.Unix()))
+		t = appendVarintField(t, 2, uint64(b.ReceiveTime.Nanosecond()))
 		h = protowire.AppendBytes(protowire.AppendTag(h, 8, protowire.BytesType), t)
 	}
-	h = appendText(h, 10, b.Tenant)
+	h = appendStringField(h, 10, b.Tenant)
 	h = protowire.AppendVarint(protowire.AppendTag(h, 9, protowire.BytesType), uint64(len(payload)))
 	return &frame{head: h, payload: payload, free: free}
 }
 
-// appendNumber leaves zeros out, as proto3 does.
-func appendNumber(b []byte, field protowire.Number, v uint64) []byte {
+// appendVarintField omits zero values, as proto3 does.
+func appendVarintField(b []byte, field protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
 	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
 }
 
-func appendText(b []byte, field protowire.Number, s string) []byte {
+func appendStringField(b []byte, field protowire.Number, s string) []byte {
 	if s == "" {
 		return b
 	}
 	return protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)
 }
 
-// buffers gives the frame to gRPC, which frees it in the end.
+// buffers transfers ownership of the frame to gRPC.
 func (f *frame) buffers() mem.BufferSlice {
-	if mem.IsBelowBufferPoolingThreshold(cap(f.payload)) { // gRPC would never free it
+	if mem.IsBelowBufferPoolingThreshold(cap(f.payload)) { // gRPC does not call Put for small buffers
 		head := append(f.head, f.payload...)
 		f.Put(nil)
 		return mem.BufferSlice{mem.SliceBuffer(head)}
@@ -66,47 +66,47 @@ func (f *frame) buffers() mem.BufferSlice {
 	return mem.BufferSlice{mem.SliceBuffer(f.head), mem.NewBuffer(&f.payload, f)}
 }
 
-// Get implements mem.BufferPool; nothing is got here.
+// Get implements mem.BufferPool. It is never called.
 func (f *frame) Get(length int) *[]byte {
 	b := make([]byte, length)
 	return &b
 }
 
-// Put implements mem.BufferPool: gRPC is through with the payload.
+// Put implements mem.BufferPool. gRPC calls it when it has finished with the payload.
 func (f *frame) Put(*[]byte) {
 	if f.free != nil {
 		f.free()
 	}
 }
 
-// frames is the codec of a stream of frames.
-type frames struct{}
+// frameCodec marshals frames and unmarshals PushResponse messages.
+type frameCodec struct{}
 
-var _ encoding.CodecV2 = frames{}
+var _ encoding.CodecV2 = frameCodec{}
 
 // Name implements encoding.CodecV2.
-func (frames) Name() string { return "proto" }
+func (frameCodec) Name() string { return "proto" }
 
 // Marshal implements encoding.CodecV2.
-func (frames) Marshal(v any) (mem.BufferSlice, error) {
+func (frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	f, ok := v.(*frame)
 	if !ok {
-		return nil, fmt.Errorf("marshal %T: want a frame", v)
+		return nil, fmt.Errorf("cannot marshal %T: expected a frame", v)
 	}
 	return f.buffers(), nil
 }
 
 // Unmarshal implements encoding.CodecV2.
-func (frames) Unmarshal(data mem.BufferSlice, v any) error {
+func (frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, ok := v.(*handoffv1.PushResponse)
 	if !ok {
-		return fmt.Errorf("unmarshal %T: want a response", v)
+		return fmt.Errorf("cannot unmarshal into %T: expected a PushResponse", v)
 	}
 	return proto.Unmarshal(data.Materialize(), m)
 }
 
-// Digest is the CRC-32C of a payload. Who computes it while the payload is in the cache of the processor saves a Client
-// from reading it once more.
+// Checksum returns the CRC-32C of a payload. Computing it while the payload is in the CPU cache
+// saves the Client a pass over memory.
 func Digest(payload []byte) uint32 {
-	return crc32.Checksum(payload, crc32.MakeTable(crc32.Castagnoli)) // the table is made once by the library
+	return crc32.Checksum(payload, crc32.MakeTable(crc32.Castagnoli)) // MakeTable caches this table
 }

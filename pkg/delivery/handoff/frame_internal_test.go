@@ -13,7 +13,7 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestAFrameIsTheMessageOfTheContract(t *testing.T) {
+func TestFrameDecodesAsPushRequest(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := Batch{
 			Sender: rapid.StringN(0, 20, 128).Draw(rt, "sender"), Tenant: rapid.StringN(0, 20, 64).Draw(rt, "tenant"),
@@ -26,7 +26,7 @@ func TestAFrameIsTheMessageOfTheContract(t *testing.T) {
 		payload := []byte(strings.Repeat("x", rapid.IntRange(1, 4000).Draw(rt, "bytes")))
 		sequence, sum := rapid.Uint64().Draw(rt, "sequence"), rapid.Uint32().Draw(rt, "digest")
 		freed := 0
-		encoded, err := frames{}.Marshal(newFrame(b, payload, sum, sequence, func() { freed++ }))
+		encoded, err := frameCodec{}.Marshal(newFrame(b, payload, sum, sequence, func() { freed++ }))
 		require.NoError(rt, err)
 		wire := encoded.Materialize()
 		encoded.Free()
@@ -46,8 +46,8 @@ func TestAFrameIsTheMessageOfTheContract(t *testing.T) {
 	})
 }
 
-func TestTheCodecOfAStreamTakesNothingElse(t *testing.T) {
-	_, err := frames{}.Marshal("text")
-	require.ErrorContains(t, err, "want a frame")
-	require.ErrorContains(t, frames{}.Unmarshal(nil, "text"), "want a response")
+func TestFrameCodecRejectsOtherTypes(t *testing.T) {
+	_, err := frameCodec{}.Marshal("text")
+	require.ErrorContains(t, err, "expected a frame")
+	require.ErrorContains(t, frameCodec{}.Unmarshal(nil, "text"), "expected a PushResponse")
 }

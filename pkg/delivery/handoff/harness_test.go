@@ -26,11 +26,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const traces = handoffv1.Signal_SIGNAL_TRACES
 
-// recorder is a receiver that a test looks into.
+// recorder is a Consumer that records its batches.
 type recorder struct {
-	hold  bool                      // Done waits for finish
-	judge func(handoff.Batch) error // nil takes all
-	gate  chan struct{}             // when set, Push waits for a token
+	hold     bool                      // the test calls Done
+	validate func(handoff.Batch) error // optional
+	gate     chan struct{}             // if set, each Push first receives from it
 
 	mu   sync.Mutex // guards what follows
 	got  []handoff.Batch
@@ -47,12 +47,12 @@ func (r *recorder) Push(ctx context.Context, b handoff.Batch) error {
 			return ctx.Err()
 		}
 	}
-	if r.judge != nil {
-		if err := r.judge(b); err != nil {
+	if r.validate != nil {
+		if err := r.validate(b); err != nil {
 			return err
 		}
 	}
-	b.Payload = bytes.Clone(b.Payload) // it may be looked at after Done
+	b.Payload = bytes.Clone(b.Payload) // tests inspect it after Done
 	r.mu.Lock()
 	r.got = append(r.got, b)
 	close(r.more)
@@ -64,7 +64,7 @@ func (r *recorder) Push(ctx context.Context, b handoff.Batch) error {
 	return nil
 }
 
-// wait gives the batches when there are n.
+// wait returns the recorded batches once there are at least n.
 func (r *recorder) wait(t *testing.T, n int) []handoff.Batch {
 	t.Helper()
 	for {
@@ -82,19 +82,19 @@ func (r *recorder) wait(t *testing.T, n int) []handoff.Batch {
 	}
 }
 
-// wire is a server that can be killed and started again, and the connection to it.
-type wire struct {
-	mu       sync.Mutex // guards listener and server
-	listener *bufconn.Listener
-	server   *grpc.Server
-	service  *handoff.Server
-	conn     *grpc.ClientConn
-	between  grpc.StreamServerInterceptor // may be nil
+// testServer is a restartable server and a client connection to it.
+type testServer struct {
+	mu        sync.Mutex // guards listener and server
+	listener  *bufconn.Listener
+	server    *grpc.Server
+	service   *handoff.Server
+	conn      *grpc.ClientConn
+	intercept grpc.StreamServerInterceptor // may be nil
 }
 
-func newWire(t testing.TB, r handoff.Receiver) *wire {
+func newTestServer(t testing.TB, r handoff.Receiver) *testServer {
 	t.Helper()
-	w := &wire{}
+	w := &testServer{}
 	w.start(t, r)
 	conn, err := grpc.NewClient("passthrough:///wire", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
@@ -109,26 +109,26 @@ func newWire(t testing.TB, r handoff.Receiver) *wire {
 	return w
 }
 
-func (w *wire) start(t testing.TB, r handoff.Receiver) {
+func (w *testServer) start(t testing.TB, r handoff.Receiver) {
 	t.Helper()
 	service, err := handoff.NewServer(r, traces, noop.Meter{})
 	require.NoError(t, err)
 	w.serve(service)
 }
 
-func (w *wire) serve(service *handoff.Server) {
+func (w *testServer) serve(service *handoff.Server) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.listener, w.server, w.service = bufconn.Listen(1<<20), grpc.NewServer(), service
-	if w.between != nil {
-		w.server = grpc.NewServer(grpc.StreamInterceptor(w.between))
+	if w.intercept != nil {
+		w.server = grpc.NewServer(grpc.StreamInterceptor(w.intercept))
 	}
 	handoffv1.RegisterHandoffServiceServer(w.server, service)
 	server, listener := w.server, w.listener
-	go func() { _ = server.Serve(listener) }() // it ends with kill
+	go func() { _ = server.Serve(listener) }() // returns when killed
 }
 
-func (w *wire) kill() {
+func (w *testServer) kill() {
 	w.mu.Lock()
 	server := w.server
 	w.mu.Unlock()
@@ -143,7 +143,7 @@ func runClient(t testing.TB, conn grpc.ClientConnInterface, batches int) *handof
 	return c
 }
 
-// background runs until the test ends or the returned function is called, which waits for the end.
+// background calls run in a goroutine. stop, which also runs at cleanup, cancels it and waits.
 func background(t testing.TB, run func(context.Context) error) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -154,26 +154,28 @@ func background(t testing.TB, run func(context.Context) error) (stop func()) {
 	return stop
 }
 
-// links are the ways to a receiver: each must keep the same contract.
-var links = map[string]func(t *testing.T, r handoff.Receiver) handoff.Receiver{
+// transports must all pass the conformance tests.
+var transports = map[string]func(t *testing.T, r handoff.Receiver) handoff.Receiver{
 	"direct": func(_ *testing.T, r handoff.Receiver) handoff.Receiver { return r },
-	"stream": func(t *testing.T, r handoff.Receiver) handoff.Receiver { return runClient(t, newWire(t, r).conn, 4) },
+	"stream": func(t *testing.T, r handoff.Receiver) handoff.Receiver {
+		return runClient(t, newTestServer(t, r).conn, 4)
+	},
 }
 
-func overLinks(t *testing.T, test func(t *testing.T, link func(*testing.T, handoff.Receiver) handoff.Receiver)) {
+func forEachTransport(t *testing.T, test func(t *testing.T, connect func(*testing.T, handoff.Receiver) handoff.Receiver)) {
 	t.Helper()
-	for name, link := range links {
-		t.Run(name, func(t *testing.T) { test(t, link) })
+	for name, connect := range transports {
+		t.Run(name, func(t *testing.T) { test(t, connect) })
 	}
 }
 
-// openWAL makes a log with n records, each of one item.
+// openWAL returns a WAL containing "record 1" to "record n".
 func openWAL(t *testing.T, n int) *wal.Log {
 	t.Helper()
 	return openLog(t, n, func(i int) []byte { return fmt.Appendf(nil, "record %d", i) })
 }
 
-// openLog makes a log with n records, each of one item, numbered from 1.
+// openLog returns a WAL containing record(1) to record(n), each with weight 1.
 func openLog(t *testing.T, n int, record func(int) []byte) *wal.Log {
 	t.Helper()
 	l, err := wal.Open(t.TempDir(), wal.Options{SegmentBytes: 1 << 16, Sync: wal.SyncNone})
@@ -188,7 +190,7 @@ func openLog(t *testing.T, n int, record func(int) []byte) *wal.Log {
 
 var errNotDecodable = errors.New("not decodable")
 
-// source is a log whose records are payloads, but for record 3, which cannot be read.
+// source adapts a WAL and reports "record 3" as undecodable.
 type source struct{ *wal.Log }
 
 func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
@@ -199,7 +201,7 @@ func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	e := handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), ReceiveTime: time.Unix(7, 0).UTC(), Payload: r.Data}
 	e.Free = func() {
 		for i := range r.Data {
-			r.Data[i] = 0xff // whoever still reads is found out
+			r.Data[i] = 0xff // detect use after free
 		}
 	}
 	if string(r.Data) == "record 3" {
@@ -214,8 +216,8 @@ func (s source) Read(ctx context.Context, position uint64) ([]byte, error) {
 	return r.Data, err
 }
 
-// startPump pumps l to r until stop; reached gives the positions that were released.
-func startPump(t *testing.T, l *wal.Log, r handoff.Receiver) (p *handoff.Pump, reached chan uint64, stop func()) {
+// startDispatcher dispatches l to r and sends released positions to reached.
+func startDispatcher(t *testing.T, l *wal.Log, r handoff.Receiver) (p *handoff.Pump, reached chan uint64, stop func()) {
 	t.Helper()
 	reached = make(chan uint64, 10_000)
 	p, err := handoff.NewPump(handoff.PumpConfig{

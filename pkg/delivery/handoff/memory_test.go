@@ -15,8 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// lent is a batch whose payload the client may let go: freed gets a token when it does, and the payload is spoilt.
-func lent(position uint64, size int) (b handoff.Batch, done, freed chan struct{}) {
+// reloadableBatch returns a batch whose free function overwrites the payload and signals freed.
+func reloadableBatch(position uint64, size int) (b handoff.Batch, done, freed chan struct{}) {
 	b, done = batch(position)
 	b.Payload = bytes.Repeat([]byte{byte(position)}, size)
 	b.Digest = handoff.Digest(b.Payload)
@@ -34,19 +34,19 @@ func lent(position uint64, size int) (b handoff.Batch, done, freed chan struct{}
 	return b, done, freed
 }
 
-func TestAPayloadIsLetGoWhenItIsOnTheConnection(t *testing.T) {
-	for _, size := range []int{10, 100_000} { // gRPC copies what is small
+func TestPayloadIsFreedAfterSend(t *testing.T) {
+	for _, size := range []int{10, 100_000} { // below and above gRPC's buffer pooling threshold
 		t.Run(fmt.Sprintf("%d bytes", size), func(t *testing.T) {
 			r := newRecorder()
 			r.hold = true
-			c := runClient(t, newWire(t, r).conn, 4)
-			b, done, freed := lent(1, size)
+			c := runClient(t, newTestServer(t, r).conn, 4)
+			b, done, freed := reloadableBatch(1, size)
 			require.NoError(t, c.Push(t.Context(), b))
 			got := r.wait(t, 1)[0]
 			got.Done()
 			<-done
-			<-freed // gRPC holds what it may have to send again until the first answer
-			b, _, freed = lent(2, size)
+			<-freed // gRPC retains messages for retries until the first response
+			b, _, freed = reloadableBatch(2, size)
 			require.NoError(t, c.Push(t.Context(), b))
 			require.Equal(t, bytes.Repeat([]byte{2}, size), r.wait(t, 2)[1].Payload)
 			<-freed
@@ -54,14 +54,14 @@ func TestAPayloadIsLetGoWhenItIsOnTheConnection(t *testing.T) {
 	}
 }
 
-func TestWhatWasLetGoIsReadAgainForTheNextStream(t *testing.T) {
+func TestFreedPayloadIsReloadedAfterReconnect(t *testing.T) {
 	r := newRecorder()
 	r.hold = true
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	c := runClient(t, w.conn, 10)
 	var dones []chan struct{}
 	for p := range uint64(5) {
-		b, done, _ := lent(p+1, 50_000)
+		b, done, _ := reloadableBatch(p+1, 50_000)
 		require.NoError(t, c.Push(t.Context(), b))
 		dones = append(dones, done)
 	}
@@ -77,50 +77,49 @@ func TestWhatWasLetGoIsReadAgainForTheNextStream(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeReadAgainIsPassedOver(t *testing.T) {
+func TestUnreadableBatchIsSkipped(t *testing.T) {
 	r := newRecorder()
 	r.hold = true
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	c := runClient(t, w.conn, 10)
-	gone, goneDone, _ := lent(1, 50_000)
-	gone.Read = func(context.Context) ([]byte, error) { return nil, errors.New("damaged") }
-	there, thereDone, _ := lent(2, 50_000)
-	require.NoError(t, c.Push(t.Context(), gone))
-	require.NoError(t, c.Push(t.Context(), there))
+	lost, lostDone, _ := reloadableBatch(1, 50_000)
+	lost.Read = func(context.Context) ([]byte, error) { return nil, errors.New("damaged") }
+	intact, intactDone, _ := reloadableBatch(2, 50_000)
+	require.NoError(t, c.Push(t.Context(), lost))
+	require.NoError(t, c.Push(t.Context(), intact))
 	r.wait(t, 2)
 	w.kill()
 	w.start(t, r)
-	<-goneDone
+	<-lostDone
 	got := r.wait(t, 3)[2]
 	require.Equal(t, uint64(2), got.Position)
 	got.Done()
-	<-thereDone
+	<-intactDone
 }
 
-func TestWhatALogThatWasClosedHoldsIsNotPassedOver(t *testing.T) {
+func TestBatchFromClosedSourceIsNotSkipped(t *testing.T) {
 	r := newRecorder()
 	r.hold = true
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	c := runClient(t, w.conn, 10)
-	asked := make(chan struct{})
-	b, done, _ := lent(1, 50_000)
-	b.Read = func(context.Context) ([]byte, error) { close(asked); return nil, handoff.ErrEnded }
+	reloaded := make(chan struct{})
+	b, done, _ := reloadableBatch(1, 50_000)
+	b.Read = func(context.Context) ([]byte, error) { close(reloaded); return nil, handoff.ErrEnded }
 	require.NoError(t, c.Push(t.Context(), b))
 	r.wait(t, 1)
 	w.kill()
 	w.start(t, r)
-	<-asked
+	<-reloaded
 	require.Empty(t, done)
 	require.Len(t, r.wait(t, 1), 1)
 }
 
-// TestPushWaitsWhileTooMuchIsNotSent needs no receiver: what cannot be sent must not pile up in memory.
-func TestPushWaitsWhileTooMuchIsNotSent(t *testing.T) {
-	c := handoff.NewClient(newWire(t, newRecorder()).conn, handoff.ClientOptions{Signal: traces})
+func TestPushBlocksWhenOutboxIsFull(t *testing.T) {
+	c := handoff.NewClient(newTestServer(t, newRecorder()).conn, handoff.ClientOptions{Signal: traces})
 	taken := 0
 	for p := uint64(1); ; p++ {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-		b, _, _ := lent(p, 1<<20)
+		b, _, _ := reloadableBatch(p, 1<<20)
 		err := c.Push(ctx, b)
 		cancel()
 		if err != nil {
@@ -132,39 +131,37 @@ func TestPushWaitsWhileTooMuchIsNotSent(t *testing.T) {
 	require.Equal(t, 4, taken)
 }
 
-// TestNothingIsSpoiltWhenStreamsBreak sends payloads whose memory is used for something else as soon as they are freed, over
-// streams that break again and again.
-func TestNothingIsSpoiltWhenStreamsBreak(t *testing.T) {
+func TestNoUseAfterFreeAcrossReconnects(t *testing.T) {
 	const records = 400
 	r := newRecorder()
-	var spoilt atomic.Int64
-	r.judge = func(b handoff.Batch) error {
+	var corrupted atomic.Int64
+	r.validate = func(b handoff.Batch) error {
 		if want := strings.Repeat(fmt.Sprintf("%08d", b.Position), 1000); string(b.Payload) != want {
-			spoilt.Add(1)
+			corrupted.Add(1)
 		}
 		return nil
 	}
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	l := openLog(t, records, func(i int) []byte { return []byte(strings.Repeat(fmt.Sprintf("%08d", i), 1000)) })
-	_, reached, _ := startPump(t, l, runClient(t, w.conn, 16))
+	_, reached, _ := startDispatcher(t, l, runClient(t, w.conn, 16))
 	for n := 50; n < records; n += 50 {
 		r.wait(t, n)
 		w.kill()
 		w.start(t, r)
 	}
 	awaitPosition(t, reached, records)
-	require.Zero(t, spoilt.Load())
+	require.Zero(t, corrupted.Load())
 }
 
-func TestASenderGoesOnWhileNoStreamIsOpenIfItMay(t *testing.T) {
+func TestQueueWhileDisconnected(t *testing.T) {
 	r := newRecorder()
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	w.kill()
 	c := handoff.NewClient(w.conn, handoff.ClientOptions{Signal: traces, Defer: true})
 	background(t, c.Run)
 	var dones []chan struct{}
 	for p := range uint64(20) {
-		b, done, _ := lent(p+1, 1<<20) // five times what waits in memory
+		b, done, _ := reloadableBatch(p+1, 1<<20) // five times the outbox limit in total
 		require.NoError(t, c.Push(t.Context(), b))
 		dones = append(dones, done)
 	}

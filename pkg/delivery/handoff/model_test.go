@@ -13,9 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
-// TestTheLogIsReleasedOnlyUpToWhatIsDone restarts pumps and finishes batches in any order: the log is never released
-// past the first record that is not done, and at the end every record was done.
-func TestTheLogIsReleasedOnlyUpToWhatIsDone(t *testing.T) {
+func TestCheckpointNeverPassesUnfinishedBatch(t *testing.T) {
 	dir := t.TempDir()
 	rounds := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -39,7 +37,7 @@ func TestTheLogIsReleasedOnlyUpToWhatIsDone(t *testing.T) {
 	})
 }
 
-// finishSome is the life of one pump: it sees the first records, of which some get done.
+// finishSome runs a dispatcher, completes a random subset of its first batches and stops it.
 func finishSome(t *testing.T, rt *rapid.T, l *wal.Log, done map[uint64]bool) {
 	r := newRecorder()
 	r.hold = true

@@ -14,84 +14,84 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// Entry is a batch as a log gives it.
+// Entry is a batch read from a Source.
 type Entry struct {
 	Position    uint64
-	Total       uint64 // items of the log up to and with this entry
+	Total       uint64 // cumulative item count, including this entry
 	Items       int
 	ReceiveTime time.Time
-	Tenant      string // whose it is, if that is known
+	Tenant      string // empty if unknown
 	Payload     []byte
-	Digest      uint32 // CRC-32C of Payload; 0 if it is not known
-	// Fault says why the entry cannot be read; it is passed over.
+	Digest      uint32 // CRC-32C of Payload; 0 if unknown
+	// Err is set if the entry cannot be decoded. Such entries are skipped.
 	Fault error
-	// Free, if not nil, is called once when Payload is needed no more.
+	// Free, if not nil, is called once when Payload is no longer in use.
 	Free func()
 }
 
-// Source is the log that a pump empties.
+// Source is a checkpointed WAL that a Dispatcher reads.
 type Source interface {
-	// Next gives the first entry behind position after. At the end it waits until there is more or ctx ends; the error
-	// ErrEnded says that there will never be more.
+	// Next returns the first entry after the given position, blocking until there is one or ctx is
+	// done. It returns ErrSourceClosed once the source is closed.
 	Next(ctx context.Context, after uint64) (Entry, error)
-	// Read gives the payload of an entry that Next gave and that was not released since. Any goroutine may call it. The
-	// error is that of ctx, ErrEnded, or says that the entry cannot be read any more.
+	// Read returns the payload of an unreleased entry. It must be safe for concurrent use. It fails
+	// with the context's error, ErrSourceClosed or a read error.
 	Read(ctx context.Context, position uint64) ([]byte, error)
-	// Released is the position up to which all is done, over restarts.
+	// Released returns the persistent checkpoint, which Release advances.
 	Released() uint64
 	Release(position uint64) error
 }
 
-// ErrEnded is the error of a Source that was closed.
-var ErrEnded = errors.New("log has ended")
+// ErrSourceClosed is returned by a closed Source.
+var ErrEnded = errors.New("source is closed")
 
-// PumpConfig is what a pump connects. MaxBatches, MaxBytes, Drain, Logger and OnDone may be left out.
+// DispatcherConfig configures a Dispatcher. Sender, Signal, Source and Consumer are required.
 type PumpConfig struct {
-	Sender   string // name of the log, the same over restarts, 1 to 128 bytes
+	Sender   string // stable name of the WAL, 1 to 128 bytes
 	Signal   handoffv1.Signal
 	Log      Source
 	Receiver Receiver
-	// OnDone hears of every position up to which all is done, rising, from one goroutine.
+	// OnDone is called from one goroutine each time the checkpoint advances.
 	OnDone     func(position uint64)
-	MaxBatches int           // under way; 65536 by default
-	MaxBytes   int64         // of payloads under way, at least what the receiver holds undone; 512 MiB by default
-	Drain      time.Duration // how long Run waits for what is under way after its end; 2 s by default
+	MaxBatches int           // limit on batches in flight; default 65536
+	MaxBytes   int64         // limit on bytes in flight, at least the consumer's capacity; default 512 MiB
+	Drain      time.Duration // how long shutdown waits for batches in flight; default 2s
 	Logger     *slog.Logger
 }
 
 func (c PumpConfig) validate() error {
-	var faults []error
-	want := func(ok bool, format string, args ...any) {
+	var errs []error
+	check := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf("pump: "+format, args...))
+			errs = append(errs, fmt.Errorf("dispatcher: "+format, args...))
 		}
 	}
-	want(len(c.Sender) >= 1 && len(c.Sender) <= maxSender, "sender: %d bytes, want 1 to %d", len(c.Sender), maxSender)
-	want(c.Signal != handoffv1.Signal_SIGNAL_UNSPECIFIED, "signal: unspecified, want one")
-	want(c.Log != nil && c.Receiver != nil, "log and receiver: want both")
-	return errors.Join(faults...)
+	check(len(c.Sender) >= 1 && len(c.Sender) <= maxSenderBytes, "sender must be 1 to %d bytes long, got %d", maxSenderBytes, len(c.Sender))
+	check(c.Signal != handoffv1.Signal_SIGNAL_UNSPECIFIED, "signal is required")
+	check(c.Log != nil && c.Receiver != nil, "source and consumer are required")
+	return errors.Join(errs...)
 }
 
-// PumpStats counts since the pump was made.
+// DispatcherStats holds the cumulative counters of a Dispatcher.
 type PumpStats struct {
-	Pushed      uint64 // batches that the receiver took
-	Done        uint64 // batches that are done
-	Retries     uint64 // pushes that failed and were tried again
-	Undecodable uint64 // entries passed over because they could not be read
-	Refused     uint64 // batches passed over because the receiver refused them for good
+	Pushed      uint64 // batches accepted by the consumer
+	Done        uint64 // batches completed or skipped
+	Retries     uint64 // failed pushes that were retried
+	Undecodable uint64 // entries skipped because they could not be decoded
+	Refused     uint64 // batches skipped because of a permanent error
 }
 
-// Pump moves records from a log to a receiver and releases them when they are done.
+// Dispatcher pushes entries from a Source to a Consumer and releases them when they are done.
 type Pump struct {
-	cfg     PumpConfig
-	window  *window
-	tracker Tracker
-	moved   chan struct{} // holds a token when the tracker may have moved
+	cfg      PumpConfig
+	window   *window
+	tracker  Tracker
+	advanced chan struct{} // signaled when the tracker may have advanced
 
-	pushed, done, retries, undecodable, refused atomic.Uint64
+	pushed, done, retries, undecodable, rejected atomic.Uint64
 }
 
-// NewPump makes a pump. Nothing runs until Run.
+// NewDispatcher validates cfg and returns a dispatcher. Call Run to start it.
 func NewPump(cfg PumpConfig) (*Pump, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -105,114 +105,114 @@ func NewPump(cfg PumpConfig) (*Pump, error) {
 	if cfg.OnDone == nil {
 		cfg.OnDone = func(uint64) {}
 	}
-	return &Pump{cfg: cfg, window: newWindow(cfg.MaxBatches, cfg.MaxBytes), moved: make(chan struct{}, 1)}, nil
+	return &Pump{cfg: cfg, window: newWindow(cfg.MaxBatches, cfg.MaxBytes), advanced: make(chan struct{}, 1)}, nil
 }
 
-// Stats may be called by many goroutines.
-func (p *Pump) Stats() PumpStats {
+// Stats returns the current counters. It is safe for concurrent use.
+func (d *Pump) Stats() PumpStats {
 	return PumpStats{
-		Pushed: p.pushed.Load(), Done: p.done.Load(), Retries: p.retries.Load(),
-		Undecodable: p.undecodable.Load(), Refused: p.refused.Load(),
+		Pushed: d.pushed.Load(), Done: d.done.Load(), Retries: d.retries.Load(),
+		Undecodable: d.undecodable.Load(), Refused: d.rejected.Load(),
 	}
 }
 
-// Run pushes until ctx ends or the log is closed, then waits up to Drain for what is under way and returns nil. It is
-// called once. Batches that are done later are pushed again by the next pump of the log.
-func (p *Pump) Run(ctx context.Context) error {
-	releasing, stop := context.WithCancel(context.WithoutCancel(ctx))
+// Run dispatches until ctx is done or the source is closed, waits up to DrainTimeout for batches in
+// flight and returns nil. Batches that finish later are redelivered by the next dispatcher. Run
+// must be called only once.
+func (d *Pump) Run(ctx context.Context) error {
+	checkpointCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
-	wg.Go(func() { p.release(releasing) })
-	err := p.push(ctx)
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.cfg.Drain)
+	wg.Go(func() { d.runCheckpointer(checkpointCtx) })
+	err := d.push(ctx)
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.Drain)
 	defer cancel()
-	if err == nil && !p.window.idle(drain) {
-		p.cfg.Logger.Info("handoff ended with batches under way", "sender", p.cfg.Sender, "batches", p.tracker.Open())
+	if err == nil && !d.window.waitIdle(drain) {
+		d.cfg.Logger.Info("handoff stopped with batches in flight", "sender", d.cfg.Sender, "batches", d.tracker.Open())
 	}
 	stop()
 	wg.Wait()
 	return err
 }
 
-// push is nil when ctx ended or the log was closed.
-func (p *Pump) push(ctx context.Context) error {
-	for at := p.cfg.Log.Released(); ; {
-		e, err := p.cfg.Log.Next(ctx, at)
+// push returns nil when ctx is done or the source is closed.
+func (d *Pump) push(ctx context.Context) error {
+	for at := d.cfg.Log.Released(); ; {
+		e, err := d.cfg.Log.Next(ctx, at)
 		if ctx.Err() != nil || errors.Is(err, ErrEnded) {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("hand off from %s: %w", p.cfg.Sender, err)
+			return fmt.Errorf("hand off from %s: %w", d.cfg.Sender, err)
 		}
-		if err := p.one(ctx, e); err != nil {
-			return nil // ctx has ended
+		if err := d.dispatch(ctx, e); err != nil {
+			return nil // ctx is done
 		}
 		at = e.Position
 	}
 }
 
-// one sees an entry to the receiver; the error is that of ctx.
-func (p *Pump) one(ctx context.Context, e Entry) error {
-	// What lasts until the batch is done must not hold the payload: a receiver may have let go of it long before.
+// dispatch delivers one entry. It fails only if ctx is done.
+func (d *Pump) dispatch(ctx context.Context, e Entry) error {
+	// The closures must not capture e, or they would pin a payload that the consumer has freed.
 	position, bytes, free := e.Position, int64(len(e.Payload)), sync.OnceFunc(e.free())
-	if err := p.window.enter(ctx, bytes, nil); err != nil {
+	if err := d.window.acquire(ctx, bytes, nil); err != nil {
 		free()
 		return err
 	}
-	p.tracker.Begin(position)
-	var owned atomic.Bool // by the receiver
+	d.tracker.Begin(position)
+	var retained atomic.Bool // the consumer called Retain
 	release := func() {
-		if !owned.Load() {
+		if !retained.Load() {
 			free()
 		}
 	}
 	finish := sync.OnceFunc(func() {
 		release()
-		p.finish(position, bytes)
+		d.finish(position, bytes)
 	})
 	if e.Fault != nil {
-		p.undecodable.Add(1)
-		p.cfg.Logger.Error("record passed over", "sender", p.cfg.Sender, "position", position, "error", e.Fault)
+		d.undecodable.Add(1)
+		d.cfg.Logger.Error("skipping undecodable WAL record", "sender", d.cfg.Sender, "position", position, "error", e.Fault)
 		finish()
 		return nil
 	}
 	b := Batch{
-		Sender: p.cfg.Sender, Position: position, TotalItems: e.Total, Items: e.Items, Signal: p.cfg.Signal,
+		Sender: d.cfg.Sender, Position: position, TotalItems: e.Total, Items: e.Items, Signal: d.cfg.Signal,
 		ReceiveTime: e.ReceiveTime, Tenant: e.Tenant, Payload: e.Payload, Digest: e.Digest, Done: finish,
-		Read: func(ctx context.Context) ([]byte, error) { return p.cfg.Log.Read(ctx, position) },
+		Read: func(ctx context.Context) ([]byte, error) { return d.cfg.Log.Read(ctx, position) },
 		Own: func() func() {
-			owned.Store(true)
+			retained.Store(true)
 			return free
 		},
 	}
-	err := p.take(ctx, b)
+	err := d.pushWithRetry(ctx, b)
 	switch {
 	case err == nil:
-		p.pushed.Add(1)
+		d.pushed.Add(1)
 	case IsFinal(err):
-		p.refused.Add(1)
-		p.cfg.Logger.Error("batch refused for good", "sender", p.cfg.Sender, "position", position, "items", b.Items, "error", err)
+		d.rejected.Add(1)
+		d.cfg.Logger.Error("batch permanently rejected", "sender", d.cfg.Sender, "position", position, "items", b.Items, "error", err)
 		finish()
 	default:
-		p.window.leave(bytes) // it stays open in the tracker, so that the log keeps it
+		d.window.release(bytes) // still pending in the tracker, so the WAL retains it
 		release()
 		return err
 	}
 	return nil
 }
 
-// take pushes b until it is taken or refused for good; another error is that of ctx.
-func (p *Pump) take(ctx context.Context, b Batch) error {
+// pushWithRetry retries until b is accepted or permanently rejected, or ctx is done.
+func (d *Pump) pushWithRetry(ctx context.Context, b Batch) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		return struct{}{}, permanent(p.cfg.Receiver.Push(ctx, b))
-	}, backoff.WithBackOff(pace()), backoff.WithMaxElapsedTime(0), backoff.WithNotify(func(err error, wait time.Duration) {
-		p.retries.Add(1)
-		p.cfg.Logger.Warn("batch not taken yet", "sender", p.cfg.Sender, "position", b.Position, "error", err, "wait", wait)
+		return struct{}{}, stopIfPermanent(d.cfg.Receiver.Push(ctx, b))
+	}, backoff.WithBackOff(newBackoff()), backoff.WithMaxElapsedTime(0), backoff.WithNotify(func(err error, wait time.Duration) {
+		d.retries.Add(1)
+		d.cfg.Logger.Warn("push failed; retrying", "sender", d.cfg.Sender, "position", b.Position, "error", err, "wait", wait)
 	}))
 	return err
 }
 
-// permanent marks an error that no retry can help.
-func permanent(err error) error {
+func stopIfPermanent(err error) error {
 	if err != nil && IsFinal(err) {
 		return backoff.Permanent(err)
 	}
@@ -226,35 +226,35 @@ func (e Entry) free() func() {
 	return e.Free
 }
 
-// finish ends a batch.
-func (p *Pump) finish(position uint64, bytes int64) {
-	p.tracker.Done(position)
-	p.done.Add(1)
+func (d *Pump) finish(position uint64, bytes int64) {
+	d.tracker.Done(position)
+	d.done.Add(1)
 	select {
-	case p.moved <- struct{}{}:
+	case d.advanced <- struct{}{}:
 	default:
 	}
-	p.window.leave(bytes)
+	d.window.release(bytes)
 }
 
-// release follows the tracker, in a goroutine of its own, since Done must not wait for a disk.
-func (p *Pump) release(ctx context.Context) {
-	last := p.cfg.Log.Released()
+// runCheckpointer advances the checkpoint. It has its own goroutine so that Done never waits for
+// I/O.
+func (d *Pump) runCheckpointer(ctx context.Context) {
+	last := d.cfg.Log.Released()
 	for ended := false; !ended; {
 		select {
-		case <-p.moved:
+		case <-d.advanced:
 		case <-ctx.Done():
-			ended = true // once more, for what came last
+			ended = true // checkpoint one last time
 		}
-		position := p.tracker.Position()
+		position := d.tracker.Position()
 		if position <= last {
 			continue
 		}
-		if err := p.cfg.Log.Release(position); err != nil {
-			p.cfg.Logger.Warn("log not released", "sender", p.cfg.Sender, "position", position, "error", err)
+		if err := d.cfg.Log.Release(position); err != nil {
+			d.cfg.Logger.Warn("failed to advance WAL checkpoint", "sender", d.cfg.Sender, "position", position, "error", err)
 			continue
 		}
 		last = position
-		p.cfg.OnDone(position)
+		d.cfg.OnDone(position)
 	}
 }

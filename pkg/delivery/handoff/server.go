@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	maxSender = 128 // bytes
-	maxTenant = 128 // bytes
+	maxSenderBytes = 128
+	maxTenantBytes = 128
 )
 
-// Server gives the batches of streams to a receiver; it implements the handoff service.
+// Server implements HandoffService by passing batches to a Consumer.
 type Server struct {
 	handoffv1.UnimplementedHandoffServiceServer
-	receiver Receiver
+	consumer Receiver
 	signal   handoffv1.Signal
 	metrics  *metrics
 	draining chan struct{}
@@ -31,99 +31,100 @@ type Server struct {
 	sessions map[string]*session // by sender
 }
 
-// NewServer makes the service for one signal.
-func NewServer(receiver Receiver, signal handoffv1.Signal, meter metric.Meter) (*Server, error) {
+// NewServer returns a server for one signal.
+func NewServer(consumer Receiver, signal handoffv1.Signal, meter metric.Meter) (*Server, error) {
 	m, err := newMetrics(meter)
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{
-		receiver: receiver, signal: signal, metrics: m,
+		consumer: consumer, signal: signal, metrics: m,
 		draining: make(chan struct{}), sessions: make(map[string]*session),
 	}
 	s.drain = sync.OnceFunc(func() { close(s.draining) })
 	return s, nil
 }
 
-// Drain ends all streams, and those to come, with UNAVAILABLE, so that the senders turn to another process or wait.
+// Drain fails current and future streams with Unavailable so that clients retry or fail over.
 func (s *Server) Drain() { s.drain() }
 
-// Push implements handoffv1.HandoffServiceServer: one goroutine reads and pushes, this one acknowledges.
+// Push implements handoffv1.HandoffServiceServer. It sends acknowledgments while a second goroutine
+// receives batches.
 func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	n := &session{
+	sess := &session{
 		server: s, cancel: cancel, ended: make(chan struct{}),
-		moved: make(chan struct{}, 1), read: make(chan error, 1),
+		advanced: make(chan struct{}, 1), readErr: make(chan error, 1),
 	}
-	go n.run(ctx, stream) // it ends with ctx, which ends when this function returns
-	var acked, repeated uint64
-	read := n.read
+	go sess.run(ctx, stream) // exits when this function returns
+	var acked, reportedDuplicates uint64
+	read := sess.readErr
 	for {
 		select {
-		case <-n.moved:
+		case <-sess.advanced:
 		case err := <-read:
 			if err != nil {
 				return err
 			}
-			read = nil // the sender has no more; what is under way is still acknowledged
+			read = nil // the client closed its side; keep acknowledging batches in flight
 		case <-s.draining:
-			return because(codes.Unavailable, drainingReason, "receiver is draining")
+			return reasonError(codes.Unavailable, drainingReason, "server is draining")
 		case <-ctx.Done():
-			return status.Error(codes.Aborted, "the sender has opened another stream, or is gone")
+			return status.Error(codes.Aborted, "stream was canceled or superseded by a newer stream from the same sender")
 		}
-		if position, duplicates := n.tracker.Position(), n.duplicates.Load(); position > acked || duplicates > repeated {
+		if position, duplicates := sess.tracker.Position(), sess.duplicates.Load(); position > acked || duplicates > reportedDuplicates {
 			if err := stream.Send(&handoffv1.PushResponse{DonePosition: position, Duplicates: duplicates}); err != nil {
 				return err
 			}
-			acked, repeated = position, duplicates
+			acked, reportedDuplicates = position, duplicates
 		}
-		if read == nil && n.tracker.Open() == 0 {
+		if read == nil && sess.tracker.Open() == 0 {
 			return nil
 		}
 	}
 }
 
-// take makes n the only stream of its sender, after the one before has left the receiver.
-func (s *Server) take(ctx context.Context, n *session) error {
+// register makes a session the only one for its sender. It cancels any previous session and waits
+// for it to stop using the consumer.
+func (s *Server) register(ctx context.Context, sess *session) error {
 	for {
 		s.mu.Lock()
-		before := s.sessions[n.sender]
-		if before == nil {
-			s.sessions[n.sender] = n
+		previous := s.sessions[sess.sender]
+		if previous == nil {
+			s.sessions[sess.sender] = sess
 			s.mu.Unlock()
 			return nil
 		}
 		s.mu.Unlock()
-		before.cancel()
+		previous.cancel()
 		select {
-		case <-before.ended:
+		case <-previous.ended:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// leave makes room for the next stream of the sender.
-func (s *Server) leave(n *session) {
+func (s *Server) unregister(sess *session) {
 	s.mu.Lock()
-	if s.sessions[n.sender] == n {
-		delete(s.sessions, n.sender)
+	if s.sessions[sess.sender] == sess {
+		delete(s.sessions, sess.sender)
 	}
 	s.mu.Unlock()
-	close(n.ended)
+	close(sess.ended)
 }
 
-// pushError gives the code for an error of the receiver.
+// pushError converts a consumer error to a gRPC status.
 func pushError(position uint64, err error) error {
 	if IsFinal(err) {
-		return refuse(position, err.Error())
+		return rejectError(position, err.Error())
 	}
 	return status.Error(codes.Unavailable, err.Error())
 }
 
-// received gives the next request; nil and no error when the sender has no more.
-func received(stream handoffv1.HandoffService_PushServer) (*handoffv1.PushRequest, error) {
+// recv returns the next request, or nil at the end of the stream.
+func recv(stream handoffv1.HandoffService_PushServer) (*handoffv1.PushRequest, error) {
 	r, err := stream.Recv()
 	if errors.Is(err, io.EOF) {
 		return nil, nil

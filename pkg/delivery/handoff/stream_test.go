@@ -15,11 +15,11 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestNothingIsLostWhenTheReceiverIsKilledAgainAndAgain(t *testing.T) {
+func TestNoLossAcrossServerRestarts(t *testing.T) {
 	r := newRecorder()
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	l := openWAL(t, 300)
-	_, reached, _ := startPump(t, l, runClient(t, w.conn, 16))
+	_, reached, _ := startDispatcher(t, l, runClient(t, w.conn, 16))
 	for _, n := range []int{40, 120, 200} {
 		r.wait(t, n)
 		w.kill()
@@ -30,15 +30,15 @@ func TestNothingIsLostWhenTheReceiverIsKilledAgainAndAgain(t *testing.T) {
 	for _, b := range r.wait(t, 299) {
 		seen[b.Position] = true
 	}
-	require.Len(t, seen, 299, "all but the one that cannot be decoded")
+	require.Len(t, seen, 299, "all records except the undecodable one")
 }
 
-func TestAClientServesOneSenderAndOneSignal(t *testing.T) {
-	c := runClient(t, newWire(t, newRecorder()).conn, 4)
+func TestClientIsBoundToSenderAndSignal(t *testing.T) {
+	c := runClient(t, newTestServer(t, newRecorder()).conn, 4)
 	b, done := batch(1)
 	require.NoError(t, c.Push(t.Context(), b))
 	<-done
-	require.NoError(t, c.Push(t.Context(), b), "the pump was restarted")
+	require.NoError(t, c.Push(t.Context(), b), "redelivery after a dispatcher restart")
 	<-done
 	b.Sender = "b"
 	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrFinal)
@@ -46,8 +46,8 @@ func TestAClientServesOneSenderAndOneSignal(t *testing.T) {
 	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrFinal)
 }
 
-func TestAClientThatHasEndedTakesNothing(t *testing.T) {
-	c := handoff.NewClient(newWire(t, newRecorder()).conn, handoff.ClientOptions{Signal: traces})
+func TestStoppedClientRejectsPush(t *testing.T) {
+	c := handoff.NewClient(newTestServer(t, newRecorder()).conn, handoff.ClientOptions{Signal: traces})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, c.Run(ctx))
@@ -55,8 +55,7 @@ func TestAClientThatHasEndedTakesNothing(t *testing.T) {
 	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrStopped)
 }
 
-// wireRequest is a good first request.
-func wireRequest(sequence, position uint64) *handoffv1.PushRequest {
+func validRequest(sequence, position uint64) *handoffv1.PushRequest {
 	payload := []byte("payload")
 	return &handoffv1.PushRequest{
 		Sender: "a", Sequence: sequence, Position: position, Items: 1, Signal: traces, Payload: payload,
@@ -64,30 +63,30 @@ func wireRequest(sequence, position uint64) *handoffv1.PushRequest {
 	}
 }
 
-func TestTheServerFindsWhatWentWrongOnTheWay(t *testing.T) {
-	corrupt, signal, sender, stranger := wireRequest(2, 2), wireRequest(2, 2), wireRequest(1, 1), wireRequest(2, 2)
+func TestServerValidatesRequests(t *testing.T) {
+	corrupt, signal, sender, otherSender := validRequest(2, 2), validRequest(2, 2), validRequest(1, 1), validRequest(2, 2)
 	corrupt.Payload = []byte("paylaod")
 	signal.Signal = handoffv1.Signal_SIGNAL_METRICS
 	sender.Sender = ""
-	stranger.Sender = "b"
+	otherSender.Sender = "b"
 	for name, c := range map[string]struct {
 		send    []*handoffv1.PushRequest
 		code    codes.Code
 		counter string
 		taken   int
 	}{
-		"gap":       {[]*handoffv1.PushRequest{wireRequest(1, 1), wireRequest(3, 3)}, codes.DataLoss, "gaps", 1},
-		"duplicate": {[]*handoffv1.PushRequest{wireRequest(1, 1), wireRequest(1, 1)}, codes.OK, "duplicates", 1},
-		"reordered": {[]*handoffv1.PushRequest{wireRequest(1, 2), wireRequest(2, 1)}, codes.DataLoss, "reordered", 1},
-		"corrupt":   {[]*handoffv1.PushRequest{wireRequest(1, 1), corrupt}, codes.DataLoss, "corrupt", 1},
-		"signal":    {[]*handoffv1.PushRequest{wireRequest(1, 1), signal}, codes.InvalidArgument, "refused", 1},
-		"sender":    {[]*handoffv1.PushRequest{sender}, codes.InvalidArgument, "", 0},
-		"stranger":  {[]*handoffv1.PushRequest{wireRequest(1, 1), stranger}, codes.InvalidArgument, "", 1},
+		"gap":            {[]*handoffv1.PushRequest{validRequest(1, 1), validRequest(3, 3)}, codes.DataLoss, "gaps", 1},
+		"duplicate":      {[]*handoffv1.PushRequest{validRequest(1, 1), validRequest(1, 1)}, codes.OK, "duplicates", 1},
+		"reordered":      {[]*handoffv1.PushRequest{validRequest(1, 2), validRequest(2, 1)}, codes.DataLoss, "reordered", 1},
+		"corrupt":        {[]*handoffv1.PushRequest{validRequest(1, 1), corrupt}, codes.DataLoss, "corrupt", 1},
+		"signal":         {[]*handoffv1.PushRequest{validRequest(1, 1), signal}, codes.InvalidArgument, "rejected", 1},
+		"sender":         {[]*handoffv1.PushRequest{sender}, codes.InvalidArgument, "", 0},
+		"sender changed": {[]*handoffv1.PushRequest{validRequest(1, 1), otherSender}, codes.InvalidArgument, "", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reader := sdkmetric.NewManualReader()
 			r := newRecorder()
-			w := newWire(t, r)
+			w := newTestServer(t, r)
 			service, err := handoff.NewServer(r, traces, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter(""))
 			require.NoError(t, err)
 			w.kill()
@@ -107,13 +106,13 @@ func TestTheServerFindsWhatWentWrongOnTheWay(t *testing.T) {
 			}
 			require.Len(t, r.wait(t, c.taken), c.taken)
 			if c.counter != "" {
-				require.Equal(t, int64(1), counted(t, reader, "triflow.handoff."+c.counter))
+				require.Equal(t, int64(1), counterValue(t, reader, "triflow.handoff."+c.counter))
 			}
 		})
 	}
 }
 
-func counted(t *testing.T, reader sdkmetric.Reader, name string) (n int64) {
+func counterValue(t *testing.T, reader sdkmetric.Reader, name string) (n int64) {
 	t.Helper()
 	var data metricdata.ResourceMetrics
 	require.NoError(t, reader.Collect(t.Context(), &data))
@@ -127,12 +126,12 @@ func counted(t *testing.T, reader sdkmetric.Reader, name string) (n int64) {
 	return n
 }
 
-func TestADrainingServerSendsTheSenderAway(t *testing.T) {
+func TestDrainEndsStreams(t *testing.T) {
 	r := newRecorder()
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	stream, err := handoffv1.NewHandoffServiceClient(w.conn).Push(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, stream.Send(wireRequest(1, 1)))
+	require.NoError(t, stream.Send(validRequest(1, 1)))
 	_, err = stream.Recv()
 	require.NoError(t, err)
 	w.service.Drain()
@@ -140,21 +139,21 @@ func TestADrainingServerSendsTheSenderAway(t *testing.T) {
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
-func TestASecondStreamOfASenderTakesOver(t *testing.T) {
+func TestNewStreamSupersedesOld(t *testing.T) {
 	r := newRecorder()
 	r.gate = make(chan struct{})
-	w := newWire(t, r)
+	w := newTestServer(t, r)
 	client := handoffv1.NewHandoffServiceClient(w.conn)
 	first, err := client.Push(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, first.Send(wireRequest(1, 1)))
-	require.NoError(t, first.Send(wireRequest(2, 2)))
+	require.NoError(t, first.Send(validRequest(1, 1)))
+	require.NoError(t, first.Send(validRequest(2, 2)))
 	r.gate <- struct{}{}
-	r.wait(t, 1) // the second batch of the first stream is at the gate, or on its way
+	r.wait(t, 1) // the first stream's second batch is now blocked or in transit
 
 	second, err := client.Push(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, second.Send(wireRequest(1, 2)))
+	require.NoError(t, second.Send(validRequest(1, 2)))
 	for err == nil {
 		_, err = first.Recv()
 	}

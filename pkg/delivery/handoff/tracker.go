@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// Tracker turns batches that are done in any order into one position up to which all are done. The zero value is
-// ready; its methods may be called by many goroutines.
+// Tracker computes a cumulative position from batches that complete in any order. The zero value is
+// ready to use. It is safe for concurrent use.
 type Tracker struct {
-	mu      sync.Mutex // guards all
-	open    []tracked  // by position; the first is not done
-	highest uint64     // begun
-	done    uint64     // all begun up to it are done
+	mu      sync.Mutex // guards all fields
+	pending []tracked  // sorted by position; the first is not done
+	highest uint64     // highest position passed to Begin
+	done    uint64     // all batches up to this position are done
 }
 
 type tracked struct {
@@ -19,7 +19,7 @@ type tracked struct {
 	done     bool
 }
 
-// Begin says that position is under way; positions rise, and may leave gaps. It is false for one that does not rise.
+// Begin starts tracking position. It returns false if position does not increase; gaps are allowed.
 func (t *Tracker) Begin(position uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -27,37 +27,37 @@ func (t *Tracker) Begin(position uint64) bool {
 		return false
 	}
 	t.highest = position
-	t.open = append(t.open, tracked{position: position})
+	t.pending = append(t.pending, tracked{position: position})
 	return true
 }
 
-// Done says that nothing more is to be done for position. Repeating it, or a position that was never begun, changes nothing.
+// Done marks position as complete. Repeated and unknown positions are ignored.
 func (t *Tracker) Done(position uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i := sort.Search(len(t.open), func(i int) bool { return t.open[i].position >= position })
-	if i == len(t.open) || t.open[i].position != position {
+	i := sort.Search(len(t.pending), func(i int) bool { return t.pending[i].position >= position })
+	if i == len(t.pending) || t.pending[i].position != position {
 		return
 	}
-	t.open[i].done = true
+	t.pending[i].done = true
 	n := 0
-	for n < len(t.open) && t.open[n].done {
-		t.done = t.open[n].position
+	for n < len(t.pending) && t.pending[n].done {
+		t.done = t.pending[n].position
 		n++
 	}
-	t.open = t.open[n:]
+	t.pending = t.pending[n:]
 }
 
-// Position is where everything at or below is done, of what was begun; 0 while the first one begun is not.
+// Position returns the highest position up to which all batches are done, or 0.
 func (t *Tracker) Position() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.done
 }
 
-// Open counts what lies between the first batch that is not done and the last that was begun, both included.
+// Pending returns the number of batches after Position, including those that are done.
 func (t *Tracker) Open() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.open)
+	return len(t.pending)
 }

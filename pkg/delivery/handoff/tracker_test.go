@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-func TestTheTrackerGivesTheLastPositionBeforeTheFirstOpenOne(t *testing.T) {
+func TestTrackerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var tr handoff.Tracker
 		var begun []uint64

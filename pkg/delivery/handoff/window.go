@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// The window must not be smaller than what a receiver holds at a time before it is done, such as the spans of undecided
-// traces; otherwise it, and not the receiver, sets the pace.
+// The window must cover everything a consumer buffers before calling Done, such as the spans of
+// live traces. Otherwise it limits throughput.
 const (
 	defaultBatches = 1 << 16
 	defaultBytes   = 512 << 20
 )
 
-// window bounds what is under way, in batches and in bytes. A batch above the bound in bytes goes alone.
+// window limits the batches and bytes in flight. An oversized batch is admitted when it is empty.
 type window struct {
 	maxBatches int
 	maxBytes   int64
@@ -20,7 +20,7 @@ type window struct {
 	mu      sync.Mutex // guards what follows
 	batches int
 	bytes   int64
-	freed   chan struct{} // closed when something left
+	freed   chan struct{} // closed on each release
 }
 
 func newWindow(maxBatches int, maxBytes int64) *window {
@@ -33,8 +33,8 @@ func newWindow(maxBatches int, maxBytes int64) *window {
 	return &window{maxBatches: maxBatches, maxBytes: maxBytes, freed: make(chan struct{})}
 }
 
-// enter waits for room until ctx or stop ends.
-func (w *window) enter(ctx context.Context, bytes int64, stop <-chan struct{}) error {
+// acquire waits for capacity until ctx is done or stop is closed.
+func (w *window) acquire(ctx context.Context, bytes int64, stop <-chan struct{}) error {
 	for {
 		w.mu.Lock()
 		if w.batches == 0 || w.batches < w.maxBatches && w.bytes+bytes <= w.maxBytes {
@@ -55,7 +55,7 @@ func (w *window) enter(ctx context.Context, bytes int64, stop <-chan struct{}) e
 	}
 }
 
-func (w *window) leave(bytes int64) {
+func (w *window) release(bytes int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.batches--
@@ -64,8 +64,8 @@ func (w *window) leave(bytes int64) {
 	w.freed = make(chan struct{})
 }
 
-// idle waits until nothing is under way; false when ctx ended first.
-func (w *window) idle(ctx context.Context) bool {
+// waitIdle waits until the window is empty. It returns false if ctx is done first.
+func (w *window) waitIdle(ctx context.Context) bool {
 	for {
 		w.mu.Lock()
 		empty, freed := w.batches == 0, w.freed

@@ -18,8 +18,8 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// Typical is a request of 512 spans of about 470 bytes from four services, eight spans a trace.
-func Typical(t testing.TB) []byte {
+// TypicalRequest returns 512 spans of about 470 bytes from four services, eight per trace.
+func TypicalRequest(t testing.TB) []byte {
 	text := func(k, v string) *commonv1.KeyValue {
 		return &commonv1.KeyValue{Key: k, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: v}}}
 	}
@@ -47,15 +47,14 @@ func Typical(t testing.TB) []byte {
 	return b
 }
 
-// BenchmarkCut is what it costs to divide a request among the shares.
-func BenchmarkCut(b *testing.B) {
-	payload := Typical(b)
-	c := newCutter(handoffv1.Signal_SIGNAL_TRACES)
+func BenchmarkSplit(b *testing.B) {
+	payload := TypicalRequest(b)
+	c := newSplitter(handoffv1.Signal_SIGNAL_TRACES)
 	b.SetBytes(int64(len(payload)))
 	b.ReportAllocs()
 	parts, bytes := 0, 0
 	for i := range b.N {
-		c.cut(handoff.Batch{
+		c.split(handoff.Batch{
 			Sender: "a", Position: uint64(i + 1), Items: 512, Payload: payload, Done: func() {},
 			Read: func(_ context.Context) ([]byte, error) { return payload, nil },
 		})
@@ -63,7 +62,7 @@ func BenchmarkCut(b *testing.B) {
 		for p := c.next(); p != nil; p = c.next() {
 			bytes += len(p.Payload)
 			p.Own()()
-			c.take()
+			c.advance()
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*512), "ns/span")

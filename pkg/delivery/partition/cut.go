@@ -10,104 +10,105 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// cutter makes of batches what each share gets of them. One goroutine uses it.
-type cutter struct {
-	divider  divider
-	dividers *dividers
-	writers  *sync.Pool // of *otlp.Writer
-	names    [Shares]string
-	sender   string // that names are made of
+// splitter splits batches into one part per partition. It is not safe for concurrent use.
+type splitter struct {
+	partitioner partitioner
+	pool        *partitionerPool
+	writers     *sync.Pool // of *otlp.Writer
+	names       [Shares]string
+	sender      string // the sender from which names were derived
 
-	position uint64 // of the batch that was cut last
-	parts    []part // of it
-	taken    int    // of these
+	position uint64 // position of the current batch
+	parts    []part
+	pushed   int // number of parts already pushed
 }
 
-// part is what a share gets of a batch.
+// part is the subset of a batch that belongs to one partition.
 type part struct {
 	handoff.Batch
-	share int
+	partition int
 }
 
-func newCutter(signal handoffv1.Signal) cutter {
-	return cutter{
-		divider: divider{signal: signal}, dividers: &dividers{signal: signal},
+func newSplitter(signal handoffv1.Signal) splitter {
+	return splitter{
+		partitioner: partitioner{signal: signal}, pool: &partitionerPool{signal: signal},
 		writers: &sync.Pool{New: func() any { return new(otlp.Writer) }},
 	}
 }
 
-// cut makes the parts of b that next gives. When b comes again, since a part was not taken, it changes nothing.
-func (c *cutter) cut(b handoff.Batch) {
-	if b.Position == c.position && c.taken < len(c.parts) {
+// split prepares the parts of b for next. If b is a retry of a partially pushed batch, iteration
+// resumes where it stopped.
+func (s *splitter) split(b handoff.Batch) {
+	if b.Position == s.position && s.pushed < len(s.parts) {
 		return
 	}
-	if b.Sender != c.sender {
-		c.sender = b.Sender
-		for i := range c.names {
-			c.names[i] = fmt.Sprintf("%s#%d", b.Sender, i)
+	if b.Sender != s.sender {
+		s.sender = b.Sender
+		for i := range s.names {
+			s.names[i] = fmt.Sprintf("%s#%d", b.Sender, i)
 		}
 	}
-	c.position, c.parts, c.taken = b.Position, c.parts[:0], 0
-	first, one := c.divider.read(b.Payload, b.Tenant)
-	if one {
-		b.Sender = c.names[first]
-		c.parts = append(c.parts, part{b, first})
+	s.position, s.parts, s.pushed = b.Position, s.parts[:0], 0
+	first, single := s.partitioner.assign(b.Payload, b.Tenant)
+	if single {
+		b.Sender = s.names[first]
+		s.parts = append(s.parts, part{b, first})
 	} else {
-		c.divide(b)
+		s.buildParts(b)
 	}
-	c.divider.forget()
+	s.partitioner.reset()
 }
 
-// next gives the first part that is still to be pushed, or nil.
-func (c *cutter) next() *part {
-	if c.taken == len(c.parts) {
+// next returns the first unpushed part, or nil.
+func (s *splitter) next() *part {
+	if s.pushed == len(s.parts) {
 		return nil
 	}
-	return &c.parts[c.taken]
+	return &s.parts[s.pushed]
 }
 
-// take notes that the part that next gives was taken.
-func (c *cutter) take() {
-	c.parts[c.taken] = part{} // it is gone
-	c.taken++
+// advance marks the part returned by next as pushed.
+func (s *splitter) advance() {
+	s.parts[s.pushed] = part{} // release the payload
+	s.pushed++
 }
 
-func (c *cutter) divide(b handoff.Batch) {
-	var to [Shares]*otlp.Writer
+func (s *splitter) buildParts(b handoff.Batch) {
+	var writers [Shares]*otlp.Writer
 	n := 0
-	for share, items := range c.divider.items {
+	for partition, items := range s.partitioner.items {
 		if items > 0 {
-			to[share] = c.writers.Get().(*otlp.Writer)
+			writers[partition] = s.writers.Get().(*otlp.Writer)
 			n++
 		}
 	}
-	c.divider.cut(&to)
+	s.partitioner.writeTo(&writers)
 	done := handoff.After(n, b.Done)
-	for share, w := range to {
+	for partition, w := range writers {
 		if w != nil {
-			c.parts = append(c.parts, part{c.part(b, share, w, done), share})
+			s.parts = append(s.parts, part{s.part(b, partition, w, done), partition})
 		}
 	}
 	if b.Own != nil {
-		b.Own()() // the parts are copies
+		b.Own()() // free the original; the parts are copies
 	}
 }
 
-// part makes the batch of a share. Its payload is read again from that of b.
-func (c *cutter) part(b handoff.Batch, share int, w *otlp.Writer, done func()) handoff.Batch {
+// part builds the batch for one partition. Reloading it reloads b and splits it again.
+func (s *splitter) part(b handoff.Batch, partition int, w *otlp.Writer, done func()) handoff.Batch {
 	read, tenant := b.Read, b.Tenant
-	b.Sender, b.Payload, b.Items, b.Digest = c.names[share], w.Bytes(), c.divider.items[share], 0
+	b.Sender, b.Payload, b.Items, b.Digest = s.names[partition], w.Bytes(), s.partitioner.items[partition], 0
 	b.Done, b.Own, b.Read = done, nil, nil
 	if read == nil {
 		return b
 	}
-	b.Own = func() func() { return func() { c.writers.Put(w) } }
+	b.Own = func() func() { return func() { s.writers.Put(w) } }
 	b.Read = func(ctx context.Context) ([]byte, error) {
-		whole, err := read(ctx)
+		payload, err := read(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return c.dividers.again(whole, tenant, share)
+		return s.pool.extract(payload, tenant, partition)
 	}
 	return b
 }

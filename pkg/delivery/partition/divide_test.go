@@ -22,7 +22,7 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// item is one of a request, with the key that decides on its share.
+// item is a span, log record or data point with its partitioning key.
 type item struct{ key, resource, name string }
 
 func resource(service string) *resourcev1.Resource {
@@ -33,7 +33,7 @@ func resource(service string) *resourcev1.Resource {
 
 func service(r *resourcev1.Resource) string { return r.GetAttributes()[0].GetValue().GetStringValue() }
 
-// signals make a request of items, and tell what is in one. Items of one resource come together.
+// signals has an encoder and a decoder of test requests for each signal.
 var signals = map[handoffv1.Signal]struct {
 	write func([]item) proto.Message
 	read  func(*testing.T, []byte) []item
@@ -96,13 +96,12 @@ var signals = map[handoffv1.Signal]struct {
 	}},
 }
 
-// TestABatchIsDividedWithoutLossAndEachKeyIsInOneShare also reads every part again, which must give the same bytes, and
-// divides for a sender that has restarted, which must give the same parts.
-func TestABatchIsDividedWithoutLossAndEachKeyIsInOneShare(t *testing.T) {
-	for signal, of := range signals {
+// Reloading a part and splitting again after a restart must produce the same bytes.
+func TestSplitIsLosslessAndDeterministic(t *testing.T) {
+	for signal, codec := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			owner := map[string]string{}
-			first, position := newCutter(signal), uint64(0)
+			first, position := newSplitter(signal), uint64(0)
 			rapid.Check(t, func(rt *rapid.T) {
 				var all []item
 				for i := range rapid.IntRange(1, 30).Draw(rt, "items") {
@@ -111,89 +110,89 @@ func TestABatchIsDividedWithoutLossAndEachKeyIsInOneShare(t *testing.T) {
 						key:      rapid.SampledFrom([]string{"1", "2", "3", "4", "5", "6"}).Draw(rt, "trace"), name: fmt.Sprint(i),
 					})
 				}
-				payload, err := proto.Marshal(of.write(all))
+				payload, err := proto.Marshal(codec.write(all))
 				require.NoError(t, err)
-				want := of.read(t, payload)
+				want := codec.read(t, payload)
 				position++
 				done := 0
-				parts := func(c *cutter) (out []handoff.Batch) {
-					c.cut(handoff.Batch{
+				parts := func(c *splitter) (out []handoff.Batch) {
+					c.split(handoff.Batch{
 						Sender: "log", Position: position, Items: len(all), Signal: signal, Tenant: "shop", Payload: payload, Done: func() { done++ },
 						Read: func(context.Context) ([]byte, error) { return payload, nil },
 					})
 					for p := c.next(); p != nil; p = c.next() {
 						out = append(out, p.Batch)
-						c.take()
+						c.advance()
 					}
 					return out
 				}
 				var got []item
-				restarted := newCutter(signal)
-				again := parts(&restarted)
-				mine := parts(&first)
-				for i, p := range mine {
-					items := of.read(t, p.Payload)
+				restarted := newSplitter(signal)
+				afterRestart := parts(&restarted)
+				beforeRestart := parts(&first)
+				for i, p := range beforeRestart {
+					items := codec.read(t, p.Payload)
 					require.Len(t, items, p.Items)
 					for _, i := range items {
 						if owner[i.key] == "" {
 							owner[i.key] = p.Sender
 						}
-						require.Equal(t, owner[i.key], p.Sender, "share of %s", i.key)
+						require.Equal(t, owner[i.key], p.Sender, "partition of %s", i.key)
 					}
 					got = append(got, items...)
-					once, err := p.Read(t.Context())
+					reloaded, err := p.Read(t.Context())
 					require.NoError(t, err)
-					require.Equal(t, p.Payload, once)
-					require.Equal(t, []any{p.Sender, p.Payload}, []any{again[i].Sender, again[i].Payload})
+					require.Equal(t, p.Payload, reloaded)
+					require.Equal(t, []any{p.Sender, p.Payload}, []any{afterRestart[i].Sender, afterRestart[i].Payload})
 				}
 				require.ElementsMatch(t, want, got)
-				for _, p := range mine {
+				for _, p := range beforeRestart {
 					require.Zero(t, done)
 					p.Done()
 				}
-				require.Equal(t, 1, done, "the batch is done with its last part")
+				require.Equal(t, 1, done, "the batch completes with its last part")
 			})
 			require.Greater(t, len(owner), 4)
 		})
 	}
 }
 
-func TestABatchOfOneShareIsHandedOnAsItIs(t *testing.T) {
+func TestSinglePartitionBatchIsNotCopied(t *testing.T) {
 	payload, err := proto.Marshal(signals[handoffv1.Signal_SIGNAL_LOGS].write([]item{{resource: "a"}, {resource: "a"}}))
 	require.NoError(t, err)
-	for _, payload := range [][]byte{payload, []byte("this is no request")} {
-		c := newCutter(handoffv1.Signal_SIGNAL_LOGS)
-		c.cut(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Digest: 7})
+	for _, payload := range [][]byte{payload, []byte("this is not a request")} {
+		c := newSplitter(handoffv1.Signal_SIGNAL_LOGS)
+		c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Digest: 7})
 		require.Len(t, c.parts, 1)
 		require.Same(t, &payload[0], &c.next().Payload[0])
 		require.EqualValues(t, 7, c.next().Digest)
 	}
 }
 
-func TestSharesAreEvenAndFewMoveWhenAProcessGoes(t *testing.T) {
+func TestAssignmentIsBalancedAndStable(t *testing.T) {
 	for n := 2; n <= 30; n++ {
 		var names []string
 		for i := range n {
 			names = append(names, fmt.Sprintf("10.0.0.%d:7403", i))
 		}
 		load := make([]int, n)
-		all := homes(names)
+		all := preferredOwners(names)
 		for _, at := range all {
 			load[at]++
 		}
 		require.LessOrEqual(t, slices.Max(load)-slices.Min(load), 1, "%d processes", n)
-		away := substitutes(names, func(i int) bool { return i != 1 })
-		for share, at := range all {
+		failedOver := currentOwners(names, func(i int) bool { return i != 1 })
+		for partition, at := range all {
 			if at == 1 {
-				require.NotEqual(t, 1, away[share])
+				require.NotEqual(t, 1, failedOver[partition])
 			} else {
-				require.Equal(t, at, away[share], "who is there keeps what it has")
+				require.Equal(t, at, failedOver[partition], "healthy members keep their partitions")
 			}
 		}
-		require.Equal(t, all, substitutes(names, func(int) bool { return false }), "the probes may be wrong")
+		require.Equal(t, all, currentOwners(names, func(int) bool { return false }), "health is ignored when all members are unhealthy")
 		moved := 0
-		for share, at := range homes(slices.Delete(slices.Clone(names), n-1, n)) {
-			if at != all[share] {
+		for partition, at := range preferredOwners(slices.Delete(slices.Clone(names), n-1, n)) {
+			if at != all[partition] {
 				moved++
 			}
 		}

@@ -37,27 +37,26 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const traces = handoffv1.Signal_SIGNAL_TRACES
 
-// span is one that a process has stored.
 type span struct{ trace, id uint64 }
 
-// process is a receiver behind a real server. What it has committed survives its end; what it holds does not.
-type process struct {
+// instance is a consumer behind a real gRPC server. Only committed data survives a restart.
+type instance struct {
 	address string
 
-	mu       sync.Mutex // guards what follows
-	listener *bufconn.Listener
-	kill     func()            // nil while it is down
-	marks    map[string]uint64 // positions that are committed, by sender
-	stored   map[span]int      // how often
+	mu        sync.Mutex // guards what follows
+	listener  *bufconn.Listener
+	kill      func()            // nil while stopped
+	committed map[string]uint64 // committed position per sender
+	stored    map[span]int      // times each span was stored
 }
 
-func newProcess(address string) *process {
-	return &process{address: address, listener: bufconn.Listen(1 << 20), marks: make(map[string]uint64), stored: make(map[span]int)}
+func newInstance(address string) *instance {
+	return &instance{address: address, listener: bufconn.Listen(1 << 20), committed: make(map[string]uint64), stored: make(map[span]int)}
 }
 
-func (p *process) start(t *testing.T) {
+func (p *instance) start(t *testing.T) {
 	t.Helper()
-	l := &life{of: p, jobs: make(chan handoff.Batch, 64), ended: make(chan struct{})}
+	l := &consumer{instance: p, jobs: make(chan handoff.Batch, 64), ended: make(chan struct{})}
 	service, err := handoff.NewServer(l, traces, noop.Meter{})
 	require.NoError(t, err)
 	p.mu.Lock()
@@ -74,7 +73,7 @@ func (p *process) start(t *testing.T) {
 	}
 }
 
-func (p *process) stop() {
+func (p *instance) stop() {
 	p.mu.Lock()
 	kill := p.kill
 	p.kill = nil
@@ -84,44 +83,43 @@ func (p *process) stop() {
 	}
 }
 
-func (p *process) up() bool {
+func (p *instance) up() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.kill != nil
 }
 
-// senders tells whom the process has had batches from.
-func (p *process) senders() []string {
+func (p *instance) senders() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var all []string
-	for s := range p.marks {
+	for s := range p.committed {
 		all = append(all, s)
 	}
 	return all
 }
 
-// life is a process from its start to its end. It commits several batches at a time, as the services do, and passes over
-// positions that it has committed.
-type life struct {
-	of    *process
-	jobs  chan handoff.Batch
-	ended chan struct{}
+// consumer is one run of an instance. Like the real services, it commits batches in groups and
+// skips positions that are already committed.
+type consumer struct {
+	instance *instance
+	jobs     chan handoff.Batch
+	ended    chan struct{}
 }
 
-func (l *life) Push(ctx context.Context, b handoff.Batch) error {
+func (l *consumer) Push(ctx context.Context, b handoff.Batch) error {
 	b.Payload = bytes.Clone(b.Payload)
 	select {
 	case l.jobs <- b:
 		return nil
 	case <-l.ended:
-		return errors.New("it is down")
+		return errors.New("instance is stopped")
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (l *life) write() {
+func (l *consumer) write() {
 	var held []handoff.Batch
 	linger := time.NewTicker(time.Millisecond)
 	defer linger.Stop()
@@ -135,16 +133,16 @@ func (l *life) write() {
 		case <-l.ended:
 			return
 		}
-		l.of.commit(held)
+		l.instance.commit(held)
 		held = nil
 	}
 }
 
-func (p *process) commit(held []handoff.Batch) {
+func (p *instance) commit(held []handoff.Batch) {
 	p.mu.Lock()
 	for _, b := range held {
-		if b.Position > p.marks[b.Sender] {
-			p.marks[b.Sender] = b.Position
+		if b.Position > p.committed[b.Sender] {
+			p.committed[b.Sender] = b.Position
 			for _, s := range spansOf(b.Payload) {
 				p.stored[s]++
 			}
@@ -159,7 +157,7 @@ func (p *process) commit(held []handoff.Batch) {
 func spansOf(payload []byte) (all []span) {
 	var m collectorv1.ExportTraceServiceRequest
 	if err := proto.Unmarshal(payload, &m); err != nil {
-		panic(err) // it was marshalled here
+		panic(err) // the test encoded the payload
 	}
 	for _, r := range m.GetResourceSpans() {
 		for _, s := range r.GetScopeSpans() {
@@ -171,40 +169,45 @@ func spansOf(payload []byte) (all []span) {
 	return all
 }
 
-// estate is processes, some of which are known, and the log that is handed on to them.
-type estate struct {
-	t         *testing.T
-	processes []*process
-	crowd     *manual.Resolver
-	members   *discovery.Members
-	log       *wal.Log
-	receiver  *partition.Receiver
-	reached   chan uint64 // positions that were released
+// cluster is a set of instances and the WAL distributed to them.
+type cluster struct {
+	t           *testing.T
+	instances   []*instance
+	resolver    *manual.Resolver
+	members     *discovery.Members
+	log         *wal.Log
+	distributor *partition.Receiver
+	reached     chan uint64 // positions that were released
 }
 
-// newEstate has processes that are up, of which the first ones are known, and a log with records of up to five spans of as many of
-// the traces.
-func newEstate(t *testing.T, processes, known, records int) *estate {
-	e := &estate{t: t, crowd: manual.NewBuilderWithScheme("crowd"), reached: make(chan uint64, records)}
-	for i := range processes {
-		p := newProcess(fmt.Sprintf("p%d:1", i))
+// newCluster starts the instances, makes the first known of them discoverable and fills the WAL.
+func newCluster(t *testing.T, instances, known, records int) *cluster {
+	e := &cluster{t: t, resolver: manual.NewBuilderWithScheme("cluster"), reached: make(chan uint64, 10_000)}
+	for i := range instances {
+		p := newInstance(fmt.Sprintf("p%d:1", i))
 		p.start(t)
 		t.Cleanup(p.stop)
-		e.processes = append(e.processes, p)
+		e.instances = append(e.instances, p)
 	}
-	e.crowd.InitialState(e.state(e.processes[:known]))
+	e.resolver.InitialState(e.state(e.instances[:known]))
 	var err error
-	e.members, err = discovery.Follow("crowd:///all", e.crowd)
+	e.members, err = discovery.Follow("cluster:///all", e.resolver)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, e.members.Close()) })
 	e.log, err = wal.Open(t.TempDir(), wal.Options{SegmentBytes: 1 << 16, Sync: wal.SyncNone})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, e.log.Close()) })
-	for i := range records {
-		_, err := e.log.Append(context.Background(), 1, record(t, uint64(i)))
-		require.NoError(t, err)
-	}
+	e.fillTo(records)
 	return e
+}
+
+// fillTo appends records until the WAL has n. Tests append after a membership change so that the
+// sender cannot finish before the change takes effect.
+func (e *cluster) fillTo(n int) {
+	for i := e.log.Stats().Position; i < uint64(n); i++ {
+		_, err := e.log.Append(context.Background(), 1, record(e.t, i))
+		require.NoError(e.t, err)
+	}
 }
 
 func record(t *testing.T, n uint64) []byte {
@@ -219,77 +222,77 @@ func record(t *testing.T, n uint64) []byte {
 	return b
 }
 
-func (*estate) state(known []*process) (s resolver.State) {
+func (*cluster) state(known []*instance) (s resolver.State) {
 	for _, p := range known {
 		s.Addresses = append(s.Addresses, resolver.Address{Addr: p.address})
 	}
 	return s
 }
 
-func (e *estate) know(known ...*process) { e.crowd.UpdateState(e.state(known)) }
+func (e *cluster) setMembers(known ...*instance) { e.resolver.UpdateState(e.state(known)) }
 
-func (e *estate) dial(address string) (grpc.ClientConnInterface, func() error, error) {
-	i := slices.IndexFunc(e.processes, func(p *process) bool { return p.address == address })
+func (e *cluster) dial(address string) (grpc.ClientConnInterface, func() error, error) {
+	i := slices.IndexFunc(e.instances, func(p *instance) bool { return p.address == address })
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			e.processes[i].mu.Lock()
-			listener := e.processes[i].listener
-			e.processes[i].mu.Unlock()
+			e.instances[i].mu.Lock()
+			listener := e.instances[i].listener
+			e.instances[i].mu.Unlock()
 			return listener.DialContext(ctx)
 		}),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: time.Millisecond, MaxDelay: 10 * time.Millisecond}, MinConnectTimeout: time.Second}))
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: time.Millisecond, MaxDelay: 10 * time.Millisecond}, MinConnectTimeout: time.Minute}))
 	if err != nil {
 		return nil, nil, err
 	}
 	return conn, conn.Close, nil
 }
 
-// handOn is an ingestion from its start to the call of end.
-func (e *estate) handOn() (end func()) {
-	e.receiver = partition.New(partition.Config{
-		Signal: traces, Members: e.members, Dial: e.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Second},
+// startSender dispatches the WAL until stop is called.
+func (e *cluster) startSender() (stop func()) {
+	e.distributor = partition.New(partition.Config{
+		Signal: traces, Members: e.members, Dial: e.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
 	})
-	pump, err := handoff.NewPump(handoff.PumpConfig{
-		Sender: "log", Signal: traces, Log: source{e.log}, Receiver: e.receiver, Drain: time.Nanosecond, MaxBatches: 200,
+	dispatcher, err := handoff.NewPump(handoff.PumpConfig{
+		Sender: "log", Signal: traces, Log: source{e.log}, Receiver: e.distributor, Drain: time.Nanosecond, MaxBatches: 200,
 		OnDone: func(position uint64) { e.reached <- position },
 	})
 	require.NoError(e.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = e.receiver.Run(ctx) })
-	wg.Go(func() { _ = pump.Run(ctx) })
-	end = sync.OnceFunc(func() { cancel(); wg.Wait() })
-	e.t.Cleanup(end)
-	return end
+	wg.Go(func() { _ = e.distributor.Run(ctx) })
+	wg.Go(func() { _ = dispatcher.Run(ctx) })
+	stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
+	e.t.Cleanup(stop)
+	return stop
 }
 
-// await waits until the log is released up to a position.
-func (e *estate) await(position uint64) {
+// await waits until the WAL checkpoint reaches position.
+func (e *cluster) await(position uint64) {
 	e.t.Helper()
 	for e.log.Released() < position {
 		select {
 		case <-e.reached:
 		case <-time.After(time.Minute):
-			e.t.Fatalf("the log is at %d, want %d: %+v", e.log.Released(), position, e.receiver.Known())
+			e.t.Fatalf("checkpoint is at %d, want %d: %+v", e.log.Released(), position, e.distributor.Known())
 		}
 	}
 }
 
-// stored counts where each span is and how often in all.
-func (e *estate) stored() (places, times map[span]int) {
-	places, times = make(map[span]int), make(map[span]int)
-	for _, p := range e.processes {
+// stored returns, per span, the number of instances that have it and the total number of copies.
+func (e *cluster) stored() (holders, copies map[span]int) {
+	holders, copies = make(map[span]int), make(map[span]int)
+	for _, p := range e.instances {
 		p.mu.Lock()
 		for s, n := range p.stored {
-			places[s]++
-			times[s] += n
+			holders[s]++
+			copies[s] += n
 		}
 		p.mu.Unlock()
 	}
-	return places, times
+	return holders, copies
 }
 
-// source is a log whose records are payloads.
+// source adapts a WAL to handoff.Source.
 type source struct{ *wal.Log }
 
 func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
@@ -299,7 +302,7 @@ func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	}
 	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data, Free: func() {
 		for i := range r.Data {
-			r.Data[i] = 0xff // whoever still reads is found out
+			r.Data[i] = 0xff // detect use after free
 		}
 	}}, err
 }

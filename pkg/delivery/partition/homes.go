@@ -2,38 +2,38 @@ package partition
 
 import "github.com/triflow/triflow/pkg/delivery/balance"
 
-// Shares is in how many parts a log is divided, and so how many processes can have a part of it. It must never change: the
-// senders in the books of receivers are named by it.
+// Count is the number of partitions, which limits how many instances can share a WAL. It must never
+// change, because consumers persist their positions per partition.
 const Shares = 12
 
-// homes gives each share the process that it belongs to, by its place among names: equally many to each, or one more. It
-// is rendezvous hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018), so that few shares move when the
-// processes change. Every sender that knows the same processes agrees.
-func homes(names []string) [Shares]int {
-	all, least, more := balance.NewConsistent(names), Shares/len(names), Shares%len(names)
-	load, room := make([]int, len(names)), make([]int, 0, len(names))
+// preferredOwners maps each partition to an index into names, with loads that differ by at most
+// one. It uses rendezvous hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018), so
+// few partitions move on membership changes and all senders agree.
+func preferredOwners(names []string) [Shares]int {
+	hash, minLoad, extra := balance.NewConsistent(names), Shares/len(names), Shares%len(names)
+	load, candidates := make([]int, len(names)), make([]int, 0, len(names))
 	var out [Shares]int
-	for share := range out {
-		room = room[:0]
+	for partition := range out {
+		candidates = candidates[:0]
 		for i, n := range load {
-			if n < least || n == least && more > 0 {
-				room = append(room, i)
+			if n < minLoad || n == minLoad && extra > 0 {
+				candidates = append(candidates, i)
 			}
 		}
-		at := all.PickFor(room, uint64(share))
-		if load[at] == least {
-			more--
+		owner := hash.PickFor(candidates, uint64(partition))
+		if load[owner] == minLoad {
+			extra--
 		}
-		load[at]++
-		out[share] = at
+		load[owner]++
+		out[partition] = owner
 	}
 	return out
 }
 
-// substitutes gives each share its home, or one of the healthy processes while that is not. If none is healthy all stay at
-// home: the probes may be wrong.
-func substitutes(names []string, healthy func(i int) bool) [Shares]int {
-	out := homes(names)
+// currentOwners is like preferredOwners but moves partitions from unhealthy to healthy members. If
+// no member is healthy it ignores health, because the probes may be wrong.
+func currentOwners(names []string, healthy func(i int) bool) [Shares]int {
+	out := preferredOwners(names)
 	var up []int
 	for i := range names {
 		if healthy(i) {
@@ -43,10 +43,10 @@ func substitutes(names []string, healthy func(i int) bool) [Shares]int {
 	if len(up) == 0 {
 		return out
 	}
-	all := balance.NewConsistent(names)
-	for share, at := range out {
-		if !healthy(at) {
-			out[share] = all.PickFor(up, uint64(share))
+	hash := balance.NewConsistent(names)
+	for partition, owner := range out {
+		if !healthy(owner) {
+			out[partition] = hash.PickFor(up, uint64(partition))
 		}
 	}
 	return out

@@ -15,20 +15,20 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/balance"
 )
 
-// member is a process that is known.
+// member is a discovered instance.
 type member struct {
-	address string
-	conn    grpc.ClientConnInterface
-	hangUp  func() error
-	forget  context.CancelFunc // ends watch
+	address   string
+	conn      grpc.ClientConnInterface
+	closeConn func() error
+	stopWatch context.CancelFunc
 
 	mu     sync.Mutex // guards what follows
 	health balance.Health
-	err    error // of the latest probe
+	err    error // result of the last probe
 }
 
-// watch probes until ctx ends. turned is called when the health has changed, and failed for each probe that fails.
-func (m *member) watch(ctx context.Context, s balance.HealthSettings, turned func(healthy bool), failed func(error)) {
+// watch probes the member until ctx is done, reporting health changes and each failed probe.
+func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange func(healthy bool), onFailure func(error)) {
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
 	for {
@@ -39,13 +39,13 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, turned fun
 		m.mu.Lock()
 		before := m.health.Ill
 		m.health, m.err = m.health.Probed(err == nil, time.Now(), s), err
-		ill := m.health.Ill
+		unhealthy := m.health.Ill
 		m.mu.Unlock()
 		if err != nil {
-			failed(err)
+			onFailure(err)
 		}
-		if ill != before {
-			turned(!ill)
+		if unhealthy != before {
+			onChange(!unhealthy)
 		}
 		select {
 		case <-tick.C:
@@ -55,9 +55,9 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, turned fun
 	}
 }
 
-// probe asks the process whether it serves. One that knows no such question is there.
-func (m *member) probe(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// probe performs a gRPC health check. A server without the health service counts as healthy.
+func (m *member) probe(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r, err := healthv1.NewHealthClient(m.conn).Check(ctx, &healthv1.HealthCheckRequest{})
 	switch {
@@ -66,7 +66,7 @@ func (m *member) probe(ctx context.Context, limit time.Duration) error {
 	case err != nil:
 		return errors.New(status.Convert(err).Message())
 	case r.GetStatus() != healthv1.HealthCheckResponse_SERVING:
-		return fmt.Errorf("it says %v", r.GetStatus())
+		return fmt.Errorf("health status is %v", r.GetStatus())
 	}
 	return nil
 }

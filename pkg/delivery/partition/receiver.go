@@ -15,111 +15,113 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// members tells who there is: addresses, sorted, and a channel that is closed when there are others.
+// members provides the sorted instance addresses and a channel that is closed when they change.
 type members interface {
 	Addresses() (addresses []string, changed <-chan struct{})
 }
 
-// Config is what a receiver is made of. Health and Logger may be left out.
+// Config configures a Distributor. Health and Logger are optional.
 type Config struct {
 	Signal  handoffv1.Signal
 	Members members
-	// Dial opens a connection to one of them, which tries again at least as often as Health has it, and gives how it is closed.
+	// Dial returns a connection and its close function. The connection must reconnect at least once
+	// per Health.Interval.
 	Dial   func(address string) (grpc.ClientConnInterface, func() error, error)
 	Health balance.HealthSettings
 	Logger *slog.Logger
 }
 
-// Receiver hands one log on to all processes of a role. It is a handoff.Receiver, which one goroutine pushes to.
+// Distributor is a handoff.Consumer that distributes one WAL across the instances of a service.
+// Push must not be called concurrently.
 type Receiver struct {
-	cfg     Config
-	whole   *lane         // of all that comes while one process is known
-	shares  [Shares]*lane // of the rest
-	turned  chan struct{} // holds a token when lanes may have to be led elsewhere
-	onFault func(handoff.Fault)
-	cutter  cutter // Push's own
+	cfg        Config
+	unsplit    *route // used until a second instance appears
+	partitions [Shares]*route
+	rebalance  chan struct{} // signaled when routes may need reassignment
+	onFault    func(handoff.Fault)
+	splitter   splitter // used only by Push
 
-	mu      sync.Mutex // guards what follows
-	divided bool
-	known   []*member // by address; Run alone changes it
+	mu          sync.Mutex // guards what follows
+	partitioned bool
+	members     []*member // sorted by address; written only by Run
 }
 
-// lane is the way of a sender to whoever has it now.
-type lane struct {
+// route connects a partition to its current owner.
+type route struct {
 	client *handoff.Client
-	road   *road
+	conn   *partitionConn
 }
 
-// New makes a receiver. Nothing is sent until Run.
+// New returns a distributor. Call Run to start it.
 func New(cfg Config) *Receiver {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.Health = cfg.Health.WithDefaults()
-	r := &Receiver{cfg: cfg, turned: make(chan struct{}, 1), onFault: func(handoff.Fault) {}, cutter: newCutter(cfg.Signal)}
-	r.whole = r.lane(false)
-	for i := range r.shares {
-		r.shares[i] = r.lane(true)
+	d := &Receiver{cfg: cfg, rebalance: make(chan struct{}, 1), onFault: func(handoff.Fault) {}, splitter: newSplitter(cfg.Signal)}
+	d.unsplit = d.newRoute(false)
+	for i := range d.partitions {
+		d.partitions[i] = d.newRoute(true)
 	}
-	return r
+	return d
 }
 
-func (r *Receiver) lane(deferring bool) *lane {
-	road := newRoad()
-	return &lane{road: road, client: handoff.NewClient(road, handoff.ClientOptions{
-		Signal: r.cfg.Signal, Logger: r.cfg.Logger, Defer: deferring,
+func (d *Receiver) newRoute(queueWhileDisconnected bool) *route {
+	conn := newPartitionConn()
+	return &route{conn: conn, client: handoff.NewClient(conn, handoff.ClientOptions{
+		Signal: d.cfg.Signal, Logger: d.cfg.Logger, Defer: queueWhileDisconnected,
 	})}
 }
 
-// OnFault makes f hear of each fault on the way to a process, and of each probe that fails. It is set before Run; many
-// goroutines call f, which must not block.
-func (r *Receiver) OnFault(f func(handoff.Fault)) {
-	r.onFault = f
-	for _, l := range r.lanes() {
-		l.client.OnFault(f)
+// OnFault registers a callback for delivery faults and failed probes. It must be called before Run.
+// f is called concurrently and must not block.
+func (d *Receiver) OnFault(f func(handoff.Fault)) {
+	d.onFault = f
+	for _, rt := range d.routes() {
+		rt.client.OnFault(f)
 	}
 }
 
-func (r *Receiver) lanes() []*lane { return append(r.shares[:], r.whole) }
+func (d *Receiver) routes() []*route { return append(d.partitions[:], d.unsplit) }
 
-// Push takes b over; see handoff.Receiver. It waits until a process is known, and once, when there are several for the first
-// time, until all is done that went before.
-func (r *Receiver) Push(ctx context.Context, b handoff.Batch) error {
-	divided, err := r.divide(ctx)
+// Push implements handoff.Consumer. It blocks until an instance is discovered. When a second
+// instance first appears, it waits for all earlier batches to finish.
+func (d *Receiver) Push(ctx context.Context, b handoff.Batch) error {
+	partitioned, err := d.shouldPartition(ctx)
 	if err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
-	if !divided {
-		return r.whole.client.Push(ctx, b)
+	if !partitioned {
+		return d.unsplit.client.Push(ctx, b)
 	}
-	r.cutter.cut(b)
-	for p := r.cutter.next(); p != nil; p = r.cutter.next() {
-		if err := r.shares[p.share].client.Push(ctx, p.Batch); err != nil {
-			return err // a push that follows goes on here
+	d.splitter.split(b)
+	for p := d.splitter.next(); p != nil; p = d.splitter.next() {
+		if err := d.partitions[p.partition].client.Push(ctx, p.Batch); err != nil {
+			return err // a retry resumes with this part
 		}
-		r.cutter.take()
+		d.splitter.advance()
 	}
 	return nil
 }
 
-// divide tells whether the log is divided, which it is from the moment on that two processes are known.
-func (r *Receiver) divide(ctx context.Context) (bool, error) {
-	r.mu.Lock()
-	divided := r.divided
-	r.mu.Unlock()
-	for !divided {
-		addresses, changed := r.cfg.Members.Addresses()
+// shouldPartition reports whether to split batches. Once true, it stays true.
+func (d *Receiver) shouldPartition(ctx context.Context) (bool, error) {
+	d.mu.Lock()
+	partitioned := d.partitioned
+	d.mu.Unlock()
+	for !partitioned {
+		addresses, changed := d.cfg.Members.Addresses()
 		if len(addresses) == 1 {
 			return false, nil
 		}
 		if len(addresses) > 1 {
-			if !r.whole.client.Idle(ctx) {
+			if !d.unsplit.client.Idle(ctx) {
 				return false, ctx.Err()
 			}
-			r.mu.Lock()
-			r.divided, divided = true, true
-			r.mu.Unlock()
-			r.turn()
+			d.mu.Lock()
+			d.partitioned, partitioned = true, true
+			d.mu.Unlock()
+			d.requestRebalance()
 			continue
 		}
 		select {
@@ -131,45 +133,45 @@ func (r *Receiver) divide(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (r *Receiver) turn() {
+func (d *Receiver) requestRebalance() {
 	select {
-	case r.turned <- struct{}{}:
+	case d.rebalance <- struct{}{}:
 	default:
 	}
 }
 
-// Run hands on until ctx ends. What is not acknowledged then is never done.
-func (r *Receiver) Run(ctx context.Context) error {
+// Run delivers batches until ctx is done. Done is never called for unacknowledged batches.
+func (d *Receiver) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	for _, l := range r.lanes() {
-		wg.Go(func() { _ = l.client.Run(ctx) }) // it ends with ctx
+	for _, rt := range d.routes() {
+		wg.Go(func() { _ = rt.client.Run(ctx) }) // always returns nil
 	}
 	for ctx.Err() == nil {
-		addresses, changed := r.cfg.Members.Addresses()
-		gone := r.know(ctx, &wg, addresses)
-		r.lead()
-		r.leave(gone)
-		var nobody <-chan time.Time
+		addresses, changed := d.cfg.Members.Addresses()
+		removed := d.updateMembers(ctx, &wg, addresses)
+		d.reassign()
+		d.closeMembers(removed)
+		var noMembers <-chan time.Time
 		if len(addresses) == 0 {
-			nobody = time.After(r.cfg.Health.Interval)
+			noMembers = time.After(d.cfg.Health.Interval)
 		}
 		select {
 		case <-changed:
-		case <-r.turned:
-		case <-nobody:
-			r.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: "no process is known"})
+		case <-d.rebalance:
+		case <-noMembers:
+			d.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: "no instances discovered"})
 		case <-ctx.Done():
 		}
 	}
 	wg.Wait()
-	r.leave(r.know(ctx, &wg, nil))
+	d.closeMembers(d.updateMembers(ctx, &wg, nil))
 	return nil
 }
 
-// know makes the addresses those that are known, and gives who is gone.
-func (r *Receiver) know(ctx context.Context, wg *sync.WaitGroup, addresses []string) (gone []*member) {
-	before := make(map[string]*member, len(r.known))
-	for _, m := range r.known {
+// updateMembers connects to new addresses and returns the members that were removed.
+func (d *Receiver) updateMembers(ctx context.Context, wg *sync.WaitGroup, addresses []string) (removed []*member) {
+	before := make(map[string]*member, len(d.members))
+	for _, m := range d.members {
 		before[m.address] = m
 	}
 	known := make([]*member, 0, len(addresses))
@@ -177,53 +179,53 @@ func (r *Receiver) know(ctx context.Context, wg *sync.WaitGroup, addresses []str
 		m := before[address]
 		delete(before, address)
 		if m == nil {
-			conn, hangUp, err := r.cfg.Dial(address)
+			conn, closeConn, err := d.cfg.Dial(address)
 			if err != nil {
-				r.cfg.Logger.Error("address cannot be used", "server.address", address, "error", err)
+				d.cfg.Logger.Error("failed to dial instance", "server.address", address, "error", err)
 				continue
 			}
-			m = &member{address: address, conn: conn, hangUp: hangUp}
-			var watched context.Context
-			watched, m.forget = context.WithCancel(ctx)
-			wg.Go(func() { r.watch(watched, m) })
+			m = &member{address: address, conn: conn, closeConn: closeConn}
+			var watchCtx context.Context
+			watchCtx, m.stopWatch = context.WithCancel(ctx)
+			wg.Go(func() { d.watch(watchCtx, m) })
 		}
 		known = append(known, m)
 	}
-	r.mu.Lock()
-	r.known = known
-	r.mu.Unlock()
+	d.mu.Lock()
+	d.members = known
+	d.mu.Unlock()
 	for _, m := range before {
-		gone = append(gone, m)
+		removed = append(removed, m)
 	}
-	return gone
+	return removed
 }
 
-func (r *Receiver) watch(ctx context.Context, m *member) {
-	m.watch(ctx, r.cfg.Health, func(healthy bool) {
-		r.cfg.Logger.Warn("health of a process changed", "server.address", m.address, "healthy", healthy)
-		r.turn()
+func (d *Receiver) watch(ctx context.Context, m *member) {
+	m.watch(ctx, d.cfg.Health, func(healthy bool) {
+		d.cfg.Logger.Warn("instance health changed", "server.address", m.address, "healthy", healthy)
+		d.requestRebalance()
 	}, func(err error) {
-		r.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: fmt.Sprintf("%s: %v", m.address, err)})
+		d.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: fmt.Sprintf("%s: %v", m.address, err)})
 	})
 }
 
-func (r *Receiver) leave(gone []*member) {
-	for _, m := range gone {
-		m.forget()
-		if err := m.hangUp(); err != nil {
-			r.cfg.Logger.Warn("connection not closed", "server.address", m.address, "error", err)
+func (d *Receiver) closeMembers(removed []*member) {
+	for _, m := range removed {
+		m.stopWatch()
+		if err := m.closeConn(); err != nil {
+			d.cfg.Logger.Warn("failed to close connection", "server.address", m.address, "error", err)
 		}
 	}
 }
 
-// lead lets every lane that is in use go to where it belongs now.
-func (r *Receiver) lead() {
-	r.mu.Lock()
-	known, divided := r.known, r.divided
-	r.mu.Unlock()
+// reassign points each active route at its current owner.
+func (d *Receiver) reassign() {
+	d.mu.Lock()
+	known, partitioned := d.members, d.partitioned
+	d.mu.Unlock()
 	if len(known) == 0 {
-		for _, l := range r.lanes() {
-			l.road.lead(nil)
+		for _, rt := range d.routes() {
+			rt.conn.setOwner(nil)
 		}
 		return
 	}
@@ -233,37 +235,37 @@ func (r *Receiver) lead() {
 		h, _ := m.state()
 		names[i], healthy[i] = m.address, !h.Ill
 	}
-	if !divided {
-		at := slices.Index(known, r.whole.road.leads())
+	if !partitioned {
+		at := slices.Index(known, d.unsplit.conn.currentOwner())
 		if better := slices.Index(healthy, true); at < 0 || better >= 0 && !healthy[at] {
 			at = max(better, 0)
 		}
-		r.whole.road.lead(known[at])
+		d.unsplit.conn.setOwner(known[at])
 		return
 	}
-	r.whole.road.lead(nil)
-	for share, at := range substitutes(names, func(i int) bool { return healthy[i] }) {
-		r.shares[share].road.lead(known[at])
+	d.unsplit.conn.setOwner(nil)
+	for partition, at := range currentOwners(names, func(i int) bool { return healthy[i] }) {
+		d.partitions[partition].conn.setOwner(known[at])
 	}
 }
 
-// Member is a process as the receiver sees it.
+// Member is the status of an instance.
 type Member struct {
 	Address string
-	// Healthy is what its probes say, since Changed; that is zero if they have always said so.
+	// Healthy is the health check state. Changed is the time of its last change, or zero.
 	Healthy   bool
 	Changed   time.Time
-	LastError string // of the latest probe, if it failed
-	// Shares are led there; all of them to a process that is alone. Open are the batches, or parts of them, on the way there
-	// that are not done.
+	LastError string // set if the last probe failed
+	// Partitions is the number of partitions assigned to the instance, and Pending the number of
+	// its unacknowledged batches.
 	Shares, Open int
 }
 
-// Known gives the processes that are known, by address.
-func (r *Receiver) Known() []Member {
-	r.mu.Lock()
-	known, divided := r.known, r.divided
-	r.mu.Unlock()
+// Members returns the status of all discovered instances, sorted by address.
+func (d *Receiver) Known() []Member {
+	d.mu.Lock()
+	known, partitioned := d.members, d.partitioned
+	d.mu.Unlock()
 	out := make([]Member, len(known))
 	for i, m := range known {
 		h, err := m.state()
@@ -272,18 +274,18 @@ func (r *Receiver) Known() []Member {
 			out[i].LastError = err.Error()
 		}
 	}
-	count := func(l *lane, shares int) {
-		if i := slices.Index(known, l.road.leads()); i >= 0 {
-			out[i].Shares += shares
-			out[i].Open += l.client.Open()
+	count := func(rt *route, partitions int) {
+		if i := slices.Index(known, rt.conn.currentOwner()); i >= 0 {
+			out[i].Shares += partitions
+			out[i].Open += rt.client.Open()
 		}
 	}
-	if !divided {
-		count(r.whole, Shares)
+	if !partitioned {
+		count(d.unsplit, Shares)
 		return out
 	}
-	for _, l := range r.shares {
-		count(l, 1)
+	for _, rt := range d.partitions {
+		count(rt, 1)
 	}
 	return out
 }

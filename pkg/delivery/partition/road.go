@@ -10,83 +10,84 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// errLed ends the streams of a road that leads elsewhere now.
-var errLed = errors.New("it goes to another process now")
+var errReassigned = errors.New("partition was reassigned")
 
-// road is the connection of one client: it leads each of its streams, one at a time, to the process that is to get them.
-type road struct {
-	mu     sync.Mutex // guards what follows
-	to     *member    // nil while there is none
-	turned chan struct{}
-	cut    context.CancelCauseFunc // ends the latest stream
+// partitionConn is a gRPC connection that opens streams, one at a time, to a partition's owner.
+type partitionConn struct {
+	mu      sync.Mutex // guards what follows
+	owner   *member    // nil if unassigned
+	changed chan struct{}
+	cancel  context.CancelCauseFunc // cancels the current stream
 }
 
-func newRoad() *road {
-	return &road{turned: make(chan struct{}), cut: func(error) {}}
+func newPartitionConn() *partitionConn {
+	return &partitionConn{changed: make(chan struct{}), cancel: func(error) {}}
 }
 
-// lead makes the road go to a process, or nowhere, and ends the stream to another one.
-func (r *road) lead(to *member) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.to == to {
+// setOwner changes the owner, which may be nil, and cancels the stream to the previous one.
+func (c *partitionConn) setOwner(owner *member) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.owner == owner {
 		return
 	}
-	r.to = to
-	r.cut(errLed)
-	close(r.turned)
-	r.turned = make(chan struct{})
+	c.owner = owner
+	c.cancel(errReassigned)
+	close(c.changed)
+	c.changed = make(chan struct{})
 }
 
-func (r *road) leads() *member {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.to
+func (c *partitionConn) currentOwner() *member {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.owner
 }
 
-// enter gives where the road leads, and a context that ends when that changes; otherwise what to wait for.
-func (r *road) enter(ctx context.Context) (*member, context.Context, <-chan struct{}) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.to != nil {
-		ctx, r.cut = context.WithCancelCause(ctx)
+// streamContext returns the owner, a context that is canceled on reassignment, and a channel that
+// is closed on reassignment.
+func (c *partitionConn) streamContext(ctx context.Context) (*member, context.Context, <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.owner != nil {
+		ctx, c.cancel = context.WithCancelCause(ctx)
 	}
-	return r.to, ctx, r.turned
+	return c.owner, ctx, c.changed
 }
 
-// NewStream implements grpc.ClientConnInterface. It waits for a process, and for the connection to it.
-func (r *road) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+// NewStream implements grpc.ClientConnInterface. It waits until an owner is assigned and connected.
+func (c *partitionConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	for {
-		to, on, turned := r.enter(ctx)
-		if to != nil {
-			s, err := to.conn.NewStream(on, desc, method, append(opts, grpc.WaitForReady(true))...)
+		owner, streamCtx, changed := c.streamContext(ctx)
+		if owner != nil {
+			s, err := owner.conn.NewStream(streamCtx, desc, method, append(opts, grpc.WaitForReady(true))...)
 			if err != nil {
-				return nil, ledAway(on, err)
+				return nil, mapReassigned(streamCtx, err)
 			}
 			return stream{s}, nil
 		}
 		select {
-		case <-turned:
+		case <-changed:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// Invoke implements grpc.ClientConnInterface; a client hands on by streams alone.
-func (r *road) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
-	return status.Error(codes.Unimplemented, "a road has streams only")
+// Invoke implements grpc.ClientConnInterface. Unary calls are not supported.
+func (c *partitionConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	return status.Error(codes.Unimplemented, "partition connections support only streams")
 }
 
-// stream tells its end by errLed from others.
+// stream applies mapReassigned to receive errors.
 type stream struct{ grpc.ClientStream }
 
-func (s stream) RecvMsg(m any) error { return ledAway(s.Context(), s.ClientStream.RecvMsg(m)) }
+func (s stream) RecvMsg(m any) error { return mapReassigned(s.Context(), s.ClientStream.RecvMsg(m)) }
 
-// ledAway gives an end by errLed the code that is nobody's fault.
-func ledAway(ctx context.Context, err error) error {
-	if err != nil && errors.Is(context.Cause(ctx), errLed) {
-		return status.Error(codes.Aborted, errLed.Error())
+// mapReassigned converts an error caused by reassignment to Aborted, which is not reported as a
+// fault.
+func mapReassigned(ctx context.Context, err error) error {
+	if err != nil && errors.Is(context.Cause(ctx), errReassigned) {
+		return status.Error(codes.Aborted, errReassigned.Error())
 	}
 	return err
 }

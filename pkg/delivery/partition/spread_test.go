@@ -12,27 +12,27 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/partition"
 )
 
-func TestAProcessThatIsAloneGetsTheLogWholeAndUnderItsName(t *testing.T) {
-	e := newEstate(t, 1, 1, 300)
-	e.handOn()
+func TestSingleInstanceGetsUnsplitWAL(t *testing.T) {
+	e := newCluster(t, 1, 1, 300)
+	e.startSender()
 	e.await(300)
-	require.Equal(t, []string{"log"}, e.processes[0].senders())
-	require.Equal(t, partition.Shares, e.receiver.Known()[0].Shares)
+	require.Equal(t, []string{"log"}, e.instances[0].senders())
+	require.Equal(t, partition.Shares, e.distributor.Known()[0].Shares)
 }
 
-func TestEachTraceIsAtOneProcessAndEachSpanCountsOnceOverRestartsOfTheSender(t *testing.T) {
+func TestTraceAffinityAndDeduplicationAcrossSenderRestarts(t *testing.T) {
 	const records = 2000
-	e := newEstate(t, 3, 3, records)
+	e := newCluster(t, 3, 3, records)
 	for position := uint64(100); position < records; position += 300 {
-		end := e.handOn()
+		stop := e.startSender()
 		e.await(position)
-		end()
+		stop()
 	}
-	e.handOn()
+	e.startSender()
 	e.await(records)
 	at := make(map[uint64]int)
-	for i, p := range e.processes {
-		require.Greater(t, len(p.stored), records/2, "a third of 3 spans a record")
+	for i, p := range e.instances {
+		require.Greater(t, len(p.stored), records/2, "each instance should get about a third of the spans")
 		require.NotContains(t, p.senders(), "log")
 		for s, n := range p.stored {
 			require.Equal(t, 1, n)
@@ -42,63 +42,66 @@ func TestEachTraceIsAtOneProcessAndEachSpanCountsOnceOverRestartsOfTheSender(t *
 			at[s.trace] = i
 		}
 	}
-	_, times := e.stored()
-	require.Len(t, times, 3*records)
+	_, copies := e.stored()
+	require.Len(t, copies, 3*records)
 }
 
-func TestTheLogIsDividedWhenASecondProcessComesAndNothingCountsTwice(t *testing.T) {
+func TestScaleOutCausesNoDuplicates(t *testing.T) {
 	const records = 2000
-	e := newEstate(t, 2, 1, records)
-	e.handOn()
+	e := newCluster(t, 2, 1, records/2)
+	e.startSender()
 	e.await(300)
-	e.know(e.processes...)
+	e.setMembers(e.instances...)
+	e.fillTo(records)
 	e.await(records)
-	require.Contains(t, e.processes[0].senders(), "log")
-	require.NotEmpty(t, e.processes[1].senders())
-	_, times := e.stored()
-	require.Len(t, times, 3*records)
-	for s, n := range times {
+	require.Contains(t, e.instances[0].senders(), "log")
+	require.NotEmpty(t, e.instances[1].senders())
+	_, copies := e.stored()
+	require.Len(t, copies, 3*records)
+	for s, n := range copies {
 		require.Equal(t, 1, n, "%v", s)
 	}
 }
 
-func TestTheSharesOfAProcessThatIsAwayGoToTheOthersAndComeBack(t *testing.T) {
+func TestFailoverAndFailback(t *testing.T) {
 	const records = 3000
-	e := newEstate(t, 3, 3, records)
-	e.handOn()
+	e := newCluster(t, 3, 3, 1000)
+	e.startSender()
 	e.await(100)
-	shares := func() (all []int) {
-		for _, m := range e.receiver.Known() {
+	partitions := func() (all []int) {
+		for _, m := range e.distributor.Known() {
 			all = append(all, m.Shares)
 		}
 		return all
 	}
-	require.Equal(t, []int{4, 4, 4}, shares())
-	e.processes[1].stop()
+	require.Equal(t, []int{4, 4, 4}, partitions())
+	e.instances[1].stop()
+	e.fillTo(2000)
 	e.await(2000)
-	require.Zero(t, shares()[1])
-	require.False(t, e.receiver.Known()[1].Healthy)
-	require.NotEmpty(t, e.receiver.Known()[1].LastError)
-	e.processes[1].start(t)
-	require.Eventually(t, func() bool { return slices.Equal(shares(), []int{4, 4, 4}) }, time.Minute, time.Millisecond)
+	require.Zero(t, partitions()[1])
+	require.False(t, e.distributor.Known()[1].Healthy)
+	require.NotEmpty(t, e.distributor.Known()[1].LastError)
+	e.instances[1].start(t)
+	require.Eventually(t, func() bool { return slices.Equal(partitions(), []int{4, 4, 4}) }, time.Minute, time.Millisecond)
+	e.fillTo(records)
 	e.await(records)
-	places, _ := e.stored()
-	require.Len(t, places, 3*records)
+	holders, _ := e.stored()
+	require.Len(t, holders, 3*records)
 }
 
-// TestNothingIsLostWhateverComesAndGoes kills processes and the sender, starts them again, and changes who is known, in every order
-// that chance gives. At least one that is known is always up.
-func TestNothingIsLostWhateverComesAndGoes(t *testing.T) {
+// The test randomly restarts instances and the sender and changes the membership, keeping at least
+// one discovered instance up.
+func TestNoLossUnderChurn(t *testing.T) {
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			const records = 1500
 			rng := rand.New(rand.NewPCG(seed, 7))
-			e := newEstate(t, 3, 1+int(seed%3), records)
-			known := slices.Clone(e.processes[:1+seed%3])
-			end := e.handOn()
+			e := newCluster(t, 3, 1+int(seed%3), records)
+			known := slices.Clone(e.instances[:1+seed%3])
+			stop := e.startSender()
 			for e.log.Released() < records-100 {
-				p := e.processes[rng.IntN(3)]
+				p := e.instances[rng.IntN(3)]
 				switch rng.IntN(5) {
 				case 0, 1:
 					if p.up() {
@@ -112,24 +115,24 @@ func TestNothingIsLostWhateverComesAndGoes(t *testing.T) {
 					} else if len(known) > 1 {
 						known = slices.Delete(known, at, at+1)
 					}
-					e.know(known...)
+					e.setMembers(known...)
 				default:
-					end()
-					end = e.handOn()
+					stop()
+					stop = e.startSender()
 				}
-				if !slices.ContainsFunc(known, (*process).up) {
+				if !slices.ContainsFunc(known, (*instance).up) {
 					known[0].start(t)
 				}
 				e.await(min(records, e.log.Released()+uint64(rng.IntN(100))))
 			}
-			for _, p := range e.processes {
+			for _, p := range e.instances {
 				if !p.up() {
 					p.start(t)
 				}
 			}
 			e.await(records)
-			places, _ := e.stored()
-			require.Len(t, places, 3*records)
+			holders, _ := e.stored()
+			require.Len(t, holders, 3*records)
 		})
 	}
 }

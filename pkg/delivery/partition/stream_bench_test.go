@@ -20,24 +20,23 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// taker takes everything.
-type taker struct{}
+type noopConsumer struct{}
 
-func (taker) Push(_ context.Context, b handoff.Batch) error {
+func (noopConsumer) Push(_ context.Context, b handoff.Batch) error {
 	b.Done()
 	return nil
 }
 
-// BenchmarkHandOn hands requests of 512 spans on to processes that take everything, and waits until all are acknowledged. What
-// the receiving sides spend on the streams is in it.
-func BenchmarkHandOn(b *testing.B) {
-	payload := partition.Typical(b)
+// BenchmarkDistribute sends 512-span requests to no-op consumers. It includes the servers' CPU
+// time.
+func BenchmarkDistribute(b *testing.B) {
+	payload := partition.TypicalRequest(b)
 	for n := 1; n <= 3; n++ {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			var addresses []string
 			var served sync.WaitGroup
 			for range n {
-				service, err := handoff.NewServer(taker{}, traces, noop.Meter{})
+				service, err := handoff.NewServer(noopConsumer{}, traces, noop.Meter{})
 				require.NoError(b, err)
 				at, err := net.Listen("tcp", "127.0.0.1:0")
 				require.NoError(b, err)
@@ -76,7 +75,7 @@ func BenchmarkHandOn(b *testing.B) {
 	}
 }
 
-// processTime is what the process has spent on cores, in ns.
+// processTime returns the CPU time of the process in nanoseconds.
 func processTime(tb testing.TB) int64 {
 	var u syscall.Rusage
 	require.NoError(tb, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
