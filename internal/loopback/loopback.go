@@ -1,7 +1,8 @@
-// Package loopback finds ports of 127.0.0.1 for tests whose server goes down and comes back, or does not tell where it listens.
+// Package loopback finds free ports on 127.0.0.1 for test servers that restart or cannot report
+// their address.
 //
-// One that the kernel gave for port 0 does not do: as soon as nobody listens there, any connection that somebody makes may
-// get it for its own end, and keep it for as long as it lasts.
+// Listening on port 0 is not enough: while the server is down, the kernel may assign its ephemeral
+// port to an outgoing connection.
 package loopback
 
 import (
@@ -13,10 +14,10 @@ import (
 	"syscall"
 )
 
-// The kernel gives ports from 32768 on to whoever asks for any (49152 on other systems).
+// The ephemeral range starts at 32768 on Linux and 49152 elsewhere.
 const firstPort, lastPort = 10_000, 32_000
 
-// Ports gives n different ones at which nobody listens now and no connection begins.
+// Ports returns n distinct, currently unused ports below the ephemeral range.
 func Ports(n int) ([]string, error) {
 	var free []string
 	for tries := 0; len(free) < n; tries++ {
@@ -28,7 +29,7 @@ func Ports(n int) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("find %d free ports: %w", n, err)
 		}
-		defer l.Close() // all at the end, so that none comes twice
+		defer l.Close() // hold every port until return to prevent duplicates
 		free = append(free, port)
 	}
 	return free, nil

@@ -23,30 +23,30 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// echo answers GetConfig by what the context says, and Watch with two events.
-type echo struct {
+// fakeService handles GetConfig according to the "mode" metadata and sends two Watch events.
+type fakeService struct {
 	gatewayv1.UnimplementedConfigServiceServer
 	gatewayv1.UnimplementedLiveServiceServer
-	answer *gatewayv1.GetConfigResponse
+	response *gatewayv1.GetConfigResponse
 }
 
-func (e *echo) GetConfig(ctx context.Context, _ *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
+func (e *fakeService) GetConfig(ctx context.Context, _ *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	if m := md.Get("mode"); len(m) == 1 && m[0] == "panic" {
 		panic("boom")
-	} else if len(m) == 1 && m[0] == "refuse" {
-		return nil, rpc.InvalidArgument("mode", "refuse, want another")
+	} else if len(m) == 1 && m[0] == "reject" {
+		return nil, rpc.InvalidArgument("mode", "is invalid")
 	} else if len(m) == 1 && m[0] == "hang" {
 		<-ctx.Done()
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	if _, has := ctx.Deadline(); !has {
+	if _, ok := ctx.Deadline(); !ok {
 		return nil, status.Error(codes.Internal, "no deadline")
 	}
-	return e.answer, nil
+	return e.response, nil
 }
 
-func (e *echo) Watch(_ *gatewayv1.WatchRequest, s grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
+func (e *fakeService) Watch(_ *gatewayv1.WatchRequest, s grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
 	for _, id := range []string{"a", "b"} {
 		if err := s.Send(&gatewayv1.WatchResponse{Id: id}); err != nil {
 			return err
@@ -55,21 +55,20 @@ func (e *echo) Watch(_ *gatewayv1.WatchRequest, s grpc.ServerStreamingServer[gat
 	return nil
 }
 
-// TestBothKindsOfConnectionBehaveAlike is the contract of a connection, in process and over the network.
-func TestBothKindsOfConnectionBehaveAlike(t *testing.T) {
+func TestLocalAndNetworkConformance(t *testing.T) {
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
 
 	t.Run("local", func(t *testing.T) {
 		l := rpc.NewLocal(i, time.Minute)
-		e := &echo{answer: answer()}
+		e := &fakeService{response: response()}
 		gatewayv1.RegisterConfigServiceServer(l, e)
 		gatewayv1.RegisterLiveServiceServer(l, e)
-		contract(t, l.Conn(), e)
+		testConn(t, l.Conn(), e)
 	})
 	t.Run("net", func(t *testing.T) {
 		s := rpc.NewServer(i)
-		e := &echo{answer: answer()}
+		e := &fakeService{response: response()}
 		gatewayv1.RegisterConfigServiceServer(s, e)
 		gatewayv1.RegisterLiveServiceServer(s, e)
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,30 +77,30 @@ func TestBothKindsOfConnectionBehaveAlike(t *testing.T) {
 		go func() { served <- s.Serve(listener) }()
 		conn, err := rpc.Dial("passthrough:///"+listener.Addr().String(), time.Minute)
 		require.NoError(t, err)
-		contract(t, conn, e)
+		testConn(t, conn, e)
 		require.NoError(t, conn.Close())
 		s.Stop()
 		require.NoError(t, <-served)
 	})
 }
 
-func answer() *gatewayv1.GetConfigResponse {
+func response() *gatewayv1.GetConfigResponse {
 	return &gatewayv1.GetConfigResponse{Settings: []*gatewayv1.Setting{{Name: "data", Value: "x"}}}
 }
 
-func contract(t *testing.T, conn grpc.ClientConnInterface, e *echo) {
+func testConn(t *testing.T, conn grpc.ClientConnInterface, e *fakeService) {
 	client := gatewayv1.NewConfigServiceClient(conn)
 	mode := func(m string) context.Context {
 		return metadata.AppendToOutgoingContext(context.Background(), "mode", m)
 	}
 
 	got, err := client.GetConfig(context.Background(), &gatewayv1.GetConfigRequest{})
-	require.NoError(t, err, "a deadline is given where there is none")
-	require.True(t, proto.Equal(e.answer, got))
+	require.NoError(t, err, "a default deadline must be applied")
+	require.True(t, proto.Equal(e.response, got))
 	got.Settings[0].Value = "changed"
-	require.Equal(t, "x", e.answer.GetSettings()[0].GetValue(), "the answer is not shared")
+	require.Equal(t, "x", e.response.GetSettings()[0].GetValue(), "the response must be a copy")
 
-	_, err = client.GetConfig(mode("refuse"), &gatewayv1.GetConfigRequest{})
+	_, err = client.GetConfig(mode("reject"), &gatewayv1.GetConfigRequest{})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	require.Len(t, status.Convert(err).Details(), 1)
 
@@ -128,5 +127,5 @@ func contract(t *testing.T, conn grpc.ClientConnInterface, e *echo) {
 	require.NoError(t, conn.Invoke(context.Background(), gatewayv1.ConfigService_GetConfig_FullMethodName, in, out))
 	have := &gatewayv1.GetConfigResponse{}
 	proto.Merge(have, out)
-	require.True(t, proto.Equal(e.answer, have), "a caller may know the messages by descriptor alone")
+	require.True(t, proto.Equal(e.response, have), "dynamic messages must work")
 }

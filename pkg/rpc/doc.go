@@ -1,3 +1,3 @@
-// Package rpc is how Triflow's services speak to each other: the same clients, deadlines and error forms whether the
-// neighbour runs in this process or elsewhere.
+// Package rpc provides gRPC connections between Triflow services, with the same deadlines and error
+// formats in process and over the network.
 package rpc

@@ -12,51 +12,51 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// Violations gathers what is wrong with a request, so that a caller learns of all of it at once. The zero value is ready.
+// Violations collects the validation errors of a request. The zero value is ready to use.
 type Violations []*errdetails.BadRequest_FieldViolation
 
-// Add notes one fault: the path of the field, and what came and what is wanted ("7 bytes, want 8").
+// Add records a violation with a field path and a description such as "must be 8 bytes, got 7".
 func (v *Violations) Add(field, description string) {
 	*v = append(*v, &errdetails.BadRequest_FieldViolation{Field: field, Description: description})
 }
 
-// Check notes err as a fault of field, if there is one.
+// Check records err as a violation of field unless it is nil.
 func (v *Violations) Check(field string, err error) {
 	if err != nil {
 		v.Add(field, err.Error())
 	}
 }
 
-// Err is nil without faults, else INVALID_ARGUMENT with a google.rpc.BadRequest that lists them.
+// Err returns an InvalidArgument error with a google.rpc.BadRequest detail, or nil if v is empty.
 func (v Violations) Err() error {
 	if len(v) == 0 {
 		return nil
 	}
-	texts := make([]string, len(v))
+	messages := make([]string, len(v))
 	for i, f := range v {
-		texts[i] = f.GetField() + ": " + f.GetDescription()
+		messages[i] = f.GetField() + ": " + f.GetDescription()
 	}
-	return withDetail(status.New(codes.InvalidArgument, strings.Join(texts, "; ")), &errdetails.BadRequest{FieldViolations: v})
+	return withDetail(status.New(codes.InvalidArgument, strings.Join(messages, "; ")), &errdetails.BadRequest{FieldViolations: v})
 }
 
-// InvalidArgument is the error for one faulty field.
+// InvalidArgument returns the error for a single invalid field.
 func InvalidArgument(field, description string) error {
 	var v Violations
 	v.Add(field, description)
 	return v.Err()
 }
 
-// NotFound is the error for a thing that is not there.
+// NotFound returns the error for a missing resource.
 func NotFound(kind, id string) error {
-	return status.Error(codes.NotFound, fmt.Sprintf("%s %q is not known", kind, id))
+	return status.Error(codes.NotFound, fmt.Sprintf("%s %q not found", kind, id))
 }
 
-// Unavailable is the error for something that may work if it is tried again after the delay.
+// Unavailable returns an Unavailable error with a retry delay.
 func Unavailable(after time.Duration, message string) error {
 	return Retry(codes.Unavailable, after, message)
 }
 
-// Retry is an error with a code of the caller's choice for something to be tried again after the delay.
+// RetryableError returns an error with the given code and a google.rpc.RetryInfo detail.
 func Retry(code codes.Code, after time.Duration, message string) error {
 	return withDetail(status.New(code, message), &errdetails.RetryInfo{RetryDelay: durationpb.New(after)})
 }

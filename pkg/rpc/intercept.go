@@ -14,29 +14,29 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Interceptors watch over the calls that a process serves, in process and from outside alike: a call without a
-// deadline gets one, a panic becomes INTERNAL and is logged, and every call is counted by method and code.
+// Interceptors are the server interceptors for local and network calls. They apply a default
+// deadline, log panics and convert them to Internal errors, and record call durations.
 type Interceptors struct {
 	log      *slog.Logger
-	limit    time.Duration
+	timeout  time.Duration
 	duration metric.Float64Histogram
 }
 
-// NewInterceptors makes the interceptors; limit is the deadline of a unary call that came without one.
-func NewInterceptors(log *slog.Logger, meter metric.Meter, limit time.Duration) (*Interceptors, error) {
+// NewInterceptors returns interceptors that apply timeout to unary calls without a deadline.
+func NewInterceptors(log *slog.Logger, meter metric.Meter, timeout time.Duration) (*Interceptors, error) {
 	duration, err := meter.Float64Histogram("rpc.server.duration", metric.WithUnit("s"),
-		metric.WithDescription("How long calls took, by method and code."))
+		metric.WithDescription("Duration of gRPC calls by method and status code."))
 	if err != nil {
-		return nil, fmt.Errorf("make instrument: %w", err)
+		return nil, fmt.Errorf("create metric: %w", err)
 	}
-	return &Interceptors{log: log, limit: limit, duration: duration}, nil
+	return &Interceptors{log: log, timeout: timeout, duration: duration}, nil
 }
 
 // Unary is a grpc.UnaryServerInterceptor.
 func (i *Interceptors) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (resp any, err error) {
-	if _, has := ctx.Deadline(); !has {
+	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, i.limit)
+		ctx, cancel = context.WithTimeout(ctx, i.timeout)
 		defer cancel()
 	}
 	defer i.finish(ctx, info.FullMethod, time.Now(), &err)
@@ -49,22 +49,22 @@ func (i *Interceptors) Stream(srv any, stream grpc.ServerStream, info *grpc.Stre
 	return next(srv, stream)
 }
 
-// finish is deferred by each interceptor, so that recover sees the panic of the handler.
+// finish must be deferred directly so that it can recover from a handler panic.
 func (i *Interceptors) finish(ctx context.Context, method string, start time.Time, err *error) {
-	if fault := recover(); fault != nil {
-		i.log.Error("call panicked", "rpc.method", method, "exception.message", fmt.Sprint(fault), "exception.stacktrace", string(debug.Stack()))
-		*err = status.Error(codes.Internal, "internal fault, see the log of the server")
+	if recovered := recover(); recovered != nil {
+		i.log.Error("call panicked", "rpc.method", method, "exception.message", fmt.Sprint(recovered), "exception.stacktrace", string(debug.Stack()))
+		*err = status.Error(codes.Internal, "internal error; see the server log")
 	}
 	i.duration.Record(ctx, time.Since(start).Seconds(), metric.WithAttributes(
 		attribute.String("rpc.method", method), attribute.String("rpc.grpc.status_code", status.Code(*err).String())))
 }
 
-// withDeadline gives unary calls that go out without a deadline one of limit.
-func withDeadline(limit time.Duration) grpc.UnaryClientInterceptor {
+// withDeadline applies timeout to outgoing unary calls without a deadline.
+func withDeadline(timeout time.Duration) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if _, has := ctx.Deadline(); !has {
+		if _, ok := ctx.Deadline(); !ok {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, limit)
+			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
 		return invoke(ctx, method, req, reply, cc, opts...)

@@ -10,19 +10,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Local joins the services of one process: a service registers on it, and its neighbours call it through Conn with
-// the generated clients. Nothing is serialised; messages are copied, so that neither side sees the other's changes,
-// and deadlines, cancellation, metadata, codes and streams are as over the network.
+// Local is an in-process gRPC channel. Messages are copied instead of serialized. Deadlines,
+// cancellation, metadata, status codes and streams behave as they do over the network.
 type Local struct {
 	channel *inprocgrpc.Channel
-	limit   time.Duration
+	timeout time.Duration
 }
 
-// NewLocal makes a channel whose calls pass the interceptors; limit is the deadline of a call that has none.
-// Register everything before the first call.
-func NewLocal(i *Interceptors, limit time.Duration) *Local {
+// NewLocal returns a channel that applies timeout to unary calls without a deadline. All services
+// must be registered before the first call.
+func NewLocal(i *Interceptors, timeout time.Duration) *Local {
 	channel := (&inprocgrpc.Channel{}).WithCloner(cloner{}).WithServerUnaryInterceptor(i.Unary).WithServerStreamInterceptor(i.Stream)
-	return &Local{channel: channel, limit: limit}
+	return &Local{channel: channel, timeout: timeout}
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -30,12 +29,12 @@ func (l *Local) RegisterService(desc *grpc.ServiceDesc, impl any) {
 	l.channel.RegisterService(desc, impl)
 }
 
-// Conn is the client side. It is safe for use by many goroutines.
+// Conn returns the client connection. It is safe for concurrent use.
 func (l *Local) Conn() grpc.ClientConnInterface {
-	return grpchan.InterceptClientConn(l.channel, withDeadline(l.limit), nil)
+	return grpchan.InterceptClientConn(l.channel, withDeadline(l.timeout), nil)
 }
 
-// cloner copies messages by descriptor, so that one side may use dynamic messages and the other generated ones.
+// cloner copies messages by descriptor so that dynamic and generated messages interoperate.
 type cloner struct{}
 
 // Clone implements inprocgrpc.Cloner.

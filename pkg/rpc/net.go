@@ -10,14 +10,12 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// Limits of a call between services.
 const (
-	maxMessageBytes = 128 << 20 // the largest request that ingestion takes, doubled by texts that had to be mended, fits
+	maxMessageBytes = 128 << 20 // twice the largest OTLP request, since sanitizing can expand strings
 	maxStreams      = 1000
 )
 
-// serviceConfig spreads calls over all addresses and repeats those that were refused before they were handled. A
-// dead address is left at once; UNAVAILABLE is tried again at another one.
+// serviceConfig balances calls across all addresses and retries Unavailable errors.
 const serviceConfig = `{
 	"loadBalancingConfig": [{"round_robin": {}}],
 	"methodConfig": [{
@@ -29,10 +27,10 @@ const serviceConfig = `{
 	}]
 }`
 
-// reconnect is when a connection is tried again. By default a neighbour that was away for long would be noticed two minutes late.
+// reconnect caps the backoff, which by default can delay reconnection by two minutes.
 var reconnect = backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: 5 * time.Second}
 
-// NewServer makes the gRPC server for calls from other processes; they pass the interceptors.
+// NewServer returns a gRPC server for calls between services.
 func NewServer(i *Interceptors) *grpc.Server {
 	return grpc.NewServer(
 		grpc.ChainUnaryInterceptor(i.Unary), grpc.ChainStreamInterceptor(i.Stream),
@@ -42,14 +40,14 @@ func NewServer(i *Interceptors) *grpc.Server {
 	)
 }
 
-// Dial makes the connection to a neighbour in another process. It connects when it is first used. limit is the deadline of
-// a unary call that has none. options say how the target is resolved and connected to, where gRPC cannot know.
-func Dial(target string, limit time.Duration, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+// Dial returns a lazily connected client for a remote service. timeout applies to unary calls
+// without a deadline. options can supply resolvers and dialers.
+func Dial(target string, timeout time.Duration, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient(target, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultServiceConfig(serviceConfig),
-		grpc.WithChainUnaryInterceptor(withDeadline(limit)),
+		grpc.WithChainUnaryInterceptor(withDeadline(timeout)),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
-		grpc.WithWriteBufferSize(256 << 10), // a batch on its way between roles takes a tenth of the calls
+		grpc.WithWriteBufferSize(256 << 10), // cuts write syscalls for handoff batches by about 90%
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}),
 	}, options...)...)

@@ -1,5 +1,5 @@
 package rpc
 
-// PartialHeader is in the response header of each answer that lacks what some processes of a service have: once for each of them that did
-// not answer, with its address. An answer without it is whole. The gateway passes it on.
+// PartialHeader marks an incomplete response. It has one value per instance that failed to respond,
+// holding its address. The gateway forwards it to clients.
 const PartialHeader = "triflow-partial"

@@ -1,6 +1,8 @@
 package discovery_test
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -21,10 +22,11 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testenv"
 )
 
-// clientOf has no idle connections that would outlive a test.
-func clientOf(t *testing.T, address string) *api.Client {
+// newClient disables connection pooling so that no connection outlives the test.
+func newClient(t *testing.T, address string) *api.Client {
 	t.Helper()
 	cfg := api.DefaultNonPooledConfig()
 	cfg.Address = address
@@ -33,27 +35,26 @@ func clientOf(t *testing.T, address string) *api.Client {
 	return client
 }
 
-// startConsul runs a real agent, or skips.
+// startConsul runs the Consul binary named by TRIFLOW_CONSUL, or consul from PATH.
 func startConsul(t *testing.T) *api.Client {
 	t.Helper()
-	binary := os.Getenv("TRIFLOW_CONSUL")
-	if binary == "" {
-		binary = filepath.Join("..", "..", ".bin", "consul")
-	}
-	if _, err := os.Stat(binary); err != nil {
-		t.Skip("NOT TESTED: consul is not built (make tools)")
-	}
+	binary := testenv.Program(t, cmp.Or(os.Getenv("TRIFLOW_CONSUL"), "consul"))
 	ports, err := loopback.Ports(4)
 	require.NoError(t, err)
 	cmd := exec.Command(binary, "agent", "-dev", "-node", "test", "-log-level", "err",
 		"-bind", "127.0.0.1", "-client", "127.0.0.1", "-http-port", ports[0], "-server-port", ports[1],
-		"-serf-lan-port", ports[2], "-serf-wan-port", ports[3], "-dns-port", "-1", "-grpc-port", "-1", "-grpc-tls-port", "-1")
+		"-serf-lan-port", ports[2], "-serf-wan-port", ports[3], "-dns-port", "-1", "-grpc-port", "-1")
+	// Consul 1.14 added another listener with a fixed port. Older versions reject its flag.
+	help, _ := exec.Command(binary, "agent", "-help").CombinedOutput()
+	if bytes.Contains(help, []byte("-grpc-tls-port")) {
+		cmd.Args = append(cmd.Args, "-grpc-tls-port", "-1")
+	}
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		require.NoError(t, cmd.Process.Kill())
 		_ = cmd.Wait() // it was killed
 	})
-	client := clientOf(t, "127.0.0.1:"+ports[0])
+	client := newClient(t, "127.0.0.1:"+ports[0])
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -68,17 +69,17 @@ func startConsul(t *testing.T) *api.Client {
 	}
 }
 
-// fake is the part of an agent that this package uses. It checks the health of what is registered, more often than
-// was asked for.
-type fake struct {
+// fakeAgent implements the part of the Consul API that this package uses. It runs health checks 50
+// times as often as configured.
+type fakeAgent struct {
 	ctx context.Context
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	index    uint64
 	services map[string]*instance
 	changed  chan struct{} // closed at each change
-	down     bool          // every answer is an error
-	asked    []uint64      // the indexes of the queries
+	down     bool          // health queries fail
+	queries  []uint64      // index parameter of each query
 }
 
 type instance struct {
@@ -87,21 +88,21 @@ type instance struct {
 	stop         context.CancelFunc
 }
 
-func startFake(t *testing.T) (*fake, *api.Client) {
+func startFake(t *testing.T) (*fakeAgent, *api.Client) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	f := &fake{ctx: ctx, index: 10, services: make(map[string]*instance), changed: make(chan struct{})}
+	f := &fakeAgent{ctx: ctx, index: 10, services: make(map[string]*instance), changed: make(chan struct{})}
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /v1/agent/service/register", f.register)
 	mux.HandleFunc("PUT /v1/agent/service/deregister/{id}", f.deregister)
 	mux.HandleFunc("GET /v1/health/service/{name}", f.health)
 	server := httptest.NewServer(mux)
 	t.Cleanup(func() { cancel(); server.Close() })
-	return f, clientOf(t, server.Listener.Addr().String())
+	return f, newClient(t, server.Listener.Addr().String())
 }
 
-// change does something that every query hears of.
-func (f *fake) change(do func()) {
+// change applies a mutation and wakes all blocking queries.
+func (f *fakeAgent) change(do func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.index++
@@ -110,13 +111,13 @@ func (f *fake) change(do func()) {
 	f.changed = make(chan struct{})
 }
 
-func (f *fake) register(w http.ResponseWriter, r *http.Request) {
+func (f *fakeAgent) register(w http.ResponseWriter, r *http.Request) {
 	in := &instance{}
 	if err := json.NewDecoder(r.Body).Decode(&in.registration); err != nil || in.registration.Check == nil {
 		http.Error(w, fmt.Sprint(err), http.StatusBadRequest)
 		return
 	}
-	every, err := time.ParseDuration(in.registration.Check.Interval)
+	interval, err := time.ParseDuration(in.registration.Check.Interval)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
@@ -124,16 +125,16 @@ func (f *fake) register(w http.ResponseWriter, r *http.Request) {
 	ctx, stop := context.WithCancel(f.ctx)
 	in.stop = stop
 	f.change(func() { f.services[in.registration.ID] = in })
-	go f.check(ctx, in, every/50)
+	go f.check(ctx, in, interval/50)
 }
 
-func (f *fake) check(ctx context.Context, in *instance, every time.Duration) {
+func (f *fakeAgent) check(ctx context.Context, in *instance, interval time.Duration) {
 	conn, err := grpc.NewClient("passthrough:///"+in.registration.Check.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return
 	}
 	defer func() { _ = conn.Close() }()
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		r, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
@@ -149,7 +150,7 @@ func (f *fake) check(ctx context.Context, in *instance, every time.Duration) {
 	}
 }
 
-func (f *fake) deregister(w http.ResponseWriter, r *http.Request) {
+func (f *fakeAgent) deregister(w http.ResponseWriter, r *http.Request) {
 	f.change(func() {
 		if in, ok := f.services[r.PathValue("id")]; ok {
 			in.stop()
@@ -160,10 +161,10 @@ func (f *fake) deregister(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func (f *fake) health(w http.ResponseWriter, r *http.Request) {
-	index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64) // none is 0
+func (f *fakeAgent) health(w http.ResponseWriter, r *http.Request) {
+	index, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64) // 0 if absent
 	f.mu.Lock()
-	f.asked = append(f.asked, index)
+	f.queries = append(f.queries, index)
 	f.mu.Unlock()
 	for {
 		f.mu.Lock()
@@ -184,7 +185,7 @@ func (f *fake) health(w http.ResponseWriter, r *http.Request) {
 		}
 		if now != index {
 			w.Header().Set("X-Consul-Index", strconv.FormatUint(now, 10))
-			_ = json.NewEncoder(w).Encode(entries) // the client sees it
+			_ = json.NewEncoder(w).Encode(entries) // a failure surfaces in the client
 			return
 		}
 		select {

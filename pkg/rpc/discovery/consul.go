@@ -17,39 +17,38 @@ import (
 )
 
 const (
-	// waitTime is how long the agent holds a query in which nothing changes.
+	// waitTime is the maximum duration of a blocking query.
 	waitTime = time.Minute
-	// answerTime is what the agent may take beyond: it adds up to a sixteenth of the wait, and then there is the way.
-	answerTime = waitTime/16 + 10*time.Second
-	// queriesPerSecond bounds the queries of a service that changes all the time.
+	// responseGrace covers the jitter that Consul adds to waitTime, plus network latency.
+	responseGrace = waitTime/16 + 10*time.Second
+	// queriesPerSecond limits the query rate for a frequently changing service.
 	queriesPerSecond = 5
 )
 
-// NewBuilder makes the resolvers of consul:///NAME targets. log hears when the agent goes away and comes back; it may
-// be nil.
+// NewConsulBuilder returns a resolver builder for consul:///NAME targets. log may be nil.
 func NewBuilder(client *api.Client, log *slog.Logger) resolver.Builder {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return builder{client: client, log: log}
+	return consulBuilder{client: client, log: log}
 }
 
-type builder struct {
+type consulBuilder struct {
 	client *api.Client
 	log    *slog.Logger
 }
 
 // Scheme implements resolver.Builder.
-func (builder) Scheme() string { return "consul" }
+func (consulBuilder) Scheme() string { return "consul" }
 
-// Build starts a watch, which ends with Close.
-func (b builder) Build(target resolver.Target, cc resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+// Build implements resolver.Builder.
+func (b consulBuilder) Build(target resolver.Target, cc resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
 	name := target.Endpoint()
 	if name == "" {
-		return nil, errors.New("target: no service name, want consul:///name")
+		return nil, errors.New("target has no service name; expected consul:///name")
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{
+	w := &consulResolver{
 		health: b.client.Health(), log: b.log.With("service.name", name), name: name, cc: cc,
 		cancel: cancel, limit: rate.NewLimiter(queriesPerSecond, queriesPerSecond),
 	}
@@ -57,8 +56,8 @@ func (b builder) Build(target resolver.Target, cc resolver.ClientConn, _ resolve
 	return w, nil
 }
 
-// watch follows one service. Only its goroutine touches index, known and last.
-type watch struct {
+// consulResolver watches one service. Only its goroutine accesses index, resolved and last.
+type consulResolver struct {
 	health *api.Health
 	log    *slog.Logger
 	name   string
@@ -67,48 +66,48 @@ type watch struct {
 	limit  *rate.Limiter
 	wg     sync.WaitGroup
 
-	index uint64
-	known bool // last is the answer of an agent
-	last  []string
+	index    uint64
+	resolved bool // at least one query has succeeded
+	last     []string
 }
 
-// ResolveNow does nothing: a blocking query is open all the time.
-func (w *watch) ResolveNow(resolver.ResolveNowOptions) {}
+// ResolveNow is a no-op because a blocking query is always in progress.
+func (w *consulResolver) ResolveNow(resolver.ResolveNowOptions) {}
 
-// Close ends the watch and waits for it.
-func (w *watch) Close() {
+// Close stops the resolver and waits for its goroutine.
+func (w *consulResolver) Close() {
 	w.cancel()
 	w.wg.Wait()
 }
 
-func (w *watch) run(ctx context.Context) {
-	pace := &backoff.ExponentialBackOff{
+func (w *consulResolver) run(ctx context.Context) {
+	retry := &backoff.ExponentialBackOff{
 		InitialInterval: 100 * time.Millisecond, Multiplier: 2, RandomizationFactor: 0.5, MaxInterval: 10 * time.Second,
 	}
-	away := false
+	unreachable := false
 	for w.limit.Wait(ctx) == nil {
 		addresses, err := w.query(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			if away {
-				w.log.Info("consul is back")
+			if unreachable {
+				w.log.Info("Consul is reachable again")
 			}
-			away = false
-			pace.Reset()
-			w.show(addresses)
+			unreachable = false
+			retry.Reset()
+			w.publish(addresses)
 			continue
 		}
-		if !away {
-			w.log.Warn("consul does not answer", "error", err, "instances_kept", len(w.last))
+		if !unreachable {
+			w.log.Warn("Consul is unreachable", "error", err, "instances_kept", len(w.last))
 		}
-		away = true
-		w.index = 0 // who answers next may be another agent
-		if !w.known {
+		unreachable = true
+		w.index = 0 // a different agent may serve the next query
+		if !w.resolved {
 			w.cc.ReportError(err)
 		}
-		timer := time.NewTimer(pace.NextBackOff())
+		timer := time.NewTimer(retry.NextBackOff())
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -118,9 +117,9 @@ func (w *watch) run(ctx context.Context) {
 	}
 }
 
-// query waits for a set that is newer than index, or for waitTime.
-func (w *watch) query(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, waitTime+answerTime)
+// query blocks until the healthy instances change or waitTime elapses.
+func (w *consulResolver) query(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, waitTime+responseGrace)
 	defer cancel()
 	q := &api.QueryOptions{WaitIndex: w.index, WaitTime: waitTime}
 	entries, meta, err := w.health.Service(w.name, "", true, q.WithContext(ctx))
@@ -140,8 +139,8 @@ func (w *watch) query(ctx context.Context) ([]string, error) {
 	return slices.Compact(addresses), nil
 }
 
-// nextIndex follows Consul's rules for blocking queries: an index that went back, after a snapshot was restored, means
-// to begin anew, and one of 0 would not block at all.
+// nextIndex applies Consul's rules for blocking queries: reset the index if it decreases, as after
+// a snapshot restore, and otherwise avoid 0, which does not block.
 func nextIndex(before, now uint64) uint64 {
 	if now < before {
 		return 0
@@ -149,13 +148,13 @@ func nextIndex(before, now uint64) uint64 {
 	return max(now, 1)
 }
 
-// show passes a set on that is new. That nobody is healthy is passed on as well: calls then fail at once, as they should.
-func (w *watch) show(addresses []string) {
-	if w.known && slices.Equal(addresses, w.last) {
+// publish passes changed addresses to gRPC. An empty set is published too, so that calls fail fast.
+func (w *consulResolver) publish(addresses []string) {
+	if w.resolved && slices.Equal(addresses, w.last) {
 		return
 	}
-	w.known, w.last = true, addresses
-	// The error says that the balancer cannot use the set; the next set comes by itself.
+	w.resolved, w.last = true, addresses
+	// If the balancer rejects the addresses, the watch will deliver the next update anyway.
 	_ = w.cc.UpdateState(state(addresses))
 }
 

@@ -24,18 +24,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// shop is an instance of a service.
-type shop struct {
+type testService struct {
 	address string
 	port    int
 	health  *health.Server
 }
 
-func startShop(t *testing.T) shop {
+func startService(t *testing.T) testService {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := shop{address: l.Addr().String(), port: l.Addr().(*net.TCPAddr).Port, health: health.NewServer()}
+	s := testService{address: l.Addr().String(), port: l.Addr().(*net.TCPAddr).Port, health: health.NewServer()}
 	server := grpc.NewServer()
 	healthpb.RegisterHealthServer(server, s.health)
 	ended := make(chan error)
@@ -44,7 +43,7 @@ func startShop(t *testing.T) shop {
 	return s
 }
 
-func (s shop) register(t *testing.T, client *api.Client) (deregister func(context.Context) error) {
+func (s testService) register(t *testing.T, client *api.Client) (deregister func(context.Context) error) {
 	t.Helper()
 	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{
 		ID: "shop-" + strconv.Itoa(s.port), Name: "shop", Address: "127.0.0.1", Port: s.port,
@@ -54,13 +53,13 @@ func (s shop) register(t *testing.T, client *api.Client) (deregister func(contex
 	return deregister
 }
 
-// listener is the side of gRPC.
-type listener struct {
+// recordingConn is a resolver.ClientConn that records updates.
+type recordingConn struct {
 	states chan []string
 	errors chan error
 }
 
-func (l *listener) UpdateState(s resolver.State) error {
+func (l *recordingConn) UpdateState(s resolver.State) error {
 	set := make([]string, 0)
 	for _, a := range s.Addresses {
 		set = append(set, a.Addr)
@@ -69,9 +68,9 @@ func (l *listener) UpdateState(s resolver.State) error {
 	return nil
 }
 
-func (l *listener) ReportError(err error)                                { l.errors <- err }
-func (l *listener) NewAddress([]resolver.Address)                        {}
-func (l *listener) ParseServiceConfig(string) *serviceconfig.ParseResult { return nil }
+func (l *recordingConn) ReportError(err error)                                { l.errors <- err }
+func (l *recordingConn) NewAddress([]resolver.Address)                        {}
+func (l *recordingConn) ParseServiceConfig(string) *serviceconfig.ParseResult { return nil }
 func target(t *testing.T, raw string) resolver.Target {
 	t.Helper()
 	u, err := url.Parse(raw)
@@ -79,9 +78,9 @@ func target(t *testing.T, raw string) resolver.Target {
 	return resolver.Target{URL: *u}
 }
 
-func watch(t *testing.T, client *api.Client) *listener {
+func watch(t *testing.T, client *api.Client) *recordingConn {
 	t.Helper()
-	l := &listener{states: make(chan []string, 100), errors: make(chan error, 100)}
+	l := &recordingConn{states: make(chan []string, 100), errors: make(chan error, 100)}
 	r, err := discovery.NewBuilder(client, nil).Build(target(t, "consul:///shop"), l, resolver.BuildOptions{})
 	require.NoError(t, err)
 	t.Cleanup(r.Close)
@@ -89,11 +88,11 @@ func watch(t *testing.T, client *api.Client) *listener {
 	return l
 }
 
-// await waits for the set of these instances.
-func (l *listener) await(t *testing.T, shops ...shop) {
+// await waits until exactly these instances are resolved.
+func (l *recordingConn) await(t *testing.T, services ...testService) {
 	t.Helper()
 	want := make([]string, 0)
-	for _, s := range shops {
+	for _, s := range services {
 		want = append(want, s.address)
 	}
 	slices.Sort(want)
@@ -109,73 +108,78 @@ func (l *listener) await(t *testing.T, shops ...shop) {
 	}
 }
 
-func TestTheHealthyInstancesAreFollowed(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) *api.Client{
-		"consul": startConsul,
-		"fake":   func(t *testing.T) *api.Client { _, client := startFake(t); return client },
-	} {
-		t.Run(name, func(t *testing.T) {
-			client := start(t)
-			first, second := startShop(t), startShop(t)
-			l := watch(t, client)
-			l.await(t)
-			first.register(t, client)
-			l.await(t, first)
-			deregister := second.register(t, client)
-			l.await(t, first, second)
-			first.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
-			l.await(t, second)
-			first.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
-			l.await(t, first, second)
-			require.NoError(t, deregister(t.Context()))
-			l.await(t, first)
-			require.Error(t, deregister(t.Context()), "it is gone")
-		})
-	}
+func TestWatchHealthyInstances(t *testing.T) {
+	_, client := startFake(t)
+	testWatchHealthyInstances(t, client)
 }
 
-func TestACallFindsItsServiceByName(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) *api.Client{
-		"consul": startConsul,
-		"fake":   func(t *testing.T) *api.Client { _, client := startFake(t); return client },
-	} {
-		t.Run(name, func(t *testing.T) {
-			client := start(t)
-			startShop(t).register(t, client)
-			conn, err := grpc.NewClient("consul:///shop", grpc.WithTransportCredentials(insecure.NewCredentials()),
-				grpc.WithResolvers(discovery.NewBuilder(client, nil)))
-			require.NoError(t, err)
-			defer func() { require.NoError(t, conn.Close()) }()
-			watch(t, client).awaitSome(t)
-			_, err = healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}, grpc.WaitForReady(true))
-			require.NoError(t, err)
-		})
-	}
+func TestIntegrationWatchHealthyInstances(t *testing.T) { testWatchHealthyInstances(t, startConsul(t)) }
+
+func testWatchHealthyInstances(t *testing.T, client *api.Client) {
+	first, second := startService(t), startService(t)
+	l := watch(t, client)
+	l.await(t)
+	first.register(t, client)
+	l.await(t, first)
+	deregister := second.register(t, client)
+	l.await(t, first, second)
+	first.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
+	l.await(t, second)
+	first.health.SetServingStatus("", healthpb.HealthCheckResponse_SERVING)
+	l.await(t, first, second)
+	require.NoError(t, deregister(t.Context()))
+	l.await(t, first)
 }
 
-func (l *listener) awaitSome(t *testing.T) {
+// Only newer Consul versions reject an unknown service ID, so this test uses the fake.
+func TestDeregisterReturnsAgentError(t *testing.T) {
+	_, client := startFake(t)
+	deregister := testService{port: 1}.register(t, client)
+	require.NoError(t, deregister(t.Context()))
+	require.Error(t, deregister(t.Context()))
+}
+
+func TestDialByServiceName(t *testing.T) {
+	_, client := startFake(t)
+	testDialByServiceName(t, client)
+}
+
+func TestIntegrationDialByServiceName(t *testing.T) { testDialByServiceName(t, startConsul(t)) }
+
+func testDialByServiceName(t *testing.T, client *api.Client) {
+	startService(t).register(t, client)
+	conn, err := grpc.NewClient("consul:///shop", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithResolvers(discovery.NewBuilder(client, nil)))
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close()) }()
+	watch(t, client).awaitSome(t)
+	_, err = healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}, grpc.WaitForReady(true))
+	require.NoError(t, err)
+}
+
+func (l *recordingConn) awaitSome(t *testing.T) {
 	t.Helper()
 	for len(<-l.states) == 0 {
 		require.NoError(t, t.Context().Err())
 	}
 }
 
-func TestTheLastSetStaysWhileTheAgentIsAway(t *testing.T) {
+func TestAddressesAreKeptWhileAgentIsDown(t *testing.T) {
 	f, client := startFake(t)
-	s, other := startShop(t), startShop(t)
+	s, other := startService(t), startService(t)
 	s.register(t, client)
 	l := watch(t, client)
 	l.await(t, s)
 	f.change(func() { f.down = true })
 	f.awaitQueries(t, 4)
 	require.Empty(t, l.states)
-	require.Empty(t, l.errors, "gRPC would drop the set")
+	require.Empty(t, l.errors, "reporting an error would make gRPC drop the addresses")
 	other.register(t, client)
 	f.change(func() { f.down = false })
 	l.await(t, s, other)
 }
 
-func TestAnAgentThatWasNeverThereIsReported(t *testing.T) {
+func TestInitialFailureIsReported(t *testing.T) {
 	f, client := startFake(t)
 	f.change(func() { f.down = true })
 	l := watch(t, client)
@@ -184,9 +188,9 @@ func TestAnAgentThatWasNeverThereIsReported(t *testing.T) {
 	l.await(t)
 }
 
-func TestAnIndexThatGoesBackBeginsAnew(t *testing.T) {
+func TestDecreasingIndexResetsWatch(t *testing.T) {
 	f, client := startFake(t)
-	s := startShop(t)
+	s := startService(t)
 	s.register(t, client)
 	l := watch(t, client)
 	l.await(t, s)
@@ -194,24 +198,24 @@ func TestAnIndexThatGoesBackBeginsAnew(t *testing.T) {
 	f.change(func() { f.index = 3 })
 	f.awaitQueries(t, 3)
 	f.mu.Lock()
-	require.Equal(t, []uint64{0, 3}, f.asked[n:n+2])
+	require.Equal(t, []uint64{0, 3}, f.queries[n:n+2])
 	f.mu.Unlock()
-	other := startShop(t)
+	other := startService(t)
 	other.register(t, client)
 	l.await(t, s, other)
 }
 
-// awaitQueries waits for n more queries, or until one is open, and gives how many there were.
-func (f *fake) awaitQueries(t *testing.T, n int) int {
+// awaitQueries waits for n more queries, or until one is blocking, and returns the total count.
+func (f *fakeAgent) awaitQueries(t *testing.T, n int) int {
 	t.Helper()
 	f.mu.Lock()
-	want := len(f.asked) + n
+	want := len(f.queries) + n
 	f.mu.Unlock()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
 		f.mu.Lock()
-		have, open := len(f.asked), len(f.asked) > 0 && f.asked[len(f.asked)-1] == f.index
+		have, open := len(f.queries), len(f.queries) > 0 && f.queries[len(f.queries)-1] == f.index
 		f.mu.Unlock()
 		if n > 0 && have >= want || open {
 			return have
@@ -224,21 +228,21 @@ func (f *fake) awaitQueries(t *testing.T, n int) int {
 	}
 }
 
-func TestAListIsResolvedAsItStands(t *testing.T) {
-	l := &listener{states: make(chan []string, 1)}
+func TestStaticResolver(t *testing.T) {
+	l := &recordingConn{states: make(chan []string, 1)}
 	r, err := discovery.NewStatic().Build(target(t, "static:///a:1,b:2"), l, resolver.BuildOptions{})
 	require.NoError(t, err)
 	r.Close()
 	require.Equal(t, []string{"a:1", "b:2"}, <-l.states)
 	_, err = discovery.NewStatic().Build(target(t, "static:///a:1,b"), l, resolver.BuildOptions{})
-	require.ErrorContains(t, err, `address "b", want host:port`)
+	require.ErrorContains(t, err, `address must be host:port, got "b"`)
 	_, err = discovery.NewBuilder(nil, nil).Build(target(t, "consul:///"), l, resolver.BuildOptions{})
 	require.ErrorContains(t, err, "no service name")
 }
 
-func TestABadRegistrationNamesEveryFault(t *testing.T) {
+func TestInvalidRegistration(t *testing.T) {
 	_, err := discovery.Register(t.Context(), nil, discovery.Registration{Port: -1, CheckEvery: time.Hour, ForgetAfter: 1})
-	for _, field := range []string{"id: ", "name: ", "address: ", "port: -1", "check every: 1h0m0s", "forget after: 1ns"} {
+	for _, field := range []string{"ID is required", "name is required", "address is required", "65535, got -1", "5s, got 1h0m0s", "1m, got 1ns"} {
 		require.ErrorContains(t, err, field)
 	}
 }

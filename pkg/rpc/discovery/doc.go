@@ -1,8 +1,7 @@
-// Package discovery finds the processes of a service: for gRPC by a resolver on Consul or a fixed list, for others by a
-// registration there, and each by itself for who talks to all of them.
+// Package discovery provides gRPC resolvers, Consul registration and membership watching.
 //
-// A target consul:///NAME resolves to the instances of NAME whose health check passes, and follows every change by a
-// blocking query. While the agent is away the last set stays: who was healthy is more likely right than nobody. A
-// target static:///HOST:PORT,HOST:PORT is a list. Nothing is registered with gRPC for the whole process: pass the
-// builders to grpc.WithResolvers.
+// A consul:///NAME target resolves to the instances that pass their health check and is updated by
+// blocking queries. The last known addresses stay in use while the agent is unreachable. A
+// static:///HOST:PORT,HOST:PORT target is a fixed list. The builders are not registered globally;
+// pass them to grpc.WithResolvers.
 package discovery

@@ -14,45 +14,45 @@ import (
 	"google.golang.org/grpc/serviceconfig"
 )
 
-// askEvery is how often a resolver that does not follow changes by itself, such as that of DNS, is asked again.
-const askEvery = 10 * time.Second
+// resolveInterval is the polling interval for resolvers that do not push updates, such as DNS.
+const resolveInterval = 10 * time.Second
 
-// Members follows who stands behind a target, for those who talk to each one and not to any of them. Its methods may
-// be called by many goroutines.
+// Members tracks the addresses of a target for callers that contact each instance individually. It
+// is safe for concurrent use.
 type Members struct {
 	resolver resolver.Resolver
 	tick     *time.Ticker
-	ended    chan struct{}
+	stop     chan struct{}
 	wg       sync.WaitGroup
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	addresses []string
 	changed   chan struct{} // closed at the next change
 }
 
-// Follow begins to follow a gRPC target, whose scheme is one of the builders' or of gRPC itself. Who calls it calls Close as
-// well.
+// Watch resolves a gRPC target continuously, using the given builders or gRPC's own. The caller
+// must close the result.
 func Follow(target string, builders ...resolver.Builder) (*Members, error) {
-	u, builder := find(target, builders)
+	u, builder := findBuilder(target, builders)
 	if builder == nil && !strings.Contains(target, "://") {
-		u, builder = find("dns:///"+target, builders) // as gRPC does
+		u, builder = findBuilder("dns:///"+target, builders) // gRPC's default scheme
 	}
 	if builder == nil {
-		return nil, fmt.Errorf("target %q: no way to resolve it, want such as dns:///host:port", target)
+		return nil, fmt.Errorf("target %q has an unsupported scheme; use for example dns:///host:port", target)
 	}
-	m := &Members{changed: make(chan struct{}), ended: make(chan struct{}), tick: time.NewTicker(askEvery)}
+	m := &Members{changed: make(chan struct{}), stop: make(chan struct{}), tick: time.NewTicker(resolveInterval)}
 	var err error
 	m.resolver, err = builder.Build(resolver.Target{URL: *u}, (*membersConn)(m), resolver.BuildOptions{DisableServiceConfig: true})
 	if err != nil {
 		m.tick.Stop()
 		return nil, fmt.Errorf("target %q: %w", target, err)
 	}
-	m.wg.Go(m.ask)
+	m.wg.Go(m.poll)
 	return m, nil
 }
 
-// find gives a target in its parts, and the builder of its scheme, nil if there is none.
-func find(target string, builders []resolver.Builder) (*url.URL, resolver.Builder) {
+// findBuilder parses target and returns the builder for its scheme, or nil.
+func findBuilder(target string, builders []resolver.Builder) (*url.URL, resolver.Builder) {
 	u, err := url.Parse(target)
 	if err != nil {
 		return nil, nil
@@ -65,34 +65,35 @@ func find(target string, builders []resolver.Builder) (*url.URL, resolver.Builde
 	return u, resolver.Get(u.Scheme)
 }
 
-func (m *Members) ask() {
+func (m *Members) poll() {
 	for {
 		select {
 		case <-m.tick.C:
 			m.resolver.ResolveNow(resolver.ResolveNowOptions{})
-		case <-m.ended:
+		case <-m.stop:
 			return
 		}
 	}
 }
 
-// Addresses gives the members known last, sorted, none before the first answer, and a channel that is closed when there are others.
+// Addresses returns the sorted addresses, which are empty until the first resolution, and a channel
+// that is closed when they change.
 func (m *Members) Addresses() (addresses []string, changed <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.addresses, m.changed
 }
 
-// Close ends what Follow began; the members known last stay. It is called once.
+// Close stops watching and must be called only once. Addresses keeps returning the last result.
 func (m *Members) Close() error {
-	close(m.ended)
+	close(m.stop)
 	m.wg.Wait()
 	m.tick.Stop()
 	m.resolver.Close()
 	return nil
 }
 
-// membersConn is what the resolver tells.
+// membersConn receives updates from the resolver.
 type membersConn Members
 
 // UpdateState implements resolver.ClientConn.
@@ -108,7 +109,7 @@ func (m *membersConn) UpdateState(s resolver.State) error {
 			addresses = append(addresses, a.Addr)
 		}
 	}
-	addresses = oneFamily(addresses)
+	addresses = preferIPv4(addresses)
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)
 	m.mu.Lock()
@@ -119,29 +120,29 @@ func (m *membersConn) UpdateState(s resolver.State) error {
 		m.changed = make(chan struct{})
 	}
 	if len(addresses) == 0 {
-		return balancer.ErrBadResolverState // so that it asks again soon
+		return balancer.ErrBadResolverState // makes the resolver retry soon
 	}
 	return nil
 }
 
-// oneFamily leaves out addresses of IPv6 where there are some of IPv4: a host that has both would count as two.
-func oneFamily(addresses []string) []string {
-	six := func(a string) bool { return strings.HasPrefix(a, "[") }
-	if slices.IndexFunc(addresses, func(a string) bool { return !six(a) }) < 0 {
+// preferIPv4 drops IPv6 addresses if there are others, so that dual-stack hosts count once.
+func preferIPv4(addresses []string) []string {
+	isIPv6 := func(a string) bool { return strings.HasPrefix(a, "[") }
+	if slices.IndexFunc(addresses, func(a string) bool { return !isIPv6(a) }) < 0 {
 		return addresses
 	}
-	return slices.DeleteFunc(addresses, six)
+	return slices.DeleteFunc(addresses, isIPv6)
 }
 
-// ReportError implements resolver.ClientConn: who was there last is more likely right than nobody.
+// ReportError implements resolver.ClientConn. The last known addresses stay in use.
 func (*membersConn) ReportError(error) {}
 
-// NewAddress implements resolver.ClientConn; nothing calls it any more.
+// NewAddress implements a deprecated method of resolver.ClientConn.
 func (m *membersConn) NewAddress(a []resolver.Address) {
-	_ = m.UpdateState(resolver.State{Addresses: a}) // it gives no error
+	_ = m.UpdateState(resolver.State{Addresses: a}) // this method cannot return the error
 }
 
-// ParseServiceConfig implements resolver.ClientConn; a list of members has no configuration.
+// ParseServiceConfig implements resolver.ClientConn.
 func (*membersConn) ParseServiceConfig(string) *serviceconfig.ParseResult {
-	return &serviceconfig.ParseResult{Err: errors.New("no service configuration is read")}
+	return &serviceconfig.ParseResult{Err: errors.New("service configs are not supported")}
 }

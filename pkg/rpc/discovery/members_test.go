@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
 
-func TestMembersAreFollowed(t *testing.T) {
+func TestMembersTrackUpdates(t *testing.T) {
 	r := manual.NewBuilderWithScheme("shops")
 	r.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}, {Addr: "b:1"}}})
 	m, err := discovery.Follow("shops:///any", r)
@@ -25,28 +25,28 @@ func TestMembersAreFollowed(t *testing.T) {
 	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}}})
 	select {
 	case <-changed:
-		require.Fail(t, "the same members are told as others")
+		require.Fail(t, "unexpected notification for unchanged addresses")
 	default:
 	}
 	r.UpdateState(resolver.State{Endpoints: []resolver.Endpoint{{Addresses: []resolver.Address{{Addr: "c:1"}}}}})
 	select {
 	case <-changed:
 	case <-time.After(10 * time.Second):
-		require.Fail(t, "a change is not told")
+		require.Fail(t, "no change notification")
 	}
 	addresses, _ = m.Addresses()
 	require.Equal(t, []string{"c:1"}, addresses)
 
 	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "[::1]:1"}, {Addr: "127.0.0.1:1"}}})
 	addresses, _ = m.Addresses()
-	require.Equal(t, []string{"127.0.0.1:1"}, addresses, "a host with two addresses is one")
+	require.Equal(t, []string{"127.0.0.1:1"}, addresses, "a dual-stack host counts once")
 	r.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: "[::1]:1"}}})
 	addresses, _ = m.Addresses()
 	require.Equal(t, []string{"[::1]:1"}, addresses)
-	require.ErrorIs(t, r.CC().UpdateState(resolver.State{}), balancer.ErrBadResolverState, "so that the resolver asks again soon")
+	require.ErrorIs(t, r.CC().UpdateState(resolver.State{}), balancer.ErrBadResolverState, "an empty result must trigger a retry")
 }
 
-func TestMembersComeFromEveryKindOfTarget(t *testing.T) {
+func TestWatchTargetSchemes(t *testing.T) {
 	for target, want := range map[string][]string{
 		"static:///127.0.0.1:2,127.0.0.1:1": {"127.0.0.1:1", "127.0.0.1:2"},
 		"passthrough:///127.0.0.1:3":        {"127.0.0.1:3"},
@@ -66,7 +66,7 @@ func TestMembersComeFromEveryKindOfTarget(t *testing.T) {
 		})
 	}
 	_, err := discovery.Follow("nowhere:///x")
-	require.ErrorContains(t, err, `"nowhere:///x": no way to resolve it`)
+	require.ErrorContains(t, err, `"nowhere:///x" has an unsupported scheme`)
 	_, err = discovery.Follow("static:///x", discovery.NewStatic())
-	require.ErrorContains(t, err, `address "x", want host:port`)
+	require.ErrorContains(t, err, `address must be host:port, got "x"`)
 }

@@ -8,31 +8,29 @@ import (
 	"google.golang.org/grpc/resolver"
 )
 
-// NewStatic makes the resolvers of static:///HOST:PORT,HOST:PORT targets, a list that does not change. For one address
-// the dns and passthrough targets of gRPC do as well.
-func NewStatic() resolver.Builder { return static{} }
+// NewStaticBuilder returns a resolver builder for static:///HOST:PORT,HOST:PORT targets.
+func NewStatic() resolver.Builder { return staticBuilder{} }
 
-type static struct{}
+type staticBuilder struct{}
 
 // Scheme implements resolver.Builder.
-func (static) Scheme() string { return "static" }
+func (staticBuilder) Scheme() string { return "static" }
 
-// Build names the first address that is none.
-func (static) Build(target resolver.Target, cc resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
+// Build implements resolver.Builder.
+func (staticBuilder) Build(target resolver.Target, cc resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
 	addresses := strings.Split(target.Endpoint(), ",")
 	for _, a := range addresses {
 		if _, port, err := net.SplitHostPort(a); err != nil || port == "" {
-			return nil, fmt.Errorf("target: address %q, want host:port", a)
+			return nil, fmt.Errorf("target address must be host:port, got %q", a)
 		}
 	}
 	if err := cc.UpdateState(state(addresses)); err != nil {
 		return nil, fmt.Errorf("target %s: %w", target.Endpoint(), err)
 	}
-	return fixed{}, nil
+	return staticResolver{}, nil
 }
 
-// fixed is a resolver with nothing left to do.
-type fixed struct{}
+type staticResolver struct{}
 
-func (fixed) ResolveNow(resolver.ResolveNowOptions) {}
-func (fixed) Close()                                {}
+func (staticResolver) ResolveNow(resolver.ResolveNowOptions) {}
+func (staticResolver) Close()                                {}

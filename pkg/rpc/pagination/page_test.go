@@ -9,7 +9,7 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-func TestSizeHasADefaultAndALimit(t *testing.T) {
+func TestSize(t *testing.T) {
 	n, err := pagination.Size(0, 20, 200)
 	require.NoError(t, err)
 	require.Equal(t, 20, n)
@@ -17,17 +17,17 @@ func TestSizeHasADefaultAndALimit(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 200, n)
 	_, err = pagination.Size(201, 20, 200)
-	require.EqualError(t, err, "201, want 1 to 200")
+	require.EqualError(t, err, "must be between 1 and 200, got 201")
 	_, err = pagination.Size(-1, 20, 200)
-	require.EqualError(t, err, "-1, want 1 to 200")
+	require.EqualError(t, err, "must be between 1 and 200, got -1")
 }
 
-func TestATokenGoesOnInTheSameQuestionOnly(t *testing.T) {
+func TestTokenIsBoundToFilter(t *testing.T) {
 	first := &logsv1.SearchLogsRequest{Service: "cart", PageSize: 10}
 	token := pagination.Encode(first, "k\x00y")
 
 	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{Service: "cart", PageSize: 50, PageToken: token}, token)
-	require.NoError(t, err, "the page fields are not part of the question")
+	require.NoError(t, err, "pagination fields are not part of the filter")
 	require.Equal(t, "k\x00y", cursor)
 
 	_, err = pagination.Decode(&logsv1.SearchLogsRequest{Service: "stock"}, token)
@@ -38,7 +38,7 @@ func TestATokenGoesOnInTheSameQuestionOnly(t *testing.T) {
 	}
 }
 
-func TestTheLastPageHasNoToken(t *testing.T) {
+func TestEmptyCursor(t *testing.T) {
 	require.Empty(t, pagination.Encode(&logsv1.SearchLogsRequest{}, ""))
 	cursor, err := pagination.Decode(&logsv1.SearchLogsRequest{}, "")
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Package pubsub spreads word of changes to whoever watches. Word may be lost, as when a watcher is slow or Redis is
-// away; then the watcher is told that it may have missed some, and reads again. Nothing else depends on it.
+// Package pubsub delivers best-effort change notifications. A watcher that may have missed some,
+// because it was slow or Redis was unavailable, receives the zero Change and should reload.
 package pubsub
 
 import (
@@ -7,23 +7,23 @@ import (
 	"sync"
 )
 
-// Change says that a thing of a kind changed. The zero value says that anything may have.
+// Change identifies a changed resource. The zero value means that anything may have changed.
 type Change struct {
 	Kind string `json:"kind"`
 	ID   string `json:"id"`
 }
 
-// waiting is how many changes a watcher may be behind before it is told to read all again.
-const waiting = 64
+const watcherBufferSize = 64
 
-// Bus spreads changes within a process. The zero value is ready; its methods may be called by many goroutines.
+// Bus delivers changes within a process. The zero value is ready to use. It is safe for concurrent
+// use.
 type Bus struct {
 	mu       sync.Mutex // guards watchers
 	watchers map[chan Change]struct{}
 }
 
-// Publish tells every watcher of c. It does not block: a watcher that is too far behind gets the zero Change instead
-// of what it missed.
+// Publish sends c to all watchers without blocking. If a watcher's buffer is full, its contents are
+// replaced by the zero Change.
 func (b *Bus) Publish(_ context.Context, c Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,9 +37,9 @@ func (b *Bus) Publish(_ context.Context, c Change) {
 	}
 }
 
-// Watch gives the changes from now on, until ctx ends and the channel is closed.
+// Watch returns a channel of future changes that is closed when ctx is done.
 func (b *Bus) Watch(ctx context.Context) <-chan Change {
-	w := make(chan Change, waiting)
+	w := make(chan Change, watcherBufferSize)
 	b.mu.Lock()
 	if b.watchers == nil {
 		b.watchers = make(map[chan Change]struct{})
@@ -55,7 +55,7 @@ func (b *Bus) Watch(ctx context.Context) <-chan Change {
 	return w
 }
 
-// drain empties the queue of a watcher; only Publish sends, and it holds the lock, so that there is room afterwards.
+// drain empties w. It stays empty because the only sender, Publish, holds the lock.
 func drain(w chan Change) {
 	for {
 		select {

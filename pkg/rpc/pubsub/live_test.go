@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 )
 
@@ -24,12 +26,12 @@ func next(t *testing.T, w <-chan pubsub.Change) pubsub.Change {
 	case c := <-w:
 		return c
 	case <-time.After(20 * time.Second):
-		t.Fatal("no change came")
+		t.Fatal("timed out waiting for a change")
 		return pubsub.Change{}
 	}
 }
 
-func TestEveryWatcherHearsOfAChange(t *testing.T) {
+func TestAllWatchersAreNotified(t *testing.T) {
 	var bus pubsub.Bus
 	ctx, cancel := context.WithCancel(context.Background())
 	a, b := bus.Watch(ctx), bus.Watch(ctx)
@@ -41,7 +43,7 @@ func TestEveryWatcherHearsOfAChange(t *testing.T) {
 	require.False(t, open)
 }
 
-func TestASlowWatcherIsToldToReadAllAgain(t *testing.T) {
+func TestSlowWatcherGetsResync(t *testing.T) {
 	var bus pubsub.Bus
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -49,17 +51,14 @@ func TestASlowWatcherIsToldToReadAllAgain(t *testing.T) {
 	for i := range 100 {
 		bus.Publish(ctx, pubsub.Change{Kind: "incident", ID: fmt.Sprint(i)})
 	}
-	require.Equal(t, pubsub.Change{}, next(t, w), "the first thing it hears is that it missed some")
+	require.Equal(t, pubsub.Change{}, next(t, w), "expected the zero Change after an overflow")
 	require.Equal(t, "65", next(t, w).ID)
 }
 
-// startRedis runs a server on the address until the returned function is called.
+// startRedis starts a server and returns a function that stops it.
 func startRedis(t *testing.T, port string) func() {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("NOT TESTED: redis-server is not installed (apt-get install redis-server)")
-	}
+	path := testenv.Program(t, "redis-server")
 	cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	require.NoError(t, cmd.Start())
 	return func() {
@@ -68,13 +67,11 @@ func startRedis(t *testing.T, port string) func() {
 	}
 }
 
-func TestProcessesHearOfEachOtherThroughRedisAndReadAgainAfterItWasAway(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+func TestIntegrationRedisDeliversAndResyncs(t *testing.T) {
+	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
-	address := listener.Addr().String()
-	_, port, err := net.SplitHostPort(address)
-	require.NoError(t, err)
-	require.NoError(t, listener.Close())
+	port := ports[0]
+	address := net.JoinHostPort("127.0.0.1", port)
 	stop := startRedis(t, port)
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -89,7 +86,7 @@ func TestProcessesHearOfEachOtherThroughRedisAndReadAgainAfterItWasAway(t *testi
 		go func() { ended <- buses[i].Run(ctx) }()
 	}
 	for _, w := range watches {
-		require.Equal(t, pubsub.Change{}, next(t, w), "a bus that has just connected may have missed some")
+		require.Equal(t, pubsub.Change{}, next(t, w), "expected the zero Change after connecting")
 	}
 	buses[0].Publish(ctx, pubsub.Change{Kind: "incident", ID: "1"})
 	for _, w := range watches {
@@ -98,7 +95,7 @@ func TestProcessesHearOfEachOtherThroughRedisAndReadAgainAfterItWasAway(t *testi
 
 	stop()
 	buses[0].Publish(ctx, pubsub.Change{Kind: "incident", ID: "2"})
-	require.Equal(t, "2", next(t, watches[0]).ID, "the own process still hears")
+	require.Equal(t, "2", next(t, watches[0]).ID, "local watchers are still notified")
 
 	stop = startRedis(t, port)
 	for _, w := range watches {

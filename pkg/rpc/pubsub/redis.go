@@ -12,18 +12,17 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// channel is the Redis channel that the processes of one installation share.
+// channel is shared by all processes of a deployment.
 const channel = "triflow:live"
 
 const (
-	// publishTimeout bounds how long one change may take to Redis.
 	publishTimeout = 100 * time.Millisecond
-	// unsent is how many changes may wait for Redis; beyond them watchers are told to read all again.
-	unsent = 256
+	// publishQueueSize limits the changes waiting for Redis. Overflow is delivered only locally.
+	publishQueueSize = 256
 )
 
-// Redis spreads changes between processes. A change comes to the watchers of the own process through Redis too;
-// while Redis is away it comes to them alone, and after it is back every watcher is told to read again.
+// Redis delivers changes between processes. While Redis is unavailable, only local watchers are
+// notified. After reconnecting, all watchers receive the zero Change.
 type Redis struct {
 	bus Bus
 	rdb *redis.Client
@@ -31,12 +30,13 @@ type Redis struct {
 	out chan Change
 }
 
-// NewRedis makes a bus over rdb, which stays the caller's. It spreads nothing before Run.
+// NewRedis returns a bus that starts delivering when Run is called. The caller still owns rdb.
 func NewRedis(rdb *redis.Client, log *slog.Logger) *Redis {
-	return &Redis{rdb: rdb, log: log, out: make(chan Change, unsent)}
+	return &Redis{rdb: rdb, log: log, out: make(chan Change, publishQueueSize)}
 }
 
-// Publish tells every watcher of every process of c. It does not block; what has no room is told in this process.
+// Publish sends c to the watchers of all processes without blocking. If the queue is full, only
+// local watchers receive it.
 func (r *Redis) Publish(ctx context.Context, c Change) {
 	select {
 	case r.out <- c:
@@ -45,21 +45,21 @@ func (r *Redis) Publish(ctx context.Context, c Change) {
 	}
 }
 
-// send passes changes to Redis until ctx ends, or to the own watchers alone while it is away.
+// send forwards queued changes to Redis until ctx is done, falling back to local delivery.
 func (r *Redis) send(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case c := <-r.out:
-			if r.say(ctx, c) != nil {
+			if r.publishRemote(ctx, c) != nil {
 				r.bus.Publish(ctx, c)
 			}
 		}
 	}
 }
 
-func (r *Redis) say(ctx context.Context, c Change) error {
+func (r *Redis) publishRemote(ctx context.Context, c Change) error {
 	body, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -69,39 +69,39 @@ func (r *Redis) say(ctx context.Context, c Change) error {
 	return r.rdb.Publish(ctx, channel, body).Err()
 }
 
-// Watch gives the changes from now on, until ctx ends and the channel is closed.
+// Watch returns a channel of future changes that is closed when ctx is done.
 func (r *Redis) Watch(ctx context.Context) <-chan Change { return r.bus.Watch(ctx) }
 
-// Run speaks and listens to Redis until ctx ends.
+// Run publishes and receives changes until ctx is done.
 func (r *Redis) Run(ctx context.Context) error {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	sending.Go(func() { r.send(ctx) })
-	pause := backoff.NewExponentialBackOff()
-	pause.MaxInterval = 5 * time.Second
+	retry := backoff.NewExponentialBackOff()
+	retry.MaxInterval = 5 * time.Second
 	for ctx.Err() == nil {
-		err := r.listen(ctx, pause.Reset)
+		err := r.listen(ctx, retry.Reset)
 		if ctx.Err() != nil {
 			break
 		}
-		r.log.Warn("live updates are cut off, pages fall back to polling", "error", err)
+		r.log.Warn("Redis subscription failed; the web UI falls back to polling", "error", err)
 		select {
-		case <-time.After(pause.NextBackOff()):
+		case <-time.After(retry.NextBackOff()):
 		case <-ctx.Done():
 		}
 	}
 	return nil
 }
 
-func (r *Redis) listen(ctx context.Context, connected func()) error {
+func (r *Redis) listen(ctx context.Context, onConnect func()) error {
 	sub := r.rdb.Subscribe(ctx, channel)
 	defer sub.Close()
-	defer context.AfterFunc(ctx, func() { _ = sub.Close() })() // a read of the subscription does not heed ctx
+	defer context.AfterFunc(ctx, func() { _ = sub.Close() })() // subscription reads ignore cancellation
 	if _, err := sub.Receive(ctx); err != nil {
 		return err
 	}
-	connected()
-	r.bus.Publish(ctx, Change{}) // what was said meanwhile was missed
+	onConnect()
+	r.bus.Publish(ctx, Change{}) // changes may have been missed while disconnected
 	for {
 		m, err := sub.ReceiveMessage(ctx)
 		if err != nil {
@@ -109,7 +109,7 @@ func (r *Redis) listen(ctx context.Context, connected func()) error {
 		}
 		var c Change
 		if err := json.Unmarshal([]byte(m.Payload), &c); err != nil {
-			return errors.Join(errors.New("a message that is not a change"), err)
+			return errors.Join(errors.New("invalid change notification"), err)
 		}
 		r.bus.Publish(ctx, c)
 	}
