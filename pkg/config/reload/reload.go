@@ -1,5 +1,5 @@
-// Package reload keeps what is made of files up with them, without a restart and without a goroutine: whoever needs the
-// value looks whether a file has changed.
+// Package reload rebuilds a value when the files it was loaded from change. Changes are detected on
+// access, without a background goroutine.
 package reload
 
 import (
@@ -10,53 +10,54 @@ import (
 	"time"
 )
 
-// Value is made of files, and made anew when one of them has changed. While that fails it stays what it was: files that
-// are replaced one by one do not fit for a moment. Many goroutines may use it.
+// Value is a value loaded from files. If a reload fails, for example because related files are
+// being replaced one at a time, the previous value stays active. It is safe for concurrent use.
 type Value[T any] struct {
-	from  func(Read) (T, error)
-	warn  func(error) // hears of a failure once, until there was a success
-	pause time.Duration
+	load     func(Read) (T, error)
+	warn     func(error)
+	interval time.Duration
 
-	start  time.Time
-	looked atomic.Int64 // when the files were looked at, in ns since start
-	value  atomic.Pointer[T]
+	start     time.Time
+	lastCheck atomic.Int64 // nanoseconds since start
+	value     atomic.Pointer[T]
 
-	mu      sync.Mutex // guards what follows
-	seen    []stamp    // what the value was made of
+	mu      sync.Mutex  // guards the fields below
+	files   []fileStamp // files used by the last successful load
 	failing bool
 }
 
-// Read gives the content of a file, on which the value depends from then on.
+// ReadFunc reads a file and registers it as a dependency of the value.
 type Read func(path string) ([]byte, error)
 
-// stamp tells whether a file has changed. A symbolic link that leads elsewhere has, as those of mounted secrets do.
-type stamp struct {
+// fileStamp detects changes to a file. It follows symbolic links, as used by mounted secrets.
+type fileStamp struct {
 	path     string
 	modified time.Time
 	size     int64
 }
 
-// New makes the value for the first time. Its files are looked at no more often than once in a pause; 0 is each time.
-func New[T any](from func(Read) (T, error), warn func(error), pause time.Duration) (*Value[T], error) {
-	v := &Value[T]{from: from, warn: warn, pause: pause, start: time.Now()}
-	return v, v.make()
+// New loads the initial value. Files are checked at most once per interval, or on every Get if
+// interval is 0. warn is called for the first of consecutive reload failures.
+func New[T any](load func(Read) (T, error), warn func(error), interval time.Duration) (*Value[T], error) {
+	v := &Value[T]{load: load, warn: warn, interval: interval, start: time.Now()}
+	return v, v.reload()
 }
 
-// Get gives the value of the files as they are, or were within the pause.
+// Get returns the current value, reloading it first if a check is due and a file has changed.
 func (v *Value[T]) Get() T {
-	now, before := int64(time.Since(v.start)), v.looked.Load()
-	if v.pause == 0 || now-before >= int64(v.pause) && v.looked.CompareAndSwap(before, now) { // nobody waits for who looks
-		v.look()
+	now, before := int64(time.Since(v.start)), v.lastCheck.Load()
+	if v.interval == 0 || now-before >= int64(v.interval) && v.lastCheck.CompareAndSwap(before, now) { // other callers do not wait
+		v.check()
 	}
 	return *v.value.Load()
 }
 
-func (v *Value[T]) look() {
+func (v *Value[T]) check() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	changed, err := v.changed()
 	if err == nil && changed {
-		err = v.make()
+		err = v.reload()
 	}
 	if err != nil && !v.failing {
 		v.warn(err)
@@ -65,8 +66,8 @@ func (v *Value[T]) look() {
 }
 
 func (v *Value[T]) changed() (bool, error) {
-	for _, before := range v.seen {
-		now, err := stampOf(before.path)
+	for _, before := range v.files {
+		now, err := statFile(before.path)
 		if err != nil || now != before {
 			return true, err
 		}
@@ -74,31 +75,31 @@ func (v *Value[T]) changed() (bool, error) {
 	return false, nil
 }
 
-func stampOf(path string) (stamp, error) {
+func statFile(path string) (fileStamp, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return stamp{}, err
+		return fileStamp{}, err
 	}
-	return stamp{path, info.ModTime(), info.Size()}, nil
+	return fileStamp{path, info.ModTime(), info.Size()}, nil
 }
 
-// make is called under mu, or before the value is shared.
-func (v *Value[T]) make() error {
+// reload requires mu to be held, or exclusive access.
+func (v *Value[T]) reload() error {
 	var paths []string
-	var seen []stamp
-	value, err := v.from(func(path string) ([]byte, error) {
+	var files []fileStamp
+	value, err := v.load(func(path string) ([]byte, error) {
 		paths = append(paths, path)
-		s, err := stampOf(path) // before it is read, so that what changes meanwhile is read again
+		s, err := statFile(path) // stat first, so that a concurrent change triggers another reload
 		if err != nil {
 			return nil, err
 		}
-		seen = append(seen, s)
+		files = append(files, s)
 		return os.ReadFile(path)
 	})
 	if err != nil {
 		return fmt.Errorf("read %q: %w", paths, err)
 	}
-	v.seen = seen
+	v.files = files
 	v.value.Store(&value)
 	return nil
 }

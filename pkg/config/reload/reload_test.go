@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
-func TestAValueFollowsItsFileAndOutlivesWhatCannotBeUsed(t *testing.T) {
+func TestReloadKeepsLastGoodValue(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
 	write := func(text string) { authority.Write(t, file, []byte(text)) }
 	var warned []error
@@ -33,12 +33,12 @@ func TestAValueFollowsItsFileAndOutlivesWhatCannotBeUsed(t *testing.T) {
 	for range 3 {
 		require.Equal(t, "two", v.Get())
 	}
-	require.Len(t, warned, 1, "a failure that lasts is told once")
+	require.Len(t, warned, 1, "a persistent failure is reported once")
 	write("three")
 	require.Equal(t, "three", v.Get())
 }
 
-func TestAFileIsLookedAtOnceInAPause(t *testing.T) {
+func TestCheckInterval(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
 	authority.Write(t, file, []byte("one"))
 	synctest.Test(t, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestAFileIsLookedAtOnceInAPause(t *testing.T) {
 			return string(text), err
 		}, func(err error) { t.Error(err) }, time.Minute)
 		require.NoError(t, err)
-		time.Sleep(time.Minute) // of the bubble's clock
+		time.Sleep(time.Minute) // fake time
 		require.Equal(t, "one", v.Get())
 		authority.Write(t, file, []byte("two"))
 		time.Sleep(time.Minute - time.Nanosecond)

@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
-func TestDefaultsComeFromTheTags(t *testing.T) {
+func TestDefaults(t *testing.T) {
 	type config struct {
 		Hold  time.Duration `default:"2s"`
 		Limit int           `default:"7"`
@@ -18,7 +18,7 @@ func TestDefaultsComeFromTheTags(t *testing.T) {
 	require.Equal(t, config{Hold: 2 * time.Second, Limit: 7}, settings.Defaults[config]())
 }
 
-func TestADefaultThatDoesNotFitItsFieldPanics(t *testing.T) {
+func TestInvalidDefaultPanics(t *testing.T) {
 	type config struct {
 		Limit int `default:"seven"`
 	}

@@ -16,11 +16,11 @@ import (
 	"github.com/triflow/triflow/pkg/config/reload"
 )
 
-// shortestToken is the least length of a token whose text we see: 128 bits in hex or base64 are longer.
-const shortestToken = 20
+// minTokenLength applies to plaintext tokens. 128 bits in hex or base64 exceed it.
+const minTokenLength = 20
 
-// entry is a token of the file, given by one of SHA256, Env and File.
-type entry struct {
+// tokenConfig is a static token in the auth file. Exactly one of SHA256, Env and File must be set.
+type tokenConfig struct {
 	Name   string `yaml:"name"`
 	Role   string `yaml:"role"`
 	Tenant string `yaml:"tenant"`
@@ -29,29 +29,29 @@ type entry struct {
 	File   string `yaml:"file"`
 }
 
-// digest is what is kept of a token.
+// digest is the SHA-256 hash of a token.
 type digest [sha256.Size]byte
 
-// known is a token and who has it.
-type known struct {
+type staticToken struct {
 	digest
 	Caller
 }
 
-// callers are who may come in. Many goroutines may use them.
-type callers struct {
-	tokens  map[[4]byte][]known // by the first bytes of their digest
-	issuers map[string]*issuer  // by URL
+// credentials holds the contents of the auth file. It is safe for concurrent use.
+type credentials struct {
+	tokens  map[[4]byte][]staticToken // keyed by digest prefix
+	issuers map[string]*issuer        // by URL
 }
 
-// readCallers reads the file and the secrets that it names. Issuers that were there before and are the same go on.
-func readCallers(path string, read reload.Read, deps Deps, before map[string]*issuer) (*callers, error) {
+// loadCredentials reads the auth file and the secrets it references. Unchanged issuers are reused
+// from previous to preserve their caches.
+func loadCredentials(path string, read reload.Read, deps Deps, previous map[string]*issuer) (*credentials, error) {
 	text, err := read(path)
 	if err != nil {
 		return nil, err
 	}
 	var file struct {
-		Tokens  []entry        `yaml:"tokens"`
+		Tokens  []tokenConfig  `yaml:"tokens"`
 		Issuers []issuerConfig `yaml:"issuers"`
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
@@ -60,61 +60,61 @@ func readCallers(path string, read reload.Read, deps Deps, before map[string]*is
 		return nil, err
 	}
 	if len(file.Tokens)+len(file.Issuers) == 0 {
-		return nil, errors.New("neither tokens nor issuers, want somebody who may come in")
+		return nil, errors.New("at least one token or issuer is required")
 	}
-	c := &callers{tokens: make(map[[4]byte][]known), issuers: make(map[string]*issuer)}
-	var faults []error
+	c := &credentials{tokens: make(map[[4]byte][]staticToken), issuers: make(map[string]*issuer)}
+	var errs []error
 	for i, e := range file.Tokens {
 		if err := c.add(e, read, deps); err != nil {
-			faults = append(faults, fmt.Errorf("tokens[%d].%w", i, err))
+			errs = append(errs, fmt.Errorf("tokens[%d].%w", i, err))
 		}
 	}
-	for i, of := range file.Issuers {
-		issuer, err := newIssuer(of, read, deps)
-		if err == nil && c.issuers[of.URL] != nil {
-			err = fmt.Errorf("url: %q is given twice, want it once", of.URL)
+	for i, cfg := range file.Issuers {
+		issuer, err := newIssuer(cfg, read, deps)
+		if err == nil && c.issuers[cfg.URL] != nil {
+			err = fmt.Errorf("url %q is a duplicate", cfg.URL)
 		}
 		if err != nil {
-			faults = append(faults, fmt.Errorf("issuers[%d].%w", i, err))
+			errs = append(errs, fmt.Errorf("issuers[%d].%w", i, err))
 			continue
 		}
-		c.issuers[of.URL] = issuer.orSame(before[of.URL])
+		c.issuers[cfg.URL] = issuer.reuseIfUnchanged(previous[cfg.URL])
 	}
-	return c, errors.Join(faults...)
+	return c, errors.Join(errs...)
 }
 
-func (c *callers) add(e entry, read reload.Read, deps Deps) error {
+func (c *credentials) add(e tokenConfig, read reload.Read, deps Deps) error {
 	role, err := ParseRole(e.Role)
 	switch {
 	case e.Name == "":
-		return errors.New("name: empty, want one to tell who it is")
+		return errors.New("name is required")
 	case err != nil:
 		return fmt.Errorf("role: %w", err)
 	case role == Send && e.Tenant == "":
-		return errors.New("tenant: empty, want the one as which this token sends")
+		return errors.New("tenant is required for the send role")
 	case role != Send && e.Tenant != "":
-		return fmt.Errorf("tenant: %q with the role %s, which is of all tenants; want none", e.Tenant, role)
+		return fmt.Errorf("tenant %q is not allowed with role %s, which applies to all tenants", e.Tenant, role)
 	}
 	d, err := e.digest(read, deps)
 	if err != nil {
 		return err
 	}
 	if _, err := c.lookup(d); err == nil {
-		return fmt.Errorf("name: %s has the token of another, want one of its own", e.Name)
+		return fmt.Errorf("name: %s uses the same token as another entry", e.Name)
 	}
-	at := [4]byte(d[:])
-	c.tokens[at] = append(c.tokens[at], known{d, Caller{Name: e.Name, Role: role, Tenant: e.Tenant}})
+	prefix := [4]byte(d[:])
+	c.tokens[prefix] = append(c.tokens[prefix], staticToken{d, Caller{Name: e.Name, Role: role, Tenant: e.Tenant}})
 	return nil
 }
 
-// digest gives the one of the token, wherever that is. No error shows a token.
-func (e entry) digest(read reload.Read, deps Deps) (digest, error) {
+// digest loads the token and returns its hash. Errors never include the token.
+func (e tokenConfig) digest(read reload.Read, deps Deps) (digest, error) {
 	var token string
 	switch {
 	case e.SHA256 != "" && e.Env == "" && e.File == "":
 		b, err := hex.DecodeString(e.SHA256)
 		if err != nil || len(b) != sha256.Size {
-			return digest{}, fmt.Errorf("sha256: %d characters, want the 64 hex digits of the token's SHA-256", len(e.SHA256))
+			return digest{}, fmt.Errorf("sha256 must be 64 hex digits, got %d characters", len(e.SHA256))
 		}
 		return digest(b), nil
 	case e.Env != "" && e.SHA256 == "" && e.File == "":
@@ -130,33 +130,33 @@ func (e entry) digest(read reload.Read, deps Deps) (digest, error) {
 		}
 		token = string(content)
 	default:
-		return digest{}, errors.New("sha256, env, file: want one of them")
+		return digest{}, errors.New("sha256, env, file: exactly one must be set")
 	}
-	if token = strings.TrimSpace(token); len(token) < shortestToken || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return digest{}, fmt.Errorf("env, file: a token of %d bytes, want at least %d, printable and without spaces", len(token), shortestToken)
+	if token = strings.TrimSpace(token); len(token) < minTokenLength || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return digest{}, fmt.Errorf("env, file: token must have at least %d printable characters and no spaces, got %d bytes", minTokenLength, len(token))
 	}
 	return sha256.Sum256([]byte(token)), nil
 }
 
-// find gives who a token stands for.
-func (c *callers) find(ctx context.Context, token string) (Caller, error) {
+// authenticate returns the caller for a static token or JWT.
+func (c *credentials) authenticate(ctx context.Context, token string) (Caller, error) {
 	d := digest(sha256.Sum256([]byte(token)))
 	caller, err := c.lookup(d)
 	if err == nil {
 		return caller, nil
 	}
-	if issuer := c.issuers[issuerOf(token)]; issuer != nil {
-		return issuer.identify(ctx, d, token)
+	if issuer := c.issuers[unverifiedIssuer(token)]; issuer != nil {
+		return issuer.authenticate(ctx, d, token)
 	}
 	return Caller{}, err
 }
 
-// lookup takes as long for a digest that is nearly right as for any other that begins like it.
-func (c *callers) lookup(d digest) (Caller, error) {
+// lookup compares d in constant time with the digests that share its prefix.
+func (c *credentials) lookup(d digest) (Caller, error) {
 	for _, k := range c.tokens[[4]byte(d[:])] {
 		if subtle.ConstantTimeCompare(k.digest[:], d[:]) == 1 {
 			return k.Caller, nil
 		}
 	}
-	return Caller{}, errUnknown
+	return Caller{}, errInvalidToken
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// issuerOf gives who a JSON Web Token says it is from, before anything of it is believed; empty for any other token.
-func issuerOf(token string) string {
+// unverifiedIssuer returns the iss claim of a JWT without verifying it, or "" for any other token.
+func unverifiedIssuer(token string) string {
 	_, rest, _ := strings.Cut(token, ".")
 	payload, _, found := strings.Cut(rest, ".")
 	if !found {
@@ -27,34 +27,35 @@ func issuerOf(token string) string {
 	return claims.Issuer
 }
 
-// caller reads what an issuer says of somebody.
+// caller maps verified claims to a Caller.
 func (i *issuer) caller(subject string, claims map[string]any) Caller {
-	c := Caller{Name: cmp.Or(textOf(claims["preferred_username"]), textOf(claims["email"]), subject)}
-	for _, value := range valuesOf(claims, i.RoleClaim) {
+	c := Caller{Name: cmp.Or(asString(claims["preferred_username"]), asString(claims["email"]), subject)}
+	for _, value := range claimValues(claims, i.RoleClaim) {
 		c.Role |= i.roles[value]
 	}
-	if c.Tenant = textOf(claimOf(claims, i.TenantClaim)); c.Tenant == "" {
+	if c.Tenant = asString(lookupClaim(claims, i.TenantClaim)); c.Tenant == "" {
 		c.Role &^= Send
 	}
 	return c
 }
 
-// claimOf finds a claim by its name, or by the names that lead to it, joined by dots: realm_access.roles.
-func claimOf(claims map[string]any, name string) any {
+// lookupClaim returns a claim by name or by dotted path, such as realm_access.roles.
+func lookupClaim(claims map[string]any, name string) any {
 	if v, ok := claims[name]; ok {
 		return v
 	}
 	first, rest, _ := strings.Cut(name, ".")
-	below, ok := claims[first].(map[string]any)
+	nested, ok := claims[first].(map[string]any)
 	if !ok {
 		return nil
 	}
-	return claimOf(below, rest)
+	return lookupClaim(nested, rest)
 }
 
-// valuesOf gives the texts of a claim that has one or a list. A scope has them in one text (RFC 8693 §4.2).
-func valuesOf(claims map[string]any, name string) []string {
-	switch v := claimOf(claims, name).(type) {
+// claimValues returns the values of a string or list claim. Scopes are space-separated (RFC 8693,
+// section 4.2).
+func claimValues(claims map[string]any, name string) []string {
+	switch v := lookupClaim(claims, name).(type) {
 	case string:
 		if name == "scope" || name == "scp" {
 			return strings.Fields(v)
@@ -62,15 +63,15 @@ func valuesOf(claims map[string]any, name string) []string {
 		return []string{v}
 	case []any:
 		var all []string
-		for _, each := range v {
-			all = append(all, textOf(each))
+		for _, item := range v {
+			all = append(all, asString(item))
 		}
 		return all
 	}
 	return nil
 }
 
-func textOf(v any) string {
+func asString(v any) string {
 	s, _ := v.(string)
 	return s
 }

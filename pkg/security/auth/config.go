@@ -5,22 +5,23 @@ import (
 	"fmt"
 )
 
-// Config is of all doors of a process. The zero value has plain text and no tokens.
+// Config configures all public listeners of a process. The zero value disables TLS and
+// authentication.
 type Config struct {
-	CertFile     string `name:"tls-cert-file" type:"path" help:"Certificate with its chain, in PEM, for TLS where OTLP comes in and where the gateway listens; none: plain text. Read again when it changes." placeholder:"FILE"`
-	KeyFile      string `name:"tls-key-file" type:"path" help:"Key of tls-cert-file, in PEM." placeholder:"FILE"`
-	ClientCAFile string `name:"tls-client-ca-file" type:"path" help:"Certificates of who may sign those of clients, in PEM; with it every client has to show one, also browsers." placeholder:"FILE"`
-	File         string `name:"access" type:"path" help:"File that says by which tokens one may send, read or operate, in YAML; none: everybody may do everything. Read again when it changes." placeholder:"FILE"`
+	CertFile     string `name:"tls-cert-file" type:"path" help:"PEM certificate chain for the OTLP receivers and the gateway. Reloaded on change. If unset, TLS is disabled." placeholder:"FILE"`
+	KeyFile      string `name:"tls-key-file" type:"path" help:"PEM private key for --tls-cert-file." placeholder:"FILE"`
+	ClientCAFile string `name:"tls-client-ca-file" type:"path" help:"PEM CA bundle for verifying clients. If set, all clients, including browsers, must present a certificate." placeholder:"FILE"`
+	File         string `name:"auth-file" type:"path" help:"YAML file of bearer tokens, OIDC issuers and their roles (send, read, operate). Reloaded on change. If unset, authentication is disabled." placeholder:"FILE"`
 }
 
-// Validate gives every fault of c at once; nil without one.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		faults = append(faults, fmt.Errorf("tls_cert_file and tls_key_file: %q and %q, want both or none", c.CertFile, c.KeyFile))
+		errs = append(errs, fmt.Errorf("tls-cert-file and tls-key-file must be set together, got %q and %q", c.CertFile, c.KeyFile))
 	}
 	if c.ClientCAFile != "" && c.CertFile == "" {
-		faults = append(faults, errors.New("tls_client_ca_file: given without tls_cert_file, want both"))
+		errs = append(errs, errors.New("tls-client-ca-file must be set together with tls-cert-file"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -19,27 +19,27 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
-// Deps is what a Control is given.
+// Deps holds the dependencies of an Authenticator.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// LookupEnv gives the variables that the file names.
+	// LookupEnv resolves the environment variables referenced by the auth file.
 	LookupEnv func(name string) (value string, ok bool)
 }
 
-// lookEvery is how often requests look at the file of callers at most, and with it how long a token that is taken out of
-// the file may still be used.
-const lookEvery = time.Second
+// reloadInterval is how often the auth file is checked, and thus how long a revoked token stays
+// valid.
+const reloadInterval = time.Second
 
-// Control is of the doors of a process. Many goroutines may use it.
+// Authenticator secures the public listeners of a process. It is safe for concurrent use.
 type Control struct {
-	keys    *reload.Value[*tls.Config] // nil for plain text
-	callers *reload.Value[*callers]    // nil when everybody may come
-	refused metric.Int64Counter
+	tlsConfig   *reload.Value[*tls.Config]  // nil if TLS is disabled
+	credentials *reload.Value[*credentials] // nil if authentication is disabled
+	rejected    metric.Int64Counter
 }
 
-// New reads the files for the first time. Without any it gives nil, which is open.
+// New loads the configured files. For the zero Config it returns nil, which allows all requests.
 func New(cfg Config, deps Deps) (*Control, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -49,47 +49,46 @@ func New(cfg Config, deps Deps) (*Control, error) {
 	}
 	c := new(Control)
 	var err error
-	if c.refused, err = deps.Meter.Int64Counter("triflow.access.refused", metric.WithUnit("{request}"),
-		metric.WithDescription("Requests refused for who made them, by reason.")); err != nil {
-		return nil, fmt.Errorf("make instrument: %w", err)
+	if c.rejected, err = deps.Meter.Int64Counter("triflow.auth.rejected", metric.WithUnit("{request}"),
+		metric.WithDescription("Requests rejected by authentication or authorization, by reason.")); err != nil {
+		return nil, fmt.Errorf("create metric: %w", err)
 	}
-	warn := func(what string) func(error) {
+	warn := func(name string) func(error) {
 		return func(err error) {
-			deps.Log.Error(what+" not read again, what was read before stays in force", "error", err)
+			deps.Log.Error("reload failed; keeping the previous configuration", "config", name, "error", err)
 		}
 	}
 	if cfg.CertFile != "" {
 		files := certificate.Files{CA: cfg.ClientCAFile, Cert: cfg.CertFile, Key: cfg.KeyFile}
-		if c.keys, err = files.Open(serverSide, warn("certificates")); err != nil {
+		if c.tlsConfig, err = files.Open(configureServerTLS, warn("certificates")); err != nil {
 			return nil, fmt.Errorf("tls: %w", err)
 		}
 	}
 	if cfg.File != "" {
-		var issuers map[string]*issuer // of the latest file that was good
-		if c.callers, err = reload.New(func(read reload.Read) (*callers, error) {
-			now, err := readCallers(cfg.File, read, deps, issuers)
+		var issuers map[string]*issuer // from the last successful load
+		if c.credentials, err = reload.New(func(read reload.Read) (*credentials, error) {
+			creds, err := loadCredentials(cfg.File, read, deps, issuers)
 			if err == nil {
-				issuers = now.issuers
+				issuers = creds.issuers
 			}
-			return now, err
-		}, warn("access"), lookEvery); err != nil {
-			return nil, fmt.Errorf("access: %w", err)
+			return creds, err
+		}, warn("auth-file"), reloadInterval); err != nil {
+			return nil, fmt.Errorf("auth-file: %w", err)
 		}
 	}
 	return c, nil
 }
 
-// serverSide finishes the configuration of a server.
-func serverSide(c *tls.Config, clients *x509.CertPool) {
+func configureServerTLS(c *tls.Config, clients *x509.CertPool) {
 	c.NextProtos = []string{"h2", "http/1.1"}
 	if clients != nil {
 		c.ClientCAs, c.ClientAuth = clients, tls.RequireAndVerifyClientCert
-		c.SessionTicketsDisabled = true // a session taken up again would outlive the trust in who signed the certificate
+		c.SessionTicketsDisabled = true // resumed sessions would bypass a CA change
 	}
 }
 
-// Listen listens on an address, host:port. Its connections are *tls.Conn if there are certificates; who serves them makes the
-// handshake.
+// Listen listens on a TCP address. If TLS is enabled, accepted connections are *tls.Conn values
+// whose handshake has not yet run.
 func (c *Control) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
@@ -98,48 +97,49 @@ func (c *Control) Listen(address string) (net.Listener, error) {
 	return c.Secure(l), nil
 }
 
-// Secure is Listen for a listener that is there.
+// WrapListener adds TLS, if enabled, to an existing listener.
 func (c *Control) Secure(l net.Listener) net.Listener {
 	if !c.Encrypts() {
 		return l
 	}
 	return tls.NewListener(l, &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.keys.Get(), nil },
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig.Get(), nil },
 	})
 }
 
-// Encrypts tells whether Listen gives TLS.
-func (c *Control) Encrypts() bool { return c != nil && c.keys != nil }
+// TLSEnabled reports whether listeners use TLS.
+func (c *Control) Encrypts() bool { return c != nil && c.tlsConfig != nil }
 
-// Guards tells whether callers need a token.
-func (c *Control) Guards() bool { return c != nil && c.callers != nil }
+// RequiresToken reports whether authentication is enabled.
+func (c *Control) Guards() bool { return c != nil && c.credentials != nil }
 
-// Identify gives who an Authorization header stands for. It may ask an issuer, for as long as issuerTime. The error is a
-// *Refusal. It is not to be asked where Guards is false.
+// Authenticate returns the caller for an Authorization header, or an *Error. It may block for up to
+// 3s while contacting an OIDC issuer. It must be called only if RequiresToken is true.
 func (c *Control) Identify(ctx context.Context, authorization string) (Caller, error) {
-	caller, err := c.identify(ctx, authorization)
-	return caller, c.count(ctx, err)
+	caller, err := c.authenticate(ctx, authorization)
+	return caller, c.countRejection(ctx, err)
 }
 
-func (c *Control) identify(ctx context.Context, authorization string) (Caller, error) {
+func (c *Control) authenticate(ctx context.Context, authorization string) (Caller, error) {
 	scheme, token, _ := strings.Cut(authorization, " ")
 	if token = strings.Trim(token, " "); !strings.EqualFold(scheme, "bearer") || token == "" {
 		return Caller{}, errNoToken
 	}
-	return c.callers.Get().find(ctx, token)
+	return c.credentials.Get().authenticate(ctx, token)
 }
 
-// Permit is nil if the caller may do what needs a role, and else a *Refusal.
-func (c *Control) Permit(ctx context.Context, caller Caller, need Role) error {
-	if caller.Role.May(need) {
+// Authorize returns an *Error unless the caller has the required role.
+func (c *Control) Permit(ctx context.Context, caller Caller, required Role) error {
+	if caller.Role.May(required) {
 		return nil
 	}
-	return c.count(ctx, &Refusal{"role", codes.PermissionDenied, fmt.Sprintf("%s has the role %q, want %s", caller.Name, caller.Role, need)})
+	return c.countRejection(ctx, &Refusal{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
 }
 
-// Sender gives the tenant as which a request is sent: that of its token. One that says another is refused, by a *Refusal. Where
-// Guards is false, the request says it.
+// AuthorizeSender authenticates a telemetry request and returns the token's tenant. It returns an
+// *Error if the request names a different tenant. If authentication is disabled, it returns the
+// requested tenant.
 func (c *Control) Sender(ctx context.Context, authorization, tenant string) (string, error) {
 	if !c.Guards() {
 		return tenant, nil
@@ -152,15 +152,15 @@ func (c *Control) Sender(ctx context.Context, authorization, tenant string) (str
 		return "", err
 	}
 	if tenant != "" && tenant != caller.Tenant {
-		return "", c.count(ctx, &Refusal{"tenant", codes.PermissionDenied, fmt.Sprintf("%s sends as tenant %q, not as %.100q", caller.Name, caller.Tenant, tenant)})
+		return "", c.countRejection(ctx, &Refusal{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
 	}
 	return caller.Tenant, nil
 }
 
-// count notes a refusal, and gives it back.
-func (c *Control) count(ctx context.Context, err error) error {
-	if no := new(Refusal); errors.As(err, &no) {
-		c.refused.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", no.Reason)))
+// countRejection updates the metric if err is an *Error, and returns err.
+func (c *Control) countRejection(ctx context.Context, err error) error {
+	if authErr := new(Refusal); errors.As(err, &authErr) {
+		c.rejected.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", authErr.Reason)))
 	}
 	return err
 }

@@ -29,22 +29,21 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Tokens of the tests.
 const (
 	shopToken    = "shop-0123456789abcdef"
 	grafanaToken = "grafana-0123456789abcdef"
 	adminToken   = "admin-0123456789abcdef"
 )
 
-// told counts what is logged.
-type told struct {
+// logCounter is a slog.Handler that counts records.
+type logCounter struct {
 	slog.Handler
 	n atomic.Int32
 }
 
-func (l *told) Enabled(context.Context, slog.Level) bool { return true }
+func (l *logCounter) Enabled(context.Context, slog.Level) bool { return true }
 
-func (l *told) Handle(context.Context, slog.Record) error {
+func (l *logCounter) Handle(context.Context, slog.Record) error {
 	l.n.Add(1)
 	return nil
 }
@@ -60,11 +59,11 @@ func hashed(token string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// guarded has a token for each role, each given in another way.
-func guarded(t *testing.T) *auth.Control {
+// withStaticTokens configures one token per role, each from a different source.
+func withStaticTokens(t *testing.T) *auth.Control {
 	dir := t.TempDir()
 	authority.Write(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
-	return opened(t, `
+	return withAuthFile(t, `
 tokens:
   - {name: shop, role: send, tenant: acme, sha256: `+hashed(shopToken)+`}
   - {name: grafana, role: read, file: `+filepath.Join(dir, "grafana")+`}
@@ -72,16 +71,16 @@ tokens:
 `)
 }
 
-func opened(t *testing.T, file string) *auth.Control {
-	path := filepath.Join(t.TempDir(), "access.yaml")
+func withAuthFile(t *testing.T, file string) *auth.Control {
+	path := filepath.Join(t.TempDir(), "auth.yaml")
 	authority.Write(t, path, []byte(file))
 	c, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 	require.NoError(t, err)
 	return c
 }
 
-func TestATokenSaysWhoCalls(t *testing.T) {
-	c := guarded(t)
+func TestAuthenticateStaticToken(t *testing.T) {
+	c := withStaticTokens(t)
 	for token, want := range map[string]auth.Caller{
 		shopToken:    {Name: "shop", Role: auth.Send, Tenant: "acme"},
 		grafanaToken: {Name: "grafana", Role: auth.Read},
@@ -95,8 +94,8 @@ func TestATokenSaysWhoCalls(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoKnownTokenIsUnauthenticatedAndNotRepeated(t *testing.T) {
-	c := guarded(t)
+func TestInvalidTokenIsRejectedAndNotEchoed(t *testing.T) {
+	c := withStaticTokens(t)
 	for _, header := range []string{
 		"", "Bearer", "Bearer ", "Bearer  ", shopToken, "Basic " + shopToken, "Bearer\t" + shopToken, "Bearer " + shopToken + "x", "Bearer " + shopToken[1:],
 		"Bearer " + hashed(shopToken), "Bearer " + shopToken + "," + shopToken, "Bearer \x00\xff", "Bearer ..", "Bearer a.b.c", "Bearer a.e30.c", "Bearer a.eyJpc3MiOjF9.c",
@@ -108,33 +107,33 @@ func TestWhatIsNoKnownTokenIsUnauthenticatedAndNotRepeated(t *testing.T) {
 	}
 }
 
-func TestARoleAllowsWhatItSays(t *testing.T) {
-	for role, may := range map[auth.Role][]auth.Role{
+func TestAuthorize(t *testing.T) {
+	for role, allowed := range map[auth.Role][]auth.Role{
 		0: nil, auth.Send: {auth.Send}, auth.Read: {auth.Read}, auth.Operate: {auth.Read, auth.Operate},
 		auth.Send | auth.Read: {auth.Send, auth.Read},
 	} {
-		for _, need := range []auth.Role{0, auth.Send, auth.Read, auth.Operate} {
-			err := guarded(t).Permit(t.Context(), auth.Caller{Name: "x", Role: role}, need)
-			if slices.Contains(may, need) {
+		for _, required := range []auth.Role{0, auth.Send, auth.Read, auth.Operate} {
+			err := withStaticTokens(t).Permit(t.Context(), auth.Caller{Name: "x", Role: role}, required)
+			if slices.Contains(allowed, required) {
 				require.NoError(t, err)
 			} else {
-				require.Equal(t, codes.PermissionDenied, status.Code(err), "%q wants %q", role, need)
+				require.Equal(t, codes.PermissionDenied, status.Code(err), "role %q, required %q", role, required)
 			}
 		}
 	}
 	require.Equal(t, "operate, send", (auth.Operate | auth.Send).String())
 }
 
-func TestATokenFixesTheTenant(t *testing.T) {
-	c := guarded(t)
-	for _, said := range []string{"", "acme"} {
-		tenant, err := c.Sender(t.Context(), "Bearer "+shopToken, said)
+func TestTokenDeterminesTenant(t *testing.T) {
+	c := withStaticTokens(t)
+	for _, requested := range []string{"", "acme"} {
+		tenant, err := c.Sender(t.Context(), "Bearer "+shopToken, requested)
 		require.NoError(t, err)
 		require.Equal(t, "acme", tenant)
 	}
-	for _, said := range []string{"other", "ACME", "acme ", "default"} {
-		_, err := c.Sender(t.Context(), "Bearer "+shopToken, said)
-		require.Equal(t, codes.PermissionDenied, status.Code(err), said)
+	for _, requested := range []string{"other", "ACME", "acme ", "default"} {
+		_, err := c.Sender(t.Context(), "Bearer "+shopToken, requested)
+		require.Equal(t, codes.PermissionDenied, status.Code(err), requested)
 	}
 	for _, token := range []string{grafanaToken, adminToken} {
 		_, err := c.Sender(t.Context(), "Bearer "+token, "")
@@ -146,73 +145,73 @@ func TestATokenFixesTheTenant(t *testing.T) {
 	require.Equal(t, "other", tenant)
 }
 
-func TestAFaultyFileIsRefusedByTheNameOfTheField(t *testing.T) {
+func TestInvalidAuthFile(t *testing.T) {
 	sum := hashed(shopToken)
 	for file, want := range map[string]string{
-		"":                                 "neither tokens nor issuers",
-		"tokens: []":                       "neither tokens nor issuers",
+		"":                                 "at least one token or issuer",
+		"tokens: []":                       "at least one token or issuer",
 		"token: []":                        "field token not found",
-		"tokens: [{role: read}]":           "tokens[0].name: empty",
-		"tokens: [{name: a}]":              `tokens[0].role: "", want send, read or operate`,
-		"tokens: [{name: a, role: admin}]": `tokens[0].role: "admin"`,
-		"tokens: [{name: a, role: send, sha256: " + sum + "}]":                                                  "tokens[0].tenant: empty",
-		"tokens: [{name: a, role: read, tenant: b, sha256: " + sum + "}]":                                       "which is of all tenants",
-		"tokens: [{name: a, role: read}]":                                                                       "sha256, env, file: want one of them",
-		"tokens: [{name: a, role: read, env: ADMIN, sha256: " + sum + "}]":                                      "want one of them",
-		"tokens: [{name: a, role: read, sha256: abc}]":                                                          "tokens[0].sha256: 3 characters",
+		"tokens: [{role: read}]":           "tokens[0].name is required",
+		"tokens: [{name: a}]":              `tokens[0].role: must be send, read or operate, got ""`,
+		"tokens: [{name: a, role: admin}]": `tokens[0].role: must be send, read or operate, got "admin"`,
+		"tokens: [{name: a, role: send, sha256: " + sum + "}]":                                                  "tokens[0].tenant is required",
+		"tokens: [{name: a, role: read, tenant: b, sha256: " + sum + "}]":                                       "applies to all tenants",
+		"tokens: [{name: a, role: read}]":                                                                       "sha256, env, file: exactly one must be set",
+		"tokens: [{name: a, role: read, env: ADMIN, sha256: " + sum + "}]":                                      "exactly one must be set",
+		"tokens: [{name: a, role: read, sha256: abc}]":                                                          "tokens[0].sha256 must be 64 hex digits, got 3",
 		"tokens: [{name: a, role: read, env: NONE}]":                                                            "NONE is not set",
 		"tokens: [{name: a, role: read, file: /none}]":                                                          "tokens[0].file: stat /none",
-		"tokens: [{name: a, role: read, sha256: " + sum + "}, {name: b, role: operate, sha256: " + sum + "}]":   "b has the token of another",
+		"tokens: [{name: a, role: read, sha256: " + sum + "}, {name: b, role: operate, sha256: " + sum + "}]":   "b uses the same token",
 		"issuers: [{url: http://login.example, audience: a, role_claim: r, roles: {a: read}}]":                  "issuers[0].url",
 		"issuers: [{url: https://login.example, role_claim: r, roles: {a: read}}]":                              "issuers[0].audience",
-		"issuers: [{url: https://login.example, audience: a}]":                                                  "role_claim, roles",
-		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: root}}]":                 `roles["a"]: "root"`,
-		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: send}}]":                 "tenant_claim: empty",
+		"issuers: [{url: https://login.example, audience: a}]":                                                  "role_claim and roles",
+		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: root}}]":                 `roles["a"]: must be send, read or operate, got "root"`,
+		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: send}}]":                 "tenant_claim is required",
 		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: read}, ca_file: /none}]": "ca_file: stat /none",
 	} {
-		path := filepath.Join(t.TempDir(), "access.yaml")
+		path := filepath.Join(t.TempDir(), "auth.yaml")
 		authority.Write(t, path, []byte(file))
 		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, want)
 	}
 }
 
-func TestAFileThatChangesIsInForceASecondLaterAndABadOneNever(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "access.yaml")
+func TestAuthFileReload(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "auth.yaml")
 	with := func(token string) []byte {
 		return []byte("tokens: [{name: a, role: read, sha256: " + hashed(token) + "}]")
 	}
 	authority.Write(t, path, with(shopToken))
 	synctest.Test(t, func(t *testing.T) {
-		log := new(told)
+		log := new(logCounter)
 		c, err := auth.New(auth.Config{File: path}, deps(log))
 		require.NoError(t, err)
-		knows := func(token string) bool {
+		accepts := func(token string) bool {
 			_, err := c.Identify(t.Context(), "Bearer "+token)
 			return err == nil
 		}
-		require.True(t, knows(shopToken))
+		require.True(t, accepts(shopToken))
 		authority.Write(t, path, with(adminToken))
-		time.Sleep(time.Second) // of the bubble's clock
-		require.False(t, knows(shopToken))
-		require.True(t, knows(adminToken))
+		time.Sleep(time.Second) // fake time
+		require.False(t, accepts(shopToken))
+		require.True(t, accepts(adminToken))
 		authority.Write(t, path, []byte("tokens: [{"))
 		time.Sleep(time.Second)
-		require.True(t, knows(adminToken))
+		require.True(t, accepts(adminToken))
 		time.Sleep(time.Second)
-		require.True(t, knows(adminToken))
-		require.EqualValues(t, 1, log.n.Load(), "told once")
+		require.True(t, accepts(adminToken))
+		require.EqualValues(t, 1, log.n.Load(), "the failure is logged once")
 	})
 }
 
-func TestHalfACertificateIsRefused(t *testing.T) {
+func TestIncompleteTLSConfig(t *testing.T) {
 	for _, c := range []auth.Config{{CertFile: "a"}, {KeyFile: "a"}, {ClientCAFile: "a"}} {
 		_, err := auth.New(c, deps(slog.DiscardHandler))
-		require.ErrorContains(t, err, "want both")
+		require.ErrorContains(t, err, "must be set together")
 	}
 }
 
-// dial makes one handshake with who listens, and gives the certificate and the protocol that was agreed on.
+// dial performs a TLS handshake with a new listener and returns the connection state.
 func dial(t *testing.T, c *auth.Control, cfg *tls.Config) (*tls.ConnectionState, error) {
 	l, err := c.Listen("127.0.0.1:0")
 	require.NoError(t, err)
@@ -221,52 +220,52 @@ func dial(t *testing.T, c *auth.Control, cfg *tls.Config) (*tls.ConnectionState,
 	go func() {
 		conn, err := l.Accept()
 		if err == nil {
-			_, err = io.Copy(io.Discard, conn) // makes the handshake
+			_, err = io.Copy(io.Discard, conn) // triggers the handshake
 			_ = conn.Close()
 		}
 		done <- err
 	}()
 	conn, err := net.Dial("tcp", l.Addr().String())
 	require.NoError(t, err)
-	secured := tls.Client(conn, cfg)
+	tlsConn := tls.Client(conn, cfg)
 	state := new(tls.ConnectionState)
-	if err = secured.HandshakeContext(t.Context()); err == nil {
-		*state = secured.ConnectionState()
+	if err = tlsConn.HandshakeContext(t.Context()); err == nil {
+		*state = tlsConn.ConnectionState()
 	}
-	_ = secured.Close()
-	if served := <-done; served != nil {
-		return nil, served
+	_ = tlsConn.Close()
+	if serverErr := <-done; serverErr != nil {
+		return nil, serverErr
 	}
 	return state, err
 }
 
-func TestListenersUseTheCertificatesAsTheyAreNow(t *testing.T) {
+func TestCertificateReload(t *testing.T) {
 	dir := t.TempDir()
 	a := authority.New(t, "acme")
 	a.Issue(dir, "first")
-	log := new(told)
+	log := new(logCounter)
 	c, err := auth.New(auth.Config{CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}, deps(log))
 	require.NoError(t, err)
 	trust := x509.NewCertPool()
 	trust.AddCert(a.Cert)
-	shown := func() string {
+	serverName := func() string {
 		state, err := dial(t, c, &tls.Config{RootCAs: trust, ServerName: "127.0.0.1", NextProtos: []string{"http/1.1", "h2"}})
 		require.NoError(t, err)
 		require.Equal(t, "h2", state.NegotiatedProtocol)
 		return state.PeerCertificates[0].Subject.CommonName
 	}
-	require.Equal(t, "first", shown())
+	require.Equal(t, "first", serverName())
 	a.Issue(dir, "second")
-	require.Equal(t, "second", shown())
+	require.Equal(t, "second", serverName())
 	authority.Write(t, filepath.Join(dir, "key.pem"), []byte("no key"))
-	require.Equal(t, "second", shown())
-	require.Equal(t, "second", shown())
-	require.EqualValues(t, 1, log.n.Load(), "told once")
+	require.Equal(t, "second", serverName())
+	require.Equal(t, "second", serverName())
+	require.EqualValues(t, 1, log.n.Load(), "the failure is logged once")
 	_, err = dial(t, c, &tls.Config{RootCAs: trust, ServerName: "127.0.0.1", MaxVersion: tls.VersionTLS11})
 	require.Error(t, err)
 }
 
-func TestWithAnAuthorityOfClientsTheyHaveToShowACertificateOfIt(t *testing.T) {
+func TestClientCertificateIsRequired(t *testing.T) {
 	dir := t.TempDir()
 	a, other := authority.New(t, "acme"), authority.New(t, "other")
 	a.Issue(dir, "server")
@@ -276,14 +275,14 @@ func TestWithAnAuthorityOfClientsTheyHaveToShowACertificateOfIt(t *testing.T) {
 	require.NoError(t, err)
 	trust := x509.NewCertPool()
 	trust.AddCert(a.Cert)
-	for name, by := range map[string]*authority.Authority{"none": nil, "of another": other, "ours": a} {
+	for name, ca := range map[string]*authority.Authority{"none": nil, "untrusted": other, "trusted": a} {
 		cfg := &tls.Config{RootCAs: trust, ServerName: "127.0.0.1"}
-		if by != nil {
-			pair, err := tls.X509KeyPair(by.Sign("client"))
+		if ca != nil {
+			pair, err := tls.X509KeyPair(ca.Sign("client"))
 			require.NoError(t, err)
 			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		}
 		_, err := dial(t, c, cfg)
-		require.Equal(t, by == a, err == nil, "%s: %v", name, err)
+		require.Equal(t, ca == a, err == nil, "%s: %v", name, err)
 	}
 }

@@ -1,19 +1,12 @@
-// Package auth says who may come in, and over which transport: TLS, bearer tokens of a file, and tokens of OpenID Connect.
+// Package auth provides TLS, authentication and authorization for public listeners. Callers present
+// a static bearer token from the auth file or a JWT from an OpenID Connect issuer, which determines
+// their role and tenant. A nil Authenticator uses plaintext and allows all requests for any tenant.
 //
-//	address ─► Control.Listen ─► TLS, with the certificates as they are now
-//	Authorization ─► Control.Identify ─► Caller ─► Control.Permit(role)
-//	                       │
-//	                   entry in the file, or issuer ─► its claims give role and tenant
+// Only the SHA-256 hashes of tokens are kept. They are indexed by prefix and compared in constant
+// time, and tokens never appear in logs or errors. Tokens must be random: a password could be
+// recovered from its hash.
 //
-// The nil Control has plain text and lets everybody do everything, as whichever tenant he says.
-//
-// # What is kept and shown of a token
-//
-// Only its SHA-256 is kept. Tokens are found by the first bytes of that and compared by all of it in constant time. No token is
-// logged or given in an error. That takes tokens nobody can guess: a password would be found from its hash.
-//
-// # What fails
-//
-// Nothing that is unclear lets anybody in. An issuer that does not answer is UNAVAILABLE, so that senders come again; those whose
-// tokens it has vouched for before are known until the tokens expire. Files that cannot be used leave what was read before in force.
+// Authentication fails closed. An unreachable issuer results in Unavailable so that clients retry;
+// tokens verified earlier remain valid until they expire. If a file cannot be reloaded, the
+// previous configuration stays active.
 package auth

@@ -21,15 +21,15 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 )
 
-// issuer is a small OpenID provider.
+// issuer is a minimal OpenID provider.
 type issuer struct {
 	t   *testing.T
 	url string
 
-	mu    sync.Mutex // guards what follows
-	keys  []ed25519.PrivateKey
-	asked int
-	down  bool
+	mu       sync.Mutex // guards the fields below
+	keys     []ed25519.PrivateKey
+	requests int
+	down     bool
 }
 
 func newIssuer(t *testing.T) *issuer {
@@ -41,7 +41,7 @@ func newIssuer(t *testing.T) *issuer {
 	return i
 }
 
-// rotate signs by a new key from now on.
+// rotate replaces the signing key.
 func (i *issuer) rotate() {
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(i.t, err)
@@ -50,7 +50,7 @@ func (i *issuer) rotate() {
 	i.keys = []ed25519.PrivateKey{key}
 }
 
-func (i *issuer) set(down bool) {
+func (i *issuer) setDown(down bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.down = down
@@ -59,34 +59,34 @@ func (i *issuer) set(down bool) {
 func (i *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.asked++
-	var answer any
+	i.requests++
+	var response any
 	switch {
 	case i.down:
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	case r.URL.Path == "/.well-known/openid-configuration":
-		answer = map[string]any{"issuer": i.url, "jwks_uri": i.url + "/keys", "id_token_signing_alg_values_supported": []string{"EdDSA", "HS256", "none"}}
+		response = map[string]any{"issuer": i.url, "jwks_uri": i.url + "/keys", "id_token_signing_alg_values_supported": []string{"EdDSA", "HS256", "none"}}
 	default:
 		public, _ := i.keys[0].Public().(ed25519.PublicKey)
-		answer = map[string]any{"keys": []any{map[string]string{"kty": "OKP", "crv": "Ed25519", "kid": i.kid(), "x": base64.RawURLEncoding.EncodeToString(public)}}}
+		response = map[string]any{"keys": []any{map[string]string{"kty": "OKP", "crv": "Ed25519", "kid": i.kid(), "x": base64.RawURLEncoding.EncodeToString(public)}}}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer)
+	_ = json.NewEncoder(w).Encode(response)
 }
 
 func (i *issuer) kid() string { return base64.RawURLEncoding.EncodeToString(i.keys[0][32:36]) }
 
-// token has good claims, with those of more instead or beside them.
-func (i *issuer) token(more map[string]any) string {
-	return i.signed("EdDSA", more, func(text []byte) []byte { return ed25519.Sign(i.keys[0], text) })
+// token returns a signed JWT with valid default claims and the given overrides.
+func (i *issuer) token(overrides map[string]any) string {
+	return i.signed("EdDSA", overrides, func(text []byte) []byte { return ed25519.Sign(i.keys[0], text) })
 }
 
-func (i *issuer) signed(alg string, more map[string]any, sign func([]byte) []byte) string {
+func (i *issuer) signed(alg string, overrides map[string]any, sign func([]byte) []byte) string {
 	claims := map[string]any{
 		"iss": i.url, "aud": "triflow", "sub": "17", "exp": time.Now().Add(time.Hour).Unix(), "groups": []string{"all", "sre"}, "tenant": "acme",
 	}
-	maps.Copy(claims, more)
+	maps.Copy(claims, overrides)
 	part := func(v any) string {
 		b, err := json.Marshal(v)
 		require.NoError(i.t, err)
@@ -96,9 +96,9 @@ func (i *issuer) signed(alg string, more map[string]any, sign func([]byte) []byt
 	return text + "." + base64.RawURLEncoding.EncodeToString(sign([]byte(text)))
 }
 
-// trusting lets those in that i vouches for, by a claim for their roles.
-func trusting(t *testing.T, i *issuer, claim string) *auth.Control {
-	return opened(t, `
+// withIssuer returns an authenticator that trusts i and reads roles from claim.
+func withIssuer(t *testing.T, i *issuer, claim string) *auth.Control {
+	return withAuthFile(t, `
 issuers:
   - url: `+i.url+`
     audience: triflow
@@ -108,61 +108,61 @@ issuers:
 `)
 }
 
-func TestTheClaimsOfAnIssuerGiveRoleAndTenant(t *testing.T) {
+func TestClaimsMapToRoleAndTenant(t *testing.T) {
 	i := newIssuer(t)
 	for name, c := range map[string]struct {
-		claim string
-		more  map[string]any
-		want  auth.Caller
+		claim     string
+		overrides map[string]any
+		want      auth.Caller
 	}{
-		"a list":               {"groups", nil, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
-		"several roles":        {"groups", map[string]any{"groups": []string{"developers", "collectors"}}, auth.Caller{Name: "17", Role: auth.Read | auth.Send, Tenant: "acme"}},
-		"one text":             {"groups", map[string]any{"groups": "developers"}, auth.Caller{Name: "17", Role: auth.Read, Tenant: "acme"}},
-		"one text with spaces": {"groups", map[string]any{"groups": "not sre"}, auth.Caller{Name: "17", Tenant: "acme"}},
-		"a scope":              {"scope", map[string]any{"scope": "openid sre"}, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
-		"a claim within":       {"realm_access.roles", map[string]any{"realm_access": map[string]any{"roles": []string{"sre"}}}, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
-		"a name":               {"groups", map[string]any{"preferred_username": "ann"}, auth.Caller{Name: "ann", Role: auth.Operate, Tenant: "acme"}},
-		"no tenant":            {"groups", map[string]any{"groups": []string{"collectors"}, "tenant": nil}, auth.Caller{Name: "17"}},
-		"other types":          {"groups", map[string]any{"groups": []any{1, nil, map[string]any{}}, "tenant": 5}, auth.Caller{Name: "17"}},
-		"no role":              {"none.of.them", nil, auth.Caller{Name: "17", Tenant: "acme"}},
+		"list":               {"groups", nil, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
+		"several roles":      {"groups", map[string]any{"groups": []string{"developers", "collectors"}}, auth.Caller{Name: "17", Role: auth.Read | auth.Send, Tenant: "acme"}},
+		"string":             {"groups", map[string]any{"groups": "developers"}, auth.Caller{Name: "17", Role: auth.Read, Tenant: "acme"}},
+		"string with spaces": {"groups", map[string]any{"groups": "not sre"}, auth.Caller{Name: "17", Tenant: "acme"}},
+		"scope":              {"scope", map[string]any{"scope": "openid sre"}, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
+		"nested claim":       {"realm_access.roles", map[string]any{"realm_access": map[string]any{"roles": []string{"sre"}}}, auth.Caller{Name: "17", Role: auth.Operate, Tenant: "acme"}},
+		"user name":          {"groups", map[string]any{"preferred_username": "ann"}, auth.Caller{Name: "ann", Role: auth.Operate, Tenant: "acme"}},
+		"no tenant":          {"groups", map[string]any{"groups": []string{"collectors"}, "tenant": nil}, auth.Caller{Name: "17"}},
+		"other types":        {"groups", map[string]any{"groups": []any{1, nil, map[string]any{}}, "tenant": 5}, auth.Caller{Name: "17"}},
+		"no role":            {"none.of.them", nil, auth.Caller{Name: "17", Tenant: "acme"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := trusting(t, i, c.claim).Identify(t.Context(), "Bearer "+i.token(c.more))
+			got, err := withIssuer(t, i, c.claim).Identify(t.Context(), "Bearer "+i.token(c.overrides))
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})
 	}
 }
 
-func TestATokenThatAnIssuerDoesNotVouchForIsRefused(t *testing.T) {
+func TestInvalidJWTIsRejected(t *testing.T) {
 	i, other := newIssuer(t), newIssuer(t)
 	public := i.keys[0][32:]
 	for name, token := range map[string]string{
 		"expired":           i.token(map[string]any{"exp": time.Now().Add(-time.Minute).Unix()}),
-		"without an end":    i.token(map[string]any{"exp": nil}),
-		"not yet good":      i.token(map[string]any{"nbf": time.Now().Add(time.Hour).Unix()}),
-		"for others":        i.token(map[string]any{"aud": "mail"}),
-		"for nobody":        i.token(map[string]any{"aud": nil}),
-		"of another issuer": other.token(nil),
-		"signed by another": other.token(map[string]any{"iss": i.url}),
+		"no expiry":         i.token(map[string]any{"exp": nil}),
+		"not yet valid":     i.token(map[string]any{"nbf": time.Now().Add(time.Hour).Unix()}),
+		"wrong audience":    i.token(map[string]any{"aud": "mail"}),
+		"no audience":       i.token(map[string]any{"aud": nil}),
+		"unknown issuer":    other.token(nil),
+		"wrong signing key": other.token(map[string]any{"iss": i.url}),
 		"not signed":        i.signed("none", nil, func([]byte) []byte { return nil }),
-		"signed by the public key": i.signed("HS256", nil, func(text []byte) []byte {
+		"HMAC with the public key": i.signed("HS256", nil, func(text []byte) []byte {
 			h := hmac.New(sha256.New, public)
 			h.Write(text)
 			return h.Sum(nil)
 		}),
-		"cut off": i.token(nil)[:100],
+		"truncated": i.token(nil)[:100],
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := trusting(t, i, "groups").Identify(t.Context(), "Bearer "+token)
+			_, err := withIssuer(t, i, "groups").Identify(t.Context(), "Bearer "+token)
 			require.Equal(t, codes.Unauthenticated, status.Code(err), "%v", err)
 		})
 	}
 }
 
-func TestNewKeysOfAnIssuerAreFetched(t *testing.T) {
+func TestKeyRotation(t *testing.T) {
 	i := newIssuer(t)
-	c := trusting(t, i, "groups")
+	c := withIssuer(t, i, "groups")
 	for range 3 {
 		_, err := c.Identify(t.Context(), "Bearer "+i.token(nil))
 		require.NoError(t, err)
@@ -170,17 +170,17 @@ func TestNewKeysOfAnIssuerAreFetched(t *testing.T) {
 	}
 }
 
-func TestAnIssuerThatDoesNotAnswerLetsNobodyNewInAndTellsThemToComeAgain(t *testing.T) {
+func TestIssuerOutageAllowsOnlyCachedTokens(t *testing.T) {
 	i := newIssuer(t)
-	c := trusting(t, i, "groups")
-	i.set(true)
+	c := withIssuer(t, i, "groups")
+	i.setDown(true)
 	_, err := c.Identify(t.Context(), "Bearer "+i.token(nil))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	i.set(false)
+	i.setDown(false)
 	known := i.token(nil)
 	_, err = c.Identify(t.Context(), "Bearer "+known)
 	require.NoError(t, err)
-	i.set(true)
+	i.setDown(true)
 	i.rotate()
 	_, err = c.Identify(t.Context(), "Bearer "+i.token(nil))
 	require.Equal(t, codes.Unavailable, status.Code(err))
@@ -188,9 +188,9 @@ func TestAnIssuerThatDoesNotAnswerLetsNobodyNewInAndTellsThemToComeAgain(t *test
 	require.NoError(t, err)
 }
 
-func TestTokensOfUnknownKeysDoNotFloodTheIssuer(t *testing.T) {
+func TestKeyFetchesAreRateLimited(t *testing.T) {
 	i, other := newIssuer(t), newIssuer(t)
-	c := trusting(t, i, "groups")
+	c := withIssuer(t, i, "groups")
 	start := time.Now()
 	for n := range 200 {
 		_, err := c.Identify(t.Context(), "Bearer "+other.token(map[string]any{"iss": i.url, "sub": strconv.Itoa(n)}))
@@ -198,5 +198,5 @@ func TestTokensOfUnknownKeysDoNotFloodTheIssuer(t *testing.T) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	require.LessOrEqual(t, i.asked, 6+int(time.Since(start)/time.Second))
+	require.LessOrEqual(t, i.requests, 6+int(time.Since(start)/time.Second))
 }

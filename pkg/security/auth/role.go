@@ -6,40 +6,39 @@ import (
 	"strings"
 )
 
-// Role is what a caller may do; several of them are joined by |. The zero Role may do nothing.
+// Role is a bit set of permissions. The zero value grants none.
 type Role uint8
 
 const (
-	// Send is to send telemetry as one tenant.
+	// Send allows sending telemetry as one tenant.
 	Send Role = 1 << iota
-	// Read is to read all that is kept, of every tenant.
+	// Read allows reading the data of all tenants.
 	Read
-	// change is what Operate has beyond Read.
-	change
-	// Operate is to read, and to change policies and documents, approve plans and delete.
-	Operate = Read | change
+	write
+	// Operate allows reading, changing policies and documents, approving plans and deleting data.
+	Operate = Read | write
 )
 
-// roles are those that have a name, the strongest first.
+// roles lists the named roles, most privileged first.
 var roles = []struct {
 	Role
 	name string
 }{{Operate, "operate"}, {Read, "read"}, {Send, "send"}}
 
-// ParseRole reads one role.
+// ParseRole parses "send", "read" or "operate".
 func ParseRole(name string) (Role, error) {
 	for _, r := range roles {
 		if r.name == name {
 			return r.Role, nil
 		}
 	}
-	return 0, fmt.Errorf("%q, want send, read or operate", name)
+	return 0, fmt.Errorf("must be send, read or operate, got %q", name)
 }
 
-// May tells whether r includes all of want, which has to be something.
+// Includes reports whether r has every permission in want. It returns false if want is zero.
 func (r Role) May(want Role) bool { return want != 0 && r&want == want }
 
-// String gives the names, without those that another one includes.
+// String returns the comma-separated role names, omitting implied ones.
 func (r Role) String() string {
 	var names []string
 	for _, known := range roles {
@@ -51,22 +50,22 @@ func (r Role) String() string {
 	return strings.Join(names, ", ")
 }
 
-// Caller is who a token stands for.
+// Caller is an authenticated identity.
 type Caller struct {
 	Name string
 	Role Role
-	// Tenant is whose telemetry it sends; empty for who may not send.
+	// Tenant is the tenant for which the caller may send telemetry.
 	Tenant string
 }
 
 type callerKey struct{}
 
-// With gives a context of a call by c.
+// WithCaller returns a context that carries c.
 func With(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// From gives who calls; without one the zero Caller, who may do nothing.
+// CallerFromContext returns the caller in ctx, or the zero Caller, which has no permissions.
 func From(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c

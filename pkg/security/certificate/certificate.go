@@ -1,4 +1,5 @@
-// Package certificate makes the TLS of both sides of a connection from files in PEM, and keeps up with them when they change.
+// Package certificate builds client and server TLS configurations from PEM files and reloads them
+// when the files change.
 package certificate
 
 import (
@@ -9,37 +10,37 @@ import (
 	"github.com/triflow/triflow/pkg/config/reload"
 )
 
-// Files are what one side proves itself by, and how it knows the other. Any may be empty.
+// Files holds the optional paths of one side's TLS files.
 type Files struct {
-	// CA has the certificates of who may sign those of the other side.
+	// CA is the CA bundle used to verify the peer.
 	CA string
-	// Cert and Key are the own certificate with its chain, and its key: both or none.
+	// Cert and Key are the certificate chain and its private key. They must be set together.
 	Cert, Key string
 }
 
-// Open reads the files for the first time. For each new state of them, finish adds to a configuration with the own
-// certificate and TLS 1.2 at least; authorities is nil without CA. warn hears once of files that cannot be used, while
-// those before stay in force.
-func (f Files) Open(finish func(c *tls.Config, authorities *x509.CertPool), warn func(error)) (*reload.Value[*tls.Config], error) {
+// Load returns a reloading configuration with the certificate and a minimum version of TLS 1.2.
+// configure customizes it on each load; caPool is nil if CA is unset. If a reload fails, warn is
+// called once and the previous configuration stays active.
+func (f Files) Open(configure func(c *tls.Config, caPool *x509.CertPool), warn func(error)) (*reload.Value[*tls.Config], error) {
 	return reload.New(func(read reload.Read) (*tls.Config, error) {
 		c := &tls.Config{MinVersion: tls.VersionTLS12}
-		authorities, err := Authorities(read, f.CA)
+		caPool, err := Authorities(read, f.CA)
 		if err != nil {
 			return nil, err
 		}
 		if f.Cert != "" {
-			own, err := f.own(read)
+			pair, err := f.loadKeyPair(read)
 			if err != nil {
 				return nil, err
 			}
-			c.Certificates = []tls.Certificate{own}
+			c.Certificates = []tls.Certificate{pair}
 		}
-		finish(c, authorities)
+		configure(c, caPool)
 		return c, nil
 	}, warn, 0)
 }
 
-// Authorities reads the certificates of who may sign others; nil without a path.
+// LoadCAPool reads a CA bundle. It returns nil if path is empty.
 func Authorities(read reload.Read, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
@@ -50,12 +51,12 @@ func Authorities(read reload.Read, path string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no certificate in PEM", path)
+		return nil, fmt.Errorf("%s contains no PEM certificates", path)
 	}
 	return pool, nil
 }
 
-func (f Files) own(read reload.Read) (tls.Certificate, error) {
+func (f Files) loadKeyPair(read reload.Read) (tls.Certificate, error) {
 	cert, err := read(f.Cert)
 	if err != nil {
 		return tls.Certificate{}, err

@@ -11,45 +11,46 @@ import (
 	"github.com/triflow/triflow/pkg/config/reload"
 )
 
-// PeerName is the DNS name that the certificate of each process of a system has to have. Processes come and go at any
-// address, so it says what they are and not where.
+// PeerName is the DNS name required in the certificate of every Triflow process. A fixed name is
+// used because instance addresses are dynamic.
 const PeerName = "triflow"
 
-// Peers is TLS among the processes of one system, in both directions: each shows a certificate of PeerName that their
-// authority has signed. nil is plain text. Many goroutines may use it.
+// PeerTLS provides mutual TLS between services. Both sides must present a certificate for PeerName
+// signed by the CA. A nil PeerTLS uses plaintext. It is safe for concurrent use.
 type Peers struct {
-	keys *reload.Value[*tls.Config]
+	config *reload.Value[*tls.Config]
 }
 
-// OpenPeers reads the files for the first time: all of them, or none, which gives nil. warn is as in Files.Open.
+// LoadPeerTLS requires all three files, or none, in which case it returns nil. See Files.Load for
+// warn.
 func OpenPeers(f Files, warn func(error)) (*Peers, error) {
 	if f == (Files{}) {
 		return nil, nil
 	}
 	if f.CA == "" || f.Cert == "" || f.Key == "" {
-		return nil, fmt.Errorf("authority %q, certificate %q and key %q: want all or none", f.CA, f.Cert, f.Key)
+		return nil, fmt.Errorf("CA, certificate and key files must be set together, got %q, %q and %q", f.CA, f.Cert, f.Key)
 	}
-	keys, err := f.Open(func(c *tls.Config, authorities *x509.CertPool) {
-		c.ServerName, c.RootCAs, c.ClientCAs = PeerName, authorities, authorities
-		c.ClientAuth, c.VerifyConnection = tls.RequireAndVerifyClientCert, named
-		c.NextProtos = []string{"h2"}   // health checks of others ask for it
-		c.SessionTicketsDisabled = true // a session taken up again would outlive the trust in who signed the certificate
+	config, err := f.Open(func(c *tls.Config, caPool *x509.CertPool) {
+		c.ServerName, c.RootCAs, c.ClientCAs = PeerName, caPool, caPool
+		c.ClientAuth, c.VerifyConnection = tls.RequireAndVerifyClientCert, verifyPeerName
+		c.NextProtos = []string{"h2"}   // required by external gRPC health checks
+		c.SessionTicketsDisabled = true // resumed sessions would bypass a CA change
 	}, warn)
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{keys}, nil
+	return &Peers{config}, nil
 }
 
-// named refuses who has a certificate of the authority for something else. Go checks the name of servers only.
-func named(s tls.ConnectionState) error {
+// verifyPeerName checks the name in the peer's certificate, which crypto/tls does only for servers.
+func verifyPeerName(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return errors.New("no certificate")
 	}
 	return s.PeerCertificates[0].VerifyHostname(PeerName)
 }
 
-// Listen listens on an address, host:port. Whoever serves the connections makes the handshake.
+// Listen listens on a TCP address. The handshake runs on the first use of an accepted connection.
 func (p *Peers) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil || p == nil {
@@ -57,14 +58,14 @@ func (p *Peers) Listen(address string) (net.Listener, error) {
 	}
 	return tls.NewListener(l, &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.keys.Get(), nil },
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.config.Get(), nil },
 	}), nil
 }
 
-// Dial connects to the address of another process. Both have shown who they are when it returns.
+// Dial connects to another process and completes the handshake.
 func (p *Peers) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if p == nil {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	return (&tls.Dialer{Config: p.keys.Get()}).DialContext(ctx, "tcp", address)
+	return (&tls.Dialer{Config: p.config.Get()}).DialContext(ctx, "tcp", address)
 }

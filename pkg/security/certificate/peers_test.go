@@ -17,42 +17,43 @@ func files(dir string) certificate.Files {
 	return certificate.Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
 }
 
-// peer has a certificate of a name.
-func peer(t *testing.T, as *authority.Authority, name string) *certificate.Peers {
+// newPeer returns a PeerTLS with a certificate for name.
+func newPeer(t *testing.T, ca *authority.Authority, name string) *certificate.Peers {
 	t.Helper()
 	dir := t.TempDir()
-	as.Issue(dir, name)
+	ca.Issue(dir, name)
 	p, err := certificate.OpenPeers(files(dir), func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	return p
 }
 
-// talk sends a word from a to b, each of which may refuse the other.
-func talk(t *testing.T, a, b *certificate.Peers) error {
+// roundTrip sends a message from a to b and returns any error from either side. The message is as
+// long as a TLS record header, so a TLS server rejects plaintext without waiting for more.
+func roundTrip(t *testing.T, a, b *certificate.Peers) error {
 	t.Helper()
 	l, err := b.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	served := make(chan error, 1)
-	go func() { served <- answer(l) }()
+	go func() { served <- echoOnce(l) }()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	c, err := a.Dial(ctx, l.Addr().String())
 	if err == nil {
-		word := make([]byte, 2)
-		require.NoError(t, c.SetDeadline(time.Now().Add(time.Second))) // in plain text nobody may answer
-		if _, err = c.Write([]byte("hi")); err == nil {
-			_, err = c.Read(word)
+		buf := make([]byte, 5)
+		require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
+		if _, err = c.Write([]byte("hello")); err == nil {
+			_, err = c.Read(buf)
 		}
-		_ = c.Close() // the other side may have closed it
+		_ = c.Close() // may already be closed by the peer
 	}
 	require.NoError(t, l.Close())
-	if heard := <-served; err == nil {
-		err = heard
+	if serverErr := <-served; err == nil {
+		err = serverErr
 	}
 	return err
 }
 
-func answer(l net.Listener) error {
+func echoOnce(l net.Listener) error {
 	c, err := l.Accept()
 	if err != nil {
 		return err
@@ -61,44 +62,44 @@ func answer(l net.Listener) error {
 	if err := c.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		return err
 	}
-	word := make([]byte, 2)
-	if _, err := c.Read(word); err != nil {
+	buf := make([]byte, 5)
+	if _, err := c.Read(buf); err != nil {
 		return err
 	}
-	_, err = c.Write(word)
+	_, err = c.Write(buf)
 	return err
 }
 
-func TestPeersKnowEachOtherByNameAndAuthority(t *testing.T) {
+func TestPeersVerifyNameAndCA(t *testing.T) {
 	ours, theirs := authority.New(t, "ours"), authority.New(t, "theirs")
-	one, other := peer(t, ours, certificate.PeerName), peer(t, ours, certificate.PeerName)
-	require.NoError(t, talk(t, one, other))
-	for name, stranger := range map[string]*certificate.Peers{
-		"of another authority": peer(t, theirs, certificate.PeerName), "of another name": peer(t, ours, "shop"), "in plain text": nil,
+	one, other := newPeer(t, ours, certificate.PeerName), newPeer(t, ours, certificate.PeerName)
+	require.NoError(t, roundTrip(t, one, other))
+	for name, untrusted := range map[string]*certificate.Peers{
+		"wrong CA": newPeer(t, theirs, certificate.PeerName), "wrong name": newPeer(t, ours, "shop"), "plaintext": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Error(t, talk(t, stranger, one))
-			require.Error(t, talk(t, one, stranger))
+			require.Error(t, roundTrip(t, untrusted, one))
+			require.Error(t, roundTrip(t, one, untrusted))
 		})
 	}
 }
 
-func TestPeersWithoutFilesSpeakPlainText(t *testing.T) {
+func TestNoFilesMeansPlaintext(t *testing.T) {
 	p, err := certificate.OpenPeers(certificate.Files{}, nil)
 	require.NoError(t, err)
 	require.Nil(t, p)
-	require.NoError(t, talk(t, p, p))
+	require.NoError(t, roundTrip(t, p, p))
 	_, err = certificate.OpenPeers(certificate.Files{CA: "ca.pem"}, nil)
-	require.ErrorContains(t, err, `authority "ca.pem", certificate "" and key "": want all or none`)
+	require.ErrorContains(t, err, `must be set together, got "ca.pem", "" and ""`)
 }
 
-func TestPeersGoOnWhenTheAuthorityChanges(t *testing.T) {
+func TestCARotation(t *testing.T) {
 	dir, before, after := t.TempDir(), authority.New(t, "before"), authority.New(t, "after")
 	before.Issue(dir, certificate.PeerName)
 	p, err := certificate.OpenPeers(files(dir), nil)
 	require.NoError(t, err)
-	require.NoError(t, talk(t, p, peer(t, before, certificate.PeerName)))
+	require.NoError(t, roundTrip(t, p, newPeer(t, before, certificate.PeerName)))
 	after.Issue(dir, certificate.PeerName)
-	require.NoError(t, talk(t, p, peer(t, after, certificate.PeerName)))
-	require.Error(t, talk(t, p, peer(t, before, certificate.PeerName)))
+	require.NoError(t, roundTrip(t, p, newPeer(t, after, certificate.PeerName)))
+	require.Error(t, roundTrip(t, p, newPeer(t, before, certificate.PeerName)))
 }

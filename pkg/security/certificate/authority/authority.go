@@ -1,4 +1,4 @@
-// Package authority signs certificates for tests.
+// Package authority provides a certificate authority for tests.
 package authority
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Authority signs certificates that are good for an hour.
+// Authority issues certificates that are valid for one hour.
 type Authority struct {
 	Cert *x509.Certificate
 	PEM  []byte
@@ -26,38 +26,38 @@ type Authority struct {
 	key  *ecdsa.PrivateKey
 }
 
-// New makes one of a name.
+// New returns a self-signed CA with the given common name.
 func New(t testing.TB, name string) *Authority {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
-	as := &x509.Certificate{
+	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 	}
-	der, err := x509.CreateCertificate(rand.Reader, as, as, key.Public(), key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
 	return &Authority{cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), t, key}
 }
 
-// Sign gives a certificate of the name and of 127.0.0.1, for servers and clients, and its key.
+// Sign returns a PEM client and server certificate for name and 127.0.0.1, and its key.
 func (a *Authority) Sign(name string) (cert, key []byte) {
-	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	privateKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(a.t, err)
-	as := &x509.Certificate{
+	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, IPAddresses: []net.IP{{127, 0, 0, 1}},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		NotBefore:   time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 	}
-	der, err := x509.CreateCertificate(rand.Reader, as, a.Cert, own.Public(), a.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, a.Cert, privateKey.Public(), a.key)
 	require.NoError(a.t, err)
-	text, err := x509.MarshalPKCS8PrivateKey(own)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(privateKey)
 	require.NoError(a.t, err)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: text})
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 }
 
-// Issue writes ca.pem, and cert.pem and key.pem of the name, into a folder.
+// Issue writes ca.pem, and cert.pem and key.pem for name, to dir.
 func (a *Authority) Issue(dir, name string) {
 	cert, key := a.Sign(name)
 	for file, content := range map[string][]byte{"ca.pem": a.PEM, "cert.pem": cert, "key.pem": key} {
@@ -65,7 +65,7 @@ func (a *Authority) Issue(dir, name string) {
 	}
 }
 
-// Write makes a file anew, with a time of its own even where clocks are coarse.
+// WriteFile writes a file and ensures that its modification time changes, even with a coarse clock.
 func Write(t testing.TB, path string, content []byte) {
 	before, err := os.Stat(path)
 	require.NoError(t, os.WriteFile(path, content, 0o600))
