@@ -15,24 +15,24 @@ import (
 	"github.com/triflow/triflow/sdk/sampler"
 )
 
-// All parts together. In an application the exporter is that for OTLP:
+// This example combines all packages. A real application would use an OTLP exporter:
 //
 //	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpoint("localhost:4317"), otlptracegrpc.WithInsecure())
 func Example() {
 	exporter := tracetest.NewInMemoryExporter()
 
-	slim, err := degrade.New(keep{exporter}, degrade.WithKeys("http.request.body"))
+	degrader, err := degrade.New(retainingExporter{exporter}, degrade.WithKeys("http.request.body"))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	spans, err := processor.New(slim, processor.WithQueueSize(4096))
+	spans, err := processor.New(degrader, processor.WithQueueSize(4096))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	slim.Follow(spans.Pressure, time.Second)                                   // say less while the queue is nearly full or spans are lost
-	adaptive, err := sampler.NewAdaptive(1, 0.01, time.Second, spans.Pressure) // and keep fewer traces
+	degrader.Follow(spans.Pressure, time.Second)                               // remove detail under backpressure
+	adaptive, err := sampler.NewAdaptive(1, 0.01, time.Second, spans.Pressure) // sample less under backpressure
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -42,12 +42,12 @@ func Example() {
 		sdktrace.WithSpanProcessor(spans),
 	)
 
-	slim.Set(degrade.Values) // as if someone had switched it on
+	degrader.Set(degrade.Values) // manual override
 	_, span := provider.Tracer("shop").Start(context.Background(), "POST /orders",
 		trace.WithAttributes(attribute.String("http.request.body", `{"item": 7}`)))
 	span.End()
 
-	// Give Shutdown a deadline: it exports what is left, and a server may be away.
+	// Shutdown flushes the queue, so set a deadline in case the backend is unreachable.
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if err := provider.Shutdown(ctx); err != nil {
@@ -63,7 +63,7 @@ func Example() {
 	// http.request.body.size 11
 }
 
-// keep is an exporter whose spans can be read after its end.
-type keep struct{ *tracetest.InMemoryExporter }
+// retainingExporter keeps its spans after Shutdown.
+type retainingExporter struct{ *tracetest.InMemoryExporter }
 
-func (keep) Shutdown(context.Context) error { return nil }
+func (retainingExporter) Shutdown(context.Context) error { return nil }

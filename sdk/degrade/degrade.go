@@ -13,10 +13,10 @@ import (
 	"github.com/triflow/triflow/sdk/pressure"
 )
 
-// Flags is a set of details to leave out. The zero value leaves out none.
+// Flags selects the span details to remove. The zero value removes nothing.
 type Flags uint32
 
-// The flags, in the order in which pressure raises them.
+// Flags in the order in which backpressure enables them.
 const (
 	Values Flags = 1 << iota
 	Events
@@ -24,20 +24,20 @@ const (
 )
 
 const (
-	all      = Values | Events | Links
+	allFlags = Values | Events | Links
 	maxLevel = 3
 )
 
-// DefaultMaxString is the longest string that Values leaves alone, unless an option says otherwise.
+// DefaultMaxString is the default for WithMaxString.
 const DefaultMaxString = 1024 // bytes
 
-// minString keeps the attributes of the processor's sequence, and ids, whole.
+// minString protects IDs and the processor's sequence attributes.
 const minString = 64 // bytes
 
-// Option changes what an exporter leaves out.
+// Option configures an Exporter.
 type Option func(*Exporter)
 
-// WithKeys names the attributes that become their size however short they are. No key is named without it.
+// WithKeys lists attributes that Values replaces with their size regardless of length.
 func WithKeys(keys ...attribute.Key) Option {
 	return func(e *Exporter) {
 		for _, k := range keys {
@@ -46,54 +46,54 @@ func WithKeys(keys ...attribute.Key) Option {
 	}
 }
 
-// WithMaxString sets the longest string that Values leaves alone.
+// WithMaxString sets the length above which Values replaces a string with its size.
 func WithMaxString(bytes int) Option { return func(e *Exporter) { e.maxString = bytes } }
 
-// Exporter is a trace.SpanExporter. Create it with New. Many goroutines may use it.
+// Exporter is a SpanExporter that removes detail from spans. It is safe for concurrent use.
 type Exporter struct {
 	next      sdktrace.SpanExporter
-	keys      map[attribute.Key]bool // not written after New
+	keys      map[attribute.Key]bool // read-only after New
 	maxString int                    // bytes
 
-	set      atomic.Uint32 // the flags that were Set
-	level    atomic.Int32  // 0 to maxLevel; written in steps only, which never overlap
-	follower atomic.Pointer[pressure.Follower]
+	manual  atomic.Uint32 // flags passed to Set
+	level   atomic.Int32  // 0 to maxLevel; written only by step, which is serialized
+	monitor atomic.Pointer[pressure.Follower]
 }
 
 var _ sdktrace.SpanExporter = (*Exporter)(nil)
 
-// New returns an exporter that hands on to next. It reports every argument that is out of range.
+// New returns an exporter that wraps next. The error lists all invalid arguments.
 func New(next sdktrace.SpanExporter, opts ...Option) (*Exporter, error) {
 	e := &Exporter{next: next, keys: map[attribute.Key]bool{}, maxString: DefaultMaxString}
 	for _, set := range opts {
 		set(e)
 	}
-	var faults []error
+	var errs []error
 	if next == nil {
-		faults = append(faults, errors.New("exporter: nil, want one"))
+		errs = append(errs, errors.New("exporter must not be nil"))
 	}
 	if e.maxString < minString {
-		faults = append(faults, fmt.Errorf("max string: %d bytes, want at least %d", e.maxString, minString))
+		errs = append(errs, fmt.Errorf("max string length must be at least %d bytes, got %d", minString, e.maxString))
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
 	return e, nil
 }
 
-// Set leaves out what the flags say from the next export on, whatever the pressure, until it is called again.
-func (e *Exporter) Set(f Flags) { e.set.Store(uint32(f & all)) }
+// Set enables the flags regardless of backpressure, replacing those of any earlier call.
+func (e *Exporter) Set(f Flags) { e.manual.Store(uint32(f & allFlags)) }
 
-// Follow lets the level go with the pressure of source, such as Processor.Pressure, in place of any it followed before. It
-// steps at most once per interval. The source must not block.
+// AdaptTo adjusts the degradation level at most once per interval based on source, such as
+// Processor.Pressure. It replaces any previous source. source must not block.
 func (e *Exporter) Follow(source func() pressure.Reading, interval time.Duration) {
-	e.follower.Store(pressure.Follow(source, interval, time.Now))
+	e.monitor.Store(pressure.Follow(source, interval, time.Now))
 }
 
-// Flags returns those in force.
+// Flags returns the active flags.
 func (e *Exporter) Flags() Flags {
-	ofLevel := Flags(1)<<e.level.Load() - 1 // one more flag per level
-	return Flags(e.set.Load()) | ofLevel
+	levelFlags := Flags(1)<<e.level.Load() - 1 // one more flag per level
+	return Flags(e.manual.Load()) | levelFlags
 }
 
 func (e *Exporter) step(v pressure.Verdict) {
@@ -105,21 +105,21 @@ func (e *Exporter) step(v pressure.Verdict) {
 	}
 }
 
-// ExportSpans hands the spans on without what the flags in force leave out. It does not change the spans, nor the slice.
+// ExportSpans forwards the spans with the active flags applied. It does not modify its input.
 func (e *Exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
-	if f := e.follower.Load(); f != nil {
+	if f := e.monitor.Load(); f != nil {
 		f.Step(e.step)
 	}
 	flags := e.Flags()
 	if flags == 0 {
 		return e.next.ExportSpans(ctx, spans)
 	}
-	less := make([]sdktrace.ReadOnlySpan, len(spans))
+	reduced := make([]sdktrace.ReadOnlySpan, len(spans))
 	for i, s := range spans {
-		less[i] = e.degrade(s, flags)
+		reduced[i] = e.degrade(s, flags)
 	}
-	return e.next.ExportSpans(ctx, less)
+	return e.next.ExportSpans(ctx, reduced)
 }
 
-// Shutdown shuts the exporter behind it down.
+// Shutdown shuts down the wrapped exporter.
 func (e *Exporter) Shutdown(ctx context.Context) error { return e.next.Shutdown(ctx) }

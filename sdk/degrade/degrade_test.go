@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/sdk/processor"
 )
 
-func aSpan() tracetest.SpanStub {
+func testSpan() tracetest.SpanStub {
 	attributes := func() []attribute.KeyValue {
 		return []attribute.KeyValue{
 			attribute.String("http.request.body", "{}"),
@@ -36,7 +36,7 @@ func aSpan() tracetest.SpanStub {
 	}
 }
 
-func TestTheFlagsSayWhatIsLeftOut(t *testing.T) {
+func TestFlags(t *testing.T) {
 	small := []attribute.KeyValue{
 		attribute.Int("http.request.body.size", 2),
 		attribute.String("short", strings.Repeat("x", 64)),
@@ -52,7 +52,7 @@ func TestTheFlagsSayWhatIsLeftOut(t *testing.T) {
 		{"values", Values, func(s *tracetest.SpanStub) { s.Attributes, s.Events[0].Attributes = small, small }},
 		{"events", Events, func(s *tracetest.SpanStub) { s.Events, s.DroppedEvents = nil, 5 }},
 		{"links", Links, func(s *tracetest.SpanStub) { s.Links, s.DroppedLinks = nil, 6 }},
-		{"all, and flags that there are not", ^Flags(0), func(s *tracetest.SpanStub) {
+		{"all, including undefined bits", ^Flags(0), func(s *tracetest.SpanStub) {
 			s.Attributes, s.Events, s.Links, s.DroppedEvents, s.DroppedLinks = small, nil, nil, 5, 6
 		}},
 	} {
@@ -61,22 +61,22 @@ func TestTheFlagsSayWhatIsLeftOut(t *testing.T) {
 			e, err := New(memory, WithKeys("http.request.body", "list", "absent"), WithMaxString(64))
 			require.NoError(t, err)
 			e.Set(tc.flags)
-			given := []sdktrace.ReadOnlySpan{aSpan().Snapshot()}
-			require.NoError(t, e.ExportSpans(t.Context(), given))
-			want := aSpan()
+			input := []sdktrace.ReadOnlySpan{testSpan().Snapshot()}
+			require.NoError(t, e.ExportSpans(t.Context(), input))
+			want := testSpan()
 			tc.want(&want)
 			require.Equal(t, tracetest.SpanStubs{want}.Snapshots(), memory.GetSpans().Snapshots())
-			require.Equal(t, aSpan().Snapshot(), given[0], "the span itself is as before")
+			require.Equal(t, testSpan().Snapshot(), input[0], "the input must not be modified")
 
 			e.Set(0)
 			memory.Reset()
-			require.NoError(t, e.ExportSpans(t.Context(), given))
-			require.Equal(t, given, memory.GetSpans().Snapshots(), "and detail comes back")
+			require.NoError(t, e.ExportSpans(t.Context(), input))
+			require.Equal(t, input, memory.GetSpans().Snapshots(), "clearing the flags restores all detail")
 		})
 	}
 }
 
-func TestASizeThatIsThereAlreadyStaysAndComesOnce(t *testing.T) {
+func TestExistingSizeAttributeIsKept(t *testing.T) {
 	memory := tracetest.NewInMemoryExporter()
 	e, err := New(memory, WithKeys("http.request.body"))
 	require.NoError(t, err)
@@ -84,13 +84,13 @@ func TestASizeThatIsThereAlreadyStaysAndComesOnce(t *testing.T) {
 	span := tracetest.SpanStub{Attributes: []attribute.KeyValue{
 		attribute.String("http.request.body", `{"cut": true`),
 		attribute.Int("status", 200),
-		attribute.Int("http.request.body.size", 4096), // by who saw the whole of it
+		attribute.Int("http.request.body.size", 4096), // size before truncation
 	}}
 	require.NoError(t, e.ExportSpans(t.Context(), []sdktrace.ReadOnlySpan{span.Snapshot()}))
 	require.Equal(t, span.Attributes[1:], memory.GetSpans()[0].Attributes)
 }
 
-func TestTheLevelGoesWithPressureAndJoinsTheFlagsThatWereSet(t *testing.T) {
+func TestLevelFollowsPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, err := New(tracetest.NewNoopExporter())
 		require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestTheLevelGoesWithPressureAndJoinsTheFlagsThatWereSet(t *testing.T) {
 		e.Follow(func() pressure.Reading { return reading }, time.Second)
 		after := func(fill float64) Flags {
 			reading.Fill = fill
-			<-time.After(time.Second) // by the clock of the bubble
+			<-time.After(time.Second) // fake time
 			require.NoError(t, e.ExportSpans(t.Context(), nil))
 			return e.Flags()
 		}
@@ -124,20 +124,20 @@ func TestTheLevelGoesWithPressureAndJoinsTheFlagsThatWereSet(t *testing.T) {
 	})
 }
 
-func TestFaultyArgumentsAreAllReported(t *testing.T) {
+func TestInvalidArguments(t *testing.T) {
 	_, err := New(nil, WithMaxString(63))
-	require.ErrorContains(t, err, "exporter: nil")
-	require.ErrorContains(t, err, "max string: 63 bytes, want at least 64")
+	require.ErrorContains(t, err, "exporter must not be nil")
+	require.ErrorContains(t, err, "max string length must be at least 64 bytes, got 63")
 }
 
-func TestBehindTheProcessorTheSequenceStaysWhole(t *testing.T) {
+func TestSequenceAttributesArePreserved(t *testing.T) {
 	memory := tracetest.NewInMemoryExporter()
 	e, err := New(memory, WithMaxString(64))
 	require.NoError(t, err)
 	p, err := processor.New(e)
 	require.NoError(t, err)
 	e.Follow(p.Pressure, time.Second)
-	e.Set(all)
+	e.Set(allFlags)
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p))
 	_, s := provider.Tracer("").Start(t.Context(), "a", trace.WithAttributes(attribute.String("long", strings.Repeat("x", 65))))
 	s.AddEvent("gone")

@@ -12,16 +12,16 @@ import (
 	"github.com/triflow/triflow/sdk/degrade"
 )
 
-// A flag can be set and cleared while the application runs.
+// Flags can be changed at run time.
 func ExampleExporter_Set() {
 	memory := tracetest.NewInMemoryExporter()
-	slim, err := degrade.New(memory, degrade.WithKeys("http.request.body"))
+	degrader, err := degrade.New(memory, degrade.WithKeys("http.request.body"))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	slim.Set(degrade.Values)
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(slim))
+	degrader.Set(degrade.Values)
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(degrader))
 	_, span := provider.Tracer("shop").Start(context.Background(), "POST /orders",
 		trace.WithAttributes(attribute.String("http.request.body", `{"item":7}`)))
 	span.End()

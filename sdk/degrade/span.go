@@ -9,8 +9,8 @@ import (
 
 const sizeSuffix = ".size"
 
-// degraded is a span with less in it. It embeds the interface because that has a method which no other package can write.
-type degraded struct {
+// degradedSpan embeds ReadOnlySpan because that interface has an unexported method.
+type degradedSpan struct {
 	sdktrace.ReadOnlySpan
 	attributes                  []attribute.KeyValue
 	events                      []sdktrace.Event
@@ -18,14 +18,14 @@ type degraded struct {
 	droppedEvents, droppedLinks int
 }
 
-func (d degraded) Attributes() []attribute.KeyValue { return d.attributes }
-func (d degraded) Events() []sdktrace.Event         { return d.events }
-func (d degraded) Links() []sdktrace.Link           { return d.links }
-func (d degraded) DroppedEvents() int               { return d.droppedEvents }
-func (d degraded) DroppedLinks() int                { return d.droppedLinks }
+func (d degradedSpan) Attributes() []attribute.KeyValue { return d.attributes }
+func (d degradedSpan) Events() []sdktrace.Event         { return d.events }
+func (d degradedSpan) Links() []sdktrace.Link           { return d.links }
+func (d degradedSpan) DroppedEvents() int               { return d.droppedEvents }
+func (d degradedSpan) DroppedLinks() int                { return d.droppedLinks }
 
-func (e *Exporter) degrade(s sdktrace.ReadOnlySpan, flags Flags) degraded {
-	d := degraded{s, s.Attributes(), s.Events(), s.Links(), s.DroppedEvents(), s.DroppedLinks()}
+func (e *Exporter) degrade(s sdktrace.ReadOnlySpan, flags Flags) degradedSpan {
+	d := degradedSpan{s, s.Attributes(), s.Events(), s.Links(), s.DroppedEvents(), s.DroppedLinks()}
 	if flags&Events != 0 {
 		d.droppedEvents += len(d.events)
 		d.events = nil
@@ -35,45 +35,45 @@ func (e *Exporter) degrade(s sdktrace.ReadOnlySpan, flags Flags) degraded {
 		d.links = nil
 	}
 	if flags&Values != 0 {
-		d.attributes = e.sizes(d.attributes)
-		d.events = e.sizesInEvents(d.events)
+		d.attributes = e.replaceValues(d.attributes)
+		d.events = e.replaceEventValues(d.events)
 	}
 	return d
 }
 
-// sizes returns the attributes with sizes in place of the values that are left out. It copies them if there are any. A
-// size that is there already stays: keys are unique, and whoever wrote it may have seen more than was recorded.
-func (e *Exporter) sizes(attributes []attribute.KeyValue) []attribute.KeyValue {
-	if !slices.ContainsFunc(attributes, e.leftOut) {
+// replaceValues replaces selected values with their sizes, copying the slice if needed. An existing
+// size attribute wins, because it may describe the value before truncation.
+func (e *Exporter) replaceValues(attributes []attribute.KeyValue) []attribute.KeyValue {
+	if !slices.ContainsFunc(attributes, e.shouldReplace) {
 		return attributes
 	}
-	less := make([]attribute.KeyValue, 0, len(attributes))
+	reduced := make([]attribute.KeyValue, 0, len(attributes))
 	for _, a := range attributes {
-		if !e.leftOut(a) {
-			less = append(less, a)
+		if !e.shouldReplace(a) {
+			reduced = append(reduced, a)
 			continue
 		}
 		key := a.Key + sizeSuffix
 		if !slices.ContainsFunc(attributes, func(b attribute.KeyValue) bool { return b.Key == key }) {
-			less = append(less, key.Int(size(a.Value)))
+			reduced = append(reduced, key.Int(size(a.Value)))
 		}
 	}
-	return less
+	return reduced
 }
 
-func (e *Exporter) sizesInEvents(events []sdktrace.Event) []sdktrace.Event {
+func (e *Exporter) replaceEventValues(events []sdktrace.Event) []sdktrace.Event {
 	events = slices.Clone(events)
 	for i := range events {
-		events[i].Attributes = e.sizes(events[i].Attributes)
+		events[i].Attributes = e.replaceValues(events[i].Attributes)
 	}
 	return events
 }
 
-func (e *Exporter) leftOut(a attribute.KeyValue) bool {
+func (e *Exporter) shouldReplace(a attribute.KeyValue) bool {
 	return e.keys[a.Key] || a.Value.Type() == attribute.STRING && len(a.Value.AsString()) > e.maxString
 }
 
-// size is the length of the value in bytes; of what is neither a string nor bytes, as text.
+// size returns the length in bytes of v, or of its text form for other types.
 func size(v attribute.Value) int {
 	switch v.Type() {
 	case attribute.STRING:

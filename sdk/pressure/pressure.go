@@ -1,10 +1,9 @@
-// Package pressure says when an export path is in trouble, so that what feeds it can give way: the adaptive sampler by
-// keeping fewer traces, the degrading exporter by keeping less of each span.
+// Package pressure turns the state of an export pipeline into a backpressure signal for the
+// adaptive sampler and the degrading exporter.
 //
-// A Reading is what the path says about itself. A Follower reads it at most once per interval, on the goroutine of
-// whoever asks, and compares it with the one before: lost spans or a queue nearly full mean to give way, a queue with room
-// and no loss mean to recover, and the band between the two means to stay, so that nothing swings to and fro. It starts no
-// goroutine and nobody waits in it.
+// A Monitor takes a Reading at most once per interval. New drops or a nearly full queue yield
+// Reduce, and a queue at or below Low yields Recover. The range in between yields Hold, which
+// prevents oscillation. A Monitor runs on the caller's goroutine and never blocks.
 package pressure
 
 import (
@@ -13,32 +12,31 @@ import (
 	"time"
 )
 
-// The shares of the queue in use from which on a Follower gives way and up to which it recovers.
+// Queue utilization thresholds for Reduce and Recover.
 const (
 	High = 0.8
 	Low  = 0.5
 )
 
-// Reading is the state of an export path at one moment.
+// Reading is a snapshot of an export pipeline.
 type Reading struct {
-	Fill float64 // share of the queue in use, 0 to 1
-	Lost uint64  // spans dropped for any reason since the start
+	Fill float64 // fraction of the queue in use, 0 to 1
+	Lost uint64  // cumulative spans dropped for any reason
 }
 
-// Verdict says what to do. The zero value is to do nothing.
+// Action is the recommended change in load.
 type Verdict int
 
-// The verdicts.
+// Actions passed to the callback of Monitor.Step.
 const (
 	Stay Verdict = iota
 	GiveWay
 	Recover
 )
 
-// judge compares a reading with the number of spans that were lost before it.
-func judge(lost uint64, now Reading) Verdict {
+func evaluate(dropped uint64, now Reading) Verdict {
 	switch {
-	case now.Lost > lost, now.Fill >= High:
+	case now.Lost > dropped, now.Fill >= High:
 		return GiveWay
 	case now.Fill <= Low:
 		return Recover
@@ -47,40 +45,39 @@ func judge(lost uint64, now Reading) Verdict {
 	}
 }
 
-// Follower follows one export path. Create it with Follow; many goroutines may use it.
+// Monitor observes one export pipeline. It is safe for concurrent use.
 type Follower struct {
 	source   func() Reading
 	interval time.Duration
 	now      func() time.Time
 	start    time.Time
-	due      atomic.Int64 // the time of the next reading, since start
+	due      atomic.Int64 // time of the next reading, in nanoseconds since start
 
-	mu   sync.Mutex // guards lost, and makes steps one at a time; never waited for
-	lost uint64
+	mu      sync.Mutex // guards dropped and serializes steps; acquired only with TryLock
+	dropped uint64
 }
 
-// Follow returns a follower of source, which is first read one interval from now. The source must not block and be good
-// for many goroutines.
+// NewMonitor returns a monitor whose first step is due after one interval. source must not block
+// and must be safe for concurrent use.
 func Follow(source func() Reading, interval time.Duration, now func() time.Time) *Follower {
-	f := &Follower{source: source, interval: interval, now: now, start: now(), lost: source().Lost}
-	f.due.Store(int64(interval))
-	return f
+	m := &Follower{source: source, interval: interval, now: now, start: now(), dropped: source().Lost}
+	m.due.Store(int64(interval))
+	return m
 }
 
-// Step calls act with the verdict if an interval has passed since it last did, and else returns at once. Calls of act
-// never overlap, whichever goroutines they are on.
-func (f *Follower) Step(act func(Verdict)) {
-	passed := int64(f.now().Sub(f.start))
-	if passed < f.due.Load() || !f.mu.TryLock() {
+// Step calls act if an interval has elapsed since the last call to it. Calls to act never overlap.
+func (m *Follower) Step(act func(Verdict)) {
+	elapsed := int64(m.now().Sub(m.start))
+	if elapsed < m.due.Load() || !m.mu.TryLock() {
 		return
 	}
-	defer f.mu.Unlock()
-	if passed < f.due.Load() {
-		return // another goroutine took this step in between
+	defer m.mu.Unlock()
+	if elapsed < m.due.Load() {
+		return // another goroutine already performed this step
 	}
-	f.due.Store(passed + int64(f.interval))
-	reading := f.source()
-	verdict := judge(f.lost, reading)
-	f.lost = reading.Lost
-	act(verdict)
+	m.due.Store(elapsed + int64(m.interval))
+	reading := m.source()
+	action := evaluate(m.dropped, reading)
+	m.dropped = reading.Lost
+	act(action)
 }

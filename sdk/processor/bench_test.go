@@ -11,10 +11,9 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 )
 
-// The end of a span here and in the SDK's batch processor, both with a queue of 2048 spans, batches of 512 and an exporter
-// that only counts. An operation is one span, whether it was dropped or not. "flat" ends spans without a pause, which is
-// more than any worker keeps up with, so that it is mostly the price of a refusal; "yield" lets others run after every 64,
-// as an application does that waits for its network. The price of that is in both. docs/benchmarks.md has the figures.
+// BenchmarkOnEnd compares this processor with the SDK's batch processor. One operation is one span,
+// exported or dropped. "flat" overloads the worker and mostly measures dropping. "yield" calls
+// Gosched every 64 spans, like an application waiting for I/O. See docs/benchmarks.md for results.
 func BenchmarkOnEnd(b *testing.B) {
 	kinds := []struct {
 		name string
@@ -39,7 +38,7 @@ func BenchmarkOnEnd(b *testing.B) {
 			for _, k := range kinds {
 				b.Run(fmt.Sprintf("%s/%d/%s", name, goroutines, k.name), func(b *testing.B) {
 					var exported atomic.Int64
-					p, err := k.make(exporter{export: func(_ context.Context, spans []sdktrace.ReadOnlySpan) error {
+					p, err := k.make(fakeExporter{export: func(_ context.Context, spans []sdktrace.ReadOnlySpan) error {
 						exported.Add(int64(len(spans)))
 						return nil
 					}})
@@ -57,10 +56,10 @@ func BenchmarkOnEnd(b *testing.B) {
 	}
 }
 
-// endMany ends b.N spans on so many goroutines, and returns how many that were.
+// endMany ends b.N spans across the given number of goroutines and returns the count.
 func endMany(b *testing.B, goroutines int, p sdktrace.SpanProcessor, pause func(i int)) (ended int64) {
 	b.ReportAllocs()
-	s := aSpan()
+	s := testSpan()
 	var all sync.WaitGroup
 	b.ResetTimer()
 	for g := range goroutines {

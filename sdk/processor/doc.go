@@ -1,59 +1,48 @@
-// Package processor is a span processor for the OpenTelemetry Go SDK that never holds the application up and never loses
-// a span without saying so.
+// Package processor provides a non-blocking span processor for the OpenTelemetry Go SDK that
+// accounts for every dropped span.
 //
 //	exporter, err := otlptracegrpc.New(ctx)
-//	…
+//	...
 //	p, err := processor.New(exporter)
-//	…
+//	...
 //	provider := trace.NewTracerProvider(trace.WithSpanProcessor(p))
 //	defer provider.Shutdown(ctx)
 //
-// It takes the place of the SDK's batch processor. Ended spans go into a lock-free ring; one goroutine, owned by the
-// processor from New to Shutdown, takes them out in batches, when a batch is full or the delay has passed, and exports
-// one batch at a time.
+// It replaces the SDK's batch processor. Ended spans enter a lock-free queue, and one worker
+// goroutine exports them when a batch is full or the delay has elapsed.
 //
-// What it promises:
+// # Guarantees
 //
-//   - OnEnd does not wait, lock or allocate, whatever the exporter does: fail, hang or panic. Once per batch it wakes the
-//     worker, by a send on a channel that cannot block.
-//   - Every sampled span that ends is exported or counted as dropped, exactly once (Stats, and metrics with
-//     WithMeterProvider), and the receiver learns how many are missing from the sequence below.
-//   - A server that is not there, or whose connection breaks, is tried again until the deadline of the export; the ring
-//     holds what ends meanwhile.
-//   - Exports never overlap, have a deadline, and spans that one goroutine ends are exported in that order.
-//   - ForceFlush returns when all that ended before it was exported. If its context ends first it returns early and the
-//     export goes on.
-//   - Shutdown exports what is there, then shuts the exporter down. When its context ends, the export under way is
-//     cancelled and the rest is dropped and counted. It may be called again and gives the same answer.
+//   - OnEnd does not block, lock or allocate, even if the exporter fails, hangs or panics. It wakes
+//     the worker once per batch with a non-blocking channel send.
+//   - Every sampled span is either exported or counted as dropped, exactly once; see Stats and
+//     WithMeterProvider.
+//   - Connection failures are retried until the export timeout. New spans queue up meanwhile.
+//   - Exports never overlap, and spans ended by one goroutine are exported in order.
 //
-// # When spans are dropped
+// # Drop reasons
 //
-//	reason          when
-//	queue_full      the ring was full when the span ended: the exporter is slower than the application
-//	export_failed   the exporter returned an error, panicked or ran past its deadline; to try again what a server has
-//	                answered is its business, and the exporters for OTLP do
-//	shutdown        the span ended after Shutdown, or was still queued when Shutdown's context ended
+//   - queue_full: the queue was full because the exporter is slower than the application.
+//   - export_failed: the exporter returned an error, panicked or timed out. Retrying error
+//     responses is left to the exporter.
+//   - shutdown: the span ended after Shutdown or was still queued when its context expired.
 //
-// Give Shutdown a context with a deadline: while the server is away each batch takes the whole of its own.
+// Pass Shutdown a context with a deadline. Otherwise each queued batch can take the full export
+// timeout, and an exporter that ignores its context can block it indefinitely.
 //
-// An exporter that ignores its context holds the worker, and with it Shutdown until the context of that ends; spans that
-// end meanwhile fill the ring and are then dropped.
+// # Sequence numbers
 //
-// # Sequence
-//
-// Every sampled span that ends gets a number in the processor's stream, from 1, whether it is exported or not. The first
+// Every sampled span consumes a sequence number, starting at 1, even if it is dropped. The first
 // span of each batch carries three attributes:
 //
-//	triflow.sequence.stream   string   16 hex digits, drawn at random in New
-//	triflow.sequence.first    int      number of the first span in the batch
-//	triflow.sequence.count    int      spans in the batch, numbered without a gap
+//	triflow.sequence.stream  string  16 random hex digits that identify the processor
+//	triflow.sequence.first   int     sequence number of the first span in the batch
+//	triflow.sequence.count   int     number of spans in the batch
 //
-// A receiver that adds up the gaps between the batches of a stream knows exactly how many spans it did not get. The worker
-// gives the numbers when it makes up a batch, after skipping as many as were dropped since the last; so all numbers in a
-// batch follow one another although many goroutines end spans at once, and a gap comes before the batch that was waiting
-// when the spans were dropped. A batch whose export failed has used up its numbers. A gap shows once a later batch
-// arrives: for spans dropped in Shutdown, or by the last export, there is none, and only Stats tells.
+// The gaps between batches add up to exactly the number of lost spans. The worker numbers each
+// batch consecutively after skipping one number per span dropped since the previous batch. A failed
+// export also consumes its numbers. A gap is visible only when a later batch arrives, so spans lost
+// in the last export or during Shutdown appear only in Stats.
 //
-// The spans themselves are not changed: other processors of the same provider do not see the attributes. They do not count
-// towards the SDK's attribute limits.
+// The attributes are invisible to other processors and do not count toward the SDK's limits.
 package processor

@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/sdk/processor"
 )
 
-// The processor takes the place of the SDK's batch processor. The first span of a batch says which numbers it covers.
+// The first span of each batch carries the batch's sequence numbers.
 func ExampleNew() {
 	spans, err := processor.New(printer{}, processor.WithQueueSize(4096), processor.WithBatchSize(2))
 	if err != nil {

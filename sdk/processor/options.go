@@ -8,8 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// What a processor has unless an option says otherwise: the values that the OpenTelemetry specification gives its batch
-// processor.
+// The defaults match the batch processor in the OpenTelemetry specification.
 const (
 	DefaultQueueSize     = 2048 // spans
 	DefaultBatchSize     = 512  // spans
@@ -22,7 +21,7 @@ const (
 	maxQueueSize = 1 << 24 // spans; 1 GiB of slots
 )
 
-// Option changes how a processor works.
+// Option configures a Processor.
 type Option func(*options)
 
 type options struct {
@@ -31,20 +30,20 @@ type options struct {
 	meters               metric.MeterProvider // nil: no metrics
 }
 
-// WithQueueSize sets how many ended spans can wait for export, rounded up to a power of two.
+// WithQueueSize sets the queue capacity, which is rounded up to a power of two.
 func WithQueueSize(spans int) Option { return func(o *options) { o.queueSize = spans } }
 
-// WithBatchSize sets how many spans are exported at once, at most the queue size.
+// WithBatchSize sets the maximum number of spans per export. It must not exceed the queue size.
 func WithBatchSize(spans int) Option { return func(o *options) { o.batchSize = spans } }
 
-// WithDelay sets how long a span waits at most for others to fill its batch.
+// WithDelay sets the maximum time to wait for a batch to fill.
 func WithDelay(d time.Duration) Option { return func(o *options) { o.delay = d } }
 
-// WithExportTimeout sets how long the exporter may take for one batch, its retries included.
+// WithExportTimeout sets the timeout for exporting one batch, including retries.
 func WithExportTimeout(d time.Duration) Option { return func(o *options) { o.exportTimeout = d } }
 
-// WithMeterProvider makes the processor report triflow.processor.spans.offered, .exported and .dropped (by reason) and
-// triflow.processor.queue.size, until Shutdown.
+// WithMeterProvider enables the metrics triflow.processor.spans.{offered,exported,dropped} and
+// triflow.processor.queue.size. They are reported until Shutdown.
 func WithMeterProvider(p metric.MeterProvider) Option { return func(o *options) { o.meters = p } }
 
 func newOptions(opts []Option) options {
@@ -55,20 +54,19 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// validate reports every fault at once.
 func (o options) validate() error {
-	var faults []error
+	var errs []error
 	if o.queueSize < 1 || o.queueSize > maxQueueSize {
-		faults = append(faults, fmt.Errorf("queue size: %d spans, want 1 to %d", o.queueSize, maxQueueSize))
+		errs = append(errs, fmt.Errorf("queue size must be between 1 and %d, got %d", maxQueueSize, o.queueSize))
 	}
 	if o.batchSize < 1 || o.batchSize > o.queueSize {
-		faults = append(faults, fmt.Errorf("batch size: %d spans, want 1 to the queue size, %d", o.batchSize, o.queueSize))
+		errs = append(errs, fmt.Errorf("batch size must be between 1 and the queue size (%d), got %d", o.queueSize, o.batchSize))
 	}
 	if o.delay < minDuration {
-		faults = append(faults, fmt.Errorf("delay: %s, want at least %s", o.delay, minDuration))
+		errs = append(errs, fmt.Errorf("delay must be at least %s, got %s", minDuration, o.delay))
 	}
 	if o.exportTimeout < minDuration {
-		faults = append(faults, fmt.Errorf("export timeout: %s, want at least %s", o.exportTimeout, minDuration))
+		errs = append(errs, fmt.Errorf("export timeout must be at least %s, got %s", minDuration, o.exportTimeout))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

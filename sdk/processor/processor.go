@@ -14,36 +14,36 @@ import (
 	"github.com/triflow/triflow/sdk/ring"
 )
 
-// Processor is a trace.SpanProcessor. Create it with New and end it with Shutdown, or leave both to the TracerProvider it
-// is registered with. Many goroutines may use it.
+// Processor is a batching SpanProcessor. It must be shut down, either directly or through its
+// TracerProvider. It is safe for concurrent use.
 type Processor struct {
 	options
-	exporter sdktrace.SpanExporter // used by the worker only
+	exporter sdktrace.SpanExporter // used only by the worker
 	ring     *ring.Ring[sdktrace.ReadOnlySpan]
 
-	asleep atomic.Bool          // the worker waits, and whoever fills a batch must wake it
-	wake   chan struct{}        // room for one
-	flush  chan chan<- error    // ForceFlush asks; the answer has room for one
-	stop   chan context.Context // Shutdown asks, once, with its context
-	cancel context.CancelFunc   // cancels the export under way, and all later ones
-	done   chan struct{}        // closed when the worker has ended
+	asleep atomic.Bool          // the worker is idle; the producer that fills a batch must wake it
+	wake   chan struct{}        // buffered
+	flush  chan chan<- error    // ForceFlush requests, each with a buffered result channel
+	stop   chan context.Context // carries the context of the first Shutdown call
+	cancel context.CancelFunc   // cancels current and future exports
+	done   chan struct{}        // closed when the worker exits
 
-	once       sync.Once
-	err        error // the answer of Shutdown; written before done is closed
-	instrument metric.Registration
+	once         sync.Once
+	err          error // result of Shutdown; written before done is closed
+	registration metric.Registration
 
 	counts counts
 }
 
 var _ sdktrace.SpanProcessor = (*Processor)(nil)
 
-// New returns a processor that exports to the given exporter, and starts its worker. It reports every option that is out
-// of range. The exporter is the processor's from now on: it calls one method at a time, and Shutdown at the end.
+// New starts a processor. It takes ownership of the exporter, calls it sequentially and eventually
+// shuts it down. The error lists all invalid options.
 func New(exporter sdktrace.SpanExporter, opts ...Option) (*Processor, error) {
 	o := newOptions(opts)
 	err := o.validate()
 	if exporter == nil {
-		err = errors.Join(errors.New("exporter: nil, want one"), err)
+		err = errors.Join(errors.New("exporter must not be nil"), err)
 	}
 	if err != nil {
 		return nil, err
@@ -59,17 +59,16 @@ func New(exporter sdktrace.SpanExporter, opts ...Option) (*Processor, error) {
 		cancel:   cancel,
 		done:     make(chan struct{}),
 	}
-	if p.instrument, err = p.observe(); err != nil {
+	if p.registration, err = p.registerMetrics(); err != nil {
 		cancel()
 		return nil, err
 	}
-	w := worker{Processor: p, numbers: numbers{stream: newStream(), next: 1}, batch: make([]sdktrace.ReadOnlySpan, o.batchSize)}
+	w := worker{Processor: p, sequencer: sequencer{stream: newStreamID(), next: 1}, batch: make([]sdktrace.ReadOnlySpan, o.batchSize)}
 	go w.run(ctx)
 	return p, nil
 }
 
-// newStream draws the name of a stream.
-func newStream() string {
+func newStreamID() string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
@@ -78,31 +77,31 @@ func newStream() string {
 // OnStart does nothing.
 func (*Processor) OnStart(context.Context, sdktrace.ReadWriteSpan) {}
 
-// OnEnd queues the span for export, or counts it as dropped. It ignores spans that are not sampled. It does not wait.
+// OnEnd queues a sampled span or counts it as dropped. It never blocks.
 func (p *Processor) OnEnd(s sdktrace.ReadOnlySpan) {
 	if !s.SpanContext().IsSampled() {
 		return
 	}
 	if !p.ring.Offer(s) {
-		p.refused()
+		p.countDrop()
 		return
 	}
-	// The worker looks at the ring after it has said that it sleeps, and here it is the other way round: one of the two
-	// sees the other.
+	// The worker sets asleep and then checks the queue. Doing the reverse here prevents lost
+	// wakeups.
 	if p.asleep.Load() && p.ring.Len() >= p.batchSize && p.asleep.CompareAndSwap(true, false) {
 		p.signal()
 	}
 }
 
-func (p *Processor) refused() {
+func (p *Processor) countDrop() {
 	if p.ring.Closed() {
-		p.counts.late.Add(1)
+		p.counts.afterShutdown.Add(1)
 		return
 	}
 	p.counts.queueFull.Add(1)
 }
 
-// signal wakes the worker, or leaves the signal that is there already.
+// signal wakes the worker without blocking.
 func (p *Processor) signal() {
 	select {
 	case p.wake <- struct{}{}:
@@ -110,31 +109,31 @@ func (p *Processor) signal() {
 	}
 }
 
-// ForceFlush waits until all spans that ended before are exported, and returns the errors of these exports. If ctx ends
-// first it returns the error of that, and the exports go on. After Shutdown it does nothing.
+// ForceFlush exports all queued spans and returns any export errors. If ctx is done first, it
+// returns the context's error and the exports continue. After Shutdown it does nothing.
 func (p *Processor) ForceFlush(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	answer := make(chan error, 1)
+	result := make(chan error, 1)
 	select {
-	case p.flush <- answer:
+	case p.flush <- result:
 	case <-p.done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// Shutdown exports all spans that ended before, shuts the exporter down and waits for both. It returns their errors. When
-// ctx ends first, what is not exported is dropped and counted, and it returns the error of ctx. Later calls wait too and
-// return the same; only the context of the first cuts the work short.
+// Shutdown exports all queued spans, shuts down the exporter and returns any errors. If ctx is done
+// first, the remaining spans are dropped and it returns the context's error. Later calls wait for
+// the same result; only the first call's context can cancel the work.
 func (p *Processor) Shutdown(ctx context.Context) error {
 	p.once.Do(func() {
 		p.ring.Close()

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// receiver adds up what a server would: the spans that came and the numbers that are missing.
+// receiver counts received spans and sequence gaps, as a backend would.
 type receiver struct {
 	next, got, missing int64
 	fail               func(call int) bool
@@ -22,7 +22,7 @@ type receiver struct {
 func (r *receiver) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpan) error {
 	r.calls++
 	if r.fail != nil && r.fail(r.calls) {
-		return errors.New("refused")
+		return errors.New("rejected")
 	}
 	for _, a := range spans[0].Attributes() {
 		if a.Key == FirstKey {
@@ -37,17 +37,17 @@ func (r *receiver) ExportSpans(_ context.Context, spans []sdktrace.ReadOnlySpan)
 
 func (r *receiver) Shutdown(context.Context) error { return nil }
 
-func aSpan() sdktrace.ReadOnlySpan {
+func testSpan() sdktrace.ReadOnlySpan {
 	return tracetest.SpanStub{Name: "a", SpanContext: trace.NewSpanContext(trace.SpanContextConfig{
 		TraceID: trace.TraceID{1}, SpanID: trace.SpanID{1}, TraceFlags: trace.FlagsSampled,
 	})}.Snapshot()
 }
 
-func TestTheGapsOfTheSequenceAreExactlyTheSpansDropped(t *testing.T) {
+func TestSequenceGapsEqualDroppedSpans(t *testing.T) {
 	r := &receiver{next: 1, fail: func(call int) bool { return call%3 == 0 }}
 	p, err := New(r, WithQueueSize(32), WithBatchSize(8))
 	require.NoError(t, err)
-	s := aSpan()
+	s := testSpan()
 	var producers sync.WaitGroup
 	for range 8 {
 		producers.Go(func() {
@@ -59,7 +59,7 @@ func TestTheGapsOfTheSequenceAreExactlyTheSpansDropped(t *testing.T) {
 	producers.Wait()
 	_ = p.ForceFlush(context.Background())
 	r.fail = nil // the worker is idle now
-	p.OnEnd(s)   // carries the last gap
+	p.OnEnd(s)   // reveals the last gap
 	require.NoError(t, p.Shutdown(context.Background()))
 	require.NoError(t, p.Shutdown(context.Background()))
 

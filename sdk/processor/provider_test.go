@@ -13,13 +13,13 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 )
 
-// batches keeps the spans of an exporter apart by export.
-type batches struct {
-	exporter
+// batchRecorder records the spans of each export separately.
+type batchRecorder struct {
+	fakeExporter
 	got *[]tracetest.SpanStubs
 }
 
-func (b batches) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+func (b batchRecorder) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	e := tracetest.NewInMemoryExporter()
 	if err := e.ExportSpans(ctx, spans); err != nil {
 		return err
@@ -28,11 +28,11 @@ func (b batches) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan)
 	return nil
 }
 
-func TestTheFirstSpanOfEachBatchCarriesTheSequenceAndNoOther(t *testing.T) {
+func TestOnlyFirstSpanCarriesSequence(t *testing.T) {
 	var got []tracetest.SpanStubs
-	p := start(t, batches{got: &got}, WithBatchSize(4))
-	beside := tracetest.NewSpanRecorder()
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p), sdktrace.WithSpanProcessor(beside),
+	p := start(t, batchRecorder{got: &got}, WithBatchSize(4))
+	other := tracetest.NewSpanRecorder()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p), sdktrace.WithSpanProcessor(other),
 		sdktrace.WithRawSpanLimits(sdktrace.SpanLimits{AttributeCountLimit: 1, EventCountLimit: 1, LinkCountLimit: 1}))
 	tracer := provider.Tracer("shop")
 	for i := range 10 {
@@ -56,45 +56,45 @@ func TestTheFirstSpanOfEachBatchCarriesTheSequenceAndNoOther(t *testing.T) {
 		next += len(batch)
 	}
 	require.Equal(t, 10, next)
-	for i, s := range beside.Ended() {
-		require.Equal(t, []attribute.KeyValue{attribute.Int("i", i)}, s.Attributes(), "other processors see the span as it is")
+	for i, s := range other.Ended() {
+		require.Equal(t, []attribute.KeyValue{attribute.Int("i", i)}, s.Attributes(), "other processors must see the original span")
 	}
 }
 
-func TestEveryProcessorHasAStreamOfItsOwn(t *testing.T) {
+func TestStreamIDsAreUnique(t *testing.T) {
 	var got []tracetest.SpanStubs
 	for range 2 {
-		p := start(t, batches{got: &got})
-		end(p, 1)
+		p := start(t, batchRecorder{got: &got})
+		endSpans(p, 1)
 		require.NoError(t, p.Shutdown(t.Context()))
 	}
 	require.NotEqual(t, got[0][0].Attributes[0].Value, got[1][0].Attributes[0].Value)
 	require.Equal(t, got[0][0].Attributes[1:], got[1][0].Attributes[1:], "both begin at 1")
 }
 
-func TestSpansThatAreNotSampledHaveNoNumber(t *testing.T) {
-	p := start(t, exporter{})
+func TestUnsampledSpansAreIgnored(t *testing.T) {
+	p := start(t, fakeExporter{})
 	p.OnEnd(tracetest.SpanStub{Name: "recorded only"}.Snapshot())
 	require.NoError(t, p.Shutdown(t.Context()))
 	require.Zero(t, p.Stats().Offered)
 }
 
-func TestTheMetricsAreTheStatsAndEndWithShutdown(t *testing.T) {
+func TestMetrics(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader))
 	fail := false
-	p := start(t, exporter{export: func(context.Context, []sdktrace.ReadOnlySpan) error {
+	p := start(t, fakeExporter{export: func(context.Context, []sdktrace.ReadOnlySpan) error {
 		if fail {
-			return fmt.Errorf("refused")
+			return fmt.Errorf("rejected")
 		}
 		return nil
 	}}, WithMeterProvider(meters))
-	end(p, 3)
+	endSpans(p, 3)
 	require.NoError(t, p.ForceFlush(t.Context()))
 	fail = true
-	end(p, 2)
+	endSpans(p, 2)
 	require.Error(t, p.ForceFlush(t.Context()))
-	end(p, 1)
+	endSpans(p, 1)
 	require.Equal(t, map[string]int64{
 		"triflow.processor.spans.offered": 6, "triflow.processor.spans.exported": 3, "triflow.processor.queue.size": 1,
 		"triflow.processor.spans.dropped queue_full": 0, "triflow.processor.spans.dropped export_failed": 2,
@@ -105,7 +105,7 @@ func TestTheMetricsAreTheStatsAndEndWithShutdown(t *testing.T) {
 	require.Empty(t, collect(t, reader))
 }
 
-// collect reads all points, by name and reason.
+// collect returns all data points, keyed by metric name and reason.
 func collect(t *testing.T, reader sdkmetric.Reader) map[string]int64 {
 	t.Helper()
 	var all metricdata.ResourceMetrics
@@ -133,23 +133,23 @@ func collect(t *testing.T, reader sdkmetric.Reader) map[string]int64 {
 	return got
 }
 
-func TestFaultyOptionsAreAllReported(t *testing.T) {
+func TestInvalidOptions(t *testing.T) {
 	_, err := New(nil, WithQueueSize(-1), WithBatchSize(0), WithDelay(0), WithExportTimeout(-1))
-	for _, fault := range []string{
-		"exporter: nil", "queue size: -1 spans, want 1 to 16777216", "batch size: 0 spans", "delay: 0s, want at least 1ms", "export timeout: -1ns",
+	for _, wantErr := range []string{
+		"exporter must not be nil", "queue size must be between 1 and 16777216, got -1", "batch size must", "delay must be at least 1ms, got 0s", "timeout must be at least 1ms, got -1ns",
 	} {
-		require.ErrorContains(t, err, fault)
+		require.ErrorContains(t, err, wantErr)
 	}
 }
 
 func TestOnEndDoesNotAllocate(t *testing.T) {
-	s := aSpan()
-	e, let := hold()
-	free := start(t, exporter{}) // its batch does not fill up, so that the worker, who allocates per batch, sleeps
+	s := testSpan()
+	e, unblock := blockingExporter()
+	free := start(t, fakeExporter{}) // the batch never fills, so the worker does not run and allocate
 	held := start(t, e, WithQueueSize(64), WithBatchSize(8))
 	require.Zero(t, testing.AllocsPerRun(500, func() { free.OnEnd(s) }), "queued")
-	require.Zero(t, testing.AllocsPerRun(500, func() { held.OnEnd(s) }), "queued or refused")
-	let()
+	require.Zero(t, testing.AllocsPerRun(500, func() { held.OnEnd(s) }), "queued or dropped")
+	unblock()
 	require.NoError(t, free.Shutdown(t.Context()))
 	require.NoError(t, held.Shutdown(t.Context()))
 }

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// The first and the last of the ceilings under which a wait is drawn at random. They double.
+// Bounds on the exponential backoff ceiling.
 const (
-	firstWait = 100 * time.Millisecond
-	lastWait  = 5 * time.Second
+	initialBackoff = 100 * time.Millisecond
+	maxBackoff     = 5 * time.Second
 )
 
-// untilReached calls export again while the server is not there, until ctx ends. The exporter for OTLP over gRPC waits
-// for a server itself, that over HTTP gives up when a connection is refused.
-func untilReached(ctx context.Context, export func() error) error {
-	for ceiling := firstWait; ; ceiling = min(2*ceiling, lastWait) {
+// retryConnectionErrors retries export until ctx is done. The OTLP/gRPC exporter does this itself,
+// but the OTLP/HTTP exporter fails when a connection is refused.
+func retryConnectionErrors(ctx context.Context, export func() error) error {
+	for ceiling := initialBackoff; ; ceiling = min(2*ceiling, maxBackoff) {
 		err := export()
-		if err == nil || !unreached(err) {
+		if err == nil || !isConnectionError(err) {
 			return err
 		}
-		// Full jitter (Brooker, "Exponential Backoff And Jitter", 2015), but never nothing.
-		timer := time.NewTimer(firstWait/10 + rand.N(ceiling))
+		// Full jitter (Brooker, "Exponential Backoff And Jitter", 2015) with a nonzero minimum.
+		timer := time.NewTimer(initialBackoff/10 + rand.N(ceiling))
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
@@ -34,9 +34,9 @@ func untilReached(ctx context.Context, export func() error) error {
 	}
 }
 
-// unreached tells that there was no connection, or that it broke: then nobody knows what came of the export, and if it
-// arrived after all, the receiver sees by its numbers that it comes again.
-func unreached(err error) bool {
-	var broken *net.OpError
-	return errors.As(err, &broken) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+// isConnectionError reports whether the connection failed. The batch may still have arrived, in
+// which case the receiver recognizes the retry by its sequence numbers.
+func isConnectionError(err error) bool {
+	var opErr *net.OpError
+	return errors.As(err, &opErr) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }

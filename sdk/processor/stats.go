@@ -13,14 +13,14 @@ import (
 
 const scope = "github.com/triflow/triflow/sdk/processor"
 
-// counts is what happened since New, in spans. OnEnd writes queueFull and late (after Shutdown), the worker exported, failed
-// and left (in the queue when Shutdown gave up).
+// counts holds cumulative span counts. OnEnd writes queueFull and afterShutdown; the worker writes
+// the rest. abandoned counts spans still queued when Shutdown timed out.
 type counts struct {
-	queueFull, late, exported, failed, left atomic.Uint64
+	queueFull, afterShutdown, exported, failed, abandoned atomic.Uint64
 }
 
-// Stats is what a processor did since New, in spans.
-// Invariant, when no export is under way: Offered = Exported + Dropped.Total() + Queued.
+// Stats holds the span counts of a processor. When no export is in progress, Offered equals
+// Exported + Dropped.Total() + Queued.
 type Stats struct {
 	Offered  uint64 // sampled spans that ended
 	Exported uint64
@@ -29,53 +29,52 @@ type Stats struct {
 	Capacity int // of the queue
 }
 
-// Dropped counts lost spans by reason, see the package documentation.
+// Dropped counts dropped spans by reason; see the package documentation.
 type Dropped struct {
 	QueueFull, ExportFailed, Shutdown uint64
 }
 
-// Total is the number of lost spans.
+// Total returns the sum over all reasons.
 func (d Dropped) Total() uint64 { return d.QueueFull + d.ExportFailed + d.Shutdown }
 
-// Stats returns the counts so far. While spans end and are exported they are of slightly different moments.
+// Stats returns the current counts. The snapshot is not atomic.
 func (p *Processor) Stats() Stats {
-	full, late := p.counts.queueFull.Load(), p.counts.late.Load()
+	full, afterShutdown := p.counts.queueFull.Load(), p.counts.afterShutdown.Load()
 	return Stats{
-		Offered:  p.ring.Accepted() + full + late,
+		Offered:  p.ring.Accepted() + full + afterShutdown,
 		Exported: p.counts.exported.Load(),
-		Dropped:  Dropped{QueueFull: full, ExportFailed: p.counts.failed.Load(), Shutdown: late + p.counts.left.Load()},
+		Dropped:  Dropped{QueueFull: full, ExportFailed: p.counts.failed.Load(), Shutdown: afterShutdown + p.counts.abandoned.Load()},
 		Queued:   p.ring.Len(),
 		Capacity: p.ring.Cap(),
 	}
 }
 
-// Pressure returns the state of the queue and of the exports for who can do something about it: the adaptive sampler of
-// package sampler, the exporter of package degrade.
+// Pressure returns the backpressure reading used by sampler.Adaptive and degrade.Exporter.
 func (p *Processor) Pressure() pressure.Reading {
 	s := p.Stats()
 	return pressure.Reading{Fill: float64(s.Queued) / float64(s.Capacity), Lost: s.Dropped.Total()}
 }
 
-// observe registers the metrics, if there is a provider for them. They cost nothing until they are collected.
-func (p *Processor) observe() (metric.Registration, error) {
+// registerMetrics registers observable instruments if a meter provider is configured.
+func (p *Processor) registerMetrics() (metric.Registration, error) {
 	if p.meters == nil {
 		return nil, nil
 	}
 	meter := p.meters.Meter(scope)
-	var faults [4]error
+	var errs [4]error
 	counter := func(i int, name, description string) metric.Int64ObservableCounter {
 		c, err := meter.Int64ObservableCounter(name, metric.WithUnit("{span}"), metric.WithDescription(description))
-		faults[i] = err
+		errs[i] = err
 		return c
 	}
 	offered := counter(0, "triflow.processor.spans.offered", "Sampled spans that ended.")
-	exported := counter(1, "triflow.processor.spans.exported", "Spans that the exporter took.")
-	dropped := counter(2, "triflow.processor.spans.dropped", "Spans that were lost, by reason.")
-	queued, err := meter.Int64ObservableGauge("triflow.processor.queue.size", metric.WithUnit("{span}"), metric.WithDescription("Spans that wait for export."))
-	faults[3] = err
-	for _, err := range faults {
+	exported := counter(1, "triflow.processor.spans.exported", "Spans exported successfully.")
+	dropped := counter(2, "triflow.processor.spans.dropped", "Spans dropped, by reason.")
+	queued, err := meter.Int64ObservableGauge("triflow.processor.queue.size", metric.WithUnit("{span}"), metric.WithDescription("Spans queued for export."))
+	errs[3] = err
+	for _, err := range errs {
 		if err != nil {
-			return nil, fmt.Errorf("make instruments: %w", err)
+			return nil, fmt.Errorf("create metrics: %w", err)
 		}
 	}
 	reason := func(r string) metric.MeasurementOption {

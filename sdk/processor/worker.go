@@ -11,14 +11,14 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 )
 
-// worker is the one consumer of the ring and the one user of the exporter. Its own fields belong to its goroutine.
+// worker is the single goroutine that drains the queue and calls the exporter.
 type worker struct {
 	*Processor
-	numbers numbers
-	batch   []sdktrace.ReadOnlySpan // what is being exported; used again
+	sequencer sequencer
+	batch     []sdktrace.ReadOnlySpan // reused for each export
 }
 
-// run exports until Shutdown. ctx ends when the context of Shutdown does.
+// run exports until Shutdown. ctx is canceled when Shutdown's context is done.
 func (w *worker) run(ctx context.Context) {
 	defer close(w.done)
 	defer w.cancel()
@@ -33,33 +33,32 @@ func (w *worker) run(ctx context.Context) {
 		case <-w.wake:
 			w.asleep.Store(false)
 			if w.ring.Len() < w.batchSize {
-				continue // a signal from before the last export
+				continue // stale signal
 			}
-			handle(w.export(ctx, w.batchSize))
+			handleError(w.export(ctx, w.batchSize))
 		case <-timer.C:
 			w.asleep.Store(false)
-			handle(w.export(ctx, w.ring.Len()))
-		case answer := <-w.flush:
+			handleError(w.export(ctx, w.ring.Len()))
+		case result := <-w.flush:
 			w.asleep.Store(false)
-			answer <- w.export(ctx, w.ring.Len())
+			result <- w.export(ctx, w.ring.Len())
 		case shutdown := <-w.stop:
 			w.asleep.Store(false)
-			w.err = w.end(ctx, shutdown)
+			w.err = w.drainAndShutdown(ctx, shutdown)
 			return
 		}
 		timer.Reset(w.delay)
 	}
 }
 
-// handle gives an error that has no caller to the SDK's handler.
-func handle(err error) {
+// handleError passes background errors to the global OpenTelemetry error handler.
+func handleError(err error) {
 	if err != nil {
 		otel.Handle(err)
 	}
 }
 
-// export exports the given number of spans, which must be in the ring, in as many batches as it takes. It stops early
-// when ctx ends.
+// export exports the given number of queued spans in batches. It stops early if ctx is done.
 func (w *worker) export(ctx context.Context, spans int) (err error) {
 	for spans > 0 && ctx.Err() == nil {
 		n := min(spans, w.batchSize)
@@ -70,7 +69,7 @@ func (w *worker) export(ctx context.Context, spans int) (err error) {
 	return err
 }
 
-// take fills batch from the ring. It yields to a producer that has claimed the next slot and is yet to write it.
+// take fills batch from the queue, yielding while a producer has claimed but not published a slot.
 func (w *worker) take(batch []sdktrace.ReadOnlySpan) {
 	for n := 0; n < len(batch); {
 		taken := w.ring.TakeBatch(batch[n:])
@@ -81,16 +80,16 @@ func (w *worker) take(batch []sdktrace.ReadOnlySpan) {
 	}
 }
 
-// exportBatch numbers the batch, exports it, counts it, and lets go of its spans.
+// exportBatch numbers, exports and counts the batch, and then clears it.
 func (w *worker) exportBatch(ctx context.Context, batch []sdktrace.ReadOnlySpan) error {
 	defer clear(batch)
-	w.numbers.skip(w.counts.queueFull.Load())
-	first := w.numbers.take(len(batch))
-	batch[0] = number(batch[0], w.numbers.stream, first, len(batch))
+	w.sequencer.skip(w.counts.queueFull.Load())
+	first := w.sequencer.take(len(batch))
+	batch[0] = withSequence(batch[0], w.sequencer.stream, first, len(batch))
 	ctx, cancel := context.WithTimeout(ctx, w.exportTimeout)
 	defer cancel()
-	err := untilReached(ctx, func() error {
-		return w.call(func() error { return w.exporter.ExportSpans(ctx, batch) })
+	err := retryConnectionErrors(ctx, func() error {
+		return w.safeCall(func() error { return w.exporter.ExportSpans(ctx, batch) })
 	})
 	if err != nil {
 		w.counts.failed.Add(uint64(len(batch)))
@@ -100,25 +99,25 @@ func (w *worker) exportBatch(ctx context.Context, batch []sdktrace.ReadOnlySpan)
 	return nil
 }
 
-// end does what Shutdown asks. The ring is closed, so what it holds is all there will be.
-func (w *worker) end(ctx, shutdown context.Context) error {
+// drainAndShutdown implements Shutdown. The queue is already closed.
+func (w *worker) drainAndShutdown(ctx, shutdown context.Context) error {
 	err := w.export(ctx, w.ring.Len())
-	if left := w.ring.Len(); left > 0 {
-		w.take(make([]sdktrace.ReadOnlySpan, left))
-		w.counts.left.Add(uint64(left))
-		err = errors.Join(err, fmt.Errorf("drop %d spans: %w", left, context.Cause(shutdown)))
+	if abandoned := w.ring.Len(); abandoned > 0 {
+		w.take(make([]sdktrace.ReadOnlySpan, abandoned))
+		w.counts.abandoned.Add(uint64(abandoned))
+		err = errors.Join(err, fmt.Errorf("drop %d spans: %w", abandoned, context.Cause(shutdown)))
 	}
-	if e := w.call(func() error { return w.exporter.Shutdown(shutdown) }); e != nil {
+	if e := w.safeCall(func() error { return w.exporter.Shutdown(shutdown) }); e != nil {
 		err = errors.Join(err, fmt.Errorf("shut down exporter: %w", e))
 	}
-	if w.instrument != nil {
-		err = errors.Join(err, w.instrument.Unregister())
+	if w.registration != nil {
+		err = errors.Join(err, w.registration.Unregister())
 	}
 	return err
 }
 
-// call runs a method of the exporter, whose panic must not reach the application.
-func (w *worker) call(method func() error) (err error) {
+// safeCall converts a panic in the exporter to an error.
+func (w *worker) safeCall(method func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("exporter panicked: %v", r)

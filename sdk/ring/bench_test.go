@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// The same work through the ring and through a buffered channel: producers that try until they succeed, one consumer that
-// takes what is there. An operation is a value that went all the way; "refused" are the attempts that found the queue full.
+// BenchmarkOffer compares the ring with a buffered channel, using retrying producers and one
+// consumer. One operation is one delivered value; "rejected" counts offers to a full queue.
 func BenchmarkOffer(b *testing.B) {
 	const capacity = 2048
 	for _, producers := range []int{1, 4, 64} {
@@ -45,7 +45,7 @@ func run(b *testing.B, producers int, offer func(*int) bool, take func() int) {
 	b.ReportAllocs()
 	var offering, taking sync.WaitGroup
 	stop := make(chan struct{})
-	var refused atomic.Int64
+	var rejected atomic.Int64
 	taking.Go(func() {
 		for {
 			n := take()
@@ -66,7 +66,7 @@ func run(b *testing.B, producers int, offer func(*int) bool, take func() int) {
 			v := new(int)
 			for n := 0; n < b.N/producers; n++ {
 				for !offer(v) {
-					refused.Add(1)
+					rejected.Add(1)
 					runtime.Gosched()
 				}
 			}
@@ -75,5 +75,5 @@ func run(b *testing.B, producers int, offer func(*int) bool, take func() int) {
 	offering.Wait()
 	close(stop)
 	taking.Wait()
-	b.ReportMetric(float64(refused.Load())/float64(b.N), "refused/op")
+	b.ReportMetric(float64(rejected.Load())/float64(b.N), "rejected/op")
 }

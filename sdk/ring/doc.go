@@ -1,32 +1,27 @@
-// Package ring is a bounded queue for many producers and many consumers that no caller ever waits on.
+// Package ring implements a bounded, non-blocking, multi-producer multi-consumer queue.
 //
-// It is the queue of D. Vyukov ("Bounded MPMC queue", 1024cores.net): an array of slots, each with a sequence number that
-// says whose turn it is. A position counts from 0 for ever; position p lives in slot p mod capacity.
+// The algorithm is D. Vyukov's "Bounded MPMC queue" (1024cores.net). Positions increase from 0, and
+// position p uses slot p mod capacity. Each slot has a sequence number that encodes its state:
 //
-//	sequence of the slot    what it means for position p
-//	p                       free: the producer that claims p may write
-//	p + 1                   published: the consumer that claims p may read
-//	p + capacity            free again, for the next lap
+//	p             free for the producer that claims p
+//	p + 1         published for the consumer that claims p
+//	p + capacity  free for the next lap
 //
-// A producer claims p by moving tail from p to p + 1, then writes the value, then publishes by storing p + 1. A consumer
-// claims p by moving head, then reads and clears the value, then releases the slot by storing p + capacity. The order is
-// the point: the value is always written before the sequence number that shows it and read before the one that gives it
-// away, and since atomic operations in Go are sequentially consistent and synchronise, the plain accesses to a value never
-// race. (The tempting shortcut, to show the position first and write the slot afterwards, is the fault that the tests of
-// this package plant and find.)
+// A producer claims p by advancing tail, writes the value and then stores p + 1. A consumer claims
+// p by advancing head, reads and clears the value and then stores p + capacity. Go's atomics are
+// sequentially consistent, so this order makes the plain accesses to the value race-free.
 //
-// What the package promises:
+// # Guarantees
 //
-//   - Nothing is lost, doubled or torn: each accepted value is taken exactly once, whole.
-//   - Values are taken in the order of their positions, so those of one producer stay in order.
-//   - Offer, Take and TakeBatch do not block, lock or allocate. An attempt is repeated only when another goroutine of the
-//     same side has got ahead, so one of them always succeeds.
-//   - After Close no value is accepted, and how many were is then exact: nothing slips in behind a last look.
+//   - Each accepted value is taken exactly once, intact.
+//   - Values are taken in position order, which preserves the order of each producer.
+//   - Offer, Take and TakeBatch do not block, lock or allocate. They retry only when another
+//     goroutine has made progress.
+//   - After Close, no value is accepted and Accepted is final.
 //
-// What it does not promise: a producer that is suspended between claim and publication hides the values behind it until
-// it runs again; Take then reports nothing although Len is not 0. Likewise Offer may refuse while a consumer still holds
-// the last free slot. No algorithm that claims first can do without this, and nobody waits for it here.
+// A producer suspended between claiming and publishing hides later values until it resumes, so Take
+// may fail while Len is nonzero. Likewise, Offer may fail while a consumer holds the last free
+// slot.
 //
-// The tests check the algorithm by walking through every interleaving of its atomic steps for few producers, consumers and
-// slots, and the code against a plain slice and under the race detector.
+// The tests model-check all interleavings for small numbers of producers, consumers and slots.
 package ring

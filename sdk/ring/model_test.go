@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A model of Offer, TakeBatch and Close at the grain of single loads, stores and compare-and-swaps, small enough to walk
-// through all interleavings. Go's atomic operations are sequentially consistent, so an interleaving is all there is to a
-// run. The numbers and the order of the steps are those of ring.go; what a step must not see is checked in it.
+// This file models Offer, TakeBatch and Close as the individual memory operations of ring.go and
+// explores all interleavings. That covers every execution because Go's atomics are sequentially
+// consistent.
 
 const (
 	modelThreads   = 5
@@ -18,7 +18,7 @@ const (
 	modelBatch     = 2
 )
 
-// step is where a thread stands: the next thing it will do.
+// step is a thread's program counter.
 type step uint8
 
 const (
@@ -37,7 +37,7 @@ const (
 	closeTail
 )
 
-// order says which of writing and publishing comes first: in the ring, and in the fault planted in it.
+// order selects the correct algorithm or a deliberately broken variant.
 type order bool
 
 const (
@@ -49,21 +49,21 @@ type modelSlot struct{ sequence, value uint8 }
 
 type modelThread struct {
 	at       step
-	left     uint8 // operations to go after this one
+	left     uint8 // operations remaining after this one
 	position uint8
-	n        uint8 // slots seen published by a scan, then slots still held
-	batch    uint8 // limit of a take
-	value    uint8 // what a producer offers, the same in none but increasing in each
+	n        uint8 // published slots found by the scan, then slots still held
+	batch    uint8 // maximum values per take
+	value    uint8 // next value to offer; unique, and increasing per producer
 }
 
-// model is a whole state. It is comparable, so that a state is visited once.
+// model is the complete state. It is comparable so that visited states can be skipped.
 type model struct {
 	tail, head uint8
 	closed     bool
 	slots      [modelCapacity]modelSlot
 	threads    [modelThreads]modelThread
 
-	// What an observer knows: the value claimed for each position, and which were taken.
+	// History used by the checks: the value claimed for each position and whether it was taken.
 	accepted [modelPositions]uint8
 	taken    [modelPositions]bool
 }
@@ -110,7 +110,7 @@ func (m *model) advanceOffer(t *modelThread, o order) error {
 		switch {
 		case s.sequence < t.position:
 			if m.tail-m.head < modelCapacity && !m.any(takeRead, takeRelease) {
-				return fmt.Errorf("refused value %d with %d of %d slots in use", t.value, m.tail-m.head, modelCapacity)
+				return fmt.Errorf("rejected value %d with %d of %d slots in use", t.value, m.tail-m.head, modelCapacity)
 			}
 			t.next(offerLoadTail)
 		case s.sequence > t.position:
@@ -131,7 +131,7 @@ func (m *model) advanceOffer(t *modelThread, o order) error {
 		}
 	case offerWrite:
 		if s.value != 0 {
-			return fmt.Errorf("value %d written over %d", t.value, s.value)
+			return fmt.Errorf("value %d overwrote %d", t.value, s.value)
 		}
 		s.value = t.value
 		t.at = offerPublish
@@ -164,7 +164,7 @@ func (m *model) advanceTake(t *modelThread) error {
 		t.at = takeClaim
 		if t.n == 0 {
 			if m.head == t.position && m.tail != m.head && !m.any(offerWrite, offerPublish) {
-				return fmt.Errorf("found nothing with %d values there", m.tail-m.head)
+				return fmt.Errorf("take failed with %d values queued", m.tail-m.head)
 			}
 			t.at = takeLoadHeadAgain
 		}
@@ -204,8 +204,8 @@ func (m *model) advanceTake(t *modelThread) error {
 	return nil
 }
 
-// next ends an operation: the thread starts the next one at the given step, or is done. What it remembers of the last one
-// is forgotten, so that equal states compare equal.
+// next starts the thread's next operation, if any. It clears local state so that equivalent states
+// compare equal.
 func (t *modelThread) next(first step) {
 	if t.left == 0 {
 		*t = modelThread{}
@@ -228,8 +228,8 @@ func (m *model) any(steps ...step) bool {
 	return false
 }
 
-// race reports two threads that are both about to touch the value of one slot, which only atomic operations may order.
-func (m *model) race() error {
+// checkRace fails if two threads are about to access the value of the same slot.
+func (m *model) checkRace() error {
 	var owners [modelCapacity]int
 	for i, t := range m.threads {
 		if t.at != offerWrite && t.at != takeRead {
@@ -244,9 +244,8 @@ func (m *model) race() error {
 	return nil
 }
 
-// settled checks what must hold when no thread is in the middle of anything: what was accepted was taken or is still
-// there, in its slot, and the values of each producer lie in order.
-func (m *model) settled() error {
+// checkFinal verifies that every accepted value was taken or is still queued, in producer order.
+func (m *model) checkFinal() error {
 	var last [8]uint8
 	for p := range m.tail {
 		v := m.accepted[p]
@@ -264,7 +263,7 @@ func (m *model) settled() error {
 	return nil
 }
 
-// explore visits every state that can be reached, and returns their number and the first fault.
+// explore visits all reachable states and returns their count and the first violation.
 func explore(start model, o order) (states int, err error) {
 	seen := map[model]struct{}{start: {}}
 	stack := []model{start}
@@ -281,7 +280,7 @@ func explore(start model, o order) (states int, err error) {
 			if err := n.advance(i, o); err != nil {
 				return len(seen), fmt.Errorf("thread %d at step %d: %w", i, m.threads[i].at, err)
 			}
-			if err := n.race(); err != nil {
+			if err := n.checkRace(); err != nil {
 				return len(seen), err
 			}
 			if _, ok := seen[n]; !ok {
@@ -290,7 +289,7 @@ func explore(start model, o order) (states int, err error) {
 			}
 		}
 		if !moved {
-			if err := m.settled(); err != nil {
+			if err := m.checkFinal(); err != nil {
 				return len(seen), err
 			}
 		}
@@ -298,7 +297,7 @@ func explore(start model, o order) (states int, err error) {
 	return len(seen), nil
 }
 
-func TestNoInterleavingLosesDoublesTearsOrReorders(t *testing.T) {
+func TestAllInterleavings(t *testing.T) {
 	for _, tc := range []struct {
 		name                                       string
 		producers, offers, consumers, takes, batch uint8
@@ -324,8 +323,7 @@ func TestNoInterleavingLosesDoublesTearsOrReorders(t *testing.T) {
 	}
 }
 
-// The model would be worth nothing if it could not fail.
-func TestTheModelFindsAPositionThatIsPublishedBeforeItIsWritten(t *testing.T) {
+func TestModelDetectsPublishBeforeWrite(t *testing.T) {
 	_, err := explore(newModel(1, 1, 1, 1, 1), publishThenWrite)
 	require.Error(t, err)
 }

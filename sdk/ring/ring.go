@@ -6,35 +6,33 @@ import (
 )
 
 const (
-	closed      = 1 << 63 // the bit of tail that says Close; a position never gets there
-	minCapacity = 2       // with one slot, published and free for the next lap would be the same number
+	closedBit   = 1 << 63 // bit set in tail by Close; positions never reach it
+	minCapacity = 2       // with one slot, the published and free states would be indistinguishable
 	cacheLine   = 64      // bytes
 )
 
-// Ring is the queue. Create it with New; many goroutines may use it.
+// Ring is a bounded queue. Create it with New. It is safe for concurrent use.
 type Ring[T any] struct {
 	slots []slot[T]
 	mask  uint64
 	_     [cacheLine]byte
 
-	// tail and head are the next positions to claim for producers and consumers. Each has a cache line of its own, so that
-	// one side does not slow the other.
-	// Invariant: head ≤ tail ≤ head + capacity, counting a position as taken once its slot is released.
+	// tail and head are the next positions for producers and consumers, padded to avoid false
+	// sharing. Invariant: head ≤ tail ≤ head + capacity.
 	tail atomic.Uint64
 	_    [cacheLine - 8]byte
 	head atomic.Uint64
 	_    [cacheLine - 8]byte
 }
 
-// slot is one cell. Different goroutines write neighbours at the same time; the padding makes a slot with an interface
-// value, two words, fill a cache line.
+// slot is padded to fill a cache line when T is an interface, to avoid false sharing.
 type slot[T any] struct {
 	sequence atomic.Uint64
-	value    T // owned by who claimed the position, see the package documentation
+	value    T // owned by the goroutine that claimed the position
 	_        [cacheLine - 24]byte
 }
 
-// New returns an empty ring for at least the given number of values: the next power of two, and at least 2.
+// New returns an empty ring. The capacity is rounded up to a power of two and is at least 2.
 func New[T any](capacity int) *Ring[T] {
 	n := uint64(minCapacity)
 	if capacity > minCapacity {
@@ -47,16 +45,16 @@ func New[T any](capacity int) *Ring[T] {
 	return r
 }
 
-// Offer appends v and reports whether it was accepted. It is refused when the ring is full or closed.
+// Offer appends v. It returns false if the ring is full or closed.
 func (r *Ring[T]) Offer(v T) bool {
 	for {
 		position := r.tail.Load()
-		if position&closed != 0 {
+		if position&closedBit != 0 {
 			return false
 		}
 		s := &r.slots[position&r.mask]
 		switch sequence := s.sequence.Load(); {
-		case sequence < position: // not yet released in the lap before: full
+		case sequence < position: // full: the slot is still in use from the previous lap
 			return false
 		case sequence > position: // claimed since tail was read
 			continue
@@ -69,22 +67,22 @@ func (r *Ring[T]) Offer(v T) bool {
 	}
 }
 
-// Take removes the oldest value. It reports false when there is none, or when the oldest is not published yet.
+// Take removes the oldest value. It returns false if there is none or it is not yet published.
 func (r *Ring[T]) Take() (v T, ok bool) {
 	var one [1]T
 	n := r.TakeBatch(one[:])
 	return one[0], n == 1
 }
 
-// TakeBatch moves up to len(dst) of the oldest values into dst, in order, and returns how many. It costs one claim however
-// many there are. It stops at the first value that is not published yet.
+// TakeBatch moves up to len(dst) of the oldest values to dst with a single claim and returns the
+// count. It stops at the first unpublished value.
 func (r *Ring[T]) TakeBatch(dst []T) int {
 	for {
 		position := r.head.Load()
 		n := r.published(position, len(dst))
 		if n == 0 {
 			if r.head.Load() != position {
-				continue // another consumer got ahead, so what was seen says nothing about the oldest
+				continue // another consumer advanced head, so the scan is stale
 			}
 			return 0
 		}
@@ -97,7 +95,7 @@ func (r *Ring[T]) TakeBatch(dst []T) int {
 	}
 }
 
-// published counts the values from position on that may be taken, up to limit. They stay so until a consumer claims them.
+// published returns the number of consecutive published values from position, up to limit.
 func (r *Ring[T]) published(position uint64, limit int) int {
 	for n := range limit {
 		p := position + uint64(n)
@@ -108,8 +106,7 @@ func (r *Ring[T]) published(position uint64, limit int) int {
 	return limit
 }
 
-// release moves the value at a claimed position out and leaves the slot to the next lap, without a reference that would
-// keep the value alive.
+// release moves a claimed value to dst, clears the slot for garbage collection and frees it.
 func (r *Ring[T]) release(position uint64, dst *T) {
 	s := &r.slots[position&r.mask]
 	var zero T
@@ -117,21 +114,21 @@ func (r *Ring[T]) release(position uint64, dst *T) {
 	s.sequence.Store(position + r.mask + 1)
 }
 
-// Close makes the ring refuse values from now on. Those accepted before can still be taken. It may be called again.
-func (r *Ring[T]) Close() { r.tail.Or(closed) }
+// Close makes future offers fail. Queued values can still be taken. Close is idempotent.
+func (r *Ring[T]) Close() { r.tail.Or(closedBit) }
 
 // Closed reports whether Close was called.
-func (r *Ring[T]) Closed() bool { return r.tail.Load()&closed != 0 }
+func (r *Ring[T]) Closed() bool { return r.tail.Load()&closedBit != 0 }
 
-// Len is the number of accepted values that are not taken, also those not published yet. With one consumer, who asks for
-// it himself, it never falls but by his own Take; others get an estimate.
+// Len returns the number of queued values, including unpublished ones. It is a lower bound when
+// called by the only consumer and an estimate otherwise.
 func (r *Ring[T]) Len() int {
-	head := r.head.Load() // first, so that the difference is never negative
+	head := r.head.Load() // load head first so that the difference cannot be negative
 	return int(min(r.Accepted()-head, r.mask+1))
 }
 
-// Accepted is the number of values accepted since New.
-func (r *Ring[T]) Accepted() uint64 { return r.tail.Load() &^ closed }
+// Accepted returns the total number of values accepted.
+func (r *Ring[T]) Accepted() uint64 { return r.tail.Load() &^ closedBit }
 
-// Cap is the number of values the ring can hold.
+// Cap returns the capacity.
 func (r *Ring[T]) Cap() int { return len(r.slots) }

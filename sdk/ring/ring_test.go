@@ -11,10 +11,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestCapacityIsTheNextPowerOfTwo(t *testing.T) {
-	for _, tc := range []struct{ asked, got int }{{-1, 2}, {0, 2}, {1, 2}, {2, 2}, {3, 4}, {4, 4}, {5, 8}, {1000, 1024}, {1 << 16, 1 << 16}} {
-		t.Run(fmt.Sprint(tc.asked), func(t *testing.T) {
-			r := New[int](tc.asked)
+func TestCapacityRoundsUp(t *testing.T) {
+	for _, tc := range []struct{ requested, got int }{{-1, 2}, {0, 2}, {1, 2}, {2, 2}, {3, 4}, {4, 4}, {5, 8}, {1000, 1024}, {1 << 16, 1 << 16}} {
+		t.Run(fmt.Sprint(tc.requested), func(t *testing.T) {
+			r := New[int](tc.requested)
 			require.Equal(t, tc.got, r.Cap())
 			for i := range tc.got {
 				require.True(t, r.Offer(i))
@@ -25,7 +25,7 @@ func TestCapacityIsTheNextPowerOfTwo(t *testing.T) {
 	}
 }
 
-func TestARingOfOneGoroutineIsABoundedQueue(t *testing.T) {
+func TestSequentialUseMatchesSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := New[int](rapid.IntRange(0, 9).Draw(t, "capacity"))
 		var queue []int
@@ -71,7 +71,7 @@ func TestARingOfOneGoroutineIsABoundedQueue(t *testing.T) {
 	})
 }
 
-func TestATakenValueIsNotHeldByTheRing(t *testing.T) {
+func TestTakeClearsSlot(t *testing.T) {
 	r := New[*int](4)
 	for range 3 {
 		require.True(t, r.Offer(new(int)))
@@ -82,7 +82,7 @@ func TestATakenValueIsNotHeldByTheRing(t *testing.T) {
 	}
 }
 
-func TestNothingIsAllocated(t *testing.T) {
+func TestNoAllocations(t *testing.T) {
 	r := New[*int](8)
 	v := new(int)
 	dst := make([]*int, 4)
@@ -94,10 +94,10 @@ func TestNothingIsAllocated(t *testing.T) {
 	}))
 }
 
-// pair is two words, so that a torn value would show.
+// pair has two words so that torn values are detectable.
 type pair struct{ producer, number int }
 
-func TestManyProducersAndConsumersLoseAndDoubleNothingAndKeepEachProducersOrder(t *testing.T) {
+func TestConcurrentProducersAndConsumers(t *testing.T) {
 	const producers, each = 8, 20_000
 	for _, consumers := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d consumers", consumers), func(t *testing.T) {
@@ -142,7 +142,7 @@ func TestManyProducersAndConsumersLoseAndDoubleNothingAndKeepEachProducersOrder(
 func takeAll(r *Ring[pair]) (all []pair) {
 	var dst [7]pair
 	for {
-		isClosed := r.Closed() // before the look, or a value could come between the two
+		isClosed := r.Closed() // check first, or a value could arrive between the take and the check
 		n := r.TakeBatch(dst[:])
 		all = append(all, dst[:n]...)
 		if n > 0 {
@@ -155,7 +155,7 @@ func takeAll(r *Ring[pair]) (all []pair) {
 	}
 }
 
-func TestAfterCloseTheNumberOfAcceptedValuesIsFinal(t *testing.T) {
+func TestAcceptedIsFinalAfterClose(t *testing.T) {
 	const producers = 4
 	for range 200 {
 		r := New[int](1 << 10)

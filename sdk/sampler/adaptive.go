@@ -11,40 +11,39 @@ import (
 	"github.com/triflow/triflow/sdk/pressure"
 )
 
-// How a ratio moves in one step.
 const (
-	lower = 0.9
-	raise = 1.1
+	decreaseFactor = 0.9
+	increaseFactor = 1.1
 )
 
-// Adaptive is a Consistent sampler whose ratio gives way under pressure, by a factor of 0.9 per interval, and recovers by
-// 1.1 towards its target. Each kept span carries the threshold it was kept by, so counts stay right while the ratio
-// moves. Use it inside ParentBased. Many goroutines may use it.
+// Adaptive is a consistent sampler that multiplies its ratio by 0.9 per interval under backpressure
+// and by 1.1 while recovering. Each sampled span carries its threshold, so adjusted counts remain
+// unbiased. Use it with ParentBased. It is safe for concurrent use.
 type Adaptive struct {
 	target, floor float64
-	follower      *pressure.Follower
-	ratio         float64 // used in steps only, which never overlap
+	monitor       *pressure.Follower
+	ratio         float64 // accessed only by step, which is serialized
 	current       atomic.Pointer[sdktrace.Sampler]
 }
 
-// NewAdaptive returns a sampler that keeps the target share of traces, and under pressure of source less, but at least
-// floor. It steps at most once per interval, and reports every
-// argument that is out of range. The source, such as Processor.Pressure, must not block and be good for many goroutines.
+// NewAdaptive returns a sampler whose ratio starts at target and stays between floor and target. It
+// reads source, such as Processor.Pressure, at most once per interval. source must not block and
+// must be safe for concurrent use. The error lists all invalid arguments.
 func NewAdaptive(target, floor float64, interval time.Duration, source func() pressure.Reading) (*Adaptive, error) {
-	var faults []error
-	if !(floor >= minRatio && floor <= target && target <= 1) { // also not NaN
-		faults = append(faults, fmt.Errorf("ratios: floor %v and target %v, want 2^-56 <= floor <= target <= 1", floor, target))
+	var errs []error
+	if !(floor >= minRatio && floor <= target && target <= 1) { // also rejects NaN
+		errs = append(errs, fmt.Errorf("ratios must satisfy 2^-56 <= floor <= target <= 1, got floor %v and target %v", floor, target))
 	}
 	if interval <= 0 {
-		faults = append(faults, fmt.Errorf("interval: %s, want more than 0s", interval))
+		errs = append(errs, fmt.Errorf("interval must be positive, got %s", interval))
 	}
 	if source == nil {
-		faults = append(faults, errors.New("source: nil, want one"))
+		errs = append(errs, errors.New("source must not be nil"))
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	a := &Adaptive{target: target, floor: floor, ratio: target, follower: pressure.Follow(source, interval, time.Now)}
+	a := &Adaptive{target: target, floor: floor, ratio: target, monitor: pressure.Follow(source, interval, time.Now)}
 	a.set(target)
 	return a, nil
 }
@@ -55,20 +54,20 @@ func (a *Adaptive) set(ratio float64) {
 	a.current.Store(&s)
 }
 
-// ShouldSample decides by the ratio of the moment.
+// ShouldSample implements sdktrace.Sampler using the current ratio.
 func (a *Adaptive) ShouldSample(p sdktrace.SamplingParameters) sdktrace.SamplingResult {
-	a.follower.Step(a.step)
+	a.monitor.Step(a.step)
 	return (*a.current.Load()).ShouldSample(p)
 }
 
 func (a *Adaptive) step(v pressure.Verdict) {
 	switch v {
 	case pressure.GiveWay:
-		a.set(max(a.floor, a.ratio*lower))
+		a.set(max(a.floor, a.ratio*decreaseFactor))
 	case pressure.Recover:
-		a.set(min(a.target, a.ratio*raise))
+		a.set(min(a.target, a.ratio*increaseFactor))
 	}
 }
 
-// Description names the sampler and its target.
+// Description implements sdktrace.Sampler.
 func (a *Adaptive) Description() string { return fmt.Sprintf("Adaptive{%v}", a.target) }

@@ -21,7 +21,7 @@ import (
 	"github.com/triflow/triflow/sdk/pressure"
 )
 
-func TestAnAdaptiveRatioFallsToItsFloorAndRecoversToItsTarget(t *testing.T) {
+func TestAdaptiveStaysBetweenFloorAndTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reading := pressure.Reading{Fill: 1}
 		a, err := NewAdaptive(0.5, 0.05, time.Second, func() pressure.Reading { return reading })
@@ -29,7 +29,7 @@ func TestAnAdaptiveRatioFallsToItsFloorAndRecoversToItsTarget(t *testing.T) {
 		p := parameters(t, "ffffffffffffffffffffffffffffffff", "")
 		run := func() {
 			for range 60 {
-				<-time.After(time.Second) // by the clock of the bubble
+				<-time.After(time.Second) // fake time
 				a.ShouldSample(p)
 				require.GreaterOrEqual(t, a.ratio, 0.05)
 				require.LessOrEqual(t, a.ratio, 0.5)
@@ -43,7 +43,7 @@ func TestAnAdaptiveRatioFallsToItsFloorAndRecoversToItsTarget(t *testing.T) {
 	})
 }
 
-func TestAStepIsAFactorOfNineTenthsUnderErrorsAndElevenTenthsWithRoom(t *testing.T) {
+func TestAdaptiveSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reading pressure.Reading
 		a, err := NewAdaptive(0.5, 0.4, time.Second, func() pressure.Reading { return reading })
@@ -54,21 +54,21 @@ func TestAStepIsAFactorOfNineTenthsUnderErrorsAndElevenTenthsWithRoom(t *testing
 			lost  uint64 // in this interval
 			ratio float64
 		}{
-			{"at its target it does not rise", 0, 0, 0.5},
-			{"an error", 0, 1, 0.5 * 0.9},
-			{"another", 0.6, 512, 0.5 * 0.9 * 0.9},
-			{"the floor", 0, 1, 0.4},
-			{"neither errors nor room", 0.6, 0, 0.4},
-			{"room", 0.5, 0, 0.4 * 1.1},
-			{"more room", 0, 0, 0.4 * 1.1 * 1.1},
-			{"a queue nearly full", 0.8, 0, 0.4 * 1.1 * 1.1 * 0.9},
-			{"room again", 0, 0, 0.4 * 1.1 * 1.1 * 0.9 * 1.1},
-			{"the target", 0, 0, 0.5},
+			{"stays at target", 0, 0, 0.5},
+			{"one drop", 0, 1, 0.5 * 0.9},
+			{"more drops", 0.6, 512, 0.5 * 0.9 * 0.9},
+			{"reaches floor", 0, 1, 0.4},
+			{"holds", 0.6, 0, 0.4},
+			{"recovers", 0.5, 0, 0.4 * 1.1},
+			{"recovers further", 0, 0, 0.4 * 1.1 * 1.1},
+			{"queue nearly full", 0.8, 0, 0.4 * 1.1 * 1.1 * 0.9},
+			{"recovers again", 0, 0, 0.4 * 1.1 * 1.1 * 0.9 * 1.1},
+			{"reaches target", 0, 0, 0.5},
 		} {
 			reading.Fill = step.fill
 			reading.Lost += step.lost
-			<-time.After(time.Second) // by the clock of the bubble
-			for range 3 {             // spans of one interval make one step
+			<-time.After(time.Second) // fake time
+			for range 3 {             // only one step per interval
 				a.ShouldSample(parameters(t, "ffffffffffffffffffffffffffffffff", ""))
 			}
 			require.InDelta(t, step.ratio, a.ratio, 1e-12, step.name)
@@ -76,7 +76,7 @@ func TestAStepIsAFactorOfNineTenthsUnderErrorsAndElevenTenthsWithRoom(t *testing
 	})
 }
 
-func TestCountsStayRightWhileTheRatioMoves(t *testing.T) {
+func TestAdaptiveCountsAreUnbiased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n, perSecond = 300_000, 1000
 		rng := rand.New(rand.NewPCG(3, 4))
@@ -87,7 +87,7 @@ func TestCountsStayRightWhileTheRatioMoves(t *testing.T) {
 		ratios := map[float64]bool{}
 		for i := range n {
 			if i%perSecond == 0 {
-				<-time.After(time.Second) // by the clock of the bubble
+				<-time.After(time.Second) // fake time
 				reading.Fill = float64(i / perSecond / 50 % 2)
 			}
 			var id trace.TraceID
@@ -99,13 +99,13 @@ func TestCountsStayRightWhileTheRatioMoves(t *testing.T) {
 				counted += adjustedCount(t, got.Tracestate)
 			}
 		}
-		require.Greater(t, len(ratios), 40, "the ratio moved")
+		require.Greater(t, len(ratios), 40, "the ratio must vary")
 		// Four standard deviations of the Horvitz-Thompson estimator.
 		require.InDelta(t, n, counted, 4*math.Sqrt(variance))
 	})
 }
 
-// adjustedCount is what a reader of the tracestate counts the span as, 2^56 / (2^56 - T).
+// adjustedCount returns 2^56 / (2^56 - T) for the threshold T in state.
 func adjustedCount(t *testing.T, state trace.TraceState) float64 {
 	t.Helper()
 	th, ok := strings.CutPrefix(state.Get("ot"), "th:")
@@ -115,7 +115,7 @@ func adjustedCount(t *testing.T, state trace.TraceState) float64 {
 	return math.Exp2(56) / (math.Exp2(56) - float64(rejected))
 }
 
-func TestInsideParentBasedATraceKeepsTheRatioItBeganWith(t *testing.T) {
+func TestAdaptiveChildrenKeepRootThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exporter := tracetest.NewInMemoryExporter()
 		a, err := NewAdaptive(1, 0.25, time.Second, func() pressure.Reading { return pressure.Reading{Fill: 1} })
@@ -123,7 +123,7 @@ func TestInsideParentBasedATraceKeepsTheRatioItBeganWith(t *testing.T) {
 		tracer := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(a))).Tracer("")
 		ctx, root := tracer.Start(t.Context(), "root")
 		for range 60 {
-			<-time.After(time.Second) // by the clock of the bubble
+			<-time.After(time.Second) // fake time
 			_, other := tracer.Start(t.Context(), "other root")
 			other.End()
 			_, child := tracer.Start(ctx, "child")
@@ -141,13 +141,13 @@ func TestInsideParentBasedATraceKeepsTheRatioItBeganWith(t *testing.T) {
 	})
 }
 
-func TestRatiosAndIntervalsOutOfRangeAreRefused(t *testing.T) {
+func TestNewAdaptiveValidation(t *testing.T) {
 	source := func() pressure.Reading { return pressure.Reading{} }
 	for _, tc := range []struct {
 		target, floor float64
 		interval      time.Duration
 		source        func() pressure.Reading
-		fault         string
+		wantErr       string
 	}{
 		{1, minRatio, 1, source, ""},
 		{0.5, 0.5, time.Second, source, ""},
@@ -157,28 +157,28 @@ func TestRatiosAndIntervalsOutOfRangeAreRefused(t *testing.T) {
 		{0.5, -1, time.Second, source, "floor -1"},
 		{math.NaN(), 0.1, time.Second, source, "target NaN"},
 		{0.5, math.NaN(), time.Second, source, "floor NaN"},
-		{0.5, 0.1, 0, source, "interval: 0s"},
-		{0.5, 0.1, -time.Second, source, "interval: -1s"},
-		{0.5, 0.1, time.Second, nil, "source: nil"},
+		{0.5, 0.1, 0, source, "interval must be positive, got 0s"},
+		{0.5, 0.1, -time.Second, source, "interval must be positive, got -1s"},
+		{0.5, 0.1, time.Second, nil, "source must not be nil"},
 	} {
 		t.Run(fmt.Sprint(tc.target, tc.floor, tc.interval, tc.source == nil), func(t *testing.T) {
 			a, err := NewAdaptive(tc.target, tc.floor, tc.interval, tc.source)
-			if tc.fault == "" {
+			if tc.wantErr == "" {
 				require.NoError(t, err)
 				require.Equal(t, fmt.Sprintf("Adaptive{%v}", tc.target), a.Description())
 				return
 			}
-			require.ErrorContains(t, err, tc.fault)
+			require.ErrorContains(t, err, tc.wantErr)
 			require.Nil(t, a)
 		})
 	}
 	_, err := NewAdaptive(2, 0, 0, nil)
-	for _, fault := range []string{"ratios", "interval", "source"} {
-		require.ErrorContains(t, err, fault, "every fault at once")
+	for _, wantErr := range []string{"ratios", "interval", "source"} {
+		require.ErrorContains(t, err, wantErr, "all errors must be reported")
 	}
 }
 
-func TestManyGoroutinesSampleWhileTheRatioMoves(t *testing.T) {
+func TestAdaptiveConcurrentUse(t *testing.T) {
 	a, err := NewAdaptive(0.5, 0.05, time.Nanosecond, func() pressure.Reading { return pressure.Reading{Fill: rand.Float64()} })
 	require.NoError(t, err)
 	p := parameters(t, "ffffffffffffffffffffffffffffffff", "")
@@ -187,7 +187,7 @@ func TestManyGoroutinesSampleWhileTheRatioMoves(t *testing.T) {
 		all.Go(func() {
 			for range 2000 {
 				if a.ShouldSample(p).Decision != sdktrace.RecordAndSample {
-					t.Error("the largest R is kept at every ratio")
+					t.Error("maximum randomness must be sampled at any ratio")
 				}
 			}
 		})

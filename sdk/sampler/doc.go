@@ -1,46 +1,34 @@
-// Package sampler has a sampler for the OpenTelemetry Go SDK that keeps a share of all traces, and says so in each of them.
+// Package sampler implements consistent probability sampling for the OpenTelemetry Go SDK.
 //
 //	provider := trace.NewTracerProvider(
 //		trace.WithSampler(trace.ParentBased(sampler.Consistent(0.1))),
-//		…
 //	)
 //
-// It follows the consistent probability sampling of the OpenTelemetry specification (trace/tracestate-handling and
-// trace/tracestate-probability-sampling), which rests on two numbers of 56 bits:
+// The OpenTelemetry specification (trace/tracestate-handling and
+// trace/tracestate-probability-sampling) defines two 56-bit values:
 //
-//   - R, the randomness of the trace: the value of rv in the tracestate, or else the last seven bytes of the trace id.
+//   - R, the randomness: rv from the tracestate, or else the last seven bytes of the trace ID.
 //   - T, the rejection threshold: (1 − ratio) · 2^56, rounded to four significant hex digits.
 //
-// A trace is kept if and only if R ≥ T. From this follows what the package promises:
+// A trace is sampled if and only if R ≥ T.
 //
-//   - Consistency. Every participant with the same ratio decides the same about a trace, without a word between them, and
-//     what is kept at a ratio is also kept at every larger one.
-//   - Honest counts. A kept span carries T in its tracestate, as in "ot=th:e666". Whoever reads it may count the span as
-//     2^56 / (2^56 − T) spans, so that rates stay right after sampling and samplers further on can lower the share
-//     again, on the same R, and correct T.
-//   - Courtesy. All other keys of the ot member and all members of other vendors are passed on as they came; rv is never
-//     changed. A dropped span carries no threshold.
+// # Guarantees
 //
-// Use it inside ParentBased, as above, and only the first span of a trace is decided upon; the rest follow, and T goes with
-// them. Used bare, it decides afresh at every span, on its own ratio: traces come out whole only where no service has a
-// smaller ratio than its callers.
+//   - Samplers with the same ratio make the same decision without coordination. A trace sampled at
+//     one ratio is sampled at all higher ratios.
+//   - A sampled span carries T in its tracestate, as in "ot=th:e666", and represents 2^56 / (2^56 −
+//     T) spans. Downstream samplers can reduce the ratio further and update T. A dropped span has
+//     no threshold.
+//   - rv, other ot keys and other vendors' entries are preserved.
 //
-// Consistent keeps the same share for ever. Adaptive keeps less of it while an export path is under pressure, such as when
-// the queue of the span processor fills up or spans are lost, and recovers to its target afterwards:
+// With ParentBased, only the root span is evaluated and its descendants inherit the decision and T.
+// Without it, every span is evaluated, and a trace is complete only if no service uses a lower
+// ratio than its callers.
 //
-//	processor, err := processor.New(exporter)
-//	…
-//	adaptive, err := sampler.NewAdaptive(0.5, 0.01, time.Second, processor.Pressure)
-//	…
-//	provider := trace.NewTracerProvider(
-//		trace.WithSampler(trace.ParentBased(adaptive)),
-//		trace.WithSpanProcessor(processor),
-//	)
+// Consistent uses a fixed ratio. Adaptive lowers the ratio under backpressure, which keeps counts
+// unbiased, unlike dropping spans from a full queue. Adaptive samplers with the same target may
+// disagree, because each reacts to its own pipeline.
 //
-// Counts stay right, since each trace carries the threshold of its moment: what the sampler drops is in the counts of what
-// it keeps, while what a full queue drops is only a gap. What does not hold is that all participants with the same target
-// decide the same: each follows its own pressure.
-//
-// The SDK's own TraceIDRatioBased looks at other bits of the trace id and writes no threshold: what it has kept cannot be
-// counted by the tracestate.
+// The SDK's TraceIDRatioBased uses different trace ID bits and records no threshold, so its spans
+// have no adjusted count.
 package sampler

@@ -13,12 +13,11 @@ import (
 	"github.com/triflow/triflow/sdk/sampler"
 )
 
-// Wrap the sampler in ParentBased: it decides about the first span of a trace, and every service that the trace reaches
-// follows the decision and passes its threshold on.
+// With ParentBased, downstream services inherit the root span's decision and threshold.
 func ExampleConsistent() {
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(sampler.Consistent(0.1))),
-		sdktrace.WithIDGenerator(fixed{}), // only for the sake of the example
+		sdktrace.WithIDGenerator(fixedIDs{}), // makes the output deterministic
 	)
 	defer func() { _ = provider.Shutdown(context.Background()) }()
 
@@ -28,7 +27,7 @@ func ExampleConsistent() {
 	// Output: true ot=th:e666
 }
 
-// The sampler reads the pressure of the processor that exports what it keeps.
+// The sampler reacts to backpressure from the span processor.
 func ExampleNewAdaptive() {
 	spans, err := processor.New(tracetest.NewNoopExporter())
 	if err != nil {
@@ -43,7 +42,7 @@ func ExampleNewAdaptive() {
 	provider := sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(adaptive)),
 		sdktrace.WithSpanProcessor(spans),
-		sdktrace.WithIDGenerator(fixed{}), // only for the sake of the example
+		sdktrace.WithIDGenerator(fixedIDs{}), // makes the output deterministic
 	)
 	defer func() { _ = provider.Shutdown(context.Background()) }()
 
@@ -53,10 +52,10 @@ func ExampleNewAdaptive() {
 	// Output: true ot=th:8
 }
 
-type fixed struct{}
+type fixedIDs struct{}
 
-func (fixed) NewIDs(context.Context) (trace.TraceID, trace.SpanID) {
+func (fixedIDs) NewIDs(context.Context) (trace.TraceID, trace.SpanID) {
 	return trace.TraceID{0x4b, 0xf9, 0x2f, 0x35, 0x77, 0xb3, 0x4d, 0xa6, 0xa3, 0xf0, 0x29, 0x9d, 0x0e, 0x0e, 0x47, 0x36}, trace.SpanID{1}
 }
 
-func (fixed) NewSpanID(context.Context, trace.TraceID) trace.SpanID { return trace.SpanID{2} }
+func (fixedIDs) NewSpanID(context.Context, trace.TraceID) trace.SpanID { return trace.SpanID{2} }

@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestThresholdsAreThoseOfTheSpecification(t *testing.T) {
+func TestThresholdsMatchSpecification(t *testing.T) {
 	for _, tc := range []struct {
 		ratio       float64
 		significant int
@@ -48,7 +48,7 @@ func TestThresholdsAreThoseOfTheSpecification(t *testing.T) {
 	}
 }
 
-func TestATraceIsKeptFromTheThresholdOn(t *testing.T) {
+func TestShouldSample(t *testing.T) {
 	half := Consistent(0.5)
 	for _, tc := range []struct {
 		name  string
@@ -60,16 +60,16 @@ func TestATraceIsKeptFromTheThresholdOn(t *testing.T) {
 		{"just below", "ffffffffffffffffff7fffffffffffff", "", false, ""},
 		{"at the threshold", "00000000000000000080000000000000", "", true, "ot=th:8"},
 		{"only the last seven bytes count", "0000000000000001ff00000000000000", "", false, ""},
-		{"rv goes before the id", "ffffffffffffffffffffffffffffffff", "ot=rv:7fffffffffffff", false, "ot=rv:7fffffffffffff"},
-		{"rv keeps what the id would drop", "00000000000000000000000000000001", "ot=rv:80000000000000", true, "ot=th:8;rv:80000000000000"},
-		{"an rv in capitals does not count", "ffffffffffffffffffffffffffffffff", "ot=rv:0000000000000A", true, "ot=th:8;rv:0000000000000A"},
-		{"a short rv does not count", "ffffffffffffffffffffffffffffffff", "ot=rv:0", true, "ot=th:8;rv:0"},
+		{"rv overrides the ID to drop", "ffffffffffffffffffffffffffffffff", "ot=rv:7fffffffffffff", false, "ot=rv:7fffffffffffff"},
+		{"rv overrides the ID to sample", "00000000000000000000000000000001", "ot=rv:80000000000000", true, "ot=th:8;rv:80000000000000"},
+		{"uppercase rv is ignored", "ffffffffffffffffffffffffffffffff", "ot=rv:0000000000000A", true, "ot=th:8;rv:0000000000000A"},
+		{"short rv is ignored", "ffffffffffffffffffffffffffffffff", "ot=rv:0", true, "ot=th:8;rv:0"},
 		{"th is replaced", "ffffffffffffffffffffffffffffffff", "ot=th:c", true, "ot=th:8"},
-		{"th goes when the span is dropped", "00000000000000000000000000000001", "ot=th:0", false, ""},
-		{"unknown keys stay when th goes", "00000000000000000000000000000001", "ot=a:1;th:0;b:2", false, "ot=a:1;b:2"},
-		{"unknown keys stay when th comes", "ffffffffffffffffffffffffffffffff", "ot=a:1;th:0;b:2", true, "ot=th:8;a:1;b:2"},
-		{"other vendors keep their places", "ffffffffffffffffffffffffffffffff", "x=1,ot=a:1,y=2", true, "ot=th:8;a:1,x=1,y=2"},
-		{"a dropped span without th is not touched", "00000000000000000000000000000001", "x=1,ot=a:1,y=2", false, "x=1,ot=a:1,y=2"},
+		{"th is removed from a dropped span", "00000000000000000000000000000001", "ot=th:0", false, ""},
+		{"removing th preserves unknown keys", "00000000000000000000000000000001", "ot=a:1;th:0;b:2", false, "ot=a:1;b:2"},
+		{"setting th preserves unknown keys", "ffffffffffffffffffffffffffffffff", "ot=a:1;th:0;b:2", true, "ot=th:8;a:1;b:2"},
+		{"other vendors keep their order", "ffffffffffffffffffffffffffffffff", "x=1,ot=a:1,y=2", true, "ot=th:8;a:1,x=1,y=2"},
+		{"dropped span without th is unchanged", "00000000000000000000000000000001", "x=1,ot=a:1,y=2", false, "x=1,ot=a:1,y=2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got := half.ShouldSample(parameters(t, tc.id, tc.state))
@@ -79,7 +79,7 @@ func TestATraceIsKeptFromTheThresholdOn(t *testing.T) {
 	}
 }
 
-func TestRatiosOutOfRangeKeepAllOrNothing(t *testing.T) {
+func TestOutOfRangeRatios(t *testing.T) {
 	for _, tc := range []struct {
 		ratio float64
 		keep  bool
@@ -107,30 +107,30 @@ func TestRatiosOutOfRangeKeepAllOrNothing(t *testing.T) {
 	}
 }
 
-func TestAMemberThatWouldGrowTooLongGivesUpItsLastKeysButNotRv(t *testing.T) {
+func TestOversizedEntryDropsKeysButKeepsRv(t *testing.T) {
 	long := "a:1;b:" + strings.Repeat("x", 222) + ";c:3;rv:80000000000000"
 	require.Len(t, long, 250)
 	got := Consistent(0.1).ShouldSample(parameters(t, "ffffffffffffffffffffffffffffffff", "ot="+long))
-	require.Equal(t, sdktrace.Drop, got.Decision, "by its rv")
+	require.Equal(t, sdktrace.Drop, got.Decision, "rv is below the threshold")
 	got = Consistent(1.0 / 3).ShouldSample(parameters(t, "00000000000000000000000000000001", "ot="+strings.Replace(long, "rv:8", "rv:f", 1)))
 	require.Equal(t, "th:aaab;a:1;b:"+strings.Repeat("x", 222)+";rv:f0000000000000", got.Tracestate.Get("ot"))
 	require.LessOrEqual(t, len(got.Tracestate.Get("ot")), maxLength)
 }
 
-func TestWhatIsKeptAtARatioIsKeptAtEveryLargerOne(t *testing.T) {
+func TestSamplingIsMonotonicInRatio(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		small := rapid.Float64Range(0, 1).Draw(t, "small")
 		large := rapid.Float64Range(small, 1).Draw(t, "large")
-		p := sdktrace.SamplingParameters{ParentContext: context.Background(), TraceID: anID().Draw(t, "id")}
+		p := sdktrace.SamplingParameters{ParentContext: context.Background(), TraceID: traceIDGen().Draw(t, "id")}
 		if Consistent(small).ShouldSample(p).Decision == sdktrace.RecordAndSample {
 			require.Equal(t, sdktrace.RecordAndSample, Consistent(large).ShouldSample(p).Decision)
 		}
 	})
 }
 
-func TestTheThresholdIsAsCloseToTheRatioAsItsPrecisionAllows(t *testing.T) {
+func TestThresholdPrecision(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		// Down to where four significant digits fit into fourteen.
+		// Below 2^-38, four significant digits no longer fit in fourteen.
 		ratio := math.Exp2(rapid.Float64Range(-38, 0).Draw(t, "log2 of ratio"))
 		th := fromRatio(ratio, precision)
 		stated := float64(space-uint64(th)) / space
@@ -138,10 +138,10 @@ func TestTheThresholdIsAsCloseToTheRatioAsItsPrecisionAllows(t *testing.T) {
 	})
 }
 
-func TestTheStatedThresholdIsTheOneThatWasUsed(t *testing.T) {
+func TestRecordedThresholdMatchesDecision(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ratio := rapid.Float64Range(0, 1).Draw(t, "ratio")
-		id := anID().Draw(t, "id")
+		id := traceIDGen().Draw(t, "id")
 		got := Consistent(ratio).ShouldSample(sdktrace.SamplingParameters{ParentContext: context.Background(), TraceID: id})
 		th, stated := strings.CutPrefix(got.Tracestate.Get("ot"), "th:")
 		require.Equal(t, got.Decision == sdktrace.RecordAndSample, stated)
@@ -149,12 +149,12 @@ func TestTheStatedThresholdIsTheOneThatWasUsed(t *testing.T) {
 			return
 		}
 		require.Regexp(t, "^(0|[0-9a-f]{0,13}[1-9a-f])$", th, "no trailing zeros")
-		// Hex of equal length compares as numbers do.
+		// Equal-length hex strings sort numerically.
 		require.GreaterOrEqual(t, id.String()[18:], th+strings.Repeat("0", digits-len(th)))
 	})
 }
 
-func TestForeignTracestateSurvives(t *testing.T) {
+func TestOtherTracestateIsPreserved(t *testing.T) {
 	pair := rapid.StringMatching(`[a-qs-z][a-z0-9]{0,4}:[A-Za-z0-9._-]{0,8}`)
 	rapid.Check(t, func(t *rapid.T) {
 		pairs := rapid.SliceOfN(pair, 0, 8).Filter(func(ps []string) bool {
@@ -174,7 +174,7 @@ func TestForeignTracestateSurvives(t *testing.T) {
 		state, err := trace.ParseTraceState(strings.Join(members, ","))
 		require.NoError(t, err)
 
-		p := inState(anID().Draw(t, "id"), state)
+		p := parametersWithState(traceIDGen().Draw(t, "id"), state)
 		got := Consistent(rapid.Float64Range(0, 1).Draw(t, "ratio")).ShouldSample(p)
 		left := otherPairs(got.Tracestate.Get("ot"))
 		require.ElementsMatch(t, pairs, left)
@@ -185,7 +185,7 @@ func TestForeignTracestateSurvives(t *testing.T) {
 	})
 }
 
-func TestTheShareThatIsKeptIsTheRatio(t *testing.T) {
+func TestSampledFractionMatchesRatio(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	const n = 200_000
 	for _, ratio := range []float64{0.5, 1.0 / 3, 0.1, 0.01} {
@@ -204,16 +204,16 @@ func TestTheShareThatIsKeptIsTheRatio(t *testing.T) {
 	}
 }
 
-func TestInsideParentBasedAWholeTraceCarriesItsRootsThreshold(t *testing.T) {
+func TestChildrenInheritRootThreshold(t *testing.T) {
 	exporter := tracetest.NewInMemoryExporter()
 	root := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(Consistent(0.5))))
 	child := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(Consistent(0.001))))
 	for range 64 {
-		ctx, above := root.Tracer("").Start(context.Background(), "root")
-		_, below := child.Tracer("").Start(ctx, "child")
-		require.Equal(t, above.SpanContext().IsSampled(), below.SpanContext().IsSampled())
-		below.End()
-		above.End()
+		ctx, rootSpan := root.Tracer("").Start(context.Background(), "root")
+		_, childSpan := child.Tracer("").Start(ctx, "child")
+		require.Equal(t, rootSpan.SpanContext().IsSampled(), childSpan.SpanContext().IsSampled())
+		childSpan.End()
+		rootSpan.End()
 	}
 	spans := exporter.GetSpans()
 	require.NotEmpty(t, spans)
@@ -222,7 +222,7 @@ func TestInsideParentBasedAWholeTraceCarriesItsRootsThreshold(t *testing.T) {
 	}
 }
 
-func anID() *rapid.Generator[trace.TraceID] {
+func traceIDGen() *rapid.Generator[trace.TraceID] {
 	return rapid.Custom(func(t *rapid.T) (id trace.TraceID) {
 		binary.BigEndian.PutUint64(id[:8], rapid.Uint64().Draw(t, "high"))
 		binary.BigEndian.PutUint64(id[8:], rapid.Uint64Min(1).Draw(t, "low"))
@@ -236,10 +236,10 @@ func parameters(t *testing.T, id, state string) sdktrace.SamplingParameters {
 	require.NoError(t, err)
 	ts, err := trace.ParseTraceState(state)
 	require.NoError(t, err)
-	return inState(parsed, ts)
+	return parametersWithState(parsed, ts)
 }
 
-func inState(id trace.TraceID, state trace.TraceState) sdktrace.SamplingParameters {
+func parametersWithState(id trace.TraceID, state trace.TraceState) sdktrace.SamplingParameters {
 	parent := trace.NewSpanContext(trace.SpanContextConfig{TraceID: id, SpanID: trace.SpanID{1}, TraceState: state, Remote: true})
 	return sdktrace.SamplingParameters{ParentContext: trace.ContextWithSpanContext(context.Background(), parent), TraceID: id}
 }

@@ -11,7 +11,7 @@ import (
 
 const (
 	digits    = 14      // hex digits in 56 bits
-	hexBits   = 4       // bits in one of them
+	hexBits   = 4       // bits per hex digit
 	space     = 1 << 56 // the number of values of R and T
 	minRatio  = 1.0 / space
 	precision = 4 // significant digits of a threshold, the specification's default
@@ -23,9 +23,9 @@ type threshold uint64
 // randomness is R, 0 to 2^56 − 1.
 type randomness uint64
 
-// fromRatio gives the threshold of a ratio of 2^-56 to 1, rounded to the given number of significant digits. As in the
-// specification's own algorithm, leading f digits are not among them, so that the relative error of a small ratio stays
-// the same; leading zeros are, so that a ratio close to 1 may be rounded to 1.
+// fromRatio converts a ratio in [2^-56, 1] to a threshold with the given number of significant
+// digits. As in the specification, leading f digits do not count, which bounds the relative error
+// of small ratios. Leading zeros do, so a ratio close to 1 may round to 1.
 func fromRatio(ratio float64, significant int) threshold {
 	t := space - uint64(math.Round(ratio*space))
 	_, exponent := math.Frexp(ratio)
@@ -35,7 +35,7 @@ func fromRatio(ratio float64, significant int) threshold {
 	return threshold((t + half) >> drop << drop)
 }
 
-// String gives the value of th: hex digits without trailing zeros; "0" keeps everything.
+// String returns the th encoding: hex digits without trailing zeros, or "0" to sample everything.
 func (t threshold) String() string {
 	if s := strings.TrimRight(fmt.Sprintf("%0*x", digits, uint64(t)), "0"); s != "" {
 		return s
@@ -43,7 +43,7 @@ func (t threshold) String() string {
 	return "0"
 }
 
-// randomnessOf takes the last seven bytes of a trace id, which W3C Trace Context level 2 requires to be random.
-func randomnessOf(id trace.TraceID) randomness {
+// traceIDRandomness returns the last seven bytes, which W3C Trace Context Level 2 makes random.
+func traceIDRandomness(id trace.TraceID) randomness {
 	return randomness(binary.BigEndian.Uint64(id[8:]) & (space - 1))
 }

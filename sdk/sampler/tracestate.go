@@ -7,17 +7,17 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// The member of the tracestate that OpenTelemetry owns, its two keys that matter here, and the limit of its value. The
-// value is a list of key:value pairs joined by semicolons, in any order.
+// The OpenTelemetry tracestate entry is an unordered, semicolon-separated list of key:value pairs
+// of at most maxLength characters.
 const (
-	member    = "ot"
+	otKey     = "ot"
 	keyTh     = "th"
 	keyRv     = "rv"
 	maxLength = 256
 )
 
-// randomnessIn finds rv in the value of the ot member. One that is not exactly 14 lower-case hex digits does not count.
-func randomnessIn(ot string) (randomness, bool) {
+// parseRandomness returns the rv value of an ot entry if it is exactly 14 lowercase hex digits.
+func parseRandomness(ot string) (randomness, bool) {
 	for pair := range strings.SplitSeq(ot, ";") {
 		key, value, _ := strings.Cut(pair, ":")
 		if key != keyRv {
@@ -32,17 +32,17 @@ func randomnessIn(ot string) (randomness, bool) {
 	return 0, false
 }
 
-// withThreshold sets th, in place of any that was there. Other keys stay as they are; where the member would grow beyond
-// its limit the last of them make room, rv never.
+// withThreshold sets th. If the entry would exceed maxLength, trailing keys other than rv are
+// dropped.
 func withThreshold(state trace.TraceState, th string) trace.TraceState {
-	kept := otherPairs(state.Get(member))
+	kept := otherPairs(state.Get(otKey))
 	for {
 		value := strings.Join(append([]string{keyTh + ":" + th}, kept...), ";")
 		if len(value) <= maxLength {
-			next, err := state.Insert(member, value)
+			next, err := state.Insert(otKey, value)
 			if err != nil {
-				// The value that came was not valid, so it could not have been passed on either.
-				return state.Delete(member)
+				// The incoming value was invalid and cannot be propagated.
+				return state.Delete(otKey)
 			}
 			return next
 		}
@@ -50,25 +50,25 @@ func withThreshold(state trace.TraceState, th string) trace.TraceState {
 	}
 }
 
-// withoutThreshold removes th, and the member when nothing else was in it. A state without th is returned as it came.
+// withoutThreshold removes th, and the ot entry if it becomes empty.
 func withoutThreshold(state trace.TraceState) trace.TraceState {
-	ot := state.Get(member)
+	ot := state.Get(otKey)
 	kept := otherPairs(ot)
 	value := strings.Join(kept, ";")
 	switch {
 	case value == ot:
 		return state
 	case value == "":
-		return state.Delete(member)
+		return state.Delete(otKey)
 	}
-	next, err := state.Insert(member, value)
+	next, err := state.Insert(otKey, value)
 	if err != nil {
-		return state.Delete(member)
+		return state.Delete(otKey)
 	}
 	return next
 }
 
-// otherPairs lists the pairs of the ot member except th.
+// otherPairs returns the pairs of an ot entry except th.
 func otherPairs(ot string) []string {
 	var kept []string
 	for pair := range strings.SplitSeq(ot, ";") {
@@ -79,13 +79,12 @@ func otherPairs(ot string) []string {
 	return kept
 }
 
-// withoutLast returns the pairs without the last that is not rv. There is one whenever the list is too long, since th and
-// rv together take 35 characters.
+// withoutLast removes the last pair other than rv.
 func withoutLast(pairs []string) []string {
 	for i := len(pairs) - 1; i >= 0; i-- {
 		if !strings.HasPrefix(pairs[i], keyRv+":") {
 			return append(append([]string{}, pairs[:i]...), pairs[i+1:]...)
 		}
 	}
-	return nil // an rv of that length is none
+	return nil // th and a valid rv take only 35 characters, so this rv is invalid
 }
