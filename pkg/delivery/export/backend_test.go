@@ -54,7 +54,7 @@ type backend struct {
 	tls      *tls.Config                                        // for grpcs and https
 	noZstd   bool
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	address  string
 	stop     func()
 	requests int

@@ -17,7 +17,7 @@ import (
 
 // slowTransport refuses connections until it is up and then takes one second per request.
 type slowTransport struct {
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the fields below
 	up          bool
 	inFlight    int
 	maxInFlight int

@@ -26,7 +26,7 @@ type scriptedTransport struct {
 	outcomes []outcome
 	probe    outcome
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	probes int
 	calls  []time.Time
 	got    map[string]int // number of final results per payload

@@ -101,7 +101,7 @@ func (t *httpTransport) close() error {
 // revocableBody is a request body that can be detached from its buffers, because net/http may keep
 // reading after a request has finished.
 type revocableBody struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	rest    [][]byte
 	revoked bool
 }

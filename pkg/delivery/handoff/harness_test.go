@@ -32,7 +32,7 @@ type recorder struct {
 	validate func(handoff.Batch) error // optional
 	gate     chan struct{}             // if set, each Push first receives from it
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	got  []handoff.Batch
 	more chan struct{}
 }

@@ -17,7 +17,7 @@ type window struct {
 	maxBatches int
 	maxBytes   int64
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	batches int
 	bytes   int64
 	freed   chan struct{} // closed on each release

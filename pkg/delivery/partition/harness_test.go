@@ -43,7 +43,7 @@ type span struct{ trace, id uint64 }
 type instance struct {
 	address string
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	listener  *bufconn.Listener
 	kill      func()            // nil while stopped
 	committed map[string]uint64 // committed position per sender

@@ -22,7 +22,7 @@ type member struct {
 	closeConn func() error
 	stopWatch context.CancelFunc
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	health balance.Health
 	err    error // result of the last probe
 }

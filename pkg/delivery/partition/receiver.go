@@ -41,7 +41,7 @@ type Receiver struct {
 	onFault    func(handoff.Fault)
 	splitter   splitter // used only by Push
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the fields below
 	partitioned bool
 	members     []*member // sorted by address; written only by Run
 }

@@ -14,7 +14,7 @@ var errReassigned = errors.New("partition was reassigned")
 
 // partitionConn is a gRPC connection that opens streams, one at a time, to a partition's owner.
 type partitionConn struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	owner   *member    // nil if unassigned
 	changed chan struct{}
 	cancel  context.CancelCauseFunc // cancels the current stream

@@ -43,7 +43,7 @@ func (r *request) size() int64 { return recordSize(int64(r.length)) }
 
 // queue holds requests for the writer, one per blocked Append call.
 type queue struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []*request
 	bytes   int64 // total size of waiting
 	closed  bool

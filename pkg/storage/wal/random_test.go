@@ -17,7 +17,7 @@ import (
 type workload struct {
 	seed uint64
 
-	mu        sync.Mutex          // guards what follows
+	mu        sync.Mutex          // guards the fields below
 	attempted map[string]struct{} // every payload passed to Append
 	acked     map[uint64]string   // acknowledged
 	highest   uint64
