@@ -1,6 +1,7 @@
 package auth_test
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -9,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -41,8 +43,13 @@ func newIssuer(t *testing.T) *issuer {
 	return i
 }
 
-// rotate replaces the signing key.
+// rotate replaces the signing key. It first waits for go-oidc's fetch goroutine to exit: that
+// goroutine wakes its callers before clearing its result, so the next fetch could reuse the old keys.
 func (i *issuer) rotate() {
+	stacks := make([]byte, 1<<20)
+	require.Eventually(i.t, func() bool {
+		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("oidc.(*RemoteKeySet)"))
+	}, time.Minute, time.Millisecond)
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(i.t, err)
 	i.mu.Lock()
