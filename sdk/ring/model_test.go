@@ -297,7 +297,7 @@ func explore(start model, o order) (states int, err error) {
 	return len(seen), nil
 }
 
-func TestAllInterleavings(t *testing.T) {
+func TestIntegrationAllInterleavings(t *testing.T) {
 	for _, tc := range []struct {
 		name                                       string
 		producers, offers, consumers, takes, batch uint8
