@@ -50,11 +50,11 @@ type Settings struct {
 
 // Breaker is a circuit breaker. It is safe for concurrent use.
 type Breaker struct {
+	cb          *gobreaker.TwoStepCircuitBreaker[struct{}]
 	openTimeout func(n int) time.Duration
 
 	mu        sync.Mutex // guards the fields below; not held between Allow and Done
-	cb        *gobreaker.TwoStepCircuitBreaker[struct{}]
-	trips     int // times opened since the last success in the closed state
+	trips     int        // times opened since the last success in the closed state
 	openUntil time.Time
 }
 
@@ -84,8 +84,12 @@ type Permit struct {
 	done    func(error)
 }
 
-// Allow returns a permit or ErrOpen without blocking.
+// Allow returns a permit or ErrOpen. It does not wait for the open timeout or for other calls.
 func (b *Breaker) Allow(now time.Time) (Permit, error) {
+	// An injected clock can pass openUntil before the wall clock passes gobreaker's 1ns timeout.
+	for b.cb.State() == Open && b.State(now) == HalfOpen {
+		time.Sleep(time.Nanosecond)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if now.Before(b.openUntil) {
@@ -120,7 +124,10 @@ func (b *Breaker) State(now time.Time) State {
 	if now.Before(b.openUntil) {
 		return Open
 	}
-	return b.cb.State()
+	if b.cb.State() == Closed {
+		return Closed
+	}
+	return HalfOpen
 }
 
 // Ready reports whether Allow would succeed. If not, retryAt is the end of the open state, or zero

@@ -1,10 +1,10 @@
 package breaker
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,20 +16,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var start = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// done reports the outcome and waits for the wall clock to tick. The tests advance their own clock
-// instantly, but gobreaker's 1ns timeout must also expire on systems with a coarse clock.
-func done(p Permit, now time.Time, o Outcome) {
-	p.Done(now, o)
-	for t := time.Now(); time.Since(t) <= time.Nanosecond; {
-		runtime.Gosched()
-	}
-}
-
 // call simulates one call and reports whether it was admitted.
 func call(b *Breaker, now time.Time, o Outcome) bool {
 	p, err := b.Allow(now)
 	if err == nil {
-		done(p, now, o)
+		p.Done(now, o)
 	}
 	return err == nil
 }
@@ -61,6 +52,10 @@ func TestFailedProbeBacksOffAndSuccessfulProbeCloses(t *testing.T) {
 	now = now.Add(time.Second)
 	require.True(t, call(b, now, Success))
 	require.Equal(t, Closed, b.State(now))
+}
+
+func TestInjectedClockWithFrozenWallClock(t *testing.T) {
+	synctest.Test(t, TestFailedProbeBacksOffAndSuccessfulProbeCloses)
 }
 
 func TestIgnoredProbeAdmitsNextProbe(t *testing.T) {
@@ -149,7 +144,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 				o := rapid.SampledFrom([]Outcome{Ignored, Success, Failure}).Draw(t, "outcome")
 				finished := permits[i]
 				permits = append(permits[:i], permits[i+1:]...)
-				done(finished.p, now, o)
+				finished.p.Done(now, o)
 				if !finished.live {
 					return
 				}
