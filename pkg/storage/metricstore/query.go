@@ -19,122 +19,123 @@ import (
 )
 
 const (
-	// MaxTimeout is how long a query may take.
+	// MaxTimeout is the maximum duration of a query.
 	MaxTimeout = time.Minute
-	// lookback is for how long the last sample of a series holds.
+	// lookback is the default PromQL lookback delta.
 	lookback = 5 * time.Minute
-	// maxSamples a query may hold in memory, and maxQueries that run at once; further ones wait.
+	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
 	maxSamples, maxQueries = 10_000_000, 8
-	// recallFor is how far back the total of a series is looked for.
-	recallFor = 2 * time.Hour
+	// totalLookback is how far back to search for the running total of a delta series.
+	totalLookback = 2 * time.Hour
 )
 
-// Instant prepares a query at one time. lookback is for how long the last sample of a series holds; 0 for five minutes.
-// The caller runs and closes it. An error is the query's fault.
+// InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
+// lookback means five minutes. An error indicates an invalid query.
 func (s *Store) Instant(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
 }
 
-// Range is steps of time, both ends included.
+// Range is the inclusive time range and resolution of a range query.
 type Range struct {
 	Start, End time.Time
 	Step       time.Duration
 }
 
-// Range prepares a query over a range, as Instant does.
+// RangeQuery is like InstantQuery for a range query.
 func (s *Store) Range(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
-// Parse reads an expression.
+// Parse parses a PromQL expression.
 func (s *Store) Parse(query string) (parser.Expr, error) { return s.parser.ParseExpr(query) }
 
-// Selection of series: those that match one of the sets, with samples between two times; zero times are open.
+// Selection selects series that match any of the matcher sets and have samples between Start and
+// End. A zero time is unbounded.
 type Selection struct {
 	Matchers   [][]*labels.Matcher
 	Start, End time.Time
-	// Limit of answers, at least 1. A warning tells of more.
+	// Limit is the maximum number of results and must be positive. Truncation adds a warning.
 	Limit int
 }
 
-// Select reads selectors such as up{job="cart"}; none select all series.
+// ParseSelectors parses series selectors such as up{job="cart"}.
 func (s *Store) Select(selectors []string) ([][]*labels.Matcher, error) {
 	return s.parser.ParseMetricSelectors(selectors)
 }
 
-// Series gives the labels of the series selected, each once.
-func (s *Store) Series(ctx context.Context, of Selection) (found []labels.Labels, warnings []string, err error) {
-	start, end := span(of.Start, of.End)
+// Series returns the distinct label sets of the selected series.
+func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Labels, warnings []string, err error) {
+	start, end := millisRange(sel.Start, sel.End)
 	q, err := s.db.Querier(start, end)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
 	defer q.Close()
 	var sets []storage.SeriesSet
-	for _, m := range of.Matchers {
-		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: of.Limit + 1}
+	for _, m := range sel.Matchers {
+		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: sel.Limit + 1}
 		sets = append(sets, q.Select(ctx, true, hints, m...))
 	}
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
-	for set.Next() && len(found) <= of.Limit {
+	for set.Next() && len(found) <= sel.Limit {
 		found = append(found, set.At().Labels())
 	}
 	if err := set.Err(); err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
-	found, warnings = cut(found, of.Limit, set.Warnings())
+	found, warnings = truncate(found, sel.Limit, set.Warnings())
 	return found, warnings, nil
 }
 
-// LabelNames gives the names of the labels of the series selected, in order.
-func (s *Store) LabelNames(ctx context.Context, of Selection) ([]string, []string, error) {
-	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+// LabelNames returns the sorted label names of the selected series, and any warnings.
+func (s *Store) LabelNames(ctx context.Context, sel Selection) ([]string, []string, error) {
+	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelNames(ctx, h, m...)
 	})
 }
 
-// LabelValues gives the values of a label of the series selected, in order.
-func (s *Store) LabelValues(ctx context.Context, label string, of Selection) ([]string, []string, error) {
-	return s.list(of, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+// LabelValues returns the sorted values of a label in the selected series, and any warnings.
+func (s *Store) LabelValues(ctx context.Context, label string, sel Selection) ([]string, []string, error) {
+	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelValues(ctx, label, h, m...)
 	})
 }
 
-// list joins what read gives for each set of matchers.
-func (s *Store) list(of Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
-	q, err := s.db.Querier(span(of.Start, of.End))
+// list merges the results of read for each matcher set.
+func (s *Store) list(sel Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
+	q, err := s.db.Querier(millisRange(sel.Start, sel.End))
 	if err != nil {
 		return nil, nil, fmt.Errorf("read labels: %w", err)
 	}
 	defer q.Close()
-	if len(of.Matchers) == 0 {
-		of.Matchers = [][]*labels.Matcher{nil}
+	if len(sel.Matchers) == 0 {
+		sel.Matchers = [][]*labels.Matcher{nil}
 	}
-	all, notes := make(map[string]struct{}), annotations.New()
-	for _, m := range of.Matchers {
-		found, more, err := read(q, &storage.LabelHints{Limit: of.Limit + 1}, m)
+	all, annos := make(map[string]struct{}), annotations.New()
+	for _, m := range sel.Matchers {
+		found, more, err := read(q, &storage.LabelHints{Limit: sel.Limit + 1}, m)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read labels: %w", err)
 		}
-		notes.Merge(more)
+		annos.Merge(more)
 		for _, text := range found {
 			all[text] = struct{}{}
 		}
 	}
-	sorted, warnings := cut(slices.Sorted(maps.Keys(all)), of.Limit, *notes)
+	sorted, warnings := truncate(slices.Sorted(maps.Keys(all)), sel.Limit, *annos)
 	return sorted, warnings, nil
 }
 
-// cut keeps the first of all, and makes text of what else there is to know.
-func cut[T any](all []T, limit int, notes annotations.Annotations) (kept []T, warnings []string) {
-	warnings, _ = notes.AsStrings("", 0, 0)
+// truncate applies limit and converts annotations to warnings.
+func truncate[T any](all []T, limit int, annos annotations.Annotations) (kept []T, warnings []string) {
+	warnings, _ = annos.AsStrings("", 0, 0)
 	if len(all) > limit {
 		return all[:limit], append(warnings, "results truncated due to limit")
 	}
 	return all, warnings
 }
 
-// Exemplars gives the exemplars of the series that an expression reads, by series.
+// Exemplars returns the exemplars of the series selected by query.
 func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.Time) ([]exemplar.QueryResult, error) {
 	selectors := parser.ExtractSelectors(query)
 	if len(selectors) == 0 {
@@ -144,35 +145,35 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 	if err != nil {
 		return nil, fmt.Errorf("read exemplars: %w", err)
 	}
-	start, end := span(from, to)
+	start, end := millisRange(from, to)
 	return q.Select(start, end, selectors...)
 }
 
-// Families gives what is known of metrics by name, or of one.
+// Families returns the metadata of the named metric, or of all metrics if name is empty.
 func (s *Store) Families(name string, limit int) []Family {
-	s.about.mu.RLock()
-	defer s.about.mu.RUnlock()
+	s.metadata.mu.RLock()
+	defer s.metadata.mu.RUnlock()
 	names := []string{name}
 	if name == "" {
-		names = slices.Sorted(maps.Keys(s.about.all))
+		names = slices.Sorted(maps.Keys(s.metadata.byName))
 	}
 	var found []Family
 	for _, n := range names {
-		if m, known := s.about.all[n]; known && len(found) < limit {
+		if m, known := s.metadata.byName[n]; known && len(found) < limit {
 			found = append(found, Family{n, m})
 		}
 	}
 	return found
 }
 
-// last reads the last sample of a series that is no gap; zero if there is none. What cannot be read is as if it were not
-// there: the total begins again.
-func (s *Store) last(ls labels.Labels) (t total) {
+// lastSample returns the last non-stale sample of a series. If there is none or the read fails, it
+// returns zero, which resets the running total.
+func (s *Store) lastSample(ls labels.Labels) (t total) {
 	var matchers []*labels.Matcher
 	ls.Range(func(l labels.Label) {
 		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
 	})
-	q, err := s.db.Querier(s.db.Head().MaxTime()-recallFor.Milliseconds(), math.MaxInt64)
+	q, err := s.db.Querier(s.db.Head().MaxTime()-totalLookback.Milliseconds(), math.MaxInt64)
 	if err != nil {
 		return total{}
 	}
@@ -180,7 +181,7 @@ func (s *Store) last(ls labels.Labels) (t total) {
 	set := q.Select(context.Background(), false, nil, matchers...)
 	for set.Next() {
 		if !labels.Equal(set.At().Labels(), ls) {
-			continue // one with more labels
+			continue // the series has additional labels
 		}
 		for it := set.At().Iterator(nil); ; {
 			switch it.Next() {
@@ -200,14 +201,14 @@ func (s *Store) last(ls labels.Labels) (t total) {
 	return t
 }
 
-// slots let a bounded number of queries run; others wait. It is a promql.QueryTracker.
-type slots chan struct{}
+// querySemaphore is a promql.QueryTracker that limits concurrent queries.
+type querySemaphore chan struct{}
 
 // GetMaxConcurrent implements promql.QueryTracker.
-func (s slots) GetMaxConcurrent() int { return cap(s) }
+func (s querySemaphore) GetMaxConcurrent() int { return cap(s) }
 
 // Insert implements promql.QueryTracker.
-func (s slots) Insert(ctx context.Context, _ string) (int, error) {
+func (s querySemaphore) Insert(ctx context.Context, _ string) (int, error) {
 	select {
 	case s <- struct{}{}:
 		return 0, nil
@@ -217,7 +218,7 @@ func (s slots) Insert(ctx context.Context, _ string) (int, error) {
 }
 
 // Delete implements promql.QueryTracker.
-func (s slots) Delete(int) { <-s }
+func (s querySemaphore) Delete(int) { <-s }
 
 // Close implements promql.QueryTracker.
-func (slots) Close() error { return nil }
+func (querySemaphore) Close() error { return nil }
