@@ -19,7 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// BenchmarkApply stores groups of eight batches of 512 records on the real disk, decoding included.
+// BenchmarkApply measures decoding and committing eight batches of 512 records to disk.
 func BenchmarkApply(b *testing.B) {
 	st, err := openDisk(vfs.Default, b.TempDir(), diskOptions{Log: slog.New(slog.DiscardHandler)})
 	require.NoError(b, err)
@@ -47,14 +47,14 @@ func BenchmarkApply(b *testing.B) {
 
 const million = 1 << 20
 
-// BenchmarkMillion searches and counts in a store of a million records, which are a millisecond apart. Give it -benchtime 100x.
+// BenchmarkMillion queries one million records spaced 1 ms apart. Run it with -benchtime 100x.
 func BenchmarkMillion(b *testing.B) {
 	st, err := openDisk(vfs.Default, b.TempDir(), diskOptions{Log: slog.New(slog.DiscardHandler)})
 	require.NoError(b, err)
 	s, err := newService(settings.Defaults[Config](), deps(""), st)
 	require.NoError(b, err)
 	raw := fillMillion(b, s)
-	all := Query{Limit: 100, Scan: million}
+	all := Query{Limit: 100, ScanLimit: million}
 	for name, draw := range map[string]func(q *Query, n int){
 		"latest":          func(*Query, int) {},
 		"service, errors": func(q *Query, n int) { q.Service, q.MinSeverity = benchService(n), 17 },
@@ -68,7 +68,7 @@ func BenchmarkMillion(b *testing.B) {
 		},
 	} {
 		b.Run(name, func(b *testing.B) {
-			quantiles(b, func(n int) {
+			reportCPUQuantiles(b, func(n int) {
 				q := all
 				draw(&q, n)
 				page, err := st.Search(q)
@@ -78,22 +78,22 @@ func BenchmarkMillion(b *testing.B) {
 		})
 	}
 	b.Run("histogram of all", func(b *testing.B) {
-		quantiles(b, func(int) {
-			table, err := st.Aggregate(b.Context(), Query{}, Grouping{Keys: []GroupKey{{Of: byTime}, {Of: bySeverity}}, Step: time.Minute})
+		reportCPUQuantiles(b, func(int) {
+			table, err := st.Aggregate(b.Context(), Query{}, Grouping{Keys: []GroupKey{{Field: ByTime}, {Field: BySeverity}}, Step: time.Minute})
 			require.NoError(b, err)
 			_, sum := table.Top(0)
 			require.EqualValues(b, million, sum.Kept)
 		})
 		_, size := st.Size()
 		b.ReportMetric(float64(size)/million, "B/record")
-		b.ReportMetric(float64(raw)/million, "B/record-that-came")
+		b.ReportMetric(float64(raw)/million, "input-B/record")
 	})
 	require.NoError(b, st.Close())
 }
 
-// quantiles reports what calls take of the processors that ask for records drawn by chance.
-func quantiles(b *testing.B, call func(n int)) {
-	var took []float64
+// reportCPUQuantiles invokes call with random record numbers and reports p50 and p95 CPU time.
+func reportCPUQuantiles(b *testing.B, call func(n int)) {
+	var durations []float64
 	draw := rand.New(rand.NewPCG(1, 2))
 	spent := func() int64 {
 		var u syscall.Rusage
@@ -103,23 +103,23 @@ func quantiles(b *testing.B, call func(n int)) {
 	for b.Loop() {
 		n, began := draw.IntN(million-60_000), spent()
 		call(n)
-		took = append(took, float64(spent()-began)/1e6)
+		durations = append(durations, float64(spent()-began)/1e6)
 	}
-	slices.Sort(took)
-	b.ReportMetric(took[len(took)/2], "p50-cpu-ms")
-	b.ReportMetric(took[len(took)*95/100], "p95-cpu-ms")
+	slices.Sort(durations)
+	b.ReportMetric(durations[len(durations)/2], "p50-cpu-ms")
+	b.ReportMetric(durations[len(durations)*95/100], "p95-cpu-ms")
 }
 
 func benchService(n int) string { return fmt.Sprint("service-", n/512%16) }
 
-// benchTrace is that of eight records; ids do not compress.
+// benchTrace returns an incompressible trace ID shared by eight consecutive records.
 func benchTrace(n int) (t id.Trace) {
 	binary.BigEndian.PutUint64(t[:], uint64(n/8+1)*0x9e3779b97f4a7c15)
 	binary.BigEndian.PutUint64(t[8:], uint64(n/8+1)*0xd6e8feb86659fd93)
 	return t
 }
 
-// fillMillion stores the records in batches of 512, and tells how many bytes came.
+// fillMillion stores the records in batches of 512 and returns the total payload size.
 func fillMillion(b *testing.B, s *Service) (raw int) {
 	for n := 0; n < million; {
 		var jobs []job

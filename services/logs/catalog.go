@@ -12,32 +12,33 @@ import (
 )
 
 const (
-	// overflow is the service whose miner takes the lines of services beyond the limit.
-	overflow = "other"
-	// rateWindow is what LogTemplate.rate covers.
+	// overflowService collects the lines of services beyond Config.MaxServices.
+	overflowService = "other"
+	// rateWindow is the averaging window of LogTemplate.rate.
 	rateWindow = time.Minute
-	// zeroFor is how long a template that falls silent still gives points, so that silence is seen.
-	zeroFor = 10 * time.Minute
-	// maxPoints is how many templates of a service give points.
+	// idleReportPeriod is how long an idle template keeps reporting a zero rate, so that the
+	// anomaly service can detect the drop.
+	idleReportPeriod = 10 * time.Minute
+	// maxPoints limits the number of templates per service whose rate is reported.
 	maxPoints = 200
 )
 
-// catalog holds the miners of all services and the recent rates of their templates. It is not safe for concurrent use.
+// catalog holds one miner per service and recent template rates. It is not safe for concurrent use.
 type catalog struct {
 	limits      drain.Limits
 	maxServices int
-	slots       int // of the rate window
+	slots       int // steps per rateWindow
 	step        time.Duration
 	miners      map[string]*drain.Miner
 	rates       map[drain.ID]*rate
 }
 
-// rate is how many lines came in each of the last steps; at is the slot of the next one.
+// rate is a ring buffer of line counts per step.
 type rate struct {
-	slots []uint32
-	at    int
-	full  bool
-	seen  time.Time // end of the last step with a line
+	slots      []uint32
+	next       int
+	full       bool
+	lastActive time.Time // end of the last non-empty step
 }
 
 func newCatalog(cfg Config, rec Recovered) *catalog {
@@ -59,13 +60,13 @@ func newCatalog(cfg Config, rec Recovered) *catalog {
 	return c
 }
 
-// mine counts a line and gives its template.
+// mine adds a line to its service's miner and returns its template ID.
 func (c *catalog) mine(l *line) drain.ID { return c.miner(l.service).Add(l.Line).ID }
 
 func (c *catalog) miner(service string) *drain.Miner {
 	m := c.miners[service]
 	if m == nil && len(c.miners) >= c.maxServices {
-		service = overflow
+		service = overflowService
 		m = c.miners[service]
 	}
 	if m == nil {
@@ -75,7 +76,7 @@ func (c *catalog) miner(service string) *drain.Miner {
 	return m
 }
 
-// changed gives what mining changed since the last call, for the store.
+// changed returns the templates updated or removed since the last call, by service.
 func (c *catalog) changed() (templates map[string][]drain.Template, removed map[string][]drain.ID) {
 	templates, removed = map[string][]drain.Template{}, map[string][]drain.ID{}
 	for service, m := range c.miners {
@@ -86,14 +87,14 @@ func (c *catalog) changed() (templates map[string][]drain.Template, removed map[
 		if len(r) > 0 {
 			removed[service] = r
 		}
-		for _, gone := range r {
-			delete(c.rates, gone)
+		for _, templateID := range r {
+			delete(c.rates, templateID)
 		}
 	}
 	return templates, removed
 }
 
-// resolve gives the ids whose records belong to a template: its own and those of templates it took in.
+// resolve returns the current ID of template t and the IDs of all templates merged into it.
 func (c *catalog) resolve(service string, t drain.ID) []drain.ID {
 	for name, m := range c.miners {
 		if service != "" && name != service {
@@ -108,12 +109,12 @@ func (c *catalog) resolve(service string, t drain.ID) []drain.ID {
 	return []drain.ID{t}
 }
 
-// list gives the templates that keep accepts, most records first, ids in order among equals.
+// list returns the templates that keep accepts, ordered by descending count and then by ID.
 func (c *catalog) list(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
 	var out []*logsv1.LogTemplate
 	for service, m := range c.miners {
 		for t := range m.All {
-			if row := c.row(service, t); keep(row) {
+			if row := c.toAPI(service, t); keep(row) {
 				out = append(out, row)
 			}
 		}
@@ -124,7 +125,7 @@ func (c *catalog) list(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplat
 	return out
 }
 
-func (c *catalog) row(service string, t *drain.Template) *logsv1.LogTemplate {
+func (c *catalog) toAPI(service string, t *drain.Template) *logsv1.LogTemplate {
 	return &logsv1.LogTemplate{
 		Id:                t.ID.String(),
 		Service:           service,
@@ -138,7 +139,7 @@ func (c *catalog) row(service string, t *drain.Template) *logsv1.LogTemplate {
 	}
 }
 
-// sample is the lines of a template in one step.
+// sample is the line count of a template in one step.
 type sample struct {
 	service  string
 	template drain.ID
@@ -147,12 +148,12 @@ type sample struct {
 	count    uint64
 }
 
-// advance ends a step at now: it moves the rates on and gives the samples to report, at most maxPoints for a service,
-// templates with errors first and then the most frequent.
+// advance closes the current step and returns up to maxPoints samples per service. Error templates
+// take priority, followed by the most frequent.
 func (c *catalog) advance(now time.Time) []sample {
 	var out []sample
 	for service, m := range c.miners {
-		var of []sample
+		var samples []sample
 		for t := range m.All {
 			r := c.rates[t.ID]
 			if r == nil {
@@ -162,12 +163,12 @@ func (c *catalog) advance(now time.Time) []sample {
 			lines := uint32(min(t.Hits, 1<<31))
 			t.Hits = 0
 			r.push(lines, now)
-			if now.Sub(r.seen) < zeroFor || now.Sub(t.Last) < zeroFor {
-				of = append(of, sample{service, t.ID, severityLabel(t.Severity), lines, t.Count})
+			if now.Sub(r.lastActive) < idleReportPeriod || now.Sub(t.Last) < idleReportPeriod {
+				samples = append(samples, sample{service, t.ID, severityLabel(t.Severity), lines, t.Count})
 			}
 		}
-		slices.SortFunc(of, bySeverityThenCount)
-		out = append(out, of[:min(len(of), maxPoints)]...)
+		slices.SortFunc(samples, bySeverityThenCount)
+		out = append(out, samples[:min(len(samples), maxPoints)]...)
 	}
 	return out
 }
@@ -193,17 +194,17 @@ func severityLabel(n int32) string {
 }
 
 func (r *rate) push(lines uint32, now time.Time) {
-	r.slots[r.at] = lines
-	r.at++
-	if r.at == len(r.slots) {
-		r.at, r.full = 0, true
+	r.slots[r.next] = lines
+	r.next++
+	if r.next == len(r.slots) {
+		r.next, r.full = 0, true
 	}
 	if lines > 0 {
-		r.seen = now
+		r.lastActive = now
 	}
 }
 
-// perSecond is the mean over the window, or over the steps so far; a nil rate is 0.
+// perSecond returns the mean rate over the filled part of the window, or 0 if r is nil.
 func (r *rate) perSecond(step time.Duration) float64 {
 	if r == nil {
 		return 0
@@ -213,7 +214,7 @@ func (r *rate) perSecond(step time.Duration) float64 {
 		sum += float64(v)
 	}
 	if !r.full {
-		n = r.at
+		n = r.next
 	}
 	if n == 0 {
 		return 0

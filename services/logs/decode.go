@@ -12,20 +12,20 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/logs/internal/body"
 	"github.com/triflow/triflow/services/logs/internal/drain"
-	"github.com/triflow/triflow/services/logs/internal/filing"
+	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
-// maxServiceName bounds a name in bytes; a longer one is cut.
-const maxServiceName = 256
+// MaxServiceName is the length in bytes at which service names are truncated.
+const MaxServiceName = 256
 
-// line is what is mined of a record.
+// line is the input to template mining for one record.
 type line struct {
 	service string
 	drain.Line
 }
 
-// decode reads an export request, and gives the line of each record. The view refers to the payload, unless there are texts in it that
-// are not UTF-8 or other faults, which ingestion would have mended.
+// decode parses an OTLP export request and returns a view of it and one line per record. The view
+// aliases payload, unless the request has to be sanitized (for example, for invalid UTF-8).
 func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
 	v := new(otlp.Logs)
 	err := v.Scan(payload, otlp.LevelAll)
@@ -40,45 +40,49 @@ func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
 	}
 	services := make([]string, len(v.Resources))
 	for i := range services {
-		services[i] = serviceOf(v, int32(i))
+		services[i] = ServiceName(v, int32(i))
 	}
 	lines := make([]line, len(v.Records))
 	for i := range v.Records {
 		r := &v.Records[i]
-		lines[i] = line{services[r.Resource], drain.Line{Text: minedOf(v, r), Time: time.Unix(0, filedAt(r, received)).UTC(), Severity: rankOf(v, r)}}
+		lines[i] = line{services[r.Resource], drain.Line{Text: miningText(v, r), Time: time.Unix(0, Timestamp(r, received)).UTC(), Severity: SeverityRank(v, r)}}
 	}
 	return v, lines, nil
 }
 
-// minedOf gives the text that the template of a record is made from.
-func minedOf(v *otlp.Logs, r *otlp.LogRecord) string {
-	if text, is := v.Body(r).Chars(); is && len(text) > 0 {
+// miningText returns the text from which the record's template is mined.
+func miningText(v *otlp.Logs, r *otlp.LogRecord) string {
+	if text, ok := v.Body(r).Chars(); ok && len(text) > 0 {
 		return string(text)
 	}
 	var b commonv1.AnyValue
-	if err := proto.Unmarshal(v.BytesOf(r.Body), &b); err != nil { // deeper than protobuf goes
+	if err := proto.Unmarshal(v.BytesOf(r.Body), &b); err != nil { // exceeds protobuf's recursion limit
 		return ""
 	}
 	return body.Mine(&b, v.Text(r.EventName)).Text
 }
 
-// filedAt gives the time under which a record is found, in Unix ns.
-func filedAt(r *otlp.LogRecord, received time.Time) int64 {
-	return filing.Times{Own: r.Time, Observed: r.Observed}.File(received).At.UnixNano()
+// Timestamp returns the time at which a record is indexed, in Unix nanoseconds.
+func Timestamp(r *otlp.LogRecord, received time.Time) int64 {
+	return timestamp.Times{Event: r.Time, Observed: r.Observed}.Resolve(received).At.UnixNano()
 }
 
-// rankOf is the severity by which records are compared, 0 to 24: a number that OTLP has not ranks as its text.
-func rankOf(v *otlp.Logs, r *otlp.LogRecord) int32 {
-	if n := int32(r.Severity); n != 0 && inRange(n) {
+// SeverityRank returns the severity used for filtering, from 0 to 24. It falls back to the severity
+// text if the number is unset or out of range.
+func SeverityRank(v *otlp.Logs, r *otlp.LogRecord) int32 {
+	if n := int32(r.Severity); n != 0 && ValidSeverity(n) {
 		return n
 	}
-	return said(v.Text(r.SeverityText))
+	return parseSeverity(v.Text(r.SeverityText))
 }
 
-func serviceOf(v *otlp.Logs, resource int32) string { return clip(v.Service(resource), maxServiceName) }
+// ServiceName returns the service name of a resource, truncated to MaxServiceName bytes.
+func ServiceName(v *otlp.Logs, resource int32) string {
+	return truncate(v.Service(resource), MaxServiceName)
+}
 
-// clip cuts s to at most n bytes that end with a whole rune.
-func clip(s string, n int) string {
+// truncate shortens s to at most n bytes without splitting a rune.
+func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}

@@ -14,13 +14,13 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-func TestARecordIsKeptAsItCameWithItsDoubtsBesideIt(t *testing.T) {
+func TestInvalidFieldsArePreservedAndFlagged(t *testing.T) {
 	r := &otlplogsv1.LogRecord{
 		TimeUnixNano: 17, ObservedTimeUnixNano: 18, EventName: "cache.miss", TraceId: []byte{1}, SpanId: make([]byte, 8),
 		SeverityNumber: 99, SeverityText: "error", DroppedAttributesCount: 4, Flags: 0x101,
 		Attributes: []*commonv1.KeyValue{{Key: otlp.QualityKey, Value: text(otlp.QualityInvalidUTF8)}},
 	}
-	log := tell(r, received)
+	log := toAPIRecord(r, received)
 	require.Equal(t, received, log.GetTime().AsTime())
 	require.EqualValues(t, 17, log.GetTimeUnixNano())
 	require.EqualValues(t, 18, log.GetObservedTimeUnixNano())
@@ -31,19 +31,19 @@ func TestARecordIsKeptAsItCameWithItsDoubtsBesideIt(t *testing.T) {
 	require.Len(t, log.GetAttributes(), 1)
 	require.EqualValues(t, 4, log.GetDroppedAttributesCount())
 	require.EqualValues(t, 0x101, log.GetFlags())
-	require.Empty(t, log.GetTraceId(), "a trace id of one byte is none")
-	require.Empty(t, log.GetSpanId(), "nor is a span id of zeros")
+	require.Empty(t, log.GetTraceId(), "a one-byte trace ID is invalid")
+	require.Empty(t, log.GetSpanId(), "an all-zero span ID is invalid")
 }
 
-func TestARecordWithoutTimesIsObservedWhenItArrives(t *testing.T) {
-	log := tell(&otlplogsv1.LogRecord{}, received)
+func TestMissingTimesDefaultToReceiveTime(t *testing.T) {
+	log := toAPIRecord(&otlplogsv1.LogRecord{}, received)
 	require.Equal(t, received, log.GetTime().AsTime())
 	require.Zero(t, log.GetTimeUnixNano())
 	require.EqualValues(t, received.UnixNano(), log.GetObservedTimeUnixNano())
 	require.Empty(t, log.GetQualityFlags())
 }
 
-func TestABodyIsToldAsValueAndText(t *testing.T) {
+func TestBodyReturnedAsValueAndText(t *testing.T) {
 	list := &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{text("a"), {}}}}}
 	for name, c := range map[string]struct {
 		body  *commonv1.AnyValue
@@ -68,7 +68,7 @@ func TestABodyIsToldAsValueAndText(t *testing.T) {
 	}
 }
 
-func TestSeverityComesFromTheNumberOrElseTheText(t *testing.T) {
+func TestSeverityFallsBackToText(t *testing.T) {
 	for _, c := range []struct {
 		number       int32
 		text         string
@@ -83,14 +83,14 @@ func TestSeverityComesFromTheNumberOrElseTheText(t *testing.T) {
 		{-1, "", -1, 0},
 	} {
 		r := &otlplogsv1.LogRecord{SeverityNumber: otlplogsv1.SeverityNumber(c.number), SeverityText: c.text}
-		require.Equal(t, c.kept, tell(r, received).GetSeverityNumber())
+		require.Equal(t, c.kept, toAPIRecord(r, received).GetSeverityNumber())
 		_, lines, err := decode(request(t, "s", r), received)
 		require.NoError(t, err)
 		require.Equal(t, c.ranked, lines[0].Severity)
 	}
 }
 
-func TestASeverityThatOTLPHasNotIsNoErrorToASearch(t *testing.T) {
+func TestSeverityFilterIgnoresOutOfRangeNumber(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -106,7 +106,7 @@ func text(s string) *commonv1.AnyValue {
 	return &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: s}}
 }
 
-func FuzzDecodeNeverPanicsAndFilesNothingIn1970(f *testing.F) {
+func FuzzDecode(f *testing.F) {
 	f.Add(payload(f, "cart", "a", "b"))
 	f.Add([]byte{0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -117,14 +117,14 @@ func FuzzDecodeNeverPanicsAndFilesNothingIn1970(f *testing.F) {
 		}
 		for i, l := range lines {
 			require.GreaterOrEqual(t, l.Time.Year(), 1999)
-			require.LessOrEqual(t, len(l.service), maxServiceName)
+			require.LessOrEqual(t, len(l.service), MaxServiceName)
 			var r otlplogsv1.LogRecord
-			require.NoError(t, proto.Unmarshal(records.BytesOf(records.Records[i].Raw), &r), "it can be read again")
+			require.NoError(t, proto.Unmarshal(records.BytesOf(records.Records[i].Raw), &r), "decoded records must be valid protobuf")
 		}
 	})
 }
 
-func TestTextThatIsNotUTF8IsMended(t *testing.T) {
+func TestDecodeSanitizesInvalidUTF8(t *testing.T) {
 	b := payload(t, "cart", "bad x", "good")
 	b[bytes.IndexByte(b, 'x')] = 0xff
 	records, lines, err := decode(b, received)

@@ -1,20 +1,12 @@
-// Package logs stores every log record, counts every record under a template, and finds both again.
+// Package logs implements the logs service, which stores log records, mines templates from them and
+// serves queries over both.
 //
-// Promise: when Done of a batch is called, its records can be searched, and they are in the counts of their templates,
-// each exactly once, whatever crashes. For each service the counts of its templates add up to the records it sent.
+// Once a batch is acknowledged, its records are searchable and counted in their templates exactly
+// once, even across crashes. The template counts of a service sum to the records it sent. Records
+// are deleted by age, by size or by tenant; templates and their counts remain.
 //
-//	Push ─ decode ─► queue ─► writer: drop what was applied ─ mine ─ one synced commit ─► Done
-//	                            │                  ▲
-//	                            └── every step ────┴─► log.template.rate points to anomaly
-//
-// How the promise is kept: one goroutine, the writer, owns the miners and the store. It takes all that waits in the queue
-// as a group, skips positions that the sender's mark says are applied, and commits records, changed templates and the new
-// marks together. A crash therefore leaves either all of a group or nothing of it; in the second case
-// the sender pushes it again and it is mined anew from the templates on disk.
-//
-// A record is kept as it came, as bytes, with its resource and scope; what is doubtful in it is told beside it (internal/filing,
-// internal/body). The records of a tenant that came together and are of the same minute are a piece of the archive, whose blocks list what
-// is in them: so a search reads few (store.go, pkg/storage/blockstore).
-// Records leave by age, with their tenant, or when the store is full, oldest first; templates and their counts stay (bounded by
-// internal/drain). The mining is Drain: He et al., ICWS 2017; see internal/drain for where it differs.
+// This package wires together the following internal packages:
+//   - ingest: decoding, template mining and rate reporting
+//   - logstore: the storage interface, implemented by logstore/embedded
+//   - api: gRPC handlers
 package logs

@@ -8,70 +8,73 @@ import (
 	"time"
 )
 
-// Grouping says what is counted together.
+// Grouping defines the groups of an aggregation.
 type Grouping struct {
 	Keys []GroupKey
-	// Step is the width of those of time.
+	// Step is the bucket width for ByTime.
 	Step time.Duration
 }
 
-// GroupKey is one of the things that are the same in a group.
+// GroupKey is one group-by dimension.
 type GroupKey struct {
-	Of keyOf
-	// Attribute is the key of one.
+	Field Field
+	// Attribute is the attribute key for ByResource, ByScope and ByRecord.
 	Attribute string
 }
 
-type keyOf uint8
+// Field identifies a record field to group by.
+type Field uint8
 
+// Fields that records can be grouped by.
 const (
-	byTenant keyOf = iota
-	byService
-	bySeverity
-	byTemplate
-	byEvent
-	byTime
-	byResource
-	byScope
-	byRecord
+	ByTenant Field = iota
+	ByService
+	BySeverity
+	ByTemplate
+	ByEvent
+	ByTime
+	ByResource
+	ByScope
+	ByRecord
 )
 
-// keyNames are the texts of keys; those of attributes are prefixes.
+// keyNames maps fields to their API names. The names of attribute fields are prefixes.
 var keyNames = [...]string{
-	byTenant: "tenant", byService: "service", bySeverity: "severity", byTemplate: "template", byEvent: "event", byTime: "time",
-	byResource: "resource.", byScope: "scope.", byRecord: "record.",
+	ByTenant: "tenant", ByService: "service", BySeverity: "severity", ByTemplate: "template", ByEvent: "event", ByTime: "time",
+	ByResource: "resource.", ByScope: "scope.", ByRecord: "record.",
 }
 
-// parseKey reads what is to be grouped by.
-func parseKey(text string) (GroupKey, error) {
-	for of, name := range keyNames {
+// ParseGroupKey parses an API group-by key such as "service" or "resource.host.name".
+func ParseGroupKey(text string) (GroupKey, error) {
+	for field, name := range keyNames {
 		rest, found := strings.CutPrefix(text, name)
-		if found && (keyOf(of) >= byResource) == (rest != "") {
-			return GroupKey{Of: keyOf(of), Attribute: rest}, nil
+		if found && (Field(field) >= ByResource) == (rest != "") {
+			return GroupKey{Field: Field(field), Attribute: rest}, nil
 		}
 	}
-	return GroupKey{}, fmt.Errorf("%q, want tenant, service, severity, template, event, time, resource.KEY, scope.KEY or record.KEY", text)
+	return GroupKey{}, fmt.Errorf("must be tenant, service, severity, template, event, time, resource.KEY, scope.KEY or record.KEY, got %q", text)
 }
 
-// severityNames are OTLP's, of which each has four numbers.
+// severityNames lists the OTLP severity ranges, each of which covers four numbers.
 var severityNames = [...]string{"", "trace", "debug", "info", "warn", "error", "fatal"}
 
-// texts gives those of the key of a group.
-func (g *Grouping) texts(key string) []string {
-	texts := make([]string, len(g.Keys))
-	r := reader{b: []byte(key)}
+// Values decodes a group key produced by Store.Aggregate into one string per dimension. The key is
+// a sequence of values, each prefixed with its length as a uvarint.
+func (g *Grouping) Values(key string) []string {
+	values := make([]string, len(g.Keys))
+	r := decoder{b: []byte(key)}
 	for i := range g.Keys {
 		b := r.text()
-		switch g.Keys[i].Of {
-		case bySeverity:
-			texts[i] = severityNames[b[0]]
-		case byTemplate:
-			texts[i] = hex.EncodeToString(b)
-		case byTime:
-			texts[i] = time.Unix(0, int64(binary.BigEndian.Uint64(b))).UTC().Format(time.RFC3339)
+		switch g.Keys[i].Field {
+		case BySeverity:
+			values[i] = severityNames[b[0]]
+		case ByTemplate:
+			values[i] = hex.EncodeToString(b)
+		case ByTime:
+			values[i] = time.Unix(0, int64(binary.BigEndian.Uint64(b))).UTC().Format(time.RFC3339)
 		default:
-			texts[i] = strings.ToValidUTF8(string(b), "")
+			values[i] = strings.ToValidUTF8(string(b), "")
 		}
 	}
-	return texts
+	return values
 }

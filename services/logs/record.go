@@ -16,35 +16,35 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/body"
-	"github.com/triflow/triflow/services/logs/internal/filing"
+	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
-// The words of LogRecord.quality_flags, beside those that ingestion gives in otlp.QualityKey.
+// Values of LogRecord.quality_flags. Ingestion adds others through otlp.QualityKey.
 const (
 	implausibleTime     = "implausible_time"
 	implausibleObserved = "implausible_observed_time"
 	severityOutOfRange  = "severity_out_of_range"
 )
 
-// log gives a record of the piece as the contract has it.
-func (o *opened) log(i int) (*logsv1.LogRecord, error) {
+// record returns record i in API form, without its resource and scope.
+func (o *chunkView) record(i int) (*logsv1.LogRecord, error) {
 	r := &o.logs.Records[i]
-	var came otlplogsv1.LogRecord
-	if err := proto.Unmarshal(o.logs.BytesOf(r.Raw), &came); err != nil {
+	var raw otlplogsv1.LogRecord
+	if err := proto.Unmarshal(o.logs.BytesOf(r.Raw), &raw); err != nil {
 		return nil, fmt.Errorf("decode stored log record: %w", err)
 	}
-	log := tell(&came, o.received[i])
+	log := toAPIRecord(&raw, o.received[i])
 	log.Id = o.position(i).ID.String()
 	log.Tenant = string(o.tenant)
-	log.Service = serviceOf(&o.logs, r.Resource)
+	log.Service = ServiceName(&o.logs, r.Resource)
 	log.ScopeName = o.logs.ScopeName(r.Scope)
 	log.TemplateId = o.templates[i].String()
 	return log, nil
 }
 
-// whole gives a record with its resource and scope.
-func (o *opened) whole(i int) (*logsv1.LogRecord, error) {
-	log, err := o.log(i)
+// fullRecord returns record i with its resource and scope.
+func (o *chunkView) fullRecord(i int) (*logsv1.LogRecord, error) {
+	log, err := o.record(i)
 	if err != nil {
 		return nil, err
 	}
@@ -59,20 +59,20 @@ func (o *opened) whole(i int) (*logsv1.LogRecord, error) {
 	return log, nil
 }
 
-// tell gives what a record says by itself.
-func tell(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord {
-	filed := filing.Times{Own: r.GetTimeUnixNano(), Observed: r.GetObservedTimeUnixNano()}.File(received)
+// toAPIRecord converts the fields that do not depend on the enclosing chunk.
+func toAPIRecord(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord {
+	resolved := timestamp.Times{Event: r.GetTimeUnixNano(), Observed: r.GetObservedTimeUnixNano()}.Resolve(received)
 	mined := body.Mine(r.GetBody(), r.GetEventName())
 	log := &logsv1.LogRecord{
-		Time:                   timestamppb.New(filed.At),
-		SeverityNumber:         severityOf(r),
+		Time:                   timestamppb.New(resolved.At),
+		SeverityNumber:         SeverityNumber(r),
 		SeverityText:           r.GetSeverityText(),
 		Attributes:             r.GetAttributes(),
 		EventName:              r.GetEventName(),
 		TimeUnixNano:           r.GetTimeUnixNano(),
 		ObservedTimeUnixNano:   cmp.Or(r.GetObservedTimeUnixNano(), uint64(received.UnixNano())),
-		QualityFlags:           doubts(r, filed),
-		Mining:                 mining[mined.Way],
+		QualityFlags:           qualityFlags(r, resolved),
+		Mining:                 mining[mined.Source],
 		MinedField:             mined.Field,
 		DroppedAttributesCount: r.GetDroppedAttributesCount(),
 		Flags:                  r.GetFlags(),
@@ -92,28 +92,27 @@ func tell(r *otlplogsv1.LogRecord, received time.Time) *logsv1.LogRecord {
 
 var mining = [...]logsv1.Mining{
 	body.None:      logsv1.Mining_MINING_NONE,
-	body.Whole:     logsv1.Mining_MINING_TEXT,
+	body.String:    logsv1.Mining_MINING_TEXT,
 	body.Field:     logsv1.Mining_MINING_FIELD,
 	body.Structure: logsv1.Mining_MINING_STRUCTURE,
 	body.Value:     logsv1.Mining_MINING_VALUE,
 	body.EventName: logsv1.Mining_MINING_EVENT_NAME,
 }
 
-// doubts gives the words for what is doubtful in a record.
-func doubts(r *otlplogsv1.LogRecord, filed filing.Filed) (words []string) {
-	if filed.BadOwn {
-		words = append(words, implausibleTime)
+func qualityFlags(r *otlplogsv1.LogRecord, resolved timestamp.Resolved) (flags []string) {
+	if resolved.BadEvent {
+		flags = append(flags, implausibleTime)
 	}
-	if filed.BadObserved {
-		words = append(words, implausibleObserved)
+	if resolved.BadObserved {
+		flags = append(flags, implausibleObserved)
 	}
-	if !inRange(int32(r.GetSeverityNumber())) {
-		words = append(words, severityOutOfRange)
+	if !ValidSeverity(int32(r.GetSeverityNumber())) {
+		flags = append(flags, severityOutOfRange)
 	}
 	for _, a := range r.GetAttributes() {
 		if a.GetKey() == otlp.QualityKey && a.GetValue().GetStringValue() != "" {
-			words = append(words, strings.Split(a.GetValue().GetStringValue(), ",")...)
+			flags = append(flags, strings.Split(a.GetValue().GetStringValue(), ",")...)
 		}
 	}
-	return words
+	return flags
 }

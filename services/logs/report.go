@@ -9,11 +9,11 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// maxObserve is how many points one Observe carries.
+// maxObserve limits the points per Observe request.
 const maxObserve = 5000
 
-// step ends a step of the rates and hands the samples to report. While the last ones are still on their way these are
-// dropped and counted: a late rate helps nobody.
+// step closes the current rate interval and queues its samples. If the previous samples are still
+// queued, the new ones are dropped and counted.
 func (s *Service) step(ctx context.Context, reports chan<- []sample) {
 	s.mu.Lock()
 	samples := s.catalog.advance(s.deps.Now())
@@ -21,11 +21,11 @@ func (s *Service) step(ctx context.Context, reports chan<- []sample) {
 	select {
 	case reports <- samples:
 	default:
-		s.metrics.pointsLost.Add(ctx, int64(len(samples)))
+		s.metrics.pointsDropped.Add(ctx, int64(len(samples)))
 	}
 }
 
-// report sends the samples of each step to anomaly, until reports is closed; once ctx has ended it sends no more.
+// report sends samples to the anomaly service until reports is closed.
 func (s *Service) report(ctx context.Context, reports <-chan []sample) {
 	for samples := range reports {
 		points := s.points(samples, s.deps.Now())
@@ -53,12 +53,12 @@ func (s *Service) points(samples []sample, now time.Time) []*anomalyv1.Point {
 	return points
 }
 
-// send makes one call, bounded so that a silent neighbour costs no more than the rates of a step.
+// send makes one Observe call. The timeout keeps an unresponsive peer from delaying later steps.
 func (s *Service) send(ctx context.Context, points []*anomalyv1.Point) {
 	ctx, cancel := context.WithTimeout(ctx, min(s.cfg.Step, 2*time.Second))
 	defer cancel()
 	if _, err := s.deps.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points}); err != nil {
-		s.metrics.pointsLost.Add(ctx, int64(len(points)))
-		s.deps.Log.Warn("template rates not taken", "points", len(points), "error", err)
+		s.metrics.pointsDropped.Add(ctx, int64(len(points)))
+		s.deps.Log.Warn("failed to report template rates", "points", len(points), "error", err)
 	}
 }

@@ -46,53 +46,52 @@ func (v *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*l
 	}
 	found, err := v.s.store.Search(q)
 	if err != nil {
-		return nil, failure(err)
+		return nil, toStatus(err)
 	}
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
-// failure gives the status for an error of the store.
-func failure(err error) error {
+// toStatus maps a store error to a gRPC status.
+func toStatus(err error) error {
 	var damage *blockstore.Damage
 	switch {
-	case errors.Is(err, errClosed):
-		return rpc.Unavailable(time.Second, "logs is stopping")
+	case errors.Is(err, ErrClosed):
+		return rpc.Unavailable(time.Second, "logs service is shutting down")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return status.FromContextError(err).Err()
 	case errors.Is(err, ErrNotFound):
-		return status.Error(codes.NotFound, "no such record, or it is deleted")
+		return status.Error(codes.NotFound, "log record not found")
 	case errors.As(err, &damage):
 		return status.Error(codes.DataLoss, err.Error())
 	}
 	return status.Error(codes.Internal, err.Error())
 }
 
-// query checks the request and turns it into a Query.
 func (v *server) query(in *logsv1.SearchLogsRequest) (Query, error) {
-	q, faults := v.parse(in)
-	return q, faults.Err()
+	q, violations := v.parseQuery(in)
+	return q, violations.Err()
 }
 
-// parse gives the Query of a request, and all that is wrong with it.
-func (v *server) parse(in *logsv1.SearchLogsRequest) (q Query, faults rpc.Violations) {
-	q = Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), Scan: v.s.cfg.ScanLimit}
+// parseQuery converts a request to a query and collects its field violations.
+func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q Query, violations rpc.Violations) {
+	q = Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: v.s.cfg.ScanLimit}
 	var err error
 	if in.GetTraceId() != "" {
 		q.Trace, err = id.ParseTrace(in.GetTraceId())
-		faults.Check("trace_id", err)
+		violations.Check("trace_id", err)
 	}
 	if in.GetSpanId() != "" {
 		q.Span, err = id.ParseSpan(in.GetSpanId())
-		faults.Check("span_id", err)
+		violations.Check("span_id", err)
 	}
 	if n := len(in.GetAttribute()); n > maxAttrs {
-		faults.Add("attribute", fmt.Sprintf("%d of them, want at most %d", n, maxAttrs))
+		violations.Add("attribute", fmt.Sprintf("must have at most %d entries, got %d", maxAttrs, n))
 	}
 	for i, a := range in.GetAttribute() {
 		key, value, ok := strings.Cut(a, "=")
 		key, without := strings.CutSuffix(key, "!")
 		if !ok || key == "" {
-			faults.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("%q, want key=value or key!=value", a))
+			violations.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value or key!=value, got %q", a))
 		}
 		if without {
 			q.Without = append(q.Without, Attribute{key, value})
@@ -103,47 +102,47 @@ func (v *server) parse(in *logsv1.SearchLogsRequest) (q Query, faults rpc.Violat
 	if in.GetTemplateId() != "" {
 		var t drain.ID
 		err = t.UnmarshalText([]byte(in.GetTemplateId()))
-		faults.Check("template_id", err)
+		violations.Check("template_id", err)
 		if err == nil {
 			v.s.mu.Lock()
 			q.Templates = v.s.catalog.resolve(q.Service, t)
 			v.s.mu.Unlock()
 		}
 	}
-	faults.Check("service", length(in.GetService(), maxServiceName))
-	faults.Check("contains", length(in.GetContains(), maxContains))
+	violations.Check("service", checkLength(in.GetService(), MaxServiceName))
+	violations.Check("contains", checkLength(in.GetContains(), maxContains))
 	q.Contains = strings.ToLower(in.GetContains())
-	faults.Check("min_severity_number", severityRange(in.GetMinSeverityNumber()))
-	q.From, err = instant(in.GetStartTime())
-	faults.Check("start_time", err)
-	q.Until, err = instant(in.GetEndTime())
-	faults.Check("end_time", err)
+	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
+	q.From, err = parseTime(in.GetStartTime())
+	violations.Check("start_time", err)
+	q.Until, err = parseTime(in.GetEndTime())
+	violations.Check("end_time", err)
 	if !q.From.IsZero() && !q.Until.IsZero() && !q.From.Before(q.Until) {
-		faults.Add("end_time", fmt.Sprintf("%s, want later than start_time", q.Until.Format(time.RFC3339Nano)))
+		violations.Add("end_time", fmt.Sprintf("must be after start_time, got %s", q.Until.Format(time.RFC3339Nano)))
 	}
 	q.Limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	q.Cursor, err = pagination.Decode(in, in.GetPageToken())
-	if err == nil && q.Cursor != "" && len(q.Cursor) != cursorSize {
+	if err == nil && q.Cursor != "" && len(q.Cursor) != CursorSize {
 		err = pagination.ErrToken
 	}
-	faults.Check("page_token", err)
-	return q, faults
+	violations.Check("page_token", err)
+	return q, violations
 }
 
 func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
-	var faults rpc.Violations
-	faults.Check("service", length(in.GetService(), maxServiceName))
-	faults.Check("min_severity_number", severityRange(in.GetMinSeverityNumber()))
-	after, err := instant(in.GetFirstSeenAfter())
-	faults.Check("first_seen_after", err)
+	var violations rpc.Violations
+	violations.Check("service", checkLength(in.GetService(), MaxServiceName))
+	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
+	after, err := parseTime(in.GetFirstSeenAfter())
+	violations.Check("first_seen_after", err)
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	token, err := pagination.Decode(in, in.GetPageToken())
-	faults.Check("page_token", err)
+	violations.Check("page_token", err)
 	last, err := parseCursor(token)
-	faults.Check("page_token", err)
-	if err := faults.Err(); err != nil {
+	violations.Check("page_token", err)
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	v.s.mu.Lock()
@@ -162,8 +161,8 @@ func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesReques
 	return &logsv1.ListTemplatesResponse{Templates: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-// cursor is the last row of a page of templates. Counts grow between pages: a template that overtakes the cursor
-// meanwhile is missed, none is given twice.
+// cursor identifies the last template of a page. Counts grow between requests, so a template that
+// overtakes the cursor is missed, but none is returned twice.
 type cursor struct {
 	set   bool
 	count uint64
@@ -190,27 +189,27 @@ func (c cursor) precedes(t *logsv1.LogTemplate) bool {
 	return !c.set || t.GetCount() < c.count || t.GetCount() == c.count && t.GetId() > c.id
 }
 
-func length(s string, limit int) error {
+func checkLength(s string, limit int) error {
 	if len(s) > limit {
-		return fmt.Errorf("%d bytes, want at most %d", len(s), limit)
+		return fmt.Errorf("must be at most %d bytes, got %d", limit, len(s))
 	}
 	return nil
 }
 
-func severityRange(n int32) error {
-	if !inRange(n) {
-		return fmt.Errorf("%d, want 0 to %d", n, maxSeverity)
+func checkSeverity(n int32) error {
+	if !ValidSeverity(n) {
+		return fmt.Errorf("must be between 0 and %d, got %d", MaxSeverity, n)
 	}
 	return nil
 }
 
-// instant gives the time of a field, zero when it is unset.
-func instant(t *timestamppb.Timestamp) (time.Time, error) {
+// parseTime validates and converts a timestamp. It returns the zero time for nil.
+func parseTime(t *timestamppb.Timestamp) (time.Time, error) {
 	if t == nil {
 		return time.Time{}, nil
 	}
 	if err := t.CheckValid(); err != nil {
-		return time.Time{}, fmt.Errorf("%d s %d ns, want a time from year 1 to 9999", t.GetSeconds(), t.GetNanos())
+		return time.Time{}, fmt.Errorf("must be between years 1 and 9999, got %d s %d ns", t.GetSeconds(), t.GetNanos())
 	}
 	return t.AsTime(), nil
 }

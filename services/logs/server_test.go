@@ -18,7 +18,7 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-func TestABadFieldIsNamed(t *testing.T) {
+func TestSearchAndListValidation(t *testing.T) {
 	v := &server{s: &Service{cfg: settings.Defaults[Config](), catalog: newCatalog(settings.Defaults[Config](), Recovered{})}}
 	second := &timestamppb.Timestamp{Seconds: 1}
 	for field, in := range map[string]*logsv1.SearchLogsRequest{
@@ -50,7 +50,7 @@ func TestABadFieldIsNamed(t *testing.T) {
 	}
 }
 
-func TestABadFieldOfACountIsNamed(t *testing.T) {
+func TestAggregateGetAndDeleteValidation(t *testing.T) {
 	v := &server{s: &Service{cfg: settings.Defaults[Config]()}}
 	for field, in := range map[string]*logsv1.AggregateLogsRequest{
 		"logs.trace_id": {Logs: &logsv1.SearchLogsRequest{TraceId: "abc"}},
@@ -68,7 +68,7 @@ func TestABadFieldOfACountIsNamed(t *testing.T) {
 	require.Equal(t, "tenant", violation(t, err))
 }
 
-func TestRecordsAreCountedReadAndDeletedByTheirTenant(t *testing.T) {
+func TestAggregateGetAndDeleteByTenant(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -87,9 +87,9 @@ func TestRecordsAreCountedReadAndDeletedByTheirTenant(t *testing.T) {
 	got, err := v.GetLog(t.Context(), in)
 	require.NoError(t, err)
 	require.Equal(t, "service.name", got.GetLog().GetResource().GetAttributes()[0].GetKey())
-	gone, err := v.DeleteLogs(t.Context(), &logsv1.DeleteLogsRequest{Tenant: "shop"})
+	deleted, err := v.DeleteLogs(t.Context(), &logsv1.DeleteLogsRequest{Tenant: "shop"})
 	require.NoError(t, err)
-	require.EqualValues(t, 2, gone.GetRecords())
+	require.EqualValues(t, 2, deleted.GetRecords())
 	_, err = v.GetLog(t.Context(), in)
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.Equal(t, "three", search(t, s, &logsv1.SearchLogsRequest{})[0].GetBody())
@@ -99,12 +99,12 @@ func violation(t *testing.T, err error) string {
 	t.Helper()
 	s := status.Convert(err)
 	require.Equal(t, codes.InvalidArgument, s.Code())
-	faults := s.Details()[0].(*errdetails.BadRequest).GetFieldViolations()
-	require.Len(t, faults, 1)
-	return faults[0].GetField()
+	violations := s.Details()[0].(*errdetails.BadRequest).GetFieldViolations()
+	require.Len(t, violations, 1)
+	return violations[0].GetField()
 }
 
-func TestPagesOfTemplatesJoinToTheWholeList(t *testing.T) {
+func TestListTemplatesPagination(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -131,7 +131,7 @@ func TestPagesOfTemplatesJoinToTheWholeList(t *testing.T) {
 	require.Equal(t, []uint64{4, 3, 3, 2, 2, 1, 1}, got)
 }
 
-func TestAnOldTemplateIDFindsTheRecordsOfTheTemplateThatTookItIn(t *testing.T) {
+func TestSearchByMergedTemplateID(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -145,7 +145,7 @@ func TestAnOldTemplateIDFindsTheRecordsOfTheTemplateThatTookItIn(t *testing.T) {
 	require.Len(t, search(t, s, &logsv1.SearchLogsRequest{TemplateId: first}), 6)
 }
 
-func TestATokenOfAnotherSearchIsRefused(t *testing.T) {
+func TestRejectsPageTokenOfOtherQuery(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -158,10 +158,10 @@ func TestATokenOfAnotherSearchIsRefused(t *testing.T) {
 	require.Equal(t, "page_token", violation(t, err))
 }
 
-func TestTheConfigNamesEveryFault(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	err := Config{}.Validate()
-	for _, name := range []string{"retention", "max_bytes", "max_templates", "max_services", "max_tokens", "queue", "step", "scan_limit"} {
-		require.ErrorContains(t, err, "logs."+name+": 0")
+	for _, name := range []string{"retention", "max-bytes", "max-templates", "max-services", "max-tokens", "queue-size", "step", "scan-limit"} {
+		require.ErrorContains(t, err, "logs."+name+" must be between")
 	}
 	require.NoError(t, settings.Defaults[Config]().Validate())
 }

@@ -19,33 +19,33 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// observer takes the rates of templates.
-type observer interface {
+// Observer receives template rates.
+type Observer interface {
 	Observe(ctx context.Context, in *anomalyv1.ObserveRequest, opts ...grpc.CallOption) (*anomalyv1.ObserveResponse, error)
 }
 
-// Deps is what the service is given.
+// Deps holds the service's dependencies.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Anomaly takes the rates of templates.
-	Anomaly observer
+	// Anomaly receives template rates.
+	Anomaly Observer
 }
 
-// ErrStopped says that the service takes no more batches.
+// ErrStopped is returned by Push and Ready after shutdown.
 var ErrStopped = errors.New("logs service has stopped")
 
 const (
-	// maxGroup bounds the batches of one commit.
+	// maxGroup limits the batches per commit.
 	maxGroup = 64
-	// retainEvery is the pause between deletions.
-	retainEvery = 5 * time.Second
+	// retentionInterval is how often retention runs.
+	retentionInterval = 5 * time.Second
 )
 
-// Service is the log service. Push, Ready and its RPCs may be called by many goroutines.
+// Ingester mines and stores log batches. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	deps    Deps
@@ -55,22 +55,21 @@ type Service struct {
 	stopped chan struct{}
 	failure atomic.Pointer[error]
 
-	marks map[string]uint64 // the writer's: last applied position by sender
+	positions map[string]uint64 // last applied position per sender; owned by the writer goroutine
 
 	mu      sync.Mutex // guards catalog
 	catalog *catalog
 }
 
-// job is a decoded batch on its way to the writer.
+// job is a decoded batch queued for the writer.
 type job struct {
 	sender   string
 	position uint64
 	batch    Batch
-	lines    []line // of its records
+	lines    []line // one per record
 	done     func()
 }
 
-// New opens the store in deps.Dir. Nothing runs until Run.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -92,24 +91,24 @@ func newService(cfg Config, deps Deps, st Store) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{
-		cfg:     cfg,
-		deps:    deps,
-		store:   st,
-		jobs:    make(chan job, cfg.Queue),
-		stopped: make(chan struct{}),
-		marks:   rec.Marks,
-		catalog: newCatalog(cfg, rec),
+		cfg:       cfg,
+		deps:      deps,
+		store:     st,
+		jobs:      make(chan job, cfg.QueueSize),
+		stopped:   make(chan struct{}),
+		positions: rec.Positions,
+		catalog:   newCatalog(cfg, rec),
 	}
-	s.metrics, err = newMetrics(deps.Meter, s.held)
+	s.metrics, err = newMetrics(deps.Meter, s.usage)
 	return s, err
 }
 
-// Push takes b over; see handoff.Receiver. It decodes in the caller's goroutine and waits while the queue is full. A
-// payload that is no logs request is dropped and counted: sent again it would be no better. A batch that is taken while
-// the service stops may never be done; it comes again after the restart.
+// Push takes ownership of b, decodes it and queues it, blocking while the queue is full. An
+// undecodable payload is counted and acknowledged, because a retry would fail too. A batch accepted
+// during shutdown may never be acknowledged and is redelivered after the restart.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_LOGS {
-		return handoff.Final(fmt.Errorf("push %s/%d: signal %v, want logs", b.Sender, b.Position, b.Signal))
+		return handoff.Final(fmt.Errorf("push %s/%d: signal must be logs, got %v", b.Sender, b.Position, b.Signal))
 	}
 	if err := s.Ready(); err != nil {
 		return err
@@ -132,7 +131,7 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	}
 }
 
-// Ready is nil while the service takes batches.
+// Ready returns nil while batches are accepted.
 func (s *Service) Ready() error {
 	if err := s.failure.Load(); err != nil {
 		return *err
@@ -145,8 +144,8 @@ func (s *Service) Ready() error {
 	}
 }
 
-// Run stores what is pushed, deletes what is old and reports rates, until ctx ends; then it stores what waits in the
-// queue and closes the store. A commit that fails ends it, since the miners are then ahead of the disk.
+// Run commits batches, applies retention and reports rates until ctx is canceled, then drains the
+// queue. A failed commit is fatal, because the miners are then ahead of the store.
 func (s *Service) Run(ctx context.Context) error {
 	reports := make(chan []sample, 1)
 	var wg sync.WaitGroup
@@ -164,8 +163,8 @@ func (s *Service) Run(ctx context.Context) error {
 	return errors.Join(err, s.store.Close())
 }
 
-// held counts for the gauges.
-func (s *Service) held() (records, bytes, templates int64) {
+// usage returns the gauge values.
+func (s *Service) usage() (records, bytes, templates int64) {
 	records, bytes = s.store.Size()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var received = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// sink is an anomaly service that keeps what it gets.
+// sink is a fake anomaly service that records the points it receives.
 type sink struct {
 	mu     sync.Mutex // guards points
 	points []*anomalyv1.Point
@@ -55,7 +55,7 @@ func deps(dir string) Deps {
 	}
 }
 
-// payload makes a request of one service with a record for each body.
+// payload returns an export request with one record per body.
 func payload(t require.TestingT, service string, bodies ...string) []byte {
 	var records []*otlplogsv1.LogRecord
 	for i, b := range bodies {
@@ -77,7 +77,7 @@ func batch(sender string, position uint64, p []byte, done func()) handoff.Batch 
 	return handoff.Batch{Sender: sender, Position: position, Signal: handoffv1.Signal_SIGNAL_LOGS, ReceiveTime: received, Payload: p, Done: done}
 }
 
-// start runs s until the test ends and returns the end itself.
+// start runs s until the test ends or stop is called.
 func start(t *testing.T, s *Service) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -114,7 +114,7 @@ func counts(t require.TestingT, s *Service) map[string]uint64 {
 	return n
 }
 
-func TestAPushedRecordIsFoundWithItsTemplate(t *testing.T) {
+func TestPushedRecordIsSearchable(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -128,7 +128,7 @@ func TestAPushedRecordIsFoundWithItsTemplate(t *testing.T) {
 	require.NoError(t, s.Ready())
 }
 
-func TestABatchThatComesTwiceCountsOnceAlsoAfterARestart(t *testing.T) {
+func TestDuplicateBatchCountsOnceAcrossRestart(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
 		s, err := New(settings.Defaults[Config](), deps(dir))
@@ -146,7 +146,7 @@ func TestABatchThatComesTwiceCountsOnceAlsoAfterARestart(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoLogsRequestIsDoneAndNeverAsksForARetry(t *testing.T) {
+func TestUndecodableBatchIsAcknowledged(t *testing.T) {
 	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
 	require.NoError(t, err)
 	start(t, s)
@@ -155,12 +155,12 @@ func TestWhatIsNoLogsRequestIsDoneAndNeverAsksForARetry(t *testing.T) {
 	require.Len(t, search(t, s, &logsv1.SearchLogsRequest{}), 1)
 	b := batch("a", 3, nil, nil)
 	b.Signal = handoffv1.Signal_SIGNAL_TRACES
-	require.ErrorContains(t, s.Push(t.Context(), b), "want logs")
+	require.ErrorContains(t, s.Push(t.Context(), b), "must be logs")
 }
 
-func TestPushWaitsWhileTheQueueIsFullAndGivesUpWithItsContext(t *testing.T) {
+func TestPushBlocksOnFullQueueUntilCanceled(t *testing.T) {
 	cfg := settings.Defaults[Config]()
-	cfg.Queue = 1
+	cfg.QueueSize = 1
 	s, err := New(cfg, deps(t.TempDir()))
 	require.NoError(t, err)
 	done := make(chan struct{})
@@ -172,15 +172,15 @@ func TestPushWaitsWhileTheQueueIsFullAndGivesUpWithItsContext(t *testing.T) {
 	<-done
 }
 
-// TestACrashNeitherLosesNorDoubles pushes batches, pulls the plug at any moment, with any part of what was not synced
-// gone, and pushes again all that was not done.
-func TestACrashNeitherLosesNorDoubles(t *testing.T) {
+// Each crash loses a random part of the unsynced data, after which all unacknowledged batches are
+// redelivered.
+func TestExactlyOnceAcrossCrashes(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.MaxTemplates = 3
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()
 		open := func() *Service {
-			st, err := openDisk(fs, "logs", small)
+			st, err := openDisk(fs, "logs", smallOptions)
 			require.NoError(t, err)
 			s, err := newService(cfg, deps(""), st)
 			require.NoError(t, err)
@@ -192,7 +192,7 @@ func TestACrashNeitherLosesNorDoubles(t *testing.T) {
 		bodies := map[string][]byte{}
 		records := uint64(0)
 		crashes := 0
-		made := func(sender string, position uint64) job {
+		newJob := func(sender string, position uint64) job {
 			records, lines, err := decode(bodies[fmt.Sprint(sender, position)], received)
 			require.NoError(t, err)
 			return job{sender: sender, position: position, batch: Batch{Received: received, Logs: records}, lines: lines, done: func() { done[sender] = max(done[sender], position) }}
@@ -209,7 +209,7 @@ func TestACrashNeitherLosesNorDoubles(t *testing.T) {
 				s = open()
 				for _, sender := range senders {
 					for p := done[sender] + 1; p <= sent[sender]; p++ {
-						require.NoError(t, s.apply(context.Background(), []job{made(sender, p)}))
+						require.NoError(t, s.apply(context.Background(), []job{newJob(sender, p)}))
 					}
 				}
 			}
@@ -220,47 +220,46 @@ func TestACrashNeitherLosesNorDoubles(t *testing.T) {
 				lines := rapid.SliceOfN(rapid.SampledFrom([]string{"ann in", "bob out", "x y z", "7", "a b c d", "q=1", ""}), 0, 4).Draw(t, "lines")
 				records += uint64(len(lines))
 				bodies[fmt.Sprint(sender, sent[sender])] = payload(t, "s", lines...)
-				group = append(group, made(sender, sent[sender]))
+				group = append(group, newJob(sender, sent[sender]))
 			}
 			if rapid.IntRange(0, 4).Draw(t, "lost in the queue") > 0 {
 				require.NoError(t, s.apply(context.Background(), group))
 				continue
 			}
-			crashes = min(crashes, 2) // what was lost needs a crash to be sent again
+			crashes = min(crashes, 2) // lost batches are only redelivered after a restart
 			require.NoError(t, s.store.Close())
 			s = open()
 			for _, sender := range senders {
 				for p := done[sender] + 1; p <= sent[sender]; p++ {
-					require.NoError(t, s.apply(context.Background(), []job{made(sender, p)}))
+					require.NoError(t, s.apply(context.Background(), []job{newJob(sender, p)}))
 				}
 			}
 		}
 		stored, _ := s.store.Size()
 		require.EqualValues(t, records, stored)
 		require.Equal(t, records, counts(t, s)["s"])
-		page, err := s.store.Search(Query{Limit: 10_000, Scan: 10_000})
+		page, err := s.store.Search(Query{Limit: 10_000, ScanLimit: 10_000})
 		require.NoError(t, err)
 		require.Len(t, page.Logs, int(records))
 		require.NoError(t, s.store.Close())
 	})
 }
 
-// broken is a store whose commits fail.
-type broken struct{ Store }
+type failingStore struct{ Store }
 
-func (broken) Commit(*Commit) error { return errors.New("disk is gone") }
+func (failingStore) Commit(*Commit) error { return errors.New("disk is gone") }
 
-func TestAFailedCommitEndsTheServiceAndNothingIsDone(t *testing.T) {
-	st, err := openDisk(vfs.Default, t.TempDir(), small)
+func TestFailedCommitStopsWithoutAcknowledging(t *testing.T) {
+	st, err := openDisk(vfs.Default, t.TempDir(), smallOptions)
 	require.NoError(t, err)
-	s, err := newService(settings.Defaults[Config](), deps(""), broken{st})
+	s, err := newService(settings.Defaults[Config](), deps(""), failingStore{st})
 	require.NoError(t, err)
-	require.NoError(t, s.Push(t.Context(), batch("a", 1, payload(t, "cart", "x"), func() { t.Error("done") })))
+	require.NoError(t, s.Push(t.Context(), batch("a", 1, payload(t, "cart", "x"), func() { t.Error("batch was acknowledged") })))
 	require.ErrorContains(t, s.Run(t.Context()), "disk is gone")
 	require.ErrorContains(t, s.Ready(), "disk is gone")
 }
 
-func TestWhatWaitsInTheQueueIsStoredBeforeTheEnd(t *testing.T) {
+func TestShutdownDrainsQueue(t *testing.T) {
 	dir := t.TempDir()
 	s, err := New(settings.Defaults[Config](), deps(dir))
 	require.NoError(t, err)
@@ -275,7 +274,7 @@ func TestWhatWaitsInTheQueueIsStoredBeforeTheEnd(t *testing.T) {
 	done.Wait()
 }
 
-func TestRatesHaveExplicitZerosAndAddUpToTheLines(t *testing.T) {
+func TestRatesIncludeZerosAndSumToLineCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &sink{}
 		c := newCatalog(settings.Defaults[Config](), Recovered{})
@@ -295,7 +294,7 @@ func TestRatesHaveExplicitZerosAndAddUpToTheLines(t *testing.T) {
 			out.points = append(out.points, s.points(<-reports, time.Now())...)
 			if n == 5 {
 				rows := c.list(func(*logsv1.LogTemplate) bool { return true })
-				require.InDelta(t, 2.0/25, rows[0].GetRate(), 1e-9, "over the steps since it is known")
+				require.InDelta(t, 2.0/25, rows[0].GetRate(), 1e-9, "the mean covers only the steps since the template appeared")
 			}
 		}
 		weight, zeros := 0.0, 0
@@ -311,7 +310,7 @@ func TestRatesHaveExplicitZerosAndAddUpToTheLines(t *testing.T) {
 	})
 }
 
-func TestTemplatesWithErrorsAreReportedFirst(t *testing.T) {
+func TestErrorTemplatesAreReportedFirst(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	c := newCatalog(cfg, Recovered{})
 	for i := range 300 {
@@ -326,7 +325,7 @@ func TestTemplatesWithErrorsAreReportedFirst(t *testing.T) {
 	require.Equal(t, "error", samples[0].severity)
 }
 
-func TestServicesBeyondTheLimitAreCountedTogether(t *testing.T) {
+func TestExcessServicesShareOverflowMiner(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.MaxServices = 2
 	c := newCatalog(cfg, Recovered{})
@@ -335,6 +334,6 @@ func TestServicesBeyondTheLimitAreCountedTogether(t *testing.T) {
 	}
 	require.Len(t, c.miners, 3)
 	rows := c.list(func(*logsv1.LogTemplate) bool { return true })
-	require.Equal(t, overflow, rows[0].GetService())
+	require.Equal(t, overflowService, rows[0].GetService())
 	require.EqualValues(t, 8, rows[0].GetCount())
 }

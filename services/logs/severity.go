@@ -6,21 +6,22 @@ import (
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 )
 
-// maxSeverity is the highest number of OTLP, FATAL4.
-const maxSeverity = 24
+// MaxSeverity is the highest OTLP severity number, FATAL4.
+const MaxSeverity = 24
 
-func inRange(n int32) bool { return n >= 0 && n <= maxSeverity }
+// ValidSeverity reports whether OTLP defines severity number n.
+func ValidSeverity(n int32) bool { return n >= 0 && n <= MaxSeverity }
 
-// severityOf gives the record's number as it came, or what its text says when it has none.
-func severityOf(r *otlplogsv1.LogRecord) int32 {
+// SeverityNumber returns the record's severity number or, if unset, derives it from the text.
+func SeverityNumber(r *otlplogsv1.LogRecord) int32 {
 	if n := int32(r.GetSeverityNumber()); n != 0 {
 		return n
 	}
-	return said(r.GetSeverityText())
+	return parseSeverity(r.GetSeverityText())
 }
 
-// said gives the number that a severity's text means, 0 if that is not known.
-func said(text string) int32 {
+// parseSeverity returns the number for a severity text, or 0 if it is unknown.
+func parseSeverity(text string) int32 {
 	switch strings.ToLower(text) {
 	case "trace":
 		return 1

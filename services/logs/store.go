@@ -12,95 +12,95 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// ErrNotFound says that the store holds no such record.
+// ErrNotFound is returned for a record that does not exist or was deleted.
 var ErrNotFound = errors.New("not found")
 
-// Store keeps log records, the templates mined from them, and how far the batches of their senders are applied. Its methods may be
-// called by many goroutines.
+// Store persists log records, templates and the last applied position of each sender.
+// Implementations are safe for concurrent use.
 type Store interface {
-	// Recover gives what earlier commits left, for the miners to go on from.
+	// Recover returns the committed templates and positions.
 	Recover() (Recovered, error)
-	// Commit makes all of c durable, or nothing of it; after an error it may be tried again.
+	// Commit writes c atomically and durably. A failed commit may be retried.
 	Commit(c *Commit) error
-	// Record gives a record whole, with its resource and scope. The error is ErrNotFound without one, and an archive.Damage if it cannot
-	// be read any more.
+	// Record returns a record with its resource and scope. It returns ErrNotFound if there is none,
+	// or a blockstore corruption error if it is unreadable.
 	Record(r RecordID) (*logsv1.LogRecord, error)
-	// Search gives a page of records, newest first.
+	// Search returns one page of records, newest first.
 	Search(q Query) (Page, error)
-	// Aggregate counts the records that match q by groups; Limit, Scan and Cursor do not count. It uses all processors, one call after
-	// the other, until ctx ends.
+	// Aggregate counts matching records by group, ignoring Limit, ScanLimit and Cursor. Each call
+	// uses all CPUs, so concurrent calls are serialized.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
-	// Retain deletes the records from before the given time, and while there are more than maxBytes on disk also those that were stored
-	// first, many at once. It tells of how many the room is free.
+	// Retain deletes records older than before, then deletes in insertion order until at most
+	// maxBytes remain. It returns the number of records whose space was reclaimed.
 	Retain(before time.Time, maxBytes int64) (records int, err error)
-	// Delete deletes all records that a tenant has in the store when it is called, and tells how many these are.
+	// Delete deletes the tenant's existing records and returns their number.
 	Delete(ctx context.Context, tenant string) (records int, err error)
-	// Size tells of how many records there is something on disk, and how many bytes they take there.
+	// Size returns the number and size of the records on disk.
 	Size() (records, bytes int64)
-	// Close ends the store; every later call is an error.
+	// Close closes the store. Later operations return ErrClosed.
 	Close() error
 }
 
-// Commit is what some batches change.
+// Commit is the set of changes caused by a group of batches.
 type Commit struct {
-	// Time of the commit.
 	Time    time.Time
 	Batches []Batch
-	// Templates holds those that changed, Removed those that are gone, by service.
+	// Templates and Removed hold the updated and deleted templates, by service.
 	Templates map[string][]drain.Template
 	Removed   map[string][]drain.ID
-	// Marks holds the last applied position of each sender that pushed.
-	Marks map[string]uint64
+	// Positions holds the last applied position of each sender in this commit.
+	Positions map[string]uint64
 }
 
-// Batch is records that came together.
+// Batch holds the records of one export request.
 type Batch struct {
-	// Tenant that sent them; empty: not known.
+	// Tenant is empty if unknown.
 	Tenant   string
 	Received time.Time
-	// Logs has the records, and Templates the template of each.
+	// Logs holds the records. Templates is parallel to Logs.Records.
 	Logs      *otlp.Logs
 	Templates []drain.ID
 }
 
-// Recovered is what Recover gives.
+// Recovered is the state that ingestion resumes from after a restart.
 type Recovered struct {
 	Templates map[string][]drain.Template
-	Marks     map[string]uint64
+	Positions map[string]uint64
 }
 
-// RecordID names a record for as long as it is stored.
+// RecordID identifies a stored record.
 type RecordID = id.Trace
 
-// Query selects records; a zero field selects all.
+// Query selects records. Zero-valued filters match everything.
 type Query struct {
 	Tenant, Service string
 	Trace           id.Trace
 	Span            id.Span
-	Templates       []drain.ID // any of them
+	Templates       []drain.ID // matches any
 	MinSeverity     int32
-	// Attributes that the record, its resource or its scope has, all of them.
+	// Attributes must all be present on the record, its resource or its scope.
 	Attributes []Attribute
-	// Without has those that neither the record nor its resource or scope has.
+	// Without lists attributes that must be absent from the record, its resource and its scope.
 	Without []Attribute
-	// Contains is a part of the body's text, in lower case.
+	// Contains is a lower-case substring of the body, matched case-insensitively.
 	Contains string
-	// Bounds of the time, [From, Until).
+	// From and Until define the time range [From, Until).
 	From, Until time.Time
-	// Limit is how many records a page has at most, Scan at how many a call looks, about.
-	Limit, Scan int
-	// Cursor of the page before.
+	// Limit is the page size. ScanLimit approximately bounds the records scanned per call.
+	Limit, ScanLimit int
+	// Cursor is the previous page's Cursor.
 	Cursor string
 
 	stored uint64 // only of the first so many records; 0: of all
 }
 
-// Attribute is a key and a value as text.
+// Attribute is a key and the string form of its value.
 type Attribute struct{ Key, Value string }
 
-// Page is a part of a search's result.
+// Page is one page of search results.
 type Page struct {
 	Logs []*logsv1.LogRecord
-	// Cursor to go on from; empty at the end. A page may have a cursor and few or no records: a call looks at a bounded number.
+	// Cursor resumes the search and is empty on the last page. Because scans are bounded, a page
+	// with a cursor may be short or empty.
 	Cursor string
 }

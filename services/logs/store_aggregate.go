@@ -10,36 +10,36 @@ import (
 	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
-// maxTallied is how many groups are told apart.
-const maxTallied = 10_000
+// MaxGroups limits the distinct groups of an aggregation.
+const MaxGroups = 10_000
 
-// Aggregate implements Store. It reads the blocks that may have what q asks for.
+// Aggregate implements Store.
 func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
-	return s.tally(ctx, q, by, s.deleted.Load())
+	return s.aggregate(ctx, q, by, s.tombstones.Load())
 }
 
-func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *deleted) (*groupby.Table, error) {
+func (s *diskStore) aggregate(ctx context.Context, q Query, by Grouping, without *tombstones) (*groupby.Table, error) {
 	q.Cursor = ""
-	_, done, err := s.use()
+	_, done, err := s.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	select {
-	case s.counting <- struct{}{}:
-		defer func() { <-s.counting }()
+	case s.aggregateSlot <- struct{}{}:
+		defer func() { <-s.aggregateSlot }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	look, err := s.looking(&q, without)
+	searcher, err := s.newSearcher(&q, without)
 	if err != nil {
 		return nil, err
 	}
-	blocks := s.records.Choose(look.within)
-	table, err := groupby.Share(ctx, len(blocks), maxTallied, func(t *groupby.Table) func(part int) error {
-		own := *look
-		c := &counting{looking: &own, by: &by, table: t}
-		return func(part int) error { return s.records.Look(&look.within, blocks[part], c.count) }
+	blocks := s.records.Choose(searcher.blockQuery)
+	table, err := groupby.Share(ctx, len(blocks), MaxGroups, func(t *groupby.Table) func(part int) error {
+		local := *searcher
+		c := &aggregator{searcher: &local, by: &by, table: t}
+		return func(part int) error { return s.records.Look(&searcher.blockQuery, blocks[part], c.count) }
 	})
 	if err != nil {
 		return nil, fmt.Errorf("aggregate logs: %w", err)
@@ -47,66 +47,66 @@ func (s *diskStore) tally(ctx context.Context, q Query, by Grouping, without *de
 	return table, nil
 }
 
-// counting is a part of the work of Aggregate. One goroutine uses it.
-type counting struct {
-	*looking
+// aggregator is the state of one Aggregate worker.
+type aggregator struct {
+	*searcher
 	by    *Grouping
 	table *groupby.Table
-	key   []byte // used again
+	key   []byte // reused buffer
 }
 
-// count counts the records of a piece.
-func (c *counting) count(h *blockstore.Hit) error {
-	_, may, err := c.open(h)
-	if !may || err != nil {
+// count adds the matching records of a chunk to the table.
+func (c *aggregator) count(h *blockstore.Hit) error {
+	_, candidate, err := c.open(h)
+	if !candidate || err != nil {
 		return err
 	}
-	for i := range c.piece.logs.Records {
-		if at := c.piece.position(i); c.within.Has(at) && c.matches(i) {
-			c.key = c.by.appendKey(c.key[:0], &c.piece, i, at.Start)
+	for i := range c.chunk.logs.Records {
+		if at := c.chunk.position(i); c.blockQuery.Has(at) && c.matches(i) {
+			c.key = c.by.appendKey(c.key[:0], &c.chunk, i, at.Start)
 			c.table.Add(c.key, &groupby.Seen{Weight: 1})
 		}
 	}
 	return nil
 }
 
-// appendKey appends what is the same for a record and others of its group.
-func (g *Grouping) appendKey(dst []byte, o *opened, i int, at int64) []byte {
+// appendGroupKey appends the group key of record i in the format that Grouping.Values decodes.
+func (g *Grouping) appendKey(dst []byte, o *chunkView, i int, at int64) []byte {
 	v, r := &o.logs, &o.logs.Records[i]
 	for _, k := range g.Keys {
 		var value otlp.Value
-		switch k.Of {
-		case byTenant:
+		switch k.Field {
+		case ByTenant:
 			dst = appendText(dst, o.tenant)
 			continue
-		case byService:
-			dst = appendText(dst, serviceOf(v, r.Resource))
+		case ByService:
+			dst = appendText(dst, ServiceName(v, r.Resource))
 			continue
-		case bySeverity:
-			dst = append(dst, 1, byte(rankOf(v, r)+3)/4)
+		case BySeverity:
+			dst = append(dst, 1, byte(SeverityRank(v, r)+3)/4)
 			continue
-		case byTemplate:
+		case ByTemplate:
 			dst = appendText(dst, o.templates[i][:])
 			continue
-		case byEvent:
-			dst = appendText(dst, short(v.BytesOf(r.EventName)))
+		case ByEvent:
+			dst = appendText(dst, truncateValue(v.BytesOf(r.EventName)))
 			continue
-		case byTime:
+		case ByTime:
 			dst = binary.BigEndian.AppendUint64(append(dst, 8), uint64(at-at%int64(g.Step)))
 			continue
-		case byResource:
+		case ByResource:
 			value, _ = v.ResourceAttr(r.Resource, k.Attribute)
-		case byScope:
+		case ByScope:
 			value, _ = v.ScopeAttr(r.Scope, k.Attribute)
-		case byRecord:
+		case ByRecord:
 			value, _ = v.RecordAttr(r, k.Attribute)
 		}
-		dst = appendText(dst, short(textOf(value)))
+		dst = appendText(dst, truncateValue(textOf(value)))
 	}
 	return dst
 }
 
-// maxValue is how much of a text counts.
+// maxValue is the length in bytes at which group values are truncated.
 const maxValue = 1000
 
-func short(text []byte) []byte { return text[:min(len(text), maxValue)] }
+func truncateValue(text []byte) []byte { return text[:min(len(text), maxValue)] }

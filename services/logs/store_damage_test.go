@@ -14,19 +14,18 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// TestADamagedBlockLosesItsRecordsAloneAndIsTold turns bits around in the middle of a segment.
-func TestADamagedBlockLosesItsRecordsAloneAndIsTold(t *testing.T) {
+func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	fs := vfs.NewMem()
-	var told strings.Builder
-	o := diskOptions{SegmentBytes: 1 << 20, BlockBytes: 10, Log: slog.New(slog.NewTextHandler(&told, nil))}
+	var logged strings.Builder
+	o := diskOptions{SegmentBytes: 1 << 20, BlockBytes: 10, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	s, err := openDisk(fs, "logs", o)
 	require.NoError(t, err)
 	for i := range 20 {
 		commit(t, s, entry{service: "cart", body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
 	}
-	whole, err := s.Search(Query{Limit: 100, Scan: 1000})
+	full, err := s.Search(Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
-	require.Len(t, whole.Logs, 20)
+	require.Len(t, full.Logs, 20)
 	require.NoError(t, s.Close())
 
 	names, err := fs.List("logs/records")
@@ -42,12 +41,12 @@ func TestADamagedBlockLosesItsRecordsAloneAndIsTold(t *testing.T) {
 	s, err = openDisk(fs, "logs", o)
 	require.NoError(t, err)
 	defer s.Close()
-	left, err := s.Search(Query{Limit: 100, Scan: 1000})
+	remaining, err := s.Search(Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
-	require.Len(t, left.Logs, 19)
-	require.Contains(t, told.String(), "stored log records cannot be read")
+	require.Len(t, remaining.Logs, 19)
+	require.Contains(t, logged.String(), "stored log records cannot be read")
 	lost := 0
-	for _, l := range whole.Logs {
+	for _, l := range full.Logs {
 		r, err := id.ParseTrace(l.GetId())
 		require.NoError(t, err)
 		if _, err = s.Record(r); err != nil {
@@ -57,7 +56,7 @@ func TestADamagedBlockLosesItsRecordsAloneAndIsTold(t *testing.T) {
 	}
 	require.Equal(t, 1, lost)
 	commit(t, s, entry{body: "next"})
-	left, err = s.Search(Query{Limit: 100, Scan: 1000})
+	remaining, err = s.Search(Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
-	require.Len(t, left.Logs, 20)
+	require.Len(t, remaining.Logs, 20)
 }

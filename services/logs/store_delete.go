@@ -9,13 +9,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Delete implements Store. Readers pass over the records from then on; only then they are counted, since that may take long.
+// Delete implements Store. It hides the records before counting them, because counting can be slow.
 func (s *diskStore) Delete(ctx context.Context, tenant string) (int, error) {
-	before, stored, err := s.hide(tenant)
+	before, stored, err := s.addTombstone(tenant)
 	if err != nil || before.tenants[tenant] >= stored {
 		return 0, err
 	}
-	table, err := s.tally(ctx, Query{Tenant: tenant, stored: stored}, Grouping{}, before)
+	table, err := s.aggregate(ctx, Query{Tenant: tenant, stored: stored}, Grouping{}, before)
 	if ctx.Err() != nil {
 		return 0, nil
 	}
@@ -26,16 +26,17 @@ func (s *diskStore) Delete(ctx context.Context, tenant string) (int, error) {
 	return int(all.Kept), nil
 }
 
-// hide deletes what there is of a tenant for all who read, up to the number stored. It gives what was deleted before.
-func (s *diskStore) hide(tenant string) (before *deleted, stored uint64, err error) {
-	db, done, err := s.use()
+// addTombstone hides the tenant's records numbered below stored and returns the previous
+// tombstones.
+func (s *diskStore) addTombstone(tenant string) (before *tombstones, stored uint64, err error) {
+	db, done, err := s.acquire()
 	if err != nil {
 		return nil, 0, err
 	}
 	defer done()
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	before, stored = s.deleted.Load(), s.stored.Load()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	before, stored = s.tombstones.Load(), s.stored.Load()
 	if before.tenants[tenant] >= stored {
 		return before, stored, nil
 	}
@@ -44,6 +45,6 @@ func (s *diskStore) hide(tenant string) (before *deleted, stored uint64, err err
 	}
 	tenants := maps.Clone(before.tenants)
 	tenants[tenant] = stored
-	s.deleted.Store(&deleted{before: before.before, tenants: tenants})
+	s.tombstones.Store(&tombstones{before: before.before, tenants: tenants})
 	return before, stored, nil
 }

@@ -12,31 +12,29 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// Keys in Pebble. Numbers are big-endian, lengths two bytes.
+// Pebble key prefixes. Integers are big-endian and lengths take two bytes.
 //
-//	'p' length service template id       → template, JSON
-//	'a' sender                           → position
-//	'd' tenant                           → number of records from which on those of the tenant are not deleted
-//	'b' index                            → piece of the archive that does not fill a block yet
-//	'm'                                  → magic "tfLOG" version, number of records ever stored, where the archive ends, before when all is deleted
-//
-// Version 1 had the records here too: see store_upgrade.go.
+//	'p' length service templateID → template as JSON
+//	'a' sender                    → last applied position
+//	'd' tenant                    → sequence number below which its records are deleted
+//	'b' index                     → unflushed chunk
+//	'm'                           → magic and version, record count, block store end, retention cutoff
 const (
-	kindTemplate = 'p'
-	kindMark     = 'a'
-	kindDeleted  = 'd'
-	kindLoose    = 'b'
-	kindMeta     = 'm'
+	kindTemplate  = 'p'
+	kindPosition  = 'a'
+	kindDeleted   = 'd'
+	kindUnflushed = 'b'
+	kindMeta      = 'm'
 
 	magic = "tfLOG\x02"
 )
 
-// meta is the value of kindMeta.
+// meta is the value stored under kindMeta.
 type meta struct {
-	// stored counts the records that ever were. They are numbered in their order from 0.
+	// stored counts all records ever written. Records are numbered sequentially from 0.
 	stored uint64
 	end    blockstore.End
-	// before is the time in Unix ns up to which all is deleted.
+	// before is the retention cutoff in Unix nanoseconds.
 	before int64
 }
 
@@ -48,23 +46,15 @@ func (m *meta) append(dst []byte) []byte {
 	return dst
 }
 
-// parse reads what append writes, or the same of version 1, which had no archive.
 func (m *meta) parse(b []byte) error {
-	numbers := b[min(len(magic), len(b)):]
-	switch string(b[:len(b)-len(numbers)]) {
-	case magic:
-		if len(numbers) == 4*8 {
-			m.end = blockstore.End{Segment: binary.BigEndian.Uint64(numbers[8:]), Offset: binary.BigEndian.Uint64(numbers[16:])}
-			m.before = int64(binary.BigEndian.Uint64(numbers[24:]))
-			m.stored = binary.BigEndian.Uint64(numbers)
-			return nil
-		}
-	case oldMagic:
-		if len(numbers) == 3*8 {
-			return nil
-		}
+	if len(b) != len(magic)+4*8 || string(b[:len(magic)]) != magic {
+		return fmt.Errorf("unsupported metadata format (%d bytes), expected version %d", len(b), magic[len(magic)-1])
 	}
-	return fmt.Errorf("%d bytes of another format, want version %d", len(b), magic[len(magic)-1])
+	b = b[len(magic):]
+	m.stored = binary.BigEndian.Uint64(b)
+	m.end = blockstore.End{Segment: binary.BigEndian.Uint64(b[8:]), Offset: binary.BigEndian.Uint64(b[16:])}
+	m.before = int64(binary.BigEndian.Uint64(b[24:]))
+	return nil
 }
 
 func templateKey(service string, t drain.ID) []byte {
@@ -72,23 +62,22 @@ func templateKey(service string, t drain.ID) []byte {
 	return append(append(key, service...), t[:]...)
 }
 
-// serviceIn reads the name out of a key that templateKey made.
-func serviceIn(key []byte) (string, error) {
+// parseTemplateKey returns the service name in a template key.
+func parseTemplateKey(key []byte) (string, error) {
 	if len(key) < 3 || len(key) < 3+int(binary.BigEndian.Uint16(key[1:])) {
-		return "", fmt.Errorf("key of %d bytes, want a name in it", len(key))
+		return "", fmt.Errorf("template key truncated at %d bytes", len(key))
 	}
 	return string(key[3 : 3+binary.BigEndian.Uint16(key[1:])]), nil
 }
 
 func deletedKey(tenant string) []byte { return append([]byte{kindDeleted}, tenant...) }
 
-func looseKey(index uint32) []byte { return binary.BigEndian.AppendUint32([]byte{kindLoose}, index) }
+func unflushedKey(index uint32) []byte {
+	return binary.BigEndian.AppendUint32([]byte{kindUnflushed}, index)
+}
 
-// errEnough ends each without a fault.
-var errEnough = errors.New("enough")
-
-// each visits the rows of a kind by key until visit returns an error; errEnough is not passed on.
-func each(db *pebble.DB, kind byte, visit func(key, value []byte) error) error {
+// scanPrefix visits the entries of one kind in key order, stopping at the first error.
+func scanPrefix(db *pebble.DB, kind byte, visit func(key, value []byte) error) error {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
 	if err != nil {
 		return err
@@ -99,43 +88,40 @@ func each(db *pebble.DB, kind byte, visit func(key, value []byte) error) error {
 			err = visit(it.Key(), value)
 		}
 	}
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
 	return errors.Join(err, it.Error(), it.Close())
 }
 
-// writer fills a batch and keeps the first error.
-type writer struct {
+// batchWriter fills a Pebble batch and records the first error.
+type batchWriter struct {
 	batch *pebble.Batch
 	err   error
 }
 
-func (w *writer) set(key, value []byte) { w.fault(w.batch.Set(key, value, nil)) }
+func (w *batchWriter) set(key, value []byte) { w.setErr(w.batch.Set(key, value, nil)) }
 
-func (w *writer) delete(key []byte) { w.fault(w.batch.Delete(key, nil)) }
+func (w *batchWriter) delete(key []byte) { w.setErr(w.batch.Delete(key, nil)) }
 
-// clear deletes all rows of a kind.
-func (w *writer) clear(kind byte) { w.fault(w.batch.DeleteRange([]byte{kind}, []byte{kind + 1}, nil)) }
+// clear deletes all entries of one kind.
+func (w *batchWriter) clear(kind byte) {
+	w.setErr(w.batch.DeleteRange([]byte{kind}, []byte{kind + 1}, nil))
+}
 
-func (w *writer) fault(err error) {
+func (w *batchWriter) setErr(err error) {
 	if w.err == nil {
 		w.err = err
 	}
 }
 
-// commit writes the batch to disk.
-func (w *writer) commit() error {
+func (w *batchWriter) commit() error {
 	if w.err != nil {
 		return w.err
 	}
 	return w.batch.Commit(pebble.Sync)
 }
 
-// numberOf reads a number that is all of a value.
-func numberOf(value []byte, what string) (uint64, error) {
+func parseUint64(value []byte, name string) (uint64, error) {
 	if len(value) != 8 {
-		return 0, fmt.Errorf("%s: %d bytes, want 8", what, len(value))
+		return 0, fmt.Errorf("%s must be 8 bytes, got %d", name, len(value))
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
@@ -144,37 +130,38 @@ func appendText[T string | []byte](dst []byte, text T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
-// reader reads what is written as varints and texts. After the first fault everything it gives is zero, and bad is set.
-type reader struct {
-	b   []byte
-	bad bool
+// decoder reads varints and length-prefixed strings. On malformed input it sets failed and returns
+// zero values from then on.
+type decoder struct {
+	b      []byte
+	failed bool
 }
 
-func (r *reader) uvarint() uint64 {
+func (r *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 		return 0
 	}
 	r.b = r.b[n:]
 	return v
 }
 
-func (r *reader) varint() int64 {
+func (r *decoder) varint() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 		return 0
 	}
 	r.b = r.b[n:]
 	return v
 }
 
-func (r *reader) text() []byte { return r.bytes(r.uvarint()) }
+func (r *decoder) text() []byte { return r.bytes(r.uvarint()) }
 
-func (r *reader) bytes(n uint64) []byte {
+func (r *decoder) bytes(n uint64) []byte {
 	if n > uint64(len(r.b)) {
-		r.b, r.bad = nil, true
+		r.b, r.failed = nil, true
 		return nil
 	}
 	b := r.b[:n]

@@ -14,29 +14,29 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/fold"
 )
 
-// looking looks for records that match a query. One goroutine uses it.
-type looking struct {
-	query   *Query
-	within  blockstore.Query
-	deleted *deleted
-	// literals are the forms of each attribute's value, of which one is in the bytes of a record that has it.
+// searcher matches records against a query. It is not safe for concurrent use.
+type searcher struct {
+	query      *Query
+	blockQuery blockstore.Query
+	deleted    *tombstones
+	// literals holds the possible encodings of each required attribute value.
 	literals [][][]byte
-	// contains is what the body has; plain tells that it has only ASCII.
+	// contains is the required body substring; ascii reports whether it is pure ASCII.
 	contains []byte
-	plain    bool
-	// Used again. piece is the latest that was opened, services tells which of its resources match.
-	piece    opened
+	ascii    bool
+	// Reused buffers: the current chunk, which of its resources match, and case-folded text.
+	chunk    chunkView
 	services []bool
 	text     []byte
 }
 
-func (s *diskStore) looking(q *Query, without *deleted) (*looking, error) {
-	within, err := q.within()
+func (s *diskStore) newSearcher(q *Query, without *tombstones) (*searcher, error) {
+	bq, err := q.within()
 	if err != nil {
 		return nil, err
 	}
-	l := &looking{query: q, within: within, deleted: without, contains: []byte(q.Contains), plain: fold.Plain(q.Contains)}
-	l.within.MinStart = max(within.MinStart, l.deleted.before)
+	l := &searcher{query: q, blockQuery: bq, deleted: without, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
+	l.blockQuery.MinStart = max(bq.MinStart, l.deleted.before)
 	for _, a := range q.Attributes {
 		if forms := otlp.Literals(a.Value); forms != nil {
 			l.literals = append(l.literals, forms)
@@ -45,54 +45,55 @@ func (s *diskStore) looking(q *Query, without *deleted) (*looking, error) {
 	return l, nil
 }
 
-// open reads a piece, unless its bytes or its tenant tell that no record in it matches.
-func (l *looking) open(h *blockstore.Hit) (data []byte, may bool, err error) {
-	number, _ := numberAndIndex(h.ID)
+// open decodes a chunk, unless its raw bytes or its tenant rule out a match.
+func (l *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err error) {
+	number, _ := splitRecordID(h.ID)
 	if l.query.stored != 0 && number >= l.query.stored {
 		return nil, false, nil
 	}
 	data, err = h.Data()
-	if err != nil || l.lacks(data) {
+	if err != nil || l.canSkip(data) {
 		return data, false, err
 	}
-	if err := l.piece.read(h.ID, data); err != nil {
+	if err := l.chunk.read(h.ID, data); err != nil {
 		return data, false, err
 	}
-	tenant := l.piece.tenant
+	tenant := l.chunk.tenant
 	if l.deleted.has(tenant, number) || l.query.Tenant != "" && string(tenant) != l.query.Tenant {
 		return data, false, nil
 	}
 	l.services = l.services[:0]
-	for i := range l.piece.logs.Resources {
-		l.services = append(l.services, l.query.Service == "" || serviceOf(&l.piece.logs, int32(i)) == l.query.Service)
+	for i := range l.chunk.logs.Resources {
+		l.services = append(l.services, l.query.Service == "" || ServiceName(&l.chunk.logs, int32(i)) == l.query.Service)
 	}
 	return data, true, nil
 }
 
-// lacks tells that the bytes of a piece do not have what is asked for. That takes a fraction of what it takes to look at its records.
-func (l *looking) lacks(data []byte) bool {
+// canSkip reports whether a substring search of the raw chunk rules out a match. This is much
+// cheaper than decoding the records.
+func (l *searcher) canSkip(data []byte) bool {
 	for _, forms := range l.literals {
 		if !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) }) {
 			return true
 		}
 	}
-	if len(l.contains) == 0 || !l.plain || isStructured(data) {
+	if len(l.contains) == 0 || !l.ascii || isStructured(data) {
 		return false
 	}
 	l.text = fold.Append(l.text[:0], data)
 	return !bytes.Contains(l.text, l.contains)
 }
 
-// matches checks a record of the piece against every filter but the times.
-func (l *looking) matches(i int) bool {
-	q, v := l.query, &l.piece.logs
+// matches reports whether record i passes all filters except the time range.
+func (l *searcher) matches(i int) bool {
+	q, v := l.query, &l.chunk.logs
 	r := &v.Records[i]
 	switch {
 	case !l.services[r.Resource],
 		!q.Trace.IsZero() && r.Trace != q.Trace,
 		!q.Span.IsZero() && r.Span != q.Span,
-		q.MinSeverity > 0 && rankOf(v, r) < q.MinSeverity,
-		len(q.Templates) > 0 && !slices.Contains(q.Templates, l.piece.templates[i]):
+		q.MinSeverity > 0 && SeverityRank(v, r) < q.MinSeverity,
+		len(q.Templates) > 0 && !slices.Contains(q.Templates, l.chunk.templates[i]):
 		return false
 	}
 	for _, a := range q.Attributes {
@@ -105,32 +106,31 @@ func (l *looking) matches(i int) bool {
 			return false
 		}
 	}
-	return len(l.contains) == 0 || l.says(v.BytesOf(r.Body))
+	return len(l.contains) == 0 || l.bodyContains(v.BytesOf(r.Body))
 }
 
-// says tells that a body contains what is asked for.
-func (l *looking) says(value []byte) bool {
-	text, is := otlp.ValueOf(value).Chars()
+func (l *searcher) bodyContains(value []byte) bool {
+	text, ok := otlp.ValueOf(value).Chars()
 	switch {
-	case is && l.plain:
+	case ok && l.ascii:
 		l.text = fold.Append(l.text[:0], text)
 		return bytes.Contains(l.text, l.contains)
-	case is:
+	case ok:
 		return strings.Contains(strings.ToLower(string(text)), l.query.Contains)
 	}
 	var b commonv1.AnyValue
 	return proto.Unmarshal(value, &b) == nil && strings.Contains(strings.ToLower(body.Text(&b)), l.query.Contains)
 }
 
-// hasAttribute tells that a record, its resource or its scope has an attribute with that value.
+// hasAttribute reports whether the record, its resource or its scope has attribute a.
 func hasAttribute(v *otlp.Logs, r *otlp.LogRecord, a Attribute) bool {
-	says := func(value otlp.Value, ok bool) bool { return ok && string(textOf(value)) == a.Value }
-	return says(v.RecordAttr(r, a.Key)) || says(v.ResourceAttr(r.Resource, a.Key)) || says(v.ScopeAttr(r.Scope, a.Key))
+	equal := func(value otlp.Value, ok bool) bool { return ok && string(textOf(value)) == a.Value }
+	return equal(v.RecordAttr(r, a.Key)) || equal(v.ResourceAttr(r.Resource, a.Key)) || equal(v.ScopeAttr(r.Scope, a.Key))
 }
 
-// textOf gives a value as text, a string without a copy.
+// textOf returns the string form of v. String values are not copied.
 func textOf(v otlp.Value) []byte {
-	if b, is := v.Chars(); is {
+	if b, ok := v.Chars(); ok {
 		return b
 	}
 	return v.AppendText(nil)

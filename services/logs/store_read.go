@@ -10,31 +10,31 @@ import (
 
 // Record implements Store.
 func (s *diskStore) Record(r RecordID) (*logsv1.LogRecord, error) {
-	_, done, err := s.use()
+	_, done, err := s.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	number, index := numberAndIndex(r)
+	number, index := splitRecordID(r)
 	first := number - index
-	piece, ok := s.records.Find(recordID(first, 0))
+	chunk, ok := s.records.Find(recordID(first, 0))
 	if !ok {
 		return nil, ErrNotFound
 	}
-	data, err := s.records.Read(piece.Place)
+	data, err := s.records.Read(chunk.Place)
 	if errors.Is(err, blockstore.ErrGone) {
 		return nil, ErrNotFound
 	}
-	var o opened
+	var o chunkView
 	if err == nil {
-		err = o.read(piece.ID, data)
+		err = o.read(chunk.ID, data)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read log record %s: %w", r, err)
 	}
-	gone := s.deleted.Load()
-	if index >= uint64(len(o.logs.Records)) || gone.has(o.tenant, first) || o.position(int(index)).Start < gone.before {
+	deleted := s.tombstones.Load()
+	if index >= uint64(len(o.logs.Records)) || deleted.has(o.tenant, first) || o.position(int(index)).Start < deleted.before {
 		return nil, ErrNotFound
 	}
-	return o.whole(int(index))
+	return o.fullRecord(int(index))
 }

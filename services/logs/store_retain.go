@@ -10,25 +10,28 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// deleted is what readers pass over. The room is free when all that was stored at the same time is deleted.
-type deleted struct {
-	// before is the time in Unix ns up to which all is deleted.
+// tombstones hides deleted records from readers until their segment is dropped.
+type tombstones struct {
+	// before is the retention cutoff in Unix nanoseconds.
 	before int64
-	// tenants have the number of the record from which on theirs are not deleted.
+	// tenants maps a tenant to the sequence number below which its records are deleted.
 	tenants map[string]uint64
 }
 
-func (d *deleted) has(tenant []byte, number uint64) bool { return number < d.tenants[string(tenant)] }
+func (d *tombstones) has(tenant []byte, number uint64) bool {
+	return number < d.tenants[string(tenant)]
+}
 
-// Retain implements Store. Old records are gone for readers at once. For room whole segments go.
+// Retain implements Store. Expired records are hidden immediately, but space is reclaimed one
+// segment at a time.
 func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
-	db, done, err := s.use()
+	db, done, err := s.acquire()
 	if err != nil {
 		return 0, err
 	}
 	defer done()
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	first, limit := s.first.Load(), blockstore.UnixNano(before)
 	err = s.expire(db, limit)
 	for err == nil {
@@ -41,58 +44,60 @@ func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
 	return int(s.first.Load() - first), fmt.Errorf("retain log records: %w", err)
 }
 
-// expire hides the records from before a time. If there are none yet, the next commit is soon enough to note it.
+// expire advances the retention cutoff. If that hides no records, persisting it is left to the next
+// commit.
 func (s *diskStore) expire(db *pebble.DB, before int64) error {
 	if before <= s.meta.before {
 		return nil
 	}
-	older, now := blockstore.All(), s.meta
+	older, updated := blockstore.All(), s.meta
 	older.Parts, older.MinStart, older.MaxStart = true, s.meta.before, before-1
-	now.before = before
+	updated.before = before
 	if len(s.records.Choose(older)) > 0 {
-		if err := db.Set([]byte{kindMeta}, now.append(nil), pebble.Sync); err != nil {
+		if err := db.Set([]byte{kindMeta}, updated.append(nil), pebble.Sync); err != nil {
 			return err
 		}
 	}
-	s.meta = now
-	s.deleted.Store(&deleted{before: before, tenants: s.deleted.Load().tenants})
+	s.meta = updated
+	s.tombstones.Store(&tombstones{before: before, tenants: s.tombstones.Load().tenants})
 	return nil
 }
 
-// drop makes the room of the oldest segment free.
+// drop deletes the oldest segment and the tombstones that this makes obsolete.
 func (s *diskStore) drop(db *pebble.DB, oldest blockstore.Segment) error {
-	if s.loose && len(s.records.Pieces(oldest.Number, oldest.Blocks)) > 0 { // they go with it
-		if err := db.DeleteRange([]byte{kindLoose}, []byte{kindLoose + 1}, pebble.Sync); err != nil {
+	if s.unflushed && len(s.records.Pieces(oldest.Number, oldest.Blocks)) > 0 { // the segment owns the unflushed chunks
+		if err := db.DeleteRange([]byte{kindUnflushed}, []byte{kindUnflushed + 1}, pebble.Sync); err != nil {
 			return err
 		}
-		s.loose = false
+		s.unflushed = false
 	}
 	if err := s.records.Drop(); err != nil {
 		return err
 	}
 	first := s.oldest()
 	s.first.Store(first)
-	gone := deleted{before: s.meta.before, tenants: maps.Clone(s.deleted.Load().tenants)}
-	for tenant, until := range gone.tenants {
+	deleted := tombstones{before: s.meta.before, tenants: maps.Clone(s.tombstones.Load().tenants)}
+	for tenant, until := range deleted.tenants {
 		if until > first {
 			continue
 		}
 		if err := db.Delete(deletedKey(tenant), pebble.NoSync); err != nil {
 			return err
 		}
-		delete(gone.tenants, tenant)
+		delete(deleted.tenants, tenant)
 	}
-	s.deleted.Store(&gone)
+	s.tombstones.Store(&deleted)
 	return nil
 }
 
-// oldest gives the number of the first record that takes room, or of the next one to come. While none of the oldest can be read, it is what was
-// the first before: what is deleted must stay so.
+// oldest returns the sequence number of the oldest record on disk, or the next number if the store
+// is empty. If the oldest segment is unreadable, it returns the previous value so that tombstones
+// are kept.
 func (s *diskStore) oldest() uint64 {
 	oldest, ok := s.records.Oldest()
 	for block := 0; ok && block <= oldest.Blocks; block++ {
-		if pieces := s.records.Pieces(oldest.Number, block); len(pieces) > 0 {
-			number, _ := numberAndIndex(pieces[0].ID)
+		if chunks := s.records.Pieces(oldest.Number, block); len(chunks) > 0 {
+			number, _ := splitRecordID(chunks[0].ID)
 			return number
 		}
 	}

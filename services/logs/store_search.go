@@ -9,30 +9,30 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-// cursorSize is that of Page.Cursor: a time, so that the newest is first, and the id of a record.
-const cursorSize = 8 + len(RecordID{})
+// CursorSize is the length of a non-empty Page.Cursor: an inverted timestamp and a record ID.
+const CursorSize = 8 + len(RecordID{})
 
-// Search implements Store. It looks at the records of the blocks that may have what is asked for, from the newest.
+// Search implements Store.
 func (s *diskStore) Search(q Query) (page Page, err error) {
-	_, done, err := s.use()
+	_, done, err := s.acquire()
 	if err != nil {
 		return Page{}, err
 	}
 	defer done()
-	look, err := s.looking(&q, s.deleted.Load())
+	searcher, err := s.newSearcher(&q, s.tombstones.Load())
 	if err != nil {
 		return Page{}, err
 	}
-	found := make(map[blockstore.Place]*source)
-	hits, next, err := s.records.SearchParts(look.within, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
-		data, may, err := look.open(h)
-		if !may || err != nil {
+	found := make(map[blockstore.Place]*matchedChunk)
+	hits, next, err := s.records.SearchParts(searcher.blockQuery, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
+		data, candidate, err := searcher.open(h)
+		if !candidate || err != nil {
 			return len(data)/recordBytes + 1, err
 		}
-		for i := range look.piece.logs.Records {
-			if at := look.piece.position(i); look.within.Has(at) && look.matches(i) {
+		for i := range searcher.chunk.logs.Records {
+			if at := searcher.chunk.position(i); searcher.blockQuery.Has(at) && searcher.matches(i) {
 				if found[h.Place] == nil {
-					found[h.Place] = &source{piece: h.ID, data: slices.Clone(data)} // its block is much larger
+					found[h.Place] = &matchedChunk{chunk: h.ID, data: slices.Clone(data)} // avoid retaining the entire block
 				}
 				take(at)
 			}
@@ -43,7 +43,7 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 		return Page{}, fmt.Errorf("search logs: %w", err)
 	}
 	for _, h := range hits {
-		log, err := found[h.Place].log(h.ID)
+		log, err := found[h.Place].record(h.ID)
 		if err != nil {
 			return Page{}, fmt.Errorf("search logs: %w", err)
 		}
@@ -55,31 +55,31 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 	return page, nil
 }
 
-// recordBytes is about what a record takes: so the work at a piece is known before it is read.
+// recordBytes is a typical record size, used to estimate scan cost without decoding a chunk.
 const recordBytes = 256
 
-// source is a piece in which there is something.
-type source struct {
-	piece RecordID
+// matchedChunk is a lazily decoded chunk that contains a search hit.
+type matchedChunk struct {
+	chunk RecordID
 	data  []byte
-	read  *opened
+	view  *chunkView
 }
 
-func (s *source) log(r RecordID) (*logsv1.LogRecord, error) {
-	if s.read == nil {
-		s.read = new(opened)
-		if err := s.read.read(s.piece, s.data); err != nil {
+func (s *matchedChunk) record(r RecordID) (*logsv1.LogRecord, error) {
+	if s.view == nil {
+		s.view = new(chunkView)
+		if err := s.view.read(s.chunk, s.data); err != nil {
 			return nil, err
 		}
 	}
-	_, index := numberAndIndex(r)
-	return s.read.log(int(index))
+	_, index := splitRecordID(r)
+	return s.view.record(int(index))
 }
 
-// within gives what the archive has to look for.
+// blockQuery translates q to a block store query.
 func (q *Query) within() (blockstore.Query, error) {
 	in := blockstore.All()
-	in.Parts, in.Terms, in.Limit, in.Effort = true, q.terms(), q.Limit, q.Scan
+	in.Parts, in.Terms, in.Limit, in.Effort = true, q.terms(), q.Limit, q.ScanLimit
 	if !q.From.IsZero() {
 		in.MinStart = blockstore.UnixNano(q.From)
 	}
@@ -87,8 +87,8 @@ func (q *Query) within() (blockstore.Query, error) {
 		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
 	}
 	if q.Cursor != "" {
-		if len(q.Cursor) != cursorSize {
-			return in, fmt.Errorf("search logs: cursor of %d bytes, want %d", len(q.Cursor), cursorSize)
+		if len(q.Cursor) != CursorSize {
+			return in, fmt.Errorf("search logs: cursor must be %d bytes, got %d", CursorSize, len(q.Cursor))
 		}
 		in.After = &blockstore.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: RecordID([]byte(q.Cursor[8:]))}
 	}

@@ -8,60 +8,60 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// What a term says of some records.
+// Kinds of index terms.
 const (
 	termTenant uint64 = iota + 1
 	termService
 	termTemplate
 	termTrace
 	termSpan
-	termSeverity // at least
+	termSeverity // severity at or above a level
 	termAttribute
 )
 
-// levels are the least severities that have a term: those at which OTLP's names change.
+// levels lists the indexed severity thresholds, DEBUG to FATAL.
 var levels = [...]int32{5, 9, 13, 17, 21}
 
-// terms makes those of the pieces of a commit, each once in a piece.
-type terms struct {
+// termBuilder collects the index terms of a commit's chunks.
+type termBuilder struct {
 	all  []uint64
-	from int // where those of the piece begin
-	// seen has the latest terms of the piece, by their low bits.
+	from int // offset of the current chunk's terms
+	// seen is a direct-mapped cache that removes most duplicates within a chunk.
 	seen [1024]uint64
-	// scope is the one whose terms the piece has, severity the highest whose.
+	// The last scope and the highest severity indexed for the current chunk.
 	logs     *otlp.Logs
 	scope    int32
 	severity int32
 	text     []byte
 }
 
-// reset forgets all, and gives back the memory of many.
-func (t *terms) reset() {
+// reset clears the builder and releases an oversized buffer.
+func (t *termBuilder) reset() {
 	if t.all = t.all[:0]; cap(t.all) > 1<<20 {
 		t.all = nil
 	}
 }
 
-func (t *terms) begin(tenant string) {
+func (t *termBuilder) begin(tenant string) {
 	clear(t.seen[:])
 	t.from, t.logs, t.severity = len(t.all), nil, 0
 	t.add(blockstore.Term(termTenant, []byte(tenant), nil))
 }
 
-// end gives those of the piece.
-func (t *terms) end() []uint64 { return t.all[t.from:len(t.all):len(t.all)] }
+// end returns the current chunk's terms.
+func (t *termBuilder) end() []uint64 { return t.all[t.from:len(t.all):len(t.all)] }
 
-func (t *terms) add(term uint64) {
+func (t *termBuilder) add(term uint64) {
 	if known := &t.seen[term%uint64(len(t.seen))]; *known != term {
 		*known = term
 		t.all = append(t.all, term)
 	}
 }
 
-func (t *terms) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
+func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 	if t.logs != v || t.scope != r.Scope {
 		t.logs, t.scope = v, r.Scope
-		t.add(blockstore.Term(termService, []byte(serviceOf(v, r.Resource)), nil))
+		t.add(blockstore.Term(termService, []byte(ServiceName(v, r.Resource)), nil))
 		for key, value := range v.ResourceAttrs(r.Resource) {
 			t.attribute(key, value)
 		}
@@ -76,7 +76,7 @@ func (t *terms) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 	if !r.Span.IsZero() {
 		t.add(blockstore.Term(termSpan, r.Span[:], nil))
 	}
-	if severity := rankOf(v, r); severity > t.severity {
+	if severity := SeverityRank(v, r); severity > t.severity {
 		for _, level := range levels {
 			if t.severity < level && level <= severity {
 				t.add(blockstore.Term(termSeverity, []byte{byte(level)}, nil))
@@ -89,16 +89,16 @@ func (t *terms) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 	}
 }
 
-func (t *terms) attribute(key []byte, v otlp.Value) {
-	text, is := v.Chars()
-	if !is {
+func (t *termBuilder) attribute(key []byte, v otlp.Value) {
+	text, ok := v.Chars()
+	if !ok {
 		t.text = v.AppendText(t.text[:0])
 		text = t.text
 	}
 	t.add(blockstore.Term(termAttribute, key, text))
 }
 
-// terms that the piece of a record has if that matches.
+// queryTerms returns the terms that a chunk must have to match q.
 func (q *Query) terms() (all []uint64) {
 	if q.Tenant != "" {
 		all = append(all, blockstore.Term(termTenant, []byte(q.Tenant), nil))

@@ -20,18 +20,18 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// small has segments and blocks of a few records.
-var small = diskOptions{SegmentBytes: 6000, BlockBytes: 1500, Log: slog.New(slog.DiscardHandler)}
+// smallOptions makes segments and blocks hold only a few records.
+var smallOptions = diskOptions{SegmentBytes: 6000, BlockBytes: 1500, Log: slog.New(slog.DiscardHandler)}
 
-func TestDiskStoreKeepsTheContract(t *testing.T) {
+func TestStoreConformance(t *testing.T) {
 	testStore(t, func(t *testing.T, dir string) Store {
-		s, err := openDisk(vfs.Default, dir, small)
+		s, err := openDisk(vfs.Default, dir, smallOptions)
 		require.NoError(t, err)
 		return s
 	})
 }
 
-// entry is a record as tests write it down.
+// entry describes a test record.
 type entry struct {
 	tenant, service, body string
 	at                    time.Duration // since received
@@ -39,26 +39,26 @@ type entry struct {
 	trace                 id.Trace
 	span                  id.Span
 	template              byte
-	resource, scope, own  string // values of the attributes region, library and user
+	resource, scope, user string // values of the region, library and user attributes
 }
 
-func pair(key, value string) []*commonv1.KeyValue {
+func attribute(key, value string) []*commonv1.KeyValue {
 	return []*commonv1.KeyValue{{Key: key, Value: text(value)}}
 }
 
-// batchOf makes a batch of one record.
+// batchOf returns a batch that contains only e.
 func batchOf(t require.TestingT, e entry) Batch {
 	r := &otlplogsv1.LogRecord{
 		TimeUnixNano: uint64(received.Add(e.at).UnixNano()), SeverityNumber: otlplogsv1.SeverityNumber(e.severity), Body: text(e.body),
-		Attributes: pair("user", e.own),
+		Attributes: attribute("user", e.user),
 	}
 	if !e.trace.IsZero() {
 		r.TraceId, r.SpanId = e.trace[:], e.span[:]
 	}
 	request, err := proto.Marshal(&collectorv1.ExportLogsServiceRequest{ResourceLogs: []*otlplogsv1.ResourceLogs{{
-		Resource: &resourcev1.Resource{Attributes: append(pair("service.name", e.service), pair("region", e.resource)...)},
+		Resource: &resourcev1.Resource{Attributes: append(attribute("service.name", e.service), attribute("region", e.resource)...)},
 		ScopeLogs: []*otlplogsv1.ScopeLogs{{
-			Scope: &commonv1.InstrumentationScope{Name: "scope", Attributes: pair("library", e.scope)}, LogRecords: []*otlplogsv1.LogRecord{r},
+			Scope: &commonv1.InstrumentationScope{Name: "scope", Attributes: attribute("library", e.scope)}, LogRecords: []*otlplogsv1.LogRecord{r},
 		}},
 	}}})
 	require.NoError(t, err)
@@ -75,12 +75,12 @@ func commit(t require.TestingT, s Store, entries ...entry) {
 	require.NoError(t, s.Commit(&c))
 }
 
-// ten gives records a second apart, whose bodies are their numbers.
-func ten() (all []entry) {
+// tenEntries returns records one second apart whose bodies start with their index.
+func tenEntries() (all []entry) {
 	for n := range 10 {
 		e := entry{
 			tenant: "shop", service: "cart", body: fmt.Sprintf("%d Line", n), at: time.Duration(n) * time.Second, severity: int32(n), template: byte(n % 2),
-			resource: "north", scope: "a", own: fmt.Sprint("u", n%4),
+			resource: "north", scope: "a", user: fmt.Sprint("u", n%4),
 		}
 		if n%3 == 0 {
 			e.tenant, e.service, e.trace, e.span, e.resource = "bank", "cartography", id.Trace{1}, id.Span{byte(n + 1)}, "south"
@@ -90,7 +90,7 @@ func ten() (all []entry) {
 	return all
 }
 
-// numbers joins the first letters of the bodies.
+// numbers concatenates the first character of each body.
 func numbers(logs []*logsv1.LogRecord) (out string) {
 	for _, l := range logs {
 		out += l.GetBody()[:1]
@@ -98,17 +98,17 @@ func numbers(logs []*logsv1.LogRecord) (out string) {
 	return out
 }
 
-// testStore is the contract of every store; open opens the one that dir names, also a second time after Close.
+// testStore runs the store conformance suite. open must be able to reopen dir after Close.
 func testStore(t *testing.T, open func(t *testing.T, dir string) Store) {
-	for name, check := range map[string]func(t *testing.T, s Store, again func() Store){
-		"every filter selects, newest first":                       filtersSelect,
-		"pages join to the whole list, whatever page and scan are": pagesJoin,
-		"marks and templates survive":                              accountsSurvive,
-		"a record is given whole":                                  recordsAreWhole,
-		"groups count":                                             groupsCount,
-		"what is old is gone, and what is too much":                oldRecordsGo,
-		"what a tenant has is gone":                                tenantsGo,
-		"after the end there are errors":                           endIsTold,
+	for name, check := range map[string]func(t *testing.T, s Store, reopen func() Store){
+		"filters":       testFilters,
+		"pagination":    testPagination,
+		"recovery":      testRecovery,
+		"get record":    testRecord,
+		"aggregation":   testAggregate,
+		"retention":     testRetention,
+		"delete tenant": testDeleteTenant,
+		"closed store":  testClosed,
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -123,8 +123,8 @@ func testStore(t *testing.T, open func(t *testing.T, dir string) Store) {
 	}
 }
 
-func filtersSelect(t *testing.T, s Store, again func() Store) {
-	commit(t, s, ten()...)
+func testFilters(t *testing.T, s Store, reopen func() Store) {
+	commit(t, s, tenEntries()...)
 	for range 2 {
 		for _, c := range []struct {
 			q    Query
@@ -155,27 +155,27 @@ func filtersSelect(t *testing.T, s Store, again func() Store) {
 			{Query{Trace: id.Trace{1}, From: received.Add(time.Second), Until: received.Add(6 * time.Second)}, "3"},
 			{Query{Until: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), From: received.Add(9 * time.Second)}, "9"},
 		} {
-			c.q.Limit, c.q.Scan = 100, 1000
+			c.q.Limit, c.q.ScanLimit = 100, 1000
 			page, err := s.Search(c.q)
 			require.NoError(t, err)
 			require.Equal(t, c.want, numbers(page.Logs), "%+v", c.q)
 			require.Empty(t, page.Cursor)
 		}
-		s = again()
+		s = reopen()
 	}
 }
 
-func pagesJoin(t *testing.T, s Store, _ func() Store) {
-	for _, e := range ten() {
-		e.at = e.at / 4 * time.Duration(e.at.Seconds()) // some at the same time, some far apart
+func testPagination(t *testing.T, s Store, _ func() Store) {
+	for _, e := range tenEntries() {
+		e.at = e.at / 4 * time.Duration(e.at.Seconds()) // uneven spacing
 		commit(t, s, e)
 	}
-	whole, err := s.Search(Query{Service: "cart", Limit: 100, Scan: 1000})
+	full, err := s.Search(Query{Service: "cart", Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
-	require.Len(t, whole.Logs, 6)
+	require.Len(t, full.Logs, 6)
 	for limit := 1; limit < 5; limit++ {
 		for scan := 1; scan < 6; scan++ {
-			q, got := Query{Service: "cart", Limit: limit, Scan: scan}, ""
+			q, got := Query{Service: "cart", Limit: limit, ScanLimit: scan}, ""
 			for {
 				page, err := s.Search(q)
 				require.NoError(t, err)
@@ -185,51 +185,51 @@ func pagesJoin(t *testing.T, s Store, _ func() Store) {
 					break
 				}
 			}
-			require.Equal(t, numbers(whole.Logs), got)
+			require.Equal(t, numbers(full.Logs), got)
 		}
 	}
 }
 
-func accountsSurvive(t *testing.T, s Store, again func() Store) {
+func testRecovery(t *testing.T, s Store, reopen func() Store) {
 	m := drain.New("cart", drain.Limits{Templates: 3, Tokens: 20})
 	for _, line := range []string{"disk low <&>", "other thing 5", "third é"} {
 		m.Add(drain.Line{Text: line, Time: received, Severity: 17})
 	}
 	templates, _ := m.Changed()
-	all, gone := map[string][]drain.Template{"cart": templates}, templates[0].ID
-	require.NoError(t, s.Commit(&Commit{Templates: all, Marks: map[string]uint64{"a": 7}}))
-	require.NoError(t, s.Commit(&Commit{Removed: map[string][]drain.ID{"cart": {gone}}, Marks: map[string]uint64{"a": 8, "b": 1}}))
-	s = again()
+	all, deleted := map[string][]drain.Template{"cart": templates}, templates[0].ID
+	require.NoError(t, s.Commit(&Commit{Templates: all, Positions: map[string]uint64{"a": 7}}))
+	require.NoError(t, s.Commit(&Commit{Removed: map[string][]drain.ID{"cart": {deleted}}, Positions: map[string]uint64{"a": 8, "b": 1}}))
+	s = reopen()
 	rec, err := s.Recover()
 	require.NoError(t, err)
-	require.Equal(t, map[string]uint64{"a": 8, "b": 1}, rec.Marks)
+	require.Equal(t, map[string]uint64{"a": 8, "b": 1}, rec.Positions)
 	require.Len(t, rec.Templates["cart"], 2)
 	for _, got := range rec.Templates["cart"] {
-		require.NotEqual(t, gone, got.ID)
+		require.NotEqual(t, deleted, got.ID)
 		require.True(t, got.First.Equal(received))
 		require.EqualValues(t, 17, got.Severity)
 	}
-	require.NoError(t, s.Commit(&Commit{Templates: all, Removed: map[string][]drain.ID{"cart": {gone}}}))
+	require.NoError(t, s.Commit(&Commit{Templates: all, Removed: map[string][]drain.ID{"cart": {deleted}}}))
 	rec, err = s.Recover()
 	require.NoError(t, err)
-	require.Len(t, rec.Templates["cart"], 3, "one that goes and comes back in a commit stays")
+	require.Len(t, rec.Templates["cart"], 3, "a template removed and recreated in one commit must remain")
 }
 
-func recordsAreWhole(t *testing.T, s Store, again func() Store) {
-	commit(t, s, ten()...)
-	page, err := s.Search(Query{Limit: 100, Scan: 1000})
+func testRecord(t *testing.T, s Store, reopen func() Store) {
+	commit(t, s, tenEntries()...)
+	page, err := s.Search(Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
-	s = again()
+	s = reopen()
 	for _, listed := range page.Logs {
 		r, err := id.ParseTrace(listed.GetId())
 		require.NoError(t, err)
-		whole, err := s.Record(r)
+		full, err := s.Record(r)
 		require.NoError(t, err)
-		require.Equal(t, listed.GetService(), whole.GetResource().GetAttributes()[0].GetValue().GetStringValue())
-		require.Equal(t, "a", whole.GetScope().GetAttributes()[0].GetValue().GetStringValue())
-		require.Contains(t, []string{"shop", "bank"}, whole.GetTenant())
-		whole.Resource, whole.Scope = nil, nil
-		require.True(t, proto.Equal(listed, whole))
+		require.Equal(t, listed.GetService(), full.GetResource().GetAttributes()[0].GetValue().GetStringValue())
+		require.Equal(t, "a", full.GetScope().GetAttributes()[0].GetValue().GetStringValue())
+		require.Contains(t, []string{"shop", "bank"}, full.GetTenant())
+		full.Resource, full.Scope = nil, nil
+		require.True(t, proto.Equal(listed, full))
 	}
 	for _, r := range []RecordID{{}, {1}, recordID(0, 99), recordID(99, 0)} {
 		_, err = s.Record(r)
@@ -237,8 +237,8 @@ func recordsAreWhole(t *testing.T, s Store, again func() Store) {
 	}
 }
 
-func groupsCount(t *testing.T, s Store, _ func() Store) {
-	commit(t, s, ten()...)
+func testAggregate(t *testing.T, s Store, _ func() Store) {
+	commit(t, s, tenEntries()...)
 	for _, c := range []struct {
 		keys []string
 		q    Query
@@ -254,7 +254,7 @@ func groupsCount(t *testing.T, s Store, _ func() Store) {
 	} {
 		by := Grouping{Step: 4 * time.Second}
 		for _, key := range c.keys {
-			k, err := parseKey(key)
+			k, err := ParseGroupKey(key)
 			require.NoError(t, err)
 			by.Keys = append(by.Keys, k)
 		}
@@ -263,7 +263,7 @@ func groupsCount(t *testing.T, s Store, _ func() Store) {
 		rows, _ := table.Top(100)
 		got := map[string]uint64{}
 		for _, r := range rows {
-			got[fmt.Sprint(by.texts(r.Key))] = r.Kept
+			got[fmt.Sprint(by.Values(r.Key))] = r.Kept
 		}
 		require.Equal(t, c.want, got)
 	}
@@ -273,61 +273,61 @@ func groupsCount(t *testing.T, s Store, _ func() Store) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func found(t require.TestingT, s Store) string {
-	page, err := s.Search(Query{Limit: 1000, Scan: 10_000})
+func searchAll(t require.TestingT, s Store) string {
+	page, err := s.Search(Query{Limit: 1000, ScanLimit: 10_000})
 	require.NoError(t, err)
 	return numbers(page.Logs)
 }
 
-func oldRecordsGo(t *testing.T, s Store, again func() Store) {
-	commit(t, s, ten()...)
+func testRetention(t *testing.T, s Store, reopen func() Store) {
+	commit(t, s, tenEntries()...)
 	n, err := s.Retain(received.Add(4*time.Second), 1<<40)
 	require.NoError(t, err)
-	require.Zero(t, n, "others take room with them")
-	require.Equal(t, "987654", found(t, s))
-	s = again()
-	require.Equal(t, "987654", found(t, s))
+	require.Zero(t, n, "the segment still holds live records")
+	require.Equal(t, "987654", searchAll(t, s))
+	s = reopen()
+	require.Equal(t, "987654", searchAll(t, s))
 	commit(t, s, entry{body: "late"})
-	require.Equal(t, "987654", found(t, s), "what is too old when it comes is never seen")
+	require.Equal(t, "987654", searchAll(t, s), "a record that is expired on arrival must be hidden")
 	n, err = s.Retain(time.Time{}, 0)
 	require.NoError(t, err)
 	require.Equal(t, 11, n)
 	records, bytes := s.Size()
 	require.Zero(t, records)
 	require.Zero(t, bytes)
-	s = again()
-	require.Empty(t, found(t, s))
-	commit(t, s, ten()[8:]...)
-	require.Equal(t, "98", found(t, s))
+	s = reopen()
+	require.Empty(t, searchAll(t, s))
+	commit(t, s, tenEntries()[8:]...)
+	require.Equal(t, "98", searchAll(t, s))
 	n, err = s.Retain(received.Add(time.Minute), 1<<40)
 	require.NoError(t, err)
 	require.Equal(t, 2, n)
 }
 
-func tenantsGo(t *testing.T, s Store, again func() Store) {
-	commit(t, s, ten()...)
+func testDeleteTenant(t *testing.T, s Store, reopen func() Store) {
+	commit(t, s, tenEntries()...)
 	n, err := s.Delete(t.Context(), "bank")
 	require.NoError(t, err)
 	require.Equal(t, 4, n)
-	require.Equal(t, "875421", found(t, s))
-	s = again()
-	commit(t, s, ten()[9])
-	require.Equal(t, "9875421", found(t, s), "what comes afterwards stays")
+	require.Equal(t, "875421", searchAll(t, s))
+	s = reopen()
+	commit(t, s, tenEntries()[9])
+	require.Equal(t, "9875421", searchAll(t, s), "records written after the deletion must remain")
 	for _, want := range []int{1, 0} {
 		n, err = s.Delete(t.Context(), "bank")
 		require.NoError(t, err)
 		require.Equal(t, want, n)
 	}
-	require.Equal(t, "875421", found(t, s))
+	require.Equal(t, "875421", searchAll(t, s))
 }
 
-func endIsTold(t *testing.T, s Store, _ func() Store) {
+func testClosed(t *testing.T, s Store, _ func() Store) {
 	require.NoError(t, s.Close())
-	_, err := s.Search(Query{Limit: 1, Scan: 1})
-	require.ErrorIs(t, err, errClosed)
-	require.ErrorIs(t, s.Commit(&Commit{}), errClosed)
+	_, err := s.Search(Query{Limit: 1, ScanLimit: 1})
+	require.ErrorIs(t, err, ErrClosed)
+	require.ErrorIs(t, s.Commit(&Commit{}), ErrClosed)
 	_, err = s.Delete(t.Context(), "a")
-	require.ErrorIs(t, err, errClosed)
+	require.ErrorIs(t, err, ErrClosed)
 	_, err = s.Retain(received, 1)
-	require.ErrorIs(t, err, errClosed)
+	require.ErrorIs(t, err, ErrClosed)
 }

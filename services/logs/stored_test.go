@@ -24,15 +24,14 @@ import (
 
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// What BenchmarkStored searches: so many records, and a folder to keep them in for the next time.
+// Environment variables that set BenchmarkStored's record count and a directory reused across runs.
 const storedRecords, storedDir = "STORED_LOGS", "STORED_LOGS_DIR"
 
 const (
 	storedServices = 20
-	storedRate     = 1000 // records a second
+	storedRate     = 1000 // records per second
 	storedBatch    = 500
 )
 
@@ -42,7 +41,7 @@ var storedLines = []string{
 	"connection to 10.0.%[2]d.9:5432 closed after %[1]d queries", "retry %[2]d of request %[1]d", "flushed %[1]d bytes to disk in %[2]dms", "heartbeat",
 }
 
-// storedAt is the time of a record by its number.
+// storedAt returns the timestamp of record n.
 func storedAt(n int) time.Time { return received.Add(time.Duration(n) * time.Second / storedRate) }
 
 func storedTrace(n int) (t id.Trace) {
@@ -52,7 +51,8 @@ func storedTrace(n int) (t id.Trace) {
 	return t
 }
 
-// storedRequest makes a batch of one service. Each second record is in a trace, with about eight others.
+// storedRequest returns a batch from one service. Half the records belong to traces, about eight
+// per trace.
 func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 	service := rng.IntN(storedServices)
 	var records []*otlplogsv1.LogRecord
@@ -64,10 +64,10 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 		r := &otlplogsv1.LogRecord{
 			TimeUnixNano: uint64(storedAt(n+i).UnixNano()) + rng.Uint64N(1e6), ObservedTimeUnixNano: uint64(storedAt(n+i).UnixNano()) + rng.Uint64N(1e9),
 			SeverityNumber: severity, SeverityText: severity.String()[16:], Body: text(line),
-			Attributes: append(pair("thread.name", fmt.Sprint("worker-", rng.IntN(16))), pair("code.function", fmt.Sprint("handle", rng.IntN(40)))...),
+			Attributes: append(attribute("thread.name", fmt.Sprint("worker-", rng.IntN(16))), attribute("code.function", fmt.Sprint("handle", rng.IntN(40)))...),
 		}
 		if rng.IntN(4) == 0 {
-			r.Attributes = append(r.Attributes, pair("user.id", fmt.Sprintf("U%06d", rng.IntN(100_000)))...)
+			r.Attributes = append(r.Attributes, attribute("user.id", fmt.Sprintf("U%06d", rng.IntN(100_000)))...)
 		}
 		if rng.IntN(2) == 0 {
 			trace := storedTrace((n + rng.IntN(storedBatch)) / 16)
@@ -75,11 +75,11 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 		}
 		records = append(records, r)
 	}
-	resource := pair("service.name", fmt.Sprintf("service-%02d", service))
+	resource := attribute("service.name", fmt.Sprintf("service-%02d", service))
 	for _, key := range []string{"service.version", "host.name", "k8s.namespace.name", "k8s.node.name", "deployment.environment.name"} {
-		resource = append(resource, pair(key, fmt.Sprint(key, "-", service))...)
+		resource = append(resource, attribute(key, fmt.Sprint(key, "-", service))...)
 	}
-	resource = append(resource, pair("k8s.pod.name", fmt.Sprint("pod-", service, "-", rng.IntN(10)))...)
+	resource = append(resource, attribute("k8s.pod.name", fmt.Sprint("pod-", service, "-", rng.IntN(10)))...)
 	request, err := proto.Marshal(&collectorv1.ExportLogsServiceRequest{ResourceLogs: []*otlplogsv1.ResourceLogs{{
 		Resource:  &resourcev1.Resource{Attributes: resource},
 		ScopeLogs: []*otlplogsv1.ScopeLogs{{Scope: &commonv1.InstrumentationScope{Name: "app"}, LogRecords: records}},
@@ -88,7 +88,7 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 	return request
 }
 
-// fill gives so many records to a service with the store, eight batches a commit, and tells what a record took.
+// fill ingests records, eight batches per commit, and logs the cost per record.
 func fill(b *testing.B, st Store, records int) {
 	s, err := newService(settings.Defaults[Config](), deps(""), st)
 	require.NoError(b, err)
@@ -101,7 +101,7 @@ func fill(b *testing.B, st Store, records int) {
 			bytes += len(payloads[len(payloads)-1])
 			n += storedBatch
 		}
-		from := processorTime()
+		from := cpuTime()
 		var jobs []job
 		for _, p := range payloads {
 			logs, lines, err := decode(p, storedAt(n))
@@ -110,12 +110,12 @@ func fill(b *testing.B, st Store, records int) {
 			jobs = append(jobs, job{"a", position, Batch{Tenant: "shop", Received: storedAt(n), Logs: logs}, lines, func() {}})
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
-		cpu += processorTime() - from
+		cpu += cpuTime() - from
 	}
-	b.Logf("a record came with %d bytes and took %.2f µs of CPU", bytes/records, cpu.Seconds()*1e6/float64(records))
+	b.Logf("per record: %d input bytes, %.2f µs CPU", bytes/records, cpu.Seconds()*1e6/float64(records))
 }
 
-// BenchmarkStored searches and counts a store on disk. It tells the latencies that half and 95 of 100 calls keep to.
+// BenchmarkStored reports p50 and p95 query latency for a store on disk.
 func BenchmarkStored(b *testing.B) {
 	dir, records := os.Getenv(storedDir), 100_000
 	if dir == "" {
@@ -142,7 +142,7 @@ func BenchmarkStored(b *testing.B) {
 			}
 			return err
 		}))
-		b.Logf("%d bytes on disk a record", size/int64(records))
+		b.Logf("%d bytes on disk per record", size/int64(records))
 		s = open()
 	}
 	defer s.Close()
@@ -157,7 +157,7 @@ func BenchmarkStored(b *testing.B) {
 	search := func(q func() Query) func() int {
 		return func() int {
 			q := q()
-			q.Limit, q.Scan = 100, scan
+			q.Limit, q.ScanLimit = 100, scan
 			page, err := s.Search(q)
 			require.NoError(b, err)
 			return len(page.Logs)
@@ -166,14 +166,14 @@ func BenchmarkStored(b *testing.B) {
 	count := func(q func() Query, by string) func() int {
 		g := Grouping{Step: time.Minute}
 		for _, key := range strings.Fields(by) {
-			k, err := parseKey(key)
+			k, err := ParseGroupKey(key)
 			require.NoError(b, err)
 			g.Keys = append(g.Keys, k)
 		}
 		return func() int {
 			table, err := s.Aggregate(b.Context(), q(), g)
 			require.NoError(b, err)
-			rows, _ := table.Top(maxTallied)
+			rows, _ := table.Top(MaxGroups)
 			return len(rows)
 		}
 	}
@@ -185,37 +185,36 @@ func BenchmarkStored(b *testing.B) {
 		{"service", search(func() Query { return Query{Service: service()} })},
 		{"service, errors, in an hour", search(func() Query { return hour(Query{Service: service(), MinSeverity: 17}) })},
 		{"trace", search(func() Query { return Query{Trace: storedTrace(rng.IntN(records / 16))} })},
-		{"trace that is not there", search(func() Query { return Query{Trace: storedTrace(records + rng.IntN(records))} })},
+		{"missing trace", search(func() Query { return Query{Trace: storedTrace(records + rng.IntN(records))} })},
 		{"user", search(func() Query {
 			return Query{Attributes: []Attribute{{"user.id", fmt.Sprintf("U%06d", rng.IntN(100_000))}}}
 		})},
-		{"text in many", search(func() Query { return Query{Contains: "refused"} })},
-		{"text in none", search(func() Query { return Query{Contains: "no such text"} })},
+		{"frequent text", search(func() Query { return Query{Contains: "refused"} })},
+		{"missing text", search(func() Query { return Query{Contains: "no such text"} })},
 		{"count an hour by time and severity", count(func() Query { return hour(Query{}) }, "time severity")},
 		{"count a service by time and severity", count(func() Query { return Query{Service: service()} }, "time severity")},
 		{"count all by service", count(func() Query { return Query{} }, "service")},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			var took []float64
-			found, cpu := 0, processorTime()
+			var durations []float64
+			found, cpu := 0, cpuTime()
 			for b.Loop() {
 				from := time.Now()
 				found += c.call()
-				took = append(took, time.Since(from).Seconds()*1000)
+				durations = append(durations, time.Since(from).Seconds()*1000)
 			}
-			b.ReportMetric((processorTime()-cpu).Seconds()*1000/float64(len(took)), "cpu-ms")
-			slices.Sort(took)
+			b.ReportMetric((cpuTime()-cpu).Seconds()*1000/float64(len(durations)), "cpu-ms")
+			slices.Sort(durations)
 			for _, p := range []int{50, 95} {
-				b.ReportMetric(took[len(took)*p/100], fmt.Sprintf("ms-p%d", p))
+				b.ReportMetric(durations[len(durations)*p/100], fmt.Sprintf("ms-p%d", p))
 			}
-			b.ReportMetric(float64(found)/float64(len(took)), "found")
+			b.ReportMetric(float64(found)/float64(len(durations)), "found")
 		})
 	}
-	b.Logf("%d blocks", len(s.records.Choose(blockstore.All())))
 }
 
-// processorTime is what the process has used: on a busy machine it says more than the clock.
-func processorTime() time.Duration {
+// cpuTime returns the process's CPU time, which is more stable under load than wall time.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0

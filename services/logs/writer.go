@@ -7,9 +7,9 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// write is the writer's loop; it returns nil when ctx ends.
+// write runs the writer loop. It returns nil when ctx is canceled.
 func (s *Service) write(ctx context.Context, reports chan<- []sample) error {
-	steps, deletions := time.NewTicker(s.cfg.Step), time.NewTicker(retainEvery)
+	steps, deletions := time.NewTicker(s.cfg.Step), time.NewTicker(retentionInterval)
 	defer steps.Stop()
 	defer deletions.Stop()
 	for {
@@ -17,7 +17,7 @@ func (s *Service) write(ctx context.Context, reports chan<- []sample) error {
 		case <-ctx.Done():
 			return nil
 		case j := <-s.jobs:
-			if err := s.apply(ctx, s.gather(j)); err != nil {
+			if err := s.apply(ctx, s.collectGroup(j)); err != nil {
 				return err
 			}
 		case <-steps.C:
@@ -30,12 +30,12 @@ func (s *Service) write(ctx context.Context, reports chan<- []sample) error {
 	}
 }
 
-// drain stores what was pushed before the stop; it is bounded by the queue.
+// drain commits the batches still queued at shutdown.
 func (s *Service) drain(ctx context.Context) error {
 	for {
 		select {
 		case j := <-s.jobs:
-			if err := s.apply(ctx, s.gather(j)); err != nil {
+			if err := s.apply(ctx, s.collectGroup(j)); err != nil {
 				return err
 			}
 		default:
@@ -44,8 +44,8 @@ func (s *Service) drain(ctx context.Context) error {
 	}
 }
 
-// gather takes what else waits, so that one synced commit serves many pushes.
-func (s *Service) gather(first job) []job {
+// collectGroup adds already queued jobs to first so that they share one fsync.
+func (s *Service) collectGroup(first job) []job {
 	jobs := []job{first}
 	for len(jobs) < maxGroup {
 		select {
@@ -58,13 +58,13 @@ func (s *Service) gather(first job) []job {
 	return jobs
 }
 
-// apply mines and stores the batches that are new, in one commit, and then calls Done of all of them.
+// apply mines and commits the new batches, then acknowledges all jobs, including duplicates.
 func (s *Service) apply(ctx context.Context, jobs []job) error {
-	c := &Commit{Time: s.deps.Now(), Marks: map[string]uint64{}}
+	c := &Commit{Time: s.deps.Now(), Positions: map[string]uint64{}}
 	records := 0
 	s.mu.Lock()
 	for _, j := range jobs {
-		if j.position <= s.marks[j.sender] {
+		if j.position <= s.positions[j.sender] {
 			s.metrics.duplicates.Add(ctx, 1)
 			continue
 		}
@@ -74,13 +74,13 @@ func (s *Service) apply(ctx context.Context, jobs []job) error {
 		}
 		c.Batches = append(c.Batches, j.batch)
 		records += len(j.lines)
-		s.marks[j.sender] = j.position
-		c.Marks[j.sender] = j.position
+		s.positions[j.sender] = j.position
+		c.Positions[j.sender] = j.position
 	}
 	c.Templates, c.Removed = s.catalog.changed()
 	s.mu.Unlock()
 
-	if len(c.Marks) > 0 {
+	if len(c.Positions) > 0 {
 		start := s.deps.Now()
 		if err := s.store.Commit(c); err != nil {
 			return err
@@ -95,7 +95,6 @@ func (s *Service) apply(ctx context.Context, jobs []job) error {
 	return nil
 }
 
-// retain deletes what is too old or too much.
 func (s *Service) retain(ctx context.Context) error {
 	n, err := s.store.Retain(s.deps.Now().Add(-s.cfg.Retention), s.cfg.MaxBytes)
 	s.metrics.deleted.Add(ctx, int64(n))

@@ -17,12 +17,12 @@ func value(t *testing.T, json string) *commonv1.AnyValue {
 	return v
 }
 
-func TestEveryKindOfBodyBecomesTextAndIsMinedInItsWay(t *testing.T) {
+func TestTextAndMineByBodyType(t *testing.T) {
 	for _, c := range []struct {
 		body, text string
 		mined      Mined
 	}{
-		{`{"stringValue":"plain"}`, "plain", Mined{"plain", Whole, ""}},
+		{`{"stringValue":"plain"}`, "plain", Mined{"plain", String, ""}},
 		{
 			`{"kvlistValue":{"values":[{"key":"msg","value":{"stringValue":"disk low"}},{"key":"free","value":{"intValue":"5"}},{"key":"n","value":{"kvlistValue":{"values":[{"key":"k","value":{"boolValue":true}}]}}}]}}`,
 			`{"msg":"disk low","free":5,"n":{"k":true}}`,
@@ -51,7 +51,7 @@ func TestEveryKindOfBodyBecomesTextAndIsMinedInItsWay(t *testing.T) {
 	require.Equal(t, "+Inf", Text(&commonv1.AnyValue{Value: &commonv1.AnyValue_DoubleValue{DoubleValue: math.Inf(1)}}))
 }
 
-func TestTheMessageOfAMapIsFoundUnderTheKeysThatLoggersUse(t *testing.T) {
+func TestMineFindsMessageField(t *testing.T) {
 	for _, c := range []struct{ fields, text, keys string }{
 		{`{"key":"msg","value":{"stringValue":"second"}},{"key":"message","value":{"stringValue":"first"}}`, "first", "message"},
 		{`{"key":"MESSAGE","value":{"stringValue":"of journald"}}`, "of journald", "MESSAGE"},
@@ -64,11 +64,11 @@ func TestTheMessageOfAMapIsFoundUnderTheKeysThatLoggersUse(t *testing.T) {
 		got := Mine(value(t, `{"kvlistValue":{"values":[`+c.fields+`]}}`), "")
 		require.Equal(t, c.text, got.Text)
 		require.Equal(t, c.keys, got.Field)
-		require.Equal(t, c.keys != "", got.Way == Field)
+		require.Equal(t, c.keys != "", got.Source == Field)
 	}
 }
 
-func TestADeepBodyIsCut(t *testing.T) {
+func TestDeepBodyIsTruncated(t *testing.T) {
 	list, nest := &commonv1.AnyValue{}, &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "deep"}}
 	for range 1000 {
 		list = &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{list}}}}
@@ -77,5 +77,5 @@ func TestADeepBodyIsCut(t *testing.T) {
 		}}}
 	}
 	require.Contains(t, Text(list), "…")
-	require.Equal(t, Structure, Mine(nest, "").Way)
+	require.Equal(t, Structure, Mine(nest, "").Source)
 }

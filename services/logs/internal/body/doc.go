@@ -1,6 +1,5 @@
-// Package body reads the body of a log record: the text that people see, and the part of it that a template is made from.
-// It is pure.
+// Package body extracts display text and template mining input from log record bodies.
 //
-// Any value may be a body. A string is its own text; everything else is written as JSON, bytes as base64. A template is
-// made from words, so of a map only the message counts, and bytes never do: their base64 has letters and no words.
+// Strings are used unchanged, bytes are rendered as base64 and other values as JSON. Mining uses
+// only the message field of a map, if it has one, and replaces bytes with a wildcard.
 package body

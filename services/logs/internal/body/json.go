@@ -12,40 +12,40 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// maxDepth is how deep a body is written out; what lies deeper is "…".
+// maxDepth is the nesting depth beyond which values are rendered as "…".
 const maxDepth = 32
 
-// Text gives a body as text: a string as it is, bytes as base64, a list or map as JSON, nothing as "".
+// Text renders a body: strings unchanged, bytes as base64, lists and maps as JSON, and nil as "".
 func Text(v *commonv1.AnyValue) string { return text(v, base64.StdEncoding.EncodeToString) }
 
-// words gives what Text gives, with a wildcard in place of bytes.
-func words(v *commonv1.AnyValue) string {
+// maskedText is like Text but replaces bytes with a wildcard.
+func maskedText(v *commonv1.AnyValue) string {
 	return text(v, func([]byte) string { return drain.Wildcard })
 }
 
-func text(v *commonv1.AnyValue, opaque func([]byte) string) string {
+func text(v *commonv1.AnyValue, formatBytes func([]byte) string) string {
 	switch x := v.GetValue().(type) {
 	case nil:
 		return ""
 	case *commonv1.AnyValue_StringValue:
 		return x.StringValue
 	case *commonv1.AnyValue_BytesValue:
-		return opaque(x.BytesValue)
+		return formatBytes(x.BytesValue)
 	case *commonv1.AnyValue_DoubleValue:
 		return strconv.FormatFloat(x.DoubleValue, 'g', -1, 64)
 	}
-	w := writer{opaque: opaque}
+	w := jsonWriter{formatBytes: formatBytes}
 	w.value(v, 0)
 	return string(w.out)
 }
 
-// writer writes JSON. Fields keep their order and duplicates; a number that JSON has not is a string.
-type writer struct {
-	out    []byte
-	opaque func([]byte) string // what stands for bytes
+// jsonWriter preserves field order and duplicate keys, and writes NaN and infinities as strings.
+type jsonWriter struct {
+	out         []byte
+	formatBytes func([]byte) string
 }
 
-func (w *writer) value(v *commonv1.AnyValue, depth int) {
+func (w *jsonWriter) value(v *commonv1.AnyValue, depth int) {
 	if depth > maxDepth {
 		w.string("…")
 		return
@@ -60,7 +60,7 @@ func (w *writer) value(v *commonv1.AnyValue, depth int) {
 	case *commonv1.AnyValue_DoubleValue:
 		w.double(x.DoubleValue)
 	case *commonv1.AnyValue_BytesValue:
-		w.string(w.opaque(x.BytesValue))
+		w.string(w.formatBytes(x.BytesValue))
 	case *commonv1.AnyValue_ArrayValue:
 		w.array(x.ArrayValue.GetValues(), depth)
 	case *commonv1.AnyValue_KvlistValue:
@@ -70,7 +70,7 @@ func (w *writer) value(v *commonv1.AnyValue, depth int) {
 	}
 }
 
-func (w *writer) double(x float64) {
+func (w *jsonWriter) double(x float64) {
 	if math.IsNaN(x) || math.IsInf(x, 0) {
 		w.string(strconv.FormatFloat(x, 'g', -1, 64))
 		return
@@ -78,7 +78,7 @@ func (w *writer) double(x float64) {
 	w.out = strconv.AppendFloat(w.out, x, 'g', -1, 64)
 }
 
-func (w *writer) array(values []*commonv1.AnyValue, depth int) {
+func (w *jsonWriter) array(values []*commonv1.AnyValue, depth int) {
 	w.out = append(w.out, '[')
 	for i, e := range values {
 		if i > 0 {
@@ -89,7 +89,7 @@ func (w *writer) array(values []*commonv1.AnyValue, depth int) {
 	w.out = append(w.out, ']')
 }
 
-func (w *writer) object(fields []*commonv1.KeyValue, depth int) {
+func (w *jsonWriter) object(fields []*commonv1.KeyValue, depth int) {
 	w.out = append(w.out, '{')
 	for i, f := range fields {
 		if i > 0 {
@@ -102,12 +102,12 @@ func (w *writer) object(fields []*commonv1.KeyValue, depth int) {
 	w.out = append(w.out, '}')
 }
 
-// string leaves <, > and & readable, for this is no HTML.
-func (w *writer) string(s string) {
+// string writes s without HTML escaping.
+func (w *jsonWriter) string(s string) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(s); err != nil { // a string always has a form in JSON
+	if err := enc.Encode(s); err != nil { // unreachable for strings
 		w.out = append(w.out, `""`...)
 		return
 	}

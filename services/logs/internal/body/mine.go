@@ -8,38 +8,38 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// Way says which part of a record is mined.
-type Way int
+// Source identifies the part of a record that is mined.
+type Source int
 
-// The ways, in the words of the contract.
+// Sources correspond to the Mining enum of the protobuf API.
 const (
-	None      Way = iota // bytes, or a record without body and name
-	Whole                // a string
-	Field                // the message in a map
-	Structure            // a list, or a map without a message, as JSON
-	Value                // a number or a boolean
-	EventName            // the event's name
+	None      Source = iota // bytes, or neither a body nor an event name
+	String                  // a string body
+	Field                   // the message field of a map
+	Structure               // the JSON of a list or of a map without a message
+	Value                   // a number or a boolean
+	EventName               // the event name
 )
 
-// Mined is what a template is made from.
+// Mined is the input to template mining.
 type Mined struct {
-	Text  string
-	Way   Way
-	Field string // of a Field, the keys to it
+	Text   string
+	Source Source
+	Field  string // dotted path to the message if Source is Field
 }
 
-// messageKeys are the keys under which loggers put the text for people, the most usual first, and those of the maps in
-// which they put such a map.
+// messageKeys lists, by priority, the keys under which loggers store a message or a map containing
+// one.
 var messageKeys = [...]string{"message", "msg", "@message", "short_message", "text", "log", "event", "body", "exception", "error"}
 
-// maxNest is how many maps deep a message is looked for.
-const maxNest = 3
+// maxMessageDepth limits the nested maps searched for a message.
+const maxMessageDepth = 3
 
-// Mine gives the part of a record that its template is made from; event is the record's event name.
+// Mine selects the text to mine from a record's body, falling back to its event name.
 func Mine(v *commonv1.AnyValue, event string) Mined {
 	m := mineBody(v)
 	if m.Text == "" && event != "" {
-		return Mined{Text: event, Way: EventName}
+		return Mined{Text: event, Source: EventName}
 	}
 	return m
 }
@@ -52,21 +52,21 @@ func mineBody(v *commonv1.AnyValue) Mined {
 		if x.StringValue == "" {
 			return Mined{}
 		}
-		return Mined{Text: x.StringValue, Way: Whole}
+		return Mined{Text: x.StringValue, Source: String}
 	case *commonv1.AnyValue_BytesValue:
 		return Mined{Text: drain.Wildcard}
 	case *commonv1.AnyValue_KvlistValue:
 		if found, keys := message(x.KvlistValue.GetValues(), 1); found != "" {
-			return Mined{Text: found, Way: Field, Field: keys}
+			return Mined{Text: found, Source: Field, Field: keys}
 		}
-		return Mined{Text: words(v), Way: Structure}
+		return Mined{Text: maskedText(v), Source: Structure}
 	case *commonv1.AnyValue_ArrayValue:
-		return Mined{Text: words(v), Way: Structure}
+		return Mined{Text: maskedText(v), Source: Structure}
 	}
-	return Mined{Text: words(v), Way: Value}
+	return Mined{Text: maskedText(v), Source: Value}
 }
 
-// message finds the text for people in a map, and the keys that lead to it; "" for none.
+// message returns the message in a map and its dotted path, or empty strings.
 func message(fields []*commonv1.KeyValue, depth int) (found, keys string) {
 	for _, key := range messageKeys {
 		for _, f := range fields {
@@ -76,7 +76,7 @@ func message(fields []*commonv1.KeyValue, depth int) (found, keys string) {
 			if s := f.GetValue().GetStringValue(); s != "" {
 				return s, f.GetKey()
 			}
-			if inner := f.GetValue().GetKvlistValue().GetValues(); depth < maxNest {
+			if inner := f.GetValue().GetKvlistValue().GetValues(); depth < maxMessageDepth {
 				if s, below := message(inner, depth+1); s != "" {
 					return s, f.GetKey() + "." + below
 				}

@@ -1,10 +1,10 @@
-// Package fold makes letters small, so that text is found without regard to case. It is pure.
+// Package fold implements fast ASCII case folding for case-insensitive search.
 package fold
 
 import "encoding/binary"
 
-// Plain tells that a text has only ASCII: then Append folds all that a match of it needs.
-func Plain(text string) bool {
+// IsASCII reports whether text is pure ASCII, in which case Append suffices to match it.
+func IsASCII(text string) bool {
 	for i := range len(text) {
 		if text[i] >= 0x80 {
 			return false
@@ -15,8 +15,8 @@ func Plain(text string) bool {
 
 const ones = 0x0101010101010101
 
-// Append appends b with its ASCII letters small and all else as it is. It takes eight bytes at a time (Anderson, "Bit Twiddling Hacks",
-// on bytes between two others): of each the high bit says whether it is a capital.
+// Append appends b to dst with ASCII letters in lower case. It processes eight bytes at a time with
+// the range test from Anderson, "Bit Twiddling Hacks", which sets the high bit of each capital.
 func Append(dst, b []byte) []byte {
 	for ; len(b) >= 8; b = b[8:] {
 		x := binary.LittleEndian.Uint64(b)

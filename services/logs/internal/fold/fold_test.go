@@ -8,8 +8,8 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/fold"
 )
 
-func TestOnlyCapitalsOfASCIIChange(t *testing.T) {
-	all := make([]byte, 256+7) // the last ones are not eight
+func TestAppendFoldsOnlyASCII(t *testing.T) {
+	all := make([]byte, 256+7) // the extra bytes exercise the tail loop
 	for i := range all {
 		all[i] = byte(i)
 	}
@@ -21,6 +21,6 @@ func TestOnlyCapitalsOfASCIIChange(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	require.Equal(t, "xab éÉ", string(fold.Append([]byte("x"), []byte("AB éÉ"))))
-	require.True(t, fold.Plain("a~"))
-	require.False(t, fold.Plain("é"))
+	require.True(t, fold.IsASCII("a~"))
+	require.False(t, fold.IsASCII("é"))
 }
