@@ -1,0 +1,154 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+func (v *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
+	q, violations := v.parseQuery(in)
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	found, err := v.store.Search(q)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
+}
+
+// parseQuery converts a request to a query and collects its field violations.
+func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, violations rpc.Violations) {
+	q = logstore.Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: v.scanLimit}
+	var err error
+	if in.GetTraceId() != "" {
+		q.Trace, err = id.ParseTrace(in.GetTraceId())
+		violations.Check("trace_id", err)
+	}
+	if in.GetSpanId() != "" {
+		q.Span, err = id.ParseSpan(in.GetSpanId())
+		violations.Check("span_id", err)
+	}
+	if n := len(in.GetAttribute()); n > maxAttrs {
+		violations.Add("attribute", fmt.Sprintf("must have at most %d entries, got %d", maxAttrs, n))
+	}
+	for i, a := range in.GetAttribute() {
+		key, value, ok := strings.Cut(a, "=")
+		key, without := strings.CutSuffix(key, "!")
+		if !ok || key == "" {
+			violations.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value or key!=value, got %q", a))
+		}
+		if without {
+			q.Without = append(q.Without, logstore.Attribute{Key: key, Value: value})
+		} else {
+			q.Attributes = append(q.Attributes, logstore.Attribute{Key: key, Value: value})
+		}
+	}
+	if in.GetTemplateId() != "" {
+		var t drain.ID
+		err = t.UnmarshalText([]byte(in.GetTemplateId()))
+		violations.Check("template_id", err)
+		if err == nil {
+			q.Templates = v.templates.ResolveTemplate(q.Service, t)
+		}
+	}
+	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
+	violations.Check("contains", checkLength(in.GetContains(), maxContains))
+	q.Contains = strings.ToLower(in.GetContains())
+	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
+	q.From, err = parseTime(in.GetStartTime())
+	violations.Check("start_time", err)
+	q.Until, err = parseTime(in.GetEndTime())
+	violations.Check("end_time", err)
+	if !q.From.IsZero() && !q.Until.IsZero() && !q.From.Before(q.Until) {
+		violations.Add("end_time", fmt.Sprintf("must be after start_time, got %s", q.Until.Format(time.RFC3339Nano)))
+	}
+	q.Limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
+	violations.Check("page_size", err)
+	q.Cursor, err = pagination.Decode(in, in.GetPageToken())
+	if err == nil && q.Cursor != "" && len(q.Cursor) != logstore.CursorSize {
+		err = pagination.ErrToken
+	}
+	violations.Check("page_token", err)
+	return q, violations
+}
+
+func (v *server) GetLog(_ context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
+	r, err := id.ParseTrace(in.GetId())
+	if err != nil {
+		return nil, rpc.InvalidArgument("id", err.Error())
+	}
+	log, err := v.store.Record(r)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &logsv1.GetLogResponse{Log: log}, nil
+}
+
+func (v *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRequest) (*logsv1.AggregateLogsResponse, error) {
+	q, by, groups, err := v.parseAggregation(in)
+	if err != nil {
+		return nil, err
+	}
+	table, err := v.store.Aggregate(ctx, q, by)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	rows, other := table.Top(groups)
+	out := &logsv1.AggregateLogsResponse{Other: other.Kept}
+	for _, r := range rows {
+		out.Groups = append(out.Groups, &logsv1.LogGroup{Values: by.Values(r.Key), Count: r.Kept})
+	}
+	if at := slices.IndexFunc(by.Keys, func(k logstore.GroupKey) bool { return k.Field == logstore.ByTime }); at >= 0 {
+		slices.SortStableFunc(out.Groups, func(a, b *logsv1.LogGroup) int { return cmp.Compare(a.GetValues()[at], b.GetValues()[at]) })
+	}
+	return out, nil
+}
+
+func (v *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest) (*logsv1.DeleteLogsResponse, error) {
+	if in.GetTenant() == "" {
+		return nil, rpc.InvalidArgument("tenant", "must not be empty")
+	}
+	n, err := v.store.Delete(ctx, in.GetTenant())
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &logsv1.DeleteLogsResponse{Records: uint64(n)}, nil
+}
+
+// parseAggregation validates and converts a request. The error lists every invalid field.
+func (v *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore.Query, by logstore.Grouping, groups int, err error) {
+	q, found := v.parseQuery(in.GetLogs())
+	var violations rpc.Violations
+	for _, f := range found {
+		violations.Add("logs."+f.GetField(), f.GetDescription())
+	}
+	groups, err = pagination.Size(in.GetMaxGroups(), 100, logstore.MaxGroups)
+	violations.Check("max_groups", err)
+	if n := len(in.GetGroupBy()); n > 4 {
+		violations.Add("group_by", fmt.Sprintf("must have at most 4 entries, got %d", n))
+	}
+	for i, text := range in.GetGroupBy() {
+		k, err := logstore.ParseGroupKey(text)
+		violations.Check(fmt.Sprintf("group_by[%d]", i), err)
+		by.Keys = append(by.Keys, k)
+	}
+	by.Step = time.Minute
+	if in.GetStep() != nil {
+		if by.Step = in.GetStep().AsDuration(); by.Step < time.Second || by.Step > 24*time.Hour {
+			violations.Add("step", fmt.Sprintf("must be between 1s and 24h, got %v", by.Step))
+		}
+	}
+	return q, by, groups, violations.Err()
+}

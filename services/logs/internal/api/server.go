@@ -1,0 +1,85 @@
+// Package api implements the LogsService gRPC API.
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+const (
+	defaultPage = 100
+	maxPage     = 1000
+	maxContains = 1024
+	maxAttrs    = 10
+)
+
+// Templates provides concurrent read access to mined templates.
+type Templates interface {
+	ResolveTemplate(service string, t drain.ID) []drain.ID
+	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
+}
+
+type server struct {
+	logsv1.UnimplementedLogsServiceServer
+	store     logstore.Store
+	templates Templates
+	scanLimit int
+}
+
+// NewServer returns a LogsService that scans about scanLimit records at most per search page.
+func NewServer(store logstore.Store, templates Templates, scanLimit int) logsv1.LogsServiceServer {
+	return &server{store: store, templates: templates, scanLimit: scanLimit}
+}
+
+// toStatus maps a store error to a gRPC status.
+func toStatus(err error) error {
+	var damage *blockstore.Damage
+	switch {
+	case errors.Is(err, logstore.ErrClosed):
+		return rpc.Unavailable(time.Second, "logs service is shutting down")
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return status.FromContextError(err).Err()
+	case errors.Is(err, logstore.ErrNotFound):
+		return status.Error(codes.NotFound, "log record not found")
+	case errors.As(err, &damage):
+		return status.Error(codes.DataLoss, err.Error())
+	}
+	return status.Error(codes.Internal, err.Error())
+}
+
+func checkLength(s string, limit int) error {
+	if len(s) > limit {
+		return fmt.Errorf("must be at most %d bytes, got %d", limit, len(s))
+	}
+	return nil
+}
+
+func checkSeverity(n int32) error {
+	if !logstore.ValidSeverity(n) {
+		return fmt.Errorf("must be between 0 and %d, got %d", logstore.MaxSeverity, n)
+	}
+	return nil
+}
+
+// parseTime validates and converts a timestamp. It returns the zero time for nil.
+func parseTime(t *timestamppb.Timestamp) (time.Time, error) {
+	if t == nil {
+		return time.Time{}, nil
+	}
+	if err := t.CheckValid(); err != nil {
+		return time.Time{}, fmt.Errorf("must be between years 1 and 9999, got %d s %d ns", t.GetSeconds(), t.GetNanos())
+	}
+	return t.AsTime(), nil
+}

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"encoding/hex"
+	"strconv"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
+	var violations rpc.Violations
+	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
+	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
+	after, err := parseTime(in.GetFirstSeenAfter())
+	violations.Check("first_seen_after", err)
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
+	violations.Check("page_size", err)
+	token, err := pagination.Decode(in, in.GetPageToken())
+	violations.Check("page_token", err)
+	last, err := parseCursor(token)
+	violations.Check("page_token", err)
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	rows := v.templates.ListTemplates(func(t *logsv1.LogTemplate) bool {
+		return (in.GetService() == "" || t.GetService() == in.GetService()) &&
+			t.GetMaxSeverityNumber() >= in.GetMinSeverityNumber() &&
+			!t.GetFirstTime().AsTime().Before(after) &&
+			last.precedes(t)
+	})
+	next := ""
+	if len(rows) > size {
+		rows = rows[:size]
+		next = makeCursor(rows[size-1])
+	}
+	return &logsv1.ListTemplatesResponse{Templates: rows, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+// cursor identifies the last template of a page. Counts grow between requests, so a template that
+// overtakes the cursor is missed, but none is returned twice.
+type cursor struct {
+	set   bool
+	count uint64
+	id    string
+}
+
+func makeCursor(t *logsv1.LogTemplate) string {
+	return strconv.FormatUint(t.GetCount(), 10) + " " + t.GetId()
+}
+
+func parseCursor(s string) (cursor, error) {
+	if s == "" {
+		return cursor{}, nil
+	}
+	count, id, _ := strings.Cut(s, " ")
+	n, err := strconv.ParseUint(count, 10, 64)
+	if _, e := hex.DecodeString(id); err != nil || e != nil || id == "" {
+		return cursor{}, pagination.ErrToken
+	}
+	return cursor{set: true, count: n, id: id}, nil
+}
+
+func (c cursor) precedes(t *logsv1.LogTemplate) bool {
+	return !c.set || t.GetCount() < c.count || t.GetCount() == c.count && t.GetId() > c.id
+}

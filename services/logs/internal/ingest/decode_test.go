@@ -1,0 +1,61 @@
+package ingest
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+func TestSeverityFallsBackToText(t *testing.T) {
+	for _, c := range []struct {
+		number       int32
+		text         string
+		kept, ranked int32
+	}{
+		{13, "ERROR", 13, 13},
+		{0, "warning", 13, 13},
+		{0, "Error", 17, 17},
+		{0, "loud", 0, 0},
+		{99, "error", 99, 17},
+		{99, "", 99, 0},
+		{-1, "", -1, 0},
+	} {
+		r := &otlplogsv1.LogRecord{SeverityNumber: otlplogsv1.SeverityNumber(c.number), SeverityText: c.text}
+		require.Equal(t, c.kept, logstore.SeverityNumber(r))
+		_, lines, err := decode(request(t, "s", r), received)
+		require.NoError(t, err)
+		require.Equal(t, c.ranked, lines[0].Severity)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(payload(f, "cart", "a", "b"))
+	f.Add([]byte{0xff})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		records, lines, err := decode(b, received)
+		require.Len(t, lines, len(records.Records))
+		if err != nil {
+			require.Empty(t, lines)
+		}
+		for i, l := range lines {
+			require.GreaterOrEqual(t, l.Time.Year(), 1999)
+			require.LessOrEqual(t, len(l.service), logstore.MaxServiceName)
+			var r otlplogsv1.LogRecord
+			require.NoError(t, proto.Unmarshal(records.BytesOf(records.Records[i].Raw), &r), "decoded records must be valid protobuf")
+		}
+	})
+}
+
+func TestDecodeSanitizesInvalidUTF8(t *testing.T) {
+	b := payload(t, "cart", "bad x", "good")
+	b[bytes.IndexByte(b, 'x')] = 0xff
+	records, lines, err := decode(b, received)
+	require.NoError(t, err)
+	require.Equal(t, []string{"bad \uFFFD", "good"}, []string{lines[0].Text, lines[1].Text})
+	require.Len(t, records.Records, 2)
+}

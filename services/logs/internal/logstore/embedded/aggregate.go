@@ -1,0 +1,111 @@
+package embedded
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/groupby"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Aggregate implements logstore.Store.
+func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping) (*groupby.Table, error) {
+	return s.aggregate(ctx, q, by, 0, s.tombstones.Load())
+}
+
+func (s *Store) aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping, numberLimit uint64, without *tombstones) (*groupby.Table, error) {
+	q.Cursor = ""
+	_, done, err := s.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	select {
+	case s.aggregateSlot <- struct{}{}:
+		defer func() { <-s.aggregateSlot }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	searcher, err := s.newSearcher(&q, without)
+	if err != nil {
+		return nil, err
+	}
+	searcher.numberLimit = numberLimit
+	blocks := s.records.Choose(searcher.blockQuery)
+	table, err := groupby.Share(ctx, len(blocks), logstore.MaxGroups, func(t *groupby.Table) func(part int) error {
+		local := *searcher
+		c := &aggregator{searcher: &local, by: &by, table: t}
+		return func(part int) error { return s.records.Look(&searcher.blockQuery, blocks[part], c.count) }
+	})
+	if err != nil {
+		return nil, fmt.Errorf("aggregate logs: %w", err)
+	}
+	return table, nil
+}
+
+// aggregator is the state of one Aggregate worker.
+type aggregator struct {
+	*searcher
+	by    *logstore.Grouping
+	table *groupby.Table
+	key   []byte // reused buffer
+}
+
+// count adds the matching records of a chunk to the table.
+func (c *aggregator) count(h *blockstore.Hit) error {
+	_, candidate, err := c.open(h)
+	if !candidate || err != nil {
+		return err
+	}
+	for i := range c.chunk.logs.Records {
+		if at := c.chunk.position(i); c.blockQuery.Has(at) && c.matches(i) {
+			c.key = appendGroupKey(c.key[:0], c.by, &c.chunk, i, at.Start)
+			c.table.Add(c.key, &groupby.Seen{Weight: 1})
+		}
+	}
+	return nil
+}
+
+// appendGroupKey appends the group key of record i in the format that Grouping.Values decodes.
+func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at int64) []byte {
+	v, r := &o.logs, &o.logs.Records[i]
+	for _, k := range g.Keys {
+		var value otlp.Value
+		switch k.Field {
+		case logstore.ByTenant:
+			dst = appendText(dst, o.tenant)
+			continue
+		case logstore.ByService:
+			dst = appendText(dst, logstore.ServiceName(v, r.Resource))
+			continue
+		case logstore.BySeverity:
+			dst = append(dst, 1, byte(logstore.SeverityRank(v, r)+3)/4)
+			continue
+		case logstore.ByTemplate:
+			dst = appendText(dst, o.templates[i][:])
+			continue
+		case logstore.ByEvent:
+			dst = appendText(dst, truncateValue(v.BytesOf(r.EventName)))
+			continue
+		case logstore.ByTime:
+			dst = binary.BigEndian.AppendUint64(append(dst, 8), uint64(at-at%int64(g.Step)))
+			continue
+		case logstore.ByResource:
+			value, _ = v.ResourceAttr(r.Resource, k.Attribute)
+		case logstore.ByScope:
+			value, _ = v.ScopeAttr(r.Scope, k.Attribute)
+		case logstore.ByRecord:
+			value, _ = v.RecordAttr(r, k.Attribute)
+		}
+		dst = appendText(dst, truncateValue(textOf(value)))
+	}
+	return dst
+}
+
+// maxValue is the length in bytes at which group values are truncated.
+const maxValue = 1000
+
+func truncateValue(text []byte) []byte { return text[:min(len(text), maxValue)] }

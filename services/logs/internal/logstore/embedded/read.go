@@ -1,0 +1,41 @@
+package embedded
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Record implements logstore.Store.
+func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
+	_, done, err := s.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	number, index := splitRecordID(r)
+	first := number - index
+	chunk, ok := s.records.Find(recordID(first, 0))
+	if !ok {
+		return nil, logstore.ErrNotFound
+	}
+	data, err := s.records.Read(chunk.Place)
+	if errors.Is(err, blockstore.ErrGone) {
+		return nil, logstore.ErrNotFound
+	}
+	var o chunkView
+	if err == nil {
+		err = o.read(chunk.ID, data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read log record %s: %w", r, err)
+	}
+	deleted := s.tombstones.Load()
+	if index >= uint64(len(o.logs.Records)) || deleted.has(o.tenant, first) || o.position(int(index)).Start < deleted.before {
+		return nil, logstore.ErrNotFound
+	}
+	return o.fullRecord(int(index))
+}

@@ -1,0 +1,140 @@
+package embedded
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/logs/internal/body"
+	"github.com/triflow/triflow/services/logs/internal/fold"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// searcher matches records against a query. It is not safe for concurrent use.
+type searcher struct {
+	query      *logstore.Query
+	blockQuery blockstore.Query
+	deleted    *tombstones
+	// numberLimit, if non-zero, excludes records with this or a higher sequence number.
+	numberLimit uint64
+	// literals holds the possible encodings of each required attribute value.
+	literals [][][]byte
+	// contains is the required body substring; ascii reports whether it is pure ASCII.
+	contains []byte
+	ascii    bool
+	// Reused buffers: the current chunk, which of its resources match, and case-folded text.
+	chunk    chunkView
+	services []bool
+	text     []byte
+}
+
+func (s *Store) newSearcher(q *logstore.Query, without *tombstones) (*searcher, error) {
+	bq, err := blockQuery(q)
+	if err != nil {
+		return nil, err
+	}
+	l := &searcher{query: q, blockQuery: bq, deleted: without, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
+	l.blockQuery.MinStart = max(bq.MinStart, l.deleted.before)
+	for _, a := range q.Attributes {
+		if forms := otlp.Literals(a.Value); forms != nil {
+			l.literals = append(l.literals, forms)
+		}
+	}
+	return l, nil
+}
+
+// open decodes a chunk, unless its raw bytes or its tenant rule out a match.
+func (l *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err error) {
+	number, _ := splitRecordID(h.ID)
+	if l.numberLimit != 0 && number >= l.numberLimit {
+		return nil, false, nil
+	}
+	data, err = h.Data()
+	if err != nil || l.canSkip(data) {
+		return data, false, err
+	}
+	if err := l.chunk.read(h.ID, data); err != nil {
+		return data, false, err
+	}
+	tenant := l.chunk.tenant
+	if l.deleted.has(tenant, number) || l.query.Tenant != "" && string(tenant) != l.query.Tenant {
+		return data, false, nil
+	}
+	l.services = l.services[:0]
+	for i := range l.chunk.logs.Resources {
+		l.services = append(l.services, l.query.Service == "" || logstore.ServiceName(&l.chunk.logs, int32(i)) == l.query.Service)
+	}
+	return data, true, nil
+}
+
+// canSkip reports whether a substring search of the raw chunk rules out a match. This is much
+// cheaper than decoding the records.
+func (l *searcher) canSkip(data []byte) bool {
+	for _, forms := range l.literals {
+		if !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) }) {
+			return true
+		}
+	}
+	if len(l.contains) == 0 || !l.ascii || isStructured(data) {
+		return false
+	}
+	l.text = fold.Append(l.text[:0], data)
+	return !bytes.Contains(l.text, l.contains)
+}
+
+// matches reports whether record i passes all filters except the time range.
+func (l *searcher) matches(i int) bool {
+	q, v := l.query, &l.chunk.logs
+	r := &v.Records[i]
+	switch {
+	case !l.services[r.Resource],
+		!q.Trace.IsZero() && r.Trace != q.Trace,
+		!q.Span.IsZero() && r.Span != q.Span,
+		q.MinSeverity > 0 && logstore.SeverityRank(v, r) < q.MinSeverity,
+		len(q.Templates) > 0 && !slices.Contains(q.Templates, l.chunk.templates[i]):
+		return false
+	}
+	for _, a := range q.Attributes {
+		if !hasAttribute(v, r, a) {
+			return false
+		}
+	}
+	for _, a := range q.Without {
+		if hasAttribute(v, r, a) {
+			return false
+		}
+	}
+	return len(l.contains) == 0 || l.bodyContains(v.BytesOf(r.Body))
+}
+
+func (l *searcher) bodyContains(value []byte) bool {
+	text, ok := otlp.ValueOf(value).Chars()
+	switch {
+	case ok && l.ascii:
+		l.text = fold.Append(l.text[:0], text)
+		return bytes.Contains(l.text, l.contains)
+	case ok:
+		return strings.Contains(strings.ToLower(string(text)), l.query.Contains)
+	}
+	var b commonv1.AnyValue
+	return proto.Unmarshal(value, &b) == nil && strings.Contains(strings.ToLower(body.Text(&b)), l.query.Contains)
+}
+
+// hasAttribute reports whether the record, its resource or its scope has attribute a.
+func hasAttribute(v *otlp.Logs, r *otlp.LogRecord, a logstore.Attribute) bool {
+	equal := func(value otlp.Value, ok bool) bool { return ok && string(textOf(value)) == a.Value }
+	return equal(v.RecordAttr(r, a.Key)) || equal(v.ResourceAttr(r.Resource, a.Key)) || equal(v.ScopeAttr(r.Scope, a.Key))
+}
+
+// textOf returns the string form of v. String values are not copied.
+func textOf(v otlp.Value) []byte {
+	if b, ok := v.Chars(); ok {
+		return b
+	}
+	return v.AppendText(nil)
+}
