@@ -5,110 +5,53 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/stats/exphist"
 )
 
-// Histogram is the exponential histogram of OTLP, and so a native one of Prometheus: bucket i holds the durations of
-// more than 2^(i/2^Scale) seconds, up to 2^((i+1)/2^Scale). It begins with 16 buckets for a power of two (a quantile is
-// at most 2.2 % off), and halves that whenever the durations spread over more than maxBuckets. The zero value is empty.
+const (
+	// histogramScale has 16 buckets per power of two, for a quantile error of at most 2.2%.
+	histogramScale = 4
+	// maxBuckets limits the size of an exported histogram.
+	maxBuckets = 160
+
+	// A Sketch clamps durations to between 0.5 µs and 39 h, which bounds its size.
+	sketchMin, sketchMax = 1 << 9, 1 << 47
+	sketchBuckets        = (47-9)<<histogramScale + 1
+)
+
+// Histogram is a cumulative duration histogram with the metadata needed for OTLP export. It lowers
+// its scale to stay within 160 buckets. The zero value is empty.
 type Histogram struct {
-	// Since when it counts, in Unix ns: none was there when totals were read then.
-	Since uint64
+	exphist.Histogram[uint64]
+	Since uint64 // start time in Unix ns
 	Count uint64
-	// Sum in ns.
-	Sum uint64
-	// Zero counts the durations of 0 ns.
-	Zero uint64
-	// Scale of the buckets, and the index of the first of Buckets.
-	Scale   int
-	First   int
-	Buckets []uint64
-	// Exemplar is the slowest one of a kept trace since the last reading; without one its Trace is zero.
+	Sum   uint64 // ns
+	// Exemplar is the slowest kept span since the last collection, or zero.
 	Exemplar Exemplar
 }
 
-// Exemplar is a span that shows what a histogram counted.
+// Exemplar links a histogram to one span.
 type Exemplar struct {
 	Trace id.Trace
 	Span  id.Span
-	// Duration in ns, and End in Unix ns.
+	// Duration is in nanoseconds and End in Unix nanoseconds.
 	Duration, End uint64
 }
 
-const (
-	finest       = 4
-	maxBuckets   = 160
-	mantissaBits = 52
-	mantissa     = 1<<mantissaBits - 1
-)
-
-// bounds are the mantissas of 2^(i/16): where the buckets of a power of two begin.
-var bounds = func() (b [1 << finest]uint64) {
-	for i := range b {
-		b[i] = math.Float64bits(math.Exp2(float64(i)/(1<<finest))) & mantissa
-	}
-	return b
-}()
-
-// indexOf gives the bucket of a duration at the finest scale. The logarithm of the mantissa is looked up: it is never
-// less than the mantissa's linear part, and less than two buckets more.
-func indexOf(ns uint64) int {
-	bits := math.Float64bits(float64(ns) / 1e9)
-	exponent, part := int(bits>>mantissaBits)-1023, bits&mantissa
-	i := int(part >> (mantissaBits - finest))
-	for i < len(bounds) && bounds[i] < part {
-		i++
-	}
-	return exponent<<finest + i - 1
-}
-
-// Add counts a duration in ns.
+// Add records a duration in nanoseconds.
 func (h *Histogram) Add(ns uint64) {
 	if h.Count == 0 {
-		h.Scale = finest
+		h.Scale = histogramScale
 	}
 	h.Count++
 	h.Sum += ns
-	if ns == 0 {
-		h.Zero++
-		return
-	}
-	at := indexOf(ns)
-	i := at>>(finest-h.Scale) - h.First
-	if i < 0 || i >= len(h.Buckets) {
-		i = h.reach(at)
-	}
-	h.Buckets[i]++
-}
-
-// reach makes room for a bucket of the finest scale, and gives its place.
-func (h *Histogram) reach(at int) int {
-	for {
-		i := at >> (finest - h.Scale)
-		if len(h.Buckets) == 0 {
-			h.First = i
-		}
-		low, high := min(h.First, i), max(h.First+len(h.Buckets), i+1)
-		if high-low <= maxBuckets {
-			h.Buckets = slices.Insert(h.Buckets, 0, make([]uint64, h.First-low)...)
-			h.Buckets = append(h.Buckets, make([]uint64, high-low-len(h.Buckets))...)
-			h.First = low
-			return i - low
-		}
-		h.coarsen()
+	h.Histogram.Add(ns, 1)
+	for len(h.Buckets) > maxBuckets {
+		h.Downscale()
 	}
 }
 
-// coarsen joins each two buckets.
-func (h *Histogram) coarsen() {
-	first := h.First >> 1
-	joined := make([]uint64, (h.First+len(h.Buckets)-1)>>1-first+1)
-	for i, n := range h.Buckets {
-		joined[(h.First+i)>>1-first] += n
-	}
-	h.Scale, h.First, h.Buckets = h.Scale-1, first, joined
-}
-
-// UpTo counts the durations of at most 2^exponent seconds.
+// CountUpTo returns the number of durations of at most 2^exponent seconds.
 func (h *Histogram) UpTo(exponent int) uint64 {
 	n := h.Zero
 	for i, c := range h.Buckets {
@@ -119,17 +62,59 @@ func (h *Histogram) UpTo(exponent int) uint64 {
 	return n
 }
 
-// take gives a copy, and lets another exemplar come.
-func (h *Histogram) take() Histogram {
+// collect returns a copy of h and clears the exemplar.
+func (h *Histogram) collect() Histogram {
 	out := *h
 	out.Buckets = slices.Clone(h.Buckets)
 	h.Exemplar = Exemplar{}
 	return out
 }
 
-// show offers an exemplar; the slowest stays.
-func (h *Histogram) show(e Exemplar) {
+// offerExemplar keeps e if it is the slowest exemplar so far.
+func (h *Histogram) offerExemplar(e Exemplar) {
 	if h.Exemplar.Trace.IsZero() || e.Duration > h.Exemplar.Duration {
 		h.Exemplar = e
 	}
 }
+
+// Sketch is a fixed-scale duration histogram for windowed quantiles. The zero value is empty.
+type Sketch struct{ counts exphist.Histogram[uint32] }
+
+// SketchFromBuckets is the inverse of Buckets. It takes ownership of counts and reports whether the
+// buckets are in range.
+func SketchOf(first uint32, counts []uint32) (s Sketch, ok bool) {
+	if uint64(first)+uint64(len(counts)) > sketchBuckets {
+		return s, false
+	}
+	return Sketch{exphist.Histogram[uint32]{Scale: histogramScale, First: int(first) + exphist.Index(sketchMin, histogramScale), Buckets: counts}}, true
+}
+
+// Buckets returns the form of s that is sent to peers. The counts alias s.
+func (s *Sketch) Buckets() (first uint32, counts []uint32) {
+	return uint32(s.counts.First - exphist.Index(sketchMin, histogramScale)), s.counts.Buckets
+}
+
+// Add records a duration in nanoseconds.
+func (s *Sketch) Add(ns uint64) {
+	s.counts.Scale = histogramScale
+	s.counts.Add(min(max(ns, sketchMin), sketchMax), 1)
+}
+
+// Merge adds the counts of t.
+func (s *Sketch) Merge(t *Sketch) { s.counts.Merge(&t.counts) }
+
+// Count returns the number of recorded durations.
+func (s *Sketch) Count() (total uint64) {
+	for _, n := range s.counts.Buckets {
+		total += uint64(n)
+	}
+	return total
+}
+
+// Quantile estimates the q-quantile in nanoseconds. It returns false if s is empty.
+func (s *Sketch) Quantile(q float64) (float64, bool) {
+	n := float64(s.Count())
+	return s.counts.AtRank(math.Floor(q*(n-1)) + 1), n > 0
+}
+
+func (s *Sketch) reset() { s.counts.Buckets = s.counts.Buckets[:0] }

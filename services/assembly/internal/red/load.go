@@ -5,56 +5,57 @@ import (
 	"time"
 )
 
-// Load is how much was under way at a time in a window. What has not ended is not in it.
+// Load describes the concurrency of finished requests in a window.
 type Load struct {
-	// Mean number of requests under way: by Little's law their rate times their mean duration.
+	// Mean is the average number of requests in flight (Little's law).
 	Mean float64
-	// Peak is the highest mean of a step. For a moment there may have been more.
+	// Peak is the highest per-step mean. Instantaneous concurrency may be higher.
 	Peak float64
-	// Utilisation is the share of the time with at least one under way, 0 to 1. It is that of some instants, at most 64 in a step.
+	// Utilisation is the fraction of time with a request in flight, sampled up to 64 times per
+	// step.
 	Utilisation float64
 }
 
-// merge adds what was under way elsewhere. The peaks need not have been at one time, so their sum is the most that it can have been. How the
-// busy times overlap is not known either: as much as they would by chance.
+// merge adds the load seen by another instance. The summed peak is an upper bound, and busy periods
+// are assumed to be independent.
 func (l *Load) merge(o Load) {
 	l.Mean += o.Mean
 	l.Peak += o.Peak
 	l.Utilisation += o.Utilisation - l.Utilisation*o.Utilisation
 }
 
-// scale is how a ring divides time.
-type scale struct {
+// resolution defines the steps of a ring.
+type resolution struct {
 	step  time.Duration
 	steps int
-	// tick: instants are 2^tick ns apart, and a step has at most 64.
+	// Utilisation is sampled every 2^tick ns, at most 64 times per step.
 	tick int
 }
 
-func scaleOf(step time.Duration, steps int) scale {
-	return scale{step: step, steps: steps, tick: bits.Len64(uint64(step-1) / 64)}
+func newResolution(step time.Duration, steps int) resolution {
+	return resolution{step: step, steps: steps, tick: bits.Len64(uint64(step-1) / 64)}
 }
 
-// presence is what was under way in a step.
-type presence struct {
-	// spent is the time that requests were in it, all together, in ns.
+// activity records the requests in flight during one step.
+type activity struct {
+	// spent is their total time in nanoseconds.
 	spent uint64
-	// seen has a bit for each instant at which one was there.
-	seen uint64
+	// busy has one bit per tick, set if a request was in flight.
+	busy uint64
 }
 
-// passes tells that a request was under way at an instant. Few are so long.
-func (of *scale) passes(start, end uint64) bool { return start>>of.tick != end>>of.tick }
+// crossesTick reports whether a request was in flight at a tick. Most are too short.
+func (res *resolution) crossesTick(start, end uint64) bool { return start>>res.tick != end>>res.tick }
 
-// attend notes when a request was under way, in each step that it touched.
-func (r *ring) attend(start, end uint64, of *scale) {
-	number := int64(end) / int64(of.step)
-	for range of.steps {
-		begin := uint64(number) * uint64(of.step)
+// addActivity records a request in every step that it overlaps.
+func (r *ring) addActivity(start, end uint64, res *resolution) {
+	number := int64(end) / int64(res.step)
+	for range res.steps {
+		begin := uint64(number) * uint64(res.step)
 		from := max(start, begin)
-		if s := r.at(number, of.steps); s != nil {
+		if s := r.at(number, res.steps); s != nil {
 			s.spent += end - from
-			s.seen |= bits.RotateLeft64(1<<(end>>of.tick-from>>of.tick)-1, int(from>>of.tick%64)+1)
+			s.busy |= bits.RotateLeft64(1<<(end>>res.tick-from>>res.tick)-1, int(from>>res.tick%64)+1)
 		}
 		if from == start {
 			return
@@ -63,29 +64,28 @@ func (r *ring) attend(start, end uint64, of *scale) {
 	}
 }
 
-// load reads what was under way in a window.
-func (b *Book) load(w *window, s Span) (l Load) {
-	r, of, from, until := b.steps(w, s)
-	instants := 0
+func (a *Book) load(w *history, s Span) (l Load) {
+	r, res, from, until := a.steps(w, s)
+	busyTicks := 0
 	for step := range r.within(from, until) {
 		spent := float64(step.spent)
 		l.Mean += spent / float64(s.length)
-		l.Peak = max(l.Peak, spent/float64(of.step))
-		instants += bits.OnesCount64(step.seen)
+		l.Peak = max(l.Peak, spent/float64(res.step))
+		busyTicks += bits.OnesCount64(step.busy)
 	}
-	l.Utilisation = min(1, float64(instants)*float64(uint64(1)<<of.tick)/float64(s.length))
+	l.Utilisation = min(1, float64(busyTicks)*float64(uint64(1)<<res.tick)/float64(s.length))
 	return l
 }
 
-// Loads reads how busy a service and each of its operations was.
-func (b *Book) Loads(service string, s Span) (own Load, operations map[string]Load) {
-	n := b.services[service]
+// Loads returns the load of a service and of each of its operations.
+func (a *Book) Loads(service string, s Span) (own Load, operations map[string]Load) {
+	n := a.services[service]
 	if n == nil {
 		return own, nil
 	}
 	operations = make(map[string]Load, len(n.operations))
 	for name, o := range n.operations {
-		operations[name] = b.load(&o.window, s)
+		operations[name] = a.load(&o.history, s)
 	}
-	return b.load(&n.own, s), operations
+	return a.load(&n.requests, s), operations
 }

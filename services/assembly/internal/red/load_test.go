@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// In a queue of type M/M/∞ the number under way has a Poisson distribution, whose mean is rate × mean duration (Little's law). So
-// the share of the time with none is e^-mean. Where two books have a part of the requests each, by chance, these are two such queues, and what is
-// merged of them is the load of the whole.
-func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
+// In an M/M/∞ queue, concurrency is Poisson-distributed with mean rate × duration, so the idle
+// fraction is e^-mean. Splitting the requests between two aggregators yields two such queues, whose
+// merged load must match the total.
+func TestLoadMatchesQueueingTheory(t *testing.T) {
 	const length = 110 * time.Second
 	for _, mean := range []float64{0.05, 0.5, 2, 8} {
 		for _, duration := range []time.Duration{2 * time.Millisecond, 100 * time.Millisecond, 3 * time.Second} {
@@ -21,7 +21,7 @@ func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
 			parts := []*Book{New(limits()), New(limits())}
 			rate := mean / duration.Seconds()
 			requests := 0
-			for now := -60.0; ; requests++ { // from when on it is as it stays
+			for now := -60.0; ; requests++ { // warm up to a steady state
 				if now += rng.ExpFloat64() / rate; now > length.Seconds() {
 					break
 				}
@@ -35,7 +35,7 @@ func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
 			own, operations := b.Loads("cart", window)
 			require.Equal(t, own, operations["get"])
 			require.Equal(t, own, b.Nodes(window)[0].Load)
-			noise := 4 * math.Sqrt(2*mean*duration.Seconds()/length.Seconds()) // of the simulation: four standard deviations
+			noise := 4 * math.Sqrt(2*mean*duration.Seconds()/length.Seconds()) // four standard deviations
 			require.InDelta(t, mean, own.Mean, noise+0.1*mean, "mean %v of %v", mean, duration)
 			require.GreaterOrEqual(t, own.Peak, own.Mean)
 			require.InDelta(t, 1-math.Exp(-mean), own.Utilisation, min(noise, 0.3)+0.08, "mean %v of %v", mean, duration)
@@ -49,7 +49,7 @@ func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
 	}
 }
 
-func TestALongRequestIsUnderWayInEachStepThatItTouched(t *testing.T) {
+func TestLongRequestLoadsEveryOverlappingStep(t *testing.T) {
 	for _, window := range []time.Duration{time.Minute, 30 * time.Minute} {
 		b := New(limits())
 		for range 3 {
@@ -62,7 +62,7 @@ func TestALongRequestIsUnderWayInEachStepThatItTouched(t *testing.T) {
 	}
 }
 
-func TestARequestThatBeganBeforeAllStepsCountsInThem(t *testing.T) {
+func TestRequestLongerThanRingLoadsAllSteps(t *testing.T) {
 	b := New(limits())
 	b.Request(b.Node("cart", Service), []byte("watch"), Request{End: at(0), Duration: math.MaxUint64})
 	for _, window := range []time.Duration{time.Minute, time.Hour} {

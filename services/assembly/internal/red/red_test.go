@@ -18,9 +18,9 @@ func limits() Limits {
 
 func at(d time.Duration) uint64 { return uint64(start().Add(d).UnixNano()) }
 
-func TestQuantilesAreWithinFivePercent(t *testing.T) {
+func TestSketchQuantileErrorBound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		values := rapid.SliceOfN(rapid.Uint64Range(1<<lowBits, 1<<highBits-1), 1, 200).Draw(t, "values")
+		values := rapid.SliceOfN(rapid.Uint64Range(sketchMin, sketchMax), 1, 200).Draw(t, "values")
 		var s Sketch
 		for _, v := range values {
 			s.Add(v)
@@ -35,7 +35,7 @@ func TestQuantilesAreWithinFivePercent(t *testing.T) {
 	})
 }
 
-func TestMergingIsAsIfAllHadBeenAddedToOne(t *testing.T) {
+func TestSketchMergeIsExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var one, a, b Sketch
 		for _, v := range rapid.SliceOf(rapid.Uint64()).Draw(t, "a") {
@@ -56,14 +56,14 @@ func TestMergingIsAsIfAllHadBeenAddedToOne(t *testing.T) {
 	})
 }
 
-func TestASketchIsBounded(t *testing.T) {
+func TestSketchIsBounded(t *testing.T) {
 	var s Sketch
 	s.Add(0)
 	s.Add(1 << 63)
-	require.Len(t, s.counts, buckets)
+	require.Len(t, s.counts.Buckets, sketchBuckets)
 }
 
-func TestARequestCountsInTheStepInWhichItEnded(t *testing.T) {
+func TestRequestCountsInEndStep(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
 	b.Request(n, []byte("get"), Request{End: at(4 * time.Second), Duration: 1e6})
@@ -74,7 +74,7 @@ func TestARequestCountsInTheStepInWhichItEnded(t *testing.T) {
 	require.Equal(t, uint64(1), second.Nodes[0].Errors)
 }
 
-func TestASilentServiceIsReportedWithZeros(t *testing.T) {
+func TestIdleServiceReportsZeros(t *testing.T) {
 	b := New(limits())
 	b.Request(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6})
 	step := b.Step(start().Add(10 * time.Minute))
@@ -84,7 +84,7 @@ func TestASilentServiceIsReportedWithZeros(t *testing.T) {
 	require.Empty(t, b.Step(start().Add(2*time.Hour)).Nodes)
 }
 
-func TestWindowsAddUpTheirSteps(t *testing.T) {
+func TestWindowsSumSteps(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
 	for i := range 120 {
@@ -96,7 +96,7 @@ func TestWindowsAddUpTheirSteps(t *testing.T) {
 	}
 }
 
-func TestBeyondTheLimitsAllCountsAsOther(t *testing.T) {
+func TestExcessKeysOverflow(t *testing.T) {
 	b := New(limits())
 	for i := range 5 {
 		n := b.Node(fmt.Sprint("s", i), Service)
@@ -106,14 +106,14 @@ func TestBeyondTheLimitsAllCountsAsOther(t *testing.T) {
 		b.Call(Edge{"s0", fmt.Sprint("s", i)}, Service, Request{End: at(0)}, Request{})
 	}
 	s := Last(time.Minute, start().Add(time.Second))
-	require.Equal(t, 4, len(b.Nodes(s)), "the three and other")
+	require.Equal(t, 4, len(b.Nodes(s)), "three services plus Other")
 	require.Equal(t, uint64(10), b.Nodes(s)[0].Requests)
 	require.Equal(t, uint64(3), b.Operations("s0", s)[0].Requests)
-	require.Equal(t, 3, len(b.Edges(s)), "two and other")
+	require.Equal(t, 3, len(b.Edges(s)), "two edges plus Other")
 	require.Positive(t, b.Overflow())
 }
 
-func TestWhatEndedTooLongAgoOrInTheFutureIsOutOfRange(t *testing.T) {
+func TestInRange(t *testing.T) {
 	now := start().Add(time.Hour)
 	for d, want := range map[time.Duration]bool{
 		0: true, -59 * time.Minute: true, -61 * time.Minute: false, 9 * time.Second: true, 11 * time.Second: false,
@@ -123,7 +123,7 @@ func TestWhatEndedTooLongAgoOrInTheFutureIsOutOfRange(t *testing.T) {
 	require.False(t, InRange(0, now))
 }
 
-func TestAnOldRequestCountsInTheLongWindowAndLeavesTheFineStepsAlone(t *testing.T) {
+func TestOldRequestOnlyAffectsCoarseSteps(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
 	b.Request(n, []byte("get"), Request{End: at(30 * time.Minute)})
@@ -133,7 +133,7 @@ func TestAnOldRequestCountsInTheLongWindowAndLeavesTheFineStepsAlone(t *testing.
 	require.Equal(t, uint64(2), b.Nodes(Last(time.Hour, now))[0].Requests)
 }
 
-func TestADependencyBecomesAServiceWhenItSendsSpans(t *testing.T) {
+func TestDependencyIsPromotedToService(t *testing.T) {
 	b := New(limits())
 	b.Call(Edge{"cart", "redis"}, Database, Request{End: at(0), Duration: 5}, Request{})
 	s := Last(time.Minute, start().Add(time.Second))
@@ -144,11 +144,24 @@ func TestADependencyBecomesAServiceWhenItSendsSpans(t *testing.T) {
 }
 
 func BenchmarkRequest(b *testing.B) {
-	book := New(Limits{Step: 5 * time.Second, Services: 1000, Operations: 500, Edges: 10000, Series: 50_000})
-	n := book.Node("cart", Service)
+	agg := New(Limits{Step: 5 * time.Second, Services: 1000, Operations: 500, Edges: 10000, Series: 50_000})
+	n := agg.Node("cart", Service)
 	op := []byte("GET /cart")
 	b.ReportAllocs()
 	for b.Loop() {
-		book.Request(n, op, Request{End: at(0), Duration: 1e6})
+		agg.Request(n, op, Request{End: at(0), Duration: 1e6})
 	}
+}
+
+func TestSketchBucketsRoundTrip(t *testing.T) {
+	var s Sketch
+	for _, ns := range []uint64{1e6, 0, 1 << 63, 1e9} {
+		got, ok := SketchOf(s.Buckets())
+		require.True(t, ok)
+		got.Add(ns)
+		s.Add(ns)
+		require.Equal(t, s, got)
+	}
+	_, ok := SketchOf(sketchBuckets, []uint32{1})
+	require.False(t, ok)
 }

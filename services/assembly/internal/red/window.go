@@ -2,20 +2,17 @@ package red
 
 import "iter"
 
-// Figures are counts of one key in some stretch of time.
+// Stats holds the statistics of one key over a time range.
 type Figures struct {
-	// Requests and how many of them failed.
 	Requests, Errors uint64
-	// Duration of the requests.
-	Duration Sketch
-	// Asynchronous counts the requests that nobody waited for.
+	Duration         Sketch
+	// Asynchronous counts requests whose caller did not wait.
 	Asynchronous uint64
-	// Done counts the requests whose own work is known, and of them those that failed by themselves and those that
-	// started a trace.
+	// Done counts requests passed to RecordWork. OwnErrors and Roots are subsets of them.
 	Done, OwnErrors, Roots uint64
-	// Self is the own time of these.
+	// Self holds the self times of the requests counted in Done.
 	Self Sketch
-	// Load of a window; a single step has none.
+	// Load is set for windows but not for single steps.
 	Load Load
 }
 
@@ -37,19 +34,19 @@ func (f *Figures) reset() {
 	*f = Figures{Duration: f.Duration, Self: f.Self}
 }
 
-// slot is the figures of one step of a ring.
+// slot holds one step of a ring.
 type slot struct {
-	number int64 // time / step; slots[number % len] holds it until the ring comes round
-	presence
+	number int64 // time / step
+	activity
 	Figures
 }
 
-// ring holds the latest steps of one width.
+// ring is a circular buffer of the latest steps at one resolution.
 type ring struct {
-	slots []*slot // nil until its step has a request
+	slots []*slot // allocated on first use
 }
 
-// at gives the slot of a step, emptied if it held an older one; nil if it holds a newer one.
+// at returns the slot for a step, recycling an older one. It returns nil if the step is too old.
 func (r *ring) at(number int64, steps int) *slot {
 	if r.slots == nil {
 		r.slots = make([]*slot, steps)
@@ -64,12 +61,12 @@ func (r *ring) at(number int64, steps int) *slot {
 		return nil
 	case s.number < number:
 		s.reset()
-		s.number, s.presence = number, presence{}
+		s.number, s.activity = number, activity{}
 	}
 	return s
 }
 
-// within gives the steps from to until, both included, that had a request.
+// within yields the non-empty steps in [from, until].
 func (r *ring) within(from, until int64) iter.Seq[*slot] {
 	return func(yield func(*slot) bool) {
 		for _, s := range r.slots {
@@ -80,16 +77,14 @@ func (r *ring) within(from, until int64) iter.Seq[*slot] {
 	}
 }
 
-// sum adds up the steps from to until.
 func (r *ring) sum(into *Figures, from, until int64) {
 	for s := range r.within(from, until) {
 		into.merge(&s.Figures)
 	}
 }
 
-// window is how the past of one key is kept: fine steps for the latest minutes, coarse ones for an hour. What a key
-// holds is bounded by its steps.
-type window struct {
+// history holds the recent steps of one key at both resolutions.
+type history struct {
 	fine, coarse ring
-	last         uint64 // latest end of a span, Unix ns
+	last         uint64 // latest span end in Unix ns
 }

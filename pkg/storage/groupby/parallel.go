@@ -8,15 +8,16 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Share has all processors count some parts, until ctx ends, and gives the sum of their tables for so many groups. counter is called once
-// for each processor; what it gives counts a part, named by its index, in the table it was given.
-func Share(ctx context.Context, parts, limit int, counter func(*Table) func(part int) error) (*Table, error) {
+// Parallel aggregates parts 0 to parts-1 on all CPUs and returns the merged table, which has at
+// most limit groups. It calls newWorker once per goroutine; the returned function adds one part to
+// that worker's table. Parallel stops at the first error or when ctx is canceled.
+func Share(ctx context.Context, parts, limit int, newWorker func(*Table) func(part int) error) (*Table, error) {
 	tables := make([]*Table, max(min(runtime.GOMAXPROCS(0), parts), 1))
 	var next atomic.Int64
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range tables {
 		tables[i] = New(limit)
-		count := counter(tables[i])
+		count := newWorker(tables[i])
 		g.Go(func() error {
 			for {
 				part := int(next.Add(1)) - 1

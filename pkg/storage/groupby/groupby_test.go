@@ -12,21 +12,21 @@ import (
 	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
-type thing struct {
+type keyedSample struct {
 	key string
 	groupby.Seen
 }
 
-var things = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) thing {
-	return thing{rapid.SampledFrom([]string{"a", "b", "c", ""}).Draw(t, "key"), groupby.Seen{
+var keyedSamples = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) keyedSample {
+	return keyedSample{rapid.SampledFrom([]string{"a", "b", "c", ""}).Draw(t, "key"), groupby.Seen{
 		Weight: float64(rapid.IntRange(1, 9).Draw(t, "weight")), Duration: rapid.Uint64().Draw(t, "duration") >> rapid.IntRange(0, 63).Draw(t, "shift"),
 		Failed: rapid.Bool().Draw(t, "failed"),
 	}}
 }), 1, 40)
 
-// quantile counts every thing as often as its weight says.
-func quantile(all []thing, q float64) float64 {
-	slices.SortFunc(all, func(a, b thing) int { return cmp.Compare(a.Duration, b.Duration) })
+// quantile returns the exact weighted quantile.
+func quantile(all []keyedSample, q float64) float64 {
+	slices.SortFunc(all, func(a, b keyedSample) int { return cmp.Compare(a.Duration, b.Duration) })
 	total := 0.0
 	for _, s := range all {
 		total += s.Weight
@@ -40,10 +40,10 @@ func quantile(all []thing, q float64) float64 {
 	return math.NaN()
 }
 
-func TestGroupsAreWhatTheirThingsStandFor(t *testing.T) {
+func TestGroupsMatchWeightedSamples(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		all, parts := things.Draw(t, "things"), []*groupby.Table{groupby.New(4), groupby.New(4)}
-		want := make(map[string][]thing)
+		all, parts := keyedSamples.Draw(t, "samples"), []*groupby.Table{groupby.New(4), groupby.New(4)}
+		want := make(map[string][]keyedSample)
 		for i, s := range all {
 			parts[i%2].Add([]byte(s.key), &s.Seen)
 			want[s.key] = append(want[s.key], s)
@@ -62,15 +62,20 @@ func TestGroupsAreWhatTheirThingsStandFor(t *testing.T) {
 				}
 			}
 			require.Equal(t, []float64{count, failed, float64(len(want[r.Key]))}, []float64{r.Count, r.Failed, float64(r.Kept)})
+			rebuilt := groupby.Group{Count: r.Count, Max: r.Max}
+			for bucket, weight := range r.Durations() {
+				require.True(t, rebuilt.Weigh(bucket, weight))
+			}
 			for _, q := range []float64{0.01, 0.5, 0.9, 1} {
 				exact := quantile(want[r.Key], q)
 				require.InDelta(t, exact, r.Quantile(q), exact/65+1e-9)
+				require.Equal(t, r.Quantile(q), rebuilt.Quantile(q))
 			}
 		}
 	})
 }
 
-func TestWhatIsBeyondTheLimitsIsOther(t *testing.T) {
+func TestExcessGroupsOverflow(t *testing.T) {
 	table := groupby.New(2)
 	for _, key := range []string{"a", "b", "c", "a", "d"} {
 		table.Add([]byte(key), &groupby.Seen{Weight: 2, Duration: 5})

@@ -10,9 +10,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/stats/exphist"
 )
 
-func TestEachDurationIsWithinTheBoundsOfItsBucket(t *testing.T) {
+func TestDurationIsWithinBucketBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ns := rapid.OneOf(rapid.Uint64Range(1, 1<<50), rapid.SampledFrom([]uint64{1e9, 5e8, 2e9, 4e9, 1, 1 << 30, math.MaxUint64})).Draw(t, "ns")
 		var h Histogram
@@ -24,7 +25,7 @@ func TestEachDurationIsWithinTheBoundsOfItsBucket(t *testing.T) {
 	})
 }
 
-func TestAPowerOfTwoSecondsIsTheUpperBoundOfItsBucket(t *testing.T) {
+func TestUpperBoundIsInclusive(t *testing.T) {
 	for exponent, ns := range map[int]uint64{0: 1e9, 1: 2e9, 5: 32e9, -1: 5e8, -2: 25e7} {
 		var h Histogram
 		h.Add(ns)
@@ -34,8 +35,7 @@ func TestAPowerOfTwoSecondsIsTheUpperBoundOfItsBucket(t *testing.T) {
 	}
 }
 
-// The reference sorts the durations by their logarithm at the scale that came out.
-func TestAHistogramOfAnyDurationsIsBoundedAndLosesNone(t *testing.T) {
+func TestDownscalingPreservesCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := rapid.SliceOfN(rapid.Uint64Range(0, 1<<60), 1, 300).Draw(t, "durations")
 		var h Histogram
@@ -49,7 +49,7 @@ func TestAHistogramOfAnyDurationsIsBoundedAndLosesNone(t *testing.T) {
 				zero++
 				continue
 			}
-			want[indexOf(ns)>>(finest-h.Scale)]++
+			want[exphist.Index(ns, h.Scale)]++
 		}
 		got := map[int]uint64{}
 		for i, n := range h.Buckets {
@@ -64,7 +64,7 @@ func TestAHistogramOfAnyDurationsIsBoundedAndLosesNone(t *testing.T) {
 	})
 }
 
-func TestTotalsAreByNameKindAndStatusAndBeyondTheBoundForOther(t *testing.T) {
+func TestTotalsOverflowSeriesLimit(t *testing.T) {
 	l := limits()
 	l.Series, l.Operations = 3, 10
 	b := New(l)
@@ -87,10 +87,10 @@ func TestTotalsAreByNameKindAndStatusAndBeyondTheBoundForOther(t *testing.T) {
 
 	b.Forget(start().Add(2 * time.Hour))
 	b.Request(b.Node("cart", Service), []byte("op9"), Request{End: at(0), Kind: 2})
-	require.Equal(t, []string{"op9 2 0: 1"}, counts(b.Totals("cart")), "what is forgotten makes room")
+	require.Equal(t, []string{"op9 2 0: 1"}, counts(b.Totals("cart")), "expired series must free capacity")
 }
 
-func TestTheSlowestKeptSpanIsTheExemplarUntilItIsRead(t *testing.T) {
+func TestSlowestExemplarIsCollectedOnce(t *testing.T) {
 	b := New(limits())
 	b.Request(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
 	for i, ns := range []uint64{5, 9, 7} {
@@ -102,7 +102,7 @@ func TestTheSlowestKeptSpanIsTheExemplarUntilItIsRead(t *testing.T) {
 	require.True(t, b.Totals("cart")[0].Exemplar.Trace.IsZero())
 }
 
-func TestEdgesHaveATypeAndTheLatencyOfBothSides(t *testing.T) {
+func TestEdgeTotalsByConnectionType(t *testing.T) {
 	b := New(limits())
 	b.Call(Edge{"cart", "orders"}, Database, Request{End: at(0), Duration: 4e6}, Request{Duration: 4e6})
 	b.Call(Edge{"cart", "stock"}, Service, Request{End: at(0), Duration: 9e6}, Request{Duration: 5e6, Error: true})
@@ -122,13 +122,13 @@ func TestEdgesHaveATypeAndTheLatencyOfBothSides(t *testing.T) {
 	require.EqualValues(t, 2e6, got[fmt.Sprint("stock", Messaging)].Server.Sum)
 }
 
-func TestAnOperationWaitsByDesignWhenMostOfItsSlowRequestsDo(t *testing.T) {
+func TestLongRunningOperationDetection(t *testing.T) {
 	b, s := New(limits()), Last(time.Minute, start().Add(time.Second))
 	n := b.Node("cart", Service)
 	slow := Request{End: at(0), Duration: 30e9, Kind: 2}
-	request := func(waits bool) {
+	request := func(longRunning bool) {
 		b.Request(n, []byte("watch"), slow)
-		b.Slow(n, Slow{Name: []byte("watch"), Kind: 2, Waits: waits})
+		b.Slow(n, Slow{Name: []byte("watch"), Kind: 2, Waits: longRunning})
 	}
 	request(false)
 	require.False(t, b.Operations("cart", s)[0].WaitsByDesign)
@@ -138,18 +138,18 @@ func TestAnOperationWaitsByDesignWhenMostOfItsSlowRequestsDo(t *testing.T) {
 	b.Request(n, []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
 	longest, ok := b.Nodes(s)[0].Duration.Quantile(1)
 	require.True(t, ok)
-	require.InDelta(t, 30e9, longest, 1e9, "what came before it was known")
+	require.InDelta(t, 30e9, longest, 1e9, "requests before the classification still count")
 	require.EqualValues(t, 3, b.Nodes(s)[0].Duration.Count())
 	require.EqualValues(t, 4, b.Nodes(s)[0].Requests)
 	request(false)
 	require.False(t, b.Operations("cart", s)[0].WaitsByDesign)
 }
 
-func BenchmarkInner(b *testing.B) {
-	book := New(Limits{Step: 5 * time.Second, Services: 1000, Operations: 500, Edges: 10000, Series: 50_000})
-	n, name := book.Node("cart", Service), []byte("call stock")
+func BenchmarkRecordSpan(b *testing.B) {
+	agg := New(Limits{Step: 5 * time.Second, Services: 1000, Operations: 500, Edges: 10000, Series: 50_000})
+	n, name := agg.Node("cart", Service), []byte("call stock")
 	b.ReportAllocs()
 	for i := uint64(0); b.Loop(); i++ {
-		book.Inner(n, name, Request{End: at(0), Duration: 1e6 + i%1e6, Kind: 3})
+		agg.Inner(n, name, Request{End: at(0), Duration: 1e6 + i%1e6, Kind: 3})
 	}
 }

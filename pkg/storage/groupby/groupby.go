@@ -1,0 +1,163 @@
+// Package groupby aggregates weighted samples by key into counts, errors and duration quantiles.
+package groupby
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/stats/exphist"
+)
+
+// Sample is one observed span or log record.
+type Seen struct {
+	// Weight is the adjusted count: the number of items that this sample represents.
+	Weight float64
+	// Duration is in nanoseconds.
+	Duration uint64
+	Failed   bool
+}
+
+// Group is an aggregate of samples. The zero value is empty.
+type Group struct {
+	// Kept is the number of samples. Count and Failed are weighted.
+	Kept          uint64
+	Count, Failed float64
+	// Max is the longest duration in nanoseconds.
+	Max       uint64
+	durations exphist.Histogram[float64]
+}
+
+func (g *Group) add(s *Seen) {
+	g.Kept++
+	g.Count += s.Weight
+	if s.Failed {
+		g.Failed += s.Weight
+	}
+	g.Max = max(g.Max, s.Duration)
+	g.durations.Scale = exphist.MaxScale
+	g.durations.Add(s.Duration, s.Weight)
+}
+
+func (g *Group) merge(o *Group) {
+	g.Kept += o.Kept
+	g.Count += o.Count
+	g.Failed += o.Failed
+	g.Max = max(g.Max, o.Max)
+	g.durations.Merge(&o.durations)
+}
+
+// bucketOffset makes bucket numbers positive (1 ns > 2^-30 s), leaving 0 for zero durations.
+const bucketOffset = 30 << exphist.MaxScale
+
+// Durations yields the number and weight of each non-empty duration bucket in ascending order.
+func (g *Group) Durations() iter.Seq2[int, float64] {
+	return func(yield func(int, float64) bool) {
+		if g.durations.Zero > 0 && !yield(0, g.durations.Zero) {
+			return
+		}
+		for i, w := range g.durations.Buckets {
+			if w > 0 && !yield(g.durations.First+i+bucketOffset, w) {
+				return
+			}
+		}
+	}
+}
+
+// AddBucket adds weight to a bucket numbered as in Durations and reports whether the number is
+// valid.
+func (g *Group) Weigh(bucket int, weight float64) bool {
+	if bucket < 0 || bucket > exphist.Index(math.MaxUint64, exphist.MaxScale)+bucketOffset {
+		return false
+	}
+	g.durations.Scale = exphist.MaxScale
+	if bucket == 0 {
+		g.durations.Zero += weight
+	} else {
+		g.durations.AddBucket(bucket-bucketOffset, weight)
+	}
+	return true
+}
+
+// Quantile estimates the q-quantile of durations in nanoseconds, or returns 0 for an empty group.
+// The relative error is at most 1.1%, and the result never exceeds Max.
+func (g *Group) Quantile(q float64) float64 {
+	return min(g.durations.AtRank(q*g.Count), float64(g.Max))
+}
+
+// Table maps keys to groups. Keys beyond its limit share an overflow group. It is not safe for
+// concurrent use.
+type Table struct {
+	limit  int
+	groups map[string]*Group
+	other  Group
+}
+
+// New returns a table of at most limit groups.
+func New(limit int) *Table { return &Table{limit: limit, groups: make(map[string]*Group)} }
+
+// Add adds s to the group for key. It does not retain key.
+func (t *Table) Add(key []byte, s *Seen) {
+	g := t.groups[string(key)]
+	if g == nil {
+		g = t.group(string(key))
+	}
+	g.add(s)
+}
+
+// group creates the group for a new key, or returns the overflow group if the table is full.
+func (t *Table) group(key string) *Group {
+	if len(t.groups) == t.limit {
+		return &t.other
+	}
+	g := new(Group)
+	t.groups[key] = g
+	return g
+}
+
+// Merge adds all groups of o.
+func (t *Table) Merge(o *Table) {
+	for _, r := range o.rows() {
+		t.Join(r)
+	}
+	t.JoinOther(&o.other)
+}
+
+// MergeRow adds one group from another table.
+func (t *Table) Join(r Row) {
+	g := t.groups[r.Key]
+	if g == nil {
+		g = t.group(r.Key)
+	}
+	g.merge(r.Group)
+}
+
+// MergeOther adds g to the overflow group.
+func (t *Table) JoinOther(g *Group) { t.other.merge(g) }
+
+// Row is a group with its key.
+type Row struct {
+	Key string
+	*Group
+}
+
+// Top returns the n largest groups and the aggregate of the rest.
+func (t *Table) Top(n int) (rows []Row, other Group) {
+	rows = t.rows()
+	other.merge(&t.other)
+	for _, r := range rows[min(n, len(rows)):] {
+		other.merge(r.Group)
+	}
+	return rows[:min(n, len(rows))], other
+}
+
+// rows returns all groups by descending count.
+func (t *Table) rows() []Row {
+	rows := make([]Row, 0, len(t.groups))
+	for key, g := range t.groups {
+		rows = append(rows, Row{key, g})
+	}
+	slices.SortFunc(rows, func(a, b Row) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Key, b.Key)) })
+	return rows
+}
