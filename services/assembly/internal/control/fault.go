@@ -5,16 +5,16 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Cause says what exactly went wrong. The texts are part of the contract.
+// Cause identifies the specific kind of fault. Its values are part of the API.
 type Cause string
 
-// The causes of lost signals.
+// Causes of lost signals.
 const (
 	ParentMissing  Cause = "parent_missing"
 	ContextDropped Cause = "context_dropped"
 )
 
-// The causes of loops.
+// Causes of loops.
 const (
 	ParentCycle Cause = "parent_cycle"
 	RequestLoop Cause = "request_loop"
@@ -23,7 +23,7 @@ const (
 	OwnExport   Cause = "own_export"
 )
 
-// The causes of conflicts.
+// Causes of conflicts.
 const (
 	SampledFlags        Cause = "sampled_flags"
 	RandomnessDiffers   Cause = "randomness"
@@ -36,63 +36,61 @@ const (
 	ReusedID            Cause = "reused_trace_id"
 )
 
-// Place is where control was passed on, and where that went wrong.
+// Location is the call at which a fault occurred.
 type Place struct {
-	// Client passed it on; empty where it is not known.
-	Client string
-	// Service and Operation at which it showed.
+	// Client is the calling service, or empty if unknown.
+	Client             string
 	Service, Operation string
 }
 
-// Fault is one finding.
+// Fault is one occurrence of a control flow fault.
 type Fault struct {
 	Cause Cause
 	Place
 	Trace id.Trace
-	// Spans in the evidence, at most MaxSpans.
+	// Spans lists up to MaxSpans spans as evidence.
 	Spans []id.Span
-	// Detail says the evidence in a sentence.
+	// Detail is a human-readable description.
 	Detail string
 }
 
-// MaxSpans bounds the evidence of a fault.
+// MaxSpans limits the spans listed in a fault.
 const MaxSpans = 16
 
-// Trace is a closed trace as the detectors look at it. Spans are named by their index in the tree.
+// Trace provides access to a closed trace. Spans are identified by their index in the tree, and
+// returned slices are valid as long as the trace.
 type Trace interface {
 	ID() id.Trace
 	Tree() *tree.Tree
-	// Service that sent a span.
 	Service(span int32) string
-	// Name of a span, valid as long as the trace.
 	Name(span int32) []byte
-	// Flags of a span as in OTLP: the W3C trace flags in the low 8 bits, above them whether the parent is remote.
+	// Flags returns the OTLP span flags.
 	Flags(span int32) uint32
-	// State is the W3C tracestate of a span, valid as long as the trace.
+	// State returns the W3C tracestate.
 	State(span int32) []byte
-	// Argument is a digest of what a span was asked to do, and whether the span tells it.
+	// Argument returns a hash of the span's request arguments and whether it records any.
 	Argument(span int32) (digest uint64, known bool)
-	// Text gives the first of the attributes that a span has as text; empty without any.
+	// Text returns the value of the first of keys that the span has, or "".
 	Text(span int32, keys ...string) string
 }
 
-// The bits of OTLP's span flags.
+// OTLP span flag bits.
 const (
 	flagSampled     = 0x001
 	flagRemoteKnown = 0x100
 	flagRemote      = 0x200
 )
 
-// place gives the place of a span, and the service above it as the client.
-func place(t Trace, span int32) Place {
+// locate returns the location of a span, with its parent's service as the client.
+func locate(t Trace, span int32) Place {
 	p := Place{Service: t.Service(span), Operation: string(t.Name(span))}
-	if up := t.Tree().Parent[span]; up != tree.None {
-		p.Client = t.Service(up)
+	if parent := t.Tree().Parent[span]; parent != tree.None {
+		p.Client = t.Service(parent)
 	}
 	return p
 }
 
-// ids of spans, at most MaxSpans.
+// ids returns the IDs of the first MaxSpans spans.
 func ids(t Trace, spans []int32) []id.Span {
 	all := make([]id.Span, 0, min(len(spans), MaxSpans))
 	for _, i := range spans[:min(len(spans), MaxSpans)] {

@@ -2,63 +2,63 @@ package control
 
 import "github.com/triflow/triflow/pkg/trace/tree"
 
-// FlowKind is a way in which work is passed on within a trace.
+// FlowKind classifies how work is dispatched within a trace.
 type FlowKind uint8
 
-// The kinds.
+// Flow kinds.
 const (
-	// Synchronous: the caller waits.
+	// Synchronous work blocks its caller.
 	Synchronous FlowKind = iota
-	// MessageQueue: through a producer or to a consumer.
+	// MessageQueue work involves a producer or consumer span.
 	MessageQueue
-	// BackgroundTask: work that goes on after its caller has ended.
+	// BackgroundTask work outlives its caller.
 	BackgroundTask
-	// Batch: work on several messages or traces at once, which it links to.
+	// Batch work links to several messages or traces.
 	Batch
-	// Distributed: taken over from another service.
+	// Distributed work has its parent in another service.
 	Distributed
 
 	flowKinds
 )
 
-// Flow is a kind of flow with its evidence.
+// Flow summarizes the spans of one FlowKind.
 type Flow struct {
 	Kind FlowKind
-	// Spans that were created in this way.
+	// Spans is the number of spans.
 	Spans int
-	// First of them.
+	// First is the index of the earliest span.
 	First int32
 }
 
-// batchLinks is the number of links that make a batch; a single one says only where a thing came from.
+// batchLinks is the minimum number of links in a batch span.
 const batchLinks = 2
 
-// Flows recognises how control was passed on in a trace, in order of kind; links gives the number of links of a span. A
-// trace whose work was passed on in no other way is synchronous.
+// Flows returns the flows of a trace ordered by kind, defaulting to Synchronous. links returns a
+// span's link count.
 func Flows(t *tree.Tree, links func(span int32) int) []Flow {
 	var found [flowKinds]Flow
-	note := func(k FlowKind, i int32) {
+	record := func(k FlowKind, i int32) {
 		if found[k].Spans == 0 {
 			found[k] = Flow{Kind: k, First: i}
 		}
 		found[k].Spans++
 	}
 	for _, i := range t.Order {
-		s, up := &t.Spans[i], t.Parent[i]
+		s, parent := &t.Spans[i], t.Parent[i]
 		if links(i) >= batchLinks {
-			note(Batch, i)
+			record(Batch, i)
 		}
-		if up != tree.None && t.Spans[up].Service != s.Service {
-			note(Distributed, i)
+		if parent != tree.None && t.Spans[parent].Service != s.Service {
+			record(Distributed, i)
 		}
 		switch {
 		case s.Kind == tree.Producer || s.Kind == tree.Consumer:
-			note(MessageQueue, i)
-		case up == tree.None:
+			record(MessageQueue, i)
+		case parent == tree.None:
 		case outlives(t, i):
-			note(BackgroundTask, i)
+			record(BackgroundTask, i)
 		default:
-			note(Synchronous, i)
+			record(Synchronous, i)
 		}
 	}
 	var all []Flow
@@ -73,8 +73,8 @@ func Flows(t *tree.Tree, links func(span int32) int) []Flow {
 	return all
 }
 
-// outlives tells that nobody waited for span i: it went on after its parent had ended. Clocks of two services differ, so that
-// between them only work that began after the end is taken for that.
+// outlives reports whether span i continued after its parent ended. To tolerate clock skew, a span
+// in another service must also have started after that.
 func outlives(t *tree.Tree, i int32) bool {
 	s, p := &t.Spans[i], &t.Spans[t.Parent[i]]
 	if !t.Timed(i) || !t.Timed(t.Parent[i]) {

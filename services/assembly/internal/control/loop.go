@@ -9,62 +9,61 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// How often the same may be asked again, by its own doing, before it is a loop. Something that gets on asks for something
-// else: recursion over a structure has other arguments at each step, a callback another operation. Where spans do not tell
-// what they were asked, more is let pass.
+// Numbers of identical nested calls that constitute a loop. Calls that make progress differ in
+// operation or arguments and do not count as repeats.
 const (
-	// requestLaps: a proxy on both sides of a call doubles it, and a callback through the same proxies doubles it again.
-	requestLaps = 5
-	// blindRequestLaps: as deep as recursion over services goes, such as the resolving of names.
-	blindRequestLaps = 16
-	// messageLaps: a long process may go through one queue for every step that it has.
-	messageLaps = 24
-	// recursionLaps: deeper than any sensible structure, and no stack overflow yet.
-	recursionLaps = 100
+	// Proxies on both sides double a call, and a callback through them doubles it again.
+	requestRepeats = 5
+	// Without recorded arguments, allow for recursion across services such as name resolution.
+	noArgumentRepeats = 16
+	// A long workflow may use the same queue for every step.
+	messageRepeats = 24
+	// Deeper than realistic data structures, but short of a stack overflow.
+	recursionRepeats = 100
 )
 
-// loops finds spans that create each other without getting on, in memory that is used again.
-type loops struct {
+// loopDetector finds identical nested calls. It reuses its buffers.
+type loopDetector struct {
 	order []int32 // parents before their children
 	depth []depth // by span
 
-	path []int32        // from a top down to where the walk is, with what is still to be seen; complement: to be left
-	last map[step]int32 // the lowest span above the walk that takes a step
-	seen []lap          // by span
+	stack  []int32             // depth-first stack; ^i marks a span whose children have been pushed
+	last   map[signature]int32 // deepest ancestor with each signature
+	visits []visit             // by span
 }
 
-// depth counts the spans on the way down to one, itself included.
+// depth counts the spans from the top of the tree to a span, inclusive.
 type depth struct{ all, received int32 }
 
-// step is what a span does: two spans of one step do the same.
-type step struct {
+// signature is equal for spans that make the same call.
+type signature struct {
 	service        int32
 	kind           tree.Kind
 	name, argument uint64
-	blind          bool
+	noArgument     bool
 }
 
-// lap is what a span does, how often that was done on the way down to it, and which span did it last.
-type lap struct {
-	step
-	laps, before int32
+// visit holds the number of ancestors with the same signature and the nearest of them.
+type visit struct {
+	signature
+	repeats, previous int32
 }
 
-// find appends the longest loop of a trace, if it has one.
-func (l *loops) find(t Trace, faults []Fault) []Fault {
-	if !l.deep(t.Tree()) {
+// find appends the trace's longest loop, if any.
+func (l *loopDetector) find(t Trace, faults []Fault) []Fault {
+	if !l.deepEnough(t.Tree()) {
 		return faults
 	}
-	worst := l.walk(t)
-	if worst == tree.None {
+	longest := l.walk(t)
+	if longest == tree.None {
 		return faults
 	}
-	return append(faults, l.explain(t, worst))
+	return append(faults, l.explain(t, longest))
 }
 
-// deep tells whether the trace goes down far enough for a loop. Nearly none does, and no other is looked at closely.
-func (l *loops) deep(t *tree.Tree) bool {
-	if len(t.Spans) <= requestLaps {
+// deepEnough reports whether t could contain a loop. It cheaply rules out most traces.
+func (l *loopDetector) deepEnough(t *tree.Tree) bool {
+	if len(t.Spans) <= requestRepeats {
 		return false
 	}
 	l.order = append(l.order[:0], t.Tops...)
@@ -73,113 +72,113 @@ func (l *loops) deep(t *tree.Tree) bool {
 	for n := 0; n < len(l.order); n++ {
 		i := l.order[n]
 		d := depth{}
-		if up := t.Parent[i]; up != tree.None {
-			d = l.depth[up]
+		if parent := t.Parent[i]; parent != tree.None {
+			d = l.depth[parent]
 		}
 		d.all++
 		if t.Spans[i].Kind.Receives() {
 			d.received++
 		}
 		l.depth[i] = d
-		deep = deep || d.received > requestLaps || d.all > recursionLaps
+		deep = deep || d.received > requestRepeats || d.all > recursionRepeats
 		l.order = append(l.order, t.Children(i)...)
 	}
 	return deep
 }
 
-// walk goes down every path once, and gives the span that ends the longest loop; tree.None without one.
-func (l *loops) walk(t Trace) int32 {
+// walk returns the deepest span of the longest loop, or tree.None.
+func (l *loopDetector) walk(t Trace) int32 {
 	if l.last == nil {
-		l.last = make(map[step]int32)
+		l.last = make(map[signature]int32)
 	}
 	clear(l.last)
 	tr := t.Tree()
-	l.seen = slices.Grow(l.seen[:0], len(tr.Spans))[:len(tr.Spans)]
-	clear(l.seen)
-	l.path = append(l.path[:0], tr.Tops...)
-	worst := tree.None
-	for len(l.path) > 0 {
-		i := l.path[len(l.path)-1]
-		if i < 0 { // all below it has been seen
-			l.path = l.path[:len(l.path)-1]
+	l.visits = slices.Grow(l.visits[:0], len(tr.Spans))[:len(tr.Spans)]
+	clear(l.visits)
+	l.stack = append(l.stack[:0], tr.Tops...)
+	longest := tree.None
+	for len(l.stack) > 0 {
+		i := l.stack[len(l.stack)-1]
+		if i < 0 { // subtree finished
+			l.stack = l.stack[:len(l.stack)-1]
 			l.leave(t, ^i)
 			continue
 		}
-		l.path[len(l.path)-1] = ^i
-		l.path = append(l.path, tr.Children(i)...)
-		if l.enter(t, i) && (worst == tree.None || l.seen[i].laps > l.seen[worst].laps) {
-			worst = i
+		l.stack[len(l.stack)-1] = ^i
+		l.stack = append(l.stack, tr.Children(i)...)
+		if l.enter(t, i) && (longest == tree.None || l.visits[i].repeats > l.visits[longest].repeats) {
+			longest = i
 		}
 	}
-	return worst
+	return longest
 }
 
-// enter notes that i takes its step, and tells whether that was once too often. What sends does not count: what it sent is
-// received.
-func (l *loops) enter(t Trace, i int32) bool {
-	at, sp := &l.seen[i], &t.Tree().Spans[i]
-	at.before = tree.None
+// enter visits span i and reports whether it reaches its repeat limit. Client and producer spans
+// are skipped, because the receiving side is counted.
+func (l *loopDetector) enter(t Trace, i int32) bool {
+	at, sp := &l.visits[i], &t.Tree().Spans[i]
+	at.previous = tree.None
 	if sp.Kind.Sends() {
 		return false
 	}
 	argument, known := t.Argument(i)
-	at.step = step{service: sp.Service, kind: sp.Kind, name: xxhash.Sum64(t.Name(i)), argument: argument, blind: !known}
-	if before, ok := l.last[at.step]; ok {
-		at.laps, at.before = l.seen[before].laps+1, before
+	at.signature = signature{service: sp.Service, kind: sp.Kind, name: xxhash.Sum64(t.Name(i)), argument: argument, noArgument: !known}
+	if previous, ok := l.last[at.signature]; ok {
+		at.repeats, at.previous = l.visits[previous].repeats+1, previous
 	}
-	l.last[at.step] = i
-	return at.laps >= at.limit()
+	l.last[at.signature] = i
+	return at.repeats >= at.limit()
 }
 
-// leave takes back what enter noted for those below.
-func (l *loops) leave(t Trace, i int32) {
-	switch at := &l.seen[i]; {
+// leave undoes enter.
+func (l *loopDetector) leave(t Trace, i int32) {
+	switch at := &l.visits[i]; {
 	case t.Tree().Spans[i].Kind.Sends():
-	case at.before == tree.None:
-		delete(l.last, at.step)
+	case at.previous == tree.None:
+		delete(l.last, at.signature)
 	default:
-		l.last[at.step] = at.before
+		l.last[at.signature] = at.previous
 	}
 }
 
-func (s *step) limit() int32 {
+func (s *signature) limit() int32 {
 	switch {
 	case s.kind == tree.Consumer:
-		return messageLaps
+		return messageRepeats
 	case s.kind != tree.Server:
-		return recursionLaps
-	case s.blind:
-		return blindRequestLaps
+		return recursionRepeats
+	case s.noArgument:
+		return noArgumentRepeats
 	}
-	return requestLaps
+	return requestRepeats
 }
 
-// explain tells the loop that ends at last.
-func (l *loops) explain(t Trace, last int32) Fault {
+// explain returns the fault for the loop that ends at last.
+func (l *loopDetector) explain(t Trace, last int32) Fault {
 	tr := t.Tree()
 	var spans []int32
-	for i := last; i != tree.None && len(spans) < MaxSpans; i = l.seen[i].before {
+	for i := last; i != tree.None && len(spans) < MaxSpans; i = l.visits[i].previous {
 		spans = append(spans, i)
 	}
-	f := Fault{Place: place(t, last), Trace: t.ID(), Spans: ids(t, spans)}
-	by := ""
-	for i := tr.Parent[last]; i != tree.None && i != l.seen[last].before; i = tr.Parent[i] {
+	f := Fault{Place: locate(t, last), Trace: t.ID(), Spans: ids(t, spans)}
+	via := ""
+	for i := tr.Parent[last]; i != tree.None && i != l.visits[last].previous; i = tr.Parent[i] {
 		if s := t.Service(i); s != f.Service {
-			f.Client, by = s, ", each time by way of "+s
+			f.Client, via = s, ", via "+s
 			break
 		}
 	}
-	laps := l.seen[last].laps
+	repeats := l.visits[last].repeats
 	switch tr.Spans[last].Kind {
 	case tree.Server:
 		f.Cause = RequestLoop
-		f.Detail = fmt.Sprintf("%s %s was asked the same %d times again within its own request%s", f.Service, f.Operation, laps, by)
+		f.Detail = fmt.Sprintf("%s %s received the same request %d more times while handling it%s", f.Service, f.Operation, repeats, via)
 	case tree.Consumer:
 		f.Cause = MessageLoop
-		f.Detail = fmt.Sprintf("%s %s caused the same message %d times again%s", f.Service, f.Operation, laps, by)
+		f.Detail = fmt.Sprintf("%s %s triggered the same message %d more times%s", f.Service, f.Operation, repeats, via)
 	default:
 		f.Cause = Recursion
-		f.Detail = fmt.Sprintf("%s %s called itself %d times, each time with the same arguments", f.Service, f.Operation, laps)
+		f.Detail = fmt.Sprintf("%s %s called itself %d times with the same arguments", f.Service, f.Operation, repeats)
 	}
 	return f
 }

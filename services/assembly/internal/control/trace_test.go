@@ -9,37 +9,37 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// span is a span of a trace made by hand: its id is its place in the trace, from 1.
+// span describes a test span. Its ID is its 1-based position in the trace.
 type span struct {
 	parent     int
 	service    string
 	name       string
 	kind       tree.Kind
-	start, end uint64 // ms; both 0: 10 ms later than the parent began, within it
+	start, end uint64 // milliseconds; nested within earlier spans if both are 0
 	flags      uint32
 	state      string
-	asked      string // argument; "" for none
+	argument   string // empty if unknown
 	url        string
 	failed     bool
 }
 
-// made is a Trace of such spans.
-type made struct {
+// fakeTrace implements Trace.
+type fakeTrace struct {
 	id    id.Trace
 	spans []span
 	tree  *tree.Tree
-	// names and states by span, as a request holds them.
+	// Converted in advance so that the accessors do not allocate.
 	names, states [][]byte
 }
 
-// sampledHere and others are flags as SDKs send them.
+// Flags of spans with a local parent.
 const (
-	sampledHere   = flagRemoteKnown | flagSampled
-	unsampledHere = flagRemoteKnown
+	sampledLocal   = flagRemoteKnown | flagSampled
+	unsampledLocal = flagRemoteKnown
 )
 
-func trace(spans ...span) *made {
-	m := &made{spans: spans}
+func trace(spans ...span) *fakeTrace {
+	m := &fakeTrace{spans: spans}
 	binary.BigEndian.PutUint64(m.id[:], 7)
 	binary.BigEndian.PutUint64(m.id[8:], 0x00800000_00000000) // randomness of one half
 	services := map[string]int32{}
@@ -61,21 +61,21 @@ func trace(spans ...span) *made {
 	return m
 }
 
-func (m *made) ID() id.Trace           { return m.id }
-func (m *made) Tree() *tree.Tree       { return m.tree }
-func (m *made) Service(i int32) string { return m.spans[i].service }
-func (m *made) Name(i int32) []byte    { return m.names[i] }
-func (m *made) Flags(i int32) uint32   { return m.spans[i].flags }
-func (m *made) State(i int32) []byte   { return m.states[i] }
+func (m *fakeTrace) ID() id.Trace           { return m.id }
+func (m *fakeTrace) Tree() *tree.Tree       { return m.tree }
+func (m *fakeTrace) Service(i int32) string { return m.spans[i].service }
+func (m *fakeTrace) Name(i int32) []byte    { return m.names[i] }
+func (m *fakeTrace) Flags(i int32) uint32   { return m.spans[i].flags }
+func (m *fakeTrace) State(i int32) []byte   { return m.states[i] }
 
-func (m *made) Argument(i int32) (uint64, bool) {
-	return xxhash.Sum64String(m.spans[i].asked), m.spans[i].asked != ""
+func (m *fakeTrace) Argument(i int32) (uint64, bool) {
+	return xxhash.Sum64String(m.spans[i].argument), m.spans[i].argument != ""
 }
 
-func (m *made) Text(i int32, _ ...string) string { return m.spans[i].url }
+func (m *fakeTrace) Text(i int32, _ ...string) string { return m.spans[i].url }
 
-// causes of what an examiner finds.
-func causes(m *made) []Cause {
+// causes returns the causes of the faults in m.
+func causes(m *fakeTrace) []Cause {
 	var all []Cause
 	for _, f := range new(Examiner).Look(m).Faults {
 		all = append(all, f.Cause)

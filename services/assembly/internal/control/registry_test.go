@@ -19,7 +19,7 @@ func faultAt(service string, trace byte) *Fault {
 	return &Fault{Cause: RequestLoop, Place: Place{Client: "edge", Service: service, Operation: "GET"}, Trace: id.Trace{trace}, Spans: []id.Span{{trace}}, Detail: fmt.Sprint(trace)}
 }
 
-func listed(t require.TestingT, b *Board, q Query) ([]*assemblyv1.ControlFault, string) {
+func mustList(t require.TestingT, b *Board, q Query) ([]*assemblyv1.ControlFault, string) {
 	q.Limit = max(q.Limit, 1)
 	page, next, err := b.List(q)
 	require.NoError(t, err)
@@ -34,20 +34,20 @@ func services(page []*assemblyv1.ControlFault) string {
 	return strings.Join(all, " ")
 }
 
-func TestFaultsOfOnePlaceAreOneRowWithItsLatestTraces(t *testing.T) {
+func TestRegistryAggregatesByLocation(t *testing.T) {
 	b := NewBoard(10)
 	for i := range 8 {
 		b.Add(faultAt("cart", byte(i)), noon().Add(time.Duration(i)*time.Second))
 	}
 	b.Add(faultAt("cart", 7), noon())
-	rows, next := listed(t, b, Query{Limit: 10})
+	rows, next := mustList(t, b, Query{Limit: 10})
 	require.Empty(t, next)
 	require.Len(t, rows, 1)
 	f := rows[0]
 	require.Equal(t, assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, f.GetPattern())
 	require.EqualValues(t, 9, f.GetCount())
 	require.Equal(t, noon(), f.GetFirstTime().AsTime())
-	require.Equal(t, noon().Add(7*time.Second), f.GetLastTime().AsTime(), "a clock that was set back changes nothing")
+	require.Equal(t, noon().Add(7*time.Second), f.GetLastTime().AsTime(), "a backward clock step must be ignored")
 	require.Equal(t, "7", f.GetDetail())
 	var traces string
 	for _, t := range f.GetTraceIds() {
@@ -56,7 +56,7 @@ func TestFaultsOfOnePlaceAreOneRowWithItsLatestTraces(t *testing.T) {
 	require.Equal(t, "76543", traces)
 }
 
-func TestFaultsAreSelectedByPatternServiceAndTime(t *testing.T) {
+func TestRegistryFilters(t *testing.T) {
 	b := NewBoard(10)
 	b.Add(faultAt("cart", 1), noon())
 	b.Add(&Fault{Cause: LateError, Place: Place{Service: "edge"}}, noon().Add(time.Minute))
@@ -70,15 +70,15 @@ func TestFaultsAreSelectedByPatternServiceAndTime(t *testing.T) {
 		"mail":           {Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL},
 	} {
 		q.Limit = 10
-		page, _ := listed(t, b, q)
+		page, _ := mustList(t, b, q)
 		require.Equal(t, want, services(page))
 	}
 	_, _, err := b.List(Query{Cursor: "x", Limit: 1})
 	require.ErrorIs(t, err, ErrCursor)
-	require.ErrorContains(t, err, `"x", want the number of a report`)
+	require.ErrorContains(t, err, `expected a sequence number, got "x"`)
 }
 
-func TestWhoPagesSeesEachFaultOnceAndAllThatStayed(t *testing.T) {
+func TestPaginationWithRecurringFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := NewBoard(10)
 		names := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f", "g", "h"})
@@ -86,14 +86,14 @@ func TestWhoPagesSeesEachFaultOnceAndAllThatStayed(t *testing.T) {
 			b.Add(faultAt(name, 1), noon())
 		}
 		stayed := map[string]bool{}
-		all, _ := listed(t, b, Query{Limit: 100})
+		all, _ := mustList(t, b, Query{Limit: 100})
 		for _, f := range all {
 			stayed[f.GetService()] = true
 		}
 		seen := map[string]int{}
 		for cursor, more := "", true; more; more = cursor != "" {
 			var page []*assemblyv1.ControlFault
-			page, cursor = listed(t, b, Query{Limit: rapid.IntRange(1, 4).Draw(t, "limit"), Cursor: cursor})
+			page, cursor = mustList(t, b, Query{Limit: rapid.IntRange(1, 4).Draw(t, "limit"), Cursor: cursor})
 			for _, f := range page {
 				seen[f.GetService()]++
 			}
@@ -111,7 +111,7 @@ func TestWhoPagesSeesEachFaultOnceAndAllThatStayed(t *testing.T) {
 	})
 }
 
-func TestABoardIsTheSameAfterARestart(t *testing.T) {
+func TestRegistryRestore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, disk := NewBoard(10), map[uint64][]byte{}
 		save := func() {
@@ -132,8 +132,8 @@ func TestABoardIsTheSameAfterARestart(t *testing.T) {
 				saved = append(saved, Saved{slot, row})
 			}
 			require.NoError(t, again.Restore(saved))
-			want, _ := listed(t, b, Query{Limit: 100})
-			got, _ := listed(t, again, Query{Limit: 100})
+			want, _ := mustList(t, b, Query{Limit: 100})
+			got, _ := mustList(t, again, Query{Limit: 100})
 			require.LessOrEqual(t, len(got), 10)
 			require.Equal(t, len(want), len(got))
 			for i := range want {
@@ -146,10 +146,10 @@ func TestABoardIsTheSameAfterARestart(t *testing.T) {
 	require.ErrorContains(t, NewBoard(10).Restore([]Saved{{Slot: 3, Row: []byte{1, 0xff}}}), "control fault 3")
 }
 
-func TestTextsFromOutsideAreCutAtACharacter(t *testing.T) {
+func TestRegistryTruncatesAtRuneBoundary(t *testing.T) {
 	b := NewBoard(10)
 	b.Add(&Fault{Cause: LateError, Place: Place{Service: "a" + strings.Repeat("ü", maxText), Operation: "\xff"}}, noon())
-	page, _ := listed(t, b, Query{})
+	page, _ := mustList(t, b, Query{})
 	require.Equal(t, "a"+strings.Repeat("ü", maxText/2-1), page[0].GetService())
 	require.Empty(t, page[0].GetOperation())
 	changed, err := b.Changes()

@@ -2,29 +2,29 @@ package control
 
 import "fmt"
 
-// State is how far the control flow of a trace is. The zero value is where every trace begins.
+// State is the lifecycle state of a trace. The zero value is the initial state.
 type State uint8
 
-// The states, in their only order.
+// States in lifecycle order.
 const (
-	// StateCreate: spans come in, nothing is decided.
+	// StateCreate means that spans are arriving and no decision exists.
 	StateCreate State = iota
-	// StateSample: there is a binding decision.
+	// StateSample means that a final decision exists.
 	StateSample
-	// StatePropagate: the decision has reached the spans that are here.
+	// StatePropagate means that the decision has been applied to the local spans.
 	StatePropagate
-	// StateExport: what was decided is on disk.
+	// StateExport means that the outcome is on disk.
 	StateExport
-	// StateTerminate: nobody has to keep the spans any more. It is final.
+	// StateTerminate means that the spans can be released.
 	StateTerminate
 )
 
-// Event moves a trace on.
+// Event triggers a state transition.
 type Event uint8
 
-// The events. Each but the first leads into the state of its name.
+// Each event after the first leads to the state of the same name.
 const (
-	// EventCreateSpan is the only one that may come again.
+	// EventCreateSpan is the only repeatable event.
 	EventCreateSpan Event = iota
 	EventSample
 	EventPropagate
@@ -32,7 +32,7 @@ const (
 	EventTerminate
 )
 
-// IllegalMove says that an event is not possible in a state.
+// TransitionError reports an event that is invalid in a state.
 type IllegalMove struct {
 	State State
 	Event Event
@@ -40,11 +40,10 @@ type IllegalMove struct {
 
 // Error implements error.
 func (e *IllegalMove) Error() string {
-	return fmt.Sprintf("event %v is not possible in control state %v", e.Event, e.State)
+	return fmt.Sprintf("event %v is invalid in control state %v", e.Event, e.State)
 }
 
-// Next is the transition function: the state after e. Of the 25 pairs it takes five; the error for all others, and for
-// what is no state or event, is an *IllegalMove, and the state stays.
+// Next returns the state after e. For an invalid transition it returns s and a *TransitionError.
 func (s State) Next(e Event) (State, error) {
 	switch {
 	case s == StateCreate && e == EventCreateSpan:
@@ -55,7 +54,7 @@ func (s State) Next(e Event) (State, error) {
 	return s, &IllegalMove{s, e}
 }
 
-// String gives the name of the state.
+// String returns the state's name.
 func (s State) String() string {
 	if s > StateTerminate {
 		return fmt.Sprintf("state %d", uint8(s))
@@ -63,7 +62,7 @@ func (s State) String() string {
 	return [...]string{"create", "sample", "propagate", "export", "terminate"}[s]
 }
 
-// String gives the name of the event.
+// String returns the event's name.
 func (e Event) String() string {
 	if e > EventTerminate {
 		return fmt.Sprintf("event %d", uint8(e))

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestThereIsOneWayThroughTheStatesAndNoOther(t *testing.T) {
+func TestStateTransitions(t *testing.T) {
 	legal := map[string]State{
 		"create create_span": StateCreate, "create sample": StateSample, "sample propagate": StatePropagate,
 		"propagate export": StateExport, "export terminate": StateTerminate,
@@ -20,7 +20,7 @@ func TestThereIsOneWayThroughTheStatesAndNoOther(t *testing.T) {
 				require.Equal(t, want, next)
 				continue
 			}
-			require.Equal(t, s, next, "a move that is refused changes nothing")
+			require.Equal(t, s, next, "a rejected event must not change the state")
 			require.Equal(t, &IllegalMove{s, e}, err)
 			require.ErrorContains(t, err, s.String())
 			require.ErrorContains(t, err, e.String())
@@ -28,7 +28,7 @@ func TestThereIsOneWayThroughTheStatesAndNoOther(t *testing.T) {
 	}
 }
 
-func TestWhateverHappensATraceIsDecidedBeforeItIsExportedAndNeverTwice(t *testing.T) {
+func TestEventsApplyOnceInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := StateCreate
 		taken := map[Event]int{}

@@ -19,23 +19,23 @@ func orphansOf(parents ...byte) []Orphan {
 	return all
 }
 
-func TestAParentIsLostWhenItsTraceHasBeenSilentForLong(t *testing.T) {
+func TestParentIsMissingAfterTimeout(t *testing.T) {
 	a := NewAbsences(time.Minute, 10)
 	a.Watch(id.Trace{1}, orphansOf(7, 8), noon())
 	require.Empty(t, a.Lost(noon().Add(59*time.Second)))
 	lost := a.Lost(noon().Add(time.Minute))
 	require.Len(t, lost, 2)
 	require.Equal(t, ParentMissing, lost[0].Cause)
-	require.Equal(t, "cart get: its parent 0700000000000000, from a caller that is not seen here, never came, though the trace has been silent for 1m0s", lost[0].Detail)
+	require.Equal(t, "cart get: parent 0700000000000000 from an unknown caller is still missing after the trace was idle for 1m0s", lost[0].Detail)
 	require.False(t, a.Watched(id.Trace{1}))
 	require.Empty(t, a.Lost(noon().Add(time.Hour)))
 }
 
-func TestALongRequestIsNoLostSignal(t *testing.T) {
+func TestLateSpansExtendOrphanTimeout(t *testing.T) {
 	a := NewAbsences(time.Minute, 10)
 	a.Watch(id.Trace{1}, orphansOf(7), noon())
 	now := noon()
-	for range 20 { // its children come all the time, and it comes last
+	for range 20 { // children keep arriving before their parent ends
 		now = now.Add(50 * time.Second)
 		a.Came(id.Trace{1}, id.Span{9}, now)
 		require.Empty(t, a.Lost(now))
@@ -45,7 +45,7 @@ func TestALongRequestIsNoLostSignal(t *testing.T) {
 	require.False(t, a.Watched(id.Trace{1}))
 }
 
-func TestTracesBeyondTheBoundAreCountedAndNotWatched(t *testing.T) {
+func TestOrphanTrackerLimit(t *testing.T) {
 	a := NewAbsences(time.Minute, 1)
 	a.Watch(id.Trace{1}, orphansOf(7), noon())
 	a.Watch(id.Trace{1}, orphansOf(7), noon())

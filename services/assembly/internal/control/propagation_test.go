@@ -1,0 +1,104 @@
+package control
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const testCloseDelay = 40 * time.Second
+
+// traffic simulates calls between two services, plus external requests to the callee.
+type traffic struct {
+	calls, external float64       // per second
+	length          time.Duration // call duration
+	broken          bool          // each call starts a new trace at the callee
+	halfSampled     bool          // the callee drops half of its spans
+	path            string        // path of external requests; calls use /price
+}
+
+// simulate runs the given number of windows and returns the fault count.
+func (c traffic) simulate(seed uint64, windows int) int {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	s := NewSeams(testCloseDelay)
+	now, faults := noon(), 0
+	s.Waits("price", Call{Client: "cart"}, now) // opens the first window
+	request := func(at time.Time, length time.Duration, path string) {
+		s.Comes(Request{Service: "price", Operation: "GET", Path: path, Start: uint64(at.UnixNano()), End: uint64(at.Add(length).UnixNano())})
+	}
+	for range windows {
+		end := now.Add(windowLength)
+		for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / c.calls * 1e9)) {
+			s.Waits("price", Call{Client: "cart", URL: "http://price/price", Start: uint64(at.UnixNano()), End: uint64(at.Add(c.length).UnixNano())}, at)
+			if c.broken && (!c.halfSampled || rng.IntN(2) == 0) {
+				request(at.Add(c.length/4), c.length/2, "/price")
+			}
+		}
+		if c.external > 0 {
+			for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / c.external * 1e9)) {
+				request(at, c.length/10, c.path)
+			}
+		}
+		now = end.Add(testCloseDelay)
+		faults += len(s.Broken(now))
+	}
+	return faults
+}
+
+func TestDetectsLostContext(t *testing.T) {
+	for name, c := range map[string]traffic{
+		"low call rate":                          {calls: 0.2, length: 20 * time.Millisecond, broken: true},
+		"high call rate":                         {calls: 20, length: 2 * time.Millisecond, broken: true},
+		"external traffic":                       {calls: 2, length: 20 * time.Millisecond, broken: true, external: 1},
+		"heavy external traffic on another path": {calls: 5, length: 10 * time.Millisecond, broken: true, external: 200, path: "/health"},
+	} {
+		t.Run(name, func(t *testing.T) { require.Positive(t, c.simulate(1, 20)) })
+	}
+}
+
+func TestIndependentTrafficIsNotReported(t *testing.T) {
+	for _, calls := range []float64{0.1, 1, 10, 50} {
+		for _, outside := range []float64{0, 0.1, 1, 10, 50} {
+			for _, length := range []time.Duration{time.Millisecond, 20 * time.Millisecond, time.Second, 10 * time.Second} {
+				require.Zero(t, traffic{calls: calls, external: outside, length: length}.simulate(1, 10), "%v %v %v", calls, outside, length)
+			}
+		}
+	}
+}
+
+func TestPartiallySampledCalleeIsNotReported(t *testing.T) {
+	require.Zero(t, traffic{calls: 2, length: 20 * time.Millisecond, broken: true, halfSampled: true}.simulate(1, 50))
+}
+
+func TestPropagationAlarmClearsOnRecovery(t *testing.T) {
+	s := NewSeams(testCloseDelay)
+	key := pair{"cart", "price"}
+	for range 21 {
+		s.add(key, 0.9)
+	}
+	require.True(t, s.add(key, 0.9))
+	require.False(t, s.add(key, -1.8))
+	for range 10 {
+		s.add(key, -1.8)
+	}
+	require.Empty(t, s.score, "healthy pairs must not be retained")
+}
+
+func TestFullWindowIsShortened(t *testing.T) {
+	s := NewSeams(testCloseDelay)
+	for i := range 10 * maxWindowSpans {
+		at := noon().Add(time.Duration(i) * time.Millisecond)
+		s.Waits("price", Call{Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())}, noon())
+		s.Comes(Request{Service: "x", Address: "price", Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())})
+	}
+	c := s.callees["price"]
+	require.LessOrEqual(t, len(c.calls), maxWindowSpans)
+	require.Equal(t, len(c.calls), len(c.requests), "each call still has its request")
+	require.NotEmpty(t, c.calls)
+	for i := range 2 * maxCallees {
+		s.Waits(string(rune('a'+i)), Call{}, noon())
+	}
+	require.Len(t, s.callees, maxCallees)
+}
