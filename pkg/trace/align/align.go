@@ -1,20 +1,18 @@
-// Package align compares two traces by shape and time: what only one of them has, what one repeats more often, and where the
-// difference of their durations comes from.
+// Package align computes a structural and timing diff of two traces.
 //
-// Spans with the same service, name and kind below the same callers are one node, in either trace. Nodes of the two traces are
-// matched from the top down, by name:
+// Spans with the same service, name, kind and ancestors are grouped into a node. Nodes are matched
+// by name from the top down:
 //
-//	before          after           together
+//	before          after           merged
 //	GET             GET             GET
 //	├ cart ×1       ├ cart ×3       ├ cart ×1 → ×3
-//	└ pay           └ proxy         ├ pay → pay        below another caller
-//	                  └ pay         └ proxy            only after
+//	└ pay           └ proxy         ├ pay → pay        moved
+//	                  └ pay         └ proxy            added
 //
-// What lies between two nodes that both have may differ: a layer that was added, removed or renamed does not keep what is
-// below it from being matched.
+// Descendants are still matched when an intermediate node is added, removed or renamed.
 //
-// Invariant: of each trace the times on the critical path of all nodes, and the gaps in which nothing ran, sum up to its
-// duration. So the differences sum up to the difference of the durations.
+// For each trace, the critical path times of all nodes plus the gaps equal its duration, so the
+// per-node differences account for the entire difference in duration.
 package align
 
 import (
@@ -26,50 +24,50 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// maxDepth bounds the callers that tell nodes apart. What is deeper counts for the node at the bound that is above it.
+// maxDepth limits node depth. Deeper spans are attributed to their ancestor at the limit.
 const maxDepth = 128
 
-// Trace is what is compared.
+// Trace is an input to Compare.
 type Trace struct {
 	Tree *tree.Tree
-	// Links and messages between its spans.
+	// Links holds the span links and message dependencies within the trace.
 	Links []order.Link
-	// Frame names a span.
+	// Frame returns a span's service and operation.
 	Frame func(span int32) flame.Frame
 }
 
-// Comparison is the two traces as one. Pairs have the first trace first.
+// Comparison is a merged view of two traces. Two-element arrays are indexed by trace.
 type Comparison struct {
-	// Nodes, callers before what they called.
+	// Nodes is in pre-order.
 	Nodes []Node
-	// Gaps are the nanoseconds in which the end of the trace waited and nothing ran.
+	// Gaps is the critical path time not attributed to any span, in nanoseconds.
 	Gaps [2]uint64
 }
 
-// Node is spans with the same name and callers.
+// Node is a group of spans with the same name and ancestors.
 type Node struct {
 	flame.Frame
 	Kind tree.Kind
 	// Depth is 0 at the top.
 	Depth int
-	// Spans of each trace.
+	// Spans is the span count.
 	Spans [2]int
-	// Path has the nanoseconds for which their own work determined the end of the trace.
+	// Path is the time on the critical path in nanoseconds.
 	Path [2]uint64
-	// Moved tells that the two traces have it below other callers. It is shown where the first has it.
+	// Moved reports that the parents differ. The node appears at its position in the first trace.
 	Moved bool
-	// Pair is the two spans, of those that are alike by the order of calls, whose durations differ most; tree.None without.
+	// Pair holds the corresponding spans whose durations differ most, or tree.None.
 	Pair [2]int32
 }
 
 // Compare aligns two traces.
 func Compare(a, b Trace) Comparison {
-	names := make(map[name]int32)
-	was, is := grow(a, names), grow(b, names)
-	match(was, is)
+	names := make(map[nodeName]int32)
+	before, after := buildCallTree(a, names), buildCallTree(b, names)
+	match(before, after)
 	var c Comparison
-	merged := merge(was, is)
-	for side, s := range []*shape{was, is} {
+	merged := merge(before, after)
+	for side, s := range []*callTree{before, after} {
 		spent := make([]uint64, len(s.trace.Tree.Spans))
 		for _, seg := range critical.Find(s.trace.Tree, s.trace.Links).Segments {
 			if seg.Span == tree.None {
@@ -88,14 +86,14 @@ func Compare(a, b Trace) Comparison {
 	return c
 }
 
-// name is what makes spans alike.
-type name struct {
+// nodeName is the key by which sibling spans are grouped.
+type nodeName struct {
 	flame.Frame
 	kind tree.Kind
 }
 
-// shape is one trace as nodes. The first stands above all tops.
-type shape struct {
+// callTree holds the nodes of one trace. Node 0 is a synthetic root.
+type callTree struct {
 	trace Trace
 	nodes []node
 }
@@ -104,45 +102,45 @@ type node struct {
 	name, parent int32
 	depth        int
 	children     []int32
-	// spans in the order of their callers, then by start.
+	// spans is ordered by parent and then start time.
 	spans []int32
-	// partner is the node of the other trace, or tree.None.
+	// partner is the matching node in the other trace, or tree.None.
 	partner int32
 	merged  int32
 }
 
-// grow puts the spans of a trace into nodes; names numbers what they are called, in both traces.
-func grow(t Trace, names map[name]int32) *shape {
-	s := &shape{trace: t, nodes: []node{{name: tree.None, parent: tree.None, partner: tree.None}}}
-	type place struct{ parent, name int32 }
-	known := make(map[place]int32)
+// buildCallTree groups spans into nodes. names interns node names across both traces.
+func buildCallTree(t Trace, names map[nodeName]int32) *callTree {
+	s := &callTree{trace: t, nodes: []node{{name: tree.None, parent: tree.None, partner: tree.None}}}
+	type nodeKey struct{ parent, name int32 }
+	known := make(map[nodeKey]int32)
 	at := make([]int32, len(t.Tree.Spans))
 	stack := slices.Clone(t.Tree.Tops)
 	for slices.Reverse(stack); len(stack) > 0; {
 		i := stack[len(stack)-1]
 		stack = append(stack[:len(stack)-1], t.Tree.Children(i)...)
 		slices.Reverse(stack[len(stack)-len(t.Tree.Children(i)):])
-		up := int32(0)
+		parent := int32(0)
 		if p := t.Tree.Parent[i]; p != tree.None {
-			up = at[p]
+			parent = at[p]
 		}
-		if s.nodes[up].depth == maxDepth {
-			at[i] = up
-			s.nodes[up].spans = append(s.nodes[up].spans, i)
+		if s.nodes[parent].depth == maxDepth {
+			at[i] = parent
+			s.nodes[parent].spans = append(s.nodes[parent].spans, i)
 			continue
 		}
-		key := name{t.Frame(i), t.Tree.Spans[i].Kind}
-		number, called := names[key]
-		if !called {
+		key := nodeName{t.Frame(i), t.Tree.Spans[i].Kind}
+		number, interned := names[key]
+		if !interned {
 			number = int32(len(names))
 			names[key] = number
 		}
-		n, ok := known[place{up, number}]
+		n, ok := known[nodeKey{parent, number}]
 		if !ok {
 			n = int32(len(s.nodes))
-			known[place{up, number}] = n
-			s.nodes = append(s.nodes, node{name: number, parent: up, depth: s.nodes[up].depth + 1, partner: tree.None})
-			s.nodes[up].children = append(s.nodes[up].children, n)
+			known[nodeKey{parent, number}] = n
+			s.nodes = append(s.nodes, node{name: number, parent: parent, depth: s.nodes[parent].depth + 1, partner: tree.None})
+			s.nodes[parent].children = append(s.nodes[parent].children, n)
 		}
 		at[i] = n
 		s.nodes[n].spans = append(s.nodes[n].spans, i)

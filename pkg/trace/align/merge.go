@@ -7,52 +7,52 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// merged is the two shapes as one.
+// merged is the union of two call trees.
 type merged struct {
 	nodes    []Node
 	children [][]int32
 }
 
-// merge puts partners together. What only the second trace has hangs below what its caller has become.
-func merge(was, is *shape) *merged {
+// merge combines matched nodes and attaches the others to their merged parents.
+func merge(before, after *callTree) *merged {
 	m := new(merged)
-	for i := range was.nodes {
-		n := &was.nodes[i]
-		n.merged = m.add(was, n)
+	for i := range before.nodes {
+		n := &before.nodes[i]
+		n.merged = m.add(before, n)
 		m.nodes[n.merged].Spans[0] = len(n.spans)
 	}
-	for i := range is.nodes {
-		n := &is.nodes[i]
+	for i := range after.nodes {
+		n := &after.nodes[i]
 		if n.partner == tree.None {
-			n.merged = m.add(is, n)
+			n.merged = m.add(after, n)
 			m.nodes[n.merged].Spans[1] = len(n.spans)
 			continue
 		}
-		partner := &was.nodes[n.partner]
+		partner := &before.nodes[n.partner]
 		n.merged = partner.merged
 		both := &m.nodes[n.merged]
 		both.Spans[1] = len(n.spans)
-		both.Moved = i > 0 && is.nodes[n.parent].partner != partner.parent
-		both.Pair = widest(was, is, partner.spans, n.spans)
+		both.Moved = i > 0 && after.nodes[n.parent].partner != partner.parent
+		both.Pair = mostDifferentPair(before, after, partner.spans, n.spans)
 	}
 	return m
 }
 
-// add makes a node that one trace has; callers come first.
-func (m *merged) add(s *shape, n *node) int32 {
+// add appends a node, whose parent must already have been added.
+func (m *merged) add(s *callTree, n *node) int32 {
 	at := int32(len(m.nodes))
-	made := Node{Pair: [2]int32{tree.None, tree.None}}
+	created := Node{Pair: [2]int32{tree.None, tree.None}}
 	if n.parent != tree.None {
-		up := s.nodes[n.parent].merged
-		m.children[up] = append(m.children[up], at)
-		made.Frame, made.Kind = s.trace.Frame(n.spans[0]), s.trace.Tree.Spans[n.spans[0]].Kind
-		made.Depth = m.nodes[up].Depth + 1
+		parent := s.nodes[n.parent].merged
+		m.children[parent] = append(m.children[parent], at)
+		created.Frame, created.Kind = s.trace.Frame(n.spans[0]), s.trace.Tree.Spans[n.spans[0]].Kind
+		created.Depth = m.nodes[parent].Depth + 1
 	}
-	m.nodes, m.children = append(m.nodes, made), append(m.children, nil)
+	m.nodes, m.children = append(m.nodes, created), append(m.children, nil)
 	return at
 }
 
-// list gives the nodes below the first, callers before what they called.
+// list returns the nodes in pre-order, without the synthetic root.
 func (m *merged) list() []Node {
 	list := make([]Node, 0, len(m.nodes)-1)
 	for stack := []int32{0}; len(stack) > 0; {
@@ -69,22 +69,22 @@ func (m *merged) list() []Node {
 	return list
 }
 
-// widest gives the pair of spans, alike by their order, whose durations differ most.
-func widest(was, is *shape, a, b []int32) [2]int32 {
-	pair, most := [2]int32{tree.None, tree.None}, uint64(0)
+// mostDifferentPair pairs spans by call order and returns the two whose durations differ most.
+func mostDifferentPair(before, after *callTree, a, b []int32) [2]int32 {
+	pair, largest := [2]int32{tree.None, tree.None}, uint64(0)
 	for i := range min(len(a), len(b)) {
-		x, y := was.trace.Tree.Duration(a[i]), is.trace.Tree.Duration(b[i])
-		if by := max(x, y) - min(x, y); pair[0] == tree.None || by > most {
-			pair, most = [2]int32{a[i], b[i]}, by
+		x, y := before.trace.Tree.Duration(a[i]), after.trace.Tree.Duration(b[i])
+		if diff := max(x, y) - min(x, y); pair[0] == tree.None || diff > largest {
+			pair, largest = [2]int32{a[i], b[i]}, diff
 		}
 	}
 	return pair
 }
 
-// Widest gives at most so many nodes: the most different, by their time on the path, then by their numbers of spans, and those
-// that called them.
-func (c Comparison) Widest(most int) []Node {
-	if len(c.Nodes) <= most {
+// TopDifferences returns at most limit nodes: those that differ most in critical path time and then
+// in span count, together with their ancestors.
+func (c Comparison) Widest(limit int) []Node {
+	if len(c.Nodes) <= limit {
 		return c.Nodes
 	}
 	order, caller, above := make([]int, len(c.Nodes)), make([]int, len(c.Nodes)), []int{}
@@ -96,7 +96,7 @@ func (c Comparison) Widest(most int) []Node {
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
 		x, y := &c.Nodes[a], &c.Nodes[b]
-		return cmp.Or(cmp.Compare(apart(y.Path), apart(x.Path)), cmp.Compare(apart(y.Spans), apart(x.Spans)))
+		return cmp.Or(cmp.Compare(absDiff(y.Path), absDiff(x.Path)), cmp.Compare(absDiff(y.Spans), absDiff(x.Spans)))
 	})
 	listed := make([]bool, len(c.Nodes))
 	for _, i := range order {
@@ -104,7 +104,7 @@ func (c Comparison) Widest(most int) []Node {
 		for ; i >= 0 && !listed[i]; i = caller[i] {
 			added = append(added, i)
 		}
-		if most -= len(added); most < 0 {
+		if limit -= len(added); limit < 0 {
 			break
 		}
 		for _, i := range added {
@@ -120,5 +120,4 @@ func (c Comparison) Widest(most int) []Node {
 	return list
 }
 
-// apart is the difference of a pair.
-func apart[N int | uint64](pair [2]N) N { return max(pair[0], pair[1]) - min(pair[0], pair[1]) }
+func absDiff[N int | uint64](pair [2]N) N { return max(pair[0], pair[1]) - min(pair[0], pair[1]) }

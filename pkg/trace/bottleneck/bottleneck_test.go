@@ -10,52 +10,51 @@ import (
 	"github.com/triflow/triflow/pkg/trace/critical"
 )
 
-// path spends so many ns in span 0, then 1, and so on.
-func path(took ...float64) (p critical.Path) {
+// path returns consecutive segments with the given durations for spans 0, 1 and so on.
+func path(elapsed ...float64) (p critical.Path) {
 	now := uint64(0)
-	for i, ns := range took {
+	for i, ns := range elapsed {
 		p.Segments = append(p.Segments, critical.Segment{Span: int32(i), Start: now, End: now + uint64(ns)})
 		now += uint64(ns)
 	}
 	return p
 }
 
-func same(i int32) int32 { return i }
+func identity(i int32) int32 { return i }
 
-func TestTheSlowTailIsSetAgainstTheRest(t *testing.T) {
-	var tally Tally[int32]
-	tally.Add(path(10, 30), 2, false, same)
-	tally.Add(path(20, 40), 1, false, same)
-	tally.Add(path(20, 180), 1, true, same)
-	list := tally.List()
+func TestSlowTracesComparedWithRest(t *testing.T) {
+	var agg Tally[int32]
+	agg.Add(path(10, 30), 2, false, identity)
+	agg.Add(path(20, 40), 1, false, identity)
+	agg.Add(path(20, 180), 1, true, identity)
+	list := agg.List()
 	require.Equal(t, []int32{1, 0}, []int32{list[0].Key, list[1].Key})
 	require.InDelta(t, 280./340, list[0].All.Share, 1e-12)
 	require.Equal(t, Part{Share: 0.9, Mean: 180}, list[0].Slow)
 	require.InDelta(t, 100./140, list[0].Rest.Share, 1e-12)
 	require.InDelta(t, 100./3, list[0].Rest.Mean, 1e-12)
-	require.Equal(t, []float64{-1, 1}, []float64{list[0].Low, list[0].High}, "one slow trace tells nothing")
+	require.Equal(t, []float64{-1, 1}, []float64{list[0].Low, list[0].High}, "one slow trace is too few for an interval")
 	require.InDelta(t, 0, list[0].Difference+list[1].Difference, 1e-12)
 }
 
-func TestNothingAddedGivesNoBottleneck(t *testing.T) {
-	var tally Tally[int32]
-	require.Empty(t, tally.List())
-	tally.Add(critical.Path{}, 1, true, same)
-	require.Empty(t, tally.List())
+func TestEmptyAggregator(t *testing.T) {
+	var agg Tally[int32]
+	require.Empty(t, agg.List())
+	agg.Add(critical.Path{}, 1, true, identity)
+	require.Empty(t, agg.List())
 }
 
-// The reference computes the deviation of each trace from the share.
-func TestTheIntervalHasItsClosedForm(t *testing.T) {
+func TestIntervalMatchesDirectFormula(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	var tally Tally[int32]
+	var agg Tally[int32]
 	type drawn struct{ w, a, b float64 }
 	var sets [2][]drawn
 	for n := range 60 {
 		d := drawn{float64(1 + r.IntN(4)), float64(r.IntN(1000)), float64(r.IntN(1000))}
 		sets[n%2] = append(sets[n%2], d)
-		tally.Add(path(d.a, d.b), d.w, n%2 == slow, same)
+		agg.Add(path(d.a, d.b), d.w, n%2 == slow, identity)
 	}
-	variance, least := 0., math.Inf(1)
+	variance, minSize := 0., math.Inf(1)
 	for _, set := range sets {
 		var a, all, w, w2, off float64
 		for _, d := range set {
@@ -65,44 +64,44 @@ func TestTheIntervalHasItsClosedForm(t *testing.T) {
 			off += math.Pow(d.w*(d.a-a/all*(d.a+d.b))/all, 2)
 		}
 		n := w * w / w2
-		variance, least = variance+off*n/(n-1), min(least, n)
+		variance, minSize = variance+off*n/(n-1), min(minSize, n)
 	}
-	for _, b := range tally.List() {
-		require.InDelta(t, quantile(least-1)*math.Sqrt(variance), (b.High-b.Low)/2, 1e-9)
+	for _, b := range agg.List() {
+		require.InDelta(t, studentQuantile(minSize-1)*math.Sqrt(variance), (b.High-b.Low)/2, 1e-9)
 	}
 }
 
-func TestNineteenOfTwentyIntervalsHoldTheTruth(t *testing.T) {
-	r, held := rand.New(rand.NewPCG(2, 1)), 0
+func TestIntervalCoverage(t *testing.T) {
+	r, covered := rand.New(rand.NewPCG(2, 1)), 0
 	const rounds = 2000
 	for range rounds {
-		var tally Tally[int32]
+		var agg Tally[int32]
 		for n := range 220 {
-			// Of the slow ones, the first span takes 30 % on average; of the rest 10 %.
+			// The first span averages 30% of slow traces and 10% of the rest.
 			share := 0.1
 			if n < 20 {
 				share = 0.3
 			}
-			whole := 1e6 * (1 + r.Float64())
-			own := whole * share * 2 * r.Float64()
-			tally.Add(path(own, whole-own), float64(1+r.IntN(2)), n < 20, same)
+			duration := 1e6 * (1 + r.Float64())
+			own := duration * share * 2 * r.Float64()
+			agg.Add(path(own, duration-own), float64(1+r.IntN(2)), n < 20, identity)
 		}
-		for _, b := range tally.List() {
+		for _, b := range agg.List() {
 			if b.Key == 0 && b.Low <= 0.2 && 0.2 <= b.High {
-				held++
+				covered++
 			}
 		}
 	}
-	require.InDelta(t, 0.95, float64(held)/rounds, 0.02)
+	require.InDelta(t, 0.95, float64(covered)/rounds, 0.02)
 }
 
-func TestQuantilesAreThoseOfTheTables(t *testing.T) {
+func TestStudentQuantile(t *testing.T) {
 	for degrees, want := range map[float64]float64{3: 3.182, 5: 2.571, 10: 2.228, 30: 2.042, 1000: 1.962} {
-		require.InEpsilon(t, want, quantile(degrees), 0.01)
+		require.InEpsilon(t, want, studentQuantile(degrees), 0.01)
 	}
 }
 
-func TestTheSlowestAreAShareOfWhatTheTracesStandFor(t *testing.T) {
+func TestSlowest(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		traces []Trace

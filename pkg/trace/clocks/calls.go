@@ -10,38 +10,38 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// maxCalls is how many calls of a trace are looked at for what they tell of clocks. Few are enough.
+// maxCalls limits the calls per trace used for skew estimation.
 const maxCalls = 64
 
-// call is one between two hosts, with the spans of both sides.
+// call is a cross-host call with the indexes of its spans.
 type call struct {
 	skew.Call
 	client, server int32
 }
 
-// calls yields those between hosts, at most maxCalls.
-func (t *Trace) calls(book *skew.Book, now time.Time) iter.Seq[*call] {
+// calls yields up to maxCalls cross-host calls.
+func (t *Trace) calls(estimator *skew.Book, now time.Time) iter.Seq[*call] {
 	return func(yield func(*call) bool) {
 		left := maxCalls
 		for _, i := range t.Tree.Order {
-			up := t.Tree.Parent[i]
-			if up == tree.None || !t.Spans[i].Kind.Receives() || !t.Spans[up].Kind.Sends() {
+			parent := t.Tree.Parent[i]
+			if parent == tree.None || !t.Spans[i].Kind.Receives() || !t.Spans[parent].Kind.Sends() {
 				continue
 			}
-			client, server := t.Host(up), t.Host(i)
+			client, server := t.Host(parent), t.Host(i)
 			if bytes.Equal(client, server) {
 				continue
 			}
-			c := call{client: up, server: i}
-			var ok, too bool
-			c.Client, ok = book.Host(client, now)
-			c.Server, too = book.Host(server, now)
-			if !ok || !too {
+			c := call{client: parent, server: i}
+			var ok, serverOK bool
+			c.Client, ok = estimator.Host(client, now)
+			c.Server, serverOK = estimator.Host(server, now)
+			if !ok || !serverOK {
 				continue
 			}
-			from, to := &t.Spans[up], &t.Spans[i]
+			from, to := &t.Spans[parent], &t.Spans[i]
 			c.Sent, c.Received = from.Start, to.Start
-			// Who got an error may have given up before the answer.
+			// A failed client may have stopped waiting before the response.
 			if to.Kind == tree.Server && from.Kind == tree.Client && !from.Error {
 				c.Replied, c.Returned = to.End, from.End
 			}
@@ -52,29 +52,30 @@ func (t *Trace) calls(book *skew.Book, now time.Time) iter.Seq[*call] {
 	}
 }
 
-// Learn takes what the calls of a trace tell of clocks, as of now.
-func Learn(book *skew.Book, t *Trace, now time.Time) {
-	for c := range t.calls(book, now) {
-		book.Observe(&c.Call, now)
+// Observe feeds the cross-host calls of t to the estimator.
+func Learn(estimator *skew.Book, t *Trace, now time.Time) {
+	for c := range t.calls(estimator, now) {
+		estimator.Observe(&c.Call, now)
 	}
 }
 
-// Reading is the clock of a host against that of the first span of a trace.
+// HostOffset is a host's clock offset from the reference host of a trace.
 type Reading struct {
 	Host string
 	skew.Offset
 }
 
-// Read tells how the clocks of a trace's hosts differ from that of its first span, which comes first, as far as calls in it lead. It is
-// empty if no call leads anywhere.
-func Read(book *skew.Book, t *Trace, now time.Time) []Reading {
+// Estimate returns the offsets of the hosts reachable through the calls of t. The reference host,
+// which ran the first root or else the first span, comes first. The result is nil if no other host
+// has an estimate.
+func Read(estimator *skew.Book, t *Trace, now time.Time) []Reading {
 	type reached struct {
 		skew.Host
 		skew.Offset
 		span int32
 	}
 	var calls []call
-	for c := range t.calls(book, now) {
+	for c := range t.calls(estimator, now) {
 		calls = append(calls, *c)
 	}
 	if len(calls) == 0 {
@@ -84,7 +85,7 @@ func Read(book *skew.Book, t *Trace, now time.Time) []Reading {
 	if len(t.Tree.Roots) > 0 {
 		first = t.Tree.Roots[0]
 	}
-	reference, ok := book.Host(t.Host(first), now)
+	reference, ok := estimator.Host(t.Host(first), now)
 	if !ok {
 		return nil
 	}
@@ -98,7 +99,7 @@ func Read(book *skew.Book, t *Trace, now time.Time) []Reading {
 			if (from < 0) == (to < 0) {
 				continue
 			}
-			next := reached{c.Server, book.Offset(&c.Call), c.server}
+			next := reached{c.Server, estimator.Offset(&c.Call), c.server}
 			if from < 0 {
 				from, next = to, reached{c.Client, next.Back(), c.client}
 			}
@@ -110,17 +111,17 @@ func Read(book *skew.Book, t *Trace, now time.Time) []Reading {
 	if len(all) == 1 {
 		return nil
 	}
-	readings := make([]Reading, len(all))
+	offsets := make([]Reading, len(all))
 	for i, r := range all {
-		readings[i] = Reading{t.Name(r.span), r.Offset}
+		offsets[i] = Reading{t.Name(r.span), r.Offset}
 	}
-	return readings
+	return offsets
 }
 
-// Of gives readings by host.
-func Of(readings []Reading) Clocks {
-	all := make(Clocks, len(readings))
-	for _, r := range readings {
+// ByHost indexes offsets by host name.
+func Of(offsets []Reading) Clocks {
+	all := make(Clocks, len(offsets))
+	for _, r := range offsets {
 		all[r.Host] = r.Offset
 	}
 	return all

@@ -1,7 +1,7 @@
-// Package clocks puts the spans of a trace on one clock, as far as calls tell how the clocks of its hosts differ.
+// Package clocks corrects span timestamps for clock skew between hosts.
 //
-// Times are changed only where clocks differ for certain: a correction within the bounds of what is known would move spans of hosts that
-// agree.
+// Timestamps change only if an offset's bounds exclude zero, so that estimation error does not
+// distort traces from synchronized hosts.
 package clocks
 
 import (
@@ -16,19 +16,20 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Trace is the spans of a trace and where they ran.
+// Trace associates spans with hosts.
 type Trace struct {
-	// Spans as they were sent, and the tree of them.
+	// Spans and Tree have uncorrected timestamps.
 	Spans []tree.Span
 	Tree  *tree.Tree
-	// Host names where a span ran.
+	// Host returns the host that ran a span.
 	Host func(span int32) []byte
 }
 
-// maxHost bounds the name of a host, in bytes.
+// maxHost is the length in bytes at which host names are truncated.
 const maxHost = 256
 
-// Host names where a resource is, by the conventions of OpenTelemetry. It is valid as long as the request.
+// Host identifies a resource's host by OpenTelemetry semantic conventions. The result may alias
+// request.
 func Host(request *otlp.Traces, resource int32) []byte {
 	for _, key := range [...]string{"host.id", "host.name", "k8s.node.name", "service.instance.id", "service.name"} {
 		if value, ok := request.ResourceAttr(resource, key); ok {
@@ -40,49 +41,51 @@ func Host(request *otlp.Traces, resource int32) []byte {
 	return []byte(request.Service(resource))
 }
 
-// Name is the host of a span as text.
+// HostName returns a span's host as valid UTF-8.
 func (t *Trace) Name(span int32) string { return strings.ToValidUTF8(string(t.Host(span)), "") }
 
-// Clocks are those of the hosts of a trace, against that of its first span.
+// Clocks maps the hosts of a trace to their offsets from its reference host.
 type Clocks map[string]skew.Offset
 
-// between gives the offset of the clock of span i against that of its parent, up, or of the first host without one.
-func (c Clocks) between(t *Trace, up, i int32) skew.Offset {
-	if up == tree.None {
+// between returns the offset of span i's clock from its parent's or, without one, from the
+// reference.
+func (c Clocks) between(t *Trace, parent, i int32) skew.Offset {
+	if parent == tree.None {
 		return c[t.Name(i)]
 	}
-	parent, own := t.Name(up), t.Name(i)
-	if parent == own {
+	parentHost, host := t.Name(parent), t.Name(i)
+	if parentHost == host {
 		return skew.Same()
 	}
-	return c[parent].Back().Then(c[own])
+	return c[parentHost].Back().Then(c[host])
 }
 
-// Explain tells that span i began before its parent by clocks that differ, and not necessarily in truth.
+// ExplainsEarlyStart reports whether skew can account for span i starting before its parent.
 func (c Clocks) Explain(t *Trace, i int32) bool {
-	up := t.Tree.Parent[i]
-	o := c.between(t, up, i)
-	return o.Standing == skew.Known && int64(t.Tree.Spans[i].Start-t.Tree.Spans[up].Start) >= int64(o.Lower)
+	parent := t.Tree.Parent[i]
+	o := c.between(t, parent, i)
+	return o.Standing == skew.Known && int64(t.Tree.Spans[i].Start-t.Tree.Spans[parent].Start) >= int64(o.Lower)
 }
 
-// Join adds the clocks of another trace, by the host that the two have in common and of several the one that tells most.
+// Merge adds another trace's hosts to c, converting offsets through the shared host with the
+// tightest bounds. It returns c.
 func (c Clocks) Join(other Clocks) Clocks {
 	var from skew.Offset
 	for shared, o := range other {
-		way := c[shared].Then(o.Back())
-		if way.Standing == skew.Known && (from.Standing != skew.Known || way.Upper-way.Lower < from.Upper-from.Lower) {
-			from = way
+		combined := c[shared].Then(o.Back())
+		if combined.Standing == skew.Known && (from.Standing != skew.Known || combined.Upper-combined.Lower < from.Upper-from.Lower) {
+			from = combined
 		}
 	}
 	for host, o := range other {
-		if _, there := c[host]; !there {
+		if _, ok := c[host]; !ok {
 			c[host] = from.Then(o)
 		}
 	}
 	return c
 }
 
-// Differ tells that two clocks differ for certain.
+// HasSkew reports whether the bounds of any offset exclude zero.
 func (c Clocks) Differ() bool {
 	for _, o := range c {
 		if o.Lower > 0 || o.Upper < 0 {
@@ -92,8 +95,8 @@ func (c Clocks) Differ() bool {
 	return false
 }
 
-// Align gives the tree with its spans on one clock, if clocks differ for certain, and the servers that were moved though nothing is
-// known of their clocks.
+// Align returns a tree with corrected timestamps, or t.Tree if there is no skew. guessed lists the
+// server spans that were moved without a known offset.
 func (c Clocks) Align(t *Trace) (aligned *tree.Tree, guessed []int32) {
 	if !c.Differ() {
 		return t.Tree, nil
@@ -113,7 +116,7 @@ func (c Clocks) Align(t *Trace) (aligned *tree.Tree, guessed []int32) {
 	return new(tree.Builder).Build(spans), guessed
 }
 
-// shifted moves a time in Unix ns; none stays none.
+// shifted adds an offset to a Unix timestamp, saturating on overflow and leaving 0 unset.
 func shifted(at uint64, by time.Duration) uint64 {
 	switch {
 	case at == 0:
@@ -124,11 +127,11 @@ func shifted(at uint64, by time.Duration) uint64 {
 	return min(at, math.MaxUint64-uint64(by)) + uint64(by)
 }
 
-// Order gives the clock of each span as the order of execution needs it.
+// Order returns per-span offsets for order.WithClocks.
 func (c Clocks) Order(t *Trace) []order.Clock {
 	all := make([]order.Clock, len(t.Spans))
-	for i, up := range t.Tree.Parent {
-		if o := c.between(t, up, int32(i)); o.Standing == skew.Known {
+	for i, parent := range t.Tree.Parent {
+		if o := c.between(t, parent, int32(i)); o.Standing == skew.Known {
 			all[i].Ahead, all[i].Unsure = o.Middle()
 		} else {
 			all[i].Unsure = order.Unbounded

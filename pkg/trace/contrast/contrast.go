@@ -1,33 +1,27 @@
-// Package contrast says by what some traces differ from others: which facts are more common in the selected than in the
-// baseline, and which operations work longer or are called more often there.
+// Package contrast finds statistically significant differences between a selected set of traces and
+// a baseline: features whose frequency differs, and operations whose self time or call count
+// differs.
 //
-// A fact is something that a trace has or has not: a service, an operation, a path of calls from the top, a failure, an event,
-// an attribute with its value. A trace that sampling kept stands for several, and weighs as many.
+// A feature is a boolean property of a trace, such as a service, operation, call path, error, event
+// or attribute value. Traces are weighted by adjusted count. Frequencies are conditional on a
+// parent feature: an attribute's service, an error's operation or a path's prefix. A service
+// present in only one set therefore yields one finding rather than one per attribute.
 //
-// A fact is looked for where it can be: an attribute in the traces that have its service, a failure in those with the operation, a
-// path in those with the caller. So of a service that only one set calls its presence is a finding, and not also all that is
-// known of it.
+// # Statistics
 //
-//	traces ──► Add ──► a tally for each fact ─────┐   facts that are always together are one
-//	                   a histogram for each       ├─► Report ──► tests ──► few discoveries are false ──► findings, the surest first
-//	                   operation's time and calls ┘
+// The effective sample size of a proportion is the smaller of Kish's (Σw)²/Σw² and the size implied
+// by its variance (Korn and Graubard, Survey Methodology 24, 1998).
 //
-// # What the figures mean
+// Proportions are compared with Fisher's exact test and other values with the Mann-Whitney U test.
+// Features too rare or too common to reach significance, such as IDs, are excluded (Tarone,
+// Biometrics 46, 1990). The false discovery rate is controlled under arbitrary dependence
+// (Benjamini and Yekutieli, Annals of Statistics 29, 2001), and intervals are adjusted for
+// selection (Benjamini and Yekutieli, JASA 100, 2005).
 //
-// Weights make some traces count for more than they prove. So each share has the size of a plain sample that would tell it as
-// well: that of Kish, (Σw)²/Σw², or that which follows from the variance of this very share if it is less (Korn and Graubard,
-// "Confidence intervals for proportions with small expected number of positive counts", Survey Methodology 24, 1998).
+// # Limits
 //
-// Shares are compared by Fisher's exact test, times by the rank test of Mann and Whitney. A fact that is too rare, or too
-// common, to prove anything however it is spread is not tested (Tarone, Biometrics 46, 1990): so ids do not cost the others their
-// significance. Of the rest, those are findings that the procedure of Benjamini and Yekutieli accepts (Annals of Statistics 29,
-// 2001), which holds however tests depend on each other; the values of an attribute exclude each other. Intervals are as wide as
-// it takes for picked findings (Benjamini and Yekutieli, JASA 100, 2005).
-//
-// # Bounds
-//
-// Memory is bounded by maxFacts and maxValues. Where they are met, values that are new are not counted, and Report says where; what
-// is counted is counted in every trace. So add traces of both sets by turns, lest one takes all the room.
+// Once a cardinality limit is reached, new features are ignored and the report notes it. Counts of
+// known features stay exact. Interleave traces from both sets so that neither exhausts the limits.
 package contrast
 
 import (
@@ -35,99 +29,100 @@ import (
 	"slices"
 )
 
-// Set is one of the two that are compared.
+// Set identifies one side of a comparison.
 type Set uint8
 
-// The sets.
+// The two sides of a comparison.
 const (
 	Selected Set = iota
 	Baseline
 )
 
-// Kind is what a fact is about.
+// Kind is the type of a feature.
 type Kind uint8
 
-// The kinds, the plainest first.
+// Feature kinds, most general first.
 const (
-	// Service: it has a span of the service.
+	// Service is the presence of a service.
 	Service Kind = iota + 1
-	// Operation: the service has a span of that name.
+	// Operation is the presence of a span name in a service.
 	Operation
-	// Failure: such a span has an error, with the message as value.
+	// Failure is an error in an operation. Its value is the status message.
 	Failure
-	// ResourceAttribute, SpanAttribute and EventAttribute: the service has it, with that value or any.
+	// The attribute kinds are the presence of a key, or a key and value, in a service.
 	ResourceAttribute
 	SpanAttribute
 	EventAttribute
-	// Event: a span of the service has an event of that name.
+	// Event is the presence of a span event in a service.
 	Event
-	// Path: the operation was called in this way from the top.
+	// Path is a call path from the top of the trace.
 	Path
 )
 
 const (
-	// maxFacts bounds the facts that are counted, maxValues those that differ in nothing but their last part.
-	maxFacts, maxValues = 1 << 17, 1 << 10
-	// maxText is how many bytes of a value are looked at.
+	// maxFeatures limits all features; maxValues limits those that differ only in their last key
+	// part.
+	maxFeatures, maxValues = 1 << 17, 1 << 10
+	// maxText is the length in bytes at which key parts are truncated.
 	maxText = 256
-	// maxDepth bounds paths; what is deeper has none.
+	// maxDepth limits the length of Path features.
 	maxDepth = 64
-	// none stands for no fact.
+	// none is the null feature index.
 	none int32 = -1
-	// separator of the parts of a key; no text has this byte.
+	// separator delimits key parts. It does not occur in valid UTF-8.
 	separator = 0xff
 )
 
-// Contrast counts. New makes one; one goroutine may use it.
+// Contrast accumulates two sets of traces. It is not safe for concurrent use.
 type Contrast struct {
-	facts []tally
-	// index of a fact by its key: its kind, then its parts.
+	features []featureStats
+	// index maps a key (a kind followed by parts) to its position in features.
 	index map[string]int32
-	// values counts the facts by all but the last part of their keys.
+	// values counts features by key prefix, that is, without the last part.
 	values map[string]int
-	// partial has the values that were full when another came.
+	// partial holds the prefixes that exceeded maxValues.
 	partial map[string]bool
 	full    bool
-	// works has the histograms of operations, by fact.
-	works map[int32]*work
-	whole histogram
-	sets  [2]size
+	// operations is keyed by feature index.
+	operations map[int32]*operationStats
+	durations  histogram
+	sets       [2]size
 
-	trace reading
+	trace traceState
 	key   []byte
 }
 
-// size of a set.
+// size holds a set's trace count, sum of weights and sum of squared weights.
 type size struct {
 	traces         int
 	weight, square float64
 }
 
-// tally is how often a fact was seen.
-type tally struct {
+// featureStats counts the traces that have a feature.
+type featureStats struct {
 	key string
-	// within is the fact without which this one cannot be; none: it can be in any trace.
-	within int32
-	// depth is that of the deepest span that had it, up to maxDepth.
+	// parent is the feature that this one is conditional on, or none.
+	parent int32
+	// depth is the greatest span depth at which it occurred, up to maxDepth.
 	depth int
-	// weight is the sum of the weights of traces that have it, square that of their squares, by set.
+	// Sums of trace weights and squared weights, by set.
 	weight, square [2]float64
-	// traces that have it, and the sum of their marks: equal in facts that are always together.
-	traces, mark uint64
+	// Trace count and sum of trace hashes. Both are equal for features that always co-occur.
+	traces, hash uint64
 	last         int
 }
 
-// work is what an operation did in the traces that have it.
-type work struct{ took, calls histogram }
+// operationStats holds an operation's self time and call count per trace.
+type operationStats struct{ selfTime, calls histogram }
 
-// New gives an empty contrast.
+// New returns an empty Contrast.
 func New() *Contrast {
 	return &Contrast{
-		index: make(map[string]int32), values: make(map[string]int), partial: make(map[string]bool), works: make(map[int32]*work),
+		index: make(map[string]int32), values: make(map[string]int), partial: make(map[string]bool), operations: make(map[int32]*operationStats),
 	}
 }
 
-// begin opens the next trace.
+// begin starts a new trace.
 func (c *Contrast) begin(set Set, weight float64) {
 	s := &c.sets[set]
 	s.traces++
@@ -136,24 +131,24 @@ func (c *Contrast) begin(set Set, weight float64) {
 	c.trace.begin(set, weight)
 }
 
-// note counts a fact of the open trace, once, which has the fact that it is within. It gives its index, or none if there is no room for it, and tells whether it was
-// noted before.
-func (c *Contrast) note(within int32, kind Kind, service string, rest ...[]byte) (fact int32, again bool) {
+// record counts a feature at most once for the current trace, which must have its parent. It
+// returns the feature's index, or none if over a limit, and whether the trace already had it.
+func (c *Contrast) record(parent int32, kind Kind, service string, rest ...[]byte) (feature int32, seen bool) {
 	key := append(append(c.key[:0], byte(kind)), service...)
-	family := 1
+	prefix := 1
 	for _, part := range rest {
-		family = len(key)
+		prefix = len(key)
 		key = append(append(key, separator), part[:min(len(part), maxText)]...)
 	}
 	c.key = key
 	i, known := c.index[string(key)]
 	if !known {
-		if i = c.admit(key, family); i == none {
+		if i = c.admit(key, prefix); i == none {
 			return none, false
 		}
-		c.facts[i].within = within
+		c.features[i].parent = parent
 	}
-	f, t := &c.facts[i], &c.trace
+	f, t := &c.features[i], &c.trace
 	f.depth = max(f.depth, t.depth)
 	if f.last == t.number {
 		return i, true
@@ -162,79 +157,78 @@ func (c *Contrast) note(within int32, kind Kind, service string, rest ...[]byte)
 	f.weight[t.set] += t.weight
 	f.square[t.set] += t.weight * t.weight
 	f.traces++
-	f.mark += t.mark
+	f.hash += t.hash
 	return i, false
 }
 
-// admit makes room for a new fact. What is refused once is refused for good, so that no fact is counted in part.
-func (c *Contrast) admit(key []byte, family int) int32 {
-	if len(c.facts) == maxFacts {
+// admit adds a feature if the limits allow. Rejection is permanent, so no count is ever partial.
+func (c *Contrast) admit(key []byte, prefix int) int32 {
+	if len(c.features) == maxFeatures {
 		c.full = true
 		return none
 	}
-	if c.values[string(key[:family])] == maxValues {
-		c.partial[string(key[:family])] = true
+	if c.values[string(key[:prefix])] == maxValues {
+		c.partial[string(key[:prefix])] = true
 		return none
 	}
-	c.values[string(key[:family])]++
-	i := int32(len(c.facts))
-	c.facts = append(c.facts, tally{key: string(key)})
-	c.index[c.facts[i].key] = i
+	c.values[string(key[:prefix])]++
+	i := int32(len(c.features))
+	c.features = append(c.features, featureStats{key: string(key)})
+	c.index[c.features[i].key] = i
 	return i
 }
 
-// group is facts that are always together, the plainest first, and those that are there exactly where these could be and are
-// not. The first have a member.
-type group struct{ facts, instead []int32 }
+// group holds one or more features that always co-occur, and their exact complements.
+type group struct{ features, complement []int32 }
 
-// sign tells sets of traces apart.
-type sign struct{ traces, mark uint64 }
+// fingerprint identifies a set of traces.
+type fingerprint struct{ traces, hash uint64 }
 
-// together gives all facts in groups.
-func (c *Contrast) together() []group {
-	var all sign
+// groupFeatures partitions the features into groups.
+func (c *Contrast) groupFeatures() []group {
+	var all fingerprint
 	for n := 1; n <= c.trace.number; n++ {
 		all.traces++
-		all.mark += scatter(uint64(n))
+		all.hash += splitMix64(uint64(n))
 	}
-	at := make(map[sign]int)
+	at := make(map[fingerprint]int)
 	var groups []group
-	for i := range c.facts {
-		f, where := &c.facts[i], all
-		if f.within != none {
-			where = sign{c.facts[f.within].traces, c.facts[f.within].mark}
+	for i := range c.features {
+		f, population := &c.features[i], all
+		if f.parent != none {
+			population = fingerprint{c.features[f.parent].traces, c.features[f.parent].hash}
 		}
-		if g, known := at[sign{f.traces, f.mark}]; known {
-			groups[g].facts = append(groups[g].facts, int32(i))
-		} else if g, known = at[sign{where.traces - f.traces, where.mark - f.mark}]; known {
-			groups[g].instead = append(groups[g].instead, int32(i))
+		if g, known := at[fingerprint{f.traces, f.hash}]; known {
+			groups[g].features = append(groups[g].features, int32(i))
+		} else if g, known = at[fingerprint{population.traces - f.traces, population.hash - f.hash}]; known {
+			groups[g].complement = append(groups[g].complement, int32(i))
 		} else {
-			at[sign{f.traces, f.mark}] = len(groups)
-			groups = append(groups, group{facts: []int32{int32(i)}})
+			at[fingerprint{f.traces, f.hash}] = len(groups)
+			groups = append(groups, group{features: []int32{int32(i)}})
 		}
 	}
 	for _, g := range groups {
-		slices.SortFunc(g.facts, c.plainest)
-		slices.SortFunc(g.instead, c.plainest)
+		slices.SortFunc(g.features, c.compareGenerality)
+		slices.SortFunc(g.complement, c.compareGenerality)
 	}
 	return groups
 }
 
-// plainest compares facts by their kinds. Of failures the deepest comes first, since those above follow from it; of others that
-// which can be in most traces.
-func (c *Contrast) plainest(i, j int32) int {
-	a, b := &c.facts[i], &c.facts[j]
+// compareGenerality orders features by kind and then by descending population. Deeper failures come
+// first, because errors propagate upwards.
+func (c *Contrast) compareGenerality(i, j int32) int {
+	a, b := &c.features[i], &c.features[j]
 	order := cmp.Compare(a.key[0], b.key[0])
 	if Kind(a.key[0]) == Failure {
 		order = cmp.Or(order, cmp.Compare(b.depth, a.depth))
 	}
-	return cmp.Or(order, cmp.Compare(c.room(j), c.room(i)), cmp.Compare(a.key, b.key))
+	return cmp.Or(order, cmp.Compare(c.population(j), c.population(i)), cmp.Compare(a.key, b.key))
 }
 
-// room is in how many traces a fact can be.
-func (c *Contrast) room(fact int32) uint64 {
-	if at := c.facts[fact].within; at != none {
-		return c.facts[at].traces
+// population returns the number of traces in which a feature could occur.
+func (c *Contrast) population(feature int32) uint64 {
+	if at := c.features[feature].parent; at != none {
+		return c.features[at].traces
 	}
 	return uint64(c.trace.number)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
 
-// scene is a shop whose traces go from a front to a cart and its database.
-type scene struct {
+// scenario describes a trace through a frontend, a cart service and its database.
+type scenario struct {
 	region, version, flag string
 	queries               int
 	slow                  uint64
@@ -30,16 +30,16 @@ func text(key, value string) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
 }
 
-// play makes a trace. Its request has an id of its own, as many have.
-func play(t testing.TB, n int, s scene) Trace {
+// makeTrace builds a trace with a unique request.id attribute.
+func makeTrace(t testing.TB, n int, s scenario) Trace {
 	id := make([]byte, 16)
 	id[0], id[1], id[2] = 1, byte(n>>8), byte(n)
 	span := func(at, parent byte, name string, from, to uint64, attrs ...*commonv1.KeyValue) *tracev1.Span {
-		made := &tracev1.Span{TraceId: id, SpanId: []byte{1, 0, 0, 0, 0, 0, 0, at}, Name: name, Kind: tracev1.Span_SPAN_KIND_SERVER, StartTimeUnixNano: 1e9 + from, EndTimeUnixNano: 1e9 + to, Attributes: attrs}
+		result := &tracev1.Span{TraceId: id, SpanId: []byte{1, 0, 0, 0, 0, 0, 0, at}, Name: name, Kind: tracev1.Span_SPAN_KIND_SERVER, StartTimeUnixNano: 1e9 + from, EndTimeUnixNano: 1e9 + to, Attributes: attrs}
 		if parent != 0 {
-			made.ParentSpanId = []byte{1, 0, 0, 0, 0, 0, 0, parent}
+			result.ParentSpanId = []byte{1, 0, 0, 0, 0, 0, 0, parent}
 		}
-		return made
+		return result
 	}
 	from := func(service string, spans []*tracev1.Span, attrs ...*commonv1.KeyValue) *tracev1.ResourceSpans {
 		return &tracev1.ResourceSpans{
@@ -63,33 +63,33 @@ func play(t testing.TB, n int, s scene) Trace {
 	require.NoError(t, err)
 	var all recording.Recording
 	require.NoError(t, all.Add(b))
-	made := all.Traces()[0]
-	return Trace{Tree: made.Tree, Weight: 1, Frame: made.Frame, Span: func(i int32) (*otlp.Traces, *otlp.Span) {
-		s := &made.Spans[i]
+	result := all.Traces()[0]
+	return Trace{Tree: result.Tree, Weight: 1, Frame: result.Frame, Span: func(i int32) (*otlp.Traces, *otlp.Span) {
+		s := &result.Spans[i]
 		return s.Request, &s.Span
 	}}
 }
 
-func pick(r *rand.Rand, chance float64, yes, no string) string {
-	if r.Float64() < chance {
+func pick(r *rand.Rand, probability float64, yes, no string) string {
+	if r.Float64() < probability {
 		return yes
 	}
 	return no
 }
 
-// usual is a trace in which nothing is wrong.
-func usual(r *rand.Rand) scene {
-	return scene{region: pick(r, 0.3, "eu", "us"), version: pick(r, 0.2, "2", "1"), flag: pick(r, 0.1, "on", "off")}
+// healthyScenario returns a scenario with random attributes and no fault.
+func healthyScenario(r *rand.Rand) scenario {
+	return scenario{region: pick(r, 0.3, "eu", "us"), version: pick(r, 0.2, "2", "1"), flag: pick(r, 0.1, "on", "off")}
 }
 
-func TestThePlantedCauseComesFirst(t *testing.T) {
+func TestInjectedCauseRanksFirst(t *testing.T) {
 	r, c := seeded(1), New()
 	for n := range 300 {
-		s := usual(r)
-		c.Add(Baseline, play(t, 2*n, s))
+		s := healthyScenario(r)
+		c.Add(Baseline, makeTrace(t, 2*n, s))
 		if n < 60 {
-			s.version = pick(r, 0.9, "2", "1") // what fails, fails for the new version
-			c.Add(Selected, play(t, 2*n+1, s))
+			s.version = pick(r, 0.9, "2", "1") // most selected traces run the new version
+			c.Add(Selected, makeTrace(t, 2*n+1, s))
 		}
 	}
 	report := c.Report(0.05)
@@ -104,13 +104,13 @@ func TestThePlantedCauseComesFirst(t *testing.T) {
 	require.InDelta(t, 0, report.Duration.Difference.Value, 1e-9)
 }
 
-func TestWhatIsAlwaysTogetherIsOneFinding(t *testing.T) {
+func TestCooccurringFeaturesAreOneFinding(t *testing.T) {
 	r, c := seeded(2), New()
 	for n := range 100 {
-		s := usual(r)
-		c.Add(Baseline, play(t, 2*n, s))
+		s := healthyScenario(r)
+		c.Add(Baseline, makeTrace(t, 2*n, s))
 		s.broken = true
-		c.Add(Selected, play(t, 2*n+1, s))
+		c.Add(Selected, makeTrace(t, 2*n+1, s))
 	}
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
@@ -122,16 +122,15 @@ func TestWhatIsAlwaysTogetherIsOneFinding(t *testing.T) {
 	require.Equal(t, []float64{1, 0}, []float64{report.Findings[0].Selected, report.Findings[0].Baseline})
 }
 
-// Whether a trace calls a service says nothing new of what is known of the service.
-func TestFactsAreLookedForWhereTheyCanBe(t *testing.T) {
+func TestFrequenciesAreConditionalOnParent(t *testing.T) {
 	r, c := seeded(5), New()
 	for n := range 400 {
 		set := Set(n % 2)
 		c.begin(set, 1)
 		if r.Float64() < []float64{0.9, 0.3}[set] {
-			service, _ := c.note(none, Service, "pay")
-			c.note(service, SpanAttribute, "pay", []byte("port"), []byte(pick(r, 0.5, "1", "2")))
-			c.note(service, SpanAttribute, "pay", []byte("card"), []byte(pick(r, []float64{0.8, 0.2}[set], "old", "new")))
+			service, _ := c.record(none, Service, "pay")
+			c.record(service, SpanAttribute, "pay", []byte("port"), []byte(pick(r, 0.5, "1", "2")))
+			c.record(service, SpanAttribute, "pay", []byte("card"), []byte(pick(r, []float64{0.8, 0.2}[set], "old", "new")))
 		}
 	}
 	report := c.Report(0.05)
@@ -142,15 +141,15 @@ func TestFactsAreLookedForWhereTheyCanBe(t *testing.T) {
 	require.InDeltaSlice(t, []float64{0.8, 0.2}, []float64{card.Selected, card.Baseline}, 0.1)
 }
 
-func TestOfFailuresTheDeepestIsToldFirst(t *testing.T) {
+func TestDeepestFailureComesFirst(t *testing.T) {
 	c := New()
 	for n := range 40 {
 		c.begin(Set(n%2), 1)
 		for depth, service := range []string{"front", "bank", "checkout"} {
 			c.trace.depth = []int{1, 3, 2}[depth]
-			at, _ := c.note(none, Service, service)
+			at, _ := c.record(none, Service, service)
 			if n%2 == 0 {
-				c.note(at, Failure, service, []byte("POST"))
+				c.record(at, Failure, service, []byte("POST"))
 			}
 		}
 	}
@@ -159,26 +158,26 @@ func TestOfFailuresTheDeepestIsToldFirst(t *testing.T) {
 	require.Equal(t, "[bank POST fails checkout POST fails front POST fails]", fmt.Sprint(report.Findings[0].Facts))
 }
 
-func TestAnAttributeWithManyValuesTakesOneLine(t *testing.T) {
+func TestOneFindingPerAttribute(t *testing.T) {
 	r, c := seeded(6), New()
 	for n := range 1000 {
 		set := Set(n % 2)
 		c.begin(set, 1)
-		c.note(none, SpanAttribute, "a", []byte("shard"), []byte(fmt.Sprint(10*int(set)+r.IntN(10))))
+		c.record(none, SpanAttribute, "a", []byte("shard"), []byte(fmt.Sprint(10*int(set)+r.IntN(10))))
 	}
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
 	require.Equal(t, 19, report.Findings[0].Others)
 }
 
-func TestAnOperationThatIsSlowerOrCalledMoreOftenIsFound(t *testing.T) {
+func TestDetectsSelfTimeAndCallShifts(t *testing.T) {
 	r, c := seeded(3), New()
 	for n := range 100 {
-		s := usual(r)
+		s := healthyScenario(r)
 		s.queries = 1 + r.IntN(3)
-		c.Add(Baseline, play(t, 2*n, s))
+		c.Add(Baseline, makeTrace(t, 2*n, s))
 		s.queries, s.slow = 10+r.IntN(5), 4
-		c.Add(Selected, play(t, 2*n+1, s))
+		c.Add(Selected, makeTrace(t, 2*n+1, s))
 	}
 	report := c.Report(0.05)
 	require.Empty(t, report.Findings)
@@ -193,10 +192,10 @@ func TestAnOperationThatIsSlowerOrCalledMoreOftenIsFound(t *testing.T) {
 	require.Greater(t, calls.Difference.Low, 0.8)
 }
 
-func TestAnIdWithTooManyValuesIsToldAndTheRestIsCounted(t *testing.T) {
+func TestHighCardinalityAttributeIsPartial(t *testing.T) {
 	c := New()
 	for n := range maxValues + 10 {
-		c.Add(Set(n%2), play(t, n, scene{region: fmt.Sprint(n % 2)}))
+		c.Add(Set(n%2), makeTrace(t, n, scenario{region: fmt.Sprint(n % 2)}))
 	}
 	report := c.Report(0.05)
 	require.Equal(t, []Fact{{Kind: SpanAttribute, Service: "front", Name: "request.id"}}, report.Partial)
@@ -205,19 +204,19 @@ func TestAnIdWithTooManyValuesIsToldAndTheRestIsCounted(t *testing.T) {
 	require.False(t, report.Full)
 }
 
-func TestPathsAreToldFromTheTop(t *testing.T) {
+func TestPathsStartAtRoot(t *testing.T) {
 	c := New()
-	c.Add(Selected, play(t, 1, scene{}))
+	c.Add(Selected, makeTrace(t, 1, scenario{}))
 	var paths []string
-	for i := range c.facts {
-		if f := c.fact(c.facts[i].key); f.Kind == Path {
+	for i := range c.features {
+		if f := c.feature(c.features[i].key); f.Kind == Path {
 			paths = append(paths, f.String())
 		}
 	}
 	require.Equal(t, []string{"front GET", "front GET > cart get", "front GET > cart get > cart SELECT"}, paths)
 }
 
-func TestFactsAreSaidInALine(t *testing.T) {
+func TestFeatureString(t *testing.T) {
 	for want, f := range map[string]Fact{
 		"cart":                      {Kind: Service, Service: "cart"},
 		"cart get":                  {Kind: Operation, Service: "cart", Name: "get"},
@@ -231,42 +230,40 @@ func TestFactsAreSaidInALine(t *testing.T) {
 	}
 }
 
-func TestAComparisonWithNothingFindsNothing(t *testing.T) {
+func TestTooFewTracesYieldNoFindings(t *testing.T) {
 	c := New()
 	require.Zero(t, c.Report(0.05))
-	c.Add(Selected, play(t, 1, scene{}))
+	c.Add(Selected, makeTrace(t, 1, scenario{}))
 	require.Zero(t, c.Report(0.05))
-	c.Add(Baseline, play(t, 2, scene{region: "eu"}))
+	c.Add(Baseline, makeTrace(t, 2, scenario{region: "eu"}))
 	report := c.Report(0.05)
-	require.Zero(t, report.Compared, "one trace of each proves nothing")
+	require.Zero(t, report.Compared, "one trace per set cannot be significant")
 	require.Empty(t, report.Findings)
 }
 
-// facts that are drawn alike for both sets, with weights that depend on one of them as those of sampling do.
+// draw adds a trace with random features. As with tail sampling, its weight depends on one of them.
 func (c *Contrast) draw(r *rand.Rand, set Set, cause float64) {
 	type drawn struct{ name, value string }
-	var facts []drawn
+	var features []drawn
 	weight := 10.
 	if r.Float64() < 0.1 {
-		facts, weight = append(facts, drawn{"kept", "always"}), 1
+		features, weight = append(features, drawn{"kept", "always"}), 1
 	}
 	for k := range 40 {
-		// Few values or many, and some keys go with others.
-		facts = append(facts, drawn{fmt.Sprint("key", k), fmt.Sprint(int(math.Pow(r.Float64(), 2) * float64(2+k)))})
+		// Vary the cardinality.
+		features = append(features, drawn{fmt.Sprint("key", k), fmt.Sprint(int(math.Pow(r.Float64(), 2) * float64(2+k)))})
 	}
 	if r.Float64() < cause {
-		facts = append(facts, drawn{"cause", "yes"})
+		features = append(features, drawn{"cause", "yes"})
 	}
-	facts = append(facts, drawn{"follows", facts[len(facts)-1].value}, drawn{"id", fmt.Sprint(r.Uint64())})
+	features = append(features, drawn{"follows", features[len(features)-1].value}, drawn{"id", fmt.Sprint(r.Uint64())})
 	c.begin(set, weight)
-	for _, f := range facts {
-		c.note(none, SpanAttribute, "a", []byte(f.name), []byte(f.value))
+	for _, f := range features {
+		c.record(none, SpanAttribute, "a", []byte(f.name), []byte(f.value))
 	}
 }
 
-// Without any difference, no more than the rate of comparisons may find one; with one, no more than the rate of the findings may
-// be others, on average.
-func TestFalseDiscoveriesAreAsRareAsPromised(t *testing.T) {
+func TestFalseDiscoveryRate(t *testing.T) {
 	const rounds, rate = 60, 0.05
 	for _, cause := range []float64{0, 0.5} {
 		r, wrong, found := seeded(4), 0., 0
@@ -298,7 +295,7 @@ func TestFalseDiscoveriesAreAsRareAsPromised(t *testing.T) {
 }
 
 func BenchmarkAdd(b *testing.B) {
-	c, trace := New(), play(b, 1, scene{queries: 50})
+	c, trace := New(), makeTrace(b, 1, scenario{queries: 50})
 	for b.Loop() {
 		c.Add(Selected, trace)
 	}

@@ -5,38 +5,37 @@ import (
 	"slices"
 )
 
-// histogram counts the values of both sets in cells as wide as 1/32 of the value; small values have cells of their own. The zero
-// value is empty.
-type histogram []cell
+// histogram is a sparse two-sample histogram for rank tests. Buckets have a relative width of at
+// most 1/32, and small integers are exact. The zero value is empty.
+type histogram []bucket
 
-// cell has the sums of the weights of what lies in it, of their squares, and of the values with their weights, by set.
-type cell struct {
-	at                    uint16
+// bucket holds sums of weights, squared weights and weighted values, by set.
+type bucket struct {
+	index                 uint16
 	weight, square, value [2]float64
 }
 
-const fine = 5 // bits of a value below its highest that tell cells apart
+const subBucketBits = 5 // log2 of the buckets per power of two
 
-func cellOf(value uint64) uint16 {
-	if value < 1<<fine {
+func bucketOf(value uint64) uint16 {
+	if value < 1<<subBucketBits {
 		return uint16(value)
 	}
-	octave := bits.Len64(value) - 1 - fine
-	return uint16(octave<<fine) + uint16(value>>octave)
+	octave := bits.Len64(value) - 1 - subBucketBits
+	return uint16(octave<<subBucketBits) + uint16(value>>octave)
 }
 
 func (h *histogram) add(set Set, value uint64, weight float64) {
-	at := cellOf(value)
-	i, found := slices.BinarySearchFunc(*h, at, func(c cell, at uint16) int { return int(c.at) - int(at) })
+	at := bucketOf(value)
+	i, found := slices.BinarySearchFunc(*h, at, func(c bucket, at uint16) int { return int(c.index) - int(at) })
 	if !found {
-		*h = slices.Insert(*h, i, cell{at: at})
+		*h = slices.Insert(*h, i, bucket{index: at})
 	}
 	(*h)[i].weight[set] += weight
 	(*h)[i].square[set] += weight * weight
 	(*h)[i].value[set] += weight * float64(value)
 }
 
-// size sums up a set.
 func (h histogram) size(set Set) (s size) {
 	for i := range h {
 		s.weight += h[i].weight[set]
@@ -45,7 +44,7 @@ func (h histogram) size(set Set) (s size) {
 	return s
 }
 
-// median of a set, to the mean of the cell that it lies in.
+// median returns the mean of the bucket that contains the weighted median.
 func (h histogram) median(set Set) float64 {
 	below, half := 0.0, h.size(set).weight/2
 	for i := range h {
@@ -56,11 +55,11 @@ func (h histogram) median(set Set) float64 {
 	return 0
 }
 
-// above tells how probable it is that a value of set is above one of the other set, ties being half, and the size of a plain
-// sample that would tell the part of this set in it as well.
-func (h histogram) above(set Set) (share, of float64) {
+// above returns the probability that a value from set exceeds one from the other set, counting ties
+// as half, and the effective sample size of set.
+func (h histogram) above(set Set) (share, n float64) {
 	own, other := h.size(set), h.size(1-set)
-	over := make([]float64, len(h)) // of the other set, the share that is below each cell
+	over := make([]float64, len(h)) // fraction of the other set below each bucket
 	below := 0.0
 	for i := range h {
 		w := h[i].weight[1-set]
@@ -77,8 +76,8 @@ func (h histogram) above(set Set) (share, of float64) {
 	return share, own.effective(spread, weighted)
 }
 
-// effective gives the size of a plain sample that tells a mean as well as this one does. spread and weighted are the sums of the
-// squared deviations from the mean, times the weight and its square.
+// effective returns the effective sample size for a mean. spread and weighted are the sums of
+// squared deviations multiplied by the weight and by the squared weight.
 func (s size) effective(spread, weighted float64) float64 {
 	n := s.weight * s.weight / s.square
 	if weighted > 0 {

@@ -11,98 +11,96 @@ import (
 	"github.com/triflow/triflow/pkg/trace/flame"
 )
 
-// Report is what Contrast found.
+// Report is the result of a comparison.
 type Report struct {
-	// Duration compares how long the traces took.
+	// Duration compares trace durations.
 	Duration Shift
-	// Findings by how large the difference is at least.
+	// Findings is sorted by descending lower confidence bound of the absolute difference.
 	Findings []Finding
-	// Shifts of operations, the greatest difference of medians first; those of time come before those of calls.
+	// Shifts lists self times and then call counts, each by descending difference of medians.
 	Shifts []Shift
-	// Compared counts the differences that were looked for: facts that are always together as one, those that cannot prove
-	// anything not at all.
+	// Compared is the number of testable hypotheses. Co-occurring features count once.
 	Compared int
-	// Partial lists what has more values than are counted: facts without their last part.
+	// Partial lists the features whose values exceeded the cardinality limit.
 	Partial []Fact
-	// Full tells that there were more facts than are counted.
+	// Full reports that the overall feature limit was exceeded.
 	Full bool
 }
 
-// Fact is something that a trace has or has not.
+// Feature is a boolean property of a trace.
 type Fact struct {
 	Kind    Kind
 	Service string
 	// Name of the operation, attribute or event.
 	Name string
-	// Value of an attribute, or message of a failure, if Valued; else any.
+	// Value is the attribute value or error message. Without HasValue, any value matches.
 	Value  string
 	Valued bool
-	// Above is the path to the caller, from the top.
+	// Ancestors is the call path from the top of the trace to the caller.
 	Above []flame.Frame
 }
 
-// Finding is facts that are always together, and that one set has more often.
+// Finding is a group of co-occurring features whose frequency differs between the sets.
 type Finding struct {
-	// Facts, the plainest first.
+	// Features is ordered most general first.
 	Facts []Fact
-	// Instead has what a trace has that could have Facts and has not.
+	// Complement lists features that occur exactly where Features could occur but do not.
 	Instead []Fact
-	// Others counts further values of the same attribute that one set has more often.
+	// Others counts further significant values of the same attribute.
 	Others int
-	// Selected and Baseline are the shares that have the first fact, 0 to 1, of the traces in which it can be.
+	// Selected and Baseline are the conditional frequencies of the first feature, from 0 to 1.
 	Selected, Baseline float64
-	// Difference of the shares.
+	// Difference is Selected minus Baseline.
 	Difference Estimate
 }
 
-// Shift is a difference of values between the sets.
+// Shift is a difference between two distributions.
 type Shift struct {
 	// Frame is the operation.
 	Frame flame.Frame
-	// Calls tells that spans are counted; else it is nanoseconds, those in which the operation worked itself.
+	// Calls reports that the values are span counts rather than self time in nanoseconds.
 	Calls bool
-	// Selected and Baseline are the medians, over the traces that have the operation.
+	// Selected and Baseline are medians over the traces that contain the operation.
 	Selected, Baseline float64
-	// Difference tells how much more probable it is that a selected trace has the higher value than that it has the lower:
-	// Cliff's delta, -1 to 1.
+	// Difference is Cliff's delta, from -1 to 1. It is positive if selected values tend to be
+	// higher.
 	Difference Estimate
 }
 
-// Estimate is a difference with its interval.
+// Estimate is an effect size with its confidence interval.
 type Estimate struct {
 	Value, Low, High float64
-	// P is the false discovery rate at which it would still be a finding; of Duration, which is not picked, its own probability
-	// if there were no difference.
+	// P is the FDR-adjusted p-value, except in Report.Duration, where it is unadjusted.
 	P float64
 }
 
-// sure is how large the difference is at least.
-func (e Estimate) sure() float64 { return max(e.Low, -e.High) }
+// minEffect returns the lower confidence bound of the absolute effect.
+func (e Estimate) minEffect() float64 { return max(e.Low, -e.High) }
 
-// Report compares the sets. Of its findings and shifts at most a share of rate is expected to be false.
+// Report compares the sets, controlling the false discovery rate at rate.
 func (c *Contrast) Report(rate float64) Report {
 	r := Report{Full: c.full}
-	for family := range c.partial {
-		r.Partial = append(r.Partial, c.fact(family))
+	for prefix := range c.partial {
+		r.Partial = append(r.Partial, c.feature(prefix))
 	}
-	slices.SortFunc(r.Partial, compareFacts)
+	slices.SortFunc(r.Partial, compareFeatures)
 	if c.sets[Selected].weight == 0 || c.sets[Baseline].weight == 0 {
 		return r
 	}
-	trials := append(c.shares(), c.shifts()...)
-	compared, z := accept(trials, rate)
+	hypotheses := append(c.testFeatures(), c.testOperations()...)
+	compared, z := adjustFDR(hypotheses, rate)
 	r.Compared = compared
-	for _, t := range trials {
+	for _, t := range hypotheses {
 		if t.adjusted <= rate {
-			t.tell(&r, t.adjusted, z)
+			t.report(&r, t.adjusted, z)
 		}
 	}
-	p, _ := c.whole.rank().test()
-	r.Duration = c.whole.shift(p, math.Sqrt2*math.Erfcinv(rate))
+	p, _ := c.durations.rank().test()
+	r.Duration = c.durations.shift(p, math.Sqrt2*math.Erfcinv(rate))
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(b.Difference.sure(), a.Difference.sure()), compareFacts(a.Facts[0], b.Facts[0]))
+		return cmp.Or(cmp.Compare(b.Difference.minEffect(), a.Difference.minEffect()), compareFeatures(a.Facts[0], b.Facts[0]))
 	})
-	r.Findings = fold(r.Findings)
+	r.Findings = collapseValues(r.Findings)
 	slices.SortStableFunc(r.Shifts, func(a, b Shift) int {
 		if a.Calls != b.Calls {
 			return map[bool]int{true: 1, false: -1}[a.Calls]
@@ -112,8 +110,8 @@ func (c *Contrast) Report(rate float64) Report {
 	return r
 }
 
-// fold keeps one value of each attribute, the first, so that one with many cannot fill the list.
-func fold(findings []Finding) []Finding {
+// collapseValues keeps the first finding per attribute so that no attribute dominates the report.
+func collapseValues(findings []Finding) []Finding {
 	type attribute struct {
 		kind          Kind
 		service, name string
@@ -133,75 +131,75 @@ func fold(findings []Finding) []Finding {
 	return kept
 }
 
-// shares makes a trial of each group of facts.
-func (c *Contrast) shares() (trials []*trial) {
-	for _, g := range c.together() {
-		a, b := c.share(Selected, g.facts[0]), c.share(Baseline, g.facts[0])
-		if a.of < b.of && len(g.instead) > 0 {
-			g.facts, g.instead = g.instead, g.facts
-			a, b = c.share(Selected, g.facts[0]), c.share(Baseline, g.facts[0])
+// testFeatures tests each group of features.
+func (c *Contrast) testFeatures() (hypotheses []*hypothesis) {
+	for _, g := range c.groupFeatures() {
+		a, b := c.proportion(Selected, g.features[0]), c.proportion(Baseline, g.features[0])
+		if a.value < b.value && len(g.complement) > 0 {
+			g.features, g.complement = g.complement, g.features
+			a, b = c.proportion(Selected, g.features[0]), c.proportion(Baseline, g.features[0])
 		}
 		if a.size == 0 || b.size == 0 {
 			continue
 		}
-		have, of := a.count()
-		had, out := b.count()
-		p, least := exact(have, of, had, out)
-		trials = append(trials, &trial{p: p, least: least, tell: func(r *Report, p, z float64) {
+		hits, total := a.count()
+		baselineHits, baselineTotal := b.count()
+		p, minP := fisherExact(hits, total, baselineHits, baselineTotal)
+		hypotheses = append(hypotheses, &hypothesis{p: p, minP: minP, report: func(r *Report, p, z float64) {
 			low, high := difference(a, b, z)
 			r.Findings = append(r.Findings, Finding{
-				Facts: c.list(g.facts), Instead: c.list(g.instead), Selected: a.of, Baseline: b.of,
-				Difference: Estimate{a.of - b.of, low, high, p},
+				Facts: c.list(g.features), Instead: c.list(g.complement), Selected: a.value, Baseline: b.value,
+				Difference: Estimate{a.value - b.value, low, high, p},
 			})
 		}})
 	}
-	return trials
+	return hypotheses
 }
 
-// share of a fact in those traces of a set in which it can be.
-func (c *Contrast) share(set Set, fact int32) share {
-	f, where := &c.facts[fact], c.sets[set]
-	if f.within != none {
-		where = size{weight: c.facts[f.within].weight[set], square: c.facts[f.within].square[set]}
+// proportion returns a feature's frequency in set, conditional on its parent.
+func (c *Contrast) proportion(set Set, feature int32) proportion {
+	f, population := &c.features[feature], c.sets[set]
+	if f.parent != none {
+		population = size{weight: c.features[f.parent].weight[set], square: c.features[f.parent].square[set]}
 	}
-	return where.share(f.weight[set], f.square[set])
+	return population.proportion(f.weight[set], f.square[set])
 }
 
-// list reads facts. Any value is left out where one is there: it says no more.
-func (c *Contrast) list(facts []int32) (list []Fact) {
+// list decodes features, omitting a bare key if one of its values is also listed.
+func (c *Contrast) list(features []int32) (list []Fact) {
 	valued := make(map[string]bool)
-	for _, i := range facts {
-		key := c.facts[i].key
+	for _, i := range features {
+		key := c.features[i].key
 		valued[key[:max(strings.LastIndexByte(key, separator), 0)]] = true
 	}
-	for _, i := range facts {
-		if !valued[c.facts[i].key] {
-			list = append(list, c.fact(c.facts[i].key))
+	for _, i := range features {
+		if !valued[c.features[i].key] {
+			list = append(list, c.feature(c.features[i].key))
 		}
 	}
 	return list
 }
 
-// shifts makes two trials of each operation that both sets have.
-func (c *Contrast) shifts() (trials []*trial) {
-	for operation, w := range c.works {
+// testOperations tests the self time and call count of each operation present in both sets.
+func (c *Contrast) testOperations() (hypotheses []*hypothesis) {
+	for operation, w := range c.operations {
 		for _, calls := range []bool{false, true} {
-			h := w.took
+			h := w.selfTime
 			if calls {
 				h = w.calls
 			}
 			if h.size(Selected).weight == 0 || h.size(Baseline).weight == 0 {
 				continue
 			}
-			p, least := h.rank().test()
-			trials = append(trials, &trial{p: p, least: least, tell: func(r *Report, p, z float64) {
-				s, f := h.shift(p, z), c.fact(c.facts[operation].key)
+			p, minP := h.rank().test()
+			hypotheses = append(hypotheses, &hypothesis{p: p, minP: minP, report: func(r *Report, p, z float64) {
+				s, f := h.shift(p, z), c.feature(c.features[operation].key)
 				s.Frame, s.Calls = flame.Frame{Service: f.Service, Operation: f.Name}, calls
 				r.Shifts = append(r.Shifts, s)
 			}})
 		}
 	}
-	return trials
+	return hypotheses
 }
 
 func (h histogram) rank() rank {
@@ -216,12 +214,12 @@ func (h histogram) shift(p, z float64) Shift {
 	return Shift{Selected: h.median(Selected), Baseline: h.median(Baseline), Difference: Estimate{2*r.above - 1, 2*low - 1, 2*high - 1, p}}
 }
 
-// fact reads a key.
-func (c *Contrast) fact(key string) Fact {
+// feature decodes a key.
+func (c *Contrast) feature(key string) Fact {
 	parts := strings.SplitN(key[1:], string([]byte{separator}), 3)
 	f := Fact{Kind: Kind(key[0]), Service: parts[0]}
 	if len(parts) > 1 {
-		f.Name = strings.ToValidUTF8(parts[1], "") // it may be cut
+		f.Name = strings.ToValidUTF8(parts[1], "") // truncation may have split a rune
 	}
 	if len(parts) < 3 {
 		return f
@@ -230,22 +228,21 @@ func (c *Contrast) fact(key string) Fact {
 		f.Value, f.Valued = strings.ToValidUTF8(parts[2], ""), true
 		return f
 	}
-	for up, err := strconv.Atoi(parts[2]); err == nil && up != int(none); {
-		caller := strings.SplitN(c.facts[up].key[1:], string([]byte{separator}), 3)
+	for parent, err := strconv.Atoi(parts[2]); err == nil && parent != int(none); {
+		caller := strings.SplitN(c.features[parent].key[1:], string([]byte{separator}), 3)
 		f.Above = append(f.Above, flame.Frame{Service: caller[0], Operation: caller[1]})
-		up, err = strconv.Atoi(caller[2])
+		parent, err = strconv.Atoi(caller[2])
 	}
 	slices.Reverse(f.Above)
 	return f
 }
 
-// compareFacts gives facts an order.
-func compareFacts(a, b Fact) int {
+func compareFeatures(a, b Fact) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.Above), len(b.Above)), cmp.Compare(a.Service, b.Service),
 		cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
 }
 
-// String says the fact in a line.
+// String returns a one-line description.
 func (f Fact) String() string {
 	named := f.Service + " " + f.Name
 	switch {

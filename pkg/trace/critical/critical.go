@@ -1,28 +1,24 @@
-// Package critical finds the critical path of a trace: the stretches of self time that determined when it ended.
+// Package critical computes the critical path of a trace: the intervals of self time that determine
+// when it ends.
 //
-// It is not a longest path over span durations, which would count a parent's time again for each child. It is a walk
-// back in time from the end of the trace, as CRISP does it (Zhang et al., "CRISP: Critical Path Analysis of
-// Large-Scale Microservice Architectures", USENIX ATC 2022, §3), made to hold for traces that are not well nested:
+// The algorithm walks backwards in time as in CRISP (Zhang et al., "CRISP: Critical Path Analysis
+// of Large-Scale Microservice Architectures", USENIX ATC 2022, §3), extended to traces that are not
+// well nested:
+//   - It starts in the span that ends last.
+//   - In a span at time t, it descends into the child that ended last at or before t, attributing
+//     the time since then to the span. Children still running at t are concurrent and are skipped.
+//   - At the start of a span, it continues in the parent, linked span or message producer that was
+//     active most recently. Time since that span ended, such as queueing, is a gap. Links to spans
+//     that started later are ignored.
+//   - At the start of a top-level span without such a link, it guesses: of the trees that started
+//     earlier, it continues in the one that ends last.
 //
-//  1. The walk begins at the end of the trace, in the span that ends there.
-//  2. In a span at time t, the child that ended last at or before t is what the span waited for: the time from the
-//     child's end to t is the span's own, and the walk goes on in the child at its end. Children that run at t have
-//     not been waited for and are passed over: they are concurrent, or asynchronous.
-//  3. At the start of a span the walk goes on in what caused it: its parent, or a span that it has a link to or took a
-//     message from, whichever was there last. Where that had ended before, as with a message in a queue, the time
-//     between is a gap: it belongs to no span. So a batch began after the last message in it. A link to a span that
-//     began later contradicts the clocks, and is not followed.
-//  4. At the start of a top (root, orphan, cut cycle) without such a link it goes on in another top that started
-//     earlier, the one whose tree ends last; a gap lies between if that tree had ended before. This is a guess.
+// A child that outlives its parent is therefore on the path only if it leads to the end of the
+// trace. To tolerate clock skew, spans are clipped to their parent's start, and server spans to
+// their client's end. Segments that rest on incomplete data carry a Warning.
 //
-// So an asynchronous child that outlives its parent is on the path only if the end of the trace is its own or that of
-// something it caused. Two rules keep clocks that differ from tearing the path: a span counts from its parent's start
-// at the earliest, and a server span that its client waits for counts to the client's end at the latest.
-//
-// What spans do not tell is not made up: each segment has a Doubt where it may not be so.
-//
-// Invariants, for any input: the segments tile [start of the trace, end of the trace] without overlap; the walk leaves every
-// span once at most; the cost is O(n log n) for spans and links together.
+// For any input, the segments cover the trace without overlap and each span is left at most once.
+// The cost is O(n log n) in the number of spans and links.
 package critical
 
 import (
@@ -33,25 +29,25 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Segment is a stretch of time, in Unix nanoseconds, that one span's own work took.
+// Segment is an interval of one span's self time, in Unix nanoseconds.
 type Segment struct {
 	// Span is an index into the tree's spans, or tree.None for a gap.
 	Span       int32
 	Start, End uint64
-	// Doubt is why it may not be so; 0 where nothing speaks against it.
+	// Warning is non-zero if the attribution is uncertain.
 	Doubt Doubt
 }
 
 // Path is the critical path of a trace.
 type Path struct {
-	// Segments in order of time; each ends where the next begins.
+	// Segments are contiguous and in time order.
 	Segments []Segment
-	// Clipped counts the spans on the path that were cut to fit their parent.
+	// Clipped counts the spans on the path that were clipped to their parent.
 	Clipped int
 }
 
-// Find gives the critical path of t, whose spans have these links and messages between them. It is empty if no span has a time.
-// Guessed are spans whose place in time is a guess, and with it that of all below them.
+// Find returns the critical path of t, which is empty if t has no duration. guessed lists spans
+// whose clock correction is a guess; they and their descendants are marked Skewed.
 func Find(t *tree.Tree, links []order.Link, guessed ...int32) Path {
 	if t.Start == t.End {
 		return Path{}
@@ -59,45 +55,45 @@ func Find(t *tree.Tree, links []order.Link, guessed ...int32) Path {
 	w := newWalk(t, links, guessed)
 	w.run()
 	slices.Reverse(w.segments)
-	w.doubtBeside()
+	w.warnDetached()
 	return Path{Segments: w.segments, Clipped: w.clipped}
 }
 
-// walk goes back in time.
+// walk is the state of the backward traversal.
 type walk struct {
-	scene
+	timeline
 	segments []Segment // latest first
 	clipped  int
 
-	queue [][]int32 // children of a span that may still be waited for, last to end at the back; nil before the first visit
-	// guess is what was not known on the way here; all that is earlier rests upon it.
+	queue [][]int32 // remaining children per span by ascending end; built lazily
+	// guess accumulates warnings that apply to all earlier segments.
 	guess Doubt
-	// message is the consumer that the walk is in or below, though who sent the message may not have waited for it.
+	// message is the enclosing consumer span that its producer may not have awaited, or tree.None.
 	message int32
 }
 
 func newWalk(t *tree.Tree, links []order.Link, guessed []int32) *walk {
-	return &walk{scene: newScene(t, links, guessed), queue: make([][]int32, len(t.Spans)), message: tree.None}
+	return &walk{timeline: newTimeline(t, links, guessed), queue: make([][]int32, len(t.Spans)), message: tree.None}
 }
 
 func (w *walk) run() {
 	at, now := w.enter(w.tree.End, tree.None)
 	for at != tree.None {
 		if c := w.waitedFor(at, now); c != tree.None {
-			now = w.work(at, w.until[c], now)
-			if w.message == tree.None && w.takes(c, at) {
+			now = w.addSelfTime(at, w.until[c], now)
+			if w.message == tree.None && w.consumesFrom(c, at) {
 				w.message = c
 			}
 			at = c
 			continue
 		}
-		now = w.work(at, min(w.from[at], now), now)
+		now = w.addSelfTime(at, min(w.from[at], now), now)
 		at, now = w.leave(at, now)
 	}
-	w.add(Segment{Span: tree.None, Start: w.tree.Start, End: now, Doubt: Skewed}) // only what began before its parent is here
+	w.add(Segment{Span: tree.None, Start: w.tree.Start, End: now, Doubt: Skewed}) // covers spans that start before their parent
 }
 
-// waitedFor gives the child of i that ended last at or before now; of several, the first to start.
+// waitedFor returns the child of i that ended last at or before now. Ties go to the earliest start.
 func (w *walk) waitedFor(i int32, now uint64) int32 {
 	q := w.queue[i]
 	if q == nil {
@@ -118,7 +114,7 @@ func (w *walk) waitedFor(i int32, now uint64) int32 {
 	return found
 }
 
-// leave goes from the start of i to what was there before: what caused it, else another top.
+// leave moves from the start of i to its cause or, failing that, to another tree.
 func (w *walk) leave(i int32, now uint64) (int32, uint64) {
 	if w.from[i] > w.tree.Spans[i].Start {
 		w.clipped++
@@ -131,44 +127,44 @@ func (w *walk) leave(i int32, now uint64) (int32, uint64) {
 		return w.enter(now, w.top[i])
 	}
 	if w.tree.Parent[i] == tree.None {
-		w.guess |= w.origin(i) &^ Unlinked // a root with a link is explained, a parent that never came is not
+		w.guess |= w.origin(i) &^ Unlinked // a link explains a root but not a missing parent
 	}
-	return w.after(c, now)
+	return w.resumeAt(c, now)
 }
 
-// enter finds, among the tops that started before now, the one whose tree ends last, and the span in it that ends
-// last before now or runs then. It comes from the start of another one, or from the end of the trace: tree.None.
+// enter moves into the last-ending tree that started before now. left is the top of the tree just
+// left, or tree.None at the end of the trace.
 func (w *walk) enter(now uint64, left int32) (int32, uint64) {
-	k, _ := slices.BinarySearchFunc(w.tops, now, func(i int32, t uint64) int { return cmp.Compare(w.began[i], t) })
+	k, _ := slices.BinarySearchFunc(w.tops, now, func(i int32, t uint64) int { return cmp.Compare(w.treeStart[i], t) })
 	if k == 0 {
 		return tree.None, now
 	}
 	top := w.best[k-1]
 	switch {
 	case left == tree.None:
-	case w.isFirst(left): // nothing caused it; so it is the other one that hangs on something unknown
+	case w.isFirst(left): // the first root needs no cause, so the other tree is the unexplained one
 		w.guess |= w.origin(top)
 	default:
 		w.guess |= w.origin(left)
 	}
-	return w.after(w.latest(top, now), now)
+	return w.resumeAt(w.latest(top, now), now)
 }
 
-// after goes to i, after which something began now. If it had ended, nothing ran between.
-func (w *walk) after(i int32, now uint64) (int32, uint64) {
-	return i, w.add(Segment{Span: tree.None, Start: min(w.end(i), now), End: now, Doubt: w.own[i] & Unmeasured})
+// resumeAt moves to span i, adding a gap if it ended before now.
+func (w *walk) resumeAt(i int32, now uint64) (int32, uint64) {
+	return i, w.add(Segment{Span: tree.None, Start: min(w.end(i), now), End: now, Doubt: w.warnings[i] & Unmeasured})
 }
 
-// work notes that i worked itself in [from, to), and gives from.
-func (w *walk) work(i int32, from, to uint64) uint64 {
-	why := w.own[i] &^ Unmeasured
-	if since, some := w.open[i]; some && since < to {
-		why |= Unmeasured
+// addSelfTime attributes [from, to) to span i and returns from.
+func (w *walk) addSelfTime(i int32, from, to uint64) uint64 {
+	warnings := w.warnings[i] &^ Unmeasured
+	if since, ok := w.unmeasuredSince[i]; ok && since < to {
+		warnings |= Unmeasured
 	}
-	return w.add(Segment{Span: i, Start: from, End: to, Doubt: why})
+	return w.add(Segment{Span: i, Start: from, End: to, Doubt: warnings})
 }
 
-// add notes a segment before all that are there, and gives its start.
+// add extends the path backwards by s and returns the path's new start.
 func (w *walk) add(s Segment) uint64 {
 	if s.Start >= s.End {
 		return s.End

@@ -16,7 +16,7 @@ import (
 
 const base = 1_000_000
 
-// span makes a span from small numbers; times count from base.
+// span returns a span with times relative to base.
 func span(n, parent uint64, kind tree.Kind, start, end uint64) tree.Span {
 	s := tree.Span{Kind: kind, Start: base + start, End: base + end}
 	binary.BigEndian.PutUint64(s.ID[:], n)
@@ -29,7 +29,7 @@ func find(spans []tree.Span) (*tree.Tree, Path) {
 	return t, Find(t, nil)
 }
 
-// text writes a path as "1:0-10 -:10-12?"; a mark stands for a doubt.
+// text renders a path as "1:0-10 -:10-12?", where "-" is a gap and "?" a warning.
 func text(t *tree.Tree, p Path) string {
 	var parts []string
 	for _, s := range p.Segments {
@@ -48,90 +48,90 @@ func text(t *tree.Tree, p Path) string {
 
 func number(s id.Span) uint64 { return binary.BigEndian.Uint64(s[:]) }
 
-func TestPathOfKnownShapes(t *testing.T) {
+func TestFind(t *testing.T) {
 	const in, srv, cli, prod, cons = tree.Internal, tree.Server, tree.Client, tree.Producer, tree.Consumer
 	for _, c := range []struct {
 		name  string
 		spans []tree.Span
 		want  string
 	}{
-		{"a single span is its own path", []tree.Span{span(1, 0, srv, 0, 10)}, "1:0-10"},
+		{"single span", []tree.Span{span(1, 0, srv, 0, 10)}, "1:0-10"},
 		{
-			"children one after the other share the parent's time",
+			"sequential children",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 30), span(3, 1, in, 40, 90)},
 			"1:0-10 2:10-30 1:30-40 3:40-90 1:90-100",
 		},
 		{
-			"of concurrent children the one that ends last counts",
+			"concurrent children",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60), span(3, 1, in, 10, 90)},
 			"1:0-10 3:10-90 1:90-100",
 		},
 		{
-			"a child that runs while the path is in its sibling is passed over, the one before it is not",
+			"overlapping sibling is skipped",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 5, 20), span(3, 1, in, 15, 50), span(4, 1, in, 40, 90)},
 			"1:0-5 2:5-20 1:20-40 4:40-90 1:90-100",
 		},
 		{
-			"an asynchronous child that outlives its parent, but not the trace, is passed over",
+			"async child within the trace is skipped",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 50), span(3, 2, in, 20, 80)},
 			"1:0-10 2:10-50 1:50-100",
 		},
 		{
-			"an asynchronous child that ends the trace is the path, from where its parent started it",
+			"async child ends the trace",
 			[]tree.Span{span(1, 0, srv, 0, 50), span(2, 1, in, 10, 40), span(3, 1, in, 20, 90)},
 			"1:0-20 3:20-90",
 		},
 		{
-			"waiting in a queue belongs to nobody",
+			"queue time is a gap",
 			[]tree.Span{span(1, 0, srv, 0, 50), span(2, 1, prod, 10, 12), span(3, 2, cons, 60, 90)},
 			"1:0-10 2:10-12 -:12-60 3:60-90",
 		},
 		{
-			"between roots lies a gap",
+			"gap between roots",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 0, srv, 30, 50)},
 			"1:0-20? -:20-30? 2:30-50",
 		},
 		{
-			"of overlapping roots each counts until the next one starts",
+			"overlapping roots",
 			[]tree.Span{span(1, 0, srv, 0, 40), span(2, 0, srv, 30, 50)},
 			"1:0-30? 2:30-50",
 		},
 		{
-			"a root inside another adds nothing",
+			"nested root",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 0, srv, 30, 50)},
 			"1:0-100?",
 		},
 		{
-			"an orphan counts as a top",
+			"orphan",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 77, srv, 20, 50)},
 			"1:0-20? 2:20-50",
 		},
 		{
-			"a server that its client waits for is cut to the client",
+			"server is clipped to client",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, cli, 10, 50), span(3, 2, srv, 20, 60)},
 			"1:0-10 2:10-20? 3:20-50? 1:50-100",
 		},
 		{
-			"a child with a clock that is behind counts from its parent's start",
+			"early child is clipped to parent",
 			[]tree.Span{span(1, 0, srv, 10, 100), span(2, 1, srv, 0, 50)},
 			"-:0-10? 2:10-50? 1:50-100?",
 		},
 		{
-			"a child wholly before its parent is passed over",
+			"child entirely before parent",
 			[]tree.Span{span(1, 0, srv, 50, 100), span(2, 1, srv, 0, 40)},
 			"-:0-50? 1:50-100?",
 		},
 		{
-			"a cycle is walked from where it is cut",
+			"cycle",
 			[]tree.Span{span(1, 2, in, 0, 50), span(2, 1, in, 10, 40)},
 			"1:0-10? 2:10-40? 1:40-50?",
 		},
 		{
-			"a span that ends before it starts takes no time",
+			"negative duration",
 			[]tree.Span{span(1, 0, srv, 0, 50), span(2, 1, in, 30, 20)},
 			"1:0-50?",
 		},
-		{"no time at all gives no path", []tree.Span{{ID: id.Span{1}}}, ""},
+		{"no timestamps", []tree.Span{{ID: id.Span{1}}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, p := find(c.spans)
@@ -140,7 +140,7 @@ func TestPathOfKnownShapes(t *testing.T) {
 	}
 }
 
-func TestLinksSayWhatARootBeganAfter(t *testing.T) {
+func TestFindFollowsLinks(t *testing.T) {
 	const in, srv, prod, cons = tree.Internal, tree.Server, tree.Producer, tree.Consumer
 	for _, c := range []struct {
 		name  string
@@ -149,55 +149,55 @@ func TestLinksSayWhatARootBeganAfter(t *testing.T) {
 		want  string
 	}{
 		{
-			"a consumer began after its producer, and waited in a queue",
+			"consumer linked to producer",
 			[]tree.Span{span(1, 0, srv, 0, 50), span(2, 1, prod, 10, 12), span(3, 0, cons, 60, 90)},
 			[]order.Link{{From: 1, To: 2}},
 			"1:0-10 2:10-12 -:12-60 3:60-90",
 		},
 		{
-			"a batch began after the last message in it",
+			"batch follows its last message",
 			[]tree.Span{span(1, 0, srv, 0, 30), span(2, 1, prod, 10, 12), span(3, 1, prod, 20, 22), span(4, 0, cons, 40, 60)},
 			[]order.Link{{From: 1, To: 3}, {From: 2, To: 3}},
 			"1:0-10 2:10-12 1:12-20 3:20-22 -:22-40 4:40-60",
 		},
 		{
-			"so did one whose parent is the first message",
+			"batch parented by its first message",
 			[]tree.Span{span(1, 0, srv, 0, 30), span(2, 1, prod, 10, 12), span(3, 1, prod, 20, 22), span(4, 2, cons, 40, 60)},
 			[]order.Link{{From: 2, To: 3}},
 			"1:0-10 2:10-12 1:12-20 3:20-22 -:22-40 4:40-60",
 		},
 		{
-			"a root with a link into another part goes on there, while that runs",
+			"link to a running span",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60), span(3, 0, in, 30, 150)},
 			[]order.Link{{From: 1, To: 2}},
 			"1:0-10 2:10-30 3:30-150",
 		},
 		{
-			"a parent that runs is what its child began after, whatever that has links to",
+			"running parent takes precedence",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 0, in, 5, 20), span(3, 1, in, 30, 100)},
 			[]order.Link{{From: 1, To: 2}},
 			"1:0-30 3:30-100",
 		},
 		{
-			"a link to what began later is not followed",
+			"link to a later span is ignored",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 0, in, 10, 50), span(3, 0, in, 30, 90)},
 			[]order.Link{{From: 2, To: 1}},
 			"1:0-10? 2:10-30? 3:30-90?",
 		},
 		{
-			"what a batch was made of need not have more to do with each other",
+			"batch of unrelated roots",
 			[]tree.Span{span(1, 0, prod, 0, 20), span(2, 0, prod, 5, 25), span(3, 0, cons, 30, 50)},
 			[]order.Link{{From: 0, To: 2}, {From: 1, To: 2}},
 			"1:0-5? 2:5-25 -:25-30 3:30-50",
 		},
 		{
-			"links in a circle at one time are followed as far as they go forward",
+			"link cycle",
 			[]tree.Span{span(1, 0, in, 0, 20), span(2, 0, in, 10, 20), span(3, 0, in, 10, 50)},
 			[]order.Link{{From: 1, To: 2}, {From: 2, To: 1}, {From: 0, To: 1}},
 			"1:0-10 3:10-50",
 		},
 		{
-			"an orphan with a link may still have begun after the parent that never came",
+			"linked orphan remains uncertain",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 77, in, 30, 50)},
 			[]order.Link{{From: 0, To: 1}},
 			"1:0-20? -:20-30? 2:30-50",
@@ -210,7 +210,7 @@ func TestLinksSayWhatARootBeganAfter(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotKnownIsMarkedWhereItMatters(t *testing.T) {
+func TestSegmentWarnings(t *testing.T) {
 	const in, srv, cli, cons = tree.Internal, tree.Server, tree.Client, tree.Consumer
 	for _, c := range []struct {
 		name  string
@@ -219,49 +219,49 @@ func TestWhatIsNotKnownIsMarkedWhereItMatters(t *testing.T) {
 	}{
 		{"nothing", []tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60)}, []Doubt{0, 0, 0}},
 		{
-			"a call without a parent ran during the second child",
+			"orphan overlaps a child",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 30), span(3, 1, in, 40, 80), span(4, 77, in, 50, 70)},
 			[]Doubt{0, 0, 0, Orphaned, 0},
 		},
 		{
-			"nothing tells where the orphan at the end came from, nor what the root before it has to do with the first",
+			"orphan after an unlinked root",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 0, in, 30, 50), span(3, 77, in, 60, 90)},
 			[]Doubt{Orphaned | Unlinked, Orphaned | Unlinked, Orphaned, Orphaned, 0},
 		},
 		{
-			"several trees ran of which nothing tells what they hang on",
+			"several detached trees",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 0, in, 10, 30), span(3, 3, in, 20, 25), span(4, 77, in, 60, 70), span(5, 1, in, 40, 50)},
 			[]Doubt{Unlinked | Circular, 0, Orphaned},
 		},
-		{"a circle of calls is all there is", []tree.Span{span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular, Circular, Circular}},
-		{"a circle of calls ran", []tree.Span{span(1, 0, srv, 0, 100), span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular}},
+		{"only a cycle", []tree.Span{span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular, Circular, Circular}},
+		{"concurrent cycle", []tree.Span{span(1, 0, srv, 0, 100), span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular}},
 		{
-			"a child has no end: from its start on it may be what the parent waited for",
+			"child without an end",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 30), {ID: id.Span{9}, Parent: span(1, 0, 0, 0, 0).ID, Start: base + 50}},
 			[]Doubt{0, 0, Unmeasured},
 		},
 		{
-			"the root has no time: nothing tells what it did between its children",
+			"root without timestamps",
 			[]tree.Span{{ID: span(1, 0, 0, 0, 0).ID}, span(2, 1, in, 10, 30), span(3, 1, in, 40, 50)},
 			[]Doubt{Unmeasured, Unmeasured, 0},
 		},
 		{
-			"a server seems to answer when its client had gone",
+			"server starts after client ends",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, cli, 10, 50), span(3, 2, srv, 60, 90)},
 			[]Doubt{0, Skewed, 0},
 		},
 		{
-			"a server ends its span after the answer went out",
+			"server ends slightly after client",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, cli, 10, 50), span(3, 2, srv, 20, 51)},
 			[]Doubt{0, 0, 0, 0},
 		},
 		{
-			"a message is taken while its sender goes on",
+			"consumer runs during producer",
 			[]tree.Span{span(1, 0, tree.Producer, 0, 100), span(2, 1, cons, 10, 50), span(3, 2, in, 20, 40)},
 			[]Doubt{0, Unawaited, Unawaited, Unawaited, 0},
 		},
 		{
-			"a batch is received, and a message in it processed",
+			"nested consumers",
 			[]tree.Span{span(1, 0, cons, 0, 100), span(2, 1, cons, 10, 50)},
 			[]Doubt{0, 0, 0},
 		},
@@ -276,10 +276,10 @@ func TestWhatIsNotKnownIsMarkedWhereItMatters(t *testing.T) {
 		})
 	}
 	tr := new(tree.Builder).Build([]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60), span(3, 2, in, 20, 40)})
-	require.Equal(t, "1:0-10 2:10-20? 3:20-40? 2:40-60? 1:60-100", text(tr, Find(tr, nil, 1)), "it is a guess when the second was")
+	require.Equal(t, "1:0-10 2:10-20? 3:20-40? 2:40-60? 1:60-100", text(tr, Find(tr, nil, 1)), "guessed spans and their descendants must be marked")
 }
 
-func TestPathTilesEveryTrace(t *testing.T) {
+func TestPathCoversTrace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := rapid.SliceOfN(anySpan(), 1, 14).Draw(t, "spans")
 		tr, p := find(spans)
@@ -302,7 +302,7 @@ func TestPathTilesEveryTrace(t *testing.T) {
 	})
 }
 
-func TestPathIsTheSameForEveryOrderOfArrival(t *testing.T) {
+func TestPathIgnoresInputOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := distinct(rapid.SliceOfN(anySpan(), 1, 10).Draw(t, "spans"))
 		one, p := find(spans)
@@ -311,7 +311,7 @@ func TestPathIsTheSameForEveryOrderOfArrival(t *testing.T) {
 	})
 }
 
-func TestRemovingALeafOffThePathChangesNothing(t *testing.T) {
+func TestNonCriticalLeafDoesNotAffectPath(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := nested(t)
 		tr, p := find(spans)
@@ -330,8 +330,8 @@ func TestRemovingALeafOffThePathChangesNothing(t *testing.T) {
 	})
 }
 
-// nested draws a trace of one root with asynchronous and concurrent children, no child before its parent, and no two
-// ends alike.
+// nested generates a single-rooted trace with distinct end times and no child starting before its
+// parent.
 func nested(t *rapid.T) []tree.Span {
 	n := rapid.IntRange(1, 9).Draw(t, "n")
 	ends := rapid.Permutation(seq(60, 60+4*n)).Draw(t, "ends")
@@ -395,7 +395,7 @@ func distinct(spans []tree.Span) []tree.Span {
 	return out
 }
 
-func BenchmarkPathOfAThousandSpans(b *testing.B) {
+func BenchmarkFind1kSpans(b *testing.B) {
 	spans := []tree.Span{span(1, 0, tree.Server, 0, 10000)}
 	for i := uint64(2); i <= 1000; i++ {
 		spans = append(spans, span(i, i/3+1, tree.Internal, i, 9000-i))

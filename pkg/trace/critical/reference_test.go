@@ -10,8 +10,8 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// thousands runs a property on thirty times as many traces as rapid does; they are small.
-func thousands(t *testing.T, property func(*rapid.T)) {
+// checkMany checks a property with 30 times the default number of cases.
+func checkMany(t *testing.T, property func(*rapid.T)) {
 	for range 30 {
 		rapid.Check(t, property)
 	}
@@ -24,20 +24,19 @@ func anyLinks(t *rapid.T, spans int) []order.Link {
 	return rapid.SliceOfN(one, 0, 6).Draw(t, "links")
 }
 
-// Spans have any parents, times and links: there are several roots, orphans, circles, and clocks that differ.
-func TestPathIsThatOfTheReferenceWhichStepsThroughTime(t *testing.T) {
-	thousands(t, func(t *rapid.T) {
+func TestPathMatchesReference(t *testing.T) {
+	checkMany(t, func(t *rapid.T) {
 		spans := rapid.SliceOfN(anySpan(), 1, 12).Draw(t, "spans")
 		links := anyLinks(t, len(spans))
 		tr := new(tree.Builder).Build(spans)
 		r := newReference(tr, links)
 		r.run()
-		require.Equal(t, text(tr, Path{Segments: r.segments}), text(tr, Path{Segments: plain(Find(tr, links).Segments)}))
+		require.Equal(t, text(tr, Path{Segments: r.segments}), text(tr, Path{Segments: withoutWarnings(Find(tr, links).Segments)}))
 	})
 }
 
-func TestWhoseStructureAndClocksAreRightHasNoDoubts(t *testing.T) {
-	thousands(t, func(t *rapid.T) {
+func TestWellFormedTraceHasNoWarnings(t *testing.T) {
+	checkMany(t, func(t *rapid.T) {
 		tr, p := find(nested(t))
 		require.Empty(t, p.Doubts(tr))
 		for _, s := range p.Segments {
@@ -46,23 +45,23 @@ func TestWhoseStructureAndClocksAreRightHasNoDoubts(t *testing.T) {
 	})
 }
 
-func TestADoubtOfASegmentIsOneOfThePath(t *testing.T) {
-	thousands(t, func(t *rapid.T) {
+func TestSegmentWarningImpliesPathWarning(t *testing.T) {
+	checkMany(t, func(t *rapid.T) {
 		spans := rapid.SliceOfN(anySpan(), 1, 12).Draw(t, "spans")
 		tr := new(tree.Builder).Build(spans)
 		p := Find(tr, anyLinks(t, len(spans)))
-		var why Doubt
+		var warnings Doubt
 		for _, s := range p.Segments {
-			why |= s.Doubt
+			warnings |= s.Doubt
 		}
-		if why != 0 {
-			require.NotEmpty(t, p.Doubts(tr), "%s", why)
+		if warnings != 0 {
+			require.NotEmpty(t, p.Doubts(tr), "%s", warnings)
 		}
 	})
 }
 
-// plain leaves out doubts, and what they part.
-func plain(segments []Segment) []Segment {
+// withoutWarnings clears warnings and merges adjacent segments of the same span.
+func withoutWarnings(segments []Segment) []Segment {
 	var all []Segment
 	for _, s := range segments {
 		if n := len(all); n > 0 && all[n-1].Span == s.Span {
@@ -74,12 +73,11 @@ func plain(segments []Segment) []Segment {
 	return all
 }
 
-// reference goes back from the end one unit at a time and asks at each, by the words of the package comment, where the path is. It looks at
-// every span each time.
+// reference is a brute-force implementation that steps back one nanosecond at a time.
 type reference struct {
 	tree     *tree.Tree
 	links    []order.Link
-	callers  []int32 // all spans, callers before what they called
+	preorder []int32
 	segments []Segment
 }
 
@@ -88,7 +86,7 @@ func newReference(t *tree.Tree, links []order.Link) *reference {
 	var visit func(spans []int32)
 	visit = func(spans []int32) {
 		for _, i := range spans {
-			r.callers = append(r.callers, i)
+			r.preorder = append(r.preorder, i)
 			visit(t.Children(i))
 		}
 	}
@@ -123,13 +121,14 @@ func (r *reference) run() {
 }
 
 func (r *reference) step(i int32, now uint64) {
-	r.segments = plain(append([]Segment{{Span: i, Start: now - 1, End: now}}, r.segments...))
+	r.segments = withoutWarnings(append([]Segment{{Span: i, Start: now - 1, End: now}}, r.segments...))
 }
 
-// pick gives the span that is best, of those that have a time and are wanted; of several, the first to start, then callers.
+// pick returns the wanted, timed span with the highest score. Ties go to start time, then
+// pre-order.
 func (r *reference) pick(wanted func(i int32) bool, score func(i int32) uint64) int32 {
 	best := tree.None
-	for _, i := range r.callers {
+	for _, i := range r.preorder {
 		if !r.tree.Timed(i) || !wanted(i) {
 			continue
 		}
@@ -171,7 +170,7 @@ func (r *reference) top(i int32) int32 {
 	return i
 }
 
-// cause is the parent, or what was linked to if that was there longer, or else a guess.
+// cause returns the most recently active parent or linked span, falling back to guess.
 func (r *reference) cause(i int32, now uint64) int32 {
 	best := r.tree.Parent[i]
 	for best != tree.None && !r.tree.Timed(best) {
@@ -192,7 +191,7 @@ func (r *reference) cause(i int32, now uint64) int32 {
 	return best
 }
 
-// guess looks, in the tree that ends last of those that began before now, for who runs then or ended last.
+// guess returns the most recently active span in the last-ending tree that started before now.
 func (r *reference) guess(now uint64) int32 {
 	best, bestEnd, bestBegan := tree.None, uint64(0), uint64(0)
 	for _, top := range r.tree.Tops {

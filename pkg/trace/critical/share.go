@@ -5,16 +5,15 @@ import (
 	"slices"
 )
 
-// Share is the part of a path that one group of spans takes.
+// Share is the critical path time of one group of spans.
 type Share[K comparable] struct {
-	Key K
-	// Nanoseconds of the path.
+	Key         K
 	Nanoseconds uint64
-	// Of is the share, 0 to 1; over all groups and the gaps it sums up to 1.
+	// Fraction is relative to the entire path, including gaps.
 	Of float64
 }
 
-// Shares sums the path by group, largest first, then by which came first. Gaps are in no group.
+// Shares sums the path by group, largest first, with ties in order of appearance. It omits gaps.
 func Shares[K comparable](p Path, group func(span int32) K) []Share[K] {
 	index := make(map[K]int)
 	var shares []Share[K]

@@ -30,7 +30,7 @@ func span(n, parent, start, end uint64) tree.Span {
 
 func build(spans ...tree.Span) *tree.Tree { return new(tree.Builder).Build(spans) }
 
-// shop is the trace that the package comment draws, in units of 1 ms.
+// shop returns a 12 ms trace with two overlapping children.
 func shop() *tree.Tree {
 	const ms = 1_000_000
 	return build(span(1, 0, 0, 12*ms), span(2, 1, 2*ms, 10*ms), span(3, 1, 6*ms, 11*ms))
@@ -38,11 +38,11 @@ func shop() *tree.Tree {
 
 func shopFrame(i int32) Frame { return Frame{"shop", []string{"buy", "a;b", "<pay>"}[i]} }
 
-func TestConcurrentWorkSharesItsTime(t *testing.T) {
+func TestConcurrentSpansShareTime(t *testing.T) {
 	require.Equal(t, []float64{3e6, 6e6, 3e6}, Charge(shop()))
 }
 
-func TestWhatSpansAreChargedWithIsTheTimeThatTheyCover(t *testing.T) {
+func TestAttributedTimeEqualsCoveredTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var spans []tree.Span
 		for n := range rapid.Uint64Range(0, 15).Draw(t, "n") {
@@ -52,7 +52,7 @@ func TestWhatSpansAreChargedWithIsTheTimeThatTheyCover(t *testing.T) {
 		tr := build(spans...)
 		want, covered := make([]float64, len(spans)), 0.0
 		for at := uint64(1000); at < 1040; at++ {
-			var working []int
+			var active []int
 			for i, s := range tr.Spans {
 				runs := func(s tree.Span) bool { return s.Start <= at && at < s.End }
 				waits := false
@@ -60,13 +60,13 @@ func TestWhatSpansAreChargedWithIsTheTimeThatTheyCover(t *testing.T) {
 					waits = waits || runs(tr.Spans[c])
 				}
 				if runs(s) && !waits {
-					working = append(working, i)
+					active = append(active, i)
 				}
 			}
-			for _, i := range working {
-				want[i] += 1 / float64(len(working))
+			for _, i := range active {
+				want[i] += 1 / float64(len(active))
 			}
-			covered += float64(min(len(working), 1))
+			covered += float64(min(len(active), 1))
 		}
 		g, sum := new(Graph), 0.0
 		g.Add(tr, 1, func(i int32) Frame { return Frame{Service: fmt.Sprint(i % 3)} })
@@ -80,7 +80,7 @@ func TestWhatSpansAreChargedWithIsTheTimeThatTheyCover(t *testing.T) {
 	})
 }
 
-func TestTracesAddUpByStackAndWeight(t *testing.T) {
+func TestGraphSumsWeightedStacks(t *testing.T) {
 	g := new(Graph)
 	g.Add(shop(), 1, shopFrame)
 	g.Add(shop(), 3, shopFrame)
@@ -92,15 +92,15 @@ func TestTracesAddUpByStackAndWeight(t *testing.T) {
 }
 
 func compared() Profile {
-	now, was := new(Graph), new(Graph)
+	now, baseline := new(Graph), new(Graph)
 	now.Add(shop(), 2, shopFrame)
-	was.Add(shop(), 1, shopFrame)
-	was.Add(shop(), 1, func(i int32) Frame { return Frame{"shop", []string{"buy", "gone", "<pay>"}[i]} })
-	was.Add(shop(), 2, shopFrame)
-	return now.Against(was)
+	baseline.Add(shop(), 1, shopFrame)
+	baseline.Add(shop(), 1, func(i int32) Frame { return Frame{"shop", []string{"buy", "gone", "<pay>"}[i]} })
+	baseline.Add(shop(), 2, shopFrame)
+	return now.Against(baseline)
 }
 
-func TestADifferenceIsPerTrace(t *testing.T) {
+func TestDiffNormalizesByTraceCount(t *testing.T) {
 	require.Equal(t, []Node{
 		{Frame: Frame{"shop", "buy"}, Self: 6e6, Total: 24e6, Was: 6e6, WasTotal: 24e6, Spans: 2},
 		{Frame: Frame{"shop", "<pay>"}, Depth: 1, Self: 6e6, Total: 6e6, Was: 6e6, WasTotal: 6e6, Spans: 2},
@@ -116,7 +116,7 @@ shop buy;shop gone 3000000 0
 `, out.String())
 }
 
-func TestPProfReadsWhatIsWritten(t *testing.T) {
+func TestPProf(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, compared().PProf(&out))
 	p, err := profile.Parse(&out)
@@ -129,13 +129,13 @@ func TestPProfReadsWhatIsWritten(t *testing.T) {
 	require.Equal(t, map[string]int64{"shop buy": 0, "shop <pay>": 0, "shop a;b": 3e6, "shop gone": -3e6}, got)
 }
 
-func TestSpeedscopeHasAFrameOpenForAsLongAsItsTotal(t *testing.T) {
+func TestSpeedscope(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, compared().Speedscope(&out))
 	var file speedscope
 	require.NoError(t, json.Unmarshal(out.Bytes(), &file))
 	var open []speedscopeEvent
-	took := map[string]int64{}
+	duration := map[string]int64{}
 	for _, e := range file.Profiles[0].Events {
 		if e.Type == "O" {
 			open = append(open, e)
@@ -143,15 +143,15 @@ func TestSpeedscopeHasAFrameOpenForAsLongAsItsTotal(t *testing.T) {
 		}
 		last := open[len(open)-1]
 		require.Equal(t, last.Frame, e.Frame)
-		took[file.Shared.Frames[e.Frame].Name] = e.At - last.At
+		duration[file.Shared.Frames[e.Frame].Name] = e.At - last.At
 		open = open[:len(open)-1]
 	}
 	require.Empty(t, open)
-	require.Equal(t, map[string]int64{"shop buy": 24e6, "shop <pay>": 6e6, "shop a;b": 12e6, "shop gone": 0}, took)
+	require.Equal(t, map[string]int64{"shop buy": 24e6, "shop <pay>": 6e6, "shop a;b": 12e6, "shop gone": 0}, duration)
 	require.EqualValues(t, 24e6, file.Profiles[0].End)
 }
 
-func TestThePictureIsXMLAndNamesEveryBox(t *testing.T) {
+func TestSVG(t *testing.T) {
 	for _, p := range []Profile{compared(), {}} {
 		var out bytes.Buffer
 		require.NoError(t, p.SVG(&out))
@@ -162,15 +162,15 @@ func TestThePictureIsXMLAndNamesEveryBox(t *testing.T) {
 				break
 			}
 			require.NoError(t, err)
-			if start, is := token.(xml.StartElement); is && start.Name.Local == "title" {
+			if start, ok := token.(xml.StartElement); ok && start.Name.Local == "title" {
 				boxes++
 			}
 		}
-		require.Equal(t, max(len(p.Nodes)-1, 0), boxes, "what is gone has no width")
+		require.Equal(t, max(len(p.Nodes)-1, 0), boxes, "a removed frame has no box")
 	}
 }
 
-func TestADeepStackEndsAtItsBound(t *testing.T) {
+func TestDepthLimit(t *testing.T) {
 	var spans []tree.Span
 	for n := range uint64(2000) {
 		spans = append(spans, span(n+1, n, n, 4000-n))
@@ -182,8 +182,8 @@ func TestADeepStackEndsAtItsBound(t *testing.T) {
 	require.InDelta(t, 4000, nodes[0].Total, 1e-6)
 }
 
-// Tree, order, critical path and flame graph together.
-func BenchmarkAllOfAHundredThousandSpans(b *testing.B) {
+// Measures tree building, ordering, critical path and flame graph together.
+func BenchmarkAnalyze100kSpans(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	spans := []tree.Span{span(1, 0, 0, 1<<40)}
 	for i := uint64(2); i <= 100_000; i++ {
@@ -201,20 +201,20 @@ func BenchmarkAllOfAHundredThousandSpans(b *testing.B) {
 	}
 }
 
-func TestATerminalShowsBoxesAsWideAsTheirShares(t *testing.T) {
+func TestText(t *testing.T) {
 	g := new(Graph)
 	g.Add(shop(), 1, shopFrame)
 	require.Equal(t, []string{
 		"|shop buy 100% ---------------------------------",
 		"|<pay> 25% -|a;b 50% ---------------",
 	}, g.Profile().Text(48))
-	was := new(Graph)
-	was.Add(build(span(1, 0, 0, 12)), 1, func(int32) Frame { return Frame{"shop", "buy"} })
-	require.Equal(t, "|<pay> +25% |a;b +50% --------------", g.Against(was).Text(48)[1])
+	baseline := new(Graph)
+	baseline.Add(build(span(1, 0, 0, 12)), 1, func(int32) Frame { return Frame{"shop", "buy"} })
+	require.Equal(t, "|<pay> +25% |a;b +50% --------------", g.Against(baseline).Text(48)[1])
 	require.Empty(t, Profile{}.Text(48))
 }
 
-func TestATerminalIsNeverTooNarrow(t *testing.T) {
+func TestTextFitsWidth(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := new(Graph)
 		for n := range rapid.Uint64Range(1, 15).Draw(t, "n") {

@@ -1,17 +1,14 @@
-// Package flame makes flame graphs of traces: whose work took the time, by who called whom.
+// Package flame builds flame graphs from traces.
 //
-// The rule. Each instant of a trace is charged to the spans that worked at it: those that ran and had no child that ran.
-// Where several worked at once, they share it equally.
+// Each instant is divided equally among the active spans, which are those running without a running
+// child:
 //
-//	root ├──────────────────┤          root: 2 + 1       (before and after the calls)
-//	a      ├────────┤                  a:    4 + 4/2     (alone, then beside b)
-//	b            ├──────┤              b:    4/2 + 3
+//	root ├──────────────────┤   2 + 1     (before and after the calls)
+//	a      ├────────┤           4 + 4/2   (alone, then with b)
+//	b            ├──────┤       4/2 + 3
 //
-// Invariant: what the spans of a trace are charged with sums up to the time that any of them covers, so nothing is counted
-// twice, however much ran at once. Gaps, in which nothing ran, belong to nobody.
-//
-// A stack is the service and operation of a span and of all above it. Graphs of many traces add up by stack, each
-// trace with the weight of those that it stands for.
+// Attributed times therefore sum to the time covered by any span, regardless of concurrency. Traces
+// are aggregated by stack of services and operations, weighted by adjusted count.
 package flame
 
 import (
@@ -21,20 +18,20 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// MaxDepth bounds a stack. What is deeper counts for the frame at the bound.
+// MaxDepth limits stack depth. Deeper spans are attributed to their ancestor at the limit.
 const MaxDepth = 256
 
-// Frame is what a span did.
+// Frame identifies an operation of a service.
 type Frame struct{ Service, Operation string }
 
-// String gives both in a line.
+// String returns the service and operation separated by a space.
 func (f Frame) String() string { return f.Service + " " + f.Operation }
 
-// Graph sums up traces. The zero value is empty; one goroutine may use it.
+// Graph aggregates traces. The zero value is empty. It is not safe for concurrent use.
 type Graph struct {
 	nodes  []node
-	at     map[place]int32
-	frames map[Frame]int32 // numbers of the frames: there are far fewer than nodes
+	index  map[nodeKey]int32
+	frames map[Frame]int32 // interned frames
 	weight float64
 }
 
@@ -43,58 +40,58 @@ type node struct {
 	parent int32
 }
 
-// place names a node by what it hangs under, tree.None for the tops.
-type place struct{ parent, frame int32 }
+// nodeKey identifies a node. parent is tree.None at the top level.
+type nodeKey struct{ parent, frame int32 }
 
-// Add adds a trace that stands for weight traces; frame names its spans.
+// Add adds a trace with adjusted count weight, using frame to name its spans.
 func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) {
-	charged := Charge(t)
+	attributed := Charge(t)
 	at := make([]int32, len(t.Spans))
 	for stack := slices.Clone(t.Tops); len(stack) > 0; {
 		i := stack[len(stack)-1]
 		stack = append(stack[:len(stack)-1], t.Children(i)...)
-		under := tree.None
+		parent := tree.None
 		if p := t.Parent[i]; p != tree.None {
-			under = at[p]
+			parent = at[p]
 		}
-		at[i] = g.below(under, frame(i))
-		g.nodes[at[i]].Self += charged[i] * weight
+		at[i] = g.child(parent, frame(i))
+		g.nodes[at[i]].Self += attributed[i] * weight
 		g.nodes[at[i]].Spans += weight
 	}
 	g.weight += weight
 }
 
-// below finds or makes the node of a frame under another.
-func (g *Graph) below(parent int32, f Frame) int32 {
+// child returns the node for f under parent, creating it if necessary.
+func (g *Graph) child(parent int32, f Frame) int32 {
 	depth := 0
 	if parent != tree.None {
 		if depth = g.nodes[parent].Depth + 1; depth == MaxDepth {
 			return parent
 		}
 	}
-	if g.at == nil {
-		g.at, g.frames = make(map[place]int32), make(map[Frame]int32)
+	if g.index == nil {
+		g.index, g.frames = make(map[nodeKey]int32), make(map[Frame]int32)
 	}
 	number, known := g.frames[f]
 	if !known {
 		number = int32(len(g.frames))
 		g.frames[f] = number
 	}
-	key := place{parent, number}
-	at, known := g.at[key]
+	key := nodeKey{parent, number}
+	at, known := g.index[key]
 	if !known {
 		at = int32(len(g.nodes))
-		g.at[key] = at
+		g.index[key] = at
 		g.nodes = append(g.nodes, node{Node{Frame: f, Depth: depth}, parent})
 	}
 	return at
 }
 
-// Profile is a flame graph to be shown.
+// Profile is a flame graph ready for rendering.
 type Profile struct {
-	// Nodes in the order in which parents come before children and siblings are by name.
+	// Nodes is in pre-order, with siblings sorted by name.
 	Nodes []Node
-	// Compared tells that the nodes have what was.
+	// Compared reports that the nodes have baseline values.
 	Compared bool
 }
 
@@ -103,54 +100,54 @@ type Node struct {
 	Frame
 	// Depth is 0 at the top.
 	Depth int
-	// Self is the time that the frame is charged with, Total that with all below it.
+	// Self is the time attributed to the frame. Total includes its descendants.
 	Self, Total float64
-	// Was and WasTotal are the same in what was compared with, as if that had as many traces.
+	// BaselineSelf and BaselineTotal are the baseline's times, scaled to the same trace count.
 	Was, WasTotal float64
-	// Spans that had this stack.
+	// Spans is the weighted span count.
 	Spans float64
 }
 
-// Profile gives what was summed up.
+// Profile returns the aggregated flame graph.
 func (g *Graph) Profile() Profile { return Profile{Nodes: g.list()} }
 
-// Against gives the difference to what was.
-func (g *Graph) Against(was *Graph) Profile {
+// Diff returns a differential flame graph of g against baseline.
+func (g *Graph) Against(baseline *Graph) Profile {
 	both := new(Graph)
-	at := make([]int32, max(len(g.nodes), len(was.nodes)))
+	at := make([]int32, max(len(g.nodes), len(baseline.nodes)))
 	for i, n := range g.nodes {
 		at[i] = both.copy(n, at)
 		both.nodes[at[i]].Self, both.nodes[at[i]].Spans = n.Self, n.Spans
 	}
-	for i, n := range was.nodes {
+	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)
-		both.nodes[at[i]].Was = n.Self * g.weight / was.weight
+		both.nodes[at[i]].Was = n.Self * g.weight / baseline.weight
 	}
 	return Profile{Nodes: both.list(), Compared: true}
 }
 
-// copy finds or makes the node that n is here; at has those of its graph before it.
+// copy returns the node of g that corresponds to n. at maps the indexes of n's graph to those of g.
 func (g *Graph) copy(n node, at []int32) int32 {
 	parent := tree.None
 	if n.parent != tree.None {
 		parent = at[n.parent]
 	}
-	return g.below(parent, n.Frame)
+	return g.child(parent, n.Frame)
 }
 
-// list sums up the totals and puts the nodes in order.
+// list computes the totals and returns the nodes in pre-order.
 func (g *Graph) list() []Node {
 	nodes := slices.Clone(g.nodes)
-	children := make([][]int32, len(nodes)+1) // of the tops at the end
+	children := make([][]int32, len(nodes)+1) // the last entry holds the top level
 	for i, n := range slices.Backward(nodes) {
 		nodes[i].Total, nodes[i].WasTotal = n.Total+n.Self, n.WasTotal+n.Was
-		under := len(nodes)
+		parent := len(nodes)
 		if n.parent != tree.None {
-			under = int(n.parent)
-			nodes[under].Total += nodes[i].Total
-			nodes[under].WasTotal += nodes[i].WasTotal
+			parent = int(n.parent)
+			nodes[parent].Total += nodes[i].Total
+			nodes[parent].WasTotal += nodes[i].WasTotal
 		}
-		children[under] = append(children[under], int32(i))
+		children[parent] = append(children[parent], int32(i))
 	}
 	list := make([]Node, 0, len(nodes))
 	for stack := g.sort(children[len(nodes)]); len(stack) > 0; {
@@ -161,7 +158,7 @@ func (g *Graph) list() []Node {
 	return list
 }
 
-// sort puts siblings by name, the first last, as a stack wants it.
+// sort orders siblings by descending name, so that a stack pops them in ascending order.
 func (g *Graph) sort(siblings []int32) []int32 {
 	slices.SortFunc(siblings, func(x, y int32) int {
 		a, b := &g.nodes[x], &g.nodes[y]

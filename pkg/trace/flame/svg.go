@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// Measures of a picture, in pixels.
+// Dimensions in pixels.
 const (
-	svgWidth  = 1200.0
-	svgRow    = 18
-	svgLetter = 6.6 // width of a letter, about
-	svgLeast  = 0.2 // narrower boxes are left out
+	svgWidth     = 1200.0
+	svgRow       = 18
+	svgCharWidth = 6.6 // approximate
+	svgMinWidth  = 0.2 // narrower boxes are omitted
 )
 
-// SVG writes a picture: a box for each stack, as wide as its total, below the one that called it. Colours tell the services
-// apart; in a difference they say what takes longer (red) or shorter (blue) than it did.
+// SVG renders the profile as an icicle graph coloured by service. In a diff, red marks slower
+// frames and blue faster ones.
 func (p Profile) SVG(w io.Writer) error {
 	total, rows := 0.0, 0
 	for _, n := range p.Nodes {
@@ -28,19 +28,19 @@ func (p Profile) SVG(w io.Writer) error {
 		}
 	}
 	for _, n := range p.Nodes {
-		if n.Total*svgWidth >= svgLeast*total {
+		if n.Total*svgWidth >= svgMinWidth*total {
 			rows = max(rows, n.Depth+1)
 		}
 	}
 	out := bufio.NewWriter(w)
 	fmt.Fprintf(out, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="monospace" font-size="11">`+"\n",
 		svgWidth, max(rows, 1)*svgRow)
-	left := []float64{0} // where the next box of each depth begins, as time
+	left := []float64{0} // next time offset at each depth
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
 		from := left[n.Depth]
 		left = append(left[:n.Depth], from+n.Total, from)
-		if n.Total > 0 && n.Total*svgWidth >= svgLeast*total {
+		if n.Total > 0 && n.Total*svgWidth >= svgMinWidth*total {
 			p.box(out, n, from/total*svgWidth, total)
 		}
 	}
@@ -50,16 +50,16 @@ func (p Profile) SVG(w io.Writer) error {
 
 func (p Profile) box(out *bufio.Writer, n *Node, x, total float64) {
 	width, y := n.Total/total*svgWidth, n.Depth*svgRow
-	title := fmt.Sprintf("%s: %s, %.1f %%; itself %s", n.Frame, length(n.Total), 100*n.Total/total, length(n.Self))
+	title := fmt.Sprintf("%s: %s, %.1f%%; self %s", n.Frame, roundDuration(n.Total), 100*n.Total/total, roundDuration(n.Self))
 	if p.Compared {
-		title += fmt.Sprintf("; was %s, itself %s", length(n.WasTotal), length(n.Was))
+		title += fmt.Sprintf("; baseline %s, self %s", roundDuration(n.WasTotal), roundDuration(n.Was))
 	}
 	fmt.Fprintf(out, `<g><title>%s</title><rect x="%.2f" y="%d" width="%.2f" height="%d" fill="%s" stroke="#fff" stroke-width=".5"/>`,
 		escape(title), x, y, width, svgRow, p.colour(n))
 	name := []rune(n.String())
-	if room := int((width - 6) / svgLetter); room >= 3 {
-		if len(name) > room {
-			name = append(name[:room-1], '…')
+	if maxChars := int((width - 6) / svgCharWidth); maxChars >= 3 {
+		if len(name) > maxChars {
+			name = append(name[:maxChars-1], '…')
 		}
 		fmt.Fprintf(out, `<text x="%.2f" y="%d">%s</text>`, x+3, y+13, escape(string(name)))
 	}
@@ -79,7 +79,7 @@ func (p Profile) colour(n *Node) string {
 	return fmt.Sprintf("hsl(5 80%% %.0f%%)", 95-35*growth)
 }
 
-func length(ns float64) time.Duration {
+func roundDuration(ns float64) time.Duration {
 	d := time.Duration(ns)
 	for unit := time.Second; unit > time.Nanosecond; unit /= 1000 {
 		if d >= unit {
@@ -91,6 +91,6 @@ func length(ns float64) time.Duration {
 
 func escape(text string) string {
 	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(text)) // a Builder takes all
+	_ = xml.EscapeText(&b, []byte(text)) // strings.Builder never fails
 	return b.String()
 }

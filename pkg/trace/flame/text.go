@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Text draws the graph in lines of so many characters, the tops first: a box for each stack, as wide as its total, below the one that
-// called it, whose service it has if it names none.
+// Text renders the profile as lines of at most width characters, one per depth:
 //
 //	|shop GET /cart 100% ----------------
 //	|cart Get 60% --------|render 24% --
 //
-// In a difference a box says by how much its share has grown. What is narrower than a character is left out.
+// A box omits its service if that equals its parent's. A diff shows the change in each share. Boxes
+// narrower than one character are omitted.
 func (p Profile) Text(width int) []string {
 	total, before := 0.0, 0.0
 	for _, n := range p.Nodes {
@@ -26,7 +26,7 @@ func (p Profile) Text(width int) []string {
 	}
 	column := func(at float64) int { return int(math.Round(at / total * float64(width))) }
 	var rows [][]rune
-	left := []float64{0} // where the next box of each depth begins, as time
+	left := []float64{0} // next time offset at each depth
 	p.stacks(func(n *Node, stack []int) {
 		begin := left[n.Depth]
 		left = append(left[:n.Depth], begin+n.Total, begin)
@@ -58,7 +58,7 @@ func (p Profile) Text(width int) []string {
 	return lines
 }
 
-// box gives a box of a width, with as much of its name as there is room for.
+// box pads or truncates a label to width.
 func box(name string, width int) []rune {
 	text := []rune("|" + strings.Map(printable, name) + " ")
 	if len(text) > width {
@@ -73,7 +73,7 @@ func box(name string, width int) []rune {
 	return text
 }
 
-// printable puts a space for what would break a line.
+// printable replaces control characters with spaces.
 func printable(r rune) rune {
 	if r < ' ' || r == 0x7f {
 		return ' '

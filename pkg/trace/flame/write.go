@@ -11,10 +11,11 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// ns rounds for formats that have whole numbers.
+// ns rounds to integer nanoseconds.
 func ns(f float64) int64 { return int64(math.Round(f)) }
 
-// stacks calls visit with each node and with the nodes from the top down to it, which are valid until it returns.
+// stacks visits each node with the indexes of its stack, outermost first. visit must not retain
+// stack.
 func (p Profile) stacks(visit func(n *Node, stack []int)) {
 	var stack []int
 	for i := range p.Nodes {
@@ -23,8 +24,8 @@ func (p Profile) stacks(visit func(n *Node, stack []int)) {
 	}
 }
 
-// Folded writes a line for each stack: its frames from the top, joined by semicolons, and its own time in nanoseconds; in a
-// difference, what that was and what it is.
+// Folded writes the folded stack format with self times in nanoseconds. A diff has two columns:
+// baseline and current.
 func (p Profile) Folded(w io.Writer) error {
 	out := bufio.NewWriter(w)
 	names := make([]string, len(p.Nodes))
@@ -50,24 +51,23 @@ func (p Profile) Folded(w io.Writer) error {
 	return out.Flush()
 }
 
-// PProf writes a compressed profile for `go tool pprof`, with the times of the frames, and how many spans they were; in a
-// difference, by how much the times have grown.
+// PProf writes a gzipped pprof profile of span counts and times. In a diff, times are deltas.
 func (p Profile) PProf(w io.Writer) error {
 	out := &profile.Profile{
 		SampleType:        []*profile.ValueType{{Type: "spans", Unit: "count"}, {Type: "time", Unit: "nanoseconds"}},
 		DefaultSampleType: "time",
 	}
-	places := make(map[Frame]*profile.Location)
+	locations := make(map[Frame]*profile.Location)
 	at := make([]*profile.Location, len(p.Nodes))
 	p.stacks(func(n *Node, stack []int) {
-		place := places[n.Frame]
-		if place == nil {
-			id := uint64(len(places) + 1)
+		location := locations[n.Frame]
+		if location == nil {
+			id := uint64(len(locations) + 1)
 			f := &profile.Function{ID: id, Name: n.String(), SystemName: n.String(), Filename: n.Service}
-			place = &profile.Location{ID: id, Line: []profile.Line{{Function: f}}}
-			places[n.Frame], out.Function, out.Location = place, append(out.Function, f), append(out.Location, place)
+			location = &profile.Location{ID: id, Line: []profile.Line{{Function: f}}}
+			locations[n.Frame], out.Function, out.Location = location, append(out.Function, f), append(out.Location, location)
 		}
-		at[stack[len(stack)-1]] = place
+		at[stack[len(stack)-1]] = location
 		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.Was)}}
 		for k := range stack {
 			s.Location = append(s.Location, at[stack[len(stack)-1-k]])
@@ -77,7 +77,7 @@ func (p Profile) PProf(w io.Writer) error {
 	return out.Write(w)
 }
 
-// speedscope is a file of https://www.speedscope.app, by its schema.
+// speedscope is the file format of https://www.speedscope.app.
 type speedscope struct {
 	Schema   string             `json:"$schema"`
 	Exporter string             `json:"exporter"`
@@ -109,7 +109,7 @@ type speedscopeEvent struct {
 	At    int64  `json:"at"`
 }
 
-// Speedscope writes a file for https://www.speedscope.app. It has no differences: what was is left out.
+// Speedscope writes the profile for https://www.speedscope.app, omitting baseline values.
 func (p Profile) Speedscope(w io.Writer) error {
 	events := speedscopeEvents{Type: "evented", Name: "self time of spans", Unit: "nanoseconds", Events: []speedscopeEvent{}}
 	frames := []speedscopeFrame{}

@@ -1,5 +1,4 @@
-// Package occupancy tells how busy each of several things was, by when they were worked at: how long it took, how often it came,
-// how many ran at once.
+// Package occupancy computes latency, rate, concurrency and utilization from time intervals.
 package occupancy
 
 import (
@@ -7,45 +6,46 @@ import (
 	"slices"
 )
 
-// Stay is one piece of work at a thing, in Unix nanoseconds. One that ends before it starts takes no time.
+// Interval is one unit of work for a key, in Unix nanoseconds. Negative lengths are treated as
+// zero.
 type Stay[K comparable] struct {
 	Key        K
 	Start, End uint64
 }
 
-// Load is how busy a thing was in a window.
+// Load holds the statistics of one key over a window.
 type Load[K comparable] struct {
 	Key K
-	// Count of stays.
+	// Count is the number of intervals.
 	Count int
-	// P50, P90, P99 and Max of their lengths in nanoseconds; each is the length of a stay (nearest rank).
+	// Nearest-rank percentiles and maximum of the lengths, in nanoseconds.
 	P50, P90, P99, Max uint64
-	// Rate per second; 0 for a window without length.
+	// Rate is in intervals per second, or 0 for an empty window.
 	Rate float64
-	// Most that ran at once, and the mean over the window.
+	// Peak and Mean are numbers of concurrent intervals.
 	Most int
 	Mean float64
-	// Busy is the share of the window in which at least one ran, 0 to 1.
+	// Busy is the fraction of the window covered by at least one interval.
 	Busy float64
 }
 
-// Of gives the load of each thing in the window from the first start to the last end of all stays, the longest at work first.
-func Of[K comparable](stays []Stay[K]) []Load[K] {
-	if len(stays) == 0 {
+// Compute returns each key's load over the window that spans all intervals, by descending Mean.
+func Of[K comparable](intervals []Stay[K]) []Load[K] {
+	if len(intervals) == 0 {
 		return nil
 	}
-	from, to := stays[0].Start, uint64(0)
-	for _, s := range stays {
+	from, to := intervals[0].Start, uint64(0)
+	for _, s := range intervals {
 		from, to = min(from, s.Start), max(to, s.Start, s.End)
 	}
-	return Within(from, to, stays)
+	return Within(from, to, intervals)
 }
 
-// Within gives the same in a window that all stays are in, in Unix nanoseconds.
-func Within[K comparable](from, to uint64, stays []Stay[K]) []Load[K] {
+// ComputeWithin is like Compute for a window, in Unix nanoseconds, that contains all intervals.
+func Within[K comparable](from, to uint64, intervals []Stay[K]) []Load[K] {
 	index := make(map[K]int)
 	var groups [][]Stay[K]
-	for _, s := range stays {
+	for _, s := range intervals {
 		s.End = max(s.End, s.Start)
 		at, known := index[s.Key]
 		if !known {
@@ -62,16 +62,16 @@ func Within[K comparable](from, to uint64, stays []Stay[K]) []Load[K] {
 	return all
 }
 
-func measure[K comparable](stays []Stay[K], window float64) Load[K] {
-	n := len(stays)
-	l := Load[K]{Key: stays[0].Key, Count: n}
+func measure[K comparable](intervals []Stay[K], window float64) Load[K] {
+	n := len(intervals)
+	l := Load[K]{Key: intervals[0].Key, Count: n}
 	lengths, last := make([]uint64, n), make([]uint64, n)
-	slices.SortFunc(stays, func(x, y Stay[K]) int { return cmp.Compare(x.Start, y.Start) })
+	slices.SortFunc(intervals, func(x, y Stay[K]) int { return cmp.Compare(x.Start, y.Start) })
 	var sum, busy float64
 	var until uint64
-	for i, s := range stays {
+	for i, s := range intervals {
 		lengths[i] = s.End - s.Start
-		last[i] = s.Start + max(lengths[i], 1) - 1 // who takes no time is there for an instant
+		last[i] = s.Start + max(lengths[i], 1) - 1 // an empty interval occupies one instant
 		sum += float64(lengths[i])
 		if s.End > until {
 			busy += float64(s.End - max(s.Start, until))
@@ -82,12 +82,12 @@ func measure[K comparable](stays []Stay[K], window float64) Load[K] {
 	slices.Sort(last)
 	rank := func(percent int) uint64 { return lengths[(n*percent+99)/100-1] }
 	l.P50, l.P90, l.P99, l.Max = rank(50), rank(90), rank(99), lengths[n-1]
-	gone := 0
-	for i, s := range stays {
-		for last[gone] < s.Start {
-			gone++
+	ended := 0
+	for i, s := range intervals {
+		for last[ended] < s.Start {
+			ended++
 		}
-		l.Most = max(l.Most, i+1-gone)
+		l.Most = max(l.Most, i+1-ended)
 	}
 	if window > 0 {
 		l.Rate, l.Mean, l.Busy = float64(n)*1e9/window, sum/window, min(busy/window, 1)

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestLoadOfCallsThatOverlap(t *testing.T) {
+func TestOverlappingIntervals(t *testing.T) {
 	const s = 1_000_000_000
 	require.Equal(t, []Load[string]{
 		{Key: "b", Count: 1, P50: 10 * s, P90: 10 * s, P99: 10 * s, Max: 10 * s, Rate: 0.1, Most: 1, Mean: 1, Busy: 1},
@@ -19,26 +19,26 @@ func TestLoadOfCallsThatOverlap(t *testing.T) {
 	require.Equal(t, 1, Of([]Stay[int]{{Start: math.MaxUint64, End: math.MaxUint64}})[0].Most)
 }
 
-func TestLoadIsThatOfCountingEachInstant(t *testing.T) {
+func TestLoadMatchesBruteForce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		stays := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Stay[int] {
+		intervals := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Stay[int] {
 			start := rapid.Uint64Range(0, 20).Draw(t, "start")
 			return Stay[int]{rapid.IntRange(0, 2).Draw(t, "key"), start, start + rapid.Uint64Range(1, 9).Draw(t, "length")}
-		}), 1, 20).Draw(t, "stays")
+		}), 1, 20).Draw(t, "intervals")
 		running := make([][30]int, 3)
-		first, last := stays[0].Start, stays[0].End
-		for _, s := range stays {
+		first, last := intervals[0].Start, intervals[0].End
+		for _, s := range intervals {
 			first, last = min(first, s.Start), max(last, s.End)
 			for at := s.Start; at < s.End; at++ {
 				running[s.Key][at]++
 			}
 		}
-		for _, l := range Of(stays) {
-			most, sum, busy := 0, 0, 0
+		for _, l := range Of(intervals) {
+			peak, sum, busy := 0, 0, 0
 			for _, n := range running[l.Key] {
-				most, sum, busy = max(most, n), sum+n, busy+min(n, 1)
+				peak, sum, busy = max(peak, n), sum+n, busy+min(n, 1)
 			}
-			require.Equal(t, most, l.Most)
+			require.Equal(t, peak, l.Most)
 			require.InDelta(t, float64(sum)/float64(last-first), l.Mean, 1e-9)
 			require.InDelta(t, float64(busy)/float64(last-first), l.Busy, 1e-9)
 		}

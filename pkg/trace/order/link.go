@@ -9,11 +9,11 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Link says that To was caused by From, both spans of the trace.
+// Link records that span From caused span To.
 type Link struct{ From, To int32 }
 
-// Links finds the spans that others link to. linked yields the ids that a span names, of spans of this trace; what is not there
-// is left out.
+// Links resolves span links within t. linked yields the IDs that a span links to. Unknown IDs are
+// ignored.
 func Links(t *tree.Tree, linked func(span int32) iter.Seq[id.Span]) []Link {
 	var at map[id.Span]int32
 	var all []Link
@@ -21,11 +21,11 @@ func Links(t *tree.Tree, linked func(span int32) iter.Seq[id.Span]) []Link {
 		for want := range linked(i) {
 			if at == nil {
 				at = make(map[id.Span]int32, len(t.Spans))
-				for _, k := range slices.Backward(t.Order) { // of several with one id, the first
+				for _, k := range slices.Backward(t.Order) { // the earliest span with an ID wins
 					at[t.Spans[k].ID] = k
 				}
 			}
-			if from, there := at[want]; there && from != i {
+			if from, ok := at[want]; ok && from != i {
 				all = append(all, Link{From: from, To: i})
 			}
 		}
@@ -33,8 +33,8 @@ func Links(t *tree.Tree, linked func(span int32) iter.Seq[id.Span]) []Link {
 	return all
 }
 
-// MessageOf names the message that a span sent or took, by the conventions of OpenTelemetry; empty if it does not say. attr gives the first
-// of the attributes that the span has, as text.
+// MessageOf returns a key for the message that a span produced or consumed, based on OpenTelemetry
+// semantic conventions, or "". attr returns the value of the first of keys that the span has.
 func MessageOf(attr func(keys ...string) string) string {
 	if name := attr("messaging.message.id", "messaging.message_id"); name != "" {
 		return attr("messaging.system") + "@" + name
@@ -42,8 +42,8 @@ func MessageOf(attr func(keys ...string) string) string {
 	return ""
 }
 
-// Messages finds the links that nobody wrote: from the span that sent a message to each that took it. message names what a
-// producer or consumer span is about, the same on both sides and nowhere else; empty if it does not say.
+// Messages infers links from each producer to the consumers of its message. message returns a
+// span's unique message key, or "" if unknown.
 func Messages(t *tree.Tree, message func(span int32) string) []Link {
 	var sent map[string]int32
 	var all []Link
@@ -60,7 +60,7 @@ func Messages(t *tree.Tree, message func(span int32) string) []Link {
 		if sent == nil {
 			sent = make(map[string]int32)
 		}
-		if _, again := sent[m]; !again { // a message that is sent again was there before
+		if _, seen := sent[m]; !seen { // ignore retransmissions
 			sent[m] = i
 		}
 	})
@@ -75,7 +75,7 @@ func Messages(t *tree.Tree, message func(span int32) string) []Link {
 	return all
 }
 
-// link takes the links that go forward. Since nothing else goes back either, there is no circle.
+// link records the links that point forward in time, which keeps the graph acyclic.
 func (o *Order) link(links []Link) {
 	for _, l := range links {
 		if cmp.Or(cmp.Compare(o.from[l.From], o.from[l.To]), cmp.Compare(o.pre[l.From], o.pre[l.To])) >= 0 {

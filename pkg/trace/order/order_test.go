@@ -25,7 +25,7 @@ func span(n, parent uint64, kind tree.Kind, start, end uint64) tree.Span {
 
 func build(spans ...tree.Span) *tree.Tree { return new(tree.Builder).Build(spans) }
 
-func TestSpansAreBeforeOthersByForksAndJoins(t *testing.T) {
+func TestBeforeFollowsForksAndJoins(t *testing.T) {
 	o := New(build(
 		span(1, 0, tree.Server, 0, 100),
 		span(2, 1, tree.Client, 10, 20),
@@ -42,16 +42,16 @@ func TestSpansAreBeforeOthersByForksAndJoins(t *testing.T) {
 	}{
 		{"a parent begins before its child", Start(0), Start(1), true},
 		{"a child does not begin before its parent", Start(1), Start(0), false},
-		{"who was waited for ended before the parent", End(4), End(0), true},
-		{"a call that ended is before the next", End(4), Start(2), true},
-		{"calls at one time are in no order", Start(2), Start(3), false},
+		{"an awaited span ends before its ancestor", End(4), End(0), true},
+		{"sequential calls are ordered", End(4), Start(2), true},
+		{"overlapping calls are unordered", Start(2), Start(3), false},
 		{"an event before a call", Moment{0, base + 5}, Start(4), true},
 		{"an event after a call", End(4), Moment{0, base + 25}, true},
 		{"an event during a call is not after it", End(4), Moment{0, base + 15}, false},
-		{"who outlives its parent did not end before it", End(5), End(0), false},
-		{"and is before nothing that the parent did", Start(5), Start(6), false},
-		{"what was left behind begins after the end", End(0), Start(6), true},
-		{"nothing is before itself", Start(1), Start(1), false},
+		{"an async child does not join its parent", End(5), End(0), false},
+		{"an async child does not precede its siblings", Start(5), Start(6), false},
+		{"a late child starts after its parent ends", End(0), Start(6), true},
+		{"the relation is irreflexive", Start(1), Start(1), false},
 	} {
 		require.Equal(t, c.want, o.Before(c.a, c.b), c.name)
 	}
@@ -59,7 +59,7 @@ func TestSpansAreBeforeOthersByForksAndJoins(t *testing.T) {
 	require.False(t, o.Concurrent(1, 2))
 }
 
-func TestLinksOrderWhatTheTreeDoesNot(t *testing.T) {
+func TestLinksOrderSeparateTrees(t *testing.T) {
 	tr := build(
 		span(1, 0, tree.Producer, 0, 10), span(2, 1, tree.Internal, 2, 3),
 		span(3, 0, tree.Consumer, 20, 30), span(4, 3, tree.Internal, 22, 23),
@@ -72,49 +72,49 @@ func TestLinksOrderWhatTheTreeDoesNot(t *testing.T) {
 	require.Equal(t, []Link{{3, 1}}, o.Refused)
 }
 
-func TestAServerIsMovedIntoTheCallWhereItFits(t *testing.T) {
+func TestServerIsMovedIntoClient(t *testing.T) {
 	spans := []tree.Span{
 		span(1, 0, tree.Server, 100, 200), span(2, 1, tree.Client, 110, 130), span(3, 2, tree.Server, 150, 160),
 		span(4, 3, tree.Internal, 152, 158), span(5, 1, tree.Client, 140, 150),
 	}
 	o := New(build(spans...), nil)
 	require.Equal(t, []Move{{Span: 2, By: -30}}, o.Moved)
-	require.Equal(t, time.Duration(-30), o.Shift(3), "and what is below it")
+	require.Equal(t, time.Duration(-30), o.Shift(3), "descendants must move too")
 	require.True(t, o.Before(End(3), Start(4)))
-	spans[2].End = base + 180 // longer than the call, which was given up
+	spans[2].End = base + 180 // the client timed out
 	o = New(build(spans...), nil)
 	require.Empty(t, o.Moved)
 	require.False(t, o.Before(End(3), Start(4)))
 }
 
-func TestVectorClocksGiveTheSameAnswers(t *testing.T) {
+func TestMatchesVectorClocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans, links := drawTrace(t)
 		tr := build(spans...)
 		o := New(tr, links)
 		r := newReference(tr, spans, links, o.Refused, nil)
-		clocked := r.clocked()
+		vectorClocks := r.vectorClocks()
 		for x, a := range r.moments {
 			for y, b := range r.moments {
-				require.Equal(t, clocked(x, y), o.Before(a, b), "%v before %v", a, b)
+				require.Equal(t, vectorClocks(x, y), o.Before(a, b), "%v before %v", a, b)
 			}
 		}
 	})
 }
 
-func TestAMessageIsBeforeAllWhoTakeIt(t *testing.T) {
+func TestProducerPrecedesConsumers(t *testing.T) {
 	tr := build(
 		span(1, 0, tree.Producer, 0, 10), span(2, 0, tree.Producer, 50, 60), span(3, 1, tree.Consumer, 11, 12),
 		span(4, 0, tree.Consumer, 20, 30), span(5, 0, tree.Consumer, 21, 30), span(6, 0, tree.Server, 21, 30),
 	)
-	about := []string{"m", "m", "m", "m", "", "m"}
-	links := Messages(tr, func(i int32) string { return about[i] })
+	messageIDs := []string{"m", "m", "m", "m", "", "m"}
+	links := Messages(tr, func(i int32) string { return messageIDs[i] })
 	require.Equal(t, []Link{{0, 3}}, links)
 	require.True(t, New(tr, links).Before(Start(0), Start(3)))
 	require.Empty(t, Messages(build(span(1, 0, tree.Consumer, 0, 10)), func(int32) string { return "m" }))
 }
 
-func TestTreesOnSeveralHostsAreOrderedByLinksOnOneClock(t *testing.T) {
+func TestLinksUseCorrectedTimes(t *testing.T) {
 	tr := build(span(1, 0, tree.Producer, 200, 210), span(2, 0, tree.Consumer, 120, 130), span(3, 2, tree.Internal, 121, 125))
 	links := []Link{{0, 1}}
 	require.Equal(t, links, New(tr, links).Refused)
@@ -125,14 +125,14 @@ func TestTreesOnSeveralHostsAreOrderedByLinksOnOneClock(t *testing.T) {
 	require.Equal(t, time.Duration(90), o.Shift(2))
 }
 
-func TestClocksProveAnOrderOnlyBeyondTheirBounds(t *testing.T) {
+func TestClockUncertaintyWeakensOrder(t *testing.T) {
 	tr := build(
 		span(1, 0, tree.Producer, 0, 10),
 		span(2, 1, tree.Consumer, 120, 130), span(3, 1, tree.Consumer, 134, 150), span(4, 3, tree.Internal, 135, 140), span(5, 3, tree.Internal, 141, 142),
 		span(6, 1, tree.Consumer, 36, 60),
 	)
-	at := func(unsure time.Duration) *Order {
-		return WithClocks(tr, nil, []Clock{{}, {100, unsure}, {100, unsure}, {}, {}, {0, 0}})
+	at := func(uncertainty time.Duration) *Order {
+		return WithClocks(tr, nil, []Clock{{}, {100, uncertainty}, {100, uncertainty}, {}, {}, {0, 0}})
 	}
 	shapes := func(o *Order) (all []Shape) {
 		for _, s := range o.Sections() {
@@ -140,18 +140,18 @@ func TestClocksProveAnOrderOnlyBeyondTheirBounds(t *testing.T) {
 		}
 		return all
 	}
-	// Who outlives its parent is before nothing, so that the shape tells: the consumers ran at 20-30, 34-50 and 36-60.
+	// The consumers outlive their parent and run at 20-30, 34-50 and 36-60 after correction.
 	require.Equal(t, []Shape{Parallel, Sequential}, shapes(at(0)))
 	require.Equal(t, []Shape{Parallel, Sequential}, shapes(at(6)))
-	require.Equal(t, []Shape{Concurrent, Sequential}, shapes(at(20)), "what may have run at one time is not said to have")
+	require.Equal(t, []Shape{Concurrent, Sequential}, shapes(at(20)), "an uncertain overlap is not parallel")
 	o := at(Unbounded)
-	require.True(t, o.Before(End(3), Start(4)), "they have one clock")
-	require.True(t, o.Before(Start(0), Start(4)), "structure needs no clock")
+	require.True(t, o.Before(End(3), Start(4)), "these spans share a clock")
+	require.True(t, o.Before(Start(0), Start(4)), "ancestry does not depend on clocks")
 	require.False(t, o.Before(End(0), Start(1)))
 	require.True(t, New(tr, nil).Before(End(0), Start(1)))
 }
 
-func TestSectionsTellSequentialConcurrentParallelAndDistributed(t *testing.T) {
+func TestSections(t *testing.T) {
 	spans := []tree.Span{
 		span(1, 0, tree.Server, 0, 100),
 		span(2, 1, tree.Internal, 0, 10), span(3, 1, tree.Internal, 10, 20),
@@ -169,7 +169,7 @@ func TestSectionsTellSequentialConcurrentParallelAndDistributed(t *testing.T) {
 	require.Equal(t, "parallel", Parallel.String())
 }
 
-// drawTrace draws few times, so that they are often equal, several tops, skewed servers and faults of times.
+// drawTrace generates traces with frequent ties, several roots, skew and invalid timestamps.
 func drawTrace(t *rapid.T) ([]tree.Span, []Link) {
 	n := rapid.IntRange(1, 12).Draw(t, "n")
 	spans := make([]tree.Span, n)
@@ -195,7 +195,7 @@ func drawTrace(t *rapid.T) ([]tree.Span, []Link) {
 	return spans, links
 }
 
-func TestTheOrderIsTheClosureOfItsDirectSteps(t *testing.T) {
+func TestMatchesTransitiveClosure(t *testing.T) {
 	one := func(t *rapid.T) {
 		spans, links := drawTrace(t)
 		tr := build(spans...)
@@ -211,11 +211,11 @@ func TestTheOrderIsTheClosureOfItsDirectSteps(t *testing.T) {
 			for y, b := range r.moments {
 				want := r.before[x]>>y&1 == 1
 				if want != o.Before(a, b) || want && r.before[y]>>x&1 == 1 {
-					t.Fatalf("%v before %v: want %v, without circles", a, b, want)
+					t.Fatalf("%v before %v: want %v and no cycles", a, b, want)
 				}
 			}
 		}
-		for _, l := range o.Refused { // had it been taken, time would go back or there would be a circle
+		for _, l := range o.Refused { // only backward or simultaneous links may be rejected
 			require.True(t, r.from[l.From] > r.from[l.To] || r.from[l.From] == r.from[l.To], l)
 		}
 		for _, s := range o.Sections() {
@@ -232,7 +232,7 @@ func TestTheOrderIsTheClosureOfItsDirectSteps(t *testing.T) {
 	})
 }
 
-func TestTheOrderIsTheSameForEveryOrderOfArrival(t *testing.T) {
+func TestOrderIgnoresInputOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans, _ := drawTrace(t)
 		at := rapid.Permutation(sequence(len(spans))).Draw(t, "order")
@@ -257,7 +257,7 @@ func sequence(n int) []int {
 	return all
 }
 
-func TestTimesOfAnySizeAreTaken(t *testing.T) {
+func TestExtremeTimestamps(t *testing.T) {
 	spans := []tree.Span{
 		{ID: id.Span{1}, Kind: tree.Client, Start: 1, End: math.MaxUint64},
 		{ID: id.Span{2}, Parent: id.Span{1}, Kind: tree.Server, Start: math.MaxUint64 - 1, End: math.MaxUint64},
@@ -268,7 +268,7 @@ func TestTimesOfAnySizeAreTaken(t *testing.T) {
 	require.False(t, o.Before(Start(2), Start(0)))
 }
 
-// large gives a trace of 100 000 spans with calls, fan-outs and a deep chain.
+// large returns a trace of 100,000 spans with fan-outs and chains.
 func large() []tree.Span {
 	rng := rand.New(rand.NewPCG(1, 2))
 	spans := []tree.Span{span(1, 0, tree.Server, 0, 1<<40)}
@@ -287,14 +287,14 @@ func large() []tree.Span {
 	return spans
 }
 
-func BenchmarkOrderOfAHundredThousandSpans(b *testing.B) {
+func BenchmarkOrder100kSpans(b *testing.B) {
 	tr := build(large()...)
 	for b.Loop() {
 		New(tr, nil).Sections()
 	}
 }
 
-func BenchmarkAQuestion(b *testing.B) {
+func BenchmarkBefore(b *testing.B) {
 	tr := build(large()...)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for name, links := range map[string][]Link{"tree": nil, "a thousand links": someLinks(rng, 1000)} {

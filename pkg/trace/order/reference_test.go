@@ -7,18 +7,18 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// reference is the order by the words of the package comment: the direct steps between all moments, and their closure.
+// reference computes the order by brute force as the transitive closure of direct edges.
 type reference struct {
 	moments     []Moment
-	steps       []uint64 // of each moment, a bit for every one to which there is a direct step
-	before      []uint64 // the same for every one that it is before
+	steps       []uint64 // bitset of direct successors per moment
+	before      []uint64 // bitset of transitive successors
 	from, to    []float64
-	early, late []float64 // beside its siblings
+	early, late []float64 // widened by clock uncertainty
 	moved       []float64
 	clocks      []Clock
 }
 
-func newReference(t *tree.Tree, spans []tree.Span, links, refused []Link, clocks []Clock) *reference {
+func newReference(t *tree.Tree, spans []tree.Span, links, rejected []Link, clocks []Clock) *reference {
 	n := len(spans)
 	all := make([]float64, 5*n)
 	r := &reference{from: all[:n], to: all[n : 2*n], early: all[2*n : 3*n], late: all[3*n : 4*n], moved: all[4*n:], clocks: clocks}
@@ -34,7 +34,7 @@ func newReference(t *tree.Tree, spans []tree.Span, links, refused []Link, clocks
 	for x, a := range r.moments {
 		for y, b := range r.moments {
 			link := Link{a.Span, b.Span}
-			if r.step(t, a, b) || a.At == 0 && b.At == 0 && slices.Contains(links, link) && !slices.Contains(refused, link) {
+			if r.step(t, a, b) || a.At == 0 && b.At == 0 && slices.Contains(links, link) && !slices.Contains(rejected, link) {
 				r.before[x] |= 1 << y
 			}
 		}
@@ -50,8 +50,8 @@ func newReference(t *tree.Tree, spans []tree.Span, links, refused []Link, clocks
 	return r
 }
 
-// clocked tells that moment x is before y by vector clocks: every line counts its moments, and a step passes on all that is known.
-func (r *reference) clocked() func(x, y int) bool {
+// vectorClocks returns the happened-before relation computed with vector clocks.
+func (r *reference) vectorClocks() func(x, y int) bool {
 	lines := len(r.from)
 	known, count := make([][]int, len(r.moments)), make([]int, len(r.moments))
 	for x, a := range r.moments {
@@ -64,7 +64,7 @@ func (r *reference) clocked() func(x, y int) bool {
 		known[x] = make([]int, lines)
 		known[x][a.Span] = count[x]
 	}
-	for range r.moments { // no way is longer
+	for range r.moments { // bounds the longest path
 		for x := range r.moments {
 			for y := range r.moments {
 				for l := 0; l < lines && r.steps[x]>>y&1 == 1; l++ {
@@ -76,7 +76,7 @@ func (r *reference) clocked() func(x, y int) bool {
 	return func(x, y int) bool { return x != y && known[y][r.moments[x].Span] >= count[x] }
 }
 
-// align sets the interval of a span, after that of its parent.
+// align computes the corrected interval of span i and its ancestors.
 func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	if done[i] {
 		return
@@ -93,9 +93,9 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 		r.align(t, spans, p, done)
 		earliest, r.moved[i] = r.from[p], r.moved[p]
 	}
-	by, unsure := 0.0, 0.0
+	by, uncertainty := 0.0, 0.0
 	if r.clocks != nil {
-		by, unsure = -float64(r.clocks[i].Ahead), float64(r.clocks[i].Unsure)
+		by, uncertainty = -float64(r.clocks[i].Ahead), float64(r.clocks[i].Unsure)
 	}
 	from, to := float64(s.Start)+r.moved[i], float64(s.End)+r.moved[i]
 	known := s.Start != 0 && s.End >= s.Start
@@ -121,13 +121,13 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	}
 	r.from[i] = math.Max(from, earliest)
 	r.to[i] = math.Max(to, r.from[i])
-	r.early[i], r.late[i] = math.Max(r.from[i]-unsure, earliest), r.to[i]+unsure
+	r.early[i], r.late[i] = math.Max(r.from[i]-uncertainty, earliest), r.to[i]+uncertainty
 	if within {
 		r.late[i] = math.Min(r.late[i], r.to[p])
 	}
 }
 
-// step tells that a is before b by one of the rules alone.
+// step reports whether there is a direct edge from a to b.
 func (r *reference) step(t *tree.Tree, a, b Moment) bool {
 	i, j := a.Span, b.Span
 	waited := func(c int32) bool {
@@ -141,7 +141,7 @@ func (r *reference) step(t *tree.Tree, a, b Moment) bool {
 		return a.At == 0 || r.at(a) < r.early[j]
 	case t.Parent[i] == j && a.At == math.MaxUint64: // a child ends
 		return waited(i) && (b.At == math.MaxUint64 || b.At != 0 && r.late[i] < r.at(b))
-	case t.Parent[i] == t.Parent[j] && a.At == math.MaxUint64 && b.At == 0: // one child after the other
+	case t.Parent[i] == t.Parent[j] && a.At == math.MaxUint64 && b.At == 0: // sequential siblings
 		first := r.early[i] < r.early[j] || slices.Index(t.Order, i) < slices.Index(t.Order, j)
 		return waited(i) && r.late[i] <= r.early[j] && first
 	}

@@ -6,50 +6,50 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Shape is how the spans of a section stand to each other.
+// Shape is the execution pattern of a section.
 type Shape uint8
 
-// The shapes.
+// Execution patterns.
 const (
-	// Sequential: each ended before the next began.
+	// Sequential spans each end before the next starts.
 	Sequential Shape = iota + 1
-	// Concurrent: some are in no order, though no two ran at one time.
+	// Concurrent spans are not all ordered but are not known to overlap.
 	Concurrent
-	// Parallel: at some time two of them ran.
+	// Parallel spans overlap in time.
 	Parallel
 )
 
-// String gives the name in lower case.
+// String returns the lower-case name.
 func (s Shape) String() string { return [...]string{"", "sequential", "concurrent", "parallel"}[s] }
 
-// Section is a run of children of one span that stand to each other in one way.
+// Section is a run of sibling spans with one execution pattern.
 type Section struct {
 	Parent int32
-	// Spans in order of their starts.
+	// Spans is sorted by start.
 	Spans []int32
 	Shape Shape
-	// Distributed tells that some of it ran in another service than Parent, at any depth.
+	// Distributed reports that a span or descendant ran in a different service than Parent.
 	Distributed bool
 }
 
-// Sections gives those below every span, in the order in which parents come before children. What is in different sections of
-// one span is in order.
+// Sections returns the sections of every span in pre-order. Sections with the same parent are
+// sequential.
 func (o *Order) Sections() []Section {
 	parents := make([]int32, len(o.pre))
 	for i, at := range o.pre {
 		parents[at] = int32(i)
 	}
-	away := make([]bool, len(parents))
+	remote := make([]bool, len(parents))
 	for _, i := range slices.Backward(parents) {
 		if p := o.tree.Parent[i]; p != tree.None {
-			away[p] = away[p] || away[i] || o.tree.Spans[i].Service != o.tree.Spans[p].Service
+			remote[p] = remote[p] || remote[i] || o.tree.Spans[i].Service != o.tree.Spans[p].Service
 		}
 	}
 	var all []Section
 	for _, p := range parents {
 		from := len(all)
 		for rest := o.children[p]; len(rest) > 0; {
-			n, shape := o.together(rest)
+			n, shape := o.nextRun(rest)
 			if last := len(all) - 1; last >= from && shape == Sequential && all[last].Shape == Sequential {
 				all[last].Spans = o.children[p][o.rank[all[last].Spans[0]] : o.rank[rest[0]]+1]
 			} else {
@@ -57,7 +57,7 @@ func (o *Order) Sections() []Section {
 			}
 			s := &all[len(all)-1]
 			for _, c := range rest[:n] {
-				s.Distributed = s.Distributed || away[c] || o.tree.Spans[c].Service != o.tree.Spans[p].Service
+				s.Distributed = s.Distributed || remote[c] || o.tree.Spans[c].Service != o.tree.Spans[p].Service
 			}
 			rest = rest[n:]
 		}
@@ -65,16 +65,16 @@ func (o *Order) Sections() []Section {
 	return all
 }
 
-// together counts the siblings, from the first on, up to one that all of them are before.
-func (o *Order) together(siblings []int32) (n int, shape Shape) {
+// nextRun returns the length and shape of the shortest prefix of siblings that precedes the rest.
+func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 	shape = Sequential
-	var begun, running, until int64 // when all had begun; until the last one ends; until all are over for who comes next
+	var begun, running, until int64 // latest start, latest certain end, latest possible end
 	for k, c := range siblings {
 		if k > 0 && until <= o.early[c] {
 			return k, shape
 		}
-		unsure := int64(o.clock(c).Unsure)
-		from, to := o.from[c]+unsure, o.to[c]-unsure
+		uncertainty := int64(o.clock(c).Unsure)
+		from, to := o.from[c]+uncertainty, o.to[c]-uncertainty
 		if k > 0 {
 			shape = max(shape, Concurrent)
 			if from < running && begun <= to {
@@ -82,7 +82,7 @@ func (o *Order) together(siblings []int32) (n int, shape Shape) {
 			}
 		}
 		begun, running, until = max(begun, from), max(running, to), max(until, o.late[c])
-		if o.up[c] == c {
+		if o.joinsAt[c] == c {
 			until = never
 		}
 	}

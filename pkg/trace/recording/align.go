@@ -8,28 +8,26 @@ import (
 	"github.com/triflow/triflow/pkg/trace/skew"
 )
 
-// Align puts each trace on one clock, as far as the calls in all of them tell how the clocks of hosts differ. Traces are in the order of
-// their starts.
-//
-// A clock is known by the calls around its trace: those before it, or for the first traces those after it.
+// Align corrects clock skew in traces, which must be sorted by start. Offsets are estimated from
+// the calls in earlier traces or, if that determines more of them, in later ones.
 func Align(traces []*Trace) {
 	backward := slices.Clone(traces)
 	slices.Reverse(backward)
 	for _, all := range [][]*Trace{traces, backward} {
-		book := skew.New(skew.Limits{Hosts: 1 << 16, Pairs: 1 << 18})
+		estimator := skew.New(skew.Limits{Hosts: 1 << 16, Pairs: 1 << 18})
 		for _, t := range all {
-			clocks.Learn(book, &t.sent, time.Time{})
-			if found := clocks.Read(book, &t.sent, time.Time{}); known(found) > known(t.Clocks) {
+			clocks.Learn(estimator, &t.original, time.Time{})
+			if found := clocks.Read(estimator, &t.original, time.Time{}); countKnown(found) > countKnown(t.Clocks) {
 				t.Clocks = found
 			}
 		}
 	}
 	for _, t := range traces {
-		t.Tree, t.guessed = clocks.Of(t.Clocks).Align(&t.sent)
+		t.Tree, t.guessed = clocks.Of(t.Clocks).Align(&t.original)
 	}
 }
 
-func known(all []clocks.Reading) (n int) {
+func countKnown(all []clocks.Reading) (n int) {
 	for _, r := range all {
 		if r.Standing == skew.Known {
 			n++
@@ -38,5 +36,4 @@ func known(all []clocks.Reading) (n int) {
 	return n
 }
 
-// host names where span i ran.
 func (t *Trace) host(i int32) []byte { return clocks.Host(t.Spans[i].Request, t.Spans[i].Resource) }

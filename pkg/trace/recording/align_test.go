@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// shop gives traces, one a second, in which front asks cart for 50 ms. The clock of cart is ahead.
+// shop returns one trace per second in which front calls cart, whose clock is ahead, for 50 ms.
 func shop(t *testing.T, traces int, ahead time.Duration) []*Trace {
 	var r Recording
 	for n := range traces {
@@ -20,17 +20,17 @@ func shop(t *testing.T, traces int, ahead time.Duration) []*Trace {
 			return fmt.Sprintf(`{"traceId":"%032x","spanId":"%016x","parentSpanId":"%016x","name":"op","kind":%d,"startTimeUnixNano":"%d","endTimeUnixNano":"%d"}`,
 				n+1, id, parent, kind, at+from, at+to)
 		}
-		of := func(host, spans string) string {
+		resource := func(host, spans string) string {
 			return fmt.Sprintf(`{"resource":{"attributes":[{"key":"host.name","value":{"stringValue":%q}}]},"scopeSpans":[{"spans":[%s]}]}`, host, spans)
 		}
 		const ms = time.Millisecond
 		require.NoError(t, r.Add(fmt.Appendf(nil, `{"resourceSpans":[%s,%s]}`,
-			of("front", span(1, 0, 2, 0, 100*ms)+","+span(2, 1, 3, 10*ms, 60*ms)), of("cart", span(3, 2, 2, ahead+15*ms, ahead+55*ms)))))
+			resource("front", span(1, 0, 2, 0, 100*ms)+","+span(2, 1, 3, 10*ms, 60*ms)), resource("cart", span(3, 2, 2, ahead+15*ms, ahead+55*ms)))))
 	}
 	return r.Traces()
 }
 
-func TestTracesArePutOnOneClockByTheCallsInAllOfThem(t *testing.T) {
+func TestAlignCorrectsSkew(t *testing.T) {
 	all := shop(t, 8, -time.Hour)
 	require.Equal(t, tree.StartsBeforeParent, all[0].Tree.Findings[0].Kind)
 	Align(all)
@@ -40,15 +40,15 @@ func TestTracesArePutOnOneClockByTheCallsInAllOfThem(t *testing.T) {
 		require.Equal(t, 100*time.Millisecond, time.Duration(one.Tree.End-one.Tree.Start))
 		require.Equal(t, []string{"front", "cart"}, []string{one.Clocks[0].Host, one.Clocks[1].Host})
 		require.Equal(t, skew.Known, one.Clocks[1].Standing)
-		ahead, unsure := one.Clocks[1].Middle()
-		require.InDelta(t, -time.Hour, ahead, float64(unsure))
+		ahead, uncertainty := one.Clocks[1].Middle()
+		require.InDelta(t, -time.Hour, ahead, float64(uncertainty))
 		path := one.Path()
 		require.Empty(t, path.Doubts(one.Tree))
 		require.Len(t, path.Segments, 5)
 	}
 }
 
-func TestFewCallsProveNothingAboutClocks(t *testing.T) {
+func TestAlignNeedsEnoughCalls(t *testing.T) {
 	all := shop(t, 3, -time.Hour)
 	Align(all)
 	for _, one := range all {
@@ -57,7 +57,7 @@ func TestFewCallsProveNothingAboutClocks(t *testing.T) {
 	}
 }
 
-func TestClocksThatAgreeChangeNoTime(t *testing.T) {
+func TestAlignLeavesSynchronizedClocks(t *testing.T) {
 	all := shop(t, 8, 0)
 	Align(all)
 	for _, one := range all {

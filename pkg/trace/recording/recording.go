@@ -1,12 +1,12 @@
-// Package recording reads traces from files, whoever wrote them. What a file is shows in its bytes:
+// Package recording reads traces from files, detecting the format from their content:
 //
-//	OTLP        a request in protobuf; or in JSON, one or many after the other, as the Collector's file exporter writes them
-//	frames      its other form: messages, each after its length in 4 bytes, the highest first
-//	Jaeger      what its page saves and its API answers: an object with data, one trace, or a list of traces
-//	Zipkin      a list of spans
-//	zstd        any of these, compressed as a whole or message by message
+//	OTLP     a protobuf request, or concatenated JSON requests (Collector file exporter)
+//	framed   messages prefixed with a 4-byte big-endian length (Collector file exporter)
+//	Jaeger   a JSON API response or UI download, a single trace, or a list of traces
+//	Zipkin   a JSON list of spans
+//	zstd     any of the above, compressed per file or per message
 //
-// A span that is not valid is left out and told; a file that is damaged is an error, and nothing of it is taken.
+// Invalid spans are skipped and reported. A corrupt file is rejected entirely.
 package recording
 
 import (
@@ -26,31 +26,31 @@ import (
 )
 
 const (
-	// MaxBytes bounds what a file holds, unpacked and as protobuf.
+	// MaxBytes limits the decompressed and protobuf-encoded data of one file.
 	MaxBytes = 1 << 30
-	// maxLayers bounds packings within each other: a compressed file of frames that are compressed has three.
+	// maxLayers limits nested encodings. A compressed file of compressed frames has three.
 	maxLayers = 4
-	// maxWindow is how far compressed data may look back.
+	// maxWindow limits the zstd window size.
 	maxWindow = 32 << 20
-	// requestTag begins a request in protobuf.
+	// requestTag is the first byte of a protobuf export request.
 	requestTag = 0x0a
 )
 
-var errTooLarge = fmt.Errorf("more than %d bytes unpacked", MaxBytes)
+var errTooLarge = fmt.Errorf("decompressed size exceeds %d bytes", MaxBytes)
 
-// Recording is what files hold.
+// Recording holds the spans of one or more files.
 type Recording struct {
-	// Requests that were scanned, without faults.
+	// Requests holds the valid spans.
 	Requests []*otlp.Traces
-	// Refused spans, by what is wrong with them.
+	// Rejected describes the invalid spans.
 	Refused []otlp.Refusal
 
-	room int // bytes that may still come
+	remaining int // bytes left of MaxBytes
 }
 
-// Add reads a file, of which nothing is added with an error. b must not change as long as the recording is used.
+// Add parses the contents of a file. On error, r is unchanged. r may retain b.
 func (r *Recording) Add(b []byte) error {
-	next := Recording{room: MaxBytes}
+	next := Recording{remaining: MaxBytes}
 	if err := next.read(b, maxLayers); err != nil {
 		return err
 	}
@@ -62,13 +62,14 @@ func (r *Recording) read(b []byte, layers int) error {
 	text := bytes.TrimLeft(b, " \t\r\n")
 	switch {
 	case layers == 0:
-		return fmt.Errorf("packed more than %d times", maxLayers-1)
+		return fmt.Errorf("more than %d nested encodings", maxLayers-1)
 	case len(text) == 0:
 		return nil
 	case bytes.HasPrefix(b, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return r.unpack(b, layers)
+		return r.decompress(b, layers)
 	case text[0] == '{' || text[0] == '[':
-		// The tag of a request is a line feed, and the length after it may be the code of a bracket.
+		// A protobuf request can look like JSON: its tag is a newline and its length may equal a
+		// bracket.
 		if b[0] == requestTag && r.request(b, nil) == nil {
 			return nil
 		}
@@ -79,19 +80,19 @@ func (r *Recording) read(b []byte, layers int) error {
 	return r.frames(b, layers)
 }
 
-func (r *Recording) unpack(b []byte, layers int) error {
+func (r *Recording) decompress(b []byte, layers int) error {
 	in, err := zstd.NewReader(bytes.NewReader(b),
 		zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
-		return fmt.Errorf("unpack: %w", err)
+		return fmt.Errorf("decompress: %w", err)
 	}
 	defer in.Close()
-	// The size that a frame claims is not believed: memory comes as bytes do.
-	out, err := io.ReadAll(io.LimitReader(in, int64(r.room)+1))
+	// Grow the buffer as data arrives rather than trusting the declared size.
+	out, err := io.ReadAll(io.LimitReader(in, int64(r.remaining)+1))
 	if err != nil {
-		return fmt.Errorf("unpack: %w", err)
+		return fmt.Errorf("decompress: %w", err)
 	}
-	if r.room -= len(out); r.room < 0 {
+	if r.remaining -= len(out); r.remaining < 0 {
 		return errTooLarge
 	}
 	return r.read(out, layers-1)
@@ -100,11 +101,11 @@ func (r *Recording) unpack(b []byte, layers int) error {
 func (r *Recording) frames(b []byte, layers int) error {
 	for at, n := 0, 1; at < len(b); n++ {
 		if len(b)-at < 4 {
-			return fmt.Errorf("message %d: %d bytes at the end, want a length of 4", n, len(b)-at)
+			return fmt.Errorf("message %d: length prefix truncated to %d of 4 bytes", n, len(b)-at)
 		}
 		size := int64(binary.BigEndian.Uint32(b[at:]))
 		if at += 4; size > int64(len(b)-at) {
-			return fmt.Errorf("message %d: length %d, and %d bytes are left", n, size, len(b)-at)
+			return fmt.Errorf("message %d: length %d exceeds the remaining %d bytes", n, size, len(b)-at)
 		}
 		if err := r.read(b[at:at+int(size)], layers-1); err != nil {
 			return fmt.Errorf("message %d: %w", n, err)
@@ -114,7 +115,7 @@ func (r *Recording) frames(b []byte, layers int) error {
 	return nil
 }
 
-// documents reads JSON texts one after the other.
+// documents reads concatenated JSON documents.
 func (r *Recording) documents(b []byte) error {
 	in := json.NewDecoder(bytes.NewReader(b))
 	for n := 1; ; n++ {
@@ -132,7 +133,7 @@ func (r *Recording) documents(b []byte) error {
 	}
 }
 
-// document tells the dialects apart by their keys.
+// document reads one JSON document, detecting its format from its keys.
 func (r *Recording) document(text []byte) error {
 	var keys struct {
 		Data, Spans json.RawMessage
@@ -144,7 +145,7 @@ func (r *Recording) document(text []byte) error {
 			return err
 		}
 		if len(list) > 0 && list[0].Spans == nil {
-			return r.transcoded(zipkin.Transcode(nil, text, r.room))
+			return r.transcoded(zipkin.Transcode(nil, text, r.remaining))
 		}
 	} else if err := json.Unmarshal(text, &keys); err != nil {
 		return err
@@ -155,7 +156,7 @@ func (r *Recording) document(text []byte) error {
 	case keys.Spans != nil:
 		traces = append(append([]byte{'['}, text...), ']')
 	case text[0] == '{':
-		return r.transcoded(otlp.Transcode(nil, otlp.SignalTraces, text, r.room))
+		return r.transcoded(otlp.Transcode(nil, otlp.SignalTraces, text, r.remaining))
 	}
 	data, err := jaeger.Read(traces)
 	if err != nil {
@@ -172,13 +173,13 @@ func (r *Recording) transcoded(request []byte, marks []otlp.Mark, err error) err
 	return r.request(request, marks)
 }
 
-// request takes one in protobuf.
+// request reads a protobuf export request.
 func (r *Recording) request(b []byte, marks []otlp.Mark) error {
 	var in otlp.Request
 	if err := in.Scan(otlp.SignalTraces, b, marks); err != nil {
 		return err
 	}
-	if r.room -= len(b); r.room < 0 {
+	if r.remaining -= len(b); r.remaining < 0 {
 		return errTooLarge
 	}
 	view := new(otlp.Traces)

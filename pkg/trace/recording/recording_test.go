@@ -38,7 +38,7 @@ func frames(messages ...string) string {
 	return string(b)
 }
 
-func packed(text string) string {
+func compressed(text string) string {
 	w, _ := zstd.NewWriter(nil)
 	return string(w.EncodeAll([]byte(text), nil))
 }
@@ -49,19 +49,19 @@ func protobuf(t testing.TB) string {
 	return string(b)
 }
 
-func TestTheSameTraceIsReadFromEveryKindOfFile(t *testing.T) {
+func TestFormats(t *testing.T) {
 	trace := strings.TrimSuffix(strings.TrimPrefix(jaegerJSON, `{"data":[`), "]}")
 	for name, text := range map[string]string{
 		"OTLP in JSON":               otlpJSON,
 		"lines of JSON":              strings.ReplaceAll(otlpJSON, "\n", "") + "\n" + strings.ReplaceAll(otlpJSON, "\n", "") + "\n",
 		"OTLP in protobuf":           protobuf(t),
 		"frames":                     frames(protobuf(t), "", protobuf(t)),
-		"compressed lines":           packed("\n" + otlpJSON + "\n"),
-		"compressed frames":          packed(frames(protobuf(t))),
-		"frames that are compressed": frames(packed(otlpJSON), packed(protobuf(t))),
-		"Jaeger's answer":            jaegerJSON,
-		"a trace of Jaeger":          trace,
-		"a list of Jaeger":           "[" + trace + "]",
+		"compressed lines":           compressed("\n" + otlpJSON + "\n"),
+		"compressed frames":          compressed(frames(protobuf(t))),
+		"frames that are compressed": frames(compressed(otlpJSON), compressed(protobuf(t))),
+		"Jaeger response":            jaegerJSON,
+		"Jaeger trace":               trace,
+		"Jaeger list":                "[" + trace + "]",
 		"Zipkin":                     zipkinJSON,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestTheSameTraceIsReadFromEveryKindOfFile(t *testing.T) {
 	}
 }
 
-func TestARequestWhoseLengthIsTheCodeOfABracketIsProtobuf(t *testing.T) {
+func TestProtobufThatResemblesJSON(t *testing.T) {
 	for _, pad := range []int{'{', '['} {
 		var b []byte
 		for n := 0; len(b) != pad+2; n++ {
@@ -98,7 +98,7 @@ func TestARequestWhoseLengthIsTheCodeOfABracketIsProtobuf(t *testing.T) {
 	}
 }
 
-func TestWhatAJaegerSpanSaysIsInItsPlace(t *testing.T) {
+func TestJaegerFieldMapping(t *testing.T) {
 	var r Recording
 	require.NoError(t, r.Add([]byte(jaegerJSON)))
 	one, two := &r.Traces()[0].Spans[0], &r.Traces()[0].Spans[1]
@@ -116,7 +116,7 @@ func TestWhatAJaegerSpanSaysIsInItsPlace(t *testing.T) {
 	}
 }
 
-func TestFaultySpansAreLeftOutAndTold(t *testing.T) {
+func TestInvalidSpansAreReported(t *testing.T) {
 	for text, want := range map[string]string{
 		strings.Replace(otlpJSON, `"spanId":"00000000000000a2"`, `"spanId":"a2"`, 1): "span_id",
 		strings.Replace(jaegerJSON, `"spanID":"a2"`, `"spanID":"?!"`, 1):             "span_id",
@@ -129,7 +129,7 @@ func TestFaultySpansAreLeftOutAndTold(t *testing.T) {
 	}
 }
 
-func TestADamagedFileIsRefusedAsAWhole(t *testing.T) {
+func TestCorruptFileIsRejected(t *testing.T) {
 	deep := protobuf(t)
 	for range maxLayers {
 		deep = frames(deep)
@@ -140,10 +140,10 @@ func TestADamagedFileIsRefusedAsAWhole(t *testing.T) {
 		`{"data": 3}`:                     "document 1: jaeger: ",
 		`[3]`:                             "document 1: json: ",
 		"\x0a\xff":                        "varint",
-		frames(protobuf(t)) + "\x00":      "message 2: 1 bytes at the end, want a length of 4",
-		"\x00\x00\x00\x09abc":             "message 1: length 9, and 3 bytes are left",
-		packed(otlpJSON)[:40]:             "unpack: ",
-		deep:                              "packed more than 3 times",
+		frames(protobuf(t)) + "\x00":      "message 2: length prefix truncated to 1 of 4 bytes",
+		"\x00\x00\x00\x09abc":             "message 1: length 9 exceeds the remaining 3 bytes",
+		compressed(otlpJSON)[:40]:         "decompress: ",
+		deep:                              "more than 3 nested encodings",
 	} {
 		var r Recording
 		require.ErrorContains(t, r.Add([]byte(text)), want)
@@ -151,7 +151,7 @@ func TestADamagedFileIsRefusedAsAWhole(t *testing.T) {
 	}
 }
 
-func TestOfCopiesTheOneThatEndedLastIsTaken(t *testing.T) {
+func TestDuplicateWithLatestEndWins(t *testing.T) {
 	var r Recording
 	require.NoError(t, r.Add([]byte(strings.Replace(otlpJSON, "5600000005000", "5600000000000", 1))))
 	require.NoError(t, r.Add([]byte(otlpJSON)))
@@ -160,9 +160,9 @@ func TestOfCopiesTheOneThatEndedLastIsTaken(t *testing.T) {
 	require.EqualValues(t, 1767225600000005000, all[0].Spans[0].End)
 }
 
-func FuzzAnyFileIsReadOrRefused(f *testing.F) {
+func FuzzAdd(f *testing.F) {
 	for _, text := range []string{
-		otlpJSON, jaegerJSON, zipkinJSON, protobuf(f), frames(protobuf(f)), packed(otlpJSON), frames(packed(zipkinJSON)), "[{}]", "[]", "null",
+		otlpJSON, jaegerJSON, zipkinJSON, protobuf(f), frames(protobuf(f)), compressed(otlpJSON), frames(compressed(zipkinJSON)), "[{}]", "[]", "null",
 	} {
 		f.Add([]byte(text))
 	}

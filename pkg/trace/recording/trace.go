@@ -14,38 +14,38 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// Trace is the spans of one trace.
+// Trace is a trace assembled from a recording.
 type Trace struct {
 	ID    id.Trace
 	Spans []Span
-	// Copies of spans that were left out.
+	// Duplicates counts the discarded duplicate spans.
 	Copies int
-	// Tree of the spans, by their index. Align puts them on one clock.
+	// Tree uses the indexes of Spans. Align corrects its timestamps.
 	Tree *tree.Tree
-	// Clocks of the hosts against that of the first span, which comes first; empty if Align found nothing of them.
+	// Clocks holds the offsets that Align estimated, if any, with the reference host first.
 	Clocks []clocks.Reading
 
-	sent clocks.Trace
-	// guessed are servers that Align moved though nothing is known of their clocks.
+	original clocks.Trace
+	// guessed lists the server spans that Align moved without a known offset.
 	guessed []int32
 }
 
-// Span is a span in its request.
+// Span is a span with the request that contains it.
 type Span struct {
 	otlp.Span
 	Request *otlp.Traces
 	Service string
 }
 
-// Operation is the name of the span.
+// Operation returns the span name.
 func (s *Span) Operation() string { return s.Request.Text(s.Name) }
 
-// Frame names span i.
+// Frame returns the service and operation of span i.
 func (t *Trace) Frame(i int32) flame.Frame {
 	return flame.Frame{Service: t.Spans[i].Service, Operation: t.Spans[i].Operation()}
 }
 
-// Linked yields the spans of this trace that span i links to, by their ids.
+// Linked yields the IDs of the spans in this trace that span i links to.
 func (t *Trace) Linked(i int32) iter.Seq[id.Span] {
 	s := &t.Spans[i]
 	return func(yield func(id.Span) bool) {
@@ -57,26 +57,25 @@ func (t *Trace) Linked(i int32) iter.Seq[id.Span] {
 	}
 }
 
-// Links are those between spans of the trace, and the messages from one to the other.
+// Links returns the span links and message dependencies within the trace.
 func (t *Trace) Links() []order.Link {
 	return append(order.Links(t.Tree, t.Linked), order.Messages(t.Tree, t.message)...)
 }
 
-// Path is the critical path.
+// Path returns the critical path.
 func (t *Trace) Path() critical.Path { return critical.Find(t.Tree, t.Links(), t.guessed...) }
 
-// Aligned tells that its spans were not all on one clock, and now are.
-func (t *Trace) Aligned() bool { return t.Tree != t.sent.Tree }
+// Aligned reports whether Align changed the timestamps.
+func (t *Trace) Aligned() bool { return t.Tree != t.original.Tree }
 
-// Order is the order of execution.
+// Order returns the happened-before relation.
 func (t *Trace) Order() *order.Order {
 	if len(t.Clocks) == 0 {
 		return order.New(t.Tree, t.Links())
 	}
-	return order.WithClocks(t.sent.Tree, t.Links(), clocks.Of(t.Clocks).Order(&t.sent))
+	return order.WithClocks(t.original.Tree, t.Links(), clocks.Of(t.Clocks).Order(&t.original))
 }
 
-// message names what span i sent or took; empty if it does not say.
 func (t *Trace) message(i int32) string {
 	s := &t.Spans[i]
 	return order.MessageOf(func(keys ...string) string {
@@ -89,8 +88,8 @@ func (t *Trace) message(i int32) string {
 	})
 }
 
-// Traces puts the spans together by trace, the first to start first. Of spans that agree in id, kind and service, the one that
-// ended last is taken.
+// Traces groups the spans into traces sorted by start. Of spans with the same ID, kind and service,
+// it keeps the one that ends last.
 func (r *Recording) Traces() []*Trace {
 	type name struct {
 		trace   id.Trace
@@ -114,9 +113,9 @@ func (r *Recording) Traces() []*Trace {
 			}
 			span := Span{s, request, services[s.Resource]}
 			key := name{s.Trace, s.ID, s.Kind, span.Service}
-			at, copied := seen[key]
+			at, duplicate := seen[key]
 			switch {
-			case !copied:
+			case !duplicate:
 				seen[key], t.Spans = len(t.Spans), append(t.Spans, span)
 				continue
 			case s.End > t.Spans[at].End:
@@ -150,5 +149,5 @@ func (t *Trace) build() {
 		}
 	}
 	t.Tree = new(tree.Builder).Build(spans)
-	t.sent = clocks.Trace{Spans: spans, Tree: t.Tree, Host: t.host}
+	t.original = clocks.Trace{Spans: spans, Tree: t.Tree, Host: t.host}
 }

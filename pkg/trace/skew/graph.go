@@ -6,35 +6,36 @@ import (
 	"time"
 )
 
-// Clock is that of a host.
+// Clock describes a host's clock.
 type Clock struct {
 	Host string
-	// Offset against the reference.
+	// Offset is relative to the reference host.
 	Offset
-	// Calls that were seen between it and other hosts, and when the last one was.
+	// Calls counts the calls involving the host, and Seen is when it was last active.
 	Calls uint64
 	Seen  time.Time
 }
 
-// Clocks gives the clocks of all hosts, by name, against that of a reference as of now. An empty reference stands for the host
-// that calls most others or is called by them; the name of the one taken is given back, empty if it is not known.
-func (b *Book) Clocks(reference string, now time.Time) (string, []Clock) {
-	b.mu.Lock()
-	clocks := make([]Clock, len(b.hosts))
-	for name, h := range b.numbers {
-		clocks[h] = Clock{Host: name, Seen: b.hosts[h].seen}
+// Clocks returns the reference host and every host's current offset from it, sorted by name. An
+// empty reference selects the host with the most peers. The returned reference is empty if it is
+// unknown.
+func (est *Book) Clocks(reference string, now time.Time) (string, []Clock) {
+	est.mu.Lock()
+	clocks := make([]Clock, len(est.hosts))
+	for name, h := range est.ids {
+		clocks[h] = Clock{Host: name, Seen: est.hosts[h].seen}
 	}
-	peers := make([]int, len(b.hosts))
-	edges := make([]edge, 0, len(b.pairs))
-	for key, l := range b.pairs {
+	peers := make([]int, len(est.hosts))
+	edges := make([]edge, 0, len(est.pairs))
+	for key, l := range est.pairs {
 		edges = append(edges, edge{key, l.offset(l.latest + int64(now.Sub(l.seen)))})
 		for _, h := range []Host{key.a, key.b} {
 			peers[h]++
 			clocks[h].Calls += l.calls
 		}
 	}
-	from, known := b.numbers[reference]
-	b.mu.Unlock()
+	from, known := est.ids[reference]
+	est.mu.Unlock()
 
 	if reference == "" {
 		for h := range clocks {
@@ -46,7 +47,7 @@ func (b *Book) Clocks(reference string, now time.Time) (string, []Clock) {
 	}
 	if known {
 		reference = clocks[from].Host
-		for h, o := range spread(len(clocks), edges, from) {
+		for h, o := range propagate(len(clocks), edges, from) {
 			clocks[h].Offset = o
 		}
 	} else {
@@ -57,23 +58,23 @@ func (b *Book) Clocks(reference string, now time.Time) (string, []Clock) {
 	return reference, clocks
 }
 
-// edge is the offset of b against a.
+// edge is the offset of b from a.
 type edge struct {
 	pair
 	Offset
 }
 
-// spread gives the offsets of n hosts against one of them, each over the way that is least uncertain: a shortest path
-// (Bellman and Ford), as uncertainty is never negative. Where calls beside these ways contradict them, the hosts whose way is the
-// more uncertain one are inconsistent, and all that is known through them.
-func spread(n int, edges []edge, from Host) []Offset {
+// propagate returns the offsets of n hosts from a reference along the paths of least uncertainty
+// (Bellman-Ford). If an edge contradicts these paths, its less certain endpoint and all hosts
+// reached through it are Inconsistent.
+func propagate(n int, edges []edge, from Host) []Offset {
 	at, via := make([]Offset, n), make([]Host, n)
 	at[from], via[from] = Same(), from
 	for changed := true; changed; {
 		changed = false
 		reach := func(a, b Host, o Offset) {
-			if way := at[a].Then(o); b != from && way.better(at[b]) {
-				at[b], via[b], changed = way, a, true
+			if combined := at[a].Then(o); b != from && combined.better(at[b]) {
+				at[b], via[b], changed = combined, a, true
 			}
 		}
 		for _, e := range edges {
@@ -83,7 +84,7 @@ func spread(n int, edges []edge, from Host) []Offset {
 	}
 	wrong := make([]bool, n)
 	for _, e := range edges {
-		if way := at[e.a].Back().Then(at[e.b]); way.contradicts(e.Offset) {
+		if combined := at[e.a].Back().Then(at[e.b]); combined.contradicts(e.Offset) {
 			wrong[e.a] = wrong[e.a] || at[e.a].width() >= at[e.b].width()
 			wrong[e.b] = wrong[e.b] || at[e.b].width() >= at[e.a].width()
 		}
@@ -101,7 +102,7 @@ func spread(n int, edges []edge, from Host) []Offset {
 
 func (o Offset) width() time.Duration { return o.Upper - o.Lower }
 
-// better tells that o says more than p.
+// better reports whether o is more informative than p.
 func (o Offset) better(p Offset) bool {
 	if o.Standing != Known || p.Standing != Known {
 		return o.Standing == Known && p.Standing != Known || o.Standing == Inconsistent && p.Standing == Unknown

@@ -1,22 +1,18 @@
-// Package skew estimates how far the clocks of hosts differ, from the calls between them.
+// Package skew estimates clock offsets between hosts from the calls between them.
 //
-// A call bounds the difference of two clocks (Cristian, "Probabilistic clock synchronization", 1989): it cannot be received
-// before it was sent, nor its answer come back before it was given.
+// A message cannot arrive before it is sent, so each call bounds the server's offset (Cristian,
+// "Probabilistic clock synchronization", 1989):
 //
-//	client  ──sent─────────────────────returned──►       received − sent      is at least the offset of the server's clock,
-//	             ╲                    ╱                  replied − returned   is at most that,
-//	server  ──────received────replied─────────────►      however the delay is shared between the two ways.
+//	replied − returned ≤ offset ≤ received − sent
 //
-// A message that nobody waits for, and a call that was given up, bound one side only.
+// One-way messages and timed-out calls provide only the upper bound.
 //
-// Some spans are wrong, as they end after the answer was sent, or begin before it. So a bound is not the tightest one but that
-// which holds though a quarter of the calls, at most, are wrong (Marzullo and Owicki, "Maintaining the time in a distributed
-// system", 1983, with each side on its own; RFC 5905 §11.2.1 does so for servers of time). With more of them, the two sides
-// contradict each other, or the bounds are wrong.
+// Span timestamps are sometimes inaccurate, so the tightest quarter of the bounds on each side is
+// discarded (Marzullo and Owicki, "Maintaining the time in a distributed system", 1983; compare RFC
+// 5905 §11.2.1). More outliers than that make the result inconsistent or wrong.
 //
-// Clocks drift. What a call tells gets less certain by Drift with the time that has passed, so that the latest calls count most.
-// A clock that is set follows: at first its old offset still stands, then the evidence is inconsistent, and after Kept calls, one
-// each Spacing at most, the new one stands.
+// Bounds widen with age at the rate Drift. After a clock step, the estimate is first stale, then
+// Inconsistent, and correct again within MaxSamples samples.
 package skew
 
 import (
@@ -25,80 +21,80 @@ import (
 )
 
 const (
-	// Drift is how fast the difference of two clocks may change, in parts of the time that passes. A usual crystal is off by 50
-	// ppm at most.
+	// Drift is the maximum relative drift of two clocks. A typical crystal is within 50 ppm.
 	Drift = 100e-6
-	// Kept is how many of the latest calls between two hosts are kept, and Spacing how far they are apart at least.
+	// MaxSamples is the number of calls kept per host pair, and Spacing the minimum time between
+	// them.
 	Kept    = 16
 	Spacing = 250 * time.Millisecond
-	// enough calls on a side give a bound; with fewer, one that is wrong would be believed.
-	enough = 4
+	// minSamples is the smallest number of bounds that tolerates an outlier.
+	minSamples = 4
 
-	// far bounds known offsets, so that a sum of two does not overflow: 73 years, as a clock may begin in 1970.
-	far = time.Duration(1 << 61)
+	// maxOffset is 73 years: enough for a clock reset to 1970, and safe to add without overflow.
+	maxOffset = time.Duration(1 << 61)
 )
 
-// Standing tells whether an offset is known.
+// Status reports whether an offset is known.
 type Standing uint8
 
-// The standings.
+// Status values.
 const (
-	// Unknown: there are too few calls, or none that bound both sides.
+	// Unknown means that there are too few calls to bound both sides.
 	Unknown Standing = iota
-	// Known: it lies within the bounds.
+	// Known means that the offset is within its bounds.
 	Known
-	// Inconsistent: the calls contradict each other. A clock was just set, or runs too fast or too slowly.
+	// Inconsistent means that calls contradict each other, because of a clock step or excessive
+	// drift.
 	Inconsistent
 )
 
-// Offset is by how much a clock is ahead of another one; negative: behind.
+// Offset estimates how far one clock is ahead of another.
 type Offset struct {
 	Standing Standing
-	// Lower and Upper bound it, inclusive; 0 unless it is known.
+	// Lower and Upper are inclusive bounds. They are 0 unless Status is Known.
 	Lower, Upper time.Duration
 }
 
-// Same is the offset of a clock against itself.
+// Zero returns the offset of a clock from itself.
 func Same() Offset { return Offset{Standing: Known} }
 
-// between gives what the bounds tell.
-func between(lower, upper time.Duration) Offset {
+func newOffset(lower, upper time.Duration) Offset {
 	switch {
 	case lower > upper:
 		return Offset{Standing: Inconsistent}
-	case lower < -far || upper > far:
+	case lower < -maxOffset || upper > maxOffset:
 		return Offset{}
 	}
 	return Offset{Known, lower, upper}
 }
 
-// Middle of the bounds, and how far the truth may be from it.
+// Midpoint returns the centre of the bounds and its maximum error.
 func (o Offset) Middle() (at, uncertainty time.Duration) {
 	half := (o.Upper - o.Lower + 1) / 2
 	return o.Upper - half, half
 }
 
-// Then gives the offset of a clock c against a, of b against a and c against b. What is uncertain adds up.
+// Add composes the offset of b from a with that of c from b. Uncertainties accumulate.
 func (o Offset) Then(next Offset) Offset {
 	if o.Standing != Known || next.Standing != Known {
 		return Offset{Standing: max(o.Standing, next.Standing) &^ Known} // Inconsistent if one is, else Unknown
 	}
-	return between(o.Lower+next.Lower, o.Upper+next.Upper)
+	return newOffset(o.Lower+next.Lower, o.Upper+next.Upper)
 }
 
-// Back is the offset seen from the other clock.
+// Negate returns the offset in the opposite direction.
 func (o Offset) Back() Offset { return Offset{o.Standing, -o.Upper, -o.Lower} }
 
-// bound is one side of what a call tells.
+// bound is an upper or lower bound derived from one call.
 type bound struct {
 	at    int64 // Unix ns
 	value time.Duration
 }
 
-// evidence is what the latest calls tell about two clocks.
+// evidence holds the recent bounds for a pair of hosts.
 type evidence struct{ upper, lower []bound }
 
-// put adds a bound, in place of the oldest of many.
+// put appends b, evicting the oldest bound if full.
 func put(all []bound, b bound) []bound {
 	if len(all) == Kept {
 		all = slices.Delete(all, 0, 1)
@@ -106,19 +102,20 @@ func put(all []bound, b bound) []bound {
 	return append(all, b)
 }
 
-// offset at a time, Unix ns.
+// offset returns the estimate at the given Unix time in nanoseconds.
 func (e *evidence) offset(at int64) Offset {
-	upper, bounded := tolerant(e.upper, at, 1)
-	lower, too := tolerant(e.lower, at, -1)
-	if !bounded || !too {
+	upper, hasUpper := robustBound(e.upper, at, 1)
+	lower, hasLower := robustBound(e.lower, at, -1)
+	if !hasUpper || !hasLower {
 		return Offset{}
 	}
-	return between(lower, upper)
+	return newOffset(lower, upper)
 }
 
-// tolerant gives the upper bound that holds though a quarter of the bounds are wrong, as of a time; the lower one for a sign of -1.
-func tolerant(all []bound, at, sign int64) (time.Duration, bool) {
-	if len(all) < enough {
+// robustBound returns the drift-adjusted bound that remains after discarding the tightest quarter.
+// sign is 1 for upper bounds and -1 for lower bounds.
+func robustBound(all []bound, at, sign int64) (time.Duration, bool) {
+	if len(all) < minSamples {
 		return 0, false
 	}
 	var values [Kept]int64

@@ -12,44 +12,44 @@ import (
 
 const noon = uint64(1_767_268_800_000_000_000) // 2026-01-01 12:00 UTC
 
-// world is hosts with clocks that are wrong, and a network; its time is the truth.
-type world struct {
-	book  *Book
-	rng   *rand.Rand
-	truth uint64
-	clock map[string]func(truth uint64) uint64
-	// delay of one way from a host to another.
+// simulation models a network of hosts with inaccurate clocks.
+type simulation struct {
+	estimator *Book
+	rng       *rand.Rand
+	truth     uint64
+	clock     map[string]func(truth uint64) uint64
+	// delay returns the one-way network delay.
 	delay func(from, to string) time.Duration
 }
 
-func newWorld(seed uint64) *world {
-	w := &world{
-		book: New(Limits{Hosts: 100, Pairs: 1000, Silence: time.Hour}), rng: rand.New(rand.NewPCG(seed, 1)), truth: noon,
+func newSimulation(seed uint64) *simulation {
+	w := &simulation{
+		estimator: New(Limits{Hosts: 100, Pairs: 1000, Silence: time.Hour}), rng: rand.New(rand.NewPCG(seed, 1)), truth: noon,
 		clock: make(map[string]func(uint64) uint64),
 	}
 	w.delay = func(string, string) time.Duration { return time.Duration(200_000 + 300_000*w.rng.ExpFloat64()) }
 	return w
 }
 
-// runs gives a clock that is ahead and drifts, in parts per million.
-func runs(ahead time.Duration, ppm float64) func(uint64) uint64 {
+// driftingClock returns a clock with an offset and a drift in parts per million.
+func driftingClock(ahead time.Duration, ppm float64) func(uint64) uint64 {
 	return func(truth uint64) uint64 {
 		return truth + uint64(ahead) + uint64(int64(float64(truth-noon)*ppm/1e6))
 	}
 }
 
-func (w *world) host(name string) Host {
-	h, ok := w.book.Host([]byte(name), w.now())
+func (w *simulation) host(name string) Host {
+	h, ok := w.estimator.Host([]byte(name), w.now())
 	if !ok {
 		panic("too many hosts")
 	}
 	return h
 }
 
-func (w *world) now() time.Time { return time.Unix(0, int64(w.truth)) }
+func (w *simulation) now() time.Time { return time.Unix(0, int64(w.truth)) }
 
-// call makes one, and gives it with the true offset of the server's clock.
-func (w *world) call(client, server string) (Call, time.Duration) {
+// call simulates a call and returns it with the server's true offset.
+func (w *simulation) call(client, server string) (Call, time.Duration) {
 	sent := w.truth
 	received := sent + uint64(w.delay(client, server))
 	replied := received + uint64(w.rng.IntN(5_000_000))
@@ -61,30 +61,30 @@ func (w *world) call(client, server string) (Call, time.Duration) {
 	return c, time.Duration(w.clock[server](sent) - w.clock[client](sent))
 }
 
-// pass lets time go by with a call in every step, of which some have a wrong span.
-func (w *world) pass(d, step time.Duration, wrong float64, client, server string) {
+// run observes one call per step for d. The fraction wrong of them has inaccurate timestamps.
+func (w *simulation) run(d, step time.Duration, wrong float64, client, server string) {
 	for end := w.truth + uint64(d); w.truth < end; w.truth += uint64(step) {
 		c, _ := w.call(client, server)
 		if w.rng.Float64() < wrong {
-			c.Replied += uint64(w.rng.IntN(1_000_000)) // the span goes on when the answer is sent
+			c.Replied += uint64(w.rng.IntN(1_000_000)) // the span ends after the response is sent
 		}
-		w.book.Observe(&c, w.now())
+		w.estimator.Observe(&c, w.now())
 	}
 }
 
-func holds(t require.TestingT, o Offset, truth time.Duration, what ...any) {
-	require.Equal(t, Known, o.Standing, what...)
-	require.LessOrEqual(t, o.Lower, truth, what...)
-	require.GreaterOrEqual(t, o.Upper, truth, what...)
+func requireContains(t require.TestingT, o Offset, truth time.Duration, msgAndArgs ...any) {
+	require.Equal(t, Known, o.Standing, msgAndArgs...)
+	require.LessOrEqual(t, o.Lower, truth, msgAndArgs...)
+	require.GreaterOrEqual(t, o.Upper, truth, msgAndArgs...)
 }
 
-func TestTheTrueOffsetLiesWithinNarrowBounds(t *testing.T) {
+func TestBoundsContainTrueOffset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(rapid.Uint64().Draw(t, "seed"))
+		w := newSimulation(rapid.Uint64().Draw(t, "seed"))
 		ahead := time.Duration(rapid.Int64Range(-1e13, 1e13).Draw(t, "ahead"))
-		w.clock["a"] = runs(0, rapid.Float64Range(-50, 50).Draw(t, "drift of a"))
-		w.clock["b"] = runs(ahead, rapid.Float64Range(-50, 50).Draw(t, "drift of b"))
-		if rapid.Bool().Draw(t, "asymmetric") { // all of the delay is on one way
+		w.clock["a"] = driftingClock(0, rapid.Float64Range(-50, 50).Draw(t, "drift of a"))
+		w.clock["b"] = driftingClock(ahead, rapid.Float64Range(-50, 50).Draw(t, "drift of b"))
+		if rapid.Bool().Draw(t, "asymmetric") { // all delay is in one direction
 			w.delay = func(from, _ string) time.Duration {
 				if from == "a" {
 					return time.Duration(w.rng.IntN(2_000_000))
@@ -93,68 +93,68 @@ func TestTheTrueOffsetLiesWithinNarrowBounds(t *testing.T) {
 			}
 		}
 		for range 20 {
-			w.pass(5*time.Second, 100*time.Millisecond, 0.03, "a", "b")
-			w.pass(time.Second, 100*time.Millisecond, 0, "b", "a")
-			there, truth := w.call("a", "b")
-			holds(t, w.book.Offset(&there), truth)
+			w.run(5*time.Second, 100*time.Millisecond, 0.03, "a", "b")
+			w.run(time.Second, 100*time.Millisecond, 0, "b", "a")
+			forward, truth := w.call("a", "b")
+			requireContains(t, w.estimator.Offset(&forward), truth)
 			back, _ := w.call("b", "a")
-			holds(t, w.book.Offset(&back), -truth)
-			_, uncertainty := w.book.Offset(&there).Middle()
+			requireContains(t, w.estimator.Offset(&back), -truth)
+			_, uncertainty := w.estimator.Offset(&forward).Middle()
 			require.Less(t, uncertainty, 2*time.Millisecond)
 		}
 	})
 }
 
-func TestAClockThatIsSetIsFollowed(t *testing.T) {
-	w := newWorld(1)
-	w.clock["a"], w.clock["b"] = runs(0, 0), runs(time.Second, 0)
-	w.pass(time.Minute, 50*time.Millisecond, 0, "a", "b")
+func TestRecoversFromClockStep(t *testing.T) {
+	w := newSimulation(1)
+	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(time.Second, 0)
+	w.run(time.Minute, 50*time.Millisecond, 0, "a", "b")
 	c, truth := w.call("a", "b")
-	holds(t, w.book.Offset(&c), truth)
+	requireContains(t, w.estimator.Offset(&c), truth)
 
-	w.clock["b"] = runs(-time.Minute, 0)
-	w.pass(2*time.Second, 50*time.Millisecond, 0, "a", "b")
+	w.clock["b"] = driftingClock(-time.Minute, 0)
+	w.run(2*time.Second, 50*time.Millisecond, 0, "a", "b")
 	c, _ = w.call("a", "b")
-	require.Equal(t, Offset{Standing: Inconsistent}, w.book.Offset(&c))
-	w.pass(Kept*300*time.Millisecond, 50*time.Millisecond, 0, "a", "b")
+	require.Equal(t, Offset{Standing: Inconsistent}, w.estimator.Offset(&c))
+	w.run(Kept*300*time.Millisecond, 50*time.Millisecond, 0, "a", "b")
 	c, truth = w.call("a", "b")
-	holds(t, w.book.Offset(&c), truth)
+	requireContains(t, w.estimator.Offset(&c), truth)
 }
 
-func TestMessagesBoundOneSideAndBothIfTheyGoBothWays(t *testing.T) {
-	w := newWorld(2)
-	w.clock["a"], w.clock["b"] = runs(0, 0), runs(time.Hour, 0)
+func TestOneWayMessagesNeedBothDirections(t *testing.T) {
+	w := newSimulation(2)
+	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(time.Hour, 0)
 	send := func(from, to string) Call {
 		w.truth += uint64(time.Second)
 		c, _ := w.call(from, to)
 		c.Replied, c.Returned = 0, 0
-		w.book.Observe(&c, w.now())
+		w.estimator.Observe(&c, w.now())
 		return c
 	}
 	for range Kept {
 		c := send("a", "b")
-		require.Equal(t, Offset{}, w.book.Offset(&c))
+		require.Equal(t, Offset{}, w.estimator.Offset(&c))
 	}
-	for range enough {
+	for range minSamples {
 		send("b", "a")
 	}
 	c := send("a", "b")
-	holds(t, w.book.Offset(&c), time.Hour)
+	requireContains(t, w.estimator.Offset(&c), time.Hour)
 }
 
-func TestACallThatWasGivenUpSaysNothingOfTheAnswer(t *testing.T) {
-	w := newWorld(3)
-	w.clock["a"], w.clock["b"] = runs(0, 0), runs(0, 0)
+func TestTimedOutCallHasNoLowerBound(t *testing.T) {
+	w := newSimulation(3)
+	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(0, 0)
 	for range Kept {
 		w.truth += uint64(time.Second)
 		c, _ := w.call("a", "b")
 		c.Replied += uint64(time.Minute)
-		w.book.Observe(&c, w.now())
-		require.Equal(t, Unknown, w.book.Offset(&c).Standing)
+		w.estimator.Observe(&c, w.now())
+		require.Equal(t, Unknown, w.estimator.Offset(&c).Standing)
 	}
 }
 
-func TestBoundsAreThoseThatAQuarterOfTheCallsMayContradict(t *testing.T) {
+func TestBoundsTolerateQuarterOutliers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, Kept).Draw(t, "calls")
 		var e evidence
@@ -163,13 +163,13 @@ func TestBoundsAreThoseThatAQuarterOfTheCallsMayContradict(t *testing.T) {
 			e.upper = put(e.upper, bound{0, time.Duration(rapid.IntRange(-6, 12).Draw(t, "upper"))})
 		}
 		var want Offset
-		for x := time.Duration(-20); x <= 20; x++ { // by the definition, for every point
+		for x := time.Duration(-20); x <= 20; x++ { // brute force
 			above, below := 0, 0
 			for i := range n {
 				above += flag(e.lower[i].value > x)
 				below += flag(e.upper[i].value < x)
 			}
-			if n < enough || 4*above > n || 4*below > n {
+			if n < minSamples || 4*above > n || 4*below > n {
 				continue
 			}
 			if want.Standing != Known {
@@ -177,7 +177,7 @@ func TestBoundsAreThoseThatAQuarterOfTheCallsMayContradict(t *testing.T) {
 			}
 			want.Upper = x
 		}
-		if n >= enough && want.Standing != Known {
+		if n >= minSamples && want.Standing != Known {
 			want.Standing = Inconsistent
 		}
 		require.Equal(t, want, e.offset(0))
@@ -191,33 +191,33 @@ func flag(b bool) int {
 	return 0
 }
 
-func TestOffsetsGoOverTheHostsBetween(t *testing.T) {
-	w := newWorld(4)
+func TestOffsetsPropagateAcrossHosts(t *testing.T) {
+	w := newSimulation(4)
 	for i := range 6 {
-		w.clock[fmt.Sprint("h", i)] = runs(time.Duration(i)*time.Minute, 0)
+		w.clock[fmt.Sprint("h", i)] = driftingClock(time.Duration(i)*time.Minute, 0)
 	}
 	for range 200 {
 		w.truth += uint64(100 * time.Millisecond)
 		for i := range 4 {
 			c, _ := w.call(fmt.Sprint("h", i), fmt.Sprint("h", i+1))
-			w.book.Observe(&c, w.now())
+			w.estimator.Observe(&c, w.now())
 		}
 	}
 	w.host("h5")
-	reference, clocks := w.book.Clocks("h0", w.now())
+	reference, clocks := w.estimator.Clocks("h0", w.now())
 	require.Equal(t, "h0", reference)
 	require.Len(t, clocks, 6)
 	last := time.Duration(-1)
 	for i, c := range clocks[:5] {
-		holds(t, c.Offset, time.Duration(i)*time.Minute)
-		require.Greater(t, c.width(), last, "what is uncertain adds up")
+		requireContains(t, c.Offset, time.Duration(i)*time.Minute)
+		require.Greater(t, c.width(), last, "uncertainty must accumulate")
 		last = c.width()
 	}
 	require.Equal(t, Clock{Host: "h5", Seen: w.now()}, clocks[5])
 
-	reference, _ = w.book.Clocks("", w.now())
-	require.Equal(t, "h1", reference, "it has most peers, and comes before others like it")
-	reference, clocks = w.book.Clocks("elsewhere", w.now())
+	reference, _ = w.estimator.Clocks("", w.now())
+	require.Equal(t, "h1", reference, "the first host with the most peers is the default")
+	reference, clocks = w.estimator.Clocks("elsewhere", w.now())
 	require.Empty(t, reference)
 	require.Equal(t, Unknown, clocks[0].Standing)
 	reference, clocks = New(Limits{}).Clocks("", w.now())
@@ -225,19 +225,19 @@ func TestOffsetsGoOverTheHostsBetween(t *testing.T) {
 	require.Empty(t, clocks)
 }
 
-func TestHostsWhoseCallsContradictEachOtherAreInconsistent(t *testing.T) {
-	at := func(a, b Host, lower, upper time.Duration) edge { return edge{pair{a, b}, between(lower, upper)} }
-	got := spread(6, []edge{
+func TestContradictoryCallsAreInconsistent(t *testing.T) {
+	at := func(a, b Host, lower, upper time.Duration) edge { return edge{pair{a, b}, newOffset(lower, upper)} }
+	got := propagate(6, []edge{
 		at(0, 1, 0, 1), at(0, 2, 5, 9), at(1, 2, 20, 30), at(2, 3, 0, 0), at(1, 4, 3, 2), at(4, 5, 0, 1),
 	}, 0)
 	wrong := Offset{Standing: Inconsistent}
 	require.Equal(t, []Offset{Same(), {Known, 0, 1}, wrong, wrong, wrong, wrong}, got)
 }
 
-func TestOffsetsHoldTheTruthWhateverTheWay(t *testing.T) {
+func TestPropagatedBoundsContainTrueOffset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 8).Draw(t, "hosts")
-		truth := rapid.SliceOfN(rapid.Int64Range(-far.Nanoseconds(), far.Nanoseconds()), n, n).Draw(t, "truth")
+		truth := rapid.SliceOfN(rapid.Int64Range(-maxOffset.Nanoseconds(), maxOffset.Nanoseconds()), n, n).Draw(t, "truth")
 		var edges []edge
 		for range rapid.IntRange(0, 16).Draw(t, "pairs") {
 			a, b := rapid.IntRange(0, n-1).Draw(t, "a"), rapid.IntRange(0, n-1).Draw(t, "b")
@@ -246,38 +246,38 @@ func TestOffsetsHoldTheTruthWhateverTheWay(t *testing.T) {
 			}
 			offset := time.Duration(truth[b] - truth[a])
 			below, above := rapid.Int64Range(0, 9).Draw(t, "below"), rapid.Int64Range(0, 9).Draw(t, "above")
-			edges = append(edges, edge{pair{Host(a), Host(b)}, between(offset-time.Duration(below), offset+time.Duration(above))})
+			edges = append(edges, edge{pair{Host(a), Host(b)}, newOffset(offset-time.Duration(below), offset+time.Duration(above))})
 		}
-		for h, o := range spread(n, edges, 0) {
+		for h, o := range propagate(n, edges, 0) {
 			require.NotEqual(t, Inconsistent, o.Standing)
 			if o.Standing == Known {
-				holds(t, o, time.Duration(truth[h]-truth[0]))
+				requireContains(t, o, time.Duration(truth[h]-truth[0]))
 			}
 		}
 	})
 }
 
-func TestABookForgetsWhatIsSilentAndTakesNoMoreThanItMay(t *testing.T) {
-	w := newWorld(5)
-	w.book = New(Limits{Hosts: 3, Pairs: 1, Silence: time.Minute})
+func TestLimitsAndEviction(t *testing.T) {
+	w := newSimulation(5)
+	w.estimator = New(Limits{Hosts: 3, Pairs: 1, Silence: time.Minute})
 	for _, name := range []string{"a", "b", "c", "d"} {
-		w.clock[name] = runs(0, 0)
+		w.clock[name] = driftingClock(0, 0)
 	}
-	w.pass(time.Minute, time.Second, 0, "a", "b")
-	w.pass(time.Second, time.Second, 0, "a", "c")
-	require.Equal(t, uint64(1), w.book.Refused())
-	_, ok := w.book.Host([]byte("d"), w.now())
+	w.run(time.Minute, time.Second, 0, "a", "b")
+	w.run(time.Second, time.Second, 0, "a", "c")
+	require.Equal(t, uint64(1), w.estimator.Refused())
+	_, ok := w.estimator.Host([]byte("d"), w.now())
 	require.False(t, ok)
-	require.Equal(t, uint64(2), w.book.Refused())
+	require.Equal(t, uint64(2), w.estimator.Refused())
 	w.truth += uint64(2 * time.Minute)
-	w.pass(time.Minute, time.Second, 0, "c", "d")
+	w.run(time.Minute, time.Second, 0, "c", "d")
 	c, truth := w.call("c", "d")
-	holds(t, w.book.Offset(&c), truth)
-	_, clocks := w.book.Clocks("", w.now())
+	requireContains(t, w.estimator.Offset(&c), truth)
+	_, clocks := w.estimator.Clocks("", w.now())
 	require.Len(t, clocks, 2)
 }
 
-func TestTimesOfAnySizeAreTaken(t *testing.T) {
+func TestExtremeTimestamps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := New(Limits{Hosts: 2, Pairs: 1, Silence: time.Hour})
 		for range 10 {
@@ -287,28 +287,28 @@ func TestTimesOfAnySizeAreTaken(t *testing.T) {
 			}
 			b.Observe(&c, time.Unix(0, 0))
 			o := b.Offset(&c)
-			require.True(t, -far <= o.Lower && o.Lower <= o.Upper && o.Upper <= far)
+			require.True(t, -maxOffset <= o.Lower && o.Lower <= o.Upper && o.Upper <= maxOffset)
 		}
 	})
 }
 
-func BenchmarkACallThatComesTooSoon(b *testing.B) {
-	w := newWorld(6)
-	w.clock["a"], w.clock["b"] = runs(0, 0), runs(0, 0)
+func BenchmarkObserveUnsampledCall(b *testing.B) {
+	w := newSimulation(6)
+	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(0, 0)
 	c, _ := w.call("a", "b")
 	b.ReportAllocs()
 	for b.Loop() {
-		w.book.Observe(&c, w.now())
+		w.estimator.Observe(&c, w.now())
 	}
 }
 
-func BenchmarkAnOffset(b *testing.B) {
-	w := newWorld(7)
-	w.clock["a"], w.clock["b"] = runs(0, 0), runs(0, 0)
-	w.pass(time.Minute, time.Second, 0, "a", "b")
+func BenchmarkOffset(b *testing.B) {
+	w := newSimulation(7)
+	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(0, 0)
+	w.run(time.Minute, time.Second, 0, "a", "b")
 	c, _ := w.call("a", "b")
 	b.ReportAllocs()
 	for b.Loop() {
-		w.book.Offset(&c)
+		w.estimator.Offset(&c)
 	}
 }

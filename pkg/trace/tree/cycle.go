@@ -3,14 +3,14 @@ package tree
 import "slices"
 
 const (
-	white   = iota // not reached
-	grey           // on the way up from where we are
-	black          // leads to a top
-	severed        // is a top because a cycle was cut there
+	white   = iota // unvisited
+	grey           // on the current path
+	black          // reaches a top-level span
+	severed        // made top-level to break a cycle
 )
 
-// cut finds the cycles of the parent links and opens each at its first member in Order.
-func (b *Builder) cut() {
+// breakCycles cuts each parent cycle at its first member in Order.
+func (b *Builder) breakCycles() {
 	t := &b.tree
 	b.colour = append(b.colour[:0], make([]uint8, len(t.Spans))...)
 	for _, from := range t.Order {
@@ -20,7 +20,7 @@ func (b *Builder) cut() {
 			at = t.Parent[at]
 		}
 		if at != None && b.colour[at] == grey {
-			b.open(at)
+			b.breakCycle(at)
 		}
 		for i := from; i != None && b.colour[i] == grey; i = t.Parent[i] {
 			b.colour[i] = black
@@ -29,8 +29,8 @@ func (b *Builder) cut() {
 	slices.SortFunc(t.Cycles, func(x, y []int32) int { return b.compare(x[0], y[0]) })
 }
 
-// open cuts the cycle that at is on, and notes its members.
-func (b *Builder) open(at int32) {
+// breakCycle cuts the cycle that contains at and records its members.
+func (b *Builder) breakCycle(at int32) {
 	t := &b.tree
 	first := at
 	for i := t.Parent[at]; i != at; i = t.Parent[i] {

@@ -6,49 +6,49 @@ import (
 	"time"
 )
 
-// FindingKind names what is wrong with a trace.
+// FindingKind is a type of structural problem.
 type FindingKind uint8
 
-// The kinds of fault.
+// Finding kinds.
 const (
-	// Orphan: the parent never came.
+	// Orphan marks a span whose parent is missing.
 	Orphan FindingKind = iota + 1
-	// SeveralRoots: a root besides the first.
+	// SeveralRoots marks each root after the first.
 	SeveralRoots
-	// Cycle: the span is its own ancestor. Other is the member at which the cycle was cut, Size counts the members.
+	// Cycle marks a member of a parent cycle. Other is the member at which it was cut.
 	Cycle
-	// StartsBeforeParent: Other is the parent.
+	// StartsBeforeParent marks a span that starts before its parent, Other.
 	StartsBeforeParent
-	// NegativeDuration: the span ends before it starts.
+	// NegativeDuration marks a span that ends before it starts.
 	NegativeDuration
-	// NoEnd: the span has a start and no end.
+	// NoEnd marks a span with a start time but no end time.
 	NoEnd
-	// NoStart: the span has no start.
+	// NoStart marks a span without a start time.
 	NoStart
 )
 
-// Finding is a fault of the structure.
+// Finding is a structural problem in a trace.
 type Finding struct {
 	Kind FindingKind
-	// Span that has the fault.
+	// Span is the affected span.
 	Span int32
-	// Other span in it, for some kinds.
+	// Other is a related span, depending on Kind.
 	Other int32
-	// Size of a cycle.
+	// Size is the length of a cycle.
 	Size int
-	// By how much a span starts before its parent, or ends before it starts.
+	// By is the size of the discrepancy for StartsBeforeParent and NegativeDuration.
 	By time.Duration
 }
 
-// judge notes what is wrong with the links, and sorts what was found.
-func (b *Builder) judge() {
+// checkParents adds the findings about parent references and sorts all findings.
+func (b *Builder) checkParents() {
 	t := &b.tree
 	for i := range t.Spans {
 		s, at := &t.Spans[i], int32(i)
 		switch p := t.Parent[i]; {
 		case p != None && t.Timed(at) && t.Timed(p) && s.Start < t.Spans[p].Start:
 			t.Findings = append(t.Findings, Finding{
-				Kind: StartsBeforeParent, Span: at, Other: p, By: length(t.Spans[p].Start - s.Start),
+				Kind: StartsBeforeParent, Span: at, Other: p, By: toDuration(t.Spans[p].Start - s.Start),
 			})
 		case p == None && !s.Parent.IsZero() && b.colour[i] != severed:
 			t.Findings = append(t.Findings, Finding{Kind: Orphan, Span: at, Other: None})
@@ -62,8 +62,8 @@ func (b *Builder) judge() {
 	})
 }
 
-// clockFault gives the fault of a span's own times, 0 for none.
-func clockFault(s *Span) FindingKind {
+// checkTimes returns the problem with a span's timestamps, or 0.
+func checkTimes(s *Span) FindingKind {
 	switch {
 	case s.Start == 0:
 		return NoStart

@@ -7,13 +7,13 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// few is how many ids are faster gone through than searched by halves.
-const few = 16
+// linearSearchMax is the size up to which a linear scan is faster than binary search.
+const linearSearchMax = 16
 
-// withID gives the spans of an id.
+// withID returns the spans that have the given ID.
 func (b *Builder) withID(want id.Span) []keyed {
 	key, from := number(want), 0
-	if len(b.byID) > few {
+	if len(b.byID) > linearSearchMax {
 		from, _ = slices.BinarySearchFunc(b.byID, key, func(k keyed, key uint64) int { return cmp.Compare(k.key, key) })
 	}
 	for from < len(b.byID) && b.byID[from].key < key {
@@ -26,7 +26,7 @@ func (b *Builder) withID(want id.Span) []keyed {
 	return b.byID[from:to]
 }
 
-// parent resolves the parent of i: None for none or a missing one, i itself for a span that names itself.
+// parent returns the parent of i: None if it is unset or missing, or i for a self-reference.
 func (b *Builder) parent(i int32) int32 {
 	s := &b.tree.Spans[i]
 	if s.Kind.Receives() {
@@ -56,7 +56,7 @@ func (b *Builder) parent(i int32) int32 {
 	return best
 }
 
-// caller gives the span that shares its id with i and sends; None if nothing does.
+// caller returns the client or producer span that shares i's ID, or None.
 func (b *Builder) caller(i int32) int32 {
 	for _, k := range b.withID(b.tree.Spans[i].ID) {
 		if b.tree.Spans[k.span].Kind.Sends() {

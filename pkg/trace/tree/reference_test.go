@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawSpans draws the spans of a trace of few ids, so that they are shared, missing and in cycles, of few times, so that
-// they are equal, and of several services. No two agree in id, kind and service.
-func drawSpans(t *rapid.T, most int) []Span {
+// drawSpans generates distinct spans from small ranges, so that shared IDs, missing parents, cycles
+// and ties are common.
+func drawSpans(t *rapid.T, limit int) []Span {
 	var spans []Span
-	for range rapid.IntRange(0, most).Draw(t, "n") {
+	for range rapid.IntRange(0, limit).Draw(t, "n") {
 		s := span(rapid.Uint64Range(1, 12).Draw(t, "id"), rapid.Uint64Range(0, 14).Draw(t, "parent"),
 			Kind(rapid.IntRange(0, 5).Draw(t, "kind")), rapid.Uint64Range(0, 5).Draw(t, "start"), rapid.Uint64Range(0, 9).Draw(t, "end"))
 		s.Service = rapid.Int32Range(0, 2).Draw(t, "service")
@@ -31,22 +31,22 @@ func drawSpans(t *rapid.T, most int) []Span {
 	return spans
 }
 
-// name tells a span from all others.
+// name returns a unique key for a span.
 func name(s *Span) string { return fmt.Sprintf("%d/%d/%d", number(s.ID), s.Kind, s.Service) }
 
-// shape is a tree in names: nothing of it depends on where a span lies in the input.
+// shape describes a tree independently of input order.
 type shape struct {
-	Parent map[string]string
-	Place  map[string]Place
-	Cycles [][]string
-	Roots  []string
-	Told   []string
+	Parent   map[string]string
+	Place    map[string]Place
+	Cycles   [][]string
+	Roots    []string
+	Findings []string
 }
 
 func shapeOf(t *Tree) shape {
-	sh := shape{Parent: map[string]string{}, Place: map[string]Place{}, Told: told(t)}
-	names := func(of []int32) (list []string) {
-		for _, i := range of {
+	sh := shape{Parent: map[string]string{}, Place: map[string]Place{}, Findings: describeFindings(t)}
+	names := func(indexes []int32) (list []string) {
+		for _, i := range indexes {
 			list = append(list, name(&t.Spans[i]))
 		}
 		return list
@@ -55,8 +55,8 @@ func shapeOf(t *Tree) shape {
 	for i := range t.Spans {
 		self := name(&t.Spans[i])
 		sh.Place[self] = places[i]
-		if up := t.Parent[i]; up != None {
-			sh.Parent[self] = name(&t.Spans[up])
+		if parent := t.Parent[i]; parent != None {
+			sh.Parent[self] = name(&t.Spans[parent])
 		}
 	}
 	for _, c := range t.Cycles {
@@ -66,12 +66,12 @@ func shapeOf(t *Tree) shape {
 	return sh
 }
 
-// reference finds the shape by the words of the package comment alone, looking at every span for every question.
+// reference is a brute-force implementation of the rules in the package comment.
 func reference(spans []Span) shape {
 	sh := shape{Parent: map[string]string{}, Place: map[string]Place{}}
-	up := make([]int, len(spans))
+	parent := make([]int, len(spans))
 	for i := range spans {
-		up[i] = referenceParent(spans, i)
+		parent[i] = referenceParent(spans, i)
 	}
 	order := func(i, j int) int {
 		start := func(s Span) uint64 { return cmp.Or(s.Start, s.End, ^uint64(0)) }
@@ -85,9 +85,9 @@ func reference(spans []Span) shape {
 	}
 	slices.SortFunc(all, order)
 	cut := map[int]bool{}
-	for _, i := range all { // the first of a cycle comes first
+	for _, i := range all { // visits the earliest member of each cycle first
 		var above []int
-		for at := up[i]; at >= 0 && len(above) < len(spans); at = up[at] {
+		for at := parent[i]; at >= 0 && len(above) < len(spans); at = parent[at] {
 			if above = append(above, at); at == i {
 				break
 			}
@@ -101,15 +101,15 @@ func reference(spans []Span) shape {
 			cycle = append(cycle, name(&spans[at]))
 		}
 		sh.Cycles = append(sh.Cycles, cycle)
-		cut[i], up[i] = true, -1
+		cut[i], parent[i] = true, -1
 	}
 	for _, i := range all {
 		self := name(&spans[i])
 		switch {
 		case cut[i]:
 			sh.Place[self] = Cut
-		case up[i] >= 0:
-			sh.Place[self], sh.Parent[self] = Child, name(&spans[up[i]])
+		case parent[i] >= 0:
+			sh.Place[self], sh.Parent[self] = Child, name(&spans[parent[i]])
 		case spans[i].Parent.IsZero():
 			sh.Place[self] = Root
 			sh.Roots = append(sh.Roots, self)
@@ -120,47 +120,47 @@ func reference(spans []Span) shape {
 	return sh
 }
 
-// referenceParent gives the index of the parent of span i, -1 without one.
+// referenceParent returns the index of span i's parent, or -1.
 func referenceParent(spans []Span, i int) int {
 	s := spans[i]
-	best, points := -1, -1
+	best, bestScore := -1, -1
 	for j, p := range spans {
-		worth := -1
+		score := -1
 		switch {
 		case s.Kind.Receives() && p.ID == s.ID && p.Kind.Sends():
-			worth = 10
+			score = 10
 		case s.Parent.IsZero() || p.ID != s.Parent || p.ID == s.ID && j != i:
 		case p.Service == s.Service && p.Kind.Receives():
-			worth = 4
+			score = 4
 		case p.Service == s.Service:
-			worth = 3
+			score = 3
 		case p.Kind.Receives():
-			worth = 2
+			score = 2
 		default:
-			worth = 1
+			score = 1
 		}
-		if worth < 0 {
+		if score < 0 {
 			continue
 		}
 		first := best < 0 || cmp.Or(cmp.Compare(p.Kind, spans[best].Kind), cmp.Compare(p.Service, spans[best].Service)) < 0
-		if worth > points || worth == points && first {
-			best, points = j, worth
+		if score > bestScore || score == bestScore && first {
+			best, bestScore = j, score
 		}
 	}
 	return best
 }
 
-func TestTheForestIsWhatThePackageCommentSays(t *testing.T) {
-	var b Builder // is used again
+func TestBuildMatchesReference(t *testing.T) {
+	var b Builder // reused across cases
 	rapid.Check(t, func(t *rapid.T) {
 		spans := drawSpans(t, 30)
 		got := shapeOf(b.Build(spans))
-		got.Told = nil
+		got.Findings = nil
 		require.Equal(t, reference(spans), got)
 	})
 }
 
-func TestTheForestIsTheSameForEveryOrderOfArrival(t *testing.T) {
+func TestBuildIgnoresInputOrder(t *testing.T) {
 	var b Builder
 	rapid.Check(t, func(t *rapid.T) {
 		spans := drawSpans(t, 30)

@@ -1,20 +1,20 @@
-// Package tree finds the structure of a trace: who called whom, what is missing, and whose time was spent where.
+// Package tree builds the span tree of a trace and computes self times.
 //
-// Spans come from many machines, in any order, with clocks that differ and parents that never arrive. Build accepts
-// all of it and gives a forest in which every span is exactly once, the same for every order of arrival:
+// Build accepts any input and returns a forest that contains each span exactly once, regardless of
+// input order:
+//   - A span without a parent ID is a root, and one whose parent is missing is an orphan. Both are
+//     top-level spans ("tops").
+//   - A parent cycle is cut at the member with the earliest start and then the lowest ID, which
+//     becomes a top. Spans without timestamps sort last.
+//   - If a client and a server span share an ID, as in Zipkin, the server is the client's child.
+//     Other children attach to the span from their own service, or else to the server. Any other
+//     self-reference is a cycle of length one.
+//   - Negative durations become zero. Spans without timestamps do not affect the trace's bounds.
 //
-//   - A span without a parent id is a root. A span whose parent is not there is an orphan. Both are tops.
-//   - A span that is its own ancestor is in a cycle. The cycle is cut at its member with the earliest start, then the
-//     lowest id; that member becomes a top. A span without any time starts last.
-//   - A client and a server span may share one id, as Zipkin does it. The server span is then the client span's
-//     child; other children belong to the one of their own service, else to the server span. A span that names its own
-//     id otherwise is its own parent, a cycle of one.
-//   - A span that ends before it starts has no duration. A span without any time takes no part in bounds or paths.
+// Spans are identified by ID, kind and service. Callers should remove duplicates; otherwise all are
+// kept and children attach to the earliest.
 //
-// What is told apart is a span's id, kind and service. Of spans that agree in all three, which a caller should have taken
-// for copies, all are in the forest and the earliest is found as a parent.
-//
-// Build is O(n log n), does not recurse and, in steady state, does not allocate.
+// Build takes O(n log n), does not recurse and does not allocate in steady state.
 package tree
 
 import (
@@ -25,10 +25,10 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Kind is the kind of a span as OTLP numbers it.
+// Kind is an OTLP span kind.
 type Kind uint8
 
-// The kinds.
+// Span kinds.
 const (
 	Internal Kind = 1
 	Server   Kind = 2
@@ -37,60 +37,62 @@ const (
 	Consumer Kind = 5
 )
 
-// Receives tells that a span of this kind handles a request of somebody else.
+// Receives reports whether k is Server or Consumer.
 func (k Kind) Receives() bool { return k == Server || k == Consumer }
 
-// Sends tells that a span of this kind waits for, or leaves work to, somebody else.
+// Sends reports whether k is Client or Producer.
 func (k Kind) Sends() bool { return k == Client || k == Producer }
 
-// Span is what the structure needs to know of a span.
+// Span holds the fields needed to build a tree.
 type Span struct {
 	ID, Parent id.Span
-	// Start and End in Unix nanoseconds, as sent; 0: not given.
+	// Start and End are in Unix nanoseconds, or 0 if unset.
 	Start, End uint64
-	// Service is the caller's number for the service; it is only compared.
+	// Service is an opaque identifier chosen by the caller.
 	Service int32
 	Kind    Kind
-	// Error tells that the status is an error.
+	// Error reports an error status.
 	Error bool
 }
 
-// None stands for "no span" where an index of one is expected.
+// None is the null span index.
 const None int32 = -1
 
-// Tree is the structure of one trace. Every int32 is an index into Spans. It is valid until its Builder builds again.
+// Tree is the structure of one trace. Each int32 is an index into Spans. A Tree is valid until its
+// Builder's next call to Build.
 type Tree struct {
-	// Spans as given, except that End is at least Start, and that a missing Start is the End.
+	// Spans is in input order. A missing Start is set to End, and End is raised to at least Start.
 	Spans []Span
 	// Order lists all spans by start, then id, then kind.
 	Order []int32
 	// Parent of each span, or None for a top.
 	Parent []int32
-	// Roots are the spans without a parent id, in order. Tops are roots, orphans and cuts, in order.
+	// Roots lists the spans without a parent ID. Tops also includes orphans and cycle cuts. Both
+	// follow Order.
 	Roots, Tops []int32
-	// Cycles that were cut, by the span at which. Each has that span first, then its child in the cycle, and so on to its
-	// parent.
+	// Cycles lists the members of each cycle from parent to child, beginning at the cut.
 	Cycles [][]int32
-	// Findings in order of span.
+	// Findings is sorted by span, following Order.
 	Findings []Finding
-	// Start and End bound all spans that have a time; both 0 without one.
+	// Start and End enclose all timed spans, or are 0 if there are none.
 	Start, End uint64
 
 	first  []int32 // first[i]:first[i+1] bounds the children of i in child
 	child  []int32
-	member []int32 // of Cycles
+	member []int32 // backing array of Cycles
 }
 
-// Children of i, by start, then id.
+// Children returns the children of i, sorted by start and then ID.
 func (t *Tree) Children(i int32) []int32 { return t.child[t.first[i]:t.first[i+1]] }
 
-// Timed tells that the span has a time at all.
+// Timed reports whether span i has a timestamp.
 func (t *Tree) Timed(i int32) bool { return t.Spans[i].Start != 0 }
 
-// Duration of i in nanoseconds; never negative.
+// Duration returns the duration of span i in nanoseconds.
 func (t *Tree) Duration(i int32) uint64 { return t.Spans[i].End - t.Spans[i].Start }
 
-// Builder builds trees in memory that it uses again. The zero value is ready; it serves one goroutine.
+// Builder builds trees, reusing its buffers. The zero value is ready to use. It is not safe for
+// concurrent use.
 type Builder struct {
 	tree    Tree
 	byID    []keyed
@@ -99,13 +101,13 @@ type Builder struct {
 	fill    []int32
 }
 
-// keyed is a span with what it is sorted by first, so that a sort looks at the span only where that is equal.
+// keyed caches a span's primary sort key, so that sorting reads the span only on ties.
 type keyed struct {
 	key  uint64
 	span int32
 }
 
-// Build gives the structure of spans, which it does not keep.
+// Build returns the tree of spans. It does not retain the slice.
 func (b *Builder) Build(spans []Span) *Tree {
 	t := &b.tree
 	*t = Tree{
@@ -113,26 +115,26 @@ func (b *Builder) Build(spans []Span) *Tree {
 		Roots: t.Roots[:0], Tops: t.Tops[:0], Cycles: t.Cycles[:0], Findings: t.Findings[:0],
 		first: t.first[:0], child: t.child[:0], member: t.member[:0],
 	}
-	b.clock()
+	b.sanitizeTimes()
 	b.sort()
 	for i := range t.Spans {
 		t.Parent = append(t.Parent, b.parent(int32(i)))
 	}
-	b.cut()
+	b.breakCycles()
 	b.link()
-	b.judge()
+	b.checkParents()
 	return t
 }
 
-// clock mends the times and finds the bounds.
-func (b *Builder) clock() {
+// sanitizeTimes repairs invalid timestamps and computes the trace's bounds.
+func (b *Builder) sanitizeTimes() {
 	t := &b.tree
 	for i := range t.Spans {
 		s := &t.Spans[i]
-		if fault := clockFault(s); fault != 0 {
+		if fault := checkTimes(s); fault != 0 {
 			f := Finding{Kind: fault, Span: int32(i), Other: None}
 			if fault == NegativeDuration {
-				f.By = length(s.Start - s.End)
+				f.By = toDuration(s.Start - s.End)
 			}
 			t.Findings = append(t.Findings, f)
 		}
@@ -150,14 +152,14 @@ func (b *Builder) clock() {
 	}
 }
 
-// sort makes the two orders: by start for reading, by id for finding.
+// sort builds the indexes by start and by ID.
 func (b *Builder) sort() {
 	t := &b.tree
 	b.byID, b.byStart = b.byID[:0], b.byStart[:0]
 	for i := range t.Spans {
 		s := &t.Spans[i]
 		b.byID = append(b.byID, keyed{number(s.ID), int32(i)})
-		b.byStart = append(b.byStart, keyed{s.started(), int32(i)})
+		b.byStart = append(b.byStart, keyed{s.startKey(), int32(i)})
 	}
 	slices.SortFunc(b.byID, b.compareKeyed)
 	slices.SortFunc(b.byStart, b.compareKeyed)
@@ -173,15 +175,15 @@ func (b *Builder) compareKeyed(x, y keyed) int {
 	return b.compareID(x.span, y.span)
 }
 
-// compare is the order of Order: by start, those without a time last, then by id. It depends on nothing but the spans.
+// compare defines Tree.Order.
 func (b *Builder) compare(x, y int32) int {
-	return b.compareKeyed(keyed{b.tree.Spans[x].started(), x}, keyed{b.tree.Spans[y].started(), y})
+	return b.compareKeyed(keyed{b.tree.Spans[x].startKey(), x}, keyed{b.tree.Spans[y].startKey(), y})
 }
 
-// started gives the start as a number to sort by: 0, which is none, wraps around to the latest of all.
-func (s *Span) started() uint64 { return s.Start - 1 }
+// startKey returns a sort key for Start. An unset start wraps around and sorts last.
+func (s *Span) startKey() uint64 { return s.Start - 1 }
 
-// number gives an id as a number that sorts as it does.
+// number converts an ID to an integer with the same ordering.
 func number(s id.Span) uint64 { return binary.BigEndian.Uint64(s[:]) }
 
 func (b *Builder) compareID(x, y int32) int {
@@ -193,7 +195,7 @@ func (b *Builder) compareID(x, y int32) int {
 		cmp.Compare(p.End, q.End), cmp.Compare(number(p.Parent), number(q.Parent)))
 }
 
-// link makes the lists of children, roots and tops.
+// link builds the lists of children, roots and tops.
 func (b *Builder) link() {
 	t := &b.tree
 	n := len(t.Spans)

@@ -7,22 +7,22 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Place is how a span stands in the forest.
+// Position describes how a span is attached to the forest.
 type Place uint8
 
-// The places. All but Child are tops.
+// All positions except Child are top-level.
 const (
-	// Child: its parent is there, and it hangs under it.
+	// Child is attached to its parent.
 	Child Place = iota + 1
-	// Root: it names no parent.
+	// Root has no parent ID.
 	Root
-	// Lost: it names a parent that never came. It has a finding, Orphan.
+	// Orphaned refers to a missing parent.
 	Lost
-	// Cut: its parent is there and is a descendant of it.
+	// CycleRoot was detached from its parent to break a cycle.
 	Cut
 )
 
-// Places gives the place of every span.
+// Positions returns the position of every span.
 func (t *Tree) Places() []Place {
 	places := make([]Place, len(t.Spans))
 	for i := range t.Spans {
@@ -41,7 +41,7 @@ func (t *Tree) Places() []Place {
 	return places
 }
 
-// Missing gives the ids of the parents that spans name and that never came, sorted.
+// MissingParents returns the sorted, distinct IDs of missing parents.
 func (t *Tree) Missing() []id.Span {
 	var ids []id.Span
 	for _, f := range t.Findings {
