@@ -9,10 +9,10 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 )
 
-// BenchmarkPush gives the cost of a point, judged and kept.
+// BenchmarkPush measures detection and storage per point.
 func BenchmarkPush(b *testing.B) {
 	const points = 1000
-	r := newRig(b, nil)
+	r := newHarness(b, nil)
 	for position := uint64(1); b.Loop(); position++ {
 		b.StopTimer()
 		r.clock.Add(int64(10 * time.Second))

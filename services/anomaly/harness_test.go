@@ -20,8 +20,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// rig is a service in a folder, with a clock that stands until it is moved.
-type rig struct {
+// harness runs a service in a temporary directory with a manual clock.
+type harness struct {
 	t     testing.TB
 	cfg   Config
 	deps  Deps
@@ -29,8 +29,8 @@ type rig struct {
 	*server
 }
 
-func newRig(t testing.TB, change func(*Config)) *rig {
-	r := &rig{t: t, cfg: settings.Defaults[Config]()}
+func newHarness(t testing.TB, change func(*Config)) *harness {
+	r := &harness{t: t, cfg: settings.Defaults[Config]()}
 	if change != nil {
 		change(&r.cfg)
 	}
@@ -39,32 +39,32 @@ func newRig(t testing.TB, change func(*Config)) *rig {
 		Now: func() time.Time { return begin.Add(time.Duration(r.clock.Load())) },
 	}
 	r.open()
-	t.Cleanup(r.end)
+	t.Cleanup(r.close)
 	return r
 }
 
-func (r *rig) open() {
+func (r *harness) open() {
 	s, err := New(r.cfg, r.deps)
 	require.NoError(r.t, err)
 	r.server = &server{s: s}
 }
 
-// end closes the service unless that is done.
-func (r *rig) end() {
+// close closes the service if it is still open.
+func (r *harness) close() {
 	if r.s.stopped.CompareAndSwap(false, true) {
 		require.NoError(r.t, r.s.close())
 	}
 }
 
-// restart closes and opens the service after a pause.
-func (r *rig) restart(pause time.Duration) {
+// restart closes the service, advances the clock and reopens it.
+func (r *harness) restart(pause time.Duration) {
 	require.NoError(r.t, r.s.close())
 	r.clock.Add(int64(pause))
 	r.open()
 }
 
-// feed observes the values of a series, a step of 5 s each, and moves the clock along.
-func (r *rig) feed(name string, labels map[string]string, weight float64, values ...float64) {
+// feed observes the values at 5 s intervals, advancing the clock.
+func (r *harness) feed(name string, labels map[string]string, weight float64, values ...float64) {
 	for _, v := range values {
 		r.clock.Add(int64(5 * time.Second))
 		out, err := r.Observe(r.t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
@@ -75,13 +75,13 @@ func (r *rig) feed(name string, labels map[string]string, weight float64, values
 	}
 }
 
-func (r *rig) list(in *anomalyv1.ListAnomaliesRequest) *anomalyv1.ListAnomaliesResponse {
+func (r *harness) list(in *anomalyv1.ListAnomaliesRequest) *anomalyv1.ListAnomaliesResponse {
 	out, err := r.ListAnomalies(context.Background(), in)
 	require.NoError(r.t, err)
 	return out
 }
 
-func of(service string) map[string]string { return map[string]string{"service": service} }
+func serviceLabels(service string) map[string]string { return map[string]string{"service": service} }
 
 func repeat(v float64, n int) []float64 {
 	out := make([]float64, n)

@@ -15,7 +15,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// What a record of the journal holds. Each begins with it, and with the time of arrival, 8 bytes of Unix ns, little endian.
+// A journal record starts with its type and the receive time in little-endian Unix nanoseconds.
 const (
 	recordPoints  = 'p' // an ObserveRequest
 	recordMetrics = 'm' // an ExportMetricsServiceRequest
@@ -23,34 +23,35 @@ const (
 	segmentBytes  = 8 << 20
 )
 
-// journal keeps the inputs of the last minutes for a restart. It belongs to who has the turn.
+// journal stores recent inputs for replay after a restart. It is guarded by Service.writeMu.
 type journal struct {
-	log    *wal.Log
-	logger *slog.Logger
-	keep   time.Duration
-	max    int64
-	held   []note // what is not released, oldest first
-	size   int64  // of held
+	log       *wal.Log
+	logger    *slog.Logger
+	retention time.Duration
+	maxBytes  int64
+	entries   []journalEntry // unreleased records, oldest first
+	size      int64          // total bytes of entries
 }
 
-// note is where a record stands.
-type note struct {
+// journalEntry locates a record in the WAL.
+type journalEntry struct {
 	position uint64
 	received int64 // Unix ns
 	size     int64
 }
 
 func openJournal(dir string, cfg Config, log *slog.Logger) (*journal, error) {
-	// Only whole segments can be freed, so the log may be larger than what is held by two of them.
+	// Allow headroom, because only complete segments can be freed.
 	l, err := wal.Open(dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: cfg.JournalBytes + 3*segmentBytes, Log: log})
 	if err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
-	return &journal{log: l, logger: log, keep: cfg.Replay, max: cfg.JournalBytes}, nil
+	return &journal{log: l, logger: log, retention: cfg.ReplayWindow, maxBytes: cfg.JournalBytes}, nil
 }
 
-// replay gives the inputs that came after since, in their order. What cannot be read is passed over and logged.
-func (j *journal) replay(since time.Time, give func(input)) error {
+// replay applies the inputs received after since in order. Undecodable records are logged and
+// skipped.
+func (j *journal) replay(since time.Time, apply func(input)) error {
 	stats := j.log.Stats()
 	r := j.log.Reader(stats.Released + 1)
 	for last := stats.Released; last < stats.Position; {
@@ -65,25 +66,26 @@ func (j *journal) replay(since time.Time, give func(input)) error {
 		last = record.Position
 		in, err := decodeInput(record.Data)
 		if err != nil {
-			j.logger.Error("record of the journal passed over", "position", last, "error", err)
+			j.logger.Error("skipping undecodable journal record", "position", last, "error", err)
 			continue
 		}
-		j.note(last, in.received, int64(len(record.Data)))
+		j.track(last, in.received, int64(len(record.Data)))
 		if in.received.After(since) {
-			give(in)
+			apply(in)
 		}
 	}
 	return nil
 }
 
-// next reads what is known to be there. Were it damaged, the reader would wait for another.
+// next reads a record that should exist. If the tail is corrupt, the reader blocks until the
+// timeout.
 func (j *journal) next(r *wal.Reader) (wal.Record, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	return r.Next(ctx)
 }
 
-// append is back when in is on disk, and lets go of what is older than needed or too much.
+// append writes in durably, first releasing records that exceed the age or size limit.
 func (j *journal) append(ctx context.Context, in input) error {
 	kind, m := byte(recordPoints), proto.Message(&anomalyv1.ObserveRequest{Points: in.points})
 	if in.metrics != nil {
@@ -91,32 +93,33 @@ func (j *journal) append(ctx context.Context, in input) error {
 	}
 	payload, err := proto.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("note input: %w", err)
+		return fmt.Errorf("append to journal: %w", err)
 	}
-	j.trim(in.received.Add(-j.keep).UnixNano(), int64(len(payload)))
+	j.trim(in.received.Add(-j.retention).UnixNano(), int64(len(payload)))
 	header := binary.LittleEndian.AppendUint64([]byte{kind}, uint64(in.received.UnixNano()))
 	position, err := j.log.Append(ctx, 1, header, payload)
 	if err != nil {
-		return fmt.Errorf("note input: %w", err)
+		return fmt.Errorf("append to journal: %w", err)
 	}
-	j.note(position, in.received, int64(recordHeader+len(payload)))
+	j.track(position, in.received, int64(recordHeader+len(payload)))
 	return nil
 }
 
-func (j *journal) note(position uint64, received time.Time, size int64) {
-	j.held = append(j.held, note{position, received.UnixNano(), size})
+func (j *journal) track(position uint64, received time.Time, size int64) {
+	j.entries = append(j.entries, journalEntry{position, received.UnixNano(), size})
 	j.size += size
 }
 
-// trim releases what came before the time, and as much as makes room. A release that fails is made up for by the next.
-func (j *journal) trim(before, room int64) {
+// trim releases records older than before, and more until incoming bytes fit. A failed release is
+// covered by the next one.
+func (j *journal) trim(before, incoming int64) {
 	n := 0
-	for ; n < len(j.held) && (j.held[n].received < before || j.size+room > j.max); n++ {
-		j.size -= j.held[n].size
+	for ; n < len(j.entries) && (j.entries[n].received < before || j.size+incoming > j.maxBytes); n++ {
+		j.size -= j.entries[n].size
 	}
 	if n > 0 {
-		_ = j.log.Release(j.held[n-1].position)
-		j.held = append(j.held[:0], j.held[n:]...)
+		_ = j.log.Release(j.entries[n-1].position)
+		j.entries = append(j.entries[:0], j.entries[n:]...)
 	}
 }
 
@@ -124,7 +127,7 @@ func (j *journal) close() error { return j.log.Close() }
 
 func decodeInput(record []byte) (input, error) {
 	if len(record) < recordHeader {
-		return input{}, fmt.Errorf("record of %d bytes, want at least %d", len(record), recordHeader)
+		return input{}, fmt.Errorf("journal record must be at least %d bytes, got %d", recordHeader, len(record))
 	}
 	in := input{received: time.Unix(0, int64(binary.LittleEndian.Uint64(record[1:])))}
 	var err error
@@ -137,7 +140,7 @@ func decodeInput(record []byte) (input, error) {
 		in.metrics = &collectorv1.ExportMetricsServiceRequest{}
 		err = proto.Unmarshal(body, in.metrics)
 	default:
-		err = fmt.Errorf("record of kind %q, want %q or %q", record[0], recordPoints, recordMetrics)
+		err = fmt.Errorf("unknown journal record type %q", record[0])
 	}
 	return in, err
 }

@@ -12,25 +12,26 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// Push takes a batch of OTLP metrics; see handoff.Receiver. It judges and keeps them in the caller's goroutine. A batch that
-// came before changes nothing, since its points are known or later ones of their streams are. A payload that is no
-// metrics request is dropped and counted: sent again it would be no better. After the end of Run the error is ErrStopped.
+// Push implements handoff.Consumer. It evaluates and stores a batch of OTLP metrics synchronously
+// and is idempotent. An undecodable payload is counted and acknowledged, because a retry would fail
+// too. After Run returns, Push returns ErrStopped.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_METRICS {
-		return handoff.Final(fmt.Errorf("push %s/%d: signal %v, want metrics", b.Sender, b.Position, b.Signal))
+		return handoff.Final(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
 	}
 	in := input{received: b.ReceiveTime, metrics: &collectorv1.ExportMetricsServiceRequest{}}
 	if in.received.IsZero() {
 		in.received = s.deps.Now()
 	}
-	kept := pmetricotlp.NewExportRequest() // read by the library that translates it, which has types of its own
+	request := pmetricotlp.NewExportRequest() // the Prometheus translator requires pdata
 	err := proto.Unmarshal(b.Payload, in.metrics)
-	if err == nil && kept.UnmarshalProto(b.Payload) != nil {
-		// That library refuses all for one id, which ingestion has acknowledged.
-		var mended []byte
-		if mended, err = mend(b.Payload); err == nil {
-			kept = pmetricotlp.NewExportRequest()
-			err = kept.UnmarshalProto(mended)
+	if err == nil && request.UnmarshalProto(b.Payload) != nil {
+		// pdata rejects a request with a single malformed ID, but ingestion has already accepted
+		// it.
+		var sanitized []byte
+		if sanitized, err = sanitize(b.Payload); err == nil {
+			request = pmetricotlp.NewExportRequest()
+			err = request.UnmarshalProto(sanitized)
 		}
 	}
 	if err != nil {
@@ -39,10 +40,10 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 		b.Done()
 		return nil
 	}
-	if _, err := s.take(ctx, in); err != nil {
+	if _, err := s.ingest(ctx, in); err != nil {
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, err)
 	}
-	if _, err := s.record(ctx, kept.Metrics(), in.received); err != nil {
+	if _, err := s.writeTSDB(ctx, request.Metrics(), in.received); err != nil {
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, err)
 	}
 	b.Done()

@@ -31,7 +31,7 @@ func counter(name string, at time.Time, value int64) *metricsv1.Metric {
 	}}}
 }
 
-// metricsBatch is a batch of metrics of the service pay.
+// metricsBatch returns a batch from the service "pay".
 func metricsBatch(t testing.TB, position uint64, metrics ...*metricsv1.Metric) handoff.Batch {
 	name := &commonv1.KeyValue{Key: "service.name", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "pay"}}}
 	payload, err := proto.Marshal(&collectorv1.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{
@@ -41,8 +41,9 @@ func metricsBatch(t testing.TB, position uint64, metrics ...*metricsv1.Metric) h
 	return handoff.Batch{Sender: "a", Position: position, Items: len(metrics), Signal: handoffv1.Signal_SIGNAL_METRICS, Payload: payload, Done: func() {}}
 }
 
-// push sends a batch twice, as after a lost acknowledgement, and expects each to be done once.
-func (r *rig) push(position uint64, metrics ...*metricsv1.Metric) {
+// push delivers a batch twice, as after a lost acknowledgement, and expects both to be
+// acknowledged.
+func (r *harness) push(position uint64, metrics ...*metricsv1.Metric) {
 	for range 2 {
 		b, done := metricsBatch(r.t, position, metrics...), 0
 		b.ReceiveTime = r.deps.Now()
@@ -52,7 +53,7 @@ func (r *rig) push(position uint64, metrics ...*metricsv1.Metric) {
 	}
 }
 
-func (r *rig) values(name string) []float64 {
+func (r *harness) values(name string) []float64 {
 	out, err := r.QuerySeries(r.t.Context(), &anomalyv1.QuerySeriesRequest{Name: name, Service: "pay"})
 	require.NoError(r.t, err)
 	if len(out.GetSeries()) == 0 {
@@ -62,8 +63,8 @@ func (r *rig) values(name string) []float64 {
 	return out.GetSeries()[0].GetValues()
 }
 
-func TestABusyProcessIsAnAnomalyAndACounterThatStopsIsNot(t *testing.T) {
-	r := newRig(t, nil)
+func TestDetectsUtilizationButNotPlainCounters(t *testing.T) {
+	r := newHarness(t, nil)
 	total := int64(0)
 	for i := range 40 {
 		r.clock.Add(int64(10 * time.Second))
@@ -74,7 +75,7 @@ func TestABusyProcessIsAnAnomalyAndACounterThatStopsIsNot(t *testing.T) {
 		total += rate
 		r.push(uint64(i+1), gauge("process.cpu.utilization", r.deps.Now(), busy), counter("orders", r.deps.Now(), total))
 		if i == 15 {
-			r.restart(time.Second) // counters and baselines are known afterwards
+			r.restart(time.Second) // counters and baselines must survive
 		}
 	}
 	got := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
@@ -88,8 +89,8 @@ func TestABusyProcessIsAnAnomalyAndACounterThatStopsIsNot(t *testing.T) {
 	require.Zero(t, rates[38])
 }
 
-func TestASeriesWithRarePointsIsNotSilentBetweenThem(t *testing.T) {
-	r := newRig(t, nil)
+func TestSparseSeriesDoesNotTimeOut(t *testing.T) {
+	r := newHarness(t, nil)
 	for i := range 30 {
 		r.clock.Add(int64(70 * time.Second))
 		busy := 0.2
@@ -104,29 +105,29 @@ func TestASeriesWithRarePointsIsNotSilentBetweenThem(t *testing.T) {
 	require.Nil(t, got[0].GetEndTime())
 }
 
-func TestMetricsCannotPassForTriflowsOwnSeries(t *testing.T) {
-	r := newRig(t, nil)
+func TestReservedMetricNamesAreIgnored(t *testing.T) {
+	r := newHarness(t, nil)
 	r.push(1, gauge("service.error.ratio", begin, 1), gauge("edge.fanout", begin, 1), gauge("log.template.rate", begin, 1))
 	require.Empty(t, r.s.series)
 }
 
-func TestABatchThatIsNoMetricsRequestIsDoneAndDropped(t *testing.T) {
-	r := newRig(t, nil)
+func TestUndecodableBatchIsAcknowledged(t *testing.T) {
+	r := newHarness(t, nil)
 	b, done := metricsBatch(t, 1), 0
 	b.Payload, b.Done = []byte("\xff\xff"), func() { done++ }
 	require.NoError(t, r.s.Push(t.Context(), b))
 	require.Equal(t, 1, done)
 }
 
-func TestABatchOfAnotherSignalIsRefusedForGood(t *testing.T) {
-	r := newRig(t, nil)
+func TestWrongSignalIsRejectedPermanently(t *testing.T) {
+	r := newHarness(t, nil)
 	b := metricsBatch(t, 1)
-	b.Signal, b.Done = handoffv1.Signal_SIGNAL_LOGS, func() { t.Error("done though it was refused") }
+	b.Signal, b.Done = handoffv1.Signal_SIGNAL_LOGS, func() { t.Error("rejected batch was acknowledged") }
 	require.True(t, handoff.IsFinal(r.s.Push(t.Context(), b)))
 }
 
-func TestAnExemplarWithAnOddIDCostsNoPoint(t *testing.T) {
-	r := newRig(t, nil)
+func TestInvalidExemplarIDKeepsPoints(t *testing.T) {
+	r := newHarness(t, nil)
 	odd := gauge("queue", r.deps.Now(), 3)
 	odd.GetGauge().GetDataPoints()[0].Exemplars = []*metricsv1.Exemplar{{TraceId: make([]byte, 8), SpanId: []byte{1}, Value: &metricsv1.Exemplar_AsInt{AsInt: 1}}}
 	r.push(1, gauge("load", r.deps.Now(), 2), odd)

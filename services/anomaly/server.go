@@ -30,7 +30,7 @@ type server struct {
 	s *Service
 }
 
-// Register adds the services of anomaly to r.
+// Register registers the AnomalyService and SeriesService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterAnomalyServiceServer(r, &server{s: s})
 	anomalyv1.RegisterSeriesServiceServer(r, &seriesServer{s: s})
@@ -39,7 +39,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 func (v *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*anomalyv1.ObserveResponse, error) {
 	points := in.GetPoints()
 	if len(points) == 0 || len(points) > maxPoints {
-		return nil, rpc.InvalidArgument("points", fmt.Sprintf("%d, want 1 to %d", len(points), maxPoints))
+		return nil, rpc.InvalidArgument("points", fmt.Sprintf("must have 1 to %d entries, got %d", maxPoints, len(points)))
 	}
 	for i, p := range points {
 		if err := checkPoint(fmt.Sprintf("points[%d]", i), p); err != nil {
@@ -47,9 +47,9 @@ func (v *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*an
 		}
 	}
 	now := v.s.deps.Now()
-	got, err := v.s.take(ctx, input{received: now, points: points})
+	got, err := v.s.ingest(ctx, input{received: now, points: points})
 	if err == nil {
-		_, err = v.s.record(ctx, ownMetrics(points), now)
+		_, err = v.s.writeTSDB(ctx, derivedMetrics(points), now)
 	}
 	if errors.Is(err, ErrStopped) {
 		return nil, status.Error(codes.Unavailable, err.Error())
@@ -57,46 +57,46 @@ func (v *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*an
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.ObserveResponse{Accepted: uint32(got.taken), Ignored: uint32(got.ignored)}, nil
+	return &anomalyv1.ObserveResponse{Accepted: uint32(got.accepted), Ignored: uint32(got.ignored)}, nil
 }
 
 func checkPoint(at string, p *anomalyv1.Point) error {
 	if n := len(p.GetSeries().GetName()); n == 0 || n > meter.MaxName {
-		return rpc.InvalidArgument(at+".series.name", fmt.Sprintf("%d bytes, want 1 to %d", n, meter.MaxName))
+		return rpc.InvalidArgument(at+".series.name", fmt.Sprintf("must be 1 to %d bytes, got %d", meter.MaxName, n))
 	}
 	labels := p.GetSeries().GetLabels()
 	if len(labels) > meter.MaxLabels {
-		return rpc.InvalidArgument(at+".series.labels", fmt.Sprintf("%d, want at most %d", len(labels), meter.MaxLabels))
+		return rpc.InvalidArgument(at+".series.labels", fmt.Sprintf("must have at most %d entries, got %d", meter.MaxLabels, len(labels)))
 	}
 	for key, value := range labels {
 		if len(key) > meter.MaxKey || len(value) > meter.MaxValue {
-			return rpc.InvalidArgument(at+".series.labels", fmt.Sprintf("key of %d and value of %d bytes, want at most %d and %d",
-				len(key), len(value), meter.MaxKey, meter.MaxValue))
+			return rpc.InvalidArgument(at+".series.labels", fmt.Sprintf("key and value must be at most %d and %d bytes, got %d and %d",
+				meter.MaxKey, meter.MaxValue, len(key), len(value)))
 		}
 	}
 	if err := p.GetTime().CheckValid(); err != nil {
-		return rpc.InvalidArgument(at+".time", "missing or out of range, want a time")
+		return rpc.InvalidArgument(at+".time", "missing or out of range")
 	}
 	return nil
 }
 
 func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
-	var faults rpc.Violations
+	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	before, err := pagination.Decode(in, in.GetPageToken())
-	faults.Check("page_token", err)
-	from, to := span(&faults, in.GetStartTime(), in.GetEndTime())
-	if err := faults.Err(); err != nil {
+	violations.Check("page_token", err)
+	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	v.s.reads.RLock()
-	defer v.s.reads.RUnlock()
+	v.s.closeMu.RLock()
+	defer v.s.closeMu.RUnlock()
 	if err := v.s.Ready(); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	rows, next, err := v.s.table.List(before, size, func(a *anomalyv1.Anomaly) bool {
-		return (in.GetService() == "" || a.GetService() == in.GetService() || speaksOf(a.GetSeries(), in.GetService())) &&
+		return (in.GetService() == "" || a.GetService() == in.GetService() || involves(a.GetSeries(), in.GetService())) &&
 			(!in.GetActive() || a.GetEndTime() == nil) &&
 			(to.IsZero() || a.GetStartTime().AsTime().Before(to)) &&
 			(from.IsZero() || a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(from))
@@ -108,16 +108,16 @@ func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesReq
 }
 
 func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest) (*anomalyv1.QuerySeriesResponse, error) {
-	var faults rpc.Violations
-	from, to := span(&faults, in.GetStartTime(), in.GetEndTime())
-	if err := faults.Err(); err != nil {
+	var violations rpc.Violations
+	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	v.s.mu.Lock()
 	defer v.s.mu.Unlock()
 	var keys []string
 	for key, t := range v.s.series {
-		if (in.GetName() == "" || t.name.GetName() == in.GetName()) && (in.GetService() == "" || speaksOf(t.name, in.GetService())) {
+		if (in.GetName() == "" || t.name.GetName() == in.GetName()) && (in.GetService() == "" || involves(t.name, in.GetService())) {
 			keys = append(keys, key)
 		}
 	}
@@ -126,7 +126,7 @@ func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest
 	for _, key := range keys[:min(len(keys), maxSeriesShown)] {
 		t := v.s.series[key]
 		row := &anomalyv1.SeriesPoints{Series: t.name}
-		for _, p := range t.data.Points() {
+		for _, p := range t.detector.Points() {
 			at := time.Unix(0, p.At)
 			if (from.IsZero() || !at.Before(from)) && (to.IsZero() || at.Before(to)) {
 				row.Times = append(row.Times, timestamppb.New(at))
@@ -139,40 +139,40 @@ func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest
 }
 
 func (v *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
-	var faults rpc.Violations
+	var violations rpc.Violations
 	q := metricQuery{name: in.GetName(), service: in.GetService()}
-	q.from, q.to = span(&faults, in.GetStartTime(), in.GetEndTime())
+	q.from, q.to = parseRange(&violations, in.GetStartTime(), in.GetEndTime())
 	var err error
 	q.limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	cursor, err := pagination.Decode(in, in.GetPageToken())
 	if err == nil {
-		q.after, err = parsePlace(cursor)
+		q.after, err = parseCursor(cursor)
 	}
-	faults.Check("page_token", err)
-	if err := faults.Err(); err != nil {
+	violations.Check("page_token", err)
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	rows, next := v.s.metricStreams(q)
 	return &anomalyv1.QueryMetricsResponse{Streams: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-// span reads [start, end); zero times are open.
-func span(faults *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
+// parseRange validates the range [start, end). Unset bounds are returned as zero times.
+func parseRange(violations *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
 	if start != nil {
-		faults.Check("start_time", start.CheckValid())
+		violations.Check("start_time", start.CheckValid())
 		from = start.AsTime()
 	}
 	if end != nil {
-		faults.Check("end_time", end.CheckValid())
+		violations.Check("end_time", end.CheckValid())
 		to = end.AsTime()
 	}
 	if start != nil && end != nil && !from.Before(to) {
-		faults.Add("end_time", "want later than start_time")
+		violations.Add("end_time", "must be after start_time")
 	}
 	return from, to
 }
 
-func speaksOf(n *anomalyv1.Series, service string) bool {
-	return about(n) == service || strings.HasPrefix(n.GetName(), "edge.") && n.GetLabels()["client"] == service
+func involves(n *anomalyv1.Series, service string) bool {
+	return serviceOf(n) == service || strings.HasPrefix(n.GetName(), "edge.") && n.GetLabels()["client"] == service
 }

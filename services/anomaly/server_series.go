@@ -26,21 +26,21 @@ const (
 	maxQueryLength = 100_000
 )
 
-// seriesServer answers PromQL. Each call holds reads, so that the store is not closed under it.
+// seriesServer serves PromQL. Handlers hold closeMu to keep the store open.
 type seriesServer struct {
 	anomalyv1.UnimplementedSeriesServiceServer
 	s *Service
 }
 
 func (v *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
-	var faults rpc.Violations
-	o := v.options(&faults, in)
+	var violations rpc.Violations
+	o := v.options(&violations, in)
 	at := v.s.deps.Now()
 	if in.GetTime() != nil {
-		faults.Check("time", in.GetTime().CheckValid())
+		violations.Check("time", in.GetTime().CheckValid())
 		at = in.GetTime().AsTime()
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
@@ -50,20 +50,20 @@ func (v *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*
 }
 
 func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
-	var faults rpc.Violations
-	o := v.options(&faults, in)
-	faults.Check("start_time", in.GetStartTime().CheckValid())
-	faults.Check("end_time", in.GetEndTime().CheckValid())
+	var violations rpc.Violations
+	o := v.options(&violations, in)
+	violations.Check("start_time", in.GetStartTime().CheckValid())
+	violations.Check("end_time", in.GetEndTime().CheckValid())
 	r := metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}
 	switch {
 	case r.End.Before(r.Start):
-		faults.Add("end_time", "before start_time")
+		violations.Add("end_time", "must not be before start_time")
 	case r.Step < time.Millisecond:
-		faults.Add("step", fmt.Sprintf("%v, want at least 1ms", r.Step))
+		violations.Add("step", fmt.Sprintf("must be at least 1ms, got %v", r.Step))
 	case r.End.Sub(r.Start)/r.Step > maxSteps:
-		faults.Add("step", fmt.Sprintf("%v makes %d steps, want at most %d", r.Step, r.End.Sub(r.Start)/r.Step, maxSteps))
+		violations.Add("step", fmt.Sprintf("%v results in %d steps, exceeding the limit of %d", r.Step, r.End.Sub(r.Start)/r.Step, maxSteps))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
@@ -72,13 +72,13 @@ func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeR
 	return &anomalyv1.QueryRangeResponse{Result: result}, err
 }
 
-// queryOptions are those that both kinds of queries have.
+// queryOptions are common to instant and range queries.
 type queryOptions struct {
 	timeout, lookback time.Duration
 	limit             int
 }
 
-func (v *seriesServer) options(faults *rpc.Violations, in interface {
+func (v *seriesServer) options(violations *rpc.Violations, in interface {
 	GetQuery() string
 	GetTimeout() *durationpb.Duration
 	GetLookback() *durationpb.Duration
@@ -86,25 +86,25 @@ func (v *seriesServer) options(faults *rpc.Violations, in interface {
 },
 ) queryOptions {
 	if n := len(in.GetQuery()); n == 0 || n > maxQueryLength {
-		faults.Add("query", fmt.Sprintf("%d bytes, want 1 to %d", n, maxQueryLength))
+		violations.Add("query", fmt.Sprintf("must be 1 to %d bytes, got %d", maxQueryLength, n))
 	}
-	o := queryOptions{timeout: metricstore.MaxTimeout, limit: limit(faults, "limit", in.GetLimit())}
+	o := queryOptions{timeout: metricstore.MaxTimeout, limit: parseLimit(violations, "limit", in.GetLimit())}
 	if in.GetTimeout() != nil {
 		o.timeout = min(in.GetTimeout().AsDuration(), metricstore.MaxTimeout)
 		if o.timeout <= 0 {
-			faults.Add("timeout", fmt.Sprintf("%v, want more than 0s", o.timeout))
+			violations.Add("timeout", fmt.Sprintf("must be positive, got %v", o.timeout))
 		}
 	}
 	if o.lookback = in.GetLookback().AsDuration(); o.lookback < 0 || o.lookback > maxLookback {
-		faults.Add("lookback", fmt.Sprintf("%v, want 0s to %v", o.lookback, maxLookback))
+		violations.Add("lookback", fmt.Sprintf("must be between 0s and %v, got %v", maxLookback, o.lookback))
 	}
 	return o
 }
 
-// limit of a list; 0 stands for the most there may be.
-func limit(faults *rpc.Violations, field string, n int32) int {
+// parseLimit validates a result limit. Zero selects the maximum.
+func parseLimit(violations *rpc.Violations, field string, n int32) int {
 	if n < 0 || n > maxListed {
-		faults.Add(field, fmt.Sprintf("%d, want 1 to %d", n, maxListed))
+		violations.Add(field, fmt.Sprintf("must be between 1 and %d, got %d", maxListed, n))
 	}
 	if n == 0 {
 		return maxListed
@@ -112,9 +112,9 @@ func limit(faults *rpc.Violations, field string, n int32) int {
 	return int(n)
 }
 
-// run evaluates a query and gives its result as a message.
+// run prepares and executes a query.
 func (v *seriesServer) run(ctx context.Context, o queryOptions, prepare func(context.Context) (promql.Query, error)) (*anomalyv1.QueryResult, error) {
-	done, err := v.use()
+	done, err := v.acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -133,20 +133,20 @@ func (v *seriesServer) run(ctx context.Context, o queryOptions, prepare func(con
 	if result.Err != nil {
 		return nil, status.Error(codeOf(result.Err), result.Err.Error())
 	}
-	return answer(query.String(), result, o.limit)
+	return toQueryResult(query.String(), result, o.limit)
 }
 
-// use keeps the store open until done is called.
-func (v *seriesServer) use() (done func(), err error) {
-	v.s.reads.RLock()
+// acquire keeps the store open until done is called.
+func (v *seriesServer) acquire() (done func(), err error) {
+	v.s.closeMu.RLock()
 	if err := v.s.Ready(); err != nil {
-		v.s.reads.RUnlock()
+		v.s.closeMu.RUnlock()
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	return v.s.reads.RUnlock, nil
+	return v.s.closeMu.RUnlock, nil
 }
 
-// codeOf tells apart why the library could not evaluate a query.
+// codeOf maps a PromQL engine error to a gRPC code.
 func codeOf(err error) codes.Code {
 	var (
 		canceled promql.ErrQueryCanceled
@@ -167,40 +167,40 @@ func codeOf(err error) codes.Code {
 	return codes.FailedPrecondition
 }
 
-// selected are the parameters of the lists, read.
-func (v *seriesServer) selected(in *anomalyv1.Selection, least int) (metricstore.Selection, error) {
-	var faults rpc.Violations
-	out := metricstore.Selection{Limit: limit(&faults, "selection.limit", in.GetLimit())}
-	if n := len(in.GetSelectors()); n < least || n > maxSelectors {
-		faults.Add("selection.selectors", fmt.Sprintf("%d, want %d to %d", n, least, maxSelectors))
+// parseSelection validates the parameters of the series and label endpoints.
+func (v *seriesServer) parseSelection(in *anomalyv1.Selection, minSelectors int) (metricstore.Selection, error) {
+	var violations rpc.Violations
+	out := metricstore.Selection{Limit: parseLimit(&violations, "selection.limit", in.GetLimit())}
+	if n := len(in.GetSelectors()); n < minSelectors || n > maxSelectors {
+		violations.Add("selection.selectors", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
 	}
 	var err error
 	out.Matchers, err = v.s.store.Select(in.GetSelectors())
-	faults.Check("selection.selectors", err)
-	out.Start, out.End = between(&faults, in.GetStartTime(), in.GetEndTime())
-	return out, faults.Err()
+	violations.Check("selection.selectors", err)
+	out.Start, out.End = parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
+	return out, violations.Err()
 }
 
-// between reads [start, end], which may be one instant, as Prometheus has it; zero times are open.
-func between(faults *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
+// parseClosedRange is like parseRange but, as in Prometheus, allows start to equal end.
+func parseClosedRange(violations *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
 	if start != nil && end != nil && start.AsTime().Equal(end.AsTime()) {
-		from, _ = span(faults, start, nil)
+		from, _ = parseRange(violations, start, nil)
 		return from, from
 	}
-	return span(faults, start, end)
+	return parseRange(violations, start, end)
 }
 
 func (v *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
-	done, err := v.use()
+	done, err := v.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	of, err := v.selected(in.GetSelection(), 1)
+	selection, err := v.parseSelection(in.GetSelection(), 1)
 	if err != nil {
 		return nil, err
 	}
-	found, warnings, err := v.s.store.Series(ctx, of)
+	found, warnings, err := v.s.store.Series(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -212,16 +212,16 @@ func (v *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesR
 }
 
 func (v *seriesServer) ListLabelNames(ctx context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
-	done, err := v.use()
+	done, err := v.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	of, err := v.selected(in.GetSelection(), 0)
+	selection, err := v.parseSelection(in.GetSelection(), 0)
 	if err != nil {
 		return nil, err
 	}
-	names, warnings, err := v.s.store.LabelNames(ctx, of)
+	names, warnings, err := v.s.store.LabelNames(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -229,19 +229,19 @@ func (v *seriesServer) ListLabelNames(ctx context.Context, in *anomalyv1.ListLab
 }
 
 func (v *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
-	done, err := v.use()
+	done, err := v.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	if in.GetLabel() == "" {
-		return nil, rpc.InvalidArgument("label", "empty, want the name of a label")
+		return nil, rpc.InvalidArgument("label", "must not be empty")
 	}
-	of, err := v.selected(in.GetSelection(), 0)
+	selection, err := v.parseSelection(in.GetSelection(), 0)
 	if err != nil {
 		return nil, err
 	}
-	values, warnings, err := v.s.store.LabelValues(ctx, in.GetLabel(), of)
+	values, warnings, err := v.s.store.LabelValues(ctx, in.GetLabel(), selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -249,29 +249,29 @@ func (v *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLa
 }
 
 func (v *seriesServer) ListMetadata(_ context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
-	var faults rpc.Violations
-	most := limit(&faults, "limit", in.GetLimit())
-	if err := faults.Err(); err != nil {
+	var violations rpc.Violations
+	limit := parseLimit(&violations, "limit", in.GetLimit())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	out := new(anomalyv1.ListMetadataResponse)
-	for _, f := range v.s.store.Families(in.GetMetric(), most) {
+	for _, f := range v.s.store.Families(in.GetMetric(), limit) {
 		out.Metrics = append(out.Metrics, &anomalyv1.MetricMetadata{Name: f.Name, Type: string(f.Type), Unit: f.Unit, Help: f.Help})
 	}
 	return out, nil
 }
 
 func (v *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
-	done, err := v.use()
+	done, err := v.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	var faults rpc.Violations
-	from, to := between(&faults, in.GetStartTime(), in.GetEndTime())
+	var violations rpc.Violations
+	from, to := parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
 	query, err := v.s.store.Parse(in.GetQuery())
-	faults.Check("query", err)
-	if err := faults.Err(); err != nil {
+	violations.Check("query", err)
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	found, err := v.s.store.Exemplars(ctx, query, from, to)
@@ -302,12 +302,12 @@ func (v *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetr
 	if err := request.UnmarshalProto(in.GetMetrics()); err != nil {
 		return nil, rpc.InvalidArgument("metrics", err.Error())
 	}
-	tally, err := v.s.record(ctx, request.Metrics(), v.s.deps.Now())
+	stats, err := v.s.writeTSDB(ctx, request.Metrics(), v.s.deps.Now())
 	switch {
 	case errors.Is(err, ErrStopped):
 		return nil, status.Error(codes.Unavailable, err.Error())
 	case err != nil:
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.WriteMetricsResponse{Stored: uint32(tally.Stored), Refused: uint32(tally.Late + tally.Over + tally.Invalid)}, nil
+	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Refused: uint32(stats.Late + stats.Over + stats.Invalid)}, nil
 }

@@ -22,9 +22,9 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func (r *rig) asks() *seriesServer { return &seriesServer{s: r.s} }
+func (r *harness) promQL() *seriesServer { return &seriesServer{s: r.s} }
 
-// latency is a total of n observations in each of the buckets (1, 2] and (2, 4].
+// latency returns a cumulative histogram with n observations in each of (1, 2] and (2, 4].
 func latency(at time.Time, n uint64) *metricsv1.Metric {
 	return &metricsv1.Metric{Name: "latency", Unit: "s", Data: &metricsv1.Metric_ExponentialHistogram{ExponentialHistogram: &metricsv1.ExponentialHistogram{
 		AggregationTemporality: metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE,
@@ -35,8 +35,8 @@ func latency(at time.Time, n uint64) *metricsv1.Metric {
 	}}}
 }
 
-// The reference is the library's own test storage and engine, with the same series written in its own notation.
-func TestAnswersAreThoseOfThePromQLLibraryOnTheSameSeries(t *testing.T) {
+// The reference is promqltest's storage and engine, loaded with the same series.
+func TestQueriesMatchPrometheus(t *testing.T) {
 	const load = `
 load 1m
   up{job="pay"} 1x20 0x20 _x5 1x15
@@ -45,7 +45,7 @@ load 1m
 `
 	reference, engine := promqltest.LoadedStorage(t, load), promqltest.NewTestEngine(t, false, 5*time.Minute, 1_000_000)
 	defer func() { require.NoError(t, reference.Close()) }()
-	r := newRig(t, func(c *Config) { c.SeriesRetention = 200 * time.Hour })
+	r := newHarness(t, func(c *Config) { c.SeriesRetention = 200 * time.Hour })
 	zero := time.Unix(0, 0)
 	r.clock.Store(int64(zero.Sub(begin)))
 	for i := range 61 {
@@ -79,16 +79,16 @@ load 1m
 	} {
 		want, err := engine.NewInstantQuery(t.Context(), reference, nil, query, at)
 		require.NoError(t, err)
-		got, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: query, Time: timestamppb.New(at)})
+		got, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: query, Time: timestamppb.New(at)})
 		require.NoError(t, err, query)
 		require.Equal(t, linesOf(want.Exec(t.Context()).Value), linesOfMessage(got.GetResult()), query)
 		want.Close()
 		if strings.HasSuffix(query, "m]") || strings.HasPrefix(query, `"`) {
-			continue // which is for one time only
+			continue // valid only as an instant query
 		}
 		want, err = engine.NewRangeQuery(t.Context(), reference, nil, query, zero, at, 90*time.Second)
 		require.NoError(t, err)
-		all, err := r.asks().QueryRange(t.Context(), &anomalyv1.QueryRangeRequest{
+		all, err := r.promQL().QueryRange(t.Context(), &anomalyv1.QueryRangeRequest{
 			Query: query, StartTime: timestamppb.New(zero), EndTime: timestamppb.New(at), Step: durationpb.New(90 * time.Second),
 		})
 		require.NoError(t, err, query)
@@ -97,7 +97,7 @@ load 1m
 	}
 }
 
-// linesOf writes each sample of a value on its line.
+// linesOf formats each sample as one line.
 func linesOf(v any) (lines []string) {
 	float := func(ls labels.Labels, t int64, f float64) { lines = append(lines, fmt.Sprint(ls.Map(), t, f)) }
 	distribution := func(ls labels.Labels, t int64, h *histogram.FloatHistogram) {
@@ -160,36 +160,36 @@ func linesOfMessage(in *anomalyv1.QueryResult) (lines []string) {
 	return lines
 }
 
-func TestTriflowsOwnFiguresCanBeAskedForAndAreTheSameAfterARestart(t *testing.T) {
-	r := newRig(t, nil)
-	r.feed("service.latency.p90", of("cart"), 10, 0.1, 0.2, 0.3)
+func TestDerivedSeriesAreQueryableAfterRestart(t *testing.T) {
+	r := newHarness(t, nil)
+	r.feed("service.latency.p90", serviceLabels("cart"), 10, 0.1, 0.2, 0.3)
 	r.restart(0)
-	got, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "triflow_service_latency_p90_seconds[1m]"})
+	got, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "triflow_service_latency_p90_seconds[1m]"})
 	require.NoError(t, err)
 	require.Equal(t, []float64{0.1, 0.2, 0.3}, got.GetResult().GetSeries()[0].GetValues())
 	require.Equal(t, map[string]string{"__name__": "triflow_service_latency_p90_seconds", "job": "triflow", "service": "cart"},
 		got.GetResult().GetSeries()[0].GetLabels())
 }
 
-func TestListsMayBeOfOneInstant(t *testing.T) {
-	r := newRig(t, nil)
+func TestListsAcceptInstantRange(t *testing.T) {
+	r := newHarness(t, nil)
 	r.push(1, gauge("up", begin, 1))
 	at := timestamppb.New(begin)
-	of := &anomalyv1.Selection{Selectors: []string{"up"}, StartTime: at, EndTime: at}
-	found, err := r.asks().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{Selection: of})
+	selection := &anomalyv1.Selection{Selectors: []string{"up"}, StartTime: at, EndTime: at}
+	found, err := r.promQL().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{Selection: selection})
 	require.NoError(t, err)
 	require.Len(t, found.GetSeries(), 1)
-	names, err := r.asks().ListLabelNames(t.Context(), &anomalyv1.ListLabelNamesRequest{Selection: of})
+	names, err := r.promQL().ListLabelNames(t.Context(), &anomalyv1.ListLabelNamesRequest{Selection: selection})
 	require.NoError(t, err)
 	require.Contains(t, names.GetNames(), "job")
-	_, err = r.asks().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: at})
+	_, err = r.promQL().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: at})
 	require.NoError(t, err)
-	_, err = r.asks().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: timestamppb.New(begin.Add(-1))})
+	_, err = r.promQL().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: timestamppb.New(begin.Add(-1))})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestAFaultyQueryNamesTheFieldAndTheFault(t *testing.T) {
-	r := newRig(t, nil)
+func TestQueryErrors(t *testing.T) {
+	r := newHarness(t, nil)
 	ranged := func(step time.Duration, length time.Duration) *anomalyv1.QueryRangeRequest {
 		return &anomalyv1.QueryRangeRequest{
 			Query: "up", StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin.Add(length)), Step: durationpb.New(step),
@@ -197,23 +197,26 @@ func TestAFaultyQueryNamesTheFieldAndTheFault(t *testing.T) {
 	}
 	for text, call := range map[string]func() error{
 		"query: 1:4: parse error: ": func() error {
-			_, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up{"})
+			_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up{"})
 			return err
 		},
-		"query: 0 bytes": func() error { _, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{}); return err },
-		"timeout: 0s": func() error {
-			_, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up", Timeout: durationpb.New(0)})
+		"query: must be 1 to 100000 bytes, got 0": func() error { _, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{}); return err },
+		"timeout: must be positive, got 0s": func() error {
+			_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up", Timeout: durationpb.New(0)})
 			return err
 		},
-		"step: 0s": func() error { _, err := r.asks().QueryRange(t.Context(), ranged(0, time.Hour)); return err },
-		"step: 1s makes 86400 steps": func() error {
-			_, err := r.asks().QueryRange(t.Context(), ranged(time.Second, 24*time.Hour))
+		"step: must be at least 1ms, got 0s": func() error { _, err := r.promQL().QueryRange(t.Context(), ranged(0, time.Hour)); return err },
+		"step: 1s results in 86400 steps": func() error {
+			_, err := r.promQL().QueryRange(t.Context(), ranged(time.Second, 24*time.Hour))
 			return err
 		},
-		"end_time: before start_time":  func() error { _, err := r.asks().QueryRange(t.Context(), ranged(time.Second, -time.Hour)); return err },
-		"selection.selectors: 0, want": func() error { _, err := r.asks().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{}); return err },
-		"label: empty": func() error {
-			_, err := r.asks().ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{})
+		"end_time: must not be before start_time": func() error {
+			_, err := r.promQL().QueryRange(t.Context(), ranged(time.Second, -time.Hour))
+			return err
+		},
+		"selection.selectors: must have 1 to 100 entries, got 0": func() error { _, err := r.promQL().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{}); return err },
+		"label: must not be empty": func() error {
+			_, err := r.promQL().ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{})
 			return err
 		},
 	} {
@@ -221,34 +224,34 @@ func TestAFaultyQueryNamesTheFieldAndTheFault(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err), text)
 		require.ErrorContains(t, err, text)
 	}
-	_, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up + on() group_left() vector(1) + 2 ^ 3", Timeout: durationpb.New(1)})
+	_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up + on() group_left() vector(1) + 2 ^ 3", Timeout: durationpb.New(1)})
 	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
-	r.end()
-	_, err = r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up"})
+	r.close()
+	_, err = r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up"})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
-func TestAnAnswerBeyondTheLimitOfNumbersIsRefused(t *testing.T) {
-	long := promql.Series{Floats: make([]promql.FPoint, maxNumbers/2+1)}
-	_, err := answer("", &promql.Result{Value: promql.Matrix{long, long}}, math.MaxInt)
+func TestOversizedResultIsRejected(t *testing.T) {
+	long := promql.Series{Floats: make([]promql.FPoint, maxResultValues/2+1)}
+	_, err := toQueryResult("", &promql.Result{Value: promql.Matrix{long, long}}, math.MaxInt)
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
-	got, err := answer("", &promql.Result{Value: promql.Matrix{long, long}}, 1)
+	got, err := toQueryResult("", &promql.Result{Value: promql.Matrix{long, long}}, 1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSeries(), 1)
 	require.Equal(t, []string{"results truncated due to limit"}, got.GetWarnings())
 }
 
-func TestMetricsThatAreJudgedAlreadyAreKeptAndNotJudgedAgain(t *testing.T) {
-	r := newRig(t, nil)
+func TestWriteMetricsSkipsDetection(t *testing.T) {
+	r := newHarness(t, nil)
 	b := metricsBatch(t, 1, gauge("red", begin, 7), gauge("late", begin.Add(-1000*time.Hour), 7))
-	got, err := r.asks().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: b.Payload})
+	got, err := r.promQL().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: b.Payload})
 	require.NoError(t, err)
 	require.EqualValues(t, 1, got.GetStored())
 	require.EqualValues(t, 1, got.GetRefused())
 	require.Empty(t, r.s.series)
-	answer, err := r.asks().Query(t.Context(), &anomalyv1.QueryRequest{Query: "red"})
+	response, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "red"})
 	require.NoError(t, err)
-	require.Equal(t, []float64{7}, answer.GetResult().GetSeries()[0].GetValues())
-	_, err = r.asks().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: []byte("\xff")})
+	require.Equal(t, []float64{7}, response.GetResult().GetSeries()[0].GetValues())
+	_, err = r.promQL().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: []byte("\xff")})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }

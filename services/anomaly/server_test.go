@@ -16,8 +16,8 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func TestBadInputNamesTheFieldAndTheLimit(t *testing.T) {
-	r := newRig(t, nil)
+func TestRequestValidation(t *testing.T) {
+	r := newHarness(t, nil)
 	observe := func(change func(*anomalyv1.Point)) func() error {
 		return func() error {
 			good, bad := point("a", nil, begin, 1), point("b", map[string]string{}, begin, 1)
@@ -46,27 +46,27 @@ func TestBadInputNamesTheFieldAndTheLimit(t *testing.T) {
 		call func() error
 		want string
 	}{
-		"no points":       {count(0), "points: 0, want 1 to 10000"},
-		"many points":     {count(10_001), "points: 10001, want 1 to 10000"},
-		"no name":         {observe(func(p *anomalyv1.Point) { p.Series.Name = "" }), "points[1].series.name: 0 bytes, want 1 to 256"},
-		"no series":       {observe(func(p *anomalyv1.Point) { p.Series = nil }), "points[1].series.name: 0 bytes, want 1 to 256"},
-		"long name":       {observe(func(p *anomalyv1.Point) { p.Series.Name = strings.Repeat("x", 257) }), "points[1].series.name: 257 bytes, want 1 to 256"},
+		"no points":       {count(0), "points: must have 1 to 10000 entries, got 0"},
+		"many points":     {count(10_001), "points: must have 1 to 10000 entries, got 10001"},
+		"no name":         {observe(func(p *anomalyv1.Point) { p.Series.Name = "" }), "points[1].series.name: must be 1 to 256 bytes, got 0"},
+		"no series":       {observe(func(p *anomalyv1.Point) { p.Series = nil }), "points[1].series.name: must be 1 to 256 bytes, got 0"},
+		"long name":       {observe(func(p *anomalyv1.Point) { p.Series.Name = strings.Repeat("x", 257) }), "points[1].series.name: must be 1 to 256 bytes, got 257"},
 		"no time":         {observe(func(p *anomalyv1.Point) { p.Time = nil }), "points[1].time: missing or out of range"},
-		"long value":      {observe(func(p *anomalyv1.Point) { p.Series.Labels["k"] = strings.Repeat("x", 1025) }), "points[1].series.labels: key of 1 and value of 1025 bytes"},
-		"long key":        {observe(func(p *anomalyv1.Point) { p.Series.Labels[strings.Repeat("x", 257)] = "" }), "points[1].series.labels: key of 257"},
+		"long value":      {observe(func(p *anomalyv1.Point) { p.Series.Labels["k"] = strings.Repeat("x", 1025) }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 1 and 1025"},
+		"long key":        {observe(func(p *anomalyv1.Point) { p.Series.Labels[strings.Repeat("x", 257)] = "" }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 257"},
 		"page size":       {list(&anomalyv1.ListAnomaliesRequest{PageSize: 1001}), "page_size: 1001"},
 		"page token":      {list(&anomalyv1.ListAnomaliesRequest{PageToken: "?"}), "page_token"},
 		"start time":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: outside}), "start_time"},
-		"empty span":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin)}), "end_time: want later than start_time"},
+		"empty span":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin)}), "end_time: must be after start_time"},
 		"series end time": {query(&anomalyv1.QuerySeriesRequest{EndTime: outside}), "end_time"},
 		"metrics start":   {metrics(&anomalyv1.QueryMetricsRequest{StartTime: outside}), "start_time"},
 		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: -1"},
-		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "no place")}), "page_token"},
+		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "bad cursor")}), "page_token"},
 		"many labels": {observe(func(p *anomalyv1.Point) {
 			for i := range 33 {
 				p.Series.Labels[strings.Repeat("x", i+1)] = ""
 			}
-		}), "points[1].series.labels: 33, want at most 32"},
+		}), "points[1].series.labels: must have at most 32 entries, got 33"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := c.call()
@@ -74,11 +74,11 @@ func TestBadInputNamesTheFieldAndTheLimit(t *testing.T) {
 			require.ErrorContains(t, err, c.want)
 		})
 	}
-	require.Empty(t, r.s.series, "a request is taken as a whole or not")
+	require.Empty(t, r.s.series, "an invalid request must not be partially applied")
 }
 
-func TestPointsThatAreNoNumbersAreCountedAndIgnored(t *testing.T) {
-	r := newRig(t, nil)
+func TestNonFinitePointsAreIgnored(t *testing.T) {
+	r := newHarness(t, nil)
 	out, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
 		point("a", nil, begin, math.NaN()), point("a", nil, begin, math.Inf(1)), point("a", nil, begin, 1),
 	}})
@@ -87,8 +87,8 @@ func TestPointsThatAreNoNumbersAreCountedAndIgnored(t *testing.T) {
 	require.EqualValues(t, 2, out.GetIgnored())
 }
 
-func TestPagesHoldEveryAnomalyOnceAndFiltersHold(t *testing.T) {
-	r := newRig(t, nil)
+func TestListAnomaliesPaginationAndFilters(t *testing.T) {
+	r := newHarness(t, nil)
 	for _, s := range []string{"a", "b", "c"} {
 		r.feed("edge.error.ratio", map[string]string{"client": "front", "server": s}, 50, append(repeat(0, 20), repeat(0.5, 3)...)...)
 	}
@@ -108,15 +108,15 @@ func TestPagesHoldEveryAnomalyOnceAndFiltersHold(t *testing.T) {
 	count := func(in *anomalyv1.ListAnomaliesRequest) int { return len(r.list(in).GetAnomalies()) }
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{Service: "b"}))
 	require.Equal(t, 0, count(&anomalyv1.ListAnomaliesRequest{Service: "d"}))
-	require.NoError(t, r.s.sweep(t.Context(), r.deps.Now())) // a was silent for long
+	require.NoError(t, r.s.sweep(t.Context(), r.deps.Now())) // resolves the anomaly of a
 	first := begin.Add(23 * 5 * time.Second)
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{EndTime: timestamppb.New(first)}))
 	require.Equal(t, 2, count(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(first.Add(1))}))
 }
 
-func TestSeriesAreShownInTheSpanAskedFor(t *testing.T) {
-	r := newRig(t, nil)
-	r.feed("service.request.rate", of("pay"), 50, 1, 2, 3, 4)
+func TestQuerySeriesTimeRange(t *testing.T) {
+	r := newHarness(t, nil)
+	r.feed("service.request.rate", serviceLabels("pay"), 50, 1, 2, 3, 4)
 	out, err := r.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{
 		Service: "pay", StartTime: timestamppb.New(begin.Add(10 * time.Second)), EndTime: timestamppb.New(begin.Add(20 * time.Second)),
 	})
@@ -125,13 +125,13 @@ func TestSeriesAreShownInTheSpanAskedFor(t *testing.T) {
 	require.Equal(t, []float64{2, 3}, out.GetSeries()[0].GetValues())
 }
 
-func TestEverySettingOutOfItsRangeIsNamed(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	require.NoError(t, settings.Defaults[Config]().Validate())
 	err := Config{Threshold: math.NaN()}.Validate()
 	for _, field := range []string{
-		"threshold", "window", "min_baseline", "keep", "stream_points", "max_series", "max_anomalies", "silence", "forget", "replay", "journal_bytes",
+		"threshold", "baseline-points", "min-baseline", "history-points", "stream-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl", "replay-window", "journal-bytes",
 	} {
-		require.ErrorContains(t, err, "anomaly."+field+": ")
+		require.ErrorContains(t, err, "anomaly."+field+" must be")
 	}
 	_, err = New(Config{}, Deps{})
 	require.Error(t, err)

@@ -19,60 +19,61 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
-// Deps is what the service is given.
+// Deps holds the service's dependencies.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// OnChange hears of an anomaly ("anomaly", id) that opened, grew or ended; nil for nobody. It is called outside of
-	// all locks, maybe by several goroutines.
+	// OnChange, if set, is called with ("anomaly", id) when an anomaly opens, changes or ends. It
+	// is called without locks held and possibly concurrently.
 	OnChange func(kind, id string)
 }
 
-// ErrStopped says that the service takes no more points.
+// ErrStopped is returned after Run has ended.
 var ErrStopped = errors.New("anomaly service has stopped")
 
-// sweepEvery is the pause between looks for silent series.
-const sweepEvery = 5 * time.Second
+// sweepInterval is how often idle series are checked.
+const sweepInterval = 5 * time.Second
 
-// rows is where anomalies are stored; a table.Table is.
-type rows interface {
+// anomalyStore is the subset of table.Table that the service uses.
+type anomalyStore interface {
 	Put(id string, a *anomalyv1.Anomaly) error
 	List(before string, limit int, keep func(*anomalyv1.Anomaly) bool) ([]*anomalyv1.Anomaly, string, error)
 	Close() error
 }
 
-// Service is the anomaly service. Push, Ready and its RPCs may be called by many goroutines.
+// Service is the anomaly service. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	deps    Deps
-	table   rows
+	table   anomalyStore
 	journal *journal
 	store   *metricstore.Store
 	metrics *metrics
-	stopped atomic.Bool // set under turn and reads
+	stopped atomic.Bool // set with writeMu and closeMu held
 
-	reads sync.RWMutex // held to read by who lists the table or uses the store, and to write by who closes them
+	closeMu sync.RWMutex // read-locked to use table and store; locked to close them
 
-	turn    sync.Mutex                    // one caller at a time changes series, the journal and the table, so that all have one order
-	unsaved map[string]*anomalyv1.Anomaly // guarded by turn: by id, what the table has not taken
+	writeMu sync.Mutex                    // orders updates to the series, journal and table consistently
+	unsaved map[string]*anomalyv1.Anomaly // pending table writes by ID; guarded by writeMu
 
-	mu     sync.Mutex // guards series and what is in them, meter and seen; taken under turn, never held during I/O
-	series map[string]*tracked
-	meter  *meter.Meter
-	seen   map[string]int64 // first point of each service, Unix ns
+	mu        sync.Mutex // guards the fields below; acquired after writeMu and never held during I/O
+	series    map[string]*trackedSeries
+	meter     *meter.Meter
+	firstSeen map[string]int64 // first point per service, in Unix ns
 }
 
-// New opens what is stored in deps.Dir and judges its last points again. Only the upkeep of the stores runs before Run.
+// New opens the stores in deps.Dir and replays the journal. Only store maintenance starts before
+// Run.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	s := &Service{
 		cfg: cfg, deps: deps, unsaved: map[string]*anomalyv1.Anomaly{},
-		series: map[string]*tracked{}, meter: meter.New(meter.Limits{Streams: cfg.MaxSeries, Points: cfg.StreamPoints}), seen: map[string]int64{},
+		series: map[string]*trackedSeries{}, meter: meter.New(meter.Limits{Streams: cfg.MaxSeries, Points: cfg.StreamPoints}), firstSeen: map[string]int64{},
 	}
 	var err error
 	s.table, err = table.Open(filepath.Join(deps.Dir, "anomalies"), cfg.MaxAnomalies, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
@@ -98,34 +99,34 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-// restore judges what is in the journal again, and makes the stored anomalies agree with the outcome: those that are no
-// longer open end at their last point.
+// restore replays the journal and updates the stored anomalies to match. Those that replay does not
+// reopen are resolved at their last point.
 func (s *Service) restore() error {
 	now := s.deps.Now()
-	err := s.journal.replay(now.Add(-s.cfg.Replay), func(in input) { s.judge(in) })
+	err := s.journal.replay(now.Add(-s.cfg.ReplayWindow), func(in input) { s.evaluate(in) })
 	if err != nil {
 		return err
 	}
 	var changed []*anomalyv1.Anomaly
 	open := map[string]bool{}
 	for _, t := range s.series {
-		if a := t.data.Open(); a != nil {
+		if a := t.detector.Open(); a != nil {
 			changed = append(changed, t.message(*a))
 			open[t.id] = true
 		}
 	}
-	left, _, err := s.table.List("", s.cfg.MaxAnomalies, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil && !open[a.GetId()] })
+	stale, _, err := s.table.List("", s.cfg.MaxAnomalies, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil && !open[a.GetId()] })
 	if err != nil {
 		return err
 	}
-	for _, a := range left {
+	for _, a := range stale {
 		a.EndTime = a.GetLastTime()
 	}
-	_, err = s.put(append(changed, left...))
+	_, err = s.put(append(changed, stale...))
 	return err
 }
 
-// Ready is nil until Run has ended.
+// Ready returns nil until Run has ended.
 func (s *Service) Ready() error {
 	if s.stopped.Load() {
 		return ErrStopped
@@ -133,22 +134,22 @@ func (s *Service) Ready() error {
 	return nil
 }
 
-// Run ends the anomalies of silent series until ctx ends, then closes the stores.
+// Run sweeps idle series until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
-	ticks := time.NewTicker(sweepEvery)
+	ticks := time.NewTicker(sweepInterval)
 	defer ticks.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			s.turn.Lock()
-			defer s.turn.Unlock()
-			s.reads.Lock()
-			defer s.reads.Unlock()
+			s.writeMu.Lock()
+			defer s.writeMu.Unlock()
+			s.closeMu.Lock()
+			defer s.closeMu.Unlock()
 			s.stopped.Store(true)
 			return s.close()
 		case <-ticks.C:
 			if err := s.sweep(ctx, s.deps.Now()); err != nil {
-				s.deps.Log.Error("anomalies of silent series not ended", "error", err)
+				s.deps.Log.Error("failed to resolve anomalies of idle series", "error", err)
 			}
 		}
 	}
@@ -158,46 +159,46 @@ func (s *Service) close() error {
 	return errors.Join(s.metrics.close(), s.store.Close(), s.journal.close(), s.table.Close())
 }
 
-// sweep ends the anomalies of series that are silent, and drops series that have been so for long.
+// sweep resolves timed-out anomalies and removes series that exceed SeriesTTL.
 func (s *Service) sweep(ctx context.Context, now time.Time) error {
-	return s.change(ctx, func() (changed []*anomalyv1.Anomaly) {
+	return s.update(ctx, func() (changed []*anomalyv1.Anomaly) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		forget := now.Add(-s.cfg.Forget).UnixNano()
+		cutoff := now.Add(-s.cfg.SeriesTTL).UnixNano()
 		for key, t := range s.series {
-			if s.silent(t, now.UnixNano()) {
-				changed = t.silence(changed)
+			if s.timedOut(t, now.UnixNano()) {
+				changed = t.resolve(changed)
 			}
-			if t.data.LastAt() < forget {
+			if t.detector.LastAt() < cutoff {
 				delete(s.series, key)
 			}
 		}
-		s.meter.Forget(forget)
-		s.forgetServices()
+		s.meter.Expire(cutoff)
+		s.pruneServices()
 		return changed
 	})
 }
 
-// forgetServices drops the services without a series; mu is held.
-func (s *Service) forgetServices() {
-	kept := make(map[string]int64, len(s.seen))
+// pruneServices removes services that have no series. The caller holds mu.
+func (s *Service) pruneServices() {
+	kept := make(map[string]int64, len(s.firstSeen))
 	for _, t := range s.series {
-		if first, ok := s.seen[about(t.name)]; ok {
-			kept[about(t.name)] = first
+		if first, ok := s.firstSeen[serviceOf(t.name)]; ok {
+			kept[serviceOf(t.name)] = first
 		}
 	}
-	s.seen = kept
+	s.firstSeen = kept
 }
 
-// change takes its turn, stores the anomalies that do gives, and tells of them.
-func (s *Service) change(ctx context.Context, do func() []*anomalyv1.Anomaly) error {
-	s.turn.Lock()
+// update calls do under writeMu, stores the anomalies it returns and sends change notifications.
+func (s *Service) update(ctx context.Context, do func() []*anomalyv1.Anomaly) error {
+	s.writeMu.Lock()
 	if s.stopped.Load() {
-		s.turn.Unlock()
+		s.writeMu.Unlock()
 		return ErrStopped
 	}
 	ids, err := s.put(do())
-	s.turn.Unlock()
+	s.writeMu.Unlock()
 	s.metrics.changes.Add(ctx, int64(len(ids)))
 	if s.deps.OnChange != nil {
 		for _, id := range ids {
@@ -207,7 +208,8 @@ func (s *Service) change(ctx context.Context, do func() []*anomalyv1.Anomaly) er
 	return err
 }
 
-// put stores anomalies, and those that could not be stored before, and gives the ids of those that are. turn is held.
+// put stores changed, retries earlier failed writes and returns the stored IDs. The caller holds
+// writeMu.
 func (s *Service) put(changed []*anomalyv1.Anomaly) (stored []string, err error) {
 	for _, a := range changed {
 		s.unsaved[a.GetId()] = a
@@ -216,7 +218,7 @@ func (s *Service) put(changed []*anomalyv1.Anomaly) (stored []string, err error)
 	var errs []error
 	for i, id := range ids {
 		if len(ids)-i > s.cfg.MaxAnomalies {
-			delete(s.unsaved, id) // the table would let go of it as well
+			delete(s.unsaved, id) // the table would evict it anyway
 			continue
 		}
 		if err := s.table.Put(id, s.unsaved[id]); err != nil {
@@ -229,12 +231,12 @@ func (s *Service) put(changed []*anomalyv1.Anomaly) (stored []string, err error)
 	return stored, errors.Join(errs...)
 }
 
-// sizes counts the series, the open anomalies, and the series for PromQL.
+// sizes returns the numbers of monitored series, open anomalies and active TSDB series.
 func (s *Service) sizes() (series, open, active int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range s.series {
-		if t.data.Open() != nil {
+		if t.detector.Open() != nil {
 			open++
 		}
 	}

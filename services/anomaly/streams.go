@@ -14,55 +14,55 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
-// metricQuery selects streams of OTLP metrics; a zero field selects all.
+// metricQuery selects OTLP streams. Zero-valued filters match everything.
 type metricQuery struct {
 	name, service string
 	from, to      time.Time
 	limit         int
-	after         place
+	after         streamCursor
 }
 
-// place is where a stream stands in the list of all: by name, then by the order in which they came first.
-type place struct {
+// streamCursor orders streams by name and then by creation.
+type streamCursor struct {
 	name  string
-	order uint64 // from 1
+	order uint64 // starts at 1
 }
 
-func placeOf(s *meter.Stream) place { return place{s.Name, s.Order} }
+func cursorOf(s *meter.Stream) streamCursor { return streamCursor{s.Name, s.Order} }
 
-func (p place) compare(q place) int {
+func (p streamCursor) compare(q streamCursor) int {
 	return cmp.Or(strings.Compare(p.name, q.name), cmp.Compare(p.order, q.order))
 }
 
-// String is the cursor of a page that ends with p.
-func (p place) String() string { return strconv.FormatUint(p.order, 10) + " " + p.name }
+// String encodes the cursor.
+func (p streamCursor) String() string { return strconv.FormatUint(p.order, 10) + " " + p.name }
 
-func parsePlace(cursor string) (place, error) {
+func parseCursor(cursor string) (streamCursor, error) {
 	if cursor == "" {
-		return place{}, nil
+		return streamCursor{}, nil
 	}
 	order, name, found := strings.Cut(cursor, " ")
 	n, err := strconv.ParseUint(order, 10, 64)
 	if err != nil || !found {
-		return place{}, pagination.ErrToken
+		return streamCursor{}, pagination.ErrToken
 	}
-	return place{name, n}, nil
+	return streamCursor{name, n}, nil
 }
 
-// metricStreams gives a page of streams, and the cursor of the next, empty on the last.
+// metricStreams returns a page of streams and the next cursor, which is empty on the last page.
 func (s *Service) metricStreams(q metricQuery) (rows []*anomalyv1.MetricStream, next string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var found []*meter.Stream
 	for m := range s.meter.All {
-		if (q.name == "" || m.Name == q.name) && (q.service == "" || m.Labels["service"] == q.service) && placeOf(m).compare(q.after) > 0 {
+		if (q.name == "" || m.Name == q.name) && (q.service == "" || m.Labels["service"] == q.service) && cursorOf(m).compare(q.after) > 0 {
 			found = append(found, m)
 		}
 	}
-	slices.SortFunc(found, func(a, b *meter.Stream) int { return placeOf(a).compare(placeOf(b)) })
+	slices.SortFunc(found, func(a, b *meter.Stream) int { return cursorOf(a).compare(cursorOf(b)) })
 	if len(found) > q.limit {
 		found = found[:q.limit]
-		next = placeOf(found[q.limit-1]).String()
+		next = cursorOf(found[q.limit-1]).String()
 	}
 	for _, m := range found {
 		rows = append(rows, q.row(m))
@@ -73,7 +73,7 @@ func (s *Service) metricStreams(q metricQuery) (rows []*anomalyv1.MetricStream, 
 func (q metricQuery) row(m *meter.Stream) *anomalyv1.MetricStream {
 	out := &anomalyv1.MetricStream{
 		Name: m.Name, Labels: m.Labels, Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
-		Type: metricTypes[m.Type], Temporality: temporality(m), Figures: figures(m),
+		Type: metricTypes[m.Type], Temporality: temporality(m), Figures: streamStats(m),
 	}
 	for _, p := range m.Points {
 		at := time.Unix(0, p.At)
@@ -102,12 +102,12 @@ func temporality(m *meter.Stream) anomalyv1.Temporality {
 	return anomalyv1.Temporality_TEMPORALITY_CUMULATIVE
 }
 
-func figures(m *meter.Stream) *anomalyv1.StreamFigures {
-	f := m.Figures
+func streamStats(m *meter.Stream) *anomalyv1.StreamFigures {
+	f := m.Stats
 	out := &anomalyv1.StreamFigures{
 		FiniteCount: f.Finite, NonFiniteCount: f.NonFinite, Gaps: f.Gaps, Resets: f.Resets, Duplicates: f.Duplicates, Late: f.Late,
 	}
-	if f.Finite > 0 && m.Numbers() {
+	if f.Finite > 0 && m.IsNumeric() {
 		out.FiniteMean = &f.Mean
 	}
 	for q, field := range map[float64]**float64{0.5: &out.P50, 0.9: &out.P90, 0.99: &out.P99} {
@@ -118,14 +118,14 @@ func figures(m *meter.Stream) *anomalyv1.StreamFigures {
 	return out
 }
 
-func metricPoint(of meter.Identity, p meter.Point) *anomalyv1.MetricPoint {
+func metricPoint(identity meter.Identity, p meter.Point) *anomalyv1.MetricPoint {
 	out := &anomalyv1.MetricPoint{Time: timestamppb.New(time.Unix(0, p.At)), Marks: marks(p)}
 	if p.Start != 0 {
 		out.StartTime = timestamppb.New(time.Unix(0, p.Start))
 	}
 	switch {
 	case p.Gap:
-	case !of.Numbers():
+	case !identity.IsNumeric():
 		out.Count = &p.Count
 		if p.HasSum {
 			out.Sum = &p.Sum
@@ -135,18 +135,18 @@ func metricPoint(of meter.Identity, p meter.Point) *anomalyv1.MetricPoint {
 	default:
 		out.Value = &anomalyv1.MetricPoint_AsDouble{AsDouble: p.Number.Double}
 	}
-	if p.HasAdded {
-		out.DeltaCount = &p.AddedCount
+	if p.HasDelta {
+		out.DeltaCount = &p.DeltaCount
 	}
-	if p.HasAddedSum {
-		out.DeltaSum = &p.AddedSum
+	if p.HasDeltaSum {
+		out.DeltaSum = &p.DeltaSum
 	}
 	return out
 }
 
 func marks(p meter.Point) (out []anomalyv1.PointMark) {
 	for _, m := range []struct {
-		is   bool
+		set  bool
 		mark anomalyv1.PointMark
 	}{
 		{p.Gap, anomalyv1.PointMark_POINT_MARK_GAP},
@@ -154,7 +154,7 @@ func marks(p meter.Point) (out []anomalyv1.PointMark) {
 		{p.First, anomalyv1.PointMark_POINT_MARK_FIRST},
 		{p.Reset, anomalyv1.PointMark_POINT_MARK_RESET},
 	} {
-		if m.is {
+		if m.set {
 			out = append(out, m.mark)
 		}
 	}

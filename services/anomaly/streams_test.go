@@ -15,14 +15,14 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func (r *rig) streams(in *anomalyv1.QueryMetricsRequest) []*anomalyv1.MetricStream {
+func (r *harness) streams(in *anomalyv1.QueryMetricsRequest) []*anomalyv1.MetricStream {
 	out, err := r.QueryMetrics(r.t.Context(), in)
 	require.NoError(r.t, err)
 	return out.GetStreams()
 }
 
-func TestAMetricIsToldAsItWasReadAlsoInJSON(t *testing.T) {
-	r := newRig(t, nil)
+func TestQueryMetricsReturnsRawPoints(t *testing.T) {
+	r := newHarness(t, nil)
 	second := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Second) }
 	gap := gauge("lb.limit", second(3), 0)
 	gap.GetGauge().GetDataPoints()[0].Flags = 1
@@ -50,10 +50,10 @@ func TestAMetricIsToldAsItWasReadAlsoInJSON(t *testing.T) {
 	check()
 	r.restart(time.Second)
 	check()
-	require.Equal(t, []float64{1.5}, r.values("lb.limit"), "what is watched is finite")
+	require.Equal(t, []float64{1.5}, r.values("lb.limit"), "monitored series must contain only finite values")
 }
 
-// withDuplicates sets the figure, which after a restart counts only what came since.
+// withDuplicates overrides the duplicate count, which a restart resets.
 func withDuplicates(t *testing.T, text []byte, n string) string {
 	var m map[string]any
 	require.NoError(t, json.Unmarshal(text, &m))
@@ -63,8 +63,8 @@ func withDuplicates(t *testing.T, text []byte, n string) string {
 	return string(out)
 }
 
-func TestADistributionHasQuantilesOrNone(t *testing.T) {
-	r := newRig(t, nil)
+func TestEmptyHistogramHasNoQuantiles(t *testing.T) {
+	r := newHarness(t, nil)
 	point := func(count, zero uint64) *metricsv1.ExponentialHistogramDataPoint {
 		return &metricsv1.ExponentialHistogramDataPoint{TimeUnixNano: uint64(begin.UnixNano()), Count: count, ZeroCount: zero, Sum: proto.Float64(math.NaN())}
 	}
@@ -83,8 +83,8 @@ func TestADistributionHasQuantilesOrNone(t *testing.T) {
 	}
 }
 
-func TestPagesHoldEveryStreamOnceAndTheWindowBoundsThePoints(t *testing.T) {
-	r := newRig(t, nil)
+func TestQueryMetricsPaginationAndFilters(t *testing.T) {
+	r := newHarness(t, nil)
 	for i, name := range []string{"c", "a", "b", "a"} {
 		m := gauge(name, begin.Add(time.Duration(i)*time.Second), 1)
 		if i == 3 {

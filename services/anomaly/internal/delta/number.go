@@ -1,13 +1,13 @@
 package delta
 
-// Number is the total of a sum that only rises, exact for integers.
+// Number is the value of a monotonic sum. Integers are kept exact.
 type Number struct {
 	Int    int64 // if IsInt
 	Double float64
 	IsInt  bool
 }
 
-// Float gives the nearest floating-point number.
+// Float returns n as a float64.
 func (n Number) Float() float64 {
 	if n.IsInt {
 		return float64(n.Int)
@@ -15,10 +15,10 @@ func (n Number) Float() float64 {
 	return n.Double
 }
 
-// Since implements Total. Between an integer and none both count as floating-point numbers.
+// Since implements Total. Mixed integer and floating-point values are compared as floats.
 func (n Number) Since(before Number) (Number, bool) {
 	if n.IsInt && before.IsInt {
-		// The difference of two integers may be beyond 64 bits, though not that of two totals that began at zero.
+		// Overflow is impossible for totals that start at zero, so it is treated as a reset.
 		added := n.Int - before.Int
 		return Number{Int: added, IsInt: true}, n.Int >= before.Int && added >= 0
 	}

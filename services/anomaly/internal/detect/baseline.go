@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// baseline holds the last good points of a series: their values in order of size for the median and the median
-// absolute deviation, their counts for the counting distance, and a weighted mean that follows them.
+// baseline holds the recent normal points: sorted values for the median and MAD, event counts and
+// an EWMA.
 type baseline struct {
 	window int
 	fifo   []sample
@@ -25,7 +25,7 @@ type sample struct {
 
 func (b *baseline) size() int { return len(b.fifo) }
 
-// add takes s in and lets the oldest go when the window is full.
+// add inserts s, evicting the oldest sample if the window is full.
 func (b *baseline) add(s sample, alpha float64) {
 	if len(b.fifo) == b.window {
 		old := b.fifo[0]
@@ -43,8 +43,8 @@ func (b *baseline) add(s sample, alpha float64) {
 	b.ewma.add(b.clip(s.y), alpha)
 }
 
-// clip pulls y to within five robust deviations of the median, so that one good point that is odd, like the first of a
-// rate, which covers part of its interval only, does not widen the weighted deviation for long.
+// clip clamps y to five robust deviations from the median so that one outlier does not inflate the
+// EWMA variance.
 func (b *baseline) clip(y float64) float64 {
 	if len(b.sorted) < 5 {
 		return y
@@ -56,12 +56,11 @@ func (b *baseline) clip(y float64) float64 {
 	return math.Max(m-5*mad, math.Min(m+5*mad, y))
 }
 
-// median gives the middle value; NaN without points.
+// median returns the median, or NaN if empty.
 func (b *baseline) median() float64 { return middle(b.sorted) }
 
-// deviation gives 1.4826 times the median distance from the median, which estimates the standard deviation of normal
-// noise. The distances are two runs that rise away from the median, so the middle one is found by merging, without
-// sorting.
+// deviation returns 1.4826 · MAD. The distances form two sorted runs, so it merges rather than
+// sorts them.
 func (b *baseline) deviation() float64 {
 	n := len(b.sorted)
 	if n == 0 {
@@ -105,7 +104,7 @@ type ewma struct {
 	variance float64
 }
 
-// add gives y the weight max(alpha, 1/k) as the k-th point: the plain mean and variance at first, then exponential.
+// add weights point k by max(alpha, 1/k), so early results equal the plain mean and variance.
 func (e *ewma) add(y, alpha float64) {
 	e.points++
 	w := math.Max(alpha, 1/float64(e.points))

@@ -8,7 +8,7 @@ import (
 
 const perDay = 17280 // points five seconds apart
 
-func TestHealthySeriesRaiseLessThanOneAlarmInTenDays(t *testing.T) {
+func TestIntegrationFalseAlarmRate(t *testing.T) {
 	for _, m := range models() {
 		t.Run(m.name, func(t *testing.T) {
 			const days = 10
@@ -23,7 +23,7 @@ func TestHealthySeriesRaiseLessThanOneAlarmInTenDays(t *testing.T) {
 	}
 }
 
-func TestHealthySeriesAreQuietWhileTheBaselineIsShort(t *testing.T) {
+func TestIntegrationFalseAlarmRateWithShortBaseline(t *testing.T) {
 	for _, m := range models() {
 		t.Run(m.name, func(t *testing.T) {
 			const starts = 3000
@@ -38,7 +38,7 @@ func TestHealthySeriesAreQuietWhileTheBaselineIsShort(t *testing.T) {
 	}
 }
 
-func TestStepsAreFound(t *testing.T) {
+func TestDetectsStepChanges(t *testing.T) {
 	for _, m := range models() {
 		for _, c := range []struct {
 			name  string
@@ -46,7 +46,7 @@ func TestStepsAreFound(t *testing.T) {
 			share int // per cent
 		}{{"after a minute", 13, 80}, {"after five minutes", 60, 96}} {
 			t.Run(m.name+" "+c.name, func(t *testing.T) {
-				if m.light && c.fault < 20 {
+				if m.accumulator && c.fault < 20 {
 					t.Log("too few observations in a minute for a baseline, by design")
 					return
 				}
@@ -71,7 +71,7 @@ func TestStepsAreFound(t *testing.T) {
 	}
 }
 
-// allowed gives the number of false alarms for noise that the detectors assume, and for rougher noise.
+// allowed returns the false alarm budget, which is higher for noise that violates the model.
 func allowed(m model, assumed, rough int) int {
 	if m.rough {
 		return rough

@@ -1,32 +1,25 @@
-// Package detect finds where a series leaves its own past. It is pure: points go in, changes of an anomaly come out.
+// Package detect finds anomalies in a time series by comparing each point with a rolling baseline:
 //
-// A point is judged against a baseline that holds neither itself nor anything suspect:
+//	[ baseline: last Window normal points ][ guard ][ point under test ]
 //
-//	past ──────────────────────────────────────────────►
-//	[ baseline: last Window good points ][ guard ][ point under test ]
+// The guard delays points so that the onset of an anomaly does not contaminate the baseline.
+// Suspect points are excluded until enough occur in a row to be accepted as a new level.
 //
-// A point first waits in the guard, so that the first, still weak points of a departure do not teach the baseline. It
-// leaves the guard into the baseline, unless it was suspect; suspects stay out, until so many in a row were that they
-// are the new level.
+// A point's score is the minimum of three distances:
+//   - Robust: from the median, in units of 1.4826 · MAD.
+//   - EWMA: from the exponentially weighted mean, in units of its deviation (West 1979). Point k
+//     has weight max(Alpha, 1/k).
+//   - Count-based, if the number of observations is known: the signed root of the G statistic,
+//     binomial for ratios and Poisson for rates. It remains valid for small counts and zero
+//     baselines.
 //
-// Three distances are taken, and the score is the least of them, so that an anomaly is what all of them see:
+// Each kind of series has a minimum scale, which covers constant baselines and sampling noise, and
+// a minimum effect size. Non-finite points and those with too few observations are not scored.
+// Durations are compared as logarithms, because their noise is multiplicative.
 //
-//   - robust: from the median, in units of 1.4826 · MAD, which is the standard deviation for normal noise;
-//   - EWMA: from the exponentially weighted mean, in units of its exponentially weighted deviation (West 1979, with the
-//     weight of the k-th point max(Alpha, 1/k), so that it starts as the plain mean and variance);
-//   - counting, where the number of observations is known: the signed root of the likelihood ratio between "the same
-//     rate as in the baseline" and "its own rate", binomial for ratios and Poisson for rates (the G test), which is a
-//     standard normal deviate in theory and stays right for small counts and for a baseline of zeros.
+// An anomaly opens when at least two of the last five points deviate in the same direction, are the
+// majority since the first of them, each score half the threshold, and together reach it
+// (Stouffer's Σz/√n). It closes after several normal points or when the new level is accepted.
 //
-// Both scales have a floor from what is known of the kind of series (kind.go): a constant past does not make the next
-// value infinitely strange, a mean of zero divides nothing, and sampling noise of a point with few observations is
-// allowed for. A departure that is too small to matter scores 0, however certain it is. A point that is not finite, or
-// has too few observations, is not judged.
-//
-// An anomaly opens when two to five of the last five points agree on the direction, are most of the points since the
-// first of them, each score at least half of the threshold and together, as Stouffer's Σz/√n, reach it. One point alone
-// never opens it: a pause of a machine is an outlier, not a change. It closes after a few good points, or when it is
-// accepted as the new level.
-//
-// Durations are examined as logarithms, because their noise is multiplicative.
+// The package reads no clock and does no I/O.
 package detect

@@ -5,22 +5,22 @@ import (
 	"strings"
 )
 
-// Kind says what is known of the noise of a series, from its name.
+// Kind selects the noise model of a series.
 type Kind int
 
-// The kinds.
+// Series kinds.
 const (
 	Gauge       Kind = iota // anything else
 	Ratio                   // a share of the observations, 0 to 1
 	Rate                    // events a second
 	Duration                // seconds, a quantile or mean of the observations
 	Fanout                  // events for each observation
-	Utilization             // a share of a resource, 0 to 1; only a rise is judged
-	Backlog                 // things that wait; only a rise is judged
-	Shown                   // kept to be shown, never judged
+	Utilization             // a share of a resource, 0 to 1; only a rise is evaluated
+	Backlog                 // queued items; only a rise is evaluated
+	DisplayOnly             // never evaluated
 )
 
-// KindOf tells the kind of the series with this name.
+// KindOf infers the kind from a series name.
 func KindOf(name string) Kind {
 	switch {
 	case name == "edge.fanout":
@@ -37,12 +37,12 @@ func KindOf(name string) Kind {
 	return Gauge
 }
 
-// noise is what is known beforehand of a kind. Scales are in the domain in which the kind is examined.
+// noise holds a kind's minimum scales, in its transformed domain.
 type noise struct {
 	relative  float64 // least spread, as a share of the level
 	absolute  float64 // least spread, as a value
 	sampling  float64 // spread of the point of one observation; of n observations it is this / √n
-	minWeight float64 // a point with a known, smaller number of observations is not judged
+	minWeight float64 // a point with a known, smaller number of observations is not evaluated
 }
 
 // noises states the floors. A p90 of n log-normal durations with deviation σ has the relative error 1.71 σ/√n; σ of a
@@ -55,16 +55,17 @@ var noises = [...]noise{
 	Fanout:      {relative: 0.05, absolute: 0.02, sampling: 1, minWeight: 4},
 	Utilization: {relative: 0.05, absolute: 0.02},
 	Backlog:     {relative: 0.25, absolute: 3},
-	Shown:       {},
+	DisplayOnly: {},
 }
 
-// started is added to a duration before its logarithm is taken: zero has one, and noise far below a millisecond is none.
-const started = 0.001
+// logOffset is added to durations before taking the logarithm, to handle zero and ignore
+// sub-millisecond noise.
+const logOffset = 0.001
 
-// domain maps a value to where its noise is even.
+// domain applies the variance-stabilizing transform.
 func (k Kind) domain(value float64) float64 {
 	if k == Duration {
-		return math.Log(math.Max(value, 0) + started)
+		return math.Log(math.Max(value, 0) + logOffset)
 	}
 	return value
 }
@@ -72,12 +73,12 @@ func (k Kind) domain(value float64) float64 {
 // value maps back from the domain.
 func (k Kind) value(y float64) float64 {
 	if k == Duration {
-		return math.Exp(y) - started
+		return math.Exp(y) - logOffset
 	}
 	return y
 }
 
-// unit gives the scale s around y in the unit of the value.
+// unit converts scale s around y to the unit of the value.
 func (k Kind) unit(y, s float64) float64 {
 	if k == Duration {
 		return math.Exp(y) * s
@@ -85,7 +86,8 @@ func (k Kind) unit(y, s float64) float64 {
 	return s
 }
 
-// floor gives the least scale for a point of the given number of observations (0: not known) around level, which is in the domain.
+// floor returns the minimum scale around the transformed level for a number of observations, 0 if
+// unknown.
 func (k Kind) floor(level, weight, interval float64) float64 {
 	n := noises[k]
 	floor := math.Max(n.absolute, n.relative*math.Abs(level))
@@ -110,8 +112,8 @@ func (k Kind) floor(level, weight, interval float64) float64 {
 	return 1 // a gauge that was always exactly zero: one of its units
 }
 
-// matters tells whether the step from expected to value is large enough for anyone to care; both are values, not in
-// the domain.
+// matters reports whether the difference between two untransformed values reaches the minimum
+// effect size.
 func (k Kind) matters(expected, value, weight float64) bool {
 	by := math.Abs(value - expected)
 	switch k {
@@ -127,7 +129,7 @@ func (k Kind) matters(expected, value, weight float64) bool {
 		return value > expected && by >= 0.15
 	case Backlog:
 		return value > expected && by >= 10 && by >= expected
-	case Shown:
+	case DisplayOnly:
 		return false
 	default:
 		return by >= 0.5*math.Abs(expected)

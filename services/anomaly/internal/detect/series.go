@@ -9,20 +9,20 @@ type Point struct {
 	Weight float64 // observations behind the value; 0: not known
 }
 
-// Result says what became of a point.
+// Result reports whether a point was accepted.
 type Result int
 
-// The results.
+// Results of Add.
 const (
-	Taken     Result = iota
+	Accepted  Result = iota
 	Late             // at or before the last point
 	NotFinite        // NaN, infinite, or a weight that is not or is negative
 )
 
-// Change says what a point did to the anomaly of its series.
+// Change is the effect of a point on its series' anomaly.
 type Change int
 
-// The changes.
+// Anomaly transitions.
 const (
 	None Change = iota
 	Opened
@@ -30,7 +30,8 @@ const (
 	Closed
 )
 
-// Anomaly is a stretch in which the series is away from its past. Times are Unix ns.
+// Anomaly is an interval in which a series deviates from its baseline. Times are in Unix
+// nanoseconds.
 type Anomaly struct {
 	Up         bool
 	Score      float64 // largest distance so far, absolute
@@ -43,21 +44,21 @@ type Anomaly struct {
 	End        int64 // 0 while it goes on
 }
 
-// Series follows one series. It belongs to one goroutine at a time.
+// Series detects anomalies in one time series. It is not safe for concurrent use.
 type Series struct {
-	kind    Kind
-	options Options
-	base    baseline
-	points  []Point // oldest first, at most options.Keep
-	light   light
-	guard   []waiting
-	recent  []verdict // the last ones judged
-	open    *Anomaly
-	calm    int      // good points in a row while open
-	apart   []sample // kept out of the baseline by the open anomaly
+	kind        Kind
+	options     Options
+	base        baseline
+	points      []Point // oldest first, at most options.Keep
+	accumulator accumulator
+	guard       []waiting
+	recent      []verdict // the last ones evaluated
+	open        *Anomaly
+	calm        int      // good points in a row while open
+	apart       []sample // kept out of the baseline by the open anomaly
 }
 
-// observation is a point, or several light ones together, as it is examined.
+// observation is one point, or several accumulated ones, ready for scoring.
 type observation struct {
 	at       int64
 	value    float64
@@ -78,7 +79,7 @@ func New(k Kind, o Options) *Series {
 	return &Series{kind: k, options: o, base: baseline{window: o.Window}}
 }
 
-// Points gives what is kept, oldest first; it stays valid until the next Add.
+// Points returns the retained points, oldest first. They are valid until the next Add.
 func (s *Series) Points() []Point { return s.points }
 
 // LastAt is the time of the latest point, 0 without one.
@@ -89,13 +90,13 @@ func (s *Series) LastAt() int64 {
 	return s.points[len(s.points)-1].At
 }
 
-// Due tells when the point after the latest is overdue, in Unix ns: after three of the gaps between the last ones.
+// Due returns the Unix ns at which the next point is overdue: three mean intervals after the last.
 func (s *Series) Due() int64 { return s.LastAt() + int64(3*meanGap(s.points)) }
 
-// Open gives the anomaly that goes on, or nil.
+// Open returns the open anomaly, or nil.
 func (s *Series) Open() *Anomaly { return s.open }
 
-// Add takes a point in. On a change it gives the anomaly as it is then.
+// Add processes a point. If the anomaly changed, it also returns its new state.
 func (s *Series) Add(p Point) (Result, Change, Anomaly) {
 	switch {
 	case !finite(p.Value) || !finite(p.Weight) || p.Weight < 0:
@@ -108,32 +109,32 @@ func (s *Series) Add(p Point) (Result, Change, Anomaly) {
 		gap = float64(p.At-s.LastAt()) / 1e9
 	}
 	s.keep(p)
-	if s.kind == Shown {
-		return Taken, None, Anomaly{}
+	if s.kind == DisplayOnly {
+		return Accepted, None, Anomaly{}
 	}
-	o, enough := s.light.join(s.kind, p, gap)
+	o, enough := s.accumulator.join(s.kind, p, gap)
 	if !enough {
-		return Taken, None, Anomaly{}
+		return Accepted, None, Anomaly{}
 	}
-	v := judge(s.kind, &s.base, s.options, o)
+	v := evaluate(s.kind, &s.base, s.options, o)
 	change, a := s.follow(v)
 	if accepted := s.learn(o, v); accepted && s.open != nil {
 		change, a = Closed, s.end(o.at)
 	}
-	return Taken, change, a
+	return Accepted, change, a
 }
 
-// Silence ends the open anomaly because no point came any more; at is the time to give as its end.
-func (s *Series) Silence(at int64) (Change, Anomaly) {
+// Resolve ends the open anomaly at the given time because the series is idle.
+func (s *Series) Resolve(at int64) (Change, Anomaly) {
 	if s.open == nil {
 		return None, Anomaly{}
 	}
 	return Closed, s.end(at)
 }
 
-// Quiet gives a new rate the past that it had before its first event, which is p: zeros since then, one for each interval
-// of p, at most a window of them. p itself is still to be added.
-func (s *Series) Quiet(since int64, p Point) {
+// BackfillZeros seeds a new rate series with up to one window of zeros before its first point p,
+// which the caller must still add.
+func (s *Series) BackfillZeros(since int64, p Point) {
 	step := int64(interval(s.kind, p, 0) * 1e9)
 	if step <= 0 || len(s.points) > 0 {
 		return
@@ -151,9 +152,9 @@ func (s *Series) keep(p Point) {
 	s.points = append(s.points, p)
 }
 
-// follow moves the anomaly on by one verdict.
+// follow applies one verdict to the anomaly state.
 func (s *Series) follow(v verdict) (Change, Anomaly) {
-	if !v.judged {
+	if !v.evaluated {
 		return None, Anomaly{}
 	}
 	if len(s.recent) == memory {
@@ -201,8 +202,7 @@ func (s *Series) end(at int64) Anomaly {
 	return a
 }
 
-// learn passes the point through the guard into the baseline, or beside it. It tells whether the series has been away
-// for so long that this is its level now.
+// learn moves a point through the guard and reports whether the deviation has become the new level.
 func (s *Series) learn(o observation, v verdict) (accepted bool) {
 	s.guard = append(s.guard, waiting{sample: o.sample, at: o.at, suspect: v.suspect(s.options.Threshold)})
 	if len(s.guard) <= s.options.Guard {
@@ -224,7 +224,7 @@ func (s *Series) learn(o observation, v verdict) (accepted bool) {
 	return true
 }
 
-// pointsPerDay goes by the last points.
+// pointsPerDay extrapolates from the recent points.
 func pointsPerDay(points []Point) float64 {
 	const day = 86400e9
 	if gap := meanGap(points); gap > 0 {

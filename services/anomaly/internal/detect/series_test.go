@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// feed adds values five seconds apart and tells the changes by the index of the point.
+// feed adds values five seconds apart and returns the changes by point index.
 type feed struct {
 	s       *Series
 	n       int
@@ -35,7 +35,7 @@ func repeat(v float64, n int) []float64 {
 	return values
 }
 
-func TestAnAnomalyOpensGrowsAndCloses(t *testing.T) {
+func TestAnomalyLifecycle(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(100, repeat(0, 12)...)
 	f.add(100, 0.5, 0.5, 0.6)
@@ -52,13 +52,13 @@ func TestAnAnomalyOpensGrowsAndCloses(t *testing.T) {
 	require.Equal(t, int64(18)*5e9, f.last.End)
 }
 
-func TestTheFirstPointsAreNotJudged(t *testing.T) {
+func TestWarmUp(t *testing.T) {
 	f := newFeed(Gauge)
 	f.add(0, 1, 1000, 1, 1000, 1, 1000, 1, 1000)
 	require.Empty(t, f.changes)
 }
 
-func TestOnePointAloneIsAnOutlier(t *testing.T) {
+func TestSingleOutlierIsIgnored(t *testing.T) {
 	f := newFeed(Duration)
 	f.add(100, repeat(0.02, 40)...)
 	f.add(100, 9)
@@ -66,7 +66,7 @@ func TestOnePointAloneIsAnOutlier(t *testing.T) {
 	require.Empty(t, f.changes)
 }
 
-func TestAConstantPastDoesNotMakeASmallStepStrange(t *testing.T) {
+func TestSmallStepOnConstantBaseline(t *testing.T) {
 	for k, step := range map[Kind][2]float64{
 		Gauge: {100, 120}, Ratio: {0, 0.01}, Duration: {0.02, 0.024}, Utilization: {0.5, 0.55}, Fanout: {1, 1.1}, Rate: {100, 110},
 	} {
@@ -77,7 +77,7 @@ func TestAConstantPastDoesNotMakeASmallStepStrange(t *testing.T) {
 	}
 }
 
-func TestAPastOfZerosDividesNothing(t *testing.T) {
+func TestZeroBaseline(t *testing.T) {
 	for k, step := range map[Kind]float64{Gauge: 50, Ratio: 0.5, Duration: 0.5, Utilization: 0.9, Fanout: 3, Rate: 50} {
 		f := newFeed(k)
 		f.add(0, repeat(0, 40)...)
@@ -88,7 +88,7 @@ func TestAPastOfZerosDividesNothing(t *testing.T) {
 	}
 }
 
-func TestPointsThatAreNotNumbersOrLateAreNotTaken(t *testing.T) {
+func TestNonFiniteAndLatePointsAreIgnored(t *testing.T) {
 	s := New(Gauge, settings())
 	for _, c := range []struct {
 		point Point
@@ -97,10 +97,10 @@ func TestPointsThatAreNotNumbersOrLateAreNotTaken(t *testing.T) {
 		{Point{At: 10, Value: math.NaN()}, NotFinite},
 		{Point{At: 10, Value: math.Inf(1)}, NotFinite},
 		{Point{At: 10, Value: 1, Weight: -1}, NotFinite},
-		{Point{At: 10, Value: 1}, Taken},
+		{Point{At: 10, Value: 1}, Accepted},
 		{Point{At: 10, Value: 1}, Late},
 		{Point{At: 9, Value: 1}, Late},
-		{Point{At: 11, Value: 1}, Taken},
+		{Point{At: 11, Value: 1}, Accepted},
 	} {
 		got, change, _ := s.Add(c.point)
 		require.Equal(t, c.want, got)
@@ -109,7 +109,7 @@ func TestPointsThatAreNotNumbersOrLateAreNotTaken(t *testing.T) {
 	require.Len(t, s.Points(), 2)
 }
 
-func TestPointsWithFewObservationsAreJudgedTogether(t *testing.T) {
+func TestSparsePointsAccumulate(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(2, repeat(0, 60)...)
 	f.add(2, repeat(1, 12)...)
@@ -117,14 +117,14 @@ func TestPointsWithFewObservationsAreJudgedTogether(t *testing.T) {
 	require.Len(t, f.changes, 3)
 }
 
-func TestNoObservationsAreNoVerdict(t *testing.T) {
+func TestNoObservations(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(50, repeat(1, 20)...)
 	f.add(0, repeat(0, 20)...)
 	require.Empty(t, f.changes)
 }
 
-func TestALongAnomalyBecomesTheNewLevel(t *testing.T) {
+func TestLongAnomalyBecomesBaseline(t *testing.T) {
 	f := newFeed(Gauge)
 	f.add(0, repeat(0.2, 40)...)
 	f.add(0, repeat(0.8, 400)...)
@@ -136,8 +136,8 @@ func TestALongAnomalyBecomesTheNewLevel(t *testing.T) {
 	require.Equal(t, 0.8, f.last.Expected)
 }
 
-func TestOnlyARiseOfAResourceInUseIsJudged(t *testing.T) {
-	for k, level := range map[Kind]float64{Utilization: 0.8, Backlog: 100, Shown: 0.8} {
+func TestUtilizationOnlyAlertsUpwards(t *testing.T) {
+	for k, level := range map[Kind]float64{Utilization: 0.8, Backlog: 100, DisplayOnly: 0.8} {
 		f := newFeed(k)
 		f.add(0, repeat(level, 40)...)
 		f.add(0, repeat(0, 10)...)
@@ -151,7 +151,7 @@ func TestOnlyARiseOfAResourceInUseIsJudged(t *testing.T) {
 	require.NotEmpty(t, f.changes)
 }
 
-func TestAnAnomalyDoesNotTeachItsBaseline(t *testing.T) {
+func TestAnomalyIsExcludedFromBaseline(t *testing.T) {
 	f := newFeed(Utilization)
 	f.add(0, repeat(0.2, 40)...)
 	f.add(0, repeat(0.8, 100)...)
@@ -160,29 +160,29 @@ func TestAnAnomalyDoesNotTeachItsBaseline(t *testing.T) {
 	require.InDelta(t, 0.2, f.s.base.ewma.mean, 1e-9)
 }
 
-func TestASilentSeriesEndsItsAnomaly(t *testing.T) {
+func TestResolve(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(100, repeat(0, 12)...)
 	f.add(100, 0.5, 0.5)
-	change, a := f.s.Silence(99e9)
+	change, a := f.s.Resolve(99e9)
 	require.Equal(t, Closed, change)
 	require.Equal(t, int64(99e9), a.End)
-	change, _ = f.s.Silence(100e9)
+	change, _ = f.s.Resolve(100e9)
 	require.Equal(t, None, change)
 }
 
-func TestANewRateHasThePastThatItsServiceHad(t *testing.T) {
+func TestBackfillZeros(t *testing.T) {
 	p := Point{At: 1000e9, Value: 4, Weight: 20} // four a second, in five seconds
 	for since, want := range map[int64]int{900e9: 20, 998e9: 0, 2000e9: 0, 0: 200} {
 		s := New(Rate, settings())
-		s.Quiet(since, p)
+		s.BackfillZeros(since, p)
 		require.Len(t, s.Points(), min(want, settings().Window))
 		result, _, _ := s.Add(p)
-		require.Equal(t, Taken, result)
+		require.Equal(t, Accepted, result)
 	}
 }
 
-func TestMemoryOfPointsIsBounded(t *testing.T) {
+func TestHistoryIsBounded(t *testing.T) {
 	f := newFeed(Gauge)
 	f.add(0, repeat(1, 2000)...)
 	require.Len(t, f.s.Points(), settings().Keep)

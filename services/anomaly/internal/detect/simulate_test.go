@@ -13,12 +13,12 @@ func settings() Options {
 
 // model makes the points of one kind of series, five seconds apart. level scales what is normal.
 type model struct {
-	name  string
-	kind  Kind
-	point func(rng *rand.Rand, level float64) Point
-	step  float64 // the level of an injected fault
-	light bool    // two or more points make one
-	rough bool    // noise that the detectors do not assume
+	name        string
+	kind        Kind
+	point       func(rng *rand.Rand, level float64) Point
+	step        float64 // the level of an injected fault
+	accumulator bool    // two or more points make one
+	rough       bool    // noise that the detectors do not assume
 }
 
 func models() []model {

@@ -2,11 +2,10 @@ package detect
 
 import "math"
 
-// countScore is the signed root of twice the log likelihood ratio that the events of a point come from another rate
-// than those of the baseline. trials are observations for binomial counts, seconds for Poisson ones. Half an event of
-// continuity is given to the baseline's side. The result is close to a standard normal deviate when nothing changed
-// (Wilks). In the cases of the tests its log tail is within 16 % of the exact one, and within 30 % for one event, whose
-// tail is too heavy to matter here.
+// countScore returns the signed root of the G statistic for the point's event rate against the
+// baseline's, with a continuity correction of half an event. trials are observations (binomial) or
+// seconds (Poisson). Under the null hypothesis it is approximately standard normal (Wilks); in
+// tests, its log tail is within 16% of the exact value, or 30% for a single event.
 func countScore(k Kind, events, trials, baseEvents, baseTrials float64) float64 {
 	if trials <= 0 || baseTrials <= 0 {
 		return 0
@@ -52,9 +51,9 @@ func normalOf(t, degrees float64) float64 {
 	return math.Copysign(z*(8*degrees+1)/(8*degrees+3), t)
 }
 
-// confidence is the probability that the anomaly is none of chance, if a series has one real departure a day: with E
-// the number of departures as strong that noise alone makes a day, 1/(1 + E). strength is Stouffer's sum; few points
-// in the baseline make its tail that of a Student t. points is how many points a day has.
+// confidence returns 1/(1+E), where E is the expected number of equally strong false alarms per
+// day, assuming one real anomaly per day. strength is the Stouffer sum, treated as Student's t, and
+// points is the number of points per day.
 func confidence(strength float64, baseline int, points float64) float64 {
 	z := normalOf(strength, math.Max(3, float64(baseline)-1))
 	chance := math.Erfc(math.Abs(z) / math.Sqrt2)

@@ -1,26 +1,26 @@
 package histogram
 
-// Distribution is what is known of a number of observations. The zero value is that of none. At most one of Explicit and
+// Distribution summarizes observations. The zero value is empty. At most one of Explicit and
 // Exponential has buckets.
 type Distribution struct {
 	Count       uint64
-	Sum         float64 // may be NaN or infinite, as it came
+	Sum         float64 // may be NaN or infinite
 	HasSum      bool
 	Explicit    Explicit
 	Exponential Exponential
 }
 
-// Usable gives d with at most MaxBuckets on each side, and without buckets that contradict themselves or the count.
-func (d Distribution) Usable() Distribution {
+// Normalize returns d with at most MaxBuckets per side and without invalid buckets.
+func (d Distribution) Normalize() Distribution {
 	if !d.Explicit.valid() {
 		d.Explicit = Explicit{}
 	}
 	d.Explicit, d.Exponential = d.Explicit.limit(), d.Exponential.limit()
-	return d.settle()
+	return d.dropInconsistent()
 }
 
-// settle drops buckets that do not add up to the count.
-func (d Distribution) settle() Distribution {
+// dropInconsistent removes the buckets if they do not sum to Count.
+func (d Distribution) dropInconsistent() Distribution {
 	if total(d.Explicit.Counts) != d.Count {
 		d.Explicit = Explicit{}
 	}
@@ -30,50 +30,50 @@ func (d Distribution) settle() Distribution {
 	return d
 }
 
-// Since gives what d has more than before; false if d is no continuation of it. The sum of what was added is known if
+// Since returns the increase over before, or false if d was reset. The result has a sum only if
 // both sums are finite.
-func (d Distribution) Since(before Distribution) (grown Distribution, ok bool) {
+func (d Distribution) Since(before Distribution) (delta Distribution, ok bool) {
 	if d.Count < before.Count {
 		return Distribution{}, false
 	}
-	grown.Count = d.Count - before.Count
-	explicit, whole := d.Explicit.since(before.Explicit)
-	exponential, wholly := d.Exponential.since(before.Exponential)
-	if !whole || !wholly {
+	delta.Count = d.Count - before.Count
+	explicit, explicitOK := d.Explicit.since(before.Explicit)
+	exponential, exponentialOK := d.Exponential.since(before.Exponential)
+	if !explicitOK || !exponentialOK {
 		return Distribution{}, false
 	}
-	grown.Explicit, grown.Exponential = explicit, exponential
-	grown = grown.settle()
+	delta.Explicit, delta.Exponential = explicit, exponential
+	delta = delta.dropInconsistent()
 	if !d.HasSum || !before.HasSum {
-		return grown, true
+		return delta, true
 	}
 	if d.Sum < before.Sum && !explicit.negative() && !exponential.negative() {
 		return Distribution{}, false
 	}
-	if grown.Sum = d.Sum - before.Sum; finite(grown.Sum) {
-		grown.HasSum = true
+	if delta.Sum = d.Sum - before.Sum; finite(delta.Sum) {
+		delta.HasSum = true
 	} else {
-		grown.Sum = 0
+		delta.Sum = 0
 	}
-	return grown, true
+	return delta, true
 }
 
-// Plus gives the observations of both.
-func (d Distribution) Plus(more Distribution) Distribution {
+// Merge returns the combined distribution.
+func (d Distribution) Merge(other Distribution) Distribution {
 	switch {
-	case more.Count == 0:
+	case other.Count == 0:
 		return d
 	case d.Count == 0:
-		return more
+		return other
 	}
-	both := Distribution{Count: plus(d.Count, more.Count), Sum: d.Sum + more.Sum, HasSum: d.HasSum && more.HasSum}
-	both.Explicit = d.Explicit.plus(more.Explicit)
-	both.Exponential = d.Exponential.plus(more.Exponential)
-	return both.settle()
+	merged := Distribution{Count: saturatingAdd(d.Count, other.Count), Sum: d.Sum + other.Sum, HasSum: d.HasSum && other.HasSum}
+	merged.Explicit = d.Explicit.merge(other.Explicit)
+	merged.Exponential = d.Exponential.merge(other.Exponential)
+	return merged.dropInconsistent()
 }
 
-// Quantile gives the q-quantile, q in (0, 1), as if observations lay evenly in their bucket, on the scale that the
-// buckets have; false without buckets or observations. It is finite.
+// Quantile estimates the q-quantile for q in (0, 1) by interpolating within a bucket. The result is
+// finite. It returns false if there are no buckets or observations.
 func (d Distribution) Quantile(q float64) (float64, bool) {
 	if !d.Explicit.empty() {
 		return d.Explicit.quantile(q)

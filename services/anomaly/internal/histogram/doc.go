@@ -1,31 +1,23 @@
-// Package histogram is the arithmetic of distributions: what one has more than another, two together, and quantiles. It
-// is pure, and its values are never changed once they are made.
+// Package histogram subtracts, merges and computes quantiles of OTLP histograms. Values are
+// immutable.
 //
-// Two distributions of one metric may have their buckets at different places: an exponential one lowers its scale as its
-// values spread, and widens its zero bucket; an explicit one gets other bounds with a new version of a program. They are
-// compared at the finest resolution that both have:
+// The bucket layout of a metric can change over time, so operands are first reduced to a common
+// layout: the lower scale and wider zero bucket for exponential histograms, and the shared bounds
+// for explicit ones. Counts remain exact.
 //
-//	scale 3   |··|··|··|··|··|··|··|··|      explicit   0.1   0.5    1       5
-//	scale 2   |·····|·····|·····|·····|      explicit         0.5    1   2   5
-//	compared at scale 2                      compared at      0.5    1       5
+// A normalized Distribution has at most MaxBuckets on each side of zero, and its buckets, if any,
+// sum to Count.
 //
-// Lowering the scale by one joins neighbours in pairs, exactly, so nothing is estimated; an explicit histogram is cut
-// down to the bounds that both have. Counts are exact integers.
-//
-// Invariants: the counts of the buckets of a Distribution add up to its Count, or it has no buckets; it has at most
-// MaxBuckets on each side of zero, so its memory is bounded.
-//
-// What can only rise and has fallen (the count, a bucket, the sum while nothing negative was observed) shows that the
-// second is no continuation of the first. Prometheus takes the same signs but the sum for a reset of a native histogram.
+// As in Prometheus, a decrease in the count or in any bucket is a reset. Unlike in Prometheus, so
+// is a decrease in the sum without negative observations.
 package histogram
 
 import "math"
 
-// MaxBuckets bounds the buckets of one side. It is what OpenTelemetry's SDKs use at most by default.
+// MaxBuckets limits the buckets per side. It matches the OpenTelemetry SDK default.
 const MaxBuckets = 160
 
-// plus adds counts; a sum beyond 64 bits, which only a hostile sender can cause, stays at the largest.
-func plus(a, b uint64) uint64 {
+func saturatingAdd(a, b uint64) uint64 {
 	if a > math.MaxUint64-b {
 		return math.MaxUint64
 	}
@@ -34,7 +26,7 @@ func plus(a, b uint64) uint64 {
 
 func total(counts []uint64) (sum uint64) {
 	for _, n := range counts {
-		sum = plus(sum, n)
+		sum = saturatingAdd(sum, n)
 	}
 	return sum
 }

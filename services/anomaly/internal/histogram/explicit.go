@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Explicit holds buckets with bounds that rise: Counts[i] observations in (Bounds[i-1], Bounds[i]], and one count more than
-// bounds, for what is above the last. Without counts it says nothing.
+// Explicit holds buckets with ascending bounds. Counts[i] covers (Bounds[i-1], Bounds[i]], and one
+// extra count covers values above the last bound. The zero value has no buckets.
 type Explicit struct {
 	Bounds []float64
 	Counts []uint64
@@ -26,7 +26,7 @@ func (e Explicit) valid() bool {
 	return true
 }
 
-// limit leaves out bounds that are infinite, which part nothing, and every so many when there are too many.
+// limit removes infinite bounds and evenly thins the rest to at most MaxBuckets.
 func (e Explicit) limit() Explicit {
 	if e.empty() {
 		return e
@@ -38,11 +38,11 @@ func (e Explicit) limit() Explicit {
 			kept = append(kept, bound)
 		}
 	}
-	return e.at(kept)
+	return e.rebucket(kept)
 }
 
-// at gives e with the given bounds, which are some of its own.
-func (e Explicit) at(bounds []float64) Explicit {
+// rebucket returns e with the given subset of its bounds.
+func (e Explicit) rebucket(bounds []float64) Explicit {
 	if len(bounds) == len(e.Bounds) {
 		return e
 	}
@@ -52,12 +52,12 @@ func (e Explicit) at(bounds []float64) Explicit {
 		for j < len(bounds) && (i == len(e.Bounds) || bounds[j] < e.Bounds[i]) {
 			j++
 		}
-		counts[j] = plus(counts[j], n)
+		counts[j] = saturatingAdd(counts[j], n)
 	}
 	return Explicit{bounds, counts}
 }
 
-// align gives both with the bounds that both have.
+// align reduces e and f to their shared bounds.
 func (e Explicit) align(f Explicit) (Explicit, Explicit) {
 	if slices.Equal(e.Bounds, f.Bounds) {
 		return e, f
@@ -68,39 +68,40 @@ func (e Explicit) align(f Explicit) (Explicit, Explicit) {
 			common = append(common, bound)
 		}
 	}
-	return e.at(common), f.at(common)
+	return e.rebucket(common), f.rebucket(common)
 }
 
-// since gives nothing if one of them has no buckets; false if a bucket fell.
+// since subtracts before, or returns false if a bucket decreased. The result is empty if either
+// operand is.
 func (e Explicit) since(before Explicit) (Explicit, bool) {
 	if e.empty() || before.empty() {
 		return Explicit{}, true
 	}
 	e, before = e.align(before)
-	grown := make([]uint64, len(e.Counts))
+	delta := make([]uint64, len(e.Counts))
 	for i, n := range e.Counts {
 		if n < before.Counts[i] {
 			return Explicit{}, false
 		}
-		grown[i] = n - before.Counts[i]
+		delta[i] = n - before.Counts[i]
 	}
-	return Explicit{e.Bounds, grown}, true
+	return Explicit{e.Bounds, delta}, true
 }
 
-func (e Explicit) plus(more Explicit) Explicit {
-	if e.empty() || more.empty() {
+func (e Explicit) merge(other Explicit) Explicit {
+	if e.empty() || other.empty() {
 		return Explicit{}
 	}
-	e, more = e.align(more)
-	both := make([]uint64, len(e.Counts))
+	e, other = e.align(other)
+	merged := make([]uint64, len(e.Counts))
 	for i, n := range e.Counts {
-		both[i] = plus(n, more.Counts[i])
+		merged[i] = saturatingAdd(n, other.Counts[i])
 	}
-	return Explicit{e.Bounds, both}
+	return Explicit{e.Bounds, merged}
 }
 
-// negative tells whether some of the observations may be below zero. What is below a first bound above zero is taken to
-// be from zero on, as in quantile.
+// negative reports whether any observation may be negative. A first bucket with a positive upper
+// bound is assumed to start at zero.
 func (e Explicit) negative() bool {
 	for i, n := range e.Counts {
 		if n > 0 && (i == 0 && len(e.Bounds) > 0 && e.Bounds[0] <= 0 || i > 0 && e.Bounds[i-1] < 0) {
@@ -110,8 +111,7 @@ func (e Explicit) negative() bool {
 	return false
 }
 
-// quantile tells what lies beyond the last bound as that bound, and what lies below a first bound that is not above
-// zero as that.
+// quantile interpolates linearly. In an unbounded bucket it returns the finite bound.
 func (e Explicit) quantile(q float64) (float64, bool) {
 	all := float64(total(e.Counts))
 	if all == 0 || len(e.Bounds) == 0 {

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Exponential holds buckets whose width grows with their distance from zero: with base = 2^(2^-Scale), index i of a side
-// is for magnitudes in (base^i, base^(i+1)]. Zero counts magnitudes up to ZeroThreshold. All zero, it says nothing.
+// Exponential holds base-2 exponential buckets. With base = 2^(2^-Scale), index i covers magnitudes
+// in (base^i, base^(i+1)], and Zero counts those up to ZeroThreshold. The zero value has no
+// buckets.
 type Exponential struct {
 	Scale         int
 	Zero          uint64
@@ -26,25 +27,25 @@ func (e Exponential) empty() bool {
 }
 
 func (e Exponential) total() uint64 {
-	return plus(e.Zero, plus(total(e.Positive.Counts), total(e.Negative.Counts)))
+	return saturatingAdd(e.Zero, saturatingAdd(total(e.Positive.Counts), total(e.Negative.Counts)))
 }
 
 func (e Exponential) negative() bool { return total(e.Negative.Counts) > 0 }
 
-// limit lowers the scale until each side has few enough buckets. The outcome shares no memory with e, so that it does not
-// hold on to what was cut off.
+// limit downscales e to at most MaxBuckets per side. It copies the counts to avoid retaining a
+// larger array.
 func (e Exponential) limit() Exponential {
 	if !(e.ZeroThreshold >= 0) || !finite(e.ZeroThreshold) {
 		e.ZeroThreshold = 0
 	}
 	e.Positive, e.Negative = e.Positive.trim(), e.Negative.trim()
-	e = e.lower(e.Scale - tooFine(e.Positive.ends(), e.Negative.ends()))
+	e = e.downscale(e.Scale - scaleReduction(e.Positive.ends(), e.Negative.ends()))
 	e.Positive.Counts, e.Negative.Counts = slices.Clone(e.Positive.Counts), slices.Clone(e.Negative.Counts)
 	return e
 }
 
-// tooFine is by how much the scale must be lowered so that each range of indexes is short enough.
-func tooFine(ranges ...[2]int) (by int) {
+// scaleReduction returns the decrease in scale needed to fit each index range into MaxBuckets.
+func scaleReduction(ranges ...[2]int) (by int) {
 	for _, r := range ranges {
 		for r[1]>>by-r[0]>>by >= MaxBuckets {
 			by++
@@ -53,18 +54,18 @@ func tooFine(ranges ...[2]int) (by int) {
 	return by
 }
 
-// lower gives e at a scale that is not higher than its own.
-func (e Exponential) lower(scale int) Exponential {
+// downscale returns e at the given scale, which must not exceed e.Scale.
+func (e Exponential) downscale(scale int) Exponential {
 	by := e.Scale - scale
-	e.Scale, e.Positive, e.Negative = scale, e.Positive.lower(by), e.Negative.lower(by)
+	e.Scale, e.Positive, e.Negative = scale, e.Positive.downscale(by), e.Negative.downscale(by)
 	return e
 }
 
-// align gives both at the lower of their scales and with the wider of their zero buckets. A bucket that the wider one
-// cuts belongs to it as a whole, which widens it in turn.
+// align converts e and f to a common scale and zero threshold. Absorbing a bucket that straddles
+// the threshold raises it, so this may take several rounds.
 func (e Exponential) align(f Exponential) (Exponential, Exponential) {
 	scale := min(e.Scale, f.Scale)
-	e, f = e.lower(scale), f.lower(scale)
+	e, f = e.downscale(scale), f.downscale(scale)
 	for e.ZeroThreshold != f.ZeroThreshold {
 		wide := max(e.ZeroThreshold, f.ZeroThreshold)
 		e, f = e.widen(wide), f.widen(wide)
@@ -72,7 +73,7 @@ func (e Exponential) align(f Exponential) (Exponential, Exponential) {
 	return e, f
 }
 
-// widen moves all that begins below the threshold into the zero bucket, whose threshold becomes at least that.
+// widen moves every bucket that starts below threshold into the zero bucket.
 func (e Exponential) widen(threshold float64) Exponential {
 	if threshold == e.ZeroThreshold {
 		return e
@@ -82,7 +83,7 @@ func (e Exponential) widen(threshold float64) Exponential {
 		n := 0
 		for ; n < len(side.Counts) && bound(e.Scale, float64(side.Offset+n)) < threshold; n++ {
 			if side.Counts[n] > 0 {
-				e.Zero = plus(e.Zero, side.Counts[n])
+				e.Zero = saturatingAdd(e.Zero, side.Counts[n])
 				e.ZeroThreshold = max(e.ZeroThreshold, bound(e.Scale, float64(side.Offset+n+1)))
 			}
 		}
@@ -95,13 +96,13 @@ func (e Exponential) since(before Exponential) (Exponential, bool) {
 	switch {
 	case before.empty():
 		return e, true
-	case e.empty(): // its buckets are not known
+	case e.empty(): // buckets are unknown
 		return Exponential{}, true
 	}
 	e, before = e.align(before)
 	positive, ok := e.Positive.since(before.Positive)
-	negative, whole := e.Negative.since(before.Negative)
-	if !ok || !whole || e.Zero < before.Zero {
+	negative, negativeOK := e.Negative.since(before.Negative)
+	if !ok || !negativeOK || e.Zero < before.Zero {
 		return Exponential{}, false
 	}
 	e.Zero -= before.Zero
@@ -109,24 +110,23 @@ func (e Exponential) since(before Exponential) (Exponential, bool) {
 	return e, true
 }
 
-func (e Exponential) plus(more Exponential) Exponential {
+func (e Exponential) merge(other Exponential) Exponential {
 	switch {
-	case more.empty():
+	case other.empty():
 		return e
 	case e.empty():
-		return more
+		return other
 	}
-	e, more = e.align(more)
-	// Two short ranges may lie far apart, so there must be room for both before they are joined.
-	scale := e.Scale - tooFine(e.Positive.hull(more.Positive), e.Negative.hull(more.Negative))
-	e, more = e.lower(scale), more.lower(scale)
-	e.Zero = plus(e.Zero, more.Zero)
-	e.Positive, e.Negative = e.Positive.plus(more.Positive), e.Negative.plus(more.Negative)
+	e, other = e.align(other)
+	// The union of two short ranges can be long, so downscale before allocating it.
+	scale := e.Scale - scaleReduction(e.Positive.hull(other.Positive), e.Negative.hull(other.Negative))
+	e, other = e.downscale(scale), other.downscale(scale)
+	e.Zero = saturatingAdd(e.Zero, other.Zero)
+	e.Positive, e.Negative = e.Positive.merge(other.Positive), e.Negative.merge(other.Negative)
 	return e
 }
 
-// quantile goes from the most negative bucket to the most positive one. Within a bucket it is geometric, which is the
-// bound of an index that is no whole number. What is in the zero bucket is zero.
+// quantile interpolates geometrically within a bucket. Values in the zero bucket count as 0.
 func (e Exponential) quantile(q float64) (float64, bool) {
 	all := float64(e.total())
 	if all == 0 {
@@ -154,16 +154,16 @@ func (e Exponential) quantile(q float64) (float64, bool) {
 	if len(e.Positive.Counts) == 0 {
 		return 0, true
 	}
-	return e.value(float64(e.Positive.ends()[1] + 1)), true // what rounding left over
+	return e.value(float64(e.Positive.ends()[1] + 1)), true // reached only through rounding error
 }
 
-// value is a magnitude, the largest number where the buckets go beyond it.
+// value returns the magnitude at a fractional index, capped at math.MaxFloat64.
 func (e Exponential) value(index float64) float64 { return min(bound(e.Scale, index), math.MaxFloat64) }
 
-// bound is the lower bound of an index.
+// bound returns the lower bound of a bucket.
 func bound(scale int, index float64) float64 { return math.Exp2(math.Ldexp(index, -scale)) }
 
-// trim leaves out the empty buckets at both ends.
+// trim removes leading and trailing empty buckets.
 func (s Side) trim() Side {
 	from, to := 0, len(s.Counts)
 	for from < to && s.Counts[from] == 0 {
@@ -178,10 +178,10 @@ func (s Side) trim() Side {
 	return Side{s.Offset + from, s.Counts[from:to]}
 }
 
-// ends are the first and the last index.
+// ends returns the first and last index.
 func (s Side) ends() [2]int { return [2]int{s.Offset, s.Offset + max(0, len(s.Counts)-1)} }
 
-// hull is the range of both.
+// hull returns the index range that covers s and t.
 func (s Side) hull(t Side) [2]int {
 	a, b := s.ends(), t.ends()
 	switch {
@@ -193,8 +193,8 @@ func (s Side) hull(t Side) [2]int {
 	return [2]int{min(a[0], b[0]), max(a[1], b[1])}
 }
 
-// lower joins 2^by neighbours into one.
-func (s Side) lower(by int) Side {
+// downscale merges each 2^by adjacent buckets.
+func (s Side) downscale(by int) Side {
 	if by == 0 || len(s.Counts) == 0 {
 		return s
 	}
@@ -202,12 +202,12 @@ func (s Side) lower(by int) Side {
 	out := Side{ends[0] >> by, make([]uint64, ends[1]>>by-ends[0]>>by+1)}
 	for i, n := range s.Counts {
 		at := (s.Offset+i)>>by - out.Offset
-		out.Counts[at] = plus(out.Counts[at], n)
+		out.Counts[at] = saturatingAdd(out.Counts[at], n)
 	}
 	return out
 }
 
-// since wants every bucket of before to be in s; a bucket of zero is no bucket.
+// since subtracts before, or returns false if a bucket decreased.
 func (s Side) since(before Side) (Side, bool) {
 	before = before.trim()
 	if len(before.Counts) == 0 {
@@ -217,30 +217,30 @@ func (s Side) since(before Side) (Side, bool) {
 	if shift < 0 || shift+len(before.Counts) > len(s.Counts) {
 		return Side{}, false
 	}
-	grown := Side{s.Offset, append([]uint64(nil), s.Counts...)}
+	delta := Side{s.Offset, append([]uint64(nil), s.Counts...)}
 	for i, n := range before.Counts {
-		if grown.Counts[shift+i] < n {
+		if delta.Counts[shift+i] < n {
 			return Side{}, false
 		}
-		grown.Counts[shift+i] -= n
+		delta.Counts[shift+i] -= n
 	}
-	return grown.trim(), true
+	return delta.trim(), true
 }
 
-func (s Side) plus(more Side) Side {
+func (s Side) merge(other Side) Side {
 	switch {
 	case len(s.Counts) == 0:
-		return more
-	case len(more.Counts) == 0:
+		return other
+	case len(other.Counts) == 0:
 		return s
 	}
-	hull := s.hull(more)
-	both := Side{hull[0], make([]uint64, hull[1]-hull[0]+1)}
-	for _, part := range []Side{s, more} {
+	hull := s.hull(other)
+	merged := Side{hull[0], make([]uint64, hull[1]-hull[0]+1)}
+	for _, part := range []Side{s, other} {
 		for i, n := range part.Counts {
-			at := part.Offset - both.Offset + i
-			both.Counts[at] = plus(both.Counts[at], n)
+			at := part.Offset - merged.Offset + i
+			merged.Counts[at] = saturatingAdd(merged.Counts[at], n)
 		}
 	}
-	return both
+	return merged
 }

@@ -9,10 +9,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// finest is the scale at which observations are drawn, as indexes.
+// finest is the scale at which observations are generated.
 const finest = 6
 
-// observation is one in a bucket of the finest scale; sign 0 is the value zero.
+// observation is a bucket at the finest scale, or zero if sign is 0.
 type observation struct{ sign, index int }
 
 func observations(t *rapid.T, label string) []observation {
@@ -21,8 +21,7 @@ func observations(t *rapid.T, label string) []observation {
 	}), 0, 60).Draw(t, label)
 }
 
-// record makes what an SDK would that has lowered its scale to scale and widened its zero bucket to the lower bound of
-// index wide at scale 0.
+// record returns the histogram that an SDK would report at scale with zero threshold 2^wide.
 func record(all []observation, scale int, wide int) Distribution {
 	e := Exponential{Scale: scale, ZeroThreshold: bound(0, float64(wide))}
 	sides := map[int]map[int]uint64{-1: {}, 1: {}}
@@ -52,33 +51,33 @@ func side(counts map[int]uint64) Side {
 	return s
 }
 
-func TestWhatWasAddedIsExactWhateverScalesAndZeroBucketsTheTotalsHave(t *testing.T) {
+func TestExponentialSinceAcrossLayouts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		first, added := observations(t, "first"), observations(t, "added")
 		scales := rapid.SliceOfN(rapid.IntRange(0, finest), 2, 2).Draw(t, "scales")
 		wide := rapid.SliceOfN(rapid.IntRange(-4, 3), 2, 2).Draw(t, "zero buckets")
 		before := record(first, scales[0], wide[0])
 		after := record(slices.Concat(first, added), scales[1], wide[1])
-		grown, ok := after.Since(before)
+		delta, ok := after.Since(before)
 		require.True(t, ok)
 		want := record(added, slices.Min(scales), slices.Max(wide))
-		require.Equal(t, want.Count, grown.Count)
-		if len(first) == 0 { // nothing to be compared with
+		require.Equal(t, want.Count, delta.Count)
+		if len(first) == 0 { // an empty histogram does not affect the layout
 			want = after
 		}
-		requireSame(t, want.Exponential, grown.Exponential)
+		requireSame(t, want.Exponential, delta.Exponential)
 	})
 }
 
-func TestTwoTogetherAreAsIfTheyHadBeenObservedAsOne(t *testing.T) {
+func TestExponentialMerge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := observations(t, "a"), observations(t, "b")
-		scales := rapid.SliceOfN(rapid.IntRange(0, 3), 2, 2).Draw(t, "scales") // all indexes have room
-		both := record(a, scales[0], -4).Plus(record(b, scales[1], -4))
+		scales := rapid.SliceOfN(rapid.IntRange(0, 3), 2, 2).Draw(t, "scales") // low enough to fit MaxBuckets
+		merged := record(a, scales[0], -4).Merge(record(b, scales[1], -4))
 		want := record(slices.Concat(a, b), slices.Min(scales), -4)
-		require.Equal(t, want.Count, both.Count)
+		require.Equal(t, want.Count, merged.Count)
 		if len(a) > 0 && len(b) > 0 {
-			requireSame(t, want.Exponential, both.Exponential)
+			requireSame(t, want.Exponential, merged.Exponential)
 		}
 	})
 }
@@ -89,7 +88,7 @@ func requireSame(t *rapid.T, want, got Exponential) {
 	require.Equal(t, want.Negative, got.Negative)
 }
 
-func TestABucketThatFellShowsThatTheCountBeganAgain(t *testing.T) {
+func TestDecreasedBucketIsReset(t *testing.T) {
 	before := record([]observation{{1, 0}, {1, 100}, {0, 0}}, finest, -4)
 	for name, after := range map[string][]observation{
 		"count":       {{1, 0}},
@@ -101,7 +100,7 @@ func TestABucketThatFellShowsThatTheCountBeganAgain(t *testing.T) {
 	}
 }
 
-func TestAnyBucketsAreBroughtWithinTheBounds(t *testing.T) {
+func TestNormalizeExponential(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		any32 := rapid.OneOf(rapid.Int32(), rapid.Int32Range(-30, 30))
 		draw := func(label string) Distribution {
@@ -112,12 +111,12 @@ func TestAnyBucketsAreBroughtWithinTheBounds(t *testing.T) {
 			e := Exponential{
 				int(any32.Draw(t, label+" scale")), rapid.Uint64Range(0, 3).Draw(t, label+" zero"), rapid.Float64().Draw(t, label+" threshold"), sides[0], sides[1],
 			}
-			return Distribution{Count: e.total(), Exponential: e}.Usable()
+			return Distribution{Count: e.total(), Exponential: e}.Normalize()
 		}
 		a, b := draw("a"), draw("b")
-		both := a.Plus(b)
-		require.Equal(t, a.Count+b.Count, both.Count)
-		for _, d := range []Distribution{a, b, both} {
+		merged := a.Merge(b)
+		require.Equal(t, a.Count+b.Count, merged.Count)
+		for _, d := range []Distribution{a, b, merged} {
 			require.LessOrEqual(t, len(d.Exponential.Positive.Counts), MaxBuckets)
 			require.LessOrEqual(t, len(d.Exponential.Negative.Counts), MaxBuckets)
 			require.Equal(t, d.Count, d.Exponential.total())
@@ -125,16 +124,16 @@ func TestAnyBucketsAreBroughtWithinTheBounds(t *testing.T) {
 			require.Equal(t, d.Count > 0, ok)
 			require.True(t, finite(v), v)
 		}
-		if grown, ok := a.Since(b); ok {
-			require.Equal(t, a.Count-b.Count, grown.Count)
+		if delta, ok := a.Since(b); ok {
+			require.Equal(t, a.Count-b.Count, delta.Count)
 		}
-		grown, ok := a.Since(a)
+		delta, ok := a.Since(a)
 		require.True(t, ok)
-		require.Zero(t, grown.Count)
+		require.Zero(t, delta.Count)
 	})
 }
 
-func TestAQuantileLiesInTheBucketOfItsObservation(t *testing.T) {
+func TestExponentialQuantileIsWithinBucket(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := observations(t, "all")
 		if len(all) == 0 {
@@ -161,7 +160,7 @@ func TestAQuantileLiesInTheBucketOfItsObservation(t *testing.T) {
 	})
 }
 
-func TestNothingObservedHasNoQuantileAndZerosHaveZero(t *testing.T) {
+func TestQuantileOfEmptyAndZeroHistograms(t *testing.T) {
 	_, ok := Distribution{}.Quantile(0.5)
 	require.False(t, ok)
 	v, ok := Distribution{Count: 7, Exponential: Exponential{Zero: 7, ZeroThreshold: 0.001}}.Quantile(0.5)
@@ -169,7 +168,7 @@ func TestNothingObservedHasNoQuantileAndZerosHaveZero(t *testing.T) {
 	require.Zero(t, v)
 }
 
-func TestASumThatFellIsAResetUnlessNegativesWereObserved(t *testing.T) {
+func TestDecreasedSumIsResetWithoutNegatives(t *testing.T) {
 	with := func(sum float64, all ...observation) Distribution {
 		d := record(all, finest, -4)
 		d.Sum, d.HasSum = sum, true
@@ -178,13 +177,13 @@ func TestASumThatFellIsAResetUnlessNegativesWereObserved(t *testing.T) {
 	before := with(5, observation{1, 0})
 	_, ok := with(4, observation{1, 0}, observation{1, 0}).Since(before)
 	require.False(t, ok)
-	grown, ok := with(4, observation{1, 0}, observation{-1, 0}).Since(before)
+	delta, ok := with(4, observation{1, 0}, observation{-1, 0}).Since(before)
 	require.True(t, ok)
-	require.Equal(t, -1.0, grown.Sum)
+	require.Equal(t, -1.0, delta.Sum)
 	for _, odd := range []float64{math.NaN(), math.Inf(1)} {
-		grown, ok = with(odd, observation{1, 0}, observation{1, 0}).Since(before)
+		delta, ok = with(odd, observation{1, 0}, observation{1, 0}).Since(before)
 		require.True(t, ok)
-		require.Equal(t, uint64(1), grown.Count)
-		require.False(t, grown.HasSum)
+		require.Equal(t, uint64(1), delta.Count)
+		require.False(t, delta.HasSum)
 	}
 }

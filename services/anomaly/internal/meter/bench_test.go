@@ -7,7 +7,7 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 )
 
-// BenchmarkRead tells what a point costs, one of an exponential histogram of 40 buckets in 100 streams.
+// BenchmarkRead measures the cost per point for 100 exponential histograms of 40 buckets.
 func BenchmarkRead(b *testing.B) {
 	const streams = 100
 	m := New(Limits{Streams: streams, Points: 60})

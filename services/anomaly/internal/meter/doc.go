@@ -1,21 +1,16 @@
-// Package meter reads OTLP metrics. It is pure: requests go in; out come readings, which are points of series to be
-// watched, and the streams that the points belong to, as they were read.
+// Package meter converts OTLP metrics to samples for anomaly detection and keeps their recent raw
+// points.
 //
-// What a metric becomes:
+// Metrics are converted as follows:
+//   - Gauges and non-monotonic cumulative sums yield their value.
+//   - Other sums yield a per-second rate under the same name.
+//   - Histograms and summaries yield name.rate, name.mean and, with buckets, name.p90. Durations
+//     are converted to seconds.
 //
-//   - a gauge, and a sum that may fall, is its value;
-//   - a sum that only rises is its rate a second, under the same name;
-//   - a histogram or summary is name.rate, name.mean and, where it has buckets, name.p90; durations in seconds.
+// Cumulative values are first converted to deltas, so their first point yields no sample.
+// Non-finite values, gaps and late points are recorded in the stream but yield no sample either.
+// Duplicates are recognized by their timestamps, which makes Read idempotent.
 //
-// A total is turned into what was added since the point before, over resets (internal/delta) and other buckets
-// (internal/histogram). The first total of a stream makes no reading, since what it says may have been long ago.
-//
-// A stream keeps its last points as they came, each with what was added and what is odd about it. Values that are not
-// finite, and points that say that there is no value, are kept and counted there, and make no reading: no statistic ever
-// holds them. A point that came before is known by its start and time and changes nothing, so a request may be read
-// again. One that is late is taken if it can still be told from one that came before; it makes no reading.
-//
-// Few metrics say what is bad. Only those are to be judged: utilisations, backlogs and durations; the rest is shown.
-//
-// Bounds: streams, points of a stream, buckets of a distribution, labels and their lengths.
+// Only utilization, backlog and duration metrics are marked for detection; others are for display.
+// Streams, points, buckets and labels are all bounded.
 package meter

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// FuzzRead checks what holds for any request: readings are finite, within the bounds, and none comes twice.
+// FuzzRead checks that samples are finite, within limits and never repeated.
 func FuzzRead(f *testing.F) {
 	count := 3.0
 	for _, m := range []*metricsv1.Metric{
-		sum(ofTotals, number(1, 2, 3)), sum(ofInterval, number(1, 2, 3)),
+		sum(cumulative, number(1, 2, 3)), sum(deltaTemporality, number(1, 2, 3)),
 		{Name: "h", Unit: "s", Data: &metricsv1.Metric_Histogram{Histogram: &metricsv1.Histogram{
-			AggregationTemporality: ofInterval, DataPoints: []*metricsv1.HistogramDataPoint{{
+			AggregationTemporality: deltaTemporality, DataPoints: []*metricsv1.HistogramDataPoint{{
 				StartTimeUnixNano: 1, TimeUnixNano: 2, Count: 3, Sum: &count, ExplicitBounds: []float64{1}, BucketCounts: []uint64{1, 2},
 			}},
 		}}},
@@ -33,17 +33,17 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		m := New(Limits{Streams: 4, Points: 5})
-		readings, noted, ignored := m.Read(req, latest)
-		require.True(t, noted >= 0 && ignored >= 0)
-		for _, r := range readings {
+		samples, recorded, ignored := m.Read(req, latest)
+		require.True(t, recorded >= 0 && ignored >= 0)
+		for _, r := range samples {
 			require.False(t, math.IsNaN(r.Value) || math.IsInf(r.Value, 0), r)
 			require.False(t, math.IsNaN(r.Weight) || math.IsInf(r.Weight, 0) || r.Weight < 0, r)
 			require.True(t, r.At > 0 && r.At <= latest)
 			require.True(t, len(r.Name) > 0 && len(r.Name) <= MaxName && len(r.Labels) <= MaxLabels)
 		}
 		require.LessOrEqual(t, len(m.streams), 4)
-		again, noted, _ := m.Read(req, latest)
+		again, recorded, _ := m.Read(req, latest)
 		require.Empty(t, again)
-		require.Zero(t, noted)
+		require.Zero(t, recorded)
 	})
 }

@@ -7,60 +7,59 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
 )
 
-// Point is one point of a stream. Times are Unix ns.
+// Point is a raw point of a stream. Times are in Unix nanoseconds.
 type Point struct {
 	Start, At int64
-	Number    delta.Number // of a gauge or sum, as it came
-	Count     uint64       // of a distribution, as it came
-	Sum       float64      // of a distribution, as it came, if HasSum
-	// What was added to a total since the point before, or in the point's own interval; a sum's value is in AddedSum.
-	AddedCount  uint64
-	AddedSum    float64
+	Number    delta.Number // gauges and sums
+	Count     uint64       // distributions
+	Sum       float64      // distributions, if HasSum
+	// The increase since the previous point, or a delta point's own value. Sums use DeltaSum.
+	DeltaCount  uint64
+	DeltaSum    float64
 	HasSum      bool
-	HasAdded    bool
-	HasAddedSum bool
-	// What is odd about it.
-	Gap       bool // says that there is no value; nothing else is set
-	NonFinite bool // its number or sum is NaN or infinite
-	First     bool // of a sequence of totals that is not known from its start
-	Reset     bool // its total began again
+	HasDelta    bool
+	HasDeltaSum bool
+	Gap         bool // no recorded value
+	NonFinite   bool // the value or sum is NaN or infinite
+	First       bool // first cumulative point, so the delta is unknown
+	Reset       bool // the cumulative value was reset
 }
 
-// Figures count the points of a stream since it is followed.
-type Figures struct {
+// Stats summarizes all points received for a stream.
+type Stats struct {
 	Finite, NonFinite, Gaps uint64
 	Resets                  uint64
-	Duplicates              uint64  // of a point that was known
-	Late                    uint64  // too late to be told from a duplicate, or to matter
-	Mean                    float64 // of the finite numbers of a gauge or sum
+	Duplicates              uint64
+	Late                    uint64  // too old to deduplicate or to convert to a delta
+	Mean                    float64 // mean of the finite gauge or sum values
 }
 
-// history holds the last points by time, then start.
+// history holds the latest points, sorted by time and then start time.
 type history struct {
-	Points  []Point
-	Figures Figures
-	keep    int
+	Points   []Point
+	Stats    Stats
+	capacity int
 }
 
-// admits tells whether a point is new; if not, it is counted. It goes by its times only.
-func (h *history) admits(p Point) bool {
+// admit reports whether p is new, based on its timestamps, and counts it otherwise.
+func (h *history) admit(p Point) bool {
 	_, known := slices.BinarySearchFunc(h.Points, p, byTime)
 	switch {
 	case known:
-		h.Figures.Duplicates++
-	case len(h.Points) == h.keep && byTime(p, h.Points[0]) < 0:
-		h.Figures.Late++
+		h.Stats.Duplicates++
+	case len(h.Points) == h.capacity && byTime(p, h.Points[0]) < 0:
+		h.Stats.Late++
 	default:
 		return true
 	}
 	return false
 }
 
-// note takes in a point that was admitted, and lets the oldest go.
-func (h *history) note(p Point) {
+// insert adds an admitted point, evicting the oldest if full.
+func (h *history) insert(p Point) {
 	h.count(p)
 	at, _ := slices.BinarySearchFunc(h.Points, p, byTime)
-	if len(h.Points) == h.keep {
+	if len(h.Points) == h.capacity {
 		copy(h.Points, h.Points[1:at])
 		h.Points[at-1] = p
 		return
@@ -69,7 +68,7 @@ func (h *history) note(p Point) {
 }
 
 func (h *history) count(p Point) {
-	f := &h.Figures
+	f := &h.Stats
 	if p.Reset {
 		f.Resets++
 	}
@@ -81,11 +80,11 @@ func (h *history) count(p Point) {
 	default:
 		f.Finite++
 		n := float64(f.Finite)
-		f.Mean += p.Number.Float()/n - f.Mean/n // divided first, so that it cannot overflow
+		f.Mean += p.Number.Float()/n - f.Mean/n // divide first to avoid overflow
 	}
 }
 
-// last is the time of the latest point, 0 without one.
+// last returns the time of the latest point, or 0.
 func (h *history) last() int64 {
 	if len(h.Points) == 0 {
 		return 0
@@ -93,7 +92,7 @@ func (h *history) last() int64 {
 	return h.Points[len(h.Points)-1].At
 }
 
-// before is the time of the latest point that is earlier, 0 without one.
+// before returns the time of the latest point before at, or 0.
 func (h *history) before(at int64) int64 {
 	i, _ := slices.BinarySearchFunc(h.Points, at, func(p Point, at int64) int { return cmp.Compare(p.At, at) })
 	if i == 0 {

@@ -11,43 +11,42 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
-// The bounds of a series' name and labels, lengths in bytes. A point beyond them is ignored: were they cut, two series
-// could become one.
+// Limits on names and labels, with lengths in bytes. Points that exceed them are ignored, because
+// truncation could merge distinct series.
 const (
-	MaxName, MaxLabels    = 256, 32
-	MaxKey, MaxValue      = 256, 1024
-	longestSuffix         = len(".rate")
-	labelService          = "service"
-	labelInstance         = "service.instance.id"
-	attrService, nameless = "service.name", "unknown_service"
+	MaxName, MaxLabels          = 256, 32
+	MaxKey, MaxValue            = 256, 1024
+	longestSuffix               = len(".rate")
+	labelService                = "service"
+	labelInstance               = "service.instance.id"
+	attrService, unknownService = "service.name", "unknown_service"
 )
 
-// named tells whether a metric may have this name.
-func named(name string) bool {
-	return len(name) > 0 && len(name) <= MaxName-longestSuffix && !ours(name)
+func validName(name string) bool {
+	return len(name) > 0 && len(name) <= MaxName-longestSuffix && !isReserved(name)
 }
 
-// key is the same for equal identities only.
+// key uniquely encodes d.
 func (d Identity) key() string {
 	return fmt.Sprintf("%q%q%q%d%t%t", d.Name, d.Unit, d.Scope, d.Type, d.Delta, d.Monotonic)
 }
 
-// identify gives the labels of a point, and a key of them; false if they are beyond the bounds. An instance of a service
-// is a stream of its own, or the counters of two of them would be one that jumps.
+// identify returns a point's labels and their unique key, or false if they are invalid. It includes
+// the instance ID so that the counters of different instances are not mixed.
 func identify(resource, attributes []*commonv1.KeyValue) (labels map[string]string, key string, ok bool) {
 	labels = make(map[string]string, len(attributes)+2)
 	for _, a := range attributes {
-		value, plain := text(a.GetValue())
-		if !plain {
+		value, scalar := text(a.GetValue())
+		if !scalar {
 			return nil, "", false
 		}
 		labels[a.GetKey()] = value
 	}
-	labels[labelService] = nameless
+	labels[labelService] = unknownService
 	for _, a := range resource {
-		value, plain := text(a.GetValue())
+		value, scalar := text(a.GetValue())
 		switch {
-		case !plain || value == "":
+		case !scalar || value == "":
 		case a.GetKey() == attrService:
 			labels[labelService] = value
 		case a.GetKey() == labelInstance:
@@ -69,12 +68,13 @@ func identify(resource, attributes []*commonv1.KeyValue) (labels map[string]stri
 	return labels, b.String(), len(labels) <= MaxLabels
 }
 
-// ours tells that a name is one of those that Triflow makes itself; who reads them must be able to believe them.
-func ours(name string) bool {
+// isReserved reports whether name belongs to Triflow's derived series, which clients must not
+// spoof.
+func isReserved(name string) bool {
 	return strings.HasPrefix(name, "edge.") || strings.HasPrefix(name, "log.template.") || strings.HasPrefix(name, "service.")
 }
 
-// text gives a plain value as text; false for arrays, maps and bytes.
+// text formats a scalar value. It returns false for arrays, maps and bytes.
 func text(v *commonv1.AnyValue) (string, bool) {
 	switch x := v.GetValue().(type) {
 	case *commonv1.AnyValue_StringValue:
@@ -89,18 +89,18 @@ func text(v *commonv1.AnyValue) (string, bool) {
 	return "", v.GetValue() == nil
 }
 
-// kindOfLevel goes by the words of the semantic conventions.
-func kindOfLevel(name string) detect.Kind {
+// gaugeKind classifies a metric by its semantic convention suffix.
+func gaugeKind(name string) detect.Kind {
 	switch last := name[strings.LastIndexAny(name, "._")+1:]; last {
 	case "utilization":
 		return detect.Utilization
 	case "depth", "backlog", "lag", "pending", "queued", "waiting":
 		return detect.Backlog
 	}
-	return detect.Shown
+	return detect.DisplayOnly
 }
 
-// secondsOf tells how many seconds a unit of time is.
+// secondsOf returns the length of a time unit in seconds.
 func secondsOf(unit string) (float64, bool) {
 	switch unit {
 	case "s":

@@ -6,17 +6,17 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
-// Reading is one point of a series. Readings of one OTLP point share Labels, also with their stream.
-type Reading struct {
+// Sample is one point of a derived series. Labels is shared and must not be modified.
+type Sample struct {
 	Name   string
 	Labels map[string]string
 	Kind   detect.Kind
 	At     int64 // Unix ns
 	Value  float64
-	Weight float64 // observations behind it; 0: not known
+	Weight float64 // number of observations, or 0 if unknown
 }
 
-// Meter remembers the streams. It belongs to one goroutine at a time.
+// Meter tracks metric streams. It is not safe for concurrent use.
 type Meter struct {
 	limits  Limits
 	streams map[string]*Stream
@@ -25,15 +25,15 @@ type Meter struct {
 
 // Limits bounds a Meter.
 type Limits struct {
-	Streams int // points of further ones are ignored
-	Points  int // kept of each; at least 1
+	Streams int // points of further streams are ignored
+	Points  int // per stream; at least 1
 }
 
-// New makes a meter without streams.
+// New returns an empty Meter.
 func New(limits Limits) *Meter { return &Meter{limits: limits, streams: map[string]*Stream{}} }
 
-// Forget drops the streams whose last point is before the time, in Unix ns.
-func (m *Meter) Forget(before int64) {
+// Expire removes streams whose last point is older than before, in Unix nanoseconds.
+func (m *Meter) Expire(before int64) {
 	for key, s := range m.streams {
 		if s.last() < before {
 			delete(m.streams, key)
@@ -41,7 +41,7 @@ func (m *Meter) Forget(before int64) {
 	}
 }
 
-// All calls yield with each stream, in no order, until it returns false.
+// All yields the streams in unspecified order.
 func (m *Meter) All(yield func(*Stream) bool) {
 	for _, s := range m.streams {
 		if !yield(s) {
@@ -50,10 +50,10 @@ func (m *Meter) All(yield func(*Stream) bool) {
 	}
 }
 
-// Read gives the readings of req; how many points it only noted in their streams; and how many it ignored: known already
-// or too late, without a value or a time, later than latest (Unix ns), with labels beyond the bounds, of a stream beyond
-// the limit, or under a name that is Triflow's own.
-func (m *Meter) Read(req *collectorv1.ExportMetricsServiceRequest, latest int64) (readings []Reading, noted, ignored int) {
+// Read returns the samples derived from req, the number of points recorded without a sample, and
+// the number ignored. Points are ignored if they are duplicates, too late, incomplete, newer than
+// latest (Unix ns), over a limit or use a reserved name.
+func (m *Meter) Read(req *collectorv1.ExportMetricsServiceRequest, latest int64) (samples []Sample, recorded, ignored int) {
 	r := reader{meter: m, latest: latest}
 	for _, resource := range req.GetResourceMetrics() {
 		r.resource = resource.GetResource().GetAttributes()
@@ -63,15 +63,15 @@ func (m *Meter) Read(req *collectorv1.ExportMetricsServiceRequest, latest int64)
 			}
 		}
 	}
-	return r.readings, r.noted, r.ignored
+	return r.samples, r.recorded, r.ignored
 }
 
-// stream gives that with the identity and labels, made if there is room; else nil.
-func (m *Meter) stream(key string, of Identity, labels map[string]string) *Stream {
+// stream returns the stream for key, or nil if it is new and the limit is reached.
+func (m *Meter) stream(key string, identity Identity, labels map[string]string) *Stream {
 	s := m.streams[key]
 	if s == nil && len(m.streams) < m.limits.Streams {
 		m.order++
-		s = &Stream{Identity: of, Labels: labels, Order: m.order, history: history{keep: m.limits.Points}}
+		s = &Stream{Identity: identity, Labels: labels, Order: m.order, history: history{capacity: m.limits.Points}}
 		m.streams[key] = s
 	}
 	return s

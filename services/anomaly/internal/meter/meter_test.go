@@ -14,14 +14,13 @@ import (
 )
 
 const (
-	second     = int64(1e9)
-	latest     = 1_000_000 * second
-	ofTotals   = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE
-	ofInterval = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
+	second           = int64(1e9)
+	latest           = 1_000_000 * second
+	cumulative       = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE
+	deltaTemporality = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
 )
 
-// few is enough for most tests.
-var few = Limits{Streams: 10, Points: 60}
+var testLimits = Limits{Streams: 10, Points: 60}
 
 func attribute(key, value string) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
@@ -47,7 +46,7 @@ func sum(temporality metricsv1.AggregationTemporality, p *metricsv1.NumberDataPo
 	}}}
 }
 
-func TestASumIsItsRateAlsoOverAReset(t *testing.T) {
+func TestSumYieldsRate(t *testing.T) {
 	type step struct {
 		start, at int64
 		value     float64
@@ -58,40 +57,40 @@ func TestASumIsItsRateAlsoOverAReset(t *testing.T) {
 		temporality metricsv1.AggregationTemporality
 		steps       []step
 	}{
-		"totals": {ofTotals, []step{
+		"cumulative": {cumulative, []step{
 			{100, 110, 50, nil, 0},
 			{100, 120, 70, []float64{2}, 0},
-			{100, 120, 70, nil, 1}, // sent again
+			{100, 120, 70, nil, 1}, // duplicate
 			{100, 115, 60, nil, 1}, // late
 			{100, 140, 70, []float64{0}, 0},
 		}},
-		"a later start": {ofTotals, []step{
+		"a later start": {cumulative, []step{
 			{100, 110, 50, nil, 0},
-			{110, 120, 60, []float64{6}, 0}, // all that it counted since it started
+			{110, 120, 60, []float64{6}, 0}, // the entire total since the new start
 			{110, 130, 90, []float64{3}, 0},
 		}},
-		"a fall without a start": {ofTotals, []step{
+		"decrease without start": {cumulative, []step{
 			{0, 110, 50, nil, 0},
-			{0, 120, 20, []float64{2}, 0}, // all that it counted since it began again, at the latest now
+			{0, 120, 20, []float64{2}, 0}, // the entire total since the previous point
 			{0, 130, 30, []float64{1}, 0},
 		}},
-		"what was added": {ofInterval, []step{
+		"delta": {deltaTemporality, []step{
 			{100, 110, 50, []float64{5}, 0},
 			{110, 120, 20, []float64{2}, 0},
 			{110, 120, 20, nil, 1},
-			{0, 130, 10, []float64{1}, 0}, // no start: since the last one
+			{0, 130, 10, []float64{1}, 0}, // without a start, the interval begins at the previous point
 		}},
-		"beyond the latest time": {ofTotals, []step{{0, latest/second + 1, 1, nil, 1}}},
+		"future timestamp": {cumulative, []step{{0, latest/second + 1, 1, nil, 1}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := New(few)
+			m := New(testLimits)
 			for _, s := range c.steps {
-				readings, _, ignored := m.Read(request(sum(c.temporality, number(s.start, s.at, s.value))), latest)
+				samples, _, ignored := m.Read(request(sum(c.temporality, number(s.start, s.at, s.value))), latest)
 				var rates []float64
-				for _, r := range readings {
+				for _, r := range samples {
 					rates = append(rates, r.Value)
 					require.Equal(t, map[string]string{"service": "pay"}, r.Labels)
-					require.Equal(t, detect.Shown, r.Kind)
+					require.Equal(t, detect.DisplayOnly, r.Kind)
 				}
 				require.Equal(t, s.rates, rates)
 				require.Equal(t, s.ignored, ignored)
@@ -100,24 +99,24 @@ func TestASumIsItsRateAlsoOverAReset(t *testing.T) {
 	}
 }
 
-func TestAHistogramOfDurationsIsRateMeanAndP90InSeconds(t *testing.T) {
-	m := New(few)
+func TestHistogramYieldsRateMeanAndP90(t *testing.T) {
+	m := New(testLimits)
 	histogram := func(at int64, sum float64, buckets ...uint64) *metricsv1.Metric {
 		count := uint64(0)
 		for _, n := range buckets {
 			count += n
 		}
 		return &metricsv1.Metric{Name: "http.server.request.duration", Unit: "ms", Data: &metricsv1.Metric_Histogram{Histogram: &metricsv1.Histogram{
-			AggregationTemporality: ofTotals, DataPoints: []*metricsv1.HistogramDataPoint{{
+			AggregationTemporality: cumulative, DataPoints: []*metricsv1.HistogramDataPoint{{
 				TimeUnixNano: uint64(at * second), Count: count, Sum: &sum, ExplicitBounds: []float64{10, 20}, BucketCounts: buckets,
 			}},
 		}}}
 	}
-	readings, _, _ := m.Read(request(histogram(10, 1000, 5, 5, 5)), latest)
-	require.Empty(t, readings)
-	readings, _, _ = m.Read(request(histogram(20, 2000, 13, 17, 5)), latest)
+	samples, _, _ := m.Read(request(histogram(10, 1000, 5, 5, 5)), latest)
+	require.Empty(t, samples)
+	samples, _, _ = m.Read(request(histogram(20, 2000, 13, 17, 5)), latest)
 	got := map[string]float64{}
-	for _, r := range readings {
+	for _, r := range samples {
 		got[r.Name] = r.Value
 		require.EqualValues(t, 20, r.Weight)
 	}
@@ -128,36 +127,36 @@ func TestAHistogramOfDurationsIsRateMeanAndP90InSeconds(t *testing.T) {
 	}, got, 1e-9)
 }
 
-func TestOnlyTheNamesOfWhatCanBeBadAreJudged(t *testing.T) {
+func TestGaugeKindByName(t *testing.T) {
 	for name, want := range map[string]detect.Kind{
 		"process.cpu.utilization": detect.Utilization,
 		"messaging.queue.depth":   detect.Backlog,
 		"kafka_consumer_lag":      detect.Backlog,
-		"process.memory.usage":    detect.Shown,
-		"temperature":             detect.Shown,
+		"process.memory.usage":    detect.DisplayOnly,
+		"temperature":             detect.DisplayOnly,
 	} {
 		m := New(Limits{Streams: 1, Points: 10})
-		readings, _, _ := m.Read(request(&metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{
+		samples, _, _ := m.Read(request(&metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{
 			Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{number(0, 10, 1)}},
 		}}), latest)
-		require.Len(t, readings, 1)
-		require.Equal(t, want, readings[0].Kind, name)
+		require.Len(t, samples, 1)
+		require.Equal(t, want, samples[0].Kind, name)
 	}
 }
 
-func TestPointsBeyondTheBoundsAreIgnoredNotCut(t *testing.T) {
+func TestInvalidPointsAreIgnored(t *testing.T) {
 	many := make([]*commonv1.KeyValue, MaxLabels)
 	for i := range many {
 		many[i] = attribute(strings.Repeat("k", i+1), "")
 	}
 	array := &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{}}}
 	for name, change := range map[string]func(*metricsv1.Metric, *metricsv1.NumberDataPoint){
-		"no name":         func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "" },
-		"long name":       func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = strings.Repeat("x", MaxName) },
-		"name of Triflow": func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "edge.fanout" },
-		"no time":         func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.TimeUnixNano = 0 },
-		"no value":        func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Value = nil },
-		"many labels":     func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Attributes = many },
+		"no name":       func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "" },
+		"long name":     func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = strings.Repeat("x", MaxName) },
+		"reserved name": func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "edge.fanout" },
+		"no time":       func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.TimeUnixNano = 0 },
+		"no value":      func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Value = nil },
+		"many labels":   func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Attributes = many },
 		"long key": func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) {
 			p.Attributes = []*commonv1.KeyValue{attribute(strings.Repeat("k", MaxKey+1), "")}
 		},
@@ -170,44 +169,44 @@ func TestPointsBeyondTheBoundsAreIgnoredNotCut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := number(100, 110, 1)
-			metric := sum(ofInterval, p)
+			metric := sum(deltaTemporality, p)
 			change(metric, p)
-			readings, noted, ignored := New(Limits{Streams: 1, Points: 10}).Read(request(metric), latest)
-			require.Empty(t, readings)
-			require.Zero(t, noted)
+			samples, recorded, ignored := New(Limits{Streams: 1, Points: 10}).Read(request(metric), latest)
+			require.Empty(t, samples)
+			require.Zero(t, recorded)
 			require.Equal(t, 1, ignored)
 		})
 	}
 }
 
-func TestStreamsAreBoundedAndForgotten(t *testing.T) {
+func TestStreamLimitAndExpiry(t *testing.T) {
 	m := New(Limits{Streams: 1, Points: 10})
 	one, two := number(100, 110, 1), number(100, 110, 1)
 	two.Attributes = []*commonv1.KeyValue{attribute("k", "v")}
-	readings, _, ignored := m.Read(request(sum(ofInterval, one), sum(ofInterval, two)), latest)
-	require.Len(t, readings, 1)
+	samples, _, ignored := m.Read(request(sum(deltaTemporality, one), sum(deltaTemporality, two)), latest)
+	require.Len(t, samples, 1)
 	require.Equal(t, 1, ignored)
-	m.Forget(111 * second)
-	readings, _, _ = m.Read(request(sum(ofInterval, two)), latest)
-	require.Equal(t, map[string]string{"service": "pay", "k": "v"}, readings[0].Labels)
+	m.Expire(111 * second)
+	samples, _, _ = m.Read(request(sum(deltaTemporality, two)), latest)
+	require.Equal(t, map[string]string{"service": "pay", "k": "v"}, samples[0].Labels)
 }
 
-func TestInstancesOfAServiceAreApart(t *testing.T) {
-	m := New(few)
+func TestInstancesHaveSeparateStreams(t *testing.T) {
+	m := New(testLimits)
 	for i, total := range []float64{1000, 5} {
-		req := request(sum(ofTotals, number(100, 110, total)))
+		req := request(sum(cumulative, number(100, 110, total)))
 		resource := req.GetResourceMetrics()[0].GetResource()
 		resource.Attributes = append(resource.Attributes, attribute("service.instance.id", strings.Repeat("i", i+1)))
-		_, noted, _ := m.Read(req, latest)
-		require.Equal(t, 1, noted)
+		_, recorded, _ := m.Read(req, latest)
+		require.Equal(t, 1, recorded)
 	}
 	require.Len(t, m.streams, 2)
 }
 
-func TestASummaryAndAnExponentialHistogramAreRateAndMean(t *testing.T) {
+func TestSummaryAndExponentialYieldRateAndMean(t *testing.T) {
 	total := 30.0
 	exponential := &metricsv1.Metric{Name: "e", Data: &metricsv1.Metric_ExponentialHistogram{ExponentialHistogram: &metricsv1.ExponentialHistogram{
-		AggregationTemporality: ofInterval, DataPoints: []*metricsv1.ExponentialHistogramDataPoint{
+		AggregationTemporality: deltaTemporality, DataPoints: []*metricsv1.ExponentialHistogramDataPoint{
 			{StartTimeUnixNano: uint64(100 * second), TimeUnixNano: uint64(110 * second), Count: 10, Sum: &total},
 		},
 	}}}
@@ -216,11 +215,11 @@ func TestASummaryAndAnExponentialHistogramAreRateAndMean(t *testing.T) {
 			DataPoints: []*metricsv1.SummaryDataPoint{{TimeUnixNano: uint64(at * second), Count: count, Sum: sum}},
 		}}}
 	}
-	m := New(few)
+	m := New(testLimits)
 	got := map[string]float64{}
 	for _, metric := range []*metricsv1.Metric{exponential, summary(100, 5, 5), summary(110, 25, 45)} {
-		readings, _, _ := m.Read(request(metric), latest)
-		for _, r := range readings {
+		samples, _, _ := m.Read(request(metric), latest)
+		for _, r := range samples {
 			got[r.Name] = r.Value
 		}
 	}

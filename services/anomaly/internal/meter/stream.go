@@ -9,10 +9,10 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 
-// Type is what a metric is.
+// Type is an OTLP metric type.
 type Type int
 
-// The types.
+// Metric types.
 const (
 	Gauge Type = iota
 	Sum
@@ -21,26 +21,28 @@ const (
 	Summary
 )
 
-// Identity is what the points of a stream have in common, beside their labels (OpenTelemetry, metrics data model,
-// "Timeseries model"). The version of a scope is no part of it: a new one of a program goes on with the old one's stream.
+// Identity and labels together identify a stream (OpenTelemetry metrics data model, "Timeseries
+// model"). The scope version is excluded so that streams continue across upgrades.
 type Identity struct {
 	Name, Unit, Scope string
 	Type              Type
-	Delta             bool // points hold what was added, not a total
-	Monotonic         bool // a sum that only rises
+	Delta             bool // delta temporality
+	Monotonic         bool
 }
 
-// level tells that a point is a value by itself.
-func (d Identity) level() bool { return d.Type == Gauge || d.Type == Sum && !d.Monotonic && !d.Delta }
+// isGaugeLike reports whether points are used directly rather than converted to rates.
+func (d Identity) isGaugeLike() bool {
+	return d.Type == Gauge || d.Type == Sum && !d.Monotonic && !d.Delta
+}
 
-// Numbers tells that its points are numbers, and not distributions.
-func (d Identity) Numbers() bool { return d.Type == Gauge || d.Type == Sum }
+// IsNumeric reports whether points are numbers rather than distributions.
+func (d Identity) IsNumeric() bool { return d.Type == Gauge || d.Type == Sum }
 
-// Stream is one metric with one set of labels. It belongs to its Meter and is to be read only, until the next Read.
+// Stream is one metric with one label set. It is read-only and valid until the next Meter.Read.
 type Stream struct {
 	Identity
 	Labels map[string]string
-	// Order numbers the streams of a Meter as they came.
+	// Order is the creation sequence number.
 	Order uint64
 	history
 
@@ -49,19 +51,19 @@ type Stream struct {
 	all           histogram.Distribution
 }
 
-// Quantile gives the q-quantile of all observations that the stream told of since it is followed, in the metric's
-// unit: of its first total and what was added since. It is false without buckets or observations.
+// Quantile estimates the q-quantile of all observations so far, including the first cumulative
+// point, in the metric's unit. It returns false if there are no buckets or observations.
 func (s *Stream) Quantile(q float64) (float64, bool) { return s.all.Quantile(q) }
 
-// point is what all data points of OTLP have.
+// point holds the accessors common to OTLP data points.
 type point interface {
 	GetStartTimeUnixNano() uint64
 	GetTimeUnixNano() uint64
 	GetFlags() uint32
 }
 
-// begin gives the point of p with its times. A start that no clock can have told is none.
-func begin(p point) Point {
+// newPoint copies the timestamps and gap flag of p, discarding a start that is after its time.
+func newPoint(p point) Point {
 	start := p.GetStartTimeUnixNano()
 	if start > p.GetTimeUnixNano() {
 		start = 0
@@ -70,61 +72,62 @@ func begin(p point) Point {
 	return Point{Start: int64(start), At: int64(p.GetTimeUnixNano()), Gap: p.GetFlags()&noValue != 0}
 }
 
-// growth is what was added, and in how many seconds; 0 if that is not known or the point is late.
-type growth[T any] struct {
+// increase is a delta and its interval. seconds is 0 if that is unknown or the point is out of
+// order.
+type increase[T any] struct {
 	added   T
 	seconds float64
-	late    bool // the point changes nothing
+	late    bool // the point must be ignored
 }
 
-// grow tells what a point adds, and sets that in the point.
-func grow[T delta.Total[T]](s *Stream, totals *delta.Stream[T], p *Point, value T) growth[T] {
-	step := delta.Step[T]{Known: true, Added: value, From: p.Start}
+// computeIncrease converts value to a delta and sets the corresponding flags of p.
+func computeIncrease[T delta.Total[T]](s *Stream, totals *delta.Stream[T], p *Point, value T) increase[T] {
+	step := delta.Step[T]{Known: true, Delta: value, From: p.Start}
 	if !s.Delta {
 		step = totals.Next(p.Start, p.At, value)
 	} else if p.Start == 0 || p.Start == p.At {
 		step.From = s.before(p.At)
 	}
 	if step.Late {
-		s.Figures.Late++
-		return growth[T]{late: true}
+		s.Stats.Late++
+		return increase[T]{late: true}
 	}
-	p.First, p.Reset, p.HasAdded = !step.Known && !step.Reset, step.Reset, step.Known
-	g := growth[T]{added: step.Added}
+	p.First, p.Reset, p.HasDelta = !step.Known && !step.Reset, step.Reset, step.Known
+	g := increase[T]{added: step.Delta}
 	if step.Known && step.From > 0 && p.At > s.last() {
 		g.seconds = float64(p.At-step.From) / 1e9
 	}
 	return g
 }
 
-// number takes in a finite number of a sum that rises.
-func (s *Stream) number(p Point, n delta.Number) (growth[delta.Number], bool) {
-	g := grow(s, &s.numbers, &p, n)
+// number records a finite sum value and reports whether it was accepted.
+func (s *Stream) number(p Point, n delta.Number) (increase[delta.Number], bool) {
+	g := computeIncrease(s, &s.numbers, &p, n)
 	if g.late {
 		return g, false
 	}
-	p.AddedSum, p.HasAddedSum, p.HasAdded = g.added.Float(), p.HasAdded, false
-	s.note(p)
+	p.DeltaSum, p.HasDeltaSum, p.HasDelta = g.added.Float(), p.HasDelta, false
+	s.insert(p)
 	return g, true
 }
 
-// distribution takes in a distribution.
-func (s *Stream) distribution(p Point, d histogram.Distribution) (growth[histogram.Distribution], bool) {
+// distribution records d and reports whether it was accepted.
+func (s *Stream) distribution(p Point, d histogram.Distribution) (increase[histogram.Distribution], bool) {
 	p.Count, p.Sum, p.HasSum = d.Count, d.Sum, d.HasSum
 	p.NonFinite = d.HasSum && !finite(d.Sum)
 	first := len(s.Points) == 0
-	g := grow(s, &s.distributions, &p, d)
+	g := computeIncrease(s, &s.distributions, &p, d)
 	if g.late {
 		return g, false
 	}
 	switch {
-	case p.HasAdded:
-		p.AddedCount, p.AddedSum, p.HasAddedSum = g.added.Count, g.added.Sum, g.added.HasSum && finite(g.added.Sum)
-		s.all = s.all.Plus(g.added)
+	case p.HasDelta:
+		p.DeltaCount, p.DeltaSum, p.HasDeltaSum = g.added.Count, g.added.Sum, g.added.HasSum && finite(g.added.Sum)
+		s.all = s.all.Merge(g.added)
 	case first:
 		s.all = d
 	}
-	s.note(p)
+	s.insert(p)
 	return g, true
 }
 

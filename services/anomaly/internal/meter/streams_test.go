@@ -11,54 +11,54 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 )
 
-// only gives the one stream of a meter.
-func only(t require.TestingT, m *Meter) *Stream {
+// onlyStream returns the single stream of m.
+func onlyStream(t require.TestingT, m *Meter) *Stream {
 	streams := slices.Collect(m.All)
 	require.Len(t, streams, 1)
 	return streams[0]
 }
 
-func TestValuesThatAreNotFiniteAndGapsAreKeptAndInNoStatistic(t *testing.T) {
+func TestNonFiniteValuesAndGapsAreOnlyRecorded(t *testing.T) {
 	g := &metricsv1.Gauge{}
 	for i, v := range []float64{1, math.NaN(), math.Inf(1), math.Inf(-1), 2, 0} {
 		g.DataPoints = append(g.DataPoints, number(0, int64(10+i), v))
 	}
 	g.DataPoints[5].Flags = 1
-	m := New(few)
-	readings, noted, ignored := m.Read(request(&metricsv1.Metric{Name: "lb.limit", Data: &metricsv1.Metric_Gauge{Gauge: g}}), latest)
-	require.Len(t, readings, 2)
-	require.Equal(t, 4, noted)
+	m := New(testLimits)
+	samples, recorded, ignored := m.Read(request(&metricsv1.Metric{Name: "lb.limit", Data: &metricsv1.Metric_Gauge{Gauge: g}}), latest)
+	require.Len(t, samples, 2)
+	require.Equal(t, 4, recorded)
 	require.Zero(t, ignored)
-	s := only(t, m)
-	require.Equal(t, Figures{Finite: 2, NonFinite: 3, Gaps: 1, Mean: 1.5}, s.Figures)
+	s := onlyStream(t, m)
+	require.Equal(t, Stats{Finite: 2, NonFinite: 3, Gaps: 1, Mean: 1.5}, s.Stats)
 	require.True(t, math.IsNaN(s.Points[1].Number.Float()))
 	require.True(t, s.Points[5].Gap)
 }
 
-func TestAMeanOfTheLargestNumbersIsFinite(t *testing.T) {
-	m := New(few)
+func TestMeanDoesNotOverflow(t *testing.T) {
+	m := New(testLimits)
 	for i, v := range []float64{math.MaxFloat64, math.MaxFloat64, -math.MaxFloat64} {
 		m.Read(request(&metricsv1.Metric{Name: "g", Data: &metricsv1.Metric_Gauge{
 			Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{number(0, int64(10+i), v)}},
 		}}), latest)
 	}
-	require.InEpsilon(t, math.MaxFloat64/3, only(t, m).Figures.Mean, 1e-9)
+	require.InEpsilon(t, math.MaxFloat64/3, onlyStream(t, m).Stats.Mean, 1e-9)
 }
 
-func TestATotalThatIsNotFiniteIsNoTotal(t *testing.T) {
-	m := New(few)
+func TestNonFiniteTotalIsSkipped(t *testing.T) {
+	m := New(testLimits)
 	for i, v := range []float64{5, math.NaN(), 7} {
-		m.Read(request(sum(ofTotals, number(1, int64(10+i), v))), latest)
+		m.Read(request(sum(cumulative, number(1, int64(10+i), v))), latest)
 	}
-	s := only(t, m)
-	require.EqualValues(t, 1, s.Figures.NonFinite)
-	require.Equal(t, 2.0, s.Points[2].AddedSum, "since the last that was finite")
+	s := onlyStream(t, m)
+	require.EqualValues(t, 1, s.Stats.NonFinite)
+	require.Equal(t, 2.0, s.Points[2].DeltaSum, "the delta must be relative to the last finite total")
 }
 
-// totals is a cumulative exponential histogram.
+// totals returns a cumulative exponential histogram.
 func totals(points ...*metricsv1.ExponentialHistogramDataPoint) *metricsv1.Metric {
 	return &metricsv1.Metric{Name: "rpc.duration", Unit: "ms", Data: &metricsv1.Metric_ExponentialHistogram{
-		ExponentialHistogram: &metricsv1.ExponentialHistogram{AggregationTemporality: ofTotals, DataPoints: points},
+		ExponentialHistogram: &metricsv1.ExponentialHistogram{AggregationTemporality: cumulative, DataPoints: points},
 	}}
 }
 
@@ -73,56 +73,56 @@ func exponentialPoint(start, at int64, scale, offset int32, sum float64, zero ui
 	return p
 }
 
-func TestAnExponentialHistogramIsFollowedOverResetsAndScales(t *testing.T) {
-	m := New(few)
-	readings, noted, _ := m.Read(request(totals( // out of order within the request
+func TestExponentialHistogramAcrossResetsAndScales(t *testing.T) {
+	m := New(testLimits)
+	samples, recorded, _ := m.Read(request(totals( // out of order within the request
 		exponentialPoint(100, 120, 3, 0, 30, 2, 6, 7),
 		exponentialPoint(100, 110, 3, 0, 20, 1, 4, 5),
 		exponentialPoint(121, 130, 20, 1<<20-1, 3, 0, 2),
 		exponentialPoint(121, 140, 10, 1023, 9, 0, 5),
 		exponentialPoint(121, 150, 10, 1023, 9, 0, 5),
 	)), latest)
-	require.Equal(t, 1, noted)
+	require.Equal(t, 1, recorded)
 	var counts []uint64
 	var sums, rates []float64
-	s := only(t, m)
+	s := onlyStream(t, m)
 	for _, p := range s.Points {
-		counts, sums = append(counts, p.AddedCount), append(sums, p.AddedSum)
+		counts, sums = append(counts, p.DeltaCount), append(sums, p.DeltaSum)
 		require.Equal(t, p.At == 110*second, p.First)
 		require.Equal(t, p.At == 130*second, p.Reset)
-		require.Equal(t, !p.First, p.HasAdded && p.HasAddedSum)
+		require.Equal(t, !p.First, p.HasDelta && p.HasDeltaSum)
 	}
 	require.Equal(t, []uint64{0, 5, 2, 3, 0}, counts)
 	require.Equal(t, []float64{0, 10, 3, 6, 0}, sums)
-	for _, r := range readings {
+	for _, r := range samples {
 		if r.Name == "rpc.duration.rate" {
 			rates = append(rates, r.Value)
 		}
 	}
 	require.Equal(t, []float64{0.5, 2.0 / 9, 0.3, 0}, rates)
-	require.EqualValues(t, 1, s.Figures.Resets)
+	require.EqualValues(t, 1, s.Stats.Resets)
 	require.EqualValues(t, 20, s.all.Count)
 	require.EqualValues(t, 2, s.all.Exponential.Zero)
 }
 
-func TestAHistogramWhoseSumIsNotFiniteStillCounts(t *testing.T) {
-	m := New(few)
+func TestNonFiniteSumKeepsCount(t *testing.T) {
+	m := New(testLimits)
 	m.Read(request(totals(exponentialPoint(1, 10, 0, 0, 1, 0, 2), exponentialPoint(1, 20, 0, 0, math.NaN(), 0, 5))), latest)
-	s := only(t, m)
+	s := onlyStream(t, m)
 	require.True(t, s.Points[1].NonFinite)
-	require.EqualValues(t, 3, s.Points[1].AddedCount)
-	require.False(t, s.Points[1].HasAddedSum)
+	require.EqualValues(t, 3, s.Points[1].DeltaCount)
+	require.False(t, s.Points[1].HasDeltaSum)
 }
 
-func TestMetricsThatDifferInMoreThanLabelsAreStreamsOfTheirOwn(t *testing.T) {
-	m := New(few)
-	total := func() *metricsv1.Metric { return sum(ofTotals, number(1, 10, 5)) }
+func TestIdentitySeparatesStreams(t *testing.T) {
+	m := New(testLimits)
+	total := func() *metricsv1.Metric { return sum(cumulative, number(1, 10, 5)) }
 	inMilliseconds := total()
 	inMilliseconds.Unit = "ms"
-	ofAnother := request(total())
-	ofAnother.ResourceMetrics[0].ScopeMetrics[0].Scope = &commonv1.InstrumentationScope{Name: "another"}
+	otherScope := request(total())
+	otherScope.ResourceMetrics[0].ScopeMetrics[0].Scope = &commonv1.InstrumentationScope{Name: "another"}
 	for _, req := range []*collectorv1.ExportMetricsServiceRequest{
-		request(total()), request(sum(ofInterval, number(1, 10, 5))), request(inMilliseconds), ofAnother,
+		request(total()), request(sum(deltaTemporality, number(1, 10, 5))), request(inMilliseconds), otherScope,
 	} {
 		_, _, ignored := m.Read(req, latest)
 		require.Zero(t, ignored)

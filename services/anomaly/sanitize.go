@@ -8,9 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// mend gives a request as every reader of OTLP takes it: without what this version does not know, and without the ids of exemplars
-// that have another length than ids have. What it says else is as it was.
-func mend(payload []byte) ([]byte, error) {
+// sanitize removes unknown fields and wrong-length exemplar IDs from an export request.
+func sanitize(payload []byte) ([]byte, error) {
 	m := &collectorv1.ExportMetricsServiceRequest{}
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(payload, m); err != nil {
 		return nil, err

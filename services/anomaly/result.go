@@ -12,26 +12,26 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// maxNumbers bounds the samples and buckets of an answer, which has to fit into a message.
-const maxNumbers = 2_000_000
+// maxResultValues limits the samples and buckets in a result so that it fits in one message.
+const maxResultValues = 2_000_000
 
-// answer makes a message of what a query came to, with the first series up to the limit.
-func answer(query string, result *promql.Result, limit int) (*anomalyv1.QueryResult, error) {
+// toQueryResult converts a PromQL result, keeping at most limit series.
+func toQueryResult(query string, result *promql.Result, limit int) (*anomalyv1.QueryResult, error) {
 	out := new(anomalyv1.QueryResult)
 	out.Warnings, out.Infos = result.Warnings.AsStrings(query, 10, 10)
-	room := maxNumbers
+	remaining := maxResultValues
 	add := func(metric labels.Labels, floats []promql.FPoint, histograms []promql.HPoint) {
 		if len(out.GetSeries()) == limit {
 			return
 		}
 		row := &anomalyv1.SampleStream{Labels: metric.Map()}
-		room -= len(floats)
-		for i := 0; i < len(floats) && room >= 0; i++ {
+		remaining -= len(floats)
+		for i := 0; i < len(floats) && remaining >= 0; i++ {
 			row.Times, row.Values = append(row.Times, floats[i].T), append(row.Values, floats[i].F)
 		}
-		for i := 0; i < len(histograms) && room >= 0; i++ {
-			h := distribution(histograms[i].T, histograms[i].H)
-			room -= 1 + len(h.GetBuckets())
+		for i := 0; i < len(histograms) && remaining >= 0; i++ {
+			h := toHistogramSample(histograms[i].T, histograms[i].H)
+			remaining -= 1 + len(h.GetBuckets())
 			row.Histograms = append(row.Histograms, h)
 		}
 		out.Series = append(out.Series, row)
@@ -59,8 +59,8 @@ func answer(query string, result *promql.Result, limit int) (*anomalyv1.QueryRes
 			add(s.Metric, s.Floats, s.Histograms)
 		}
 	}
-	if room < 0 {
-		return nil, status.Error(codes.ResourceExhausted, fmt.Sprintf("the answer has more than %d numbers; ask for fewer series or wider steps", maxNumbers))
+	if remaining < 0 {
+		return nil, status.Error(codes.ResourceExhausted, fmt.Sprintf("result exceeds %d samples and buckets; select fewer series or increase the step", maxResultValues))
 	}
 	if count > limit {
 		out.Warnings = append(out.Warnings, "results truncated due to limit")
@@ -68,8 +68,8 @@ func answer(query string, result *promql.Result, limit int) (*anomalyv1.QueryRes
 	return out, nil
 }
 
-// distribution gives a native histogram with its buckets that have observations.
-func distribution(at int64, h *histogram.FloatHistogram) *anomalyv1.HistogramSample {
+// toHistogramSample converts a native histogram, omitting empty buckets.
+func toHistogramSample(at int64, h *histogram.FloatHistogram) *anomalyv1.HistogramSample {
 	out := &anomalyv1.HistogramSample{Time: at, Count: h.Count, Sum: h.Sum}
 	for it := h.AllBucketIterator(); it.Next(); {
 		if b := it.At(); b.Count != 0 {

@@ -14,28 +14,29 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// record keeps metrics for PromQL. After an error they have to come again, which changes nothing of those that are kept.
-func (s *Service) record(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.Tally, error) {
-	s.reads.RLock()
-	defer s.reads.RUnlock()
+// writeTSDB stores metrics for PromQL. It is idempotent, so callers can retry after an error.
+func (s *Service) writeTSDB(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.Tally, error) {
+	s.closeMu.RLock()
+	defer s.closeMu.RUnlock()
 	if err := s.Ready(); err != nil {
 		return metricstore.Tally{}, err
 	}
-	tally, err := s.store.Write(ctx, m, received)
-	for outcome, n := range map[string]int{"stored": tally.Stored, "late": tally.Late, "over": tally.Over, "invalid": tally.Invalid} {
+	stats, err := s.store.Write(ctx, m, received)
+	for outcome, n := range map[string]int{"stored": stats.Stored, "late": stats.Late, "over_limit": stats.Over, "invalid": stats.Invalid} {
 		if n > 0 {
 			s.metrics.samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", outcome)))
 		}
 	}
-	return tally, err
+	return stats, err
 }
 
-// ownMetrics makes OTLP metrics of Triflow's own points: service.request.rate becomes triflow_service_request_rate.
-func ownMetrics(points []*anomalyv1.Point) pmetric.Metrics {
+// derivedMetrics converts derived points to OTLP. For example, service.request.rate is queried as
+// triflow_service_request_rate.
+func derivedMetrics(points []*anomalyv1.Point) pmetric.Metrics {
 	all := pmetric.NewMetrics()
-	of := all.ResourceMetrics().AppendEmpty()
-	of.Resource().Attributes().PutStr("service.name", "triflow")
-	metrics, byName := of.ScopeMetrics().AppendEmpty().Metrics(), make(map[string]pmetric.NumberDataPointSlice)
+	resource := all.ResourceMetrics().AppendEmpty()
+	resource.Resource().Attributes().PutStr("service.name", "triflow")
+	metrics, byName := resource.ScopeMetrics().AppendEmpty().Metrics(), make(map[string]pmetric.NumberDataPointSlice)
 	for _, p := range points {
 		name := p.GetSeries().GetName()
 		to, known := byName[name]

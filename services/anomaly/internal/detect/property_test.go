@@ -13,7 +13,7 @@ func values() *rapid.Generator[[]float64] {
 	return rapid.SliceOfN(rapid.OneOf(rapid.Float64Range(-1e6, 1e6), rapid.SampledFrom([]float64{0, 1, 1, 2})), 1, 60)
 }
 
-func TestMedianAndDeviationEqualTheirDefinitionsOverTheWindow(t *testing.T) {
+func TestMedianAndMAD(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := values().Draw(t, "values")
 		window := rapid.IntRange(1, 20).Draw(t, "window")
@@ -38,7 +38,7 @@ func TestMedianAndDeviationEqualTheirDefinitionsOverTheWindow(t *testing.T) {
 	})
 }
 
-func TestEWMAEqualsTheWeightedSumItStandsFor(t *testing.T) {
+func TestEWMA(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := values().Draw(t, "values")
 		alpha := rapid.Float64Range(0.01, 0.9).Draw(t, "alpha")
@@ -100,7 +100,7 @@ func TestCountingScoreFollowsThePoissonTail(t *testing.T) {
 	}
 }
 
-func TestAShortBaselineWeakensTheCountingScore(t *testing.T) {
+func TestShortBaselineWeakensCountScore(t *testing.T) {
 	require.Less(t, countScore(Ratio, 10, 20, 0, 100), countScore(Ratio, 10, 20, 0, 10000))
 }
 
@@ -123,7 +123,7 @@ func TestConfidenceRisesWithStrengthAndWithTheBaseline(t *testing.T) {
 	})
 }
 
-func TestTheScaleOfDurationsDoesNotDependOnTheirLevel(t *testing.T) {
+func TestDurationScaleIsRelative(t *testing.T) {
 	score := func(level float64) float64 {
 		s := New(Duration, settings())
 		var last Anomaly

@@ -1,16 +1,16 @@
 package detect
 
-// light adds up points with too few observations to say anything, until together they have enough. The zero value is
-// empty. Rates and gauges, and points of unknown weight, need none of it.
-type light struct {
+// accumulator merges points until they have enough observations to score. The zero value is empty.
+// Rates, gauges and points of unknown weight bypass it.
+type accumulator struct {
 	weight  float64
 	sum     float64 // of value · weight
 	weighed bool    // the series states its observations, so that none stated means none made
 }
 
-// join gives the point, or all light ones up to it together, as it is examined; false if it is too light still. gap is
-// the time since the last point in seconds, 0 for the first.
-func (l *light) join(k Kind, p Point, gap float64) (observation, bool) {
+// join adds a point and returns the accumulated observation once it is large enough. gap is the
+// seconds since the previous point, or 0.
+func (l *accumulator) join(k Kind, p Point, gap float64) (observation, bool) {
 	if p.Weight > 0 && noises[k].minWeight > 0 {
 		l.weighed = true
 		l.weight += p.Weight
@@ -22,7 +22,7 @@ func (l *light) join(k Kind, p Point, gap float64) (observation, bool) {
 	} else if p.Weight == 0 && l.weighed {
 		return observation{}, false
 	}
-	*l = light{weighed: l.weighed}
+	*l = accumulator{weighed: l.weighed}
 	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
 	o.y = k.domain(p.Value)
 	switch {
@@ -34,7 +34,7 @@ func (l *light) join(k Kind, p Point, gap float64) (observation, bool) {
 	return o, true
 }
 
-// interval is how many seconds the point of a rate covers: what its count says, else the time since the last one.
+// interval returns the seconds that a rate point covers, derived from its count or else from gap.
 func interval(k Kind, p Point, gap float64) float64 {
 	switch {
 	case k == Rate && p.Weight > 0 && p.Value > 0:

@@ -9,19 +9,19 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestTotalsAndWhatWasAddedGiveTheSameRates(t *testing.T) {
+func TestCumulativeAndDeltaRatesMatch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		totals, added := New(few), New(few)
+		totals, added := New(testLimits), New(testLimits)
 		at, total := int64(100), 0.0
 		for i := range rapid.IntRange(2, 20).Draw(t, "points") {
 			from := at
 			at += int64(rapid.IntRange(1, 90).Draw(t, "seconds"))
 			grown := float64(rapid.IntRange(0, 1000).Draw(t, "grown"))
 			total += grown
-			a, _, _ := totals.Read(request(sum(ofTotals, number(100, at, total))), latest)
-			b, _, _ := added.Read(request(sum(ofInterval, number(from, at, grown))), latest)
+			a, _, _ := totals.Read(request(sum(cumulative, number(100, at, total))), latest)
+			b, _, _ := added.Read(request(sum(deltaTemporality, number(from, at, grown))), latest)
 			if i == 0 {
-				require.Empty(t, a) // a total alone says nothing of its interval
+				require.Empty(t, a) // the first cumulative point has no delta
 				continue
 			}
 			require.Equal(t, a, b)
@@ -29,16 +29,15 @@ func TestTotalsAndWhatWasAddedGiveTheSameRates(t *testing.T) {
 	})
 }
 
-// process is a run of a program that records observations in an exponential histogram, all of the same value, and lowers
-// its scale now and then.
+// process reports an exponential histogram of identical values and occasionally downscales it.
 type process struct {
 	points []*metricsv1.ExponentialHistogramDataPoint
-	counts []uint64 // of the points
+	counts []uint64 // excluding gaps
 }
 
-const top = 20 // scale, of which the observations are in bucket 2^20 - 1
+const top = 20 // initial scale; all observations are in bucket 2^20 - 1
 
-// processes run one after the other. Some of their points are gaps.
+// processes generates consecutive processes, with some points replaced by gaps.
 func processes(t *rapid.T) (all []process) {
 	now := int64(100)
 	for range rapid.IntRange(1, 3).Draw(t, "processes") {
@@ -62,29 +61,29 @@ func processes(t *rapid.T) (all []process) {
 	return all
 }
 
-// deliver sends the points in requests of a few, in any order, some twice.
+// deliver sends the points in random order and batches, duplicating some.
 func deliver(t *rapid.T, m *Meter, points []*metricsv1.ExponentialHistogramDataPoint, wrap func(...*metricsv1.ExponentialHistogramDataPoint) *metricsv1.Metric) {
 	again := slices.DeleteFunc(slices.Clone(points), func(*metricsv1.ExponentialHistogramDataPoint) bool { return rapid.Bool().Draw(t, "once") })
 	for order := rapid.Permutation(slices.Concat(points, again)).Draw(t, "order"); len(order) > 0; {
 		n := rapid.IntRange(1, len(order)).Draw(t, "in one request")
-		readings, _, _ := m.Read(request(wrap(order[:n]...)), latest)
-		for _, r := range readings {
+		samples, _, _ := m.Read(request(wrap(order[:n]...)), latest)
+		for _, r := range samples {
 			require.GreaterOrEqual(t, r.Value, 0.0)
 		}
 		order = order[n:]
 	}
 }
 
-func TestWhatEachProcessAddedIsTheDifferenceOfItsTotalsHoweverItsPointsCome(t *testing.T) {
+func TestReorderedCumulativePointsSumPerProcess(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := processes(t)
-		m := New(few)
+		m := New(testLimits)
 		var points []*metricsv1.ExponentialHistogramDataPoint
 		for _, p := range all {
 			points = append(points, p.points...)
 		}
 		deliver(t, m, points, totals)
-		s := only(t, m)
+		s := onlyStream(t, m)
 		for _, p := range all {
 			if len(p.counts) == 0 {
 				continue
@@ -94,7 +93,7 @@ func TestWhatEachProcessAddedIsTheDifferenceOfItsTotalsHoweverItsPointsCome(t *t
 				if q.Start != int64(p.points[0].StartTimeUnixNano) {
 					continue
 				}
-				if added, sum = added+q.AddedCount, sum+q.AddedSum; q.First {
+				if added, sum = added+q.DeltaCount, sum+q.DeltaSum; q.First {
 					unknown = q.Count
 				}
 			}
@@ -102,14 +101,14 @@ func TestWhatEachProcessAddedIsTheDifferenceOfItsTotalsHoweverItsPointsCome(t *t
 			require.Equal(t, float64(p.counts[len(p.counts)-1]-unknown), sum)
 		}
 		gaps := slices.DeleteFunc(points, func(p *metricsv1.ExponentialHistogramDataPoint) bool { return p.Flags == 0 })
-		require.EqualValues(t, len(gaps), s.Figures.Gaps)
+		require.EqualValues(t, len(gaps), s.Stats.Gaps)
 		before := len(s.Points)
 		deliver(t, m, points, totals)
-		require.Len(t, s.Points, before, "what is known changes nothing")
+		require.Len(t, s.Points, before, "duplicates must be ignored")
 	})
 }
 
-func TestWhatWasAddedIsCountedOnceHoweverItComes(t *testing.T) {
+func TestReorderedDeltaPointsCountOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var points []*metricsv1.ExponentialHistogramDataPoint
 		want := uint64(0)
@@ -118,38 +117,38 @@ func TestWhatWasAddedIsCountedOnceHoweverItComes(t *testing.T) {
 			want += n
 			points = append(points, exponentialPoint(int64(100+i), int64(101+i), 3, 0, float64(n), n))
 		}
-		m := New(few)
+		m := New(testLimits)
 		deliver(t, m, points, func(some ...*metricsv1.ExponentialHistogramDataPoint) *metricsv1.Metric {
 			metric := totals(some...)
-			metric.GetExponentialHistogram().AggregationTemporality = ofInterval
+			metric.GetExponentialHistogram().AggregationTemporality = deltaTemporality
 			return metric
 		})
-		s, got := only(t, m), uint64(0)
+		s, got := onlyStream(t, m), uint64(0)
 		for _, p := range s.Points {
-			got += p.AddedCount
+			got += p.DeltaCount
 		}
 		require.Equal(t, want, got)
 		require.Equal(t, want, s.all.Count)
-		require.EqualValues(t, len(points), s.Figures.Finite)
+		require.EqualValues(t, len(points), s.Stats.Finite)
 	})
 }
 
-func TestAStreamIsBoundedAndTakesEveryPointAtMostOnce(t *testing.T) {
+func TestBoundedStreamAcceptsPointsAtMostOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := New(Limits{Streams: 1, Points: 3})
-		taken := map[int64]bool{}
+		accepted := map[int64]bool{}
 		for range rapid.IntRange(1, 40).Draw(t, "points") {
 			at := rapid.Int64Range(1, 30).Draw(t, "time")
-			readings, noted, ignored := m.Read(request(sum(ofInterval, number(0, at, 1))), latest)
-			require.Equal(t, 1, len(readings)+noted+ignored)
+			samples, recorded, ignored := m.Read(request(sum(deltaTemporality, number(0, at, 1))), latest)
+			require.Equal(t, 1, len(samples)+recorded+ignored)
 			if ignored == 0 {
-				require.False(t, taken[at])
-				taken[at] = true
+				require.False(t, accepted[at])
+				accepted[at] = true
 			}
 		}
-		s := only(t, m)
+		s := onlyStream(t, m)
 		require.LessOrEqual(t, len(s.Points), 3)
 		require.True(t, slices.IsSortedFunc(s.Points, byTime))
-		require.EqualValues(t, len(taken), s.Figures.Finite)
+		require.EqualValues(t, len(accepted), s.Stats.Finite)
 	})
 }
