@@ -6,39 +6,39 @@ import (
 	"time"
 )
 
-// Config says when anomalies make an incident and how its causes are weighed.
+// Config configures incident detection and root cause ranking.
 type Config struct {
-	Poll         time.Duration `name:"poll" default:"1s" help:"Interval of looking at anomalies, 100ms to 1m."`
-	Graph        time.Duration `name:"graph" default:"10s" help:"Interval of reading the graph, 1s to 5m."`
-	Threshold    float64       `name:"threshold" default:"6" help:"Least score of an anomaly that counts as trouble, 1 to 100."`
-	Evidence     float64       `name:"evidence" default:"15" help:"Least sum of the scores of two or more troubles that make an incident, threshold to 1000."`
-	Strong       float64       `name:"strong" default:"10" help:"Least score of one trouble that makes an incident alone, threshold to 1000."`
-	Sustain      time.Duration `name:"sustain" default:"30s" help:"How long a trouble that stands alone must last, 0s to 10m."`
-	Window       time.Duration `name:"window" default:"2m" help:"How far apart troubles of one incident may begin, 1s to 1h."`
-	Quiet        time.Duration `name:"quiet" default:"1m" help:"How long without an open trouble until an incident is over, 1s to 1h."`
-	Causes       int           `name:"causes" default:"5" help:"Causes named for an incident, 1 to 50."`
-	MaxIncidents int           `name:"max-incidents" default:"1000" help:"Incidents kept; the oldest go first. 10 to 1000000."`
+	PollInterval          time.Duration `name:"poll-interval" default:"1s" help:"How often anomalies are polled (100ms to 1m)."`
+	GraphInterval         time.Duration `name:"graph-interval" default:"10s" help:"How often the service graph is refreshed (1s to 5m)."`
+	Threshold             float64       `name:"threshold" default:"6" help:"Minimum score for an anomaly to count as a symptom (1 to 100)."`
+	CombinedScore         float64       `name:"combined-score" default:"15" help:"Total score at which two or more related symptoms open an incident (threshold to 1000)."`
+	SingleAnomalyScore    float64       `name:"single-anomaly-score" default:"10" help:"Score at which a single symptom opens an incident (threshold to 1000)."`
+	SingleAnomalyDuration time.Duration `name:"single-anomaly-duration" default:"30s" help:"How long a single symptom must last to open an incident (0s to 10m)."`
+	GroupWindow           time.Duration `name:"group-window" default:"2m" help:"Maximum time between the starts of symptoms that are grouped together (1s to 1h)."`
+	ResolveTimeout        time.Duration `name:"resolve-timeout" default:"1m" help:"Time without an active symptom after which an incident is resolved (1s to 1h)."`
+	MaxCauses             int           `name:"max-causes" default:"5" help:"Maximum causes listed per incident (1 to 50)."`
+	MaxIncidents          int           `name:"max-incidents" default:"1000" help:"Maximum stored incidents (10 to 1000000). The oldest are deleted first."`
 }
 
-// Validate names every value that is out of its range.
+// Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		within("diagnosis.poll", c.Poll, 100*time.Millisecond, time.Minute),
-		within("diagnosis.graph", c.Graph, time.Second, 5*time.Minute),
-		within("diagnosis.threshold", c.Threshold, 1, 100),
-		within("diagnosis.evidence", c.Evidence, c.Threshold, 1000),
-		within("diagnosis.strong", c.Strong, c.Threshold, 1000),
-		within("diagnosis.sustain", c.Sustain, 0, 10*time.Minute),
-		within("diagnosis.window", c.Window, time.Second, time.Hour),
-		within("diagnosis.quiet", c.Quiet, time.Second, time.Hour),
-		within("diagnosis.causes", c.Causes, 1, 50),
-		within("diagnosis.max_incidents", c.MaxIncidents, 10, 1_000_000),
+		checkRange("diagnosis.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
+		checkRange("diagnosis.graph-interval", c.GraphInterval, time.Second, 5*time.Minute),
+		checkRange("diagnosis.threshold", c.Threshold, 1, 100),
+		checkRange("diagnosis.combined-score", c.CombinedScore, c.Threshold, 1000),
+		checkRange("diagnosis.single-anomaly-score", c.SingleAnomalyScore, c.Threshold, 1000),
+		checkRange("diagnosis.single-anomaly-duration", c.SingleAnomalyDuration, 0, 10*time.Minute),
+		checkRange("diagnosis.group-window", c.GroupWindow, time.Second, time.Hour),
+		checkRange("diagnosis.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
+		checkRange("diagnosis.max-causes", c.MaxCauses, 1, 50),
+		checkRange("diagnosis.max-incidents", c.MaxIncidents, 10, 1_000_000),
 	)
 }
 
-func within[T int | float64 | time.Duration](name string, v, low, high T) error {
-	if !(v >= low && v <= high) { // also not NaN
-		return fmt.Errorf("%s: %v, want %v to %v", name, v, low, high)
+func checkRange[T int | float64 | time.Duration](name string, v, low, high T) error {
+	if !(v >= low && v <= high) { // also rejects NaN
+		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
 	}
 	return nil
 }

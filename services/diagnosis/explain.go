@@ -9,87 +9,87 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
 )
 
-// headline says in a line what a cause is.
-func headline(c *diagnosisv1.Cause) string { return c.GetService() + " " + does(c.GetKind()) }
+// headline returns a one-line summary of a cause.
+func headline(c *diagnosisv1.Cause) string { return c.GetService() + " " + condition(c.GetKind()) }
 
-// does completes a sentence that begins with a service.
-func does(kind diagnosisv1.CauseKind) string {
+// condition returns the phrase that follows the service name in a headline.
+func condition(kind diagnosisv1.CauseKind) string {
 	switch kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW:
 		return "is slow"
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
-		return "fails"
+		return "is failing"
 	case diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
 		return "is saturated"
 	case diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST:
-		return "loses the trace context"
+		return "is dropping trace context"
 	case diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
-		return "repeats its calls"
+		return "is retrying excessively"
 	case diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC:
-		return "gets more requests than before"
+		return "is receiving more traffic"
 	}
-	return "is in trouble"
+	return "is degraded"
 }
 
-// meaning says what must have happened, in a clause.
-func meaning(kind diagnosisv1.CauseKind) string {
+// mechanism returns a clause that describes how a kind of fault produces its symptoms.
+func mechanism(kind diagnosisv1.CauseKind) string {
 	switch kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW:
-		return "its own work takes longer, and those who wait for it wait longer"
+		return "its self time has increased, which delays its callers"
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
-		return "it fails by itself, and its errors come back to those who asked"
+		return "errors originate in this service and propagate to its callers"
 	case diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
-		return "a resource of it is used up, so requests queue"
+		return "a resource is exhausted, so requests are queueing"
 	case diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST:
-		return "those it calls find no parent and start traces of their own"
+		return "its callees start new traces instead of continuing the existing ones"
 	case diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
-		return "one request of it has become many calls"
+		return "each incoming request triggers more outgoing calls than usual"
 	case diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC:
-		return "the requests come from outside and go all the way down"
+		return "external load has increased and propagates to its dependencies"
 	}
-	return "it explains the anomalies"
+	return "it is the likely source of the anomalies"
 }
 
-// explain puts a cause in a sentence or two.
-func explain(s *suspect, shown []*anomalyv1.Anomaly, missing int) string {
+// explain returns the user-facing explanation of a cause.
+func explain(s *suspect, explained []*anomalyv1.Anomaly, missing int) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s: %s.", s.service, does(s.kind), meaning(s.kind))
-	if len(shown) > 0 {
-		fmt.Fprintf(&b, " It explains %s, among them: %s", counted(len(shown), "anomaly", "anomalies"), statement(shown[0]))
+	fmt.Fprintf(&b, "%s %s: %s.", s.service, condition(s.kind), mechanism(s.kind))
+	if len(explained) > 0 {
+		fmt.Fprintf(&b, " This explains %s. Main evidence: %s", pluralize(len(explained), "anomaly", "anomalies"), describeAnomaly(explained[0]))
 		if missing > 0 {
-			fmt.Fprintf(&b, "; %s that would be likely did not come", counted(missing, "symptom", "symptoms"))
+			fmt.Fprintf(&b, ". %s not observed", pluralize(missing, "expected symptom was", "expected symptoms were"))
 		}
 		b.WriteString(".")
 	}
 	return b.String()
 }
 
-func counted(n int, one, many string) string {
+func pluralize(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// statement says what a series did.
-func statement(a *anomalyv1.Anomaly) string {
+// describeAnomaly returns a user-facing description of a.
+func describeAnomaly(a *anomalyv1.Anomaly) string {
 	verb := "rose"
 	if a.GetDirection() == anomalyv1.Direction_DIRECTION_DOWN {
 		verb = "fell"
 	}
-	return fmt.Sprintf("%s %s from %s to %s", measured(a.GetSeries()), verb, value(a, a.GetExpected()), value(a, a.GetValue()))
+	return fmt.Sprintf("%s %s from %s to %s", describeSeries(a.GetSeries()), verb, formatValue(a, a.GetExpected()), formatValue(a, a.GetValue()))
 }
 
-// measured names a series for people.
-func measured(s *anomalyv1.Series) string {
+// describeSeries returns the display name of a series.
+func describeSeries(s *anomalyv1.Series) string {
 	l := s.GetLabels()
 	names := map[string]string{
-		cause.RequestRate: "requests of %s", cause.ErrorRatio: "error ratio of %s", cause.Latency: "latency (p90) of %s",
-		cause.SelfTime: "time of its own (p90) of %s", cause.OwnError: "ratio of own errors of %s",
-		cause.RootRatio: "share of requests without a parent at %s",
-		cause.EdgeRate:  "calls from %s to %s", cause.EdgeError: "error ratio of calls from %s to %s",
-		cause.EdgeLatency: "latency (p90) of calls from %s to %s", cause.EdgeFanout: "calls for each request from %s to %s",
-		cause.TemplateRate: "records of a log template of %s",
+		cause.RequestRate: "request rate of %s", cause.ErrorRatio: "error ratio of %s", cause.Latency: "latency (p90) of %s",
+		cause.SelfTime: "self time (p90) of %s", cause.OwnError: "ratio of errors originating in %s",
+		cause.RootRatio: "ratio of requests without a parent at %s",
+		cause.EdgeRate:  "call rate from %s to %s", cause.EdgeError: "error ratio of calls from %s to %s",
+		cause.EdgeLatency: "latency (p90) of calls from %s to %s", cause.EdgeFanout: "calls per request from %s to %s",
+		cause.TemplateRate: "log template rate of %s",
 	}
 	format, known := names[s.GetName()]
 	switch {
@@ -101,8 +101,8 @@ func measured(s *anomalyv1.Series) string {
 	return fmt.Sprintf(format, l["service"])
 }
 
-// value writes a value in the unit of its series.
-func value(a *anomalyv1.Anomaly, v float64) string {
+// formatValue formats v in the unit of the anomaly's series.
+func formatValue(a *anomalyv1.Anomaly, v float64) string {
 	name := a.GetSeries().GetName()
 	switch {
 	case strings.HasSuffix(name, ".p90"):
@@ -111,7 +111,7 @@ func value(a *anomalyv1.Anomaly, v float64) string {
 		}
 		return fmt.Sprintf("%.3g s", v)
 	case strings.HasSuffix(name, ".ratio"), strings.HasSuffix(name, ".utilization"):
-		return fmt.Sprintf("%.3g %%", v*100)
+		return fmt.Sprintf("%.3g%%", v*100)
 	case strings.HasSuffix(name, ".rate"):
 		return fmt.Sprintf("%.3g/s", v)
 	}

@@ -26,8 +26,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a service with its neighbours, whose answers the test sets, and a clock. It is the three neighbours itself.
-type world struct {
+// harness runs a service with a manual clock and fakes its three peer services.
+type harness struct {
 	*testing.T
 	dir  string
 	cfg  Config
@@ -35,75 +35,75 @@ type world struct {
 	rand uint32
 	s    *Service
 
-	down      error // what every neighbour answers with, nil: what it has
+	down      error // if set, returned by every peer
 	anomalies map[string]*anomalyv1.Anomaly
 	graph     *assemblyv1.GetGraphResponse
 	traces    []*assemblyv1.TraceSummary
 	templates []*logsv1.LogTemplate
-	changed   []string // the ids that OnChange heard of
+	changed   []string // IDs passed to OnChange
 }
 
-// newWorld has a front that asks a shop that asks a store, each seen for long.
-func newWorld(t *testing.T) *world {
-	w := &world{
+// newHarness returns a harness with the service graph front → shop → store.
+func newHarness(t *testing.T) *harness {
+	h := &harness{
 		T: t, dir: t.TempDir(), cfg: settings.Defaults[Config](), now: time.Unix(1_800_000_000, 0).UTC(),
 		anomalies: map[string]*anomalyv1.Anomaly{}, graph: &assemblyv1.GetGraphResponse{},
 	}
 	for _, name := range []string{"front", "shop", "store"} {
-		w.graph.Services = append(w.graph.Services, &assemblyv1.Service{
+		h.graph.Services = append(h.graph.Services, &assemblyv1.Service{
 			Name: name, Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE, Red: &assemblyv1.Red{Requests: 1000},
 		})
 	}
 	for _, e := range [][2]string{{"front", "shop"}, {"shop", "store"}} {
-		w.graph.Edges = append(w.graph.Edges, &assemblyv1.Edge{Client: e[0], Server: e[1], Red: &assemblyv1.Red{Requests: 1000}})
+		h.graph.Edges = append(h.graph.Edges, &assemblyv1.Edge{Client: e[0], Server: e[1], Red: &assemblyv1.Red{Requests: 1000}})
 	}
-	return w
+	return h
 }
 
-// open starts the service on the folder, or starts it again.
-func (w *world) open() *Service {
-	w.Helper()
-	if w.s != nil {
-		require.NoError(w, w.s.close())
+// open starts or restarts the service.
+func (h *harness) open() *Service {
+	h.Helper()
+	if h.s != nil {
+		require.NoError(h, h.s.close())
 	}
-	s, err := New(w.cfg, Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return w.now }, Dir: w.dir,
-		Rand:    func() uint32 { w.rand++; return w.rand },
-		Anomaly: w, Assembly: w, Logs: w,
-		OnChange: func(_, id string) { w.changed = append(w.changed, id) },
+	s, err := New(h.cfg, Deps{
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir,
+		Rand:    func() uint32 { h.rand++; return h.rand },
+		Anomaly: h, Assembly: h, Logs: h,
+		OnChange: func(_, id string) { h.changed = append(h.changed, id) },
 	})
-	require.NoError(w, err)
-	if w.s == nil {
-		w.Cleanup(func() {
-			if w.s != nil {
-				require.NoError(w, w.s.close())
+	require.NoError(h, err)
+	if h.s == nil {
+		h.Cleanup(func() {
+			if h.s != nil {
+				require.NoError(h, h.s.close())
 			}
 		})
 	}
-	w.s = s
+	h.s = s
 	return s
 }
 
-// pass lets time pass, a look a second. Open anomalies go on.
-func (w *world) pass(d time.Duration) {
-	w.Helper()
+// advance moves the clock forward by d, polling every second and extending open anomalies.
+func (h *harness) advance(d time.Duration) {
+	h.Helper()
 	for range int(d / time.Second) {
-		w.tick()
-		require.NoError(w, w.s.look(w.Context()))
+		h.tick()
+		require.NoError(h, h.s.poll(h.Context()))
 	}
 }
 
-func (w *world) tick() {
-	w.now = w.now.Add(time.Second)
-	for _, a := range w.anomalies {
+func (h *harness) tick() {
+	h.now = h.now.Add(time.Second)
+	for _, a := range h.anomalies {
 		if a.GetEndTime() == nil {
-			a.LastTime = timestamppb.New(w.now)
+			a.LastTime = timestamppb.New(h.now)
 		}
 	}
 }
 
-// rise opens an anomaly: a series "name service" or "name client>server" goes up.
-func (w *world) rise(series string, score, expected, value float64) *anomalyv1.Anomaly {
+// openAnomaly opens an upward anomaly on the series "name service" or "name client>server".
+func (h *harness) openAnomaly(series string, score, expected, value float64) *anomalyv1.Anomaly {
 	name, about, _ := strings.Cut(series, " ")
 	labels := map[string]string{"service": about}
 	service := about
@@ -111,103 +111,102 @@ func (w *world) rise(series string, score, expected, value float64) *anomalyv1.A
 		labels, service = map[string]string{"client": client, "server": server}, server
 	}
 	a := &anomalyv1.Anomaly{
-		Id: fmt.Sprintf("%s %s", w.now.Format("150405"), series), Series: &anomalyv1.Series{Name: name, Labels: labels}, Service: service,
+		Id: fmt.Sprintf("%s %s", h.now.Format("150405"), series), Series: &anomalyv1.Series{Name: name, Labels: labels}, Service: service,
 		Direction: anomalyv1.Direction_DIRECTION_UP, Score: score, Value: value, Expected: expected, Confidence: 0.9,
-		StartTime: timestamppb.New(w.now), LastTime: timestamppb.New(w.now),
+		StartTime: timestamppb.New(h.now), LastTime: timestamppb.New(h.now),
 	}
-	w.anomalies[a.GetId()] = a
+	h.anomalies[a.GetId()] = a
 	return a
 }
 
-// calm ends all anomalies.
-func (w *world) calm() {
-	for _, a := range w.anomalies {
+func (h *harness) endAnomalies() {
+	for _, a := range h.anomalies {
 		if a.GetEndTime() == nil {
-			a.EndTime = timestamppb.New(w.now)
+			a.EndTime = timestamppb.New(h.now)
 		}
 	}
 }
 
-// storeSlow makes the store slow, with all that follows from it.
-func (w *world) storeSlow() {
-	w.rise("service.self_time.p90 store", 29, 0.005, 0.4)
-	w.rise("service.latency.p90 store", 29, 0.005, 0.4)
-	w.rise("edge.latency.p90 shop>store", 28, 0.006, 0.4)
-	w.rise("service.latency.p90 shop", 20, 0.02, 0.42)
-	w.rise("edge.latency.p90 front>shop", 20, 0.02, 0.42)
-	w.rise("service.latency.p90 front", 18, 0.03, 0.43)
+// storeSlow opens the anomalies caused by a slow store.
+func (h *harness) storeSlow() {
+	h.openAnomaly("service.self_time.p90 store", 29, 0.005, 0.4)
+	h.openAnomaly("service.latency.p90 store", 29, 0.005, 0.4)
+	h.openAnomaly("edge.latency.p90 shop>store", 28, 0.006, 0.4)
+	h.openAnomaly("service.latency.p90 shop", 20, 0.02, 0.42)
+	h.openAnomaly("edge.latency.p90 front>shop", 20, 0.02, 0.42)
+	h.openAnomaly("service.latency.p90 front", 18, 0.03, 0.43)
 }
 
-// incidents gives all incidents, latest first, with all that GetIncident shows.
-func (w *world) incidents() (out []*diagnosisv1.Incident) {
-	w.Helper()
-	v := &server{s: w.s}
-	list, err := v.ListIncidents(w.Context(), &diagnosisv1.ListIncidentsRequest{})
-	require.NoError(w, err)
+// incidents returns all incidents with their details, newest first.
+func (h *harness) incidents() (out []*diagnosisv1.Incident) {
+	h.Helper()
+	v := &server{s: h.s}
+	list, err := v.ListIncidents(h.Context(), &diagnosisv1.ListIncidentsRequest{})
+	require.NoError(h, err)
 	for _, row := range list.GetIncidents() {
-		one, err := v.GetIncident(w.Context(), &diagnosisv1.GetIncidentRequest{Id: row.GetId()})
-		require.NoError(w, err)
+		one, err := v.GetIncident(h.Context(), &diagnosisv1.GetIncidentRequest{Id: row.GetId()})
+		require.NoError(h, err)
 		out = append(out, one.GetIncident())
 	}
 	return out
 }
 
-func (w *world) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
+func (h *harness) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
 	out := &anomalyv1.ListAnomaliesResponse{}
-	for _, a := range w.anomalies {
+	for _, a := range h.anomalies {
 		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(in.GetStartTime().AsTime()) {
 			out.Anomalies = append(out.Anomalies, proto.CloneOf(a))
 		}
 	}
-	return out, w.down
+	return out, h.down
 }
 
-// QuerySeries says that every series of every service and edge has been there all the time, a point each 5 s.
-func (w *world) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest, _ ...grpc.CallOption) (*anomalyv1.QuerySeriesResponse, error) {
+// QuerySeries returns a point every 5 s for each service and edge.
+func (h *harness) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest, _ ...grpc.CallOption) (*anomalyv1.QuerySeriesResponse, error) {
 	out := &anomalyv1.QuerySeriesResponse{}
 	add := func(labels map[string]string) {
 		row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: in.GetName(), Labels: labels}}
-		for at := in.GetStartTime().AsTime(); at.Before(w.now); at = at.Add(5 * time.Second) {
+		for at := in.GetStartTime().AsTime(); at.Before(h.now); at = at.Add(5 * time.Second) {
 			row.Times = append(row.Times, timestamppb.New(at))
 		}
 		out.Series = append(out.Series, row)
 	}
-	for _, n := range w.graph.GetServices() {
+	for _, n := range h.graph.GetServices() {
 		if strings.HasPrefix(in.GetName(), "service.") {
 			add(map[string]string{"service": n.GetName()})
 		}
 	}
-	for _, e := range w.graph.GetEdges() {
+	for _, e := range h.graph.GetEdges() {
 		if strings.HasPrefix(in.GetName(), "edge.") {
 			add(map[string]string{"client": e.GetClient(), "server": e.GetServer()})
 		}
 	}
-	return out, w.down
+	return out, h.down
 }
 
-func (w *world) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
-	return proto.CloneOf(w.graph), w.down
+func (h *harness) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
+	return proto.CloneOf(h.graph), h.down
 }
 
-func (w *world) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
+func (h *harness) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
 	out := &assemblyv1.SearchTracesResponse{}
-	for _, t := range w.traces {
+	for _, t := range h.traces {
 		if slices.Contains(t.GetServices(), in.GetService()) && t.GetDuration().AsDuration() >= in.GetMinDuration().AsDuration() &&
 			(in.GetStatus() == 0 || t.GetErrorCount() > 0) {
 			out.Traces = append(out.Traces, proto.CloneOf(t))
 		}
 	}
-	return out, w.down
+	return out, h.down
 }
 
-func (w *world) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest, _ ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error) {
+func (h *harness) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest, _ ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error) {
 	out := &logsv1.ListTemplatesResponse{}
-	for _, t := range w.templates {
+	for _, t := range h.templates {
 		if t.GetService() == in.GetService() {
 			out.Templates = append(out.Templates, t)
 		}
 	}
-	return out, w.down
+	return out, h.down
 }
 
 func trace(id string, took time.Duration, services ...string) *assemblyv1.TraceSummary {

@@ -13,26 +13,27 @@ import (
 )
 
 const (
-	// graphWindow is how far back the graph counts.
+	// graphWindow is the time range that a service graph covers.
 	graphWindow = 2 * time.Minute
-	// historyLength is how long graphs are kept: an incident may be recognised well after it began.
+	// historyLength is how long graphs are kept, since an incident may be detected well after it
+	// starts.
 	historyLength = 10 * time.Minute
 )
 
-// snapshot is the graph at a time.
+// snapshot is the service graph at one point in time.
 type snapshot struct {
 	at    time.Time
 	raw   *assemblyv1.GetGraphResponse
 	graph *cause.Graph
 }
 
-// Near tells whether two services are near each other.
+// Near reports whether two services are adjacent or share a caller.
 func (s snapshot) Near(a, b string) bool { return s.graph.Near(a, b) }
 
-// history holds the graphs of the last minutes, oldest first.
+// history holds recent graphs, oldest first.
 type history []snapshot
 
-// latest gives the newest graph, an empty one before the first.
+// latest returns the newest graph, or an empty one.
 func (h history) latest() snapshot {
 	if len(h) == 0 {
 		raw := &assemblyv1.GetGraphResponse{}
@@ -41,7 +42,7 @@ func (h history) latest() snapshot {
 	return h[len(h)-1]
 }
 
-// before gives the newest graph from before a time; if there is none, the oldest.
+// before returns the newest graph older than at, falling back to the oldest.
 func (h history) before(at time.Time) snapshot {
 	for _, s := range slices.Backward(h) {
 		if s.at.Before(at) {
@@ -54,12 +55,12 @@ func (h history) before(at time.Time) snapshot {
 	return h.latest()
 }
 
-// readGraph adds the graph to the history if it is time to.
-func (s *Service) readGraph(ctx context.Context, now time.Time) error {
-	if at := s.history.latest().at; !at.IsZero() && now.Sub(at) < s.cfg.Graph {
+// refreshGraph fetches the service graph once per GraphInterval.
+func (s *Service) refreshGraph(ctx context.Context, now time.Time) error {
+	if at := s.history.latest().at; !at.IsZero() && now.Sub(at) < s.cfg.GraphInterval {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	raw, err := s.deps.Assembly.GetGraph(ctx, &assemblyv1.GetGraphRequest{Window: durationpb.New(graphWindow)})
 	if err != nil {

@@ -6,14 +6,13 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// metrics are the instruments of the service.
 type metrics struct {
-	incidents metric.Int64Counter
-	faults    metric.Int64Counter
+	incidents   metric.Int64Counter
+	failedPolls metric.Int64Counter
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	incidents, err1 := m.Int64Counter("triflow.diagnosis.incidents", metric.WithUnit("{incident}"), metric.WithDescription("Incidents that came to a state."))
-	faults, err2 := m.Int64Counter("triflow.diagnosis.looks.failed", metric.WithUnit("{look}"), metric.WithDescription("Looks at the anomalies that failed."))
-	return &metrics{incidents, faults}, errors.Join(err1, err2)
+	incidents, err1 := m.Int64Counter("triflow.diagnosis.incidents", metric.WithUnit("{incident}"), metric.WithDescription("Incidents opened or resolved."))
+	failedPolls, err2 := m.Int64Counter("triflow.diagnosis.polls.failed", metric.WithUnit("{poll}"), metric.WithDescription("Polls that failed to update incidents."))
+	return &metrics{incidents, failedPolls}, errors.Join(err1, err2)
 }

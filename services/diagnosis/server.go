@@ -23,21 +23,21 @@ type server struct {
 	s *Service
 }
 
-// Register adds the DiagnosisService to r.
+// Register registers the DiagnosisService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, &server{s: s})
 }
 
 func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
-	var faults rpc.Violations
+	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	before, err := pagination.Decode(in, in.GetPageToken())
-	faults.Check("page_token", err)
+	violations.Check("page_token", err)
 	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
-		faults.Add("state", fmt.Sprintf("%d, want an IncidentState", in.GetState()))
+		violations.Add("state", fmt.Sprintf("unknown IncidentState %d", in.GetState()))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	rows, next, err := v.s.table.List(before, size, func(i *diagnosisv1.Incident) bool {

@@ -20,68 +20,65 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/group"
 )
 
-// anomalies is the part of anomaly that incidents are made from.
-type anomalies interface {
+type anomalyClient interface {
 	ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest, opts ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error)
 	QuerySeries(ctx context.Context, in *anomalyv1.QuerySeriesRequest, opts ...grpc.CallOption) (*anomalyv1.QuerySeriesResponse, error)
 }
 
-// assembly is who calls whom, and the traces that show it.
-type assembly interface {
+type assemblyClient interface {
 	GetGraph(ctx context.Context, in *assemblyv1.GetGraphRequest, opts ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error)
 	SearchTraces(ctx context.Context, in *assemblyv1.SearchTracesRequest, opts ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error)
 }
 
-// templates is what services say in their logs.
-type templates interface {
+type logsClient interface {
 	ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRequest, opts ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error)
 }
 
-// Deps is what the service is given.
+// Deps holds the service's dependencies.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Rand gives 32 random bits for ids.
+	// Rand returns random bits for IDs.
 	Rand func() uint32
-	// Anomaly, Assembly and Logs are the neighbours. Without an answer of the first nothing changes; without the others
-	// there is less evidence.
-	Anomaly  anomalies
-	Assembly assembly
-	Logs     templates
-	// OnChange hears of an incident ("incident", id) that opened, changed or ended; nil for nobody. It must not block.
+	// Clients of the peer services.
+	Anomaly  anomalyClient
+	Assembly assemblyClient
+	Logs     logsClient
+	// OnChange, if set, is called with ("incident", id) when an incident opens, changes or ends. It
+	// must not block.
 	OnChange func(kind, id string)
 }
 
-// askTimeout bounds a question to a neighbour.
-const askTimeout = 5 * time.Second
+// requestTimeout limits each request to a peer service.
+const requestTimeout = 5 * time.Second
 
-// Service is the diagnosis service. Its RPCs and Ready may be called by many goroutines.
+// Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
 	deps    Deps
 	table   *table.Table[*diagnosisv1.Incident]
-	graphs  *table.Table[*assemblyv1.GetGraphResponse] // as it was before an incident, by its id
+	graphs  *table.Table[*assemblyv1.GetGraphResponse] // pre-incident graphs by incident ID
 	metrics *metrics
 
-	// The loop's own.
-	tracker  *group.Tracker
-	cases    map[string]*file
-	history  history
-	lookback time.Time // anomalies that ended before this are known
+	// Owned by the Run goroutine.
+	tracker   *group.Tracker
+	incidents map[string]*incidentState
+	history   history
+	lookback  time.Time // anomalies that ended earlier have been processed
 
-	mu    sync.Mutex // guards scene, which is replaced and never changed
-	scene scene
+	mu     sync.Mutex // guards health, which is copy-on-write
+	health serviceStates
 }
 
-// New opens the stores in deps.Dir and takes up the incidents that were open. Nothing runs until Run.
+// New opens the stores in deps.Dir and restores open incidents. Call Run to start polling.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: cfg, deps: deps, cases: map[string]*file{}}
+	s := &Service{cfg: cfg, deps: deps, incidents: map[string]*incidentState{}}
 	var err error
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err
@@ -100,12 +97,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-// Ready is nil: what is stored can be served without any neighbour.
+// Ready always returns nil, because stored incidents can be served without peer services.
 func (s *Service) Ready() error { return nil }
 
-// Run follows anomalies and incidents until ctx ends, then closes the stores.
+// Run polls for anomalies until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
-	ticks := time.NewTicker(s.cfg.Poll)
+	ticks := time.NewTicker(s.cfg.PollInterval)
 	defer ticks.Stop()
 	last := ""
 	for {
@@ -113,29 +110,29 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return s.close()
 		case <-ticks.C:
-			err := s.look(ctx)
+			err := s.poll(ctx)
 			if ctx.Err() == nil {
-				last = s.complain(ctx, err, last)
+				last = s.reportError(ctx, err, last)
 			}
 		}
 	}
 }
 
-// complain logs a fault when it is another than the last one, and gives its text.
-func (s *Service) complain(ctx context.Context, err error, last string) string {
+// reportError counts err, logs it unless its text equals last, and returns that text.
+func (s *Service) reportError(ctx context.Context, err error, last string) string {
 	if err == nil {
 		return ""
 	}
-	s.metrics.faults.Add(ctx, 1)
+	s.metrics.failedPolls.Add(ctx, 1)
 	if err.Error() != last {
-		s.deps.Log.Warn("incidents not brought up to date", "error", err)
+		s.deps.Log.Warn("failed to update incidents", "error", err)
 	}
 	return err.Error()
 }
 
 func (s *Service) close() error { return errors.Join(s.table.Close(), s.graphs.Close()) }
 
-// restore takes up the incidents that were open when the last process ended.
+// restore loads the open incidents.
 func (s *Service) restore() error {
 	rows, _, err := s.table.List("", s.cfg.MaxIncidents, func(i *diagnosisv1.Incident) bool {
 		return i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
@@ -145,7 +142,7 @@ func (s *Service) restore() error {
 	}
 	var open []*group.Incident
 	for _, row := range rows {
-		f := reopen(row)
+		f := restoreIncident(row)
 		before, err := s.graphs.Get(row.GetId())
 		switch {
 		case err == nil:
@@ -153,7 +150,7 @@ func (s *Service) restore() error {
 		case !errors.Is(err, table.ErrNotFound):
 			return fmt.Errorf("load graph of incident %s: %w", row.GetId(), err)
 		}
-		s.cases[row.GetId()] = f
+		s.incidents[row.GetId()] = f
 		open = append([]*group.Incident{f.group}, open...) // rows are newest first
 		if at := row.GetUpdateTime().AsTime(); s.lookback.IsZero() || at.Before(s.lookback) {
 			s.lookback = at
@@ -165,6 +162,6 @@ func (s *Service) restore() error {
 
 func (c Config) rules() group.Rules {
 	return group.Rules{
-		Threshold: c.Threshold, Evidence: c.Evidence, Strong: c.Strong, Sustain: c.Sustain, Window: c.Window, Quiet: c.Quiet,
+		Threshold: c.Threshold, CombinedScore: c.CombinedScore, SingleScore: c.SingleAnomalyScore, SingleDuration: c.SingleAnomalyDuration, Window: c.GroupWindow, ResolveTimeout: c.ResolveTimeout,
 	}
 }

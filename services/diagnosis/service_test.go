@@ -23,21 +23,21 @@ const (
 	slow     = diagnosisv1.CauseKind_CAUSE_KIND_SLOW
 )
 
-func TestASlowServiceIsNamedWithWhatShowsIt(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.pass(time.Minute)
-	w.storeSlow()
-	w.rise("log.template.rate store", 9, 0.1, 3).Series.Labels["template_id"] = "t1"
-	w.traces = append(w.traces, trace("a", 20*time.Millisecond, "front", "shop", "store"), trace("b", 450*time.Millisecond, "front", "shop", "store"))
-	w.templates = []*logsv1.LogTemplate{
+func TestSlowServiceIsIdentifiedWithEvidence(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.advance(time.Minute)
+	h.storeSlow()
+	h.openAnomaly("log.template.rate store", 9, 0.1, 3).Series.Labels["template_id"] = "t1"
+	h.traces = append(h.traces, trace("a", 20*time.Millisecond, "front", "shop", "store"), trace("b", 450*time.Millisecond, "front", "shop", "store"))
+	h.templates = []*logsv1.LogTemplate{
 		{Id: "t1", Service: "store", Template: "disk was slow for <*> ms"},
 		{Id: "t2", Service: "store", Template: "read <*> rows"},
-		{Id: "t3", Service: "store", Template: "disk died", MaxSeverityNumber: 17, FirstTime: timestamppb.New(w.now)},
+		{Id: "t3", Service: "store", Template: "disk died", MaxSeverityNumber: 17, FirstTime: timestamppb.New(h.now)},
 	}
-	w.pass(30 * time.Second)
+	h.advance(30 * time.Second)
 
-	all := w.incidents()
+	all := h.incidents()
 	require.Len(t, all, 1)
 	i := all[0]
 	require.Equal(t, open, i.GetState())
@@ -66,16 +66,16 @@ func TestASlowServiceIsNamedWithWhatShowsIt(t *testing.T) {
 	require.Equal(t, []string{"b"}, traces)
 	require.Equal(t, []string{"t3", "t1"}, templates)
 	require.ElementsMatch(t, []string{"shop>store", "front>shop"}, edges)
-	require.Equal(t, "time of its own (p90) of store rose from 5 ms to 400 ms", top.GetEvidence()[0].GetStatement())
-	require.Contains(t, w.changed, i.GetId())
+	require.Equal(t, "self time (p90) of store rose from 5 ms to 400 ms", top.GetEvidence()[0].GetStatement())
+	require.Contains(t, h.changed, i.GetId())
 }
 
-func TestAListShowsNeitherAnomaliesNorEvidence(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.storeSlow()
-	w.pass(5 * time.Second)
-	out, err := (&server{s: w.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{State: open, Service: "shop"})
+func TestListOmitsAnomaliesAndEvidence(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.storeSlow()
+	h.advance(5 * time.Second)
+	out, err := (&server{s: h.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{State: open, Service: "shop"})
 	require.NoError(t, err)
 	require.Len(t, out.GetIncidents(), 1)
 	require.Empty(t, out.GetIncidents()[0].GetAnomalies())
@@ -83,111 +83,111 @@ func TestAListShowsNeitherAnomaliesNorEvidence(t *testing.T) {
 	for _, c := range out.GetIncidents()[0].GetCauses() {
 		require.Empty(t, c.GetEvidence())
 	}
-	out, err = (&server{s: w.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{Service: "nobody"})
+	out, err = (&server{s: h.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{Service: "nobody"})
 	require.NoError(t, err)
 	require.Empty(t, out.GetIncidents())
 }
 
-func TestAnIncidentEndsAfterQuiet(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.storeSlow()
-	w.pass(20 * time.Second)
-	w.calm()
-	end := w.now
-	w.pass(w.cfg.Quiet - time.Second)
-	require.Equal(t, open, w.incidents()[0].GetState())
-	w.pass(time.Second)
-	i := w.incidents()[0]
+func TestIncidentResolvesAfterTimeout(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.storeSlow()
+	h.advance(20 * time.Second)
+	h.endAnomalies()
+	end := h.now
+	h.advance(h.cfg.ResolveTimeout - time.Second)
+	require.Equal(t, open, h.incidents()[0].GetState())
+	h.advance(time.Second)
+	i := h.incidents()[0]
 	require.Equal(t, resolved, i.GetState())
 	require.Equal(t, end, i.GetEndTime().AsTime())
-	require.Equal(t, "store", i.GetCauses()[0].GetService(), "the cause stays to be read")
-	w.pass(3 * time.Minute)
-	require.Len(t, w.incidents(), 1)
+	require.Equal(t, "store", i.GetCauses()[0].GetService(), "a resolved incident must keep its causes")
+	h.advance(3 * time.Minute)
+	require.Len(t, h.incidents(), 1)
 }
 
-func TestANoisyOperationMakesNoIncident(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.rise("service.latency.p90 shop", 8, 0.02, 0.04)
-	w.rise("service.self_time.p90 shop", 8, 0.02, 0.04)
-	w.rise("edge.latency.p90 front>shop", 8, 0.02, 0.04)
-	w.rise("service.request.rate store", 20, 10, 20)
-	w.pass(time.Minute)
-	require.Empty(t, w.incidents())
+func TestNoisyOperationOpensNoIncident(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.openAnomaly("service.latency.p90 shop", 8, 0.02, 0.04)
+	h.openAnomaly("service.self_time.p90 shop", 8, 0.02, 0.04)
+	h.openAnomaly("edge.latency.p90 front>shop", 8, 0.02, 0.04)
+	h.openAnomaly("service.request.rate store", 20, 10, 20)
+	h.advance(time.Minute)
+	require.Empty(t, h.incidents())
 }
 
-func TestAnIncidentGoesOnAfterARestart(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.storeSlow()
-	w.pass(20 * time.Second)
-	id := w.incidents()[0].GetId()
-	w.graph.Edges = nil // the graph from before the incident was stored
-	w.open()
-	w.pass(10 * time.Second)
-	require.Len(t, w.incidents(), 1)
-	require.Equal(t, "store", w.incidents()[0].GetCauses()[0].GetService())
-	require.Greater(t, w.incidents()[0].GetCauses()[0].GetConfidence(), 0.9)
+func TestIncidentSurvivesRestart(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.storeSlow()
+	h.advance(20 * time.Second)
+	id := h.incidents()[0].GetId()
+	h.graph.Edges = nil // the graph from before the incident was stored
+	h.open()
+	h.advance(10 * time.Second)
+	require.Len(t, h.incidents(), 1)
+	require.Equal(t, "store", h.incidents()[0].GetCauses()[0].GetService())
+	require.Greater(t, h.incidents()[0].GetCauses()[0].GetConfidence(), 0.9)
 
-	w.open()
-	w.anomalies = nil // lost, or long over
-	w.pass(w.cfg.Quiet + time.Second)
-	require.Len(t, w.incidents(), 1)
-	require.Equal(t, id, w.incidents()[0].GetId())
-	require.Equal(t, resolved, w.incidents()[0].GetState())
+	h.open()
+	h.anomalies = nil
+	h.advance(h.cfg.ResolveTimeout + time.Second)
+	require.Len(t, h.incidents(), 1)
+	require.Equal(t, id, h.incidents()[0].GetId())
+	require.Equal(t, resolved, h.incidents()[0].GetState())
 }
 
-func TestWhileNeighboursAreDownNothingChanges(t *testing.T) {
-	w := newWorld(t)
-	s := w.open()
-	w.storeSlow()
-	w.pass(20 * time.Second)
-	before := w.incidents()[0]
-	w.down = errors.New("gone")
+func TestPeerOutageLeavesIncidentsUnchanged(t *testing.T) {
+	h := newHarness(t)
+	s := h.open()
+	h.storeSlow()
+	h.advance(20 * time.Second)
+	before := h.incidents()[0]
+	h.down = errors.New("gone")
 	for range 120 {
-		w.tick()
-		require.ErrorContains(t, s.look(t.Context()), "list anomalies: gone")
+		h.tick()
+		require.ErrorContains(t, s.poll(t.Context()), "list anomalies: gone")
 	}
-	require.Equal(t, before.GetUpdateTime().AsTime(), w.incidents()[0].GetUpdateTime().AsTime())
+	require.Equal(t, before.GetUpdateTime().AsTime(), h.incidents()[0].GetUpdateTime().AsTime())
 	require.NoError(t, s.Ready())
-	w.down = nil
-	w.pass(5 * time.Second)
-	require.Equal(t, open, w.incidents()[0].GetState())
+	h.down = nil
+	h.advance(5 * time.Second)
+	require.Equal(t, open, h.incidents()[0].GetState())
 }
 
-func TestIncidentsThatGrowTogetherAreJoinedToTheOldest(t *testing.T) {
-	w := newWorld(t)
-	w.graph.Edges = append(w.graph.Edges, &assemblyv1.Edge{Client: "left", Server: "front", Red: &assemblyv1.Red{Requests: 1}})
-	w.open()
-	w.rise("service.own_error.ratio left", 20, 0, 0.5)
-	w.rise("service.latency.p90 left", 20, 0.01, 0.5)
-	w.pass(time.Second)
-	w.rise("service.own_error.ratio store", 20, 0, 0.5)
-	w.rise("service.latency.p90 store", 20, 0.01, 0.5)
-	w.pass(time.Second)
-	require.Len(t, w.incidents(), 2)
-	w.rise("service.error.ratio front", 9, 0, 0.5)
-	w.rise("service.error.ratio shop", 9, 0, 0.5)
-	w.pass(time.Second)
-	all := w.incidents()
+func TestOverlappingIncidentsMergeIntoOldest(t *testing.T) {
+	h := newHarness(t)
+	h.graph.Edges = append(h.graph.Edges, &assemblyv1.Edge{Client: "left", Server: "front", Red: &assemblyv1.Red{Requests: 1}})
+	h.open()
+	h.openAnomaly("service.own_error.ratio left", 20, 0, 0.5)
+	h.openAnomaly("service.latency.p90 left", 20, 0.01, 0.5)
+	h.advance(time.Second)
+	h.openAnomaly("service.own_error.ratio store", 20, 0, 0.5)
+	h.openAnomaly("service.latency.p90 store", 20, 0.01, 0.5)
+	h.advance(time.Second)
+	require.Len(t, h.incidents(), 2)
+	h.openAnomaly("service.error.ratio front", 9, 0, 0.5)
+	h.openAnomaly("service.error.ratio shop", 9, 0, 0.5)
+	h.advance(time.Second)
+	all := h.incidents()
 	require.Len(t, all, 2)
 	require.Equal(t, resolved, all[0].GetState())
-	require.Contains(t, all[0].GetTitle(), "joined to "+all[1].GetId())
+	require.Contains(t, all[0].GetTitle(), "merged into "+all[1].GetId())
 	require.Equal(t, open, all[1].GetState())
 	require.Len(t, all[1].GetAnomalies(), 6)
 }
 
-func TestStatesTellWhatIsWrongWithAService(t *testing.T) {
-	w := newWorld(t)
-	w.open()
-	w.graph.Services[0].Red.Requests = 0
-	w.rise("service.own_error.ratio store", 30, 0, 0.5)
-	w.rise("service.error.ratio shop", 20, 0, 0.05)
-	w.pass(10 * time.Second)
-	out, err := (&server{s: w.s}).ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
+func TestListServiceStates(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.graph.Services[0].Red.Requests = 0
+	h.openAnomaly("service.own_error.ratio store", 30, 0, 0.5)
+	h.openAnomaly("service.error.ratio shop", 20, 0, 0.05)
+	h.advance(10 * time.Second)
+	out, err := (&server{s: h.s}).ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
 	require.NoError(t, err)
-	id := w.incidents()[0].GetId()
+	id := h.incidents()[0].GetId()
 	want := []struct {
 		service, incident string
 		state             diagnosisv1.HealthState
@@ -205,9 +205,9 @@ func TestStatesTellWhatIsWrongWithAService(t *testing.T) {
 	}
 }
 
-func TestBadRequestsNameTheField(t *testing.T) {
-	w := newWorld(t)
-	v := &server{s: w.open()}
+func TestRequestValidation(t *testing.T) {
+	h := newHarness(t)
+	v := &server{s: h.open()}
 	for field, in := range map[string]*diagnosisv1.ListIncidentsRequest{
 		"page_size":  {PageSize: -1},
 		"page_token": {PageToken: "?"},
@@ -221,19 +221,19 @@ func TestBadRequestsNameTheField(t *testing.T) {
 	require.Equal(t, codes.NotFound, status.Code(err))
 }
 
-func TestEverySettingOutOfRangeIsNamed(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	err := Config{}.Validate()
-	for _, field := range []string{"poll", "graph", "threshold", "window", "quiet", "causes", "max_incidents"} {
-		require.ErrorContains(t, err, "diagnosis."+field+": ")
+	for _, field := range []string{"poll-interval", "graph-interval", "threshold", "group-window", "resolve-timeout", "max-causes", "max-incidents"} {
+		require.ErrorContains(t, err, "diagnosis."+field+" must be")
 	}
 	_, err = New(Config{}, Deps{})
 	require.Error(t, err)
 }
 
-func TestRunEndsWithItsContext(t *testing.T) {
-	w := newWorld(t)
-	s := w.open()
-	w.s = nil // Run closes it
+func TestRunStopsOnCancel(t *testing.T) {
+	h := newHarness(t)
+	s := h.open()
+	h.s = nil // Run closes it
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()

@@ -15,33 +15,33 @@ import (
 )
 
 const (
-	// maxTemplates is how many templates are shown, templateRows how many are looked at.
+	// At most maxTemplates are reported, chosen from templateRows candidates.
 	maxTemplates, templateRows = 3, 1000
-	// warning is the least severity number of a new template worth showing.
-	warning = 13
+	// severityWarn is the minimum severity at which a new template is reported.
+	severityWarn = 13
 )
 
-// logEvidence gives what the service says in its logs more often than before, or for the first time.
-func (s *Service) logEvidence(ctx context.Context, a *argument, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
+// logEvidence returns the suspect's log templates that are new or more frequent than usual.
+func (s *Service) logEvidence(ctx context.Context, a *observations, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
 	known, err := s.templates(ctx, &logsv1.ListTemplatesRequest{Service: suspect.service, PageSize: templateRows})
 	if err != nil {
 		return nil, err
 	}
-	more := a.louder(suspect.service)
+	increased := a.templateAnomalies(suspect.service)
 	var out []*diagnosisv1.Evidence
 	rank := map[*diagnosisv1.Evidence]float64{}
-	since := timestamppb.New(a.file.group.Start.Add(-lead)).AsTime()
+	since := timestamppb.New(a.incident.group.Start.Add(-startMargin)).AsTime()
 	for _, t := range known {
 		fact := &diagnosisv1.Evidence_LogTemplate{LogTemplate: &diagnosisv1.LogTemplateEvidence{TemplateId: t.GetId(), Template: t.GetTemplate()}}
 		e := &diagnosisv1.Evidence{Fact: fact}
-		fresh := t.GetMaxSeverityNumber() >= warning && !t.GetFirstTime().AsTime().Before(since)
-		switch anomaly := more[t.GetId()]; {
+		fresh := t.GetMaxSeverityNumber() >= severityWarn && !t.GetFirstTime().AsTime().Before(since)
+		switch anomaly := increased[t.GetId()]; {
 		case fresh:
-			e.Statement = fmt.Sprintf("%s logs for the first time: %s", suspect.service, t.GetTemplate())
+			e.Statement = fmt.Sprintf("new log template in %s: %s", suspect.service, t.GetTemplate())
 			rank[e] = float64(t.GetMaxSeverityNumber()) * 1000
 		case anomaly != nil:
-			e.Statement = fmt.Sprintf("%s logs more often (%s, before %s): %s", suspect.service,
-				value(anomaly, anomaly.GetValue()), value(anomaly, anomaly.GetExpected()), t.GetTemplate())
+			e.Statement = fmt.Sprintf("log rate in %s rose to %s from %s: %s", suspect.service,
+				formatValue(anomaly, anomaly.GetValue()), formatValue(anomaly, anomaly.GetExpected()), t.GetTemplate())
 			rank[e] = anomaly.GetScore()
 		default:
 			continue
@@ -52,15 +52,15 @@ func (s *Service) logEvidence(ctx context.Context, a *argument, suspect *suspect
 	return out[:min(len(out), maxTemplates)], nil
 }
 
-// louder gives the upward anomalies of the service's templates that overlap the incident, by template.
-func (a *argument) louder(service string) map[string]*anomalyv1.Anomaly {
+// templateAnomalies returns the service's log rate increases during the incident, by template ID.
+func (a *observations) templateAnomalies(service string) map[string]*anomalyv1.Anomaly {
 	out := map[string]*anomalyv1.Anomaly{}
 	for _, anomaly := range a.seen {
 		l := anomaly.GetSeries().GetLabels()
-		if anomaly.GetSeries().GetName() != cause.TemplateRate || l["service"] != service || !member(anomaly).Up {
+		if anomaly.GetSeries().GetName() != cause.TemplateRate || l["service"] != service || !toMember(anomaly).Up {
 			continue
 		}
-		if end := anomaly.GetEndTime(); end == nil || !end.AsTime().Before(a.file.group.Start) {
+		if end := anomaly.GetEndTime(); end == nil || !end.AsTime().Before(a.incident.group.Start) {
 			out[l["template_id"]] = anomaly
 		}
 	}
@@ -68,7 +68,7 @@ func (a *argument) louder(service string) map[string]*anomalyv1.Anomaly {
 }
 
 func (s *Service) templates(ctx context.Context, in *logsv1.ListTemplatesRequest) ([]*logsv1.LogTemplate, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := s.deps.Logs.ListTemplates(ctx, in)
 	if err != nil {

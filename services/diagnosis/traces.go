@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// lead is how long before its first anomalous point an incident may have begun: points are whole steps.
-	lead = 10 * time.Second
-	// maxTraces is how many traces are shown, traceRows how many are chosen from.
+	// startMargin allows for a fault starting before its first anomalous point, which covers a full
+	// step.
+	startMargin = 10 * time.Second
+	// At most maxTraces are reported, chosen from traceRows candidates.
 	maxTraces, traceRows = 2, 50
-	// maxCallers is how many callers are asked about when no trace of the service was kept.
+	// maxCallers limits the callers searched when no trace of the service was kept.
 	maxCallers = 3
 )
 
-// traceEvidence finds kept traces that show the fault: those that should show it best first, then any of the service,
-// then any of its callers.
-func (s *Service) traceEvidence(ctx context.Context, a *argument, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
-	for _, in := range a.questions(suspect) {
+// traceEvidence returns example traces from the first query that has results.
+func (s *Service) traceEvidence(ctx context.Context, a *observations, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
+	for _, in := range a.traceQueries(suspect) {
 		found, err := s.traces(ctx, in)
 		if err != nil {
 			return nil, err
@@ -35,11 +35,11 @@ func (s *Service) traceEvidence(ctx context.Context, a *argument, suspect *suspe
 		if len(found) == 0 {
 			continue
 		}
-		best(found, suspect)
+		sortByRelevance(found, suspect)
 		var out []*diagnosisv1.Evidence
 		for _, t := range found[:min(len(found), maxTraces)] {
 			out = append(out, &diagnosisv1.Evidence{
-				Statement: tell(t),
+				Statement: describeTrace(t),
 				Fact:      &diagnosisv1.Evidence_Trace{Trace: &diagnosisv1.TraceEvidence{TraceId: t.GetTraceId()}},
 			})
 		}
@@ -48,12 +48,12 @@ func (s *Service) traceEvidence(ctx context.Context, a *argument, suspect *suspe
 	return nil, nil
 }
 
-// questions gives the searches, best first.
-func (a *argument) questions(s *suspect) []*assemblyv1.SearchTracesRequest {
-	ask := func(service string) *assemblyv1.SearchTracesRequest {
+// traceQueries returns searches of the suspect and its callers, most specific first.
+func (a *observations) traceQueries(s *suspect) []*assemblyv1.SearchTracesRequest {
+	newQuery := func(service string) *assemblyv1.SearchTracesRequest {
 		return &assemblyv1.SearchTracesRequest{
-			Service: service, StartTime: timestamppb.New(a.file.group.Start.Add(-lead)), PageSize: traceRows,
-			SettledOnly: true, // an open one may be dropped yet, and evidence has to last
+			Service: service, StartTime: timestamppb.New(a.incident.group.Start.Add(-startMargin)), PageSize: traceRows,
+			SettledOnly: true, // a live trace may still be dropped
 		}
 	}
 	callers := a.graph.Callers(s.service)
@@ -63,33 +63,34 @@ func (a *argument) questions(s *suspect) []*assemblyv1.SearchTracesRequest {
 	}
 	var out []*assemblyv1.SearchTracesRequest
 	for _, service := range services {
-		if in := ask(service); a.sharpen(in, s) {
+		if in := newQuery(service); a.addFaultFilter(in, s) {
 			out = append(out, in)
 		}
 	}
 	for _, service := range services {
-		out = append(out, ask(service))
+		out = append(out, newQuery(service))
 	}
 	return out
 }
 
-// sharpen narrows a search to what should show the fault, and tells whether it could.
-func (a *argument) sharpen(in *assemblyv1.SearchTracesRequest, s *suspect) bool {
+// addFaultFilter restricts a search to traces that show the fault, and reports whether a filter
+// applies.
+func (a *observations) addFaultFilter(in *assemblyv1.SearchTracesRequest, s *suspect) bool {
 	switch s.kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING, diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		in.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
-		in.MinDuration = durationpb.New(a.slowness(s.service))
+		in.MinDuration = durationpb.New(a.slowThreshold(s.service))
 	default:
 		return false
 	}
 	return true
 }
 
-// slowness is a duration that requests of the service have now and had not before.
-func (a *argument) slowness(service string) time.Duration {
+// slowThreshold returns a duration between the service's normal and anomalous latency.
+func (a *observations) slowThreshold(service string) time.Duration {
 	seconds := 0.0
-	for symptom, anomaly := range a.risen {
+	for symptom, anomaly := range a.present {
 		if symptom.Server == service && symptom.Family() == cause.Slow {
 			seconds = max(seconds, (anomaly.GetValue()+anomaly.GetExpected())/2)
 		}
@@ -98,7 +99,7 @@ func (a *argument) slowness(service string) time.Duration {
 }
 
 func (s *Service) traces(ctx context.Context, in *assemblyv1.SearchTracesRequest) ([]*assemblyv1.TraceSummary, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := s.deps.Assembly.SearchTraces(ctx, in)
 	if err != nil {
@@ -107,13 +108,13 @@ func (s *Service) traces(ctx context.Context, in *assemblyv1.SearchTracesRequest
 	return out.GetTraces(), nil
 }
 
-// best puts first the traces that show the fault best; of equals, the newest.
-func best(found []*assemblyv1.TraceSummary, s *suspect) {
-	slices.SortStableFunc(found, func(a, b *assemblyv1.TraceSummary) int { return clarity(b, s) - clarity(a, s) })
+// sortByRelevance puts the best examples first. The sort is stable, so ties stay newest first.
+func sortByRelevance(found []*assemblyv1.TraceSummary, s *suspect) {
+	slices.SortStableFunc(found, func(a, b *assemblyv1.TraceSummary) int { return relevance(b, s) - relevance(a, s) })
 }
 
-// clarity tells how well a trace shows the fault, in a number to compare.
-func clarity(t *assemblyv1.TraceSummary, s *suspect) int {
+// relevance scores how well a trace illustrates the fault.
+func relevance(t *assemblyv1.TraceSummary, s *suspect) int {
 	switch s.kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
 		if strings.HasPrefix(t.GetError(), s.service+":") {
@@ -131,11 +132,10 @@ func clarity(t *assemblyv1.TraceSummary, s *suspect) int {
 	return int(t.GetDuration().AsDuration())
 }
 
-// tell says what a trace is.
-func tell(t *assemblyv1.TraceSummary) string {
-	text := fmt.Sprintf("%s of %s took %v", t.GetRootOperation(), t.GetRootService(), t.GetDuration().AsDuration().Round(100*time.Microsecond))
+func describeTrace(t *assemblyv1.TraceSummary) string {
+	text := fmt.Sprintf("%s in %s took %v", t.GetRootOperation(), t.GetRootService(), t.GetDuration().AsDuration().Round(100*time.Microsecond))
 	if t.GetError() != "" {
-		text += ", with the error " + t.GetError()
+		text += " and failed: " + t.GetError()
 	}
 	return text
 }

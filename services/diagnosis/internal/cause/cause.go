@@ -1,9 +1,10 @@
-// Package cause weighs which service explains a set of symptoms. It reads no clock and does no I/O.
+// Package cause ranks the services that could explain a set of symptoms. It reads no clock and does
+// no I/O.
 //
-// The model is naive Bayes over single faults: a candidate says how probable each symptom is if it is the cause; every
-// other symptom appears with the probability of the leak (a noisy or, after Pearl 1988, §4.3.2). Symptoms that should be
-// there and are not count against a candidate, so one good explanation takes weight from the others. "None of these" is
-// an alternative of its own. Whether the whole machine is disturbed besides is summed over. What each kind of fault brings about, and where in the graph, is in hypotheses.go.
+// The model is naive Bayes over single faults with a leaky noisy-OR (Pearl 1988, §4.3.2). Each
+// candidate assigns probabilities to its symptoms (see Hypotheses), and any symptom may also occur
+// with the leak probability. Expected but absent symptoms count against a candidate. "None of
+// these" is a separate hypothesis, and a machine-wide slowdown is marginalized out.
 package cause
 
 import (
@@ -14,17 +15,17 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// Candidate is a possible cause.
+// Candidate is a root cause hypothesis.
 type Candidate struct {
 	Service string
 	Kind    diagnosisv1.CauseKind
-	// Weight is how probable it is beforehand, above 0, in proportion to the others.
+	// Weight is the relative prior probability. It must be positive.
 	Weight float64
-	// Expect is the probability, in (0, 1), of each symptom that it would bring about.
+	// Expect holds the probability, in (0, 1), that the cause produces each symptom.
 	Expect map[Symptom]float64
 }
 
-// Prior says what holds before anything is seen.
+// Prior holds the model parameters.
 type Prior struct {
 	// Leak is the probability, in (0, 1), of a symptom that the cause does not explain.
 	Leak float64
@@ -32,16 +33,15 @@ type Prior struct {
 	None float64
 	// NoneLeak is the probability, in (0, 1), of any symptom if no candidate is the cause.
 	NoneLeak float64
-	// Disturbance is the probability, 0 or in (0, 1), that besides the cause everything is slower for a while, as when
-	// others use the machine; NoneDisturbance is the same if no candidate is the cause. SlowLeak is then the least leak,
-	// in (0, 1), of a symptom of durations.
+	// Disturbance and NoneDisturbance are the probabilities, in [0, 1), of a machine-wide slowdown
+	// with and without a candidate cause. SlowLeak is the minimum leak of latency symptoms during
+	// one.
 	Disturbance, NoneDisturbance, SlowLeak float64
 }
 
-// Usual is the prior for incidents. One series in twenty leaves its past by chance. Two incidents in five have a cause
-// that is not among the candidates, so that a single symptom convinces nobody; two in five of those are disturbances,
-// which seldom come with another cause.
-func Usual() Prior {
+// DefaultPrior returns the prior used for incidents. None is high so that a single symptom is not
+// conclusive.
+func DefaultPrior() Prior {
 	return Prior{Leak: 0.05, None: 0.4, NoneLeak: 0.05, Disturbance: 0.05, NoneDisturbance: 0.4, SlowLeak: 0.3}
 }
 
@@ -51,8 +51,8 @@ type Ranked struct {
 	Confidence float64
 }
 
-// Rank gives every candidate, most probable first and ties in order of index. What the confidences lack to 1 is the
-// probability of none of them. Symptoms are those that could have been seen; the value tells which were.
+// Rank returns all candidates by descending probability, with ties in index order. The remainder to
+// 1 is the probability of none. symptoms maps each observable symptom to whether it is present.
 func Rank(candidates []Candidate, symptoms map[Symptom]bool, p Prior) []Ranked {
 	if len(candidates) == 0 {
 		return nil
@@ -79,10 +79,10 @@ func Rank(candidates []Candidate, symptoms map[Symptom]bool, p Prior) []Ranked {
 	return out
 }
 
-// alternative is a state of the world besides the cause: calm or disturbed.
+// alternative is a background state: normal or a machine-wide slowdown.
 type alternative struct {
-	log         float64 // of its probability and of the symptoms, if none of them is explained
-	leak, delay float64 // the leak of symptoms, and of those of durations
+	log         float64 // log joint probability with all symptoms unexplained
+	leak, delay float64 // leak of other and of latency symptoms
 }
 
 func (a alternative) leaks(s Symptom) float64 {
@@ -103,8 +103,8 @@ func alternatives(symptoms map[Symptom]bool, leak, disturbance, delay float64) [
 	return out
 }
 
-// unexplained is the logarithm of P(symptoms) if each appears with the probability of its leak. It counts before it
-// multiplies, so that the order of the map is no matter.
+// unexplained returns log P(symptoms) under the leak alone. Counting first makes it independent of
+// map order.
 func (a alternative) unexplained(symptoms map[Symptom]bool) float64 {
 	var others, delays [2]float64
 	for s, seen := range symptoms {
@@ -134,8 +134,8 @@ func likelihood(expect map[Symptom]float64, symptoms map[Symptom]bool, alternati
 	return top + math.Log(sum)
 }
 
-// gain is what the logarithm of P(symptoms) gains over the leak by what a cause expects. Terms are added in sorted
-// order, so that ties stay ties.
+// gain returns the log-likelihood ratio of a cause to the leak alone. Summing in sorted order
+// preserves ties.
 func (a alternative) gain(expect map[Symptom]float64, symptoms map[Symptom]bool) float64 {
 	terms := make([]float64, 0, len(expect))
 	for s, p := range expect {

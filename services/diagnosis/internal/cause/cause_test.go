@@ -7,7 +7,7 @@ import (
 )
 
 // Each product is prior, P(x seen), P(y not seen).
-func TestPosteriorsAgreeWithThoseWorkedOutByHand(t *testing.T) {
+func TestPosteriorsMatchHandCalculation(t *testing.T) {
 	x, y := Symptom{Series: "x"}, Symptom{Series: "y"}
 	candidates := []Candidate{{Service: "a", Weight: 1, Expect: map[Symptom]float64{x: 0.9}}, {Service: "b", Weight: 1, Expect: map[Symptom]float64{y: 0.9}}}
 	got := Rank(candidates, map[Symptom]bool{x: true, y: false}, Prior{Leak: 0.1, None: 0.2, NoneLeak: 0.5})
@@ -18,7 +18,7 @@ func TestPosteriorsAgreeWithThoseWorkedOutByHand(t *testing.T) {
 }
 
 // In a disturbance a delay appears by itself in four of five cases.
-func TestADisturbanceExplainsDelaysAway(t *testing.T) {
+func TestDisturbanceExplainsLatency(t *testing.T) {
 	x := Symptom{Series: Latency, Server: "a"}
 	candidates := []Candidate{{Service: "a", Weight: 1, Expect: map[Symptom]float64{x: 0.9}}}
 	got := Rank(candidates, map[Symptom]bool{x: true}, Prior{Leak: 0.1, None: 0.2, NoneLeak: 0.1, Disturbance: 0.5, NoneDisturbance: 0.25, SlowLeak: 0.8})

@@ -8,7 +8,7 @@ import (
 // Node is a service, or a dependency known only by the calls to it.
 type Node struct {
 	Name string
-	// Virtual: it sends no spans, so it has no series but those of its edges.
+	// Virtual reports that the node is uninstrumented and has only edge series.
 	Virtual bool
 	// Requests counted over the window of the graph.
 	Requests float64
@@ -17,12 +17,12 @@ type Node struct {
 // Edge is calls from one node to another over the window of the graph.
 type Edge struct {
 	Client, Server string
-	// Asynchronous: the client does not wait, so neither delay nor failure comes back to it.
+	// Asynchronous reports that latency and errors do not propagate to the client.
 	Asynchronous bool
 	Calls        float64
 }
 
-// Graph is who calls whom. It does not change, so many goroutines may use it.
+// Graph is an immutable service graph.
 type Graph struct {
 	nodes   map[string]Node
 	names   []string // sorted
@@ -30,7 +30,7 @@ type Graph struct {
 	callees map[string][]Edge
 }
 
-// NewGraph makes a graph. Calls of a node to itself are left out; a node that only an edge names is virtual.
+// NewGraph returns a graph without self-edges. Nodes that appear only in edges are virtual.
 func NewGraph(nodes []Node, edges []Edge) *Graph {
 	g := &Graph{nodes: map[string]Node{}, callers: map[string][]Edge{}, callees: map[string][]Edge{}}
 	for _, n := range nodes {
@@ -58,8 +58,7 @@ func NewGraph(nodes []Node, edges []Edge) *Graph {
 	return g
 }
 
-// Near tells whether a trouble of one node is likely to have to do with one of the other: they are the same, one calls
-// the other, or something calls both.
+// Near reports whether a and b are equal, adjacent or share a caller.
 func (g *Graph) Near(a, b string) bool {
 	if a == b || g.calls(a, b) || g.calls(b, a) {
 		return true
@@ -67,8 +66,8 @@ func (g *Graph) Near(a, b string) bool {
 	return slices.ContainsFunc(g.callers[a], func(e Edge) bool { return g.calls(e.Client, b) })
 }
 
-// Around gives the nodes that may be the cause of anomalies: those with a score, highest first, then those that are near
-// one of them; at most limit.
+// Around returns up to limit candidate nodes: the highest-scoring first, then nodes near a scored
+// one.
 func (g *Graph) Around(scores map[string]float64, limit int) map[string]bool {
 	near := slices.DeleteFunc(slices.Clone(g.names), func(name string) bool {
 		if scores[name] > 0 {
@@ -93,12 +92,12 @@ func (g *Graph) calls(client, server string) bool {
 	return slices.ContainsFunc(g.callees[client], func(e Edge) bool { return e.Server == server })
 }
 
-// hop is how much of an effect one step along an edge leaves.
+// hop is the attenuation per edge.
 const hop = 0.97
 
-// upstream gives, for each node that waits for s, how much of its requests wait for s, 0 to 1, less a little for each
-// step. It is the least fixed point of reach(u) = 1 − Π (1 − hop · share(u→v) · reach(v)), found by iteration from
-// below, so cycles are no matter.
+// upstream returns the attenuated fraction of each node's requests that wait for s. It iterates to
+// the least fixed point of reach(u) = 1 − Π (1 − hop · share(u→v) · reach(v)), which handles
+// cycles.
 func (g *Graph) upstream(s string) map[string]float64 {
 	return g.spread(s, func(u string) []step {
 		var steps []step
@@ -111,7 +110,7 @@ func (g *Graph) upstream(s string) map[string]float64 {
 	}, g.callers, func(e Edge) string { return e.Client })
 }
 
-// downstream gives, for each node that s calls, directly or not, how much of its requests come from s, 0 to 1.
+// downstream returns the attenuated fraction of each node's requests that originate from s.
 func (g *Graph) downstream(s string) map[string]float64 {
 	return g.spread(s, func(v string) []step {
 		var steps []step
@@ -129,9 +128,9 @@ type step struct {
 }
 
 const (
-	// maxRounds bounds the iteration; an effect that takes more steps is as good as none.
+	// maxRounds limits the iteration; more distant effects are negligible.
 	maxRounds = 32
-	// tolerance is a change of reach that is not worth another round.
+	// tolerance is the convergence threshold.
 	tolerance = 0.005
 )
 
@@ -165,7 +164,7 @@ func (g *Graph) spread(s string, sources func(string) []step, onward map[string]
 	return reach
 }
 
-// share is part of whole, 0 to 1, and 1 when the whole is not known.
+// share returns part/whole capped at 1, or 1 if whole is unknown.
 func share(part, whole float64) float64 {
 	if whole <= 0 {
 		return 1
@@ -173,7 +172,7 @@ func share(part, whole float64) float64 {
 	return min(1, part/whole)
 }
 
-// Callers gives the nodes that call a node, by name.
+// Callers returns the sorted callers of node.
 func (g *Graph) Callers(node string) []string {
 	var out []string
 	for _, e := range g.callers[node] {
@@ -182,7 +181,7 @@ func (g *Graph) Callers(node string) []string {
 	return out
 }
 
-// Callees gives the nodes that a node calls, by name.
+// Callees returns the sorted callees of node.
 func (g *Graph) Callees(node string) []string {
 	var out []string
 	for _, e := range g.callees[node] {

@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// diamond is a front that asks a and, for half of its requests, b; both ask a store. It publishes to a mailer.
+// In diamond, front calls a and, for half its requests, b. Both call a store. front also publishes
+// to a mailer.
 func diamond() *Graph {
 	return NewGraph(
 		[]Node{{Name: "front", Requests: 100}, {Name: "a", Requests: 100}, {Name: "b", Requests: 50}, {Name: "mailer", Requests: 100}},
@@ -22,7 +23,7 @@ func diamond() *Graph {
 		})
 }
 
-func TestUpstreamIsWhoWaitsAndForHowManyOfHisRequests(t *testing.T) {
+func TestUpstream(t *testing.T) {
 	up := diamond().upstream("store")
 	require.InDelta(t, 0.97*0.5, up["a"], 1e-9)
 	require.InDelta(t, 0.97, up["b"], 1e-9)
@@ -31,12 +32,12 @@ func TestUpstreamIsWhoWaitsAndForHowManyOfHisRequests(t *testing.T) {
 	require.Len(t, diamond().upstream("mailer"), 1, "nobody waits for a message")
 }
 
-func TestDownstreamIsWhoseRequestsComeFromIt(t *testing.T) {
+func TestDownstream(t *testing.T) {
 	g := NewGraph([]Node{{Name: "a", Requests: 10}, {Name: "b", Requests: 20}}, []Edge{{Client: "a", Server: "b", Calls: 5}})
 	require.InDelta(t, 0.97*0.25, g.downstream("a")["b"], 1e-9)
 }
 
-func TestNearAreNeighboursAndThoseWithACommonCaller(t *testing.T) {
+func TestNear(t *testing.T) {
 	g := diamond()
 	require.True(t, g.Near("front", "a"))
 	require.True(t, g.Near("store", "a"))
@@ -46,14 +47,14 @@ func TestNearAreNeighboursAndThoseWithACommonCaller(t *testing.T) {
 	require.False(t, g.Near("elsewhere", "a"))
 }
 
-func TestAroundAreTheStrongestAndThenTheirNeighbours(t *testing.T) {
+func TestAround(t *testing.T) {
 	g := diamond()
 	require.Equal(t, map[string]bool{"store": true, "a": true, "b": true}, g.Around(map[string]float64{"store": 9}, 10))
 	require.Equal(t, map[string]bool{"store": true, "mailer": true}, g.Around(map[string]float64{"store": 9, "mailer": 8, "a": 7}, 2))
 	require.Empty(t, g.Around(map[string]float64{"elsewhere": 9}, 10))
 }
 
-func TestANodeThatOnlyCallsNameIsVirtualAndHasNoFaultOfItsOwnButSlownessAndFailure(t *testing.T) {
+func TestVirtualNodeHypotheses(t *testing.T) {
 	kinds := map[string]int{}
 	for _, c := range Hypotheses(diamond(), nil, func(node string) bool { return node == "store" }) {
 		kinds[c.Kind.String()]++
@@ -61,8 +62,7 @@ func TestANodeThatOnlyCallsNameIsVirtualAndHasNoFaultOfItsOwnButSlownessAndFailu
 	require.Equal(t, map[string]int{"CAUSE_KIND_SLOW": 1, "CAUSE_KIND_FAILING": 1}, kinds)
 }
 
-// Whatever the graph, cycles included, what a cause would bring about has a probability below one, and so do the causes.
-func TestProbabilitiesAreProbabilities(t *testing.T) {
+func TestProbabilitiesAreInRange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.Custom(func(t *rapid.T) string { return fmt.Sprint("s", rapid.IntRange(0, 7).Draw(t, "service")) })
 		edges := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Edge {
@@ -82,7 +82,7 @@ func TestProbabilitiesAreProbabilities(t *testing.T) {
 			}
 		}
 		sum := 0.0
-		for _, r := range Rank(candidates, symptoms, Usual()) {
+		for _, r := range Rank(candidates, symptoms, DefaultPrior()) {
 			require.GreaterOrEqual(t, r.Confidence, 0.0)
 			sum += r.Confidence
 		}

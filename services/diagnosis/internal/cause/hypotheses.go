@@ -4,8 +4,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// How probable effects are, given their cause. They are judgements, held up by the simulated faults of the tests: what
-// happens at the service itself is nearly sure, what others do about it is not.
+// Conditional probabilities of symptoms, chosen by hand and validated by the simulation tests.
 const (
 	sure     = 0.95
 	likely   = 0.85
@@ -16,9 +15,9 @@ const (
 // rare is the weight of the kinds of fault that are rarer than a slow or failing service.
 const rare = 0.5
 
-// Hypotheses gives the candidates among the nodes that keep accepts. There may be several of one service and kind;
-// their probabilities add up. Symptoms are those that could have been seen: where no use of a resource is measured,
-// saturation cannot be told from slowness and is not put up, nor is traffic while requests have not been judged.
+// Hypotheses returns the candidates for the nodes that keep accepts. Probabilities of candidates
+// with the same service and kind should be summed. Saturation and traffic candidates require an
+// observable utilization or request rate.
 func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool) []Candidate {
 	var out []Candidate
 	for _, name := range g.names {
@@ -40,14 +39,14 @@ func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool
 			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST, rare, lost})
 		}
 		out = append(out, g.storms(name, up)...)
-		if _, judged := symptoms[Symptom{Series: RequestRate, Server: name}]; judged && len(g.callers[name]) == 0 {
+		if _, evaluated := symptoms[Symptom{Series: RequestRate, Server: name}]; evaluated && len(g.callers[name]) == 0 {
 			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC, rare, g.traffic(name)})
 		}
 	}
 	return out
 }
 
-// slow: its own work takes longer, and all who wait for it wait longer.
+// slow models increased self time that delays all callers.
 func (g *Graph) slow(s string, up map[string]float64) map[Symptom]float64 {
 	e := effects{}
 	e.at(s, SelfTime, sure)
@@ -55,7 +54,7 @@ func (g *Graph) slow(s string, up map[string]float64) map[Symptom]float64 {
 	return e
 }
 
-// failing: its own failures come back to those who asked.
+// failing models errors that propagate to callers.
 func (g *Graph) failing(s string, up map[string]float64) map[Symptom]float64 {
 	e := effects{}
 	e.at(s, OwnError, sure)
@@ -63,7 +62,7 @@ func (g *Graph) failing(s string, up map[string]float64) map[Symptom]float64 {
 	return e
 }
 
-// saturated: as slow, and it shows in the use of a resource.
+// saturated models slowness with high resource utilization.
 func (g *Graph) saturated(s string, up map[string]float64) map[Symptom]float64 {
 	e := g.slow(s, up)
 	effects(e).at(s, Utilization, sure)
@@ -71,7 +70,7 @@ func (g *Graph) saturated(s string, up map[string]float64) map[Symptom]float64 {
 	return e
 }
 
-// contextLost: those it calls find no parent and start traces of their own.
+// contextLost models callees starting new traces.
 func (g *Graph) contextLost(s string) map[Symptom]float64 {
 	e := effects{}
 	for _, edge := range g.callees[s] {
@@ -86,7 +85,7 @@ func (g *Graph) contextLost(s string) map[Symptom]float64 {
 	return e
 }
 
-// storms: one request of s becomes many calls, to one of those it asks or to all of them.
+// storms returns retry storm candidates for each synchronous callee of s and for all of them.
 func (g *Graph) storms(s string, up map[string]float64) []Candidate {
 	var asked []Edge
 	for _, edge := range g.callees[s] {
@@ -109,8 +108,8 @@ func (g *Graph) storms(s string, up map[string]float64) []Candidate {
 	return out
 }
 
-// storm: the calls are more, most of them fail for the caller, and the called one has more to do. The last try may
-// succeed, so that nobody above sees more than a delay.
+// storm models more calls, mostly failing. The last attempt may succeed, so callers may see only
+// latency.
 func (g *Graph) storm(edges []Edge, up map[string]float64) map[Symptom]float64 {
 	e := effects{}
 	g.back(e, up, Latency, EdgeLatency, even)
@@ -125,8 +124,8 @@ func (g *Graph) storm(edges []Edge, up map[string]float64) map[Symptom]float64 {
 	return e
 }
 
-// busier adds what more requests do to a node, and to those it calls in turn; part is the share of its requests that
-// have become many. Further down it is left to chance.
+// busier adds the effects of extra load on a node and its direct callees. part is the affected
+// fraction of its requests.
 func (g *Graph) busier(e effects, node string, part float64) {
 	p := shows(part)
 	e.at(node, RequestRate, likely*p)
@@ -139,7 +138,7 @@ func (g *Graph) busier(e effects, node string, part float64) {
 	}
 }
 
-// traffic: more requests from outside go all the way down, and what has more to do may get slower.
+// traffic models external load that propagates to all dependencies.
 func (g *Graph) traffic(s string) map[Symptom]float64 {
 	e := effects{}
 	for name, part := range g.downstream(s) {
@@ -156,7 +155,7 @@ func (g *Graph) traffic(s string) map[Symptom]float64 {
 	return e
 }
 
-// back adds what comes back along the edges to all who wait: a symptom of each node of up, and of the edges to it.
+// back adds a symptom for each upstream node and for its incoming edges.
 func (g *Graph) back(e effects, up map[string]float64, node, edge string, p float64) {
 	for name, part := range up {
 		q := p * shows(part)
@@ -167,11 +166,11 @@ func (g *Graph) back(e effects, up map[string]float64, node, edge string, p floa
 	}
 }
 
-// shows tells how probably an effect on a part of the requests is seen in a quantile or ratio over all of them: hardly
-// when the part is far below a tenth.
+// shows returns the probability that an effect on a fraction of requests is visible in their
+// aggregate.
 func shows(part float64) float64 { return part / (part + 0.05) }
 
-// effects collects what a cause brings about; of two ways to a symptom the more probable one stands.
+// effects holds the highest probability assigned to each symptom.
 type effects map[Symptom]float64
 
 func (e effects) at(node, series string, p float64) {

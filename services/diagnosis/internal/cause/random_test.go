@@ -31,7 +31,7 @@ func randomSystem(rng *rand.Rand) *system {
 	return sys
 }
 
-// breakable draws a fault that is possible in what was seen.
+// breakable returns a random fault that applies to the observed system.
 func breakable(rng *rand.Rand, sound *run, g *Graph) fault {
 	kinds := []diagnosisv1.CauseKind{slow, failing, saturated, lost, storm, traffic}
 	for {
@@ -46,7 +46,7 @@ func breakable(rng *rand.Rand, sound *run, g *Graph) fault {
 	}
 }
 
-func TestFaultsInRandomSystemsAreMostlyNamedDespiteNoise(t *testing.T) {
+func TestAccuracyOnRandomSystems(t *testing.T) {
 	const trials = 200
 	first, three, service, claimed := 0, 0, 0, 0.0
 	misses := map[string]int{}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// shop is the demo shop: who does what for how long, and how many of the users ask for it.
+// shop models the demo shop's operations, durations and traffic mix.
 func shop() *system {
 	op := func(service string, ms float64, calls ...outcall) *operation {
 		return &operation{service, ms / 1000, calls}
@@ -38,7 +38,7 @@ func shop() *system {
 	}
 }
 
-func TestTheFaultsOfTheDemoShopAreNamed(t *testing.T) {
+func TestAccuracyOnDemoShop(t *testing.T) {
 	s := shop()
 	for _, f := range []fault{
 		{"stock-db", slow},
@@ -46,7 +46,7 @@ func TestTheFaultsOfTheDemoShopAreNamed(t *testing.T) {
 		{"pricing", saturated},
 		{"checkout", lost},
 		{"cart", storm},
-		// Others that can be asked for.
+		// Optional faults.
 		{"search", slow},
 		{"storefront", slow},
 		{"mailer", slow},
@@ -72,14 +72,13 @@ func TestTheFaultsOfTheDemoShopAreNamed(t *testing.T) {
 					right++
 				}
 			}
-			// Noise now and then takes away the one series that tells two faults apart.
+			// Noise sometimes hides the only series that distinguishes two faults.
 			require.GreaterOrEqual(t, right, noisy-2)
 		})
 	}
 }
 
-// Without metrics of use, a saturated service is called slow.
-func TestSaturationThatIsNotMeasuredIsSlowness(t *testing.T) {
+func TestUnmeasuredSaturationRanksAsSlow(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	s := shop()
 	sound := s.run(rng, 400, fault{})
@@ -93,8 +92,8 @@ func TestSaturationThatIsNotMeasuredIsSlowness(t *testing.T) {
 	require.Equal(t, fault{"pricing", slow}, ranked[0])
 }
 
-// Many services are slower at once, which none of them explains; a fault besides is still named.
-func TestADisturbedMachineIsNobodysFault(t *testing.T) {
+// A machine-wide slowdown has no single cause, but a simultaneous fault is still identified.
+func TestMachineWideSlowdown(t *testing.T) {
 	wrong, right := 0, 0
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 4))
@@ -117,7 +116,7 @@ func TestADisturbedMachineIsNobodysFault(t *testing.T) {
 	require.GreaterOrEqual(t, right, 28)
 }
 
-func TestNoiseIsExplainedByNothing(t *testing.T) {
+func TestNoiseHasNoCause(t *testing.T) {
 	wrong := 0
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 2))

@@ -10,8 +10,8 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-// The simulator lets requests run through a system, sound and then with a fault, and compares the series of the two.
-// It knows how faults work, not what Hypotheses believes of them.
+// The simulator compares a system's series with and without a fault. It is independent of
+// Hypotheses.
 
 const (
 	slow      = diagnosisv1.CauseKind_CAUSE_KIND_SLOW
@@ -22,7 +22,7 @@ const (
 	traffic   = diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC
 )
 
-// operation is a thing that a service does: work of its own, and calls.
+// operation has a self time and outgoing calls.
 type operation struct {
 	service string
 	work    float64 // median, in seconds
@@ -46,7 +46,7 @@ type fault struct {
 	kind    diagnosisv1.CauseKind
 }
 
-// run is what was measured while users called.
+// run holds the measurements of one simulation.
 type run struct {
 	rng     *rand.Rand
 	fault   fault
@@ -89,7 +89,7 @@ func truth(b bool) float64 {
 	return 0
 }
 
-// request runs one request and gives its duration and whether it failed.
+// request runs one request and returns its duration and whether it failed.
 func (r *run) request(op *operation, root bool) (took float64, failed bool) {
 	s := op.service
 	own := op.work * math.Exp(0.3*r.rng.NormFloat64())
@@ -129,7 +129,7 @@ func (r *run) request(op *operation, root bool) (took float64, failed bool) {
 	return took, failed
 }
 
-// call makes a call, or several if the client is in a hurry.
+// call makes one call, or several during a retry storm.
 func (r *run) call(client string, c outcall) (took float64, failed bool) {
 	tries := 1
 	if r.hit(client, storm) && !c.async {
@@ -158,7 +158,7 @@ func (r *run) call(client string, c outcall) (took float64, failed bool) {
 	return took, failed
 }
 
-// graph is who called whom.
+// graph returns the observed service graph.
 func (r *run) graph() *Graph {
 	var nodes []Node
 	var edges []Edge
@@ -172,11 +172,10 @@ func (r *run) graph() *Graph {
 	return NewGraph(nodes, edges)
 }
 
-// symptoms compares a run with the sound one before it, as the detectors would: what matters, with some missed and some
-// made up.
+// symptoms compares a run with the healthy baseline, adding false positives and negatives.
 func (r *run) symptoms(sound *run, missed, madeUp float64) map[Symptom]bool {
 	out := map[Symptom]bool{}
-	judge := func(s Symptom, up bool) { out[s] = up }
+	observe := func(s Symptom, up bool) { out[s] = up }
 	for s, before := range sound.values {
 		now := r.values[s]
 		if len(before) < 20 || len(now) < 20 {
@@ -185,20 +184,20 @@ func (r *run) symptoms(sound *run, missed, madeUp float64) map[Symptom]bool {
 		switch s.Family() {
 		case Slow:
 			b, n := p90(before), p90(now)
-			judge(s, n >= 1.3*b && n-b >= 0.005)
+			observe(s, n >= 1.3*b && n-b >= 0.005)
 		default:
-			judge(s, mean(now)-mean(before) >= 0.03+2/math.Sqrt(float64(len(now)))*mean(before))
+			observe(s, mean(now)-mean(before) >= 0.03+2/math.Sqrt(float64(len(now)))*mean(before))
 		}
 	}
 	for s, before := range sound.counts {
 		if r.virtual[s.Server] && s.Series == RequestRate || before < 20 {
 			continue
 		}
-		judge(s, r.counts[s] >= 1.4*before)
+		observe(s, r.counts[s] >= 1.4*before)
 		if s.Series == EdgeRate {
 			client := Symptom{Series: RequestRate, Server: s.Client}
 			b, n := before/sound.counts[client], r.counts[s]/r.counts[client]
-			judge(Symptom{EdgeFanout, s.Client, s.Server}, n-b >= 0.3 && n >= 1.25*b)
+			observe(Symptom{EdgeFanout, s.Client, s.Server}, n-b >= 0.3 && n >= 1.25*b)
 		}
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(out), bySeries) {
@@ -243,7 +242,7 @@ func verdict(g *Graph, symptoms map[Symptom]bool) (ranked []fault, confidence []
 	around := g.Around(scores, 100)
 	candidates := Hypotheses(g, symptoms, func(node string) bool { return around[node] })
 	sums := map[fault]float64{}
-	for _, r := range Rank(candidates, symptoms, Usual()) {
+	for _, r := range Rank(candidates, symptoms, DefaultPrior()) {
 		c := candidates[r.Candidate]
 		f := fault{c.Service, c.Kind}
 		if _, known := sums[f]; !known {

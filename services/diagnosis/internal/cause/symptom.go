@@ -2,7 +2,7 @@ package cause
 
 import "strings"
 
-// The series that assembly makes; see anomaly.proto.
+// Names of the derived series; see anomaly.proto.
 const (
 	RequestRate  = "service.request.rate"
 	ErrorRatio   = "service.error.ratio"
@@ -19,14 +19,14 @@ const (
 	Utilization = "utilization"
 )
 
-// Symptom is that a series rises above its past: its name, the service it speaks of and, for an edge, the client. For
-// an edge the service it speaks of is the server.
+// Symptom identifies an increase in a series. Server is the service, and Client is set only for
+// edges.
 type Symptom struct{ Series, Client, Server string }
 
-// Family gathers symptoms that measure the same thing at the same place.
+// Family groups symptoms that measure the same quantity.
 type Family int
 
-// The families. Other and Load are no trouble by themselves.
+// Symptom families. Other and Load cannot open an incident.
 const (
 	Other  Family = iota
 	Load          // requests, use of a resource
@@ -36,7 +36,7 @@ const (
 	Roots         // shares of requests that start a trace
 )
 
-// SymptomOf gives the symptom that a series stands for, if the model knows the series.
+// SymptomOf returns the symptom for a series and whether the model covers it.
 func SymptomOf(name string, labels map[string]string) (Symptom, bool) {
 	switch name {
 	case RequestRate, ErrorRatio, Latency, SelfTime, OwnError, RootRatio:
@@ -50,7 +50,7 @@ func SymptomOf(name string, labels map[string]string) (Symptom, bool) {
 	return Symptom{}, false
 }
 
-// Family tells what is measured.
+// Family returns the family of s.
 func (s Symptom) Family() Family {
 	switch s.Series {
 	case Latency, SelfTime, EdgeLatency:

@@ -1,19 +1,17 @@
-// Package group gathers anomalies into incidents. It is pure: anomalies, graph and time go in, changes come out.
+// Package group clusters anomalies into incidents. It reads no clock and does no I/O.
 //
-// An anomaly is a trouble when it is upward, strong enough and of a family that hurts by itself (durations, failures,
-// fan-out, roots); everything else only supports. Two troubles belong together when they began within a window of each
-// other and are near in the graph, or are of one series; belonging together is transitive. Supporting anomalies join
-// what they are near to and never bridge two incidents.
+// A symptom is an upward anomaly in latency, errors, fan-out or root ratio that reaches
+// Rules.Threshold. Symptoms are grouped transitively if they belong to the same series, or start
+// within Rules.Window and are near each other in the service graph. Other anomalies join a nearby
+// incident but never merge two.
 //
-// A group of troubles becomes an incident when there is evidence enough. What is measured several times, as the
-// durations of one service and of the calls to it, counts once, so that the noise of one operation is one piece of
-// evidence however many series show it:
+// Symptoms of the same family and service count as one signal. A group becomes an incident when it
+// has:
+//   - two or more signals whose scores sum to Rules.CombinedScore, or
+//   - one that reaches Rules.SingleScore and lasts for Rules.SingleDuration.
 //
-//   - two or more pieces, whose scores add up to Rules.Evidence; or
-//   - one, of a score of Rules.Strong, that has lasted for Rules.Sustain.
-//
-// An incident ends when none of its troubles has been open for Rules.Quiet. When groups grow together the oldest
-// incident takes the others in.
+// An incident ends after Rules.ResolveTimeout without an open symptom. Overlapping incidents are
+// merged into the oldest.
 package group
 
 import (
@@ -24,14 +22,14 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
 )
 
-// Anomaly is a stretch in which a series left its past.
+// Anomaly is an interval in which a series deviated from its baseline.
 type Anomaly struct {
 	ID string
 	// Series identifies the series.
 	Series string
 	// Symptom is zero when the model does not know the series.
 	Symptom cause.Symptom
-	// Service is the one it speaks of, Client the calling one for an edge.
+	// Service is the affected service. Client is set only for edges.
 	Service, Client string
 	Up              bool
 	Score           float64
@@ -39,23 +37,17 @@ type Anomaly struct {
 	Start, Last, End time.Time
 }
 
-// Rules say when anomalies make an incident.
+// Rules holds the parameters described in the package comment.
 type Rules struct {
-	// Threshold is the least score of a trouble.
-	Threshold float64
-	// Evidence is the least sum of scores over two or more pieces of evidence.
-	Evidence float64
-	// Strong is the least score of one piece that stands alone, and Sustain how long it must have lasted.
-	Strong  float64
-	Sustain time.Duration
-	// Window is how far apart troubles that belong together begin.
-	Window time.Duration
-	// Quiet is how long an incident must have been without an open trouble to be over.
-	Quiet time.Duration
+	Threshold      float64
+	CombinedScore  float64
+	SingleScore    float64
+	SingleDuration time.Duration
+	Window         time.Duration
+	ResolveTimeout time.Duration
 }
 
-// trouble tells whether an anomaly hurts by itself.
-func (r Rules) trouble(a *Anomaly) bool {
+func (r Rules) isSymptom(a *Anomaly) bool {
 	switch a.Symptom.Family() {
 	case cause.Slow, cause.Errors, cause.Fanout, cause.Roots:
 		return a.Up && a.Score >= r.Threshold
@@ -63,36 +55,36 @@ func (r Rules) trouble(a *Anomaly) bool {
 	return false
 }
 
-// fresh tells whether an anomaly is open, or ended a short while ago.
+// fresh reports whether a is open or ended within ResolveTimeout.
 func (r Rules) fresh(a *Anomaly, now time.Time) bool {
-	return a.End.IsZero() || now.Sub(a.End) < r.Quiet
+	return a.End.IsZero() || now.Sub(a.End) < r.ResolveTimeout
 }
 
-// piece is what anomalies of one family at one service are evidence of.
-type piece struct {
+// signal groups symptoms that are not independent evidence.
+type signal struct {
 	service string
 	family  cause.Family
 }
 
-// enough tells whether troubles that belong together make an incident.
-func (r Rules) enough(troubles []*Anomaly) bool {
-	best := map[piece]float64{}
-	for _, a := range troubles {
-		if a.Score >= r.Strong && a.Last.Sub(a.Start) >= r.Sustain {
+// opensIncident reports whether a group of symptoms is strong enough for an incident.
+func (r Rules) opensIncident(symptoms []*Anomaly) bool {
+	best := map[signal]float64{}
+	for _, a := range symptoms {
+		if a.Score >= r.SingleScore && a.Last.Sub(a.Start) >= r.SingleDuration {
 			return true
 		}
-		p := piece{a.Service, a.Symptom.Family()}
+		p := signal{a.Service, a.Symptom.Family()}
 		best[p] = max(best[p], a.Score)
 	}
 	sum := 0.0
 	for _, score := range best {
 		sum += score
 	}
-	return len(best) >= 2 && sum >= r.Evidence
+	return len(best) >= 2 && sum >= r.CombinedScore
 }
 
-// belong tells whether two anomalies are close in time and in the graph.
-func (r Rules) belong(a, b *Anomaly, near func(a, b string) bool) bool {
+// related reports whether two anomalies share a series or are close in time and in the graph.
+func (r Rules) related(a, b *Anomaly, near func(a, b string) bool) bool {
 	if a.Series == b.Series {
 		return true
 	}
@@ -116,7 +108,7 @@ func (a *Anomaly) nodes() []string {
 	return []string{a.Service}
 }
 
-// sorted gives the anomalies oldest first.
+// sorted sorts all in place, oldest first, and returns it.
 func sorted(all []*Anomaly) []*Anomaly {
 	slices.SortFunc(all, func(a, b *Anomaly) int {
 		return cmp.Or(a.Start.Compare(b.Start), cmp.Compare(a.ID, b.ID))

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	rules = Rules{Threshold: 6, Evidence: 15, Strong: 18, Sustain: 20 * time.Second, Window: 2 * time.Minute, Quiet: time.Minute}
+	rules = Rules{Threshold: 6, CombinedScore: 15, SingleScore: 18, SingleDuration: 20 * time.Second, Window: 2 * time.Minute, ResolveTimeout: time.Minute}
 	epoch = time.Unix(1_800_000_000, 0)
 )
 
@@ -48,7 +48,7 @@ func down(a Anomaly) Anomaly {
 	return a
 }
 
-func TestWhatMakesAnIncident(t *testing.T) {
+func TestOpeningRules(t *testing.T) {
 	for name, tt := range map[string]struct {
 		anomalies []Anomaly
 		want      int
@@ -93,7 +93,7 @@ func (s *script) step(now int, anomalies ...Anomaly) []*Incident {
 
 func members(i *Incident) []string { return slices.Sorted(maps.Keys(i.Members)) }
 
-func TestAnIncidentGrowsAndEndsWhenItsTroublesHaveBeenQuiet(t *testing.T) {
+func TestIncidentGrowsAndResolves(t *testing.T) {
 	s := newScript()
 	a, b := up(cause.Latency, "a", 9, 0, 5), up(cause.Latency, "b", 9, 5, 5)
 	got := s.step(5, a, b)
@@ -117,7 +117,7 @@ func TestAnIncidentGrowsAndEndsWhenItsTroublesHaveBeenQuiet(t *testing.T) {
 	require.Empty(t, s.step(176, a, b, late, load), "what is over does not begin again")
 }
 
-func TestAMemberThatIsGoneHasEnded(t *testing.T) {
+func TestMissingMemberEnds(t *testing.T) {
 	s := newScript()
 	got := s.step(5, up(cause.Latency, "a", 9, 0, 5), up(cause.Latency, "b", 9, 0, 5))
 	s.step(6)
@@ -126,7 +126,7 @@ func TestAMemberThatIsGoneHasEnded(t *testing.T) {
 	require.Equal(t, at(5), got[0].End)
 }
 
-func TestASeriesThatComesBackIsTheSameIncident(t *testing.T) {
+func TestRecurringSeriesJoinsSameIncident(t *testing.T) {
 	s := newScript()
 	a, b := up(cause.Latency, "a", 9, 0, 200), up(cause.Latency, "b", 9, 0, 200)
 	s.step(200, a, b)
@@ -136,7 +136,7 @@ func TestASeriesThatComesBackIsTheSameIncident(t *testing.T) {
 	require.Len(t, got[0].Members, 3)
 }
 
-func TestIncidentsThatGrowTogetherBecomeTheOldest(t *testing.T) {
+func TestIncidentsMergeIntoOldest(t *testing.T) {
 	s := newScript()
 	first := []Anomaly{up(cause.Latency, "a", 9, 0, 60), up(cause.ErrorRatio, "a", 9, 0, 60)}
 	second := []Anomaly{up(cause.Latency, "c", 9, 10, 60), up(cause.ErrorRatio, "c", 9, 10, 60)}
@@ -144,14 +144,14 @@ func TestIncidentsThatGrowTogetherBecomeTheOldest(t *testing.T) {
 	bridge := up(cause.Latency, "b", 6, 50, 61)
 	got := s.step(61, append(append(slices.Clone(first), second...), bridge)...)
 	require.Len(t, got, 2)
-	require.Equal(t, "i1", got[1].Into)
+	require.Equal(t, "i1", got[1].MergedInto)
 	require.False(t, got[1].End.IsZero())
 	require.Len(t, s.Open(), 1)
 	require.Len(t, s.Open()[0].Members, 5)
 	require.Len(t, s.step(62, append(append(slices.Clone(first), second...), bridge)...), 1)
 }
 
-func TestSupportJoinsAndNeverBridges(t *testing.T) {
+func TestSupportingAnomalyDoesNotMergeIncidents(t *testing.T) {
 	s := newScript()
 	got := s.step(60,
 		up(cause.Latency, "a", 9, 0, 60), up(cause.ErrorRatio, "a", 9, 0, 60),
@@ -162,7 +162,7 @@ func TestSupportJoinsAndNeverBridges(t *testing.T) {
 	require.Len(t, got[1].Members, 2)
 }
 
-// However anomalies come and go: a trouble is in one open incident at most, and everything ends once all is calm.
+// A symptom belongs to at most one open incident, and all incidents eventually resolve.
 func TestAnomaliesAreInOneIncidentAndAllIncidentsEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newScript()
@@ -190,7 +190,7 @@ func TestAnomaliesAreInOneIncidentAndAllIncidentsEnd(t *testing.T) {
 			}
 		}
 		s.step(now + 1)
-		s.step(now + 1 + int(rules.Quiet/time.Second))
+		s.step(now + 1 + int(rules.ResolveTimeout/time.Second))
 		require.Empty(t, s.Open())
 	})
 }

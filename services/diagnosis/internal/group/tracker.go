@@ -5,47 +5,47 @@ import (
 	"time"
 )
 
-// Incident is a group that has become one.
+// Incident is a group of related anomalies.
 type Incident struct {
 	ID string
-	// Start is when its first trouble began, End is zero while it is open.
+	// Start is the start of the first symptom. End is zero while the incident is open.
 	Start, End time.Time
 	// Members by the id of the anomaly, as they were last seen.
 	Members map[string]Anomaly
-	// Into is the incident that has taken this one in; empty: none.
-	Into string
-	// Changed says that the last step changed a member or the end.
+	// MergedInto is the ID of the incident that absorbed this one, if any.
+	MergedInto string
+	// Changed reports that the last Step changed a member or the end.
 	Changed bool
 }
 
-// Tracker holds the open incidents. One goroutine uses it.
+// Tracker holds the open incidents. It is not safe for concurrent use.
 type Tracker struct {
 	rules Rules
 	open  []*Incident // oldest first
 }
 
-// NewTracker makes a tracker that goes on with the incidents in open, oldest first.
+// NewTracker returns a tracker that resumes the incidents in open, oldest first.
 func NewTracker(rules Rules, open []*Incident) *Tracker { return &Tracker{rules, open} }
 
-// Open gives the open incidents, oldest first; they belong to the tracker.
+// Open returns the open incidents, oldest first. The tracker retains ownership.
 func (t *Tracker) Open() []*Incident { return t.open }
 
-// Step takes all anomalies that are open or ended lately, and gives the incidents that are open and those that ended by
-// this step, oldest first. A member that is not among the anomalies any more has ended. near tells whether two
-// services are near each other; name gives the id of an incident that begins at a time.
+// Step applies all open and recently ended anomalies, treating missing members as ended. It returns
+// the open and newly ended incidents, oldest first. near reports whether two services are related,
+// and name generates an incident ID from its start.
 func (t *Tracker) Step(now time.Time, anomalies []Anomaly, near func(a, b string) bool, name func(time.Time) string) []*Incident {
 	t.update(anomalies)
-	loose := t.loose(now, anomalies)
-	var troubles, support []*Anomaly
-	for _, a := range loose {
-		if t.rules.trouble(a) {
-			troubles = append(troubles, a)
+	unassigned := t.unassigned(now, anomalies)
+	var symptoms, support []*Anomaly
+	for _, a := range unassigned {
+		if t.rules.isSymptom(a) {
+			symptoms = append(symptoms, a)
 		} else {
 			support = append(support, a)
 		}
 	}
 	all := slices.Clone(t.open)
-	for _, set := range t.cluster(sorted(troubles), near) {
+	for _, set := range t.cluster(sorted(symptoms), near) {
 		if begun := t.place(set, near, name); begun != nil {
 			all = append(all, begun)
 		}
@@ -83,8 +83,8 @@ func (t *Tracker) update(anomalies []Anomaly) {
 	}
 }
 
-// loose gives the fresh anomalies that belong to no open incident.
-func (t *Tracker) loose(now time.Time, anomalies []Anomaly) []*Anomaly {
+// unassigned returns the fresh anomalies that belong to no open incident.
+func (t *Tracker) unassigned(now time.Time, anomalies []Anomaly) []*Anomaly {
 	var out []*Anomaly
 	for i := range anomalies {
 		a := &anomalies[i]
@@ -108,7 +108,7 @@ func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anom
 		set := []*Anomaly{all[first]}
 		for next := 0; next < len(set); next++ {
 			for i, a := range all {
-				if !placed[i] && t.rules.belong(set[next], a, near) {
+				if !placed[i] && t.rules.related(set[next], a, near) {
 					placed[i] = true
 					set = append(set, a)
 				}
@@ -119,7 +119,8 @@ func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anom
 	return sets
 }
 
-// place lets a set join the incidents that it touches, which become one, or makes an incident of it, which is returned.
+// place adds set to the related incidents, merging them. If there are none, it may open and return
+// a new one.
 func (t *Tracker) place(set []*Anomaly, near func(a, b string) bool, name func(time.Time) string) *Incident {
 	var home, begun *Incident
 	for _, i := range t.open {
@@ -130,10 +131,10 @@ func (t *Tracker) place(set []*Anomaly, near func(a, b string) bool, name func(t
 			home = i
 			continue
 		}
-		home.take(i)
+		home.merge(i)
 	}
 	if home == nil {
-		if !t.rules.enough(set) {
+		if !t.rules.opensIncident(set) {
 			return nil
 		}
 		start := sorted(set)[0].Start
@@ -144,26 +145,26 @@ func (t *Tracker) place(set []*Anomaly, near func(a, b string) bool, name func(t
 	for _, a := range set {
 		home.add(a)
 	}
-	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return i.Into != "" })
+	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return i.MergedInto != "" })
 	return begun
 }
 
-// touches tells whether an anomaly belongs to an incident.
+// touches reports whether a is related to a symptom of i.
 func (t *Tracker) touches(i *Incident, a *Anomaly, near func(a, b string) bool) bool {
 	for _, m := range i.Members {
-		if t.rules.trouble(&m) && t.rules.belong(&m, a, near) {
+		if t.rules.isSymptom(&m) && t.rules.related(&m, a, near) {
 			return true
 		}
 	}
 	return false
 }
 
-// end closes the incidents that have been quiet.
+// end resolves the incidents that have timed out.
 func (t *Tracker) end(now time.Time) {
 	for _, i := range t.open {
 		last, going := i.Start, false
 		for _, m := range i.Members {
-			if !t.rules.trouble(&m) {
+			if !t.rules.isSymptom(&m) {
 				continue
 			}
 			going = going || m.End.IsZero()
@@ -171,26 +172,26 @@ func (t *Tracker) end(now time.Time) {
 				last = m.End
 			}
 		}
-		if !going && now.Sub(last) >= t.rules.Quiet {
+		if !going && now.Sub(last) >= t.rules.ResolveTimeout {
 			i.End, i.Changed = last, true
 		}
 	}
 	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return !i.End.IsZero() })
 }
 
-// add takes a in, or what it has become.
+// add inserts or updates a member.
 func (i *Incident) add(a *Anomaly) {
 	i.Members[a.ID] = *a
 	i.Changed = true
 }
 
-// take takes another incident in, which ends at its latest point.
-func (i *Incident) take(other *Incident) {
+// merge absorbs other, which ends at its latest point.
+func (i *Incident) merge(other *Incident) {
 	for _, m := range other.Members {
 		i.add(&m)
 		if m.Last.After(other.End) {
 			other.End = m.Last
 		}
 	}
-	other.Into, other.Changed = i.ID, true
+	other.MergedInto, other.Changed = i.ID, true
 }

@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// leastPast and leastPresent are how many points a series must have before and since the beginning of an incident
-	// for its silence to mean something: anomaly needs the first to judge it and a few of the second to be sure.
-	leastPast, leastPresent = 8, 3
-	// past is how far before the beginning points are asked for; it holds more than leastPast steps.
-	past = 90 * time.Second
-	// maxSuspected is how many services are weighed as causes, so that a large incident does not hold up the others.
+	// Points that a series needs before and after the start of an incident for the absence of an
+	// anomaly to be meaningful.
+	minPointsBefore, minPointsAfter = 8, 3
+	// baselineLookback must cover more than minPointsBefore steps.
+	baselineLookback = 90 * time.Second
+	// maxSuspected limits the candidate services so that a large incident does not delay others.
 	maxSuspected = 100
-	// leastConfidence is that of a cause worth naming.
-	leastConfidence = 0.01
+	// minConfidence is the probability below which causes are omitted.
+	minConfidence = 0.01
 )
 
-// watched are the series whose silence counts.
-func watched() []string {
+// symptomSeries returns the series for which the absence of an anomaly is evidence.
+func symptomSeries() []string {
 	return []string{
 		cause.RequestRate, cause.ErrorRatio, cause.Latency, cause.SelfTime, cause.OwnError, cause.RootRatio,
 		cause.EdgeRate, cause.EdgeError, cause.EdgeLatency, cause.EdgeFanout,
@@ -36,24 +36,25 @@ func watched() []string {
 	}
 }
 
-// suspect is a service and kind with all that its hypotheses have together.
+// suspect combines all hypotheses for one service and cause kind.
 type suspect struct {
 	service    string
 	kind       diagnosisv1.CauseKind
 	confidence float64
-	expect     map[cause.Symptom]float64 // of its most probable hypothesis
+	expect     map[cause.Symptom]float64 // from the most probable hypothesis
 }
 
-// weigh ranks the causes of an incident and gathers their evidence. After an error the causes stand on what is known.
-func (s *Service) weigh(ctx context.Context, f *file, seen map[string]*anomalyv1.Anomaly) error {
+// rankCauses ranks an incident's causes and gathers evidence. On error, it still updates the causes
+// from the available data.
+func (s *Service) rankCauses(ctx context.Context, f *incidentState, seen map[string]*anomalyv1.Anomaly) error {
 	graph := f.graph
 	if graph == nil {
 		graph = s.history.latest().graph
 	}
-	symptoms, errSeries := s.judged(ctx, f.group.Start)
-	risen := f.risen(seen)
+	symptoms, errSeries := s.observableSymptoms(ctx, f.group.Start)
+	present := f.presentSymptoms(seen)
 	scores := map[string]float64{}
-	for symptom, a := range risen {
+	for symptom, a := range present {
 		symptoms[symptom] = true
 		if _, member := f.anomalies[a.GetId()]; !member {
 			continue
@@ -65,13 +66,13 @@ func (s *Service) weigh(ctx context.Context, f *file, seen map[string]*anomalyv1
 	}
 	around := graph.Around(scores, maxSuspected)
 	suspects := rank(graph, symptoms, func(node string) bool { return around[node] })
-	suspects = suspects[:min(len(suspects), s.cfg.Causes)]
-	causes, errEvidence := s.argue(ctx, &argument{f, graph, symptoms, risen, seen}, suspects)
+	suspects = suspects[:min(len(suspects), s.cfg.MaxCauses)]
+	causes, errEvidence := s.buildCauses(ctx, &observations{f, graph, symptoms, present, seen}, suspects)
 	f.causes = causes
 	return errors.Join(errSeries, errEvidence)
 }
 
-// rank gives the suspects worth naming, most probable first.
+// rank returns the suspects that reach minConfidence, most probable first.
 func rank(graph *cause.Graph, symptoms map[cause.Symptom]bool, keep func(string) bool) []*suspect {
 	candidates := cause.Hypotheses(graph, symptoms, keep)
 	type key struct {
@@ -80,7 +81,7 @@ func rank(graph *cause.Graph, symptoms map[cause.Symptom]bool, keep func(string)
 	}
 	merged := map[key]*suspect{}
 	var out []*suspect
-	for _, r := range cause.Rank(candidates, symptoms, cause.Usual()) {
+	for _, r := range cause.Rank(candidates, symptoms, cause.DefaultPrior()) {
 		c := candidates[r.Candidate]
 		k := key{c.Service, c.Kind}
 		if merged[k] == nil {
@@ -89,42 +90,43 @@ func rank(graph *cause.Graph, symptoms map[cause.Symptom]bool, keep func(string)
 		}
 		merged[k].confidence += r.Confidence
 	}
-	out = slices.DeleteFunc(out, func(s *suspect) bool { return s.confidence < leastConfidence })
+	out = slices.DeleteFunc(out, func(s *suspect) bool { return s.confidence < minConfidence })
 	slices.SortStableFunc(out, func(a, b *suspect) int { return cmp.Compare(b.confidence, a.confidence) })
 	return out
 }
 
-// risen gives the symptoms that are there: upward anomalies that overlap the incident, of one symptom the strongest.
-func (f *file) risen(seen map[string]*anomalyv1.Anomaly) map[cause.Symptom]*anomalyv1.Anomaly {
+// presentSymptoms maps each symptom to its strongest upward anomaly during the incident.
+func (f *incidentState) presentSymptoms(seen map[string]*anomalyv1.Anomaly) map[cause.Symptom]*anomalyv1.Anomaly {
 	out := map[cause.Symptom]*anomalyv1.Anomaly{}
-	note := func(a *anomalyv1.Anomaly) {
-		m := member(a)
+	add := func(a *anomalyv1.Anomaly) {
+		m := toMember(a)
 		if m.Up && m.Symptom != (cause.Symptom{}) && (out[m.Symptom] == nil || out[m.Symptom].GetScore() < a.GetScore()) {
 			out[m.Symptom] = a
 		}
 	}
 	for _, a := range f.anomalies {
-		note(a)
+		add(a)
 	}
 	for _, a := range seen {
 		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(f.group.Start) {
-			note(a)
+			add(a)
 		}
 	}
 	return out
 }
 
-// judged gives every symptom whose series exists and has been judged since the beginning, as not seen.
-func (s *Service) judged(ctx context.Context, start time.Time) (map[cause.Symptom]bool, error) {
+// observableSymptoms returns the symptoms whose series were evaluated since start, all mapped to
+// false.
+func (s *Service) observableSymptoms(ctx context.Context, start time.Time) (map[cause.Symptom]bool, error) {
 	out := map[cause.Symptom]bool{}
-	for _, name := range watched() {
-		series, err := s.series(ctx, name, start.Add(-past))
+	for _, name := range symptomSeries() {
+		series, err := s.series(ctx, name, start.Add(-baselineLookback))
 		if err != nil {
 			return out, err
 		}
 		for _, row := range series {
 			symptom, ok := cause.SymptomOf(row.GetSeries().GetName(), row.GetSeries().GetLabels())
-			if ok && wasJudged(row.GetTimes(), start) {
+			if ok && wasEvaluated(row.GetTimes(), start) {
 				out[symptom] = false
 			}
 		}
@@ -133,7 +135,7 @@ func (s *Service) judged(ctx context.Context, start time.Time) (map[cause.Sympto
 }
 
 func (s *Service) series(ctx context.Context, name string, from time.Time) ([]*anomalyv1.SeriesPoints, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := s.deps.Anomaly.QuerySeries(ctx, &anomalyv1.QuerySeriesRequest{Name: name, StartTime: timestamppb.New(from)})
 	if err != nil {
@@ -142,7 +144,7 @@ func (s *Service) series(ctx context.Context, name string, from time.Time) ([]*a
 	return out.GetSeries(), nil
 }
 
-func wasJudged(times []*timestamppb.Timestamp, start time.Time) bool {
+func wasEvaluated(times []*timestamppb.Timestamp, start time.Time) bool {
 	before, since := 0, 0
 	for _, t := range times {
 		if t.AsTime().Before(start) {
@@ -151,5 +153,5 @@ func wasJudged(times []*timestamppb.Timestamp, start time.Time) bool {
 			since++
 		}
 	}
-	return before >= leastPast && since >= leastPresent
+	return before >= minPointsBefore && since >= minPointsAfter
 }

@@ -21,48 +21,48 @@ import (
 )
 
 const (
-	// weighEvery is the pause between two weighings of an incident whose members stay the same.
-	weighEvery = 5 * time.Second
-	// maxAnomalies is how many anomalies are looked at, the latest.
-	maxAnomalies = 2000
-	pageOfThem   = 1000
+	// rankInterval is how often the causes of an unchanged incident are ranked again.
+	rankInterval = 5 * time.Second
+	// maxAnomalies limits a poll to the most recent anomalies.
+	maxAnomalies    = 2000
+	anomalyPageSize = 1000
 )
 
-// look is one round: read anomalies and graph, bring the incidents up to date, weigh their causes.
-func (s *Service) look(ctx context.Context) error {
+// poll fetches the anomalies and graph, updates the incidents and ranks their causes.
+func (s *Service) poll(ctx context.Context) error {
 	now := s.deps.Now()
-	graphErr := s.readGraph(ctx, now)
-	seen, err := s.anomalies(ctx, now)
+	graphErr := s.refreshGraph(ctx, now)
+	seen, err := s.fetchAnomalies(ctx, now)
 	if err != nil {
 		return errors.Join(err, graphErr)
 	}
 	s.lookback = now
 	latest := s.history.latest()
 	var touched []*group.Incident
-	for _, f := range s.cases {
-		if !f.group.End.IsZero() { // its end could not be stored
+	for _, f := range s.incidents {
+		if !f.group.End.IsZero() { // retry storing the resolution
 			touched = append(touched, f.group)
 		}
 	}
-	touched = append(touched, s.tracker.Step(now, translate(seen), latest.Near, func(start time.Time) string {
+	touched = append(touched, s.tracker.Step(now, toMembers(seen), latest.Near, func(start time.Time) string {
 		return id.New(start, s.deps.Rand())
 	})...)
 	errs := []error{graphErr}
 	for _, g := range touched {
-		errs = append(errs, s.bring(ctx, g, seen, now))
+		errs = append(errs, s.updateIncident(ctx, g, seen, now))
 	}
-	s.show()
+	s.publishStates()
 	return errors.Join(errs...)
 }
 
-// anomalies gives those that are open, or ended so lately that they still matter, by id.
-func (s *Service) anomalies(ctx context.Context, now time.Time) (map[string]*anomalyv1.Anomaly, error) {
+// fetchAnomalies returns the open and recently ended anomalies by ID.
+func (s *Service) fetchAnomalies(ctx context.Context, now time.Time) (map[string]*anomalyv1.Anomaly, error) {
 	since := now
 	if !s.lookback.IsZero() && s.lookback.Before(now) {
 		since = s.lookback
 	}
 	out := map[string]*anomalyv1.Anomaly{}
-	in := &anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(since.Add(-s.cfg.Window - s.cfg.Quiet)), PageSize: pageOfThem}
+	in := &anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(since.Add(-s.cfg.GroupWindow - s.cfg.ResolveTimeout)), PageSize: anomalyPageSize}
 	for len(out) < maxAnomalies {
 		page, err := s.anomalyPage(ctx, in)
 		if err != nil {
@@ -79,7 +79,7 @@ func (s *Service) anomalies(ctx context.Context, now time.Time) (map[string]*ano
 }
 
 func (s *Service) anomalyPage(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	page, err := s.deps.Anomaly.ListAnomalies(ctx, in)
 	if err != nil {
@@ -88,23 +88,23 @@ func (s *Service) anomalyPage(ctx context.Context, in *anomalyv1.ListAnomaliesRe
 	return page, nil
 }
 
-// bring brings the stored incident up to its group.
-func (s *Service) bring(ctx context.Context, g *group.Incident, seen map[string]*anomalyv1.Anomaly, now time.Time) error {
-	f := s.cases[g.ID]
+// updateIncident applies g to the stored incident, creating it if necessary.
+func (s *Service) updateIncident(ctx context.Context, g *group.Incident, seen map[string]*anomalyv1.Anomaly, now time.Time) error {
+	f := s.incidents[g.ID]
 	if f == nil {
-		f = newFile(g)
+		f = newIncidentState(g)
 		before := s.history.before(g.Start)
 		if err := s.graphs.Put(g.ID, before.raw); err != nil {
 			return fmt.Errorf("store graph of incident %s: %w", g.ID, err)
 		}
 		f.graph = before.graph
-		s.cases[g.ID] = f
+		s.incidents[g.ID] = f
 	}
-	f.follow(seen)
+	f.syncAnomalies(seen)
 	var err error
-	if g.End.IsZero() && (g.Changed || now.Sub(f.weighed) >= weighEvery) {
-		f.weighed = now
-		err = s.weigh(ctx, f, seen)
+	if g.End.IsZero() && (g.Changed || now.Sub(f.lastRanked) >= rankInterval) {
+		f.lastRanked = now
+		err = s.rankCauses(ctx, f, seen)
 	}
 	next := f.message()
 	if proto.Equal(next, f.record) {
@@ -113,8 +113,8 @@ func (s *Service) bring(ctx context.Context, g *group.Incident, seen map[string]
 	return errors.Join(err, s.put(f, next, now))
 }
 
-// put stores the incident as it is now.
-func (s *Service) put(f *file, next *diagnosisv1.Incident, now time.Time) error {
+// put stores an incident and sends a change notification.
+func (s *Service) put(f *incidentState, next *diagnosisv1.Incident, now time.Time) error {
 	stored := proto.CloneOf(next)
 	stored.UpdateTime = timestamppb.New(now)
 	if err := s.table.Put(stored.GetId(), stored); err != nil {
@@ -125,7 +125,7 @@ func (s *Service) put(f *file, next *diagnosisv1.Incident, now time.Time) error 
 	}
 	f.record = next
 	if !f.group.End.IsZero() {
-		delete(s.cases, f.group.ID)
+		delete(s.incidents, f.group.ID)
 	}
 	if s.deps.OnChange != nil {
 		s.deps.OnChange("incident", stored.GetId())
@@ -133,16 +133,16 @@ func (s *Service) put(f *file, next *diagnosisv1.Incident, now time.Time) error 
 	return nil
 }
 
-// translate puts anomalies in the terms of the groups, oldest first.
-func translate(seen map[string]*anomalyv1.Anomaly) []group.Anomaly {
+// toMembers converts anomalies for the tracker, oldest first.
+func toMembers(seen map[string]*anomalyv1.Anomaly) []group.Anomaly {
 	out := make([]group.Anomaly, 0, len(seen))
 	for _, key := range slices.Sorted(maps.Keys(seen)) {
-		out = append(out, member(seen[key]))
+		out = append(out, toMember(seen[key]))
 	}
 	return out
 }
 
-func member(a *anomalyv1.Anomaly) group.Anomaly {
+func toMember(a *anomalyv1.Anomaly) group.Anomaly {
 	symptom, _ := cause.SymptomOf(a.GetSeries().GetName(), a.GetSeries().GetLabels())
 	m := group.Anomaly{
 		ID: a.GetId(), Series: seriesKey(a.GetSeries()), Symptom: symptom,
@@ -156,7 +156,6 @@ func member(a *anomalyv1.Anomaly) group.Anomaly {
 	return m
 }
 
-// seriesKey identifies a series.
 func seriesKey(s *anomalyv1.Series) string {
 	key := s.GetName()
 	for _, label := range slices.Sorted(maps.Keys(s.GetLabels())) {

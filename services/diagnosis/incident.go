@@ -16,52 +16,52 @@ import (
 	"github.com/triflow/triflow/services/diagnosis/internal/group"
 )
 
-// maxMembers is how many anomalies a stored incident holds, the strongest.
+// maxMembers limits the anomalies stored per incident. Those with the highest scores are kept.
 const maxMembers = 500
 
-// file is all that is known of an open incident. The loop owns it.
-type file struct {
-	group     *group.Incident
-	graph     *cause.Graph                  // as it was before; nil: not known
-	anomalies map[string]*anomalyv1.Anomaly // of the members, by id
-	causes    []*diagnosisv1.Cause
-	weighed   time.Time
-	record    *diagnosisv1.Incident // as stored, but without update_time; nil before the first time
+// incidentState is the working state of an open incident. It is owned by the Run goroutine.
+type incidentState struct {
+	group      *group.Incident
+	graph      *cause.Graph                  // from before the incident, or nil if unknown
+	anomalies  map[string]*anomalyv1.Anomaly // members by ID
+	causes     []*diagnosisv1.Cause
+	lastRanked time.Time
+	record     *diagnosisv1.Incident // last stored version without update_time, or nil
 }
 
-func newFile(g *group.Incident) *file {
-	return &file{group: g, anomalies: map[string]*anomalyv1.Anomaly{}}
+func newIncidentState(g *group.Incident) *incidentState {
+	return &incidentState{group: g, anomalies: map[string]*anomalyv1.Anomaly{}}
 }
 
-// reopen takes up a stored incident.
-func reopen(row *diagnosisv1.Incident) *file {
-	f := newFile(&group.Incident{ID: row.GetId(), Start: row.GetStartTime().AsTime(), Members: map[string]group.Anomaly{}})
+// restoreIncident rebuilds the state of a stored incident.
+func restoreIncident(row *diagnosisv1.Incident) *incidentState {
+	f := newIncidentState(&group.Incident{ID: row.GetId(), Start: row.GetStartTime().AsTime(), Members: map[string]group.Anomaly{}})
 	for _, a := range row.GetAnomalies() {
 		f.anomalies[a.GetId()] = a
-		f.group.Members[a.GetId()] = member(a)
+		f.group.Members[a.GetId()] = toMember(a)
 	}
 	row.UpdateTime = nil
 	f.record, f.causes = row, row.GetCauses()
 	return f
 }
 
-// follow takes over how the members are now.
-func (f *file) follow(seen map[string]*anomalyv1.Anomaly) {
+// syncAnomalies updates the member anomalies from the latest poll.
+func (f *incidentState) syncAnomalies(seen map[string]*anomalyv1.Anomaly) {
 	for id, m := range f.group.Members {
 		a, known := seen[id], f.anomalies[id]
 		switch {
 		case a != nil:
 			f.anomalies[id] = a
 		case known != nil && known.GetEndTime() == nil && !m.End.IsZero():
-			ended := proto.CloneOf(known) // the record holds the other
+			ended := proto.CloneOf(known) // f.record shares the original
 			ended.EndTime = timestamppb.New(m.End)
 			f.anomalies[id] = ended
 		}
 	}
 }
 
-// message is the incident as it is now, without update_time.
-func (f *file) message() *diagnosisv1.Incident {
+// message returns the incident in API form, without update_time.
+func (f *incidentState) message() *diagnosisv1.Incident {
 	m := &diagnosisv1.Incident{
 		Id: f.group.ID, Title: f.title(), State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN,
 		StartTime: timestamppb.New(f.group.Start), Causes: f.causes, Anomalies: f.strongest(),
@@ -79,8 +79,8 @@ func (f *file) message() *diagnosisv1.Incident {
 	return m
 }
 
-// strongest gives the anomalies to be stored, oldest first.
-func (f *file) strongest() []*anomalyv1.Anomaly {
+// strongest returns up to maxMembers of the highest-scoring anomalies, oldest first.
+func (f *incidentState) strongest() []*anomalyv1.Anomaly {
 	all := slices.SortedFunc(maps.Values(f.anomalies), func(a, b *anomalyv1.Anomaly) int {
 		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId(), b.GetId()))
 	})
@@ -89,20 +89,20 @@ func (f *file) strongest() []*anomalyv1.Anomaly {
 	return all
 }
 
-// title says what is wrong and where, as far as it is known.
-func (f *file) title() string {
-	title := "Trouble at " + f.worst()
+// title names the top cause if it is likely, and otherwise the most affected service.
+func (f *incidentState) title() string {
+	title := "Anomalies in " + f.mostAffected()
 	if len(f.causes) > 0 && f.causes[0].GetConfidence() >= 0.5 {
 		title = headline(f.causes[0])
 	}
-	if f.group.Into != "" {
-		title += fmt.Sprintf(" (joined to %s)", f.group.Into)
+	if f.group.MergedInto != "" {
+		title += fmt.Sprintf(" (merged into %s)", f.group.MergedInto)
 	}
 	return title
 }
 
-// worst is the service of the strongest anomaly.
-func (f *file) worst() string {
+// mostAffected returns the service with the highest-scoring anomaly.
+func (f *incidentState) mostAffected() string {
 	var worst *anomalyv1.Anomaly
 	for _, a := range f.strongest() {
 		if worst == nil || a.GetScore() > worst.GetScore() {
