@@ -7,21 +7,21 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// action is one kind of step. Do may be called again for the same call after a crash, and must then change nothing more.
+// action implements one kind of step. Do must be idempotent, because it is repeated after a crash.
 type action interface {
-	// DryRun says in a sentence what Do would do; it changes nothing. An error says why it could not be done.
+	// DryRun describes what Do would do, or returns why it would fail. It has no side effects.
 	DryRun(ctx context.Context, c call) (string, error)
-	// Do does it and says in a sentence what it did. It is bounded by ctx.
+	// Do performs the step and describes the result.
 	Do(ctx context.Context, c call) (string, error)
 }
 
-// call is a step of a plan.
+// call identifies a step of a plan.
 type call struct {
-	plan  *remediationv1.Remediation // not to be changed
+	plan  *remediationv1.Remediation // read-only
 	index int
 }
 
 func (c call) parameters() map[string]string { return c.plan.GetSteps()[c.index].GetParameters() }
 
-// key names the step for ever, so that doing it twice can be told from doing two things.
+// key returns the step's idempotency key.
 func (c call) key() string { return fmt.Sprintf("%s/%d", c.plan.GetId(), c.index+1) }

@@ -15,7 +15,7 @@ import (
 
 func stamp(t time.Time) *timestamppb.Timestamp { return timestamppb.New(t) }
 
-func TestEveryChangeOfTheTrailIsFound(t *testing.T) {
+func TestAuditLogDetectsTampering(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	a, err := openAudit(path)
 	require.NoError(t, err)
@@ -23,79 +23,79 @@ func TestEveryChangeOfTheTrailIsFound(t *testing.T) {
 		require.NoError(t, a.Append(time.Unix(1, 5), "p1", e, "ann", "détail"))
 	}
 	require.NoError(t, a.Close())
-	whole, err := os.ReadFile(path)
+	original, err := os.ReadFile(path)
 	require.NoError(t, err)
-	lines := bytes.SplitAfter(whole, []byte("\n"))
+	lines := bytes.SplitAfter(original, []byte("\n"))
 
 	for name, c := range map[string]struct {
-		text  []byte
-		broke bool
+		text    []byte
+		corrupt bool
 	}{
-		"as it was":           {whole, false},
+		"unmodified":          {original, false},
 		"empty":               {nil, false},
-		"a torn last line":    {whole[:len(whole)-3], false},
-		"a torn first line":   {whole[:5], false},
-		"another detail":      {bytes.Replace(whole, []byte("détail"), []byte("detail"), 1), true},
-		"another actor":       {bytes.Replace(whole, []byte("ann"), []byte("bob"), 1), true},
-		"a line taken out":    {bytes.Join([][]byte{lines[0], lines[1], lines[3]}, nil), true},
-		"the first taken out": {bytes.Join([][]byte{lines[0], lines[2], lines[3]}, nil), true},
-		"a line twice":        {bytes.Join([][]byte{lines[0], lines[1], lines[1], lines[2]}, nil), true},
-		"two exchanged":       {bytes.Join([][]byte{lines[0], lines[2], lines[1], lines[3]}, nil), true},
-		"another format":      {append([]byte("hello\n"), whole...), true},
-		"no JSON":             {append(bytes.Clone(whole), "x\n"...), true},
-		"a line without end":  {append(bytes.Clone(whole), bytes.Repeat([]byte("x"), 2*maxAuditLine)...), true},
+		"a torn last line":    {original[:len(original)-3], false},
+		"a torn first line":   {original[:5], false},
+		"another detail":      {bytes.Replace(original, []byte("détail"), []byte("detail"), 1), true},
+		"another actor":       {bytes.Replace(original, []byte("ann"), []byte("bob"), 1), true},
+		"removed line":        {bytes.Join([][]byte{lines[0], lines[1], lines[3]}, nil), true},
+		"removed first entry": {bytes.Join([][]byte{lines[0], lines[2], lines[3]}, nil), true},
+		"duplicated line":     {bytes.Join([][]byte{lines[0], lines[1], lines[1], lines[2]}, nil), true},
+		"swapped lines":       {bytes.Join([][]byte{lines[0], lines[2], lines[1], lines[3]}, nil), true},
+		"another format":      {append([]byte("hello\n"), original...), true},
+		"invalid JSON":        {append(bytes.Clone(original), "x\n"...), true},
+		"oversized line":      {append(bytes.Clone(original), bytes.Repeat([]byte("x"), 2*maxAuditLine)...), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.NoError(t, os.WriteFile(path, c.text, 0o600))
 			a, err := openAudit(path)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, a.Close()) }()
-			if c.broke {
-				require.ErrorIs(t, a.Broken(), ErrAudit)
+			if c.corrupt {
+				require.ErrorIs(t, a.Err(), ErrAudit)
 				require.ErrorIs(t, a.Append(time.Unix(2, 0), "p1", "approved", "ann", ""), ErrAudit)
 				after, err := os.ReadFile(path)
 				require.NoError(t, err)
-				require.Equal(t, c.text, after, "evidence is left as it is")
+				require.Equal(t, c.text, after, "a corrupt log must not be modified")
 				return
 			}
-			require.NoError(t, a.Broken())
+			require.NoError(t, a.Err())
 			require.NoError(t, a.Append(time.Unix(2, 0), "p1", "succeeded", "ann", ""))
 			b, err := openAudit(path)
 			require.NoError(t, err)
-			require.NoError(t, b.Broken())
+			require.NoError(t, b.Err())
 			require.NoError(t, b.Close())
 		})
 	}
 }
 
-func TestABrokenTrailStopsEveryActionButNotReading(t *testing.T) {
+func TestCorruptAuditLogBlocksActionsOnly(t *testing.T) {
 	for name, tamper := range map[string]func([]byte) []byte{
 		"changed":   func(b []byte) []byte { return bytes.Replace(b, []byte("triflow\""), []byte("trifl0w\""), 1) },
-		"cut short": func(b []byte) []byte { return b[:bytes.LastIndexByte(b[:len(b)-1], '\n')+1] },
+		"truncated": func(b []byte) []byte { return b[:bytes.LastIndexByte(b[:len(b)-1], '\n')+1] },
 		"emptied":   func([]byte) []byte { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.open()
-			w.diagnosis.set("i1", cause("cart", slow, 0.9))
-			w.diagnosis.set("i2", cause("db", slow, 0.9))
-			w.review(1)
-			plans := w.s.all()
-			require.NoError(t, w.approve(plans[0]))
-			path := filepath.Join(w.dir, "audit.log")
+			h := newHarness(t)
+			h.open()
+			h.diagnosis.set("i1", cause("cart", slow, 0.9))
+			h.diagnosis.set("i2", cause("db", slow, 0.9))
+			h.poll(1)
+			plans := h.s.all()
+			require.NoError(t, h.approve(plans[0]))
+			path := filepath.Join(h.dir, "audit.log")
 			trail, err := os.ReadFile(path)
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(path, tamper(trail), 0o600))
 
-			w.open()
-			require.ErrorIs(t, w.s.Ready(), ErrAudit)
-			require.Len(t, w.s.all(), 2)
-			require.ErrorIs(t, w.s.review(t.Context()), ErrAudit)
-			require.ErrorIs(t, w.s.run(t.Context(), w.s.all()[0]), ErrAudit)
-			err = w.approve(plans[1])
+			h.open()
+			require.ErrorIs(t, h.s.Ready(), ErrAudit)
+			require.Len(t, h.s.all(), 2)
+			require.ErrorIs(t, h.s.poll(t.Context()), ErrAudit)
+			require.ErrorIs(t, h.s.run(t.Context(), h.s.all()[0]), ErrAudit)
+			err = h.approve(plans[1])
 			require.Equal(t, codes.FailedPrecondition, status.Code(err))
-			require.ErrorContains(t, err, "audit trail is broken")
-			require.Zero(t, w.sampling.updates)
+			require.ErrorContains(t, err, "audit log is corrupt")
+			require.Zero(t, h.sampling.updates)
 		})
 	}
 }

@@ -13,28 +13,27 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/playbook"
 )
 
-// policies is the part of the sampling service that a boost needs.
-type policies interface {
+type policyClient interface {
 	GetPolicySet(ctx context.Context, in *samplingv1.GetPolicySetRequest, opts ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error)
 	UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolicySetRequest, opts ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error)
 }
 
 const (
-	// boostPrefix starts the names of our policies.
+	// boostPrefix marks the policies that this service creates.
 	boostPrefix = "boost/"
-	// maxPolicies is what sampling takes in a set.
+	// maxPolicies is the sampling service's limit per policy set.
 	maxPolicies = 100
 )
 
-// boost adds a policy that keeps a share of a service's traces for a while. The policy bears the name of the plan's step,
-// so doing it again finds it there. Boosts that have expired are dropped on the way.
+// boost adds a temporary policy that samples more of a service's traces, and removes expired
+// boosts. Naming the policy after the step makes it idempotent.
 type boost struct {
-	sampling policies
+	sampling policyClient
 	now      func() time.Time
 	retry    retry
 }
 
-// DryRun reads the policies and says what would be added.
+// DryRun describes the policy that Do would add.
 func (b *boost) DryRun(ctx context.Context, c call) (string, error) {
 	p, err := b.policy(c)
 	if err != nil {
@@ -44,22 +43,22 @@ func (b *boost) DryRun(ctx context.Context, c call) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	next, _ := b.with(set, p)
+	next, _ := b.withPolicy(set, p)
 	if len(next) > maxPolicies {
-		return "", fmt.Errorf("there are %d policies already, want fewer than %d", len(next)-1, maxPolicies)
+		return "", fmt.Errorf("policy set is full: %d policies, limit %d", len(next)-1, maxPolicies)
 	}
 	return fmt.Sprintf("would add policy %s to epoch %d (%d policies): keep %s of the traces of %s for %s",
 		p.GetName(), set.GetEpoch(), len(set.GetPolicies()), percent(c), p.GetService(), c.parameters()["for"]), nil
 }
 
-// Do adds the policy by compare-and-set, and tries again when another writer was faster or there is no leader.
+// Do adds the policy with compare-and-set, retrying on conflicts and leader changes.
 func (b *boost) Do(ctx context.Context, c call) (string, error) {
 	p, err := b.policy(c)
 	if err != nil {
 		return "", err
 	}
 	var epoch uint64
-	err = b.retry.until(ctx, func() (err error) {
+	err = b.retry.do(ctx, func() (err error) {
 		epoch, err = b.add(ctx, p)
 		return err
 	})
@@ -70,25 +69,25 @@ func (b *boost) Do(ctx context.Context, c call) (string, error) {
 		p.GetService(), p.GetExpireTime().AsTime().Format(time.RFC3339), epoch), nil
 }
 
-// add makes one attempt and gives the epoch that holds the policy. A policy that is there keeps its expiry, which is
-// put into p.
+// add makes one attempt and returns the epoch that contains the policy. If the policy already
+// exists, its expiry is copied to p.
 func (b *boost) add(ctx context.Context, p *samplingv1.Policy) (uint64, error) {
 	set, err := b.read(ctx)
 	if err != nil {
 		return 0, err
 	}
-	next, there := b.with(set, p)
-	if there != nil {
-		p.ExpireTime = there.GetExpireTime()
+	next, existing := b.withPolicy(set, p)
+	if existing != nil {
+		p.ExpireTime = existing.GetExpireTime()
 		return set.GetEpoch(), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	etag := set.GetEtag()
-	set = clone(set) // with the budgets and all else that it has
+	set = clone(set) // preserve budgets and other fields
 	set.Policies = next
 	out, err := b.sampling.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{
-		PolicySet: set, Etag: etag, Author: "triflow remediation", Comment: fmt.Sprintf("keep more traces of %s for a while", p.GetService()),
+		PolicySet: set, Etag: etag, Author: "triflow remediation", Comment: fmt.Sprintf("temporary sampling boost for %s", p.GetService()),
 	})
 	if err != nil {
 		return 0, err
@@ -106,18 +105,19 @@ func (b *boost) read(ctx context.Context) (*samplingv1.PolicySet, error) {
 	return out.GetPolicySet(), nil
 }
 
-// with gives the policies of set without expired boosts and with p; there is p's namesake in the set, nil for none.
-func (b *boost) with(set *samplingv1.PolicySet, p *samplingv1.Policy) (next []*samplingv1.Policy, there *samplingv1.Policy) {
+// withPolicy returns the policies of set plus p and minus expired boosts, and any existing policy
+// with the name of p.
+func (b *boost) withPolicy(set *samplingv1.PolicySet, p *samplingv1.Policy) (next []*samplingv1.Policy, existing *samplingv1.Policy) {
 	for _, q := range set.GetPolicies() {
 		if q.GetName() == p.GetName() {
-			there = q
+			existing = q
 		}
 		expired := q.GetExpireTime() != nil && !q.GetExpireTime().AsTime().After(b.now())
 		if !expired || !strings.HasPrefix(q.GetName(), boostPrefix) {
 			next = append(next, q)
 		}
 	}
-	return append(next, p), there
+	return append(next, p), existing
 }
 
 func (b *boost) policy(c call) (*samplingv1.Policy, error) {
@@ -146,5 +146,5 @@ func percent(c call) string {
 	if err != nil {
 		return "?"
 	}
-	return fmt.Sprintf("%g %%", ratio*100)
+	return fmt.Sprintf("%g%%", ratio*100)
 }

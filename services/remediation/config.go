@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Secret is text that does not show when it is printed, logged or encoded.
+// Secret is a string that is redacted when printed, logged or encoded.
 type Secret string
 
-// String gives "***", or "" when there is none.
+// String returns "***", or "" for an empty secret.
 func (s Secret) String() string {
 	if s == "" {
 		return ""
@@ -19,50 +19,50 @@ func (s Secret) String() string {
 	return "***"
 }
 
-// GoString hides the text from %#v.
+// GoString redacts the secret from %#v.
 func (s Secret) GoString() string { return s.String() }
 
-// MarshalText hides the text from JSON, YAML and slog.
+// MarshalText redacts the secret from JSON, YAML and slog.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// Config says what may be proposed and done.
+// Config configures playbooks, approval and execution.
 type Config struct {
-	Playbooks     string        `name:"playbooks" help:"File of playbooks that come before the ones built in; empty: none."`
-	Poll          time.Duration `name:"poll" default:"2s" help:"Interval of looking at incidents, 100ms to 1m."`
-	ApprovalTime  time.Duration `name:"approval-time" default:"1h" help:"How long a plan waits for approval, 1m to 168h."`
-	Cooldown      time.Duration `name:"cooldown" default:"10m" help:"How long a service is left alone after a plan for it, 0s to 24h."`
-	MaxPending    int           `name:"max-pending" default:"20" help:"Plans that may be pending at once; beyond them nothing is proposed. 1 to 1000."`
-	StepTimeout   time.Duration `name:"step-timeout" default:"30s" help:"How long one step may take with its retries, 1s to 10m."`
-	WebhookURL    string        `name:"webhook-url" help:"Address that playbooks see as webhook_url; its host may be called. Empty: none."`
-	WebhookSecret Secret        `name:"webhook-secret" help:"Key that signs calls with HMAC-SHA256; empty: they are not signed."`
-	WebhookAllow  []string      `name:"webhook-allow" help:"Hosts that may be called (name or address), and address ranges (CIDR) that may be dialled although they are private."`
+	Playbooks       string        `name:"playbooks" help:"YAML file of playbooks that take precedence over the built-in ones."`
+	PollInterval    time.Duration `name:"poll-interval" default:"2s" help:"How often incidents are polled (100ms to 1m)."`
+	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which an unapproved plan expires (1m to 168h)."`
+	Cooldown        time.Duration `name:"cooldown" default:"10m" help:"Minimum time between plans for the same service (0s to 24h)."`
+	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans (1 to 1000). No plans are proposed at the limit."`
+	StepTimeout     time.Duration `name:"step-timeout" default:"30s" help:"Timeout for one step, including retries (1s to 10m)."`
+	WebhookURL      string        `name:"webhook-url" help:"URL available to playbooks as webhook_url. Its host is added to the allowlist."`
+	WebhookSecret   Secret        `name:"webhook-secret" help:"HMAC-SHA256 key for signing webhook requests. Requests are unsigned if empty."`
+	WebhookAllow    []string      `name:"webhook-allow" help:"Allowlist of webhook host names, IP addresses and CIDR ranges. Private addresses must be listed by address or range."`
 }
 
-// Validate names every value that is out of its range.
+// Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	errs := []error{
-		within("remediation.poll", c.Poll, 100*time.Millisecond, time.Minute),
-		within("remediation.approval_time", c.ApprovalTime, time.Minute, 168*time.Hour),
-		within("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
-		within("remediation.max_pending", c.MaxPending, 1, 1000),
-		within("remediation.step_timeout", c.StepTimeout, time.Second, 10*time.Minute),
+		checkRange("remediation.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
+		checkRange("remediation.approval-timeout", c.ApprovalTimeout, time.Minute, 168*time.Hour),
+		checkRange("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
+		checkRange("remediation.max-pending", c.MaxPending, 1, 1000),
+		checkRange("remediation.step-timeout", c.StepTimeout, time.Second, 10*time.Minute),
 	}
 	if c.WebhookURL != "" {
 		if u, err := url.Parse(c.WebhookURL); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-			errs = append(errs, errors.New("remediation.webhook_url: want http:// or https:// and a host, without a user"))
+			errs = append(errs, errors.New("remediation.webhook-url must be an http or https URL with a host and no credentials"))
 		}
 	}
 	for i, entry := range c.WebhookAllow {
-		if _, err := netip.ParsePrefix(entry); err != nil && !hostName(entry) {
-			errs = append(errs, fmt.Errorf("remediation.webhook_allow[%d]: %q, want a host, an address or a CIDR", i, entry))
+		if _, err := netip.ParsePrefix(entry); err != nil && !isHost(entry) {
+			errs = append(errs, fmt.Errorf("remediation.webhook-allow[%d] must be a host name, IP address or CIDR range, got %q", i, entry))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func within[T int | time.Duration](name string, v, low, high T) error {
+func checkRange[T int | time.Duration](name string, v, low, high T) error {
 	if v < low || v > high {
-		return fmt.Errorf("%s: %v, want %v to %v", name, v, low, high)
+		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
 	}
 	return nil
 }

@@ -30,16 +30,16 @@ const (
 	failing = diagnosisv1.CauseKind_CAUSE_KIND_FAILING
 )
 
-// diagnosis is a diagnosis service whose incidents the test sets.
-type diagnosis struct {
+// fakeDiagnosis serves the incidents that a test sets.
+type fakeDiagnosis struct {
 	incidents map[string]*diagnosisv1.Incident
 }
 
-func (d *diagnosis) set(id string, causes ...*diagnosisv1.Cause) {
+func (d *fakeDiagnosis) set(id string, causes ...*diagnosisv1.Cause) {
 	d.incidents[id] = &diagnosisv1.Incident{Id: id, Title: id + " is slow", State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, Causes: causes}
 }
 
-func (d *diagnosis) resolve(id string) {
+func (d *fakeDiagnosis) resolve(id string) {
 	d.incidents[id].State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED
 }
 
@@ -47,7 +47,7 @@ func cause(service string, kind diagnosisv1.CauseKind, confidence float64) *diag
 	return &diagnosisv1.Cause{Service: service, Kind: kind, Confidence: confidence}
 }
 
-func (d *diagnosis) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest, _ ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error) {
+func (d *fakeDiagnosis) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest, _ ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error) {
 	out := &diagnosisv1.ListIncidentsResponse{}
 	for _, i := range d.incidents {
 		if i.GetState() == in.GetState() {
@@ -57,25 +57,25 @@ func (d *diagnosis) ListIncidents(_ context.Context, in *diagnosisv1.ListInciden
 	return out, nil
 }
 
-func (d *diagnosis) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest, _ ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error) {
+func (d *fakeDiagnosis) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest, _ ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error) {
 	if i := d.incidents[in.GetId()]; i != nil {
 		return &diagnosisv1.GetIncidentResponse{Incident: i}, nil
 	}
 	return nil, status.Error(codes.NotFound, "no such incident")
 }
 
-// sampler is a sampling service with compare-and-set.
-type sampler struct {
-	mu      sync.Mutex // guards the rest
+// fakeSampling implements compare-and-set policy updates and leases.
+type fakeSampling struct {
+	mu      sync.Mutex // guards the fields below
 	set     *samplingv1.PolicySet
 	updates int
-	before  func(update int) error // called before each update, with its number from 1; nil: nothing
-	fail    error                  // what GetPolicySet answers with, nil: the set
+	before  func(update int) error // optional hook, called with the 1-based update number
+	fail    error                  // if set, returned by GetPolicySet
 	now     func() time.Time
 	leases  map[string]*samplingv1.Lease
 }
 
-func (p *sampler) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
+func (p *fakeSampling) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.leases[in.GetName()]
@@ -87,7 +87,7 @@ func (p *sampler) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseReq
 	return &samplingv1.AcquireLeaseResponse{Lease: l}, nil
 }
 
-func (p *sampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
+func (p *fakeSampling) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.fail != nil {
@@ -96,7 +96,7 @@ func (p *sampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest,
 	return &samplingv1.GetPolicySetResponse{PolicySet: clone(p.set)}, nil
 }
 
-func (p *sampler) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
+func (p *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.updates++
@@ -106,18 +106,18 @@ func (p *sampler) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicy
 		}
 	}
 	if in.GetEtag() != p.set.GetEtag() {
-		return nil, status.Error(codes.Aborted, "another etag")
+		return nil, status.Error(codes.Aborted, "etag mismatch")
 	}
 	p.put(in.GetPolicySet().GetPolicies())
 	return &samplingv1.UpdatePolicySetResponse{PolicySet: clone(p.set)}, nil
 }
 
-func (p *sampler) put(policies []*samplingv1.Policy) {
+func (p *fakeSampling) put(policies []*samplingv1.Policy) {
 	epoch := p.set.GetEpoch() + 1
 	p.set = &samplingv1.PolicySet{Policies: policies, Epoch: epoch, Etag: fmt.Sprint("e", epoch)}
 }
 
-func (p *sampler) names() (names []string) {
+func (p *fakeSampling) names() (names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, policy := range p.set.GetPolicies() {
@@ -126,86 +126,86 @@ func (p *sampler) names() (names []string) {
 	return names
 }
 
-// world is a service with its neighbours and a clock.
-type world struct {
+// harness runs a service with fake peers and a manual clock.
+type harness struct {
 	*testing.T
 	dir       string
 	cfg       Config
 	now       time.Time
 	rand      uint32
-	diagnosis *diagnosis
-	sampling  *sampler
+	diagnosis *fakeDiagnosis
+	sampling  *fakeSampling
 	s         *Service
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{
+func newHarness(t *testing.T) *harness {
+	h := &harness{
 		T: t, dir: t.TempDir(), cfg: settings.Defaults[Config](), now: time.Unix(1_800_000_000, 0).UTC(),
-		diagnosis: &diagnosis{incidents: map[string]*diagnosisv1.Incident{}},
-		sampling:  &sampler{set: &samplingv1.PolicySet{}, leases: map[string]*samplingv1.Lease{}},
+		diagnosis: &fakeDiagnosis{incidents: map[string]*diagnosisv1.Incident{}},
+		sampling:  &fakeSampling{set: &samplingv1.PolicySet{}, leases: map[string]*samplingv1.Lease{}},
 	}
-	w.sampling.now = func() time.Time { return w.now }
-	w.sampling.put([]*samplingv1.Policy{{Name: "errors"}})
-	return w
+	h.sampling.now = func() time.Time { return h.now }
+	h.sampling.put([]*samplingv1.Policy{{Name: "errors"}})
+	return h
 }
 
-func (w *world) deps() Deps {
+func (h *harness) deps() Deps {
 	return Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return w.now }, Dir: w.dir,
-		Rand:      func() uint32 { w.rand++; return w.rand },
-		Diagnosis: w.diagnosis, Sampling: w.sampling, Leases: w.sampling,
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir,
+		Rand:      func() uint32 { h.rand++; return h.rand },
+		Diagnosis: h.diagnosis, Sampling: h.sampling, Leases: h.sampling,
 	}
 }
 
-// open starts the service on the folder, or starts it again.
-func (w *world) open() *Service {
-	w.Helper()
-	if w.s != nil {
-		require.NoError(w, w.s.close())
+// open starts or restarts the service.
+func (h *harness) open() *Service {
+	h.Helper()
+	if h.s != nil {
+		require.NoError(h, h.s.close())
 	}
-	s, err := New(w.cfg, w.deps())
-	require.NoError(w, err)
-	if w.s == nil {
-		w.Cleanup(func() { require.NoError(w, w.s.close()) })
+	s, err := New(h.cfg, h.deps())
+	require.NoError(h, err)
+	if h.s == nil {
+		h.Cleanup(func() { require.NoError(h, h.s.close()) })
 	}
-	w.s = s
+	h.s = s
 	return s
 }
 
-// review looks at the incidents n times, a second apart.
-func (w *world) review(n int) {
-	w.Helper()
+// poll polls n times, one second apart.
+func (h *harness) poll(n int) {
+	h.Helper()
 	for range n {
-		w.now = w.now.Add(time.Second)
-		require.NoError(w, w.s.review(w.Context()))
+		h.now = h.now.Add(time.Second)
+		require.NoError(h, h.s.poll(h.Context()))
 	}
 }
 
-// plans gives the plans, oldest first, as "service STATE".
-func (w *world) plans() (out []string) {
-	for _, p := range w.s.all() {
+// plans returns "service STATE" for each plan, oldest first.
+func (h *harness) plans() (out []string) {
+	for _, p := range h.s.all() {
 		out = append(out, fmt.Sprint(p.GetService(), " ", p.GetState().String()[len("REMEDIATION_STATE_"):]))
 	}
 	return out
 }
 
-func (w *world) last() *remediationv1.Remediation {
-	w.Helper()
-	all := w.s.all()
-	require.NotEmpty(w, all)
+func (h *harness) last() *remediationv1.Remediation {
+	h.Helper()
+	all := h.s.all()
+	require.NotEmpty(h, all)
 	return all[len(all)-1]
 }
 
-func (w *world) approve(p *remediationv1.Remediation) error {
-	_, err := (&server{s: w.s}).ApproveRemediation(w.Context(), &remediationv1.ApproveRemediationRequest{
+func (h *harness) approve(p *remediationv1.Remediation) error {
+	_, err := (&server{s: h.s}).ApproveRemediation(h.Context(), &remediationv1.ApproveRemediationRequest{
 		Id: p.GetId(), PlanHash: p.GetPlanHash(), Approver: "ann",
 	})
 	return err
 }
 
-// events gives the audit trail of a plan.
-func (w *world) events(p *remediationv1.Remediation) (out []string) {
-	for _, e := range w.s.audit.Of(p.GetId()) {
+// events returns the names of a plan's audit events.
+func (h *harness) events(p *remediationv1.Remediation) (out []string) {
+	for _, e := range h.s.audit.Entries(p.GetId()) {
 		out = append(out, e.GetEvent())
 	}
 	return slices.Clip(out)

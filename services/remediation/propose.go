@@ -18,19 +18,19 @@ import (
 )
 
 const (
-	// patience is how many polls in a row must find another cause before a pending plan gives way to it: causes that
-	// are nearly as probable change places with every new point.
-	patience = 3
-	// maxOpen is how many open incidents are looked at.
+	// causeChangePolls is how many consecutive polls must report a different top cause before a
+	// proposal expires. It prevents flapping between similarly likely causes.
+	causeChangePolls = 3
+	// maxOpen limits the open incidents fetched per poll.
 	maxOpen = 1000
 )
 
-// review is one look at the incidents: plans that are out of date expire, and new causes get a plan.
-func (s *Service) review(ctx context.Context) error {
-	if err := s.audit.Broken(); err != nil {
+// poll expires outdated proposals and proposes plans for open incidents.
+func (s *Service) poll(ctx context.Context) error {
+	if err := s.audit.Err(); err != nil {
 		return err
 	}
-	open, err := s.open(ctx)
+	open, err := s.openIncidents(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,9 +40,9 @@ func (s *Service) review(ctx context.Context) error {
 			errs = append(errs, s.expire(ctx, p, open[p.GetIncidentId()]))
 		}
 	}
-	for incident := range s.moved {
+	for incident := range s.causeChanges {
 		if open[incident] == nil {
-			delete(s.moved, incident)
+			delete(s.causeChanges, incident)
 		}
 	}
 	for _, incident := range open {
@@ -51,8 +51,8 @@ func (s *Service) review(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// open gives the open incidents by id.
-func (s *Service) open(ctx context.Context) (map[string]*diagnosisv1.Incident, error) {
+// openIncidents returns the open incidents by ID.
+func (s *Service) openIncidents(ctx context.Context) (map[string]*diagnosisv1.Incident, error) {
 	out := map[string]*diagnosisv1.Incident{}
 	in := &diagnosisv1.ListIncidentsRequest{State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, PageSize: 200}
 	for len(out) < maxOpen {
@@ -71,7 +71,7 @@ func (s *Service) open(ctx context.Context) (map[string]*diagnosisv1.Incident, e
 }
 
 func (s *Service) listPage(ctx context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := s.deps.Diagnosis.ListIncidents(ctx, in)
 	if err != nil {
@@ -80,41 +80,41 @@ func (s *Service) listPage(ctx context.Context, in *diagnosisv1.ListIncidentsReq
 	return out, nil
 }
 
-// expire ends a proposed plan that nobody approved in time, whose incident is over, or whose cause is another now.
-// incident is nil when it is not among the open ones.
+// expire ends a proposal if it timed out, its incident ended or the top cause changed. incident is
+// nil if it was not listed as open.
 func (s *Service) expire(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) error {
 	var reason string
 	switch {
 	case !s.deps.Now().Before(p.GetExpireTime().AsTime()):
-		reason = fmt.Sprintf("nobody approved within %v", s.cfg.ApprovalTime)
+		reason = fmt.Sprintf("not approved within %v", s.cfg.ApprovalTimeout)
 	case incident == nil:
-		over, err := s.over(ctx, p.GetIncidentId())
-		if err != nil || !over {
+		ended, err := s.incidentEnded(ctx, p.GetIncidentId())
+		if err != nil || !ended {
 			return err
 		}
-		reason = "the incident ended before anybody approved"
+		reason = "the incident ended before approval"
 	default:
 		top, _ := topCause(incident)
 		if top == nil || top.GetService() == p.GetService() && top.GetKind() == p.GetCauseKind() {
-			delete(s.moved, incident.GetId())
+			delete(s.causeChanges, incident.GetId())
 			return nil
 		}
-		if s.moved[incident.GetId()]++; s.moved[incident.GetId()] < patience {
+		if s.causeChanges[incident.GetId()]++; s.causeChanges[incident.GetId()] < causeChangePolls {
 			return nil
 		}
-		delete(s.moved, incident.GetId())
-		reason = fmt.Sprintf("the most probable cause is now %s of %s", causeName(top.GetKind()), top.GetService())
+		delete(s.causeChanges, incident.GetId())
+		reason = fmt.Sprintf("the top cause changed to %s in %s", causeName(top.GetKind()), top.GetService())
 	}
-	_, err := s.record(p.GetId(), event{name: "expired", actor: self, detail: reason})
+	_, err := s.record(p.GetId(), event{name: "expired", actor: systemActor, detail: reason})
 	if err != nil && errors.Is(err, ErrAudit) {
 		return err
 	}
-	return nil // decided by a person meanwhile
+	return nil // the plan may have been approved or rejected concurrently
 }
 
-// over asks about an incident that is not listed as open.
-func (s *Service) over(ctx context.Context, incident string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// incidentEnded reports whether an incident is resolved or deleted.
+func (s *Service) incidentEnded(ctx context.Context, incident string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	out, err := s.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: incident})
 	if status.Code(err) == codes.NotFound {
@@ -126,7 +126,8 @@ func (s *Service) over(ctx context.Context, incident string) (bool, error) {
 	return out.GetIncident().GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, nil
 }
 
-// propose makes a plan for the incident's top cause, if a playbook wants one and nothing stands against it.
+// propose creates a plan for the incident's top cause if a playbook matches and the limits allow
+// it.
 func (s *Service) propose(ctx context.Context, incident *diagnosisv1.Incident) error {
 	top, tied := topCause(incident)
 	if top == nil {
@@ -135,7 +136,7 @@ func (s *Service) propose(ctx context.Context, incident *diagnosisv1.Incident) e
 	next := &remediationv1.Remediation{
 		IncidentId: incident.GetId(), Service: top.GetService(), CauseKind: top.GetKind(), Confidence: top.GetConfidence(),
 	}
-	name, steps, err := s.book.Match(s.facts(incident, top, tied))
+	name, steps, err := s.playbooks.Match(s.facts(incident, top, tied))
 	if err != nil || len(steps) == 0 {
 		return err
 	}
@@ -143,36 +144,36 @@ func (s *Service) propose(ctx context.Context, incident *diagnosisv1.Incident) e
 	plans := s.all()
 	for _, p := range plans {
 		if p.GetIncidentId() == incident.GetId() && !plan.Final(p.GetState()) {
-			return nil // one at a time for an incident, whatever its cause looks like meanwhile
+			return nil // one unfinished plan per incident
 		}
 	}
 	now := s.deps.Now()
 	if err := plan.MayPropose(plans, next, now, plan.Limits{Cooldown: s.cfg.Cooldown, Pending: s.cfg.MaxPending}); err != nil {
-		s.deps.Log.Debug("no plan", "incident", incident.GetId(), "service", top.GetService(), "reason", err)
+		s.deps.Log.Debug("plan not proposed", "incident", incident.GetId(), "service", top.GetService(), "reason", err)
 		return nil
 	}
 	next.Id = id.New(now, s.deps.Rand())
 	next.PlanHash = plan.Hash(steps)
 	next.CreateTime = timestamppb.New(now)
-	next.ExpireTime = timestamppb.New(now.Add(s.cfg.ApprovalTime))
+	next.ExpireTime = timestamppb.New(now.Add(s.cfg.ApprovalTimeout))
 	s.dryRun(ctx, next)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.store(next, plan.Proposed, event{
-		name: "proposed", actor: self,
-		detail: fmt.Sprintf("playbook %s for %s of %s, plan %s", name, causeName(top.GetKind()), top.GetService(), next.GetPlanHash()),
+		name: "proposed", actor: systemActor,
+		detail: fmt.Sprintf("playbook %s for %s in %s, plan %s", name, causeName(top.GetKind()), top.GetService(), next.GetPlanHash()),
 	})
 }
 
-// dryRun fills in what each step would do.
+// dryRun stores each step's dry run result in p.
 func (s *Service) dryRun(ctx context.Context, p *remediationv1.Remediation) {
 	for i, step := range p.GetSteps() {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		text, err := s.actions[step.GetKind()].DryRun(ctx, call{plan: p, index: i})
 		cancel()
-		step.DryRun = clip(text, maxDetail)
+		step.DryRun = truncate(text, maxDetail)
 		if err != nil {
-			step.DryRunError = clip(err.Error(), maxDetail)
+			step.DryRunError = truncate(err.Error(), maxDetail)
 		}
 	}
 }
@@ -191,7 +192,7 @@ func (s *Service) facts(incident *diagnosisv1.Incident, top *diagnosisv1.Cause, 
 	}
 }
 
-// topCause gives the most probable cause, nil for none, and whether another is as probable.
+// topCause returns the most probable cause, or nil, and whether it is tied with another.
 func topCause(incident *diagnosisv1.Incident) (top *diagnosisv1.Cause, tied bool) {
 	causes := incident.GetCauses()
 	if len(causes) == 0 {

@@ -28,21 +28,21 @@ type server struct {
 	s *Service
 }
 
-// Register adds the RemediationService to r.
+// Register registers the RemediationService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	remediationv1.RegisterRemediationServiceServer(r, &server{s: s})
 }
 
 func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
-	var faults rpc.Violations
+	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	before, err := pagination.Decode(in, in.GetPageToken())
-	faults.Check("page_token", err)
+	violations.Check("page_token", err)
 	if _, known := remediationv1.RemediationState_name[int32(in.GetState())]; !known {
-		faults.Add("state", fmt.Sprintf("%d, want a RemediationState", in.GetState()))
+		violations.Add("state", fmt.Sprintf("unknown RemediationState %d", in.GetState()))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	rows, next, err := v.s.table.List(before, size, func(p *remediationv1.Remediation) bool {
@@ -62,16 +62,16 @@ func (v *server) GetRemediation(_ context.Context, in *remediationv1.GetRemediat
 	if p == nil {
 		return nil, rpc.NotFound("remediation", in.GetId())
 	}
-	return &remediationv1.GetRemediationResponse{Remediation: p, Audit: v.s.audit.Of(in.GetId())}, nil
+	return &remediationv1.GetRemediationResponse{Remediation: p, Audit: v.s.audit.Entries(in.GetId())}, nil
 }
 
 func (v *server) ApproveRemediation(_ context.Context, in *remediationv1.ApproveRemediationRequest) (*remediationv1.ApproveRemediationResponse, error) {
-	var faults rpc.Violations
-	faults.Check("approver", approver(in.GetApprover()))
+	var violations rpc.Violations
+	violations.Check("approver", checkApprover(in.GetApprover()))
 	if in.GetPlanHash() == "" {
-		faults.Add("plan_hash", "empty, want the plan_hash of the plan as it was read")
+		violations.Add("plan_hash", "must be set to the hash of the reviewed plan")
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	p, err := v.s.approve(in)
@@ -82,12 +82,12 @@ func (v *server) ApproveRemediation(_ context.Context, in *remediationv1.Approve
 }
 
 func (v *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRemediationRequest) (*remediationv1.RejectRemediationResponse, error) {
-	var faults rpc.Violations
-	faults.Check("approver", approver(in.GetApprover()))
+	var violations rpc.Violations
+	violations.Check("approver", checkApprover(in.GetApprover()))
 	if len(in.GetReason()) > maxReason {
-		faults.Add("reason", fmt.Sprintf("%d bytes, want at most %d", len(in.GetReason()), maxReason))
+		violations.Add("reason", fmt.Sprintf("must be at most %d bytes, got %d", maxReason, len(in.GetReason())))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	p, err := v.s.record(in.GetId(), event{
@@ -100,7 +100,7 @@ func (v *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRe
 	return &remediationv1.RejectRemediationResponse{Remediation: p}, nil
 }
 
-// approve lets a plan run, in one critical section from the look at its state to the stored decision.
+// approve atomically validates and records an approval, then wakes the executor.
 func (s *Service) approve(in *remediationv1.ApproveRemediationRequest) (*remediationv1.Remediation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,16 +109,16 @@ func (s *Service) approve(in *remediationv1.ApproveRemediationRequest) (*remedia
 	case p == nil:
 		return nil, errNoPlan
 	case p.GetState() != plan.Proposed:
-		return nil, plan.Move(p.GetState(), plan.Approved)
+		return nil, plan.CheckTransition(p.GetState(), plan.Approved)
 	case subtle.ConstantTimeCompare([]byte(p.GetPlanHash()), []byte(in.GetPlanHash())) != 1,
 		plan.Hash(p.GetSteps()) != p.GetPlanHash():
-		return nil, fmt.Errorf("plan is PROPOSED, but its hash is %s and not the one approved; read it again", p.GetPlanHash())
+		return nil, fmt.Errorf("plan_hash does not match the current hash %s; review the plan again", p.GetPlanHash())
 	case !s.deps.Now().Before(p.GetExpireTime().AsTime()):
-		detail := fmt.Sprintf("nobody approved within %v", s.cfg.ApprovalTime)
-		if _, err := s.recordLocked(p.GetId(), event{name: "expired", actor: self, detail: detail}); err != nil {
+		detail := fmt.Sprintf("not approved within %v", s.cfg.ApprovalTimeout)
+		if _, err := s.recordLocked(p.GetId(), event{name: "expired", actor: systemActor, detail: detail}); err != nil {
 			return nil, err
 		}
-		return nil, plan.Move(plan.Expired, plan.Approved)
+		return nil, plan.CheckTransition(plan.Expired, plan.Approved)
 	}
 	next, err := s.recordLocked(p.GetId(), event{
 		name: "approved", actor: in.GetApprover(), detail: "plan " + p.GetPlanHash(),
@@ -129,7 +129,7 @@ func (s *Service) approve(in *remediationv1.ApproveRemediationRequest) (*remedia
 	}
 	select {
 	case s.wake <- struct{}{}:
-	default: // it is awake
+	default: // a wake-up is already pending
 	}
 	return next, nil
 }
@@ -141,9 +141,9 @@ func decisionError(id string, err error) error {
 	return status.Error(codes.FailedPrecondition, err.Error())
 }
 
-func approver(name string) error {
+func checkApprover(name string) error {
 	if name == "" || len(name) > maxApprover {
-		return fmt.Errorf("%d bytes, want 1 to %d", len(name), maxApprover)
+		return fmt.Errorf("must be 1 to %d bytes, got %d", maxApprover, len(name))
 	}
 	return nil
 }

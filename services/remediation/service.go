@@ -21,76 +21,75 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/playbook"
 )
 
-// incidents is the part of diagnosis that plans are made from.
-type incidents interface {
+type diagnosisClient interface {
 	ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest, opts ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error)
 	GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest, opts ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
 }
 
-// Deps is what the service is given.
+// Deps holds the service's dependencies.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Rand gives 32 random bits for ids and pauses; many goroutines may call it.
+	// Rand returns random bits for IDs and jitter. It must be safe for concurrent use.
 	Rand func() uint32
-	// Diagnosis gives the incidents, Sampling holds the policies, and Leases says who may act.
-	Diagnosis incidents
-	Sampling  policies
-	Leases    leases
-	// OnChange hears of every plan that changed ("remediation", id); nil for nobody. It must not block.
+	// Clients of the peer services.
+	Diagnosis diagnosisClient
+	Sampling  policyClient
+	Leases    leaseClient
+	// OnChange, if set, is called with ("remediation", id) when a plan changes. It must not block.
 	OnChange func(kind, id string)
-	// HTTP sends calls in place of the guarded transport; for tests.
+	// HTTP, if set, replaces the transport that blocks private addresses. It is intended for tests.
 	HTTP http.RoundTripper
 }
 
 const (
-	// maxPlans is how many plans are kept; the oldest go first.
+	// maxPlans limits the stored plans. The oldest are deleted first.
 	maxPlans = 2000
-	// askTimeout bounds a question to a neighbour.
-	askTimeout = 5 * time.Second
-	// self is the actor of what the service does by itself.
-	self = "triflow"
+	// requestTimeout limits each request to a peer service.
+	requestTimeout = 5 * time.Second
+	// systemActor is the audit actor for automatic events.
+	systemActor = "triflow"
 )
 
-// Service is the remediation service. Its RPCs and Ready may be called by many goroutines.
+// Service is the remediation service. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	deps    Deps
-	book    *playbook.Book
-	actions map[remediationv1.ActionKind]action
-	webhook *webhook
-	retry   retry // for what has to reach a leader
-	audit   *audit
-	table   *table.Table[*remediationv1.Remediation]
-	metrics *metrics
-	wake    chan struct{} // of size 1: a plan was approved
+	cfg       Config
+	deps      Deps
+	playbooks *playbook.Set
+	actions   map[remediationv1.ActionKind]action
+	webhook   *webhook
+	retry     retry // for requests to the Raft leader
+	audit     *auditLog
+	table     *table.Table[*remediationv1.Remediation]
+	metrics   *metrics
+	wake      chan struct{} // signals an approval to the executor
 
-	moved map[string]int // by incident, the loop's own: polls in a row that found another cause than the pending plan's
+	causeChanges map[string]int // consecutive polls with a new top cause, by incident; owned by pollLoop
 
-	mu    sync.Mutex                            // guards plans and puts to table; an approval is one critical section
-	plans map[string]*remediationv1.Remediation // what table holds; the messages are replaced, never changed
+	mu    sync.Mutex                            // guards plans and writes to table
+	plans map[string]*remediationv1.Remediation // mirrors table; values are immutable
 }
 
-// New opens the store in deps.Dir and reads the playbooks. Nothing runs until Run. A broken audit trail is no error of
-// New: the service then serves what it knows, and does nothing.
+// New loads the playbooks and opens the stores in deps.Dir. A corrupt audit log is not an error,
+// but makes the service read-only. Call Run to start processing.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	book, err := loadBook(cfg.Playbooks)
+	playbooks, err := loadPlaybooks(cfg.Playbooks)
 	if err != nil {
 		return nil, err
 	}
 	s := &Service{
-		cfg: cfg, deps: deps, book: book,
-		webhook: newWebhook(cfg, deps),
-		retry:   retry{random: deps.Rand, base: 100 * time.Millisecond},
-		wake:    make(chan struct{}, 1),
-		moved:   map[string]int{},
-		plans:   map[string]*remediationv1.Remediation{},
+		cfg: cfg, deps: deps, playbooks: playbooks,
+		webhook:      newWebhook(cfg, deps),
+		retry:        retry{random: deps.Rand, base: 100 * time.Millisecond},
+		wake:         make(chan struct{}, 1),
+		causeChanges: map[string]int{},
+		plans:        map[string]*remediationv1.Remediation{},
 	}
 	s.actions = map[remediationv1.ActionKind]action{
 		remediationv1.ActionKind_ACTION_KIND_WEBHOOK:        s.webhook,
@@ -112,35 +111,35 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-// loadBook reads the file at path, if there is one, over the playbooks built in.
-func loadBook(path string) (*playbook.Book, error) {
-	below, err := playbook.Parse(playbook.Default)
+// loadPlaybooks returns the playbooks at path, if set, followed by the built-in ones.
+func loadPlaybooks(path string) (*playbook.Set, error) {
+	defaults, err := playbook.Parse(playbook.Default)
 	if err != nil {
 		return nil, fmt.Errorf("built-in playbooks: %w", err)
 	}
 	if path == "" {
-		return below, nil
+		return defaults, nil
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read playbooks: %w", err)
 	}
-	book, err := playbook.Parse(text)
+	playbooks, err := playbook.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("playbooks %s: %w", path, err)
 	}
-	return book.Over(below), nil
+	return playbooks.WithDefaults(defaults), nil
 }
 
-// Ready is nil while the audit trail can be trusted.
-func (s *Service) Ready() error { return s.audit.Broken() }
+// Ready returns nil while the audit log is usable.
+func (s *Service) Ready() error { return s.audit.Err() }
 
-// Run proposes plans and runs approved ones until ctx ends. A step under way then is cut short and carried on by the
-// next start.
+// Run proposes and executes plans until ctx is canceled. An interrupted step resumes after a
+// restart.
 func (s *Service) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.execute(ctx) })
-	s.poll(ctx)
+	s.pollLoop(ctx)
 	wg.Wait()
 	s.webhook.close()
 	return s.close()
@@ -148,9 +147,8 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) close() error { return errors.Join(s.table.Close(), s.audit.Close()) }
 
-// poll looks at the incidents until ctx ends.
-func (s *Service) poll(ctx context.Context) {
-	ticks := time.NewTicker(s.cfg.Poll)
+func (s *Service) pollLoop(ctx context.Context) {
+	ticks := time.NewTicker(s.cfg.PollInterval)
 	defer ticks.Stop()
 	last := ""
 	for {
@@ -158,26 +156,26 @@ func (s *Service) poll(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticks.C:
-			err := s.review(ctx)
+			err := s.poll(ctx)
 			if ctx.Err() != nil {
 				return
 			}
-			last = s.complain(ctx, err, last)
+			last = s.reportError(ctx, err, last)
 		}
 	}
 }
 
-// complain logs a fault when it is another than the last one, and gives its text.
-func (s *Service) complain(ctx context.Context, err error, last string) string {
+// reportError counts err, logs it unless its text equals last, and returns that text.
+func (s *Service) reportError(ctx context.Context, err error, last string) string {
 	if err == nil {
 		return ""
 	}
-	s.metrics.faults.Add(ctx, 1)
+	s.metrics.failedPolls.Add(ctx, 1)
 	if err.Error() != last {
-		s.deps.Log.Warn("incidents not reviewed", "error", err)
+		s.deps.Log.Warn("failed to poll incidents", "error", err)
 	}
 	return err.Error()
 }
 
-// causeName gives a kind as playbooks and people write it.
+// causeName returns the name of k as used in playbooks.
 func causeName(k diagnosisv1.CauseKind) string { return strings.TrimPrefix(k.String(), "CAUSE_KIND_") }

@@ -17,29 +17,29 @@ import (
 )
 
 const (
-	// callTimeout bounds one attempt.
+	// callTimeout limits one attempt.
 	callTimeout = 5 * time.Second
-	// maxAttempts bounds the attempts of one step, maxRedirects the hops of one attempt.
+	// Limits on attempts per step and redirects per attempt.
 	maxAttempts  = 5
 	maxRedirects = 3
-	// maxResponse is how much of an answer is read.
+	// maxResponse limits the response bytes read.
 	maxResponse = 64 << 10
-	// maxRetryAfter bounds the pause that the other side may ask for.
+	// maxRetryAfter caps the Retry-After header.
 	maxRetryAfter = 20 * time.Second
 
 	headerKey       = "Idempotency-Key"
 	headerSignature = "Triflow-Signature"
 )
 
-// webhook posts a JSON body that says what was found. The signature header is "t=<unix seconds>,v1=<hex>", where v1 is
-// the HMAC-SHA256 with the secret over the seconds, a dot and the body; so a receiver can refuse what is old or altered.
+// webhook posts the diagnosis as JSON. The signature header is "t=<unix seconds>,v1=<hex>", where
+// v1 is the HMAC-SHA256 of "<seconds>.<body>", so receivers can reject stale or modified requests.
 type webhook struct {
 	secret Secret
 	allow  allowList
 	client *http.Client
 	now    func() time.Time
 	random func() uint32
-	base   time.Duration // pause after the first failure, before jitter
+	base   time.Duration // initial backoff
 }
 
 func newWebhook(cfg Config, deps Deps) *webhook {
@@ -58,7 +58,7 @@ func newWebhook(cfg Config, deps Deps) *webhook {
 	return w
 }
 
-// DryRun checks the address without calling it.
+// DryRun validates the URL without sending a request.
 func (w *webhook) DryRun(_ context.Context, c call) (string, error) {
 	u, err := w.target(c)
 	if err != nil {
@@ -66,12 +66,12 @@ func (w *webhook) DryRun(_ context.Context, c call) (string, error) {
 	}
 	signed := "signed"
 	if w.secret == "" {
-		signed = "not signed, for there is no secret"
+		signed = "unsigned (no webhook secret is configured)"
 	}
 	return fmt.Sprintf("would POST %d bytes of JSON to %s, %s", len(w.body(c)), u.Redacted(), signed), nil
 }
 
-// Do posts the body until it is taken, refused for good, or ctx ends. Every attempt carries the same key.
+// Do sends the request, retrying transient failures with the same idempotency key.
 func (w *webhook) Do(ctx context.Context, c call) (string, error) {
 	u, err := w.target(c)
 	if err != nil {
@@ -81,7 +81,7 @@ func (w *webhook) Do(ctx context.Context, c call) (string, error) {
 	for attempt := 1; ; attempt++ {
 		code, pause, err := w.post(ctx, u, c.key(), body)
 		if err == nil {
-			return fmt.Sprintf("POST to %s was answered with %d, attempt %d", u.Redacted(), code, attempt), nil
+			return fmt.Sprintf("POST to %s returned HTTP %d on attempt %d", u.Redacted(), code, attempt), nil
 		}
 		if pause < 0 || attempt == maxAttempts {
 			return "", fmt.Errorf("post to %s, attempt %d: %w", u.Redacted(), attempt, err)
@@ -97,7 +97,7 @@ func (w *webhook) close() { w.client.CloseIdleConnections() }
 func (w *webhook) target(c call) (*url.URL, error) {
 	u, err := url.Parse(c.parameters()["url"])
 	if err != nil {
-		return nil, fmt.Errorf("url: not an address")
+		return nil, fmt.Errorf("url: invalid URL")
 	}
 	if err := w.allow.checkURL(u); err != nil {
 		return nil, fmt.Errorf("url: %w", err)
@@ -105,7 +105,7 @@ func (w *webhook) target(c call) (*url.URL, error) {
 	return u, nil
 }
 
-// body says what was found. It holds no time, so that a repeated call has the same bytes.
+// body returns the payload. It contains no timestamp, so retries are identical.
 func (w *webhook) body(c call) []byte {
 	b, err := json.Marshal(map[string]any{
 		"remediation_id": c.plan.GetId(),
@@ -117,14 +117,14 @@ func (w *webhook) body(c call) []byte {
 		"confidence":     c.plan.GetConfidence(),
 		"message":        c.parameters()["message"],
 	})
-	if err != nil { // only a confidence that is no number can do this
+	if err != nil { // only for a non-finite confidence
 		return []byte(`{}`)
 	}
 	return b
 }
 
-// post makes one attempt. With an error, pause says how long the other side asked to wait at least; negative: do not
-// try again.
+// post makes one attempt. On error, pause is the minimum retry delay, or negative if the error is
+// permanent.
 func (w *webhook) post(ctx context.Context, u *url.URL, key string, body []byte) (code int, pause time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -140,9 +140,9 @@ func (w *webhook) post(ctx context.Context, u *url.URL, key string, body []byte)
 	}
 	resp, err := w.client.Do(req)
 	if err != nil {
-		var refused refusal
-		if errors.As(err, &refused) {
-			return 0, -1, refused
+		var permanent permanentError
+		if errors.As(err, &permanent) {
+			return 0, -1, permanent
 		}
 		return 0, 0, unwrapURL(err)
 	}
@@ -151,7 +151,7 @@ func (w *webhook) post(ctx context.Context, u *url.URL, key string, body []byte)
 	if resp.StatusCode/100 == 2 {
 		return resp.StatusCode, 0, nil
 	}
-	err = fmt.Errorf("answered with %d", resp.StatusCode)
+	err = fmt.Errorf("HTTP status %d", resp.StatusCode)
 	if resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= 500 {
 		return resp.StatusCode, w.retryAfter(resp.Header.Get("Retry-After")), err
 	}
@@ -166,21 +166,22 @@ func (w *webhook) sign(body []byte) string {
 	return "t=" + at + ",v1=" + hex.EncodeToString(mac.Sum(nil))
 }
 
-// refusal is an error of our own that no retry will mend.
-type refusal struct{ error }
+// permanentError is a local rejection that must not be retried.
+type permanentError struct{ error }
 
-// checkRedirect lets a POST go on as a POST (307, 308) to an allowed host, without the signature if it is another one.
+// checkRedirect allows only 307 and 308 redirects to allowed hosts, and strips credentials if the
+// host changes.
 func (w *webhook) checkRedirect(req *http.Request, via []*http.Request) error {
 	last := via[len(via)-1]
 	switch err := w.allow.checkURL(req.URL); {
 	case len(via) > maxRedirects:
-		return refusal{fmt.Errorf("more than %d redirects", maxRedirects)}
+		return permanentError{fmt.Errorf("more than %d redirects", maxRedirects)}
 	case req.Method != http.MethodPost:
-		return refusal{errors.New("a redirect that would lose the body, want 307 or 308")}
+		return permanentError{errors.New("redirect would lose the body; only 307 and 308 are followed")}
 	case err != nil:
-		return refusal{fmt.Errorf("redirect: %w", err)}
+		return permanentError{fmt.Errorf("redirect: %w", err)}
 	case last.URL.Scheme == "https" && req.URL.Scheme != "https":
-		return refusal{errors.New("a redirect from https to http")}
+		return permanentError{errors.New("redirect from https to http is not allowed")}
 	}
 	if req.URL.Host != via[0].URL.Host {
 		req.Header.Del(headerSignature)
@@ -190,13 +191,14 @@ func (w *webhook) checkRedirect(req *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// backoff is a random pause up to base·2^(attempt−1): full jitter.
+// backoff returns an exponential delay with full jitter.
 func (w *webhook) backoff(attempt int) time.Duration {
 	ceiling := w.base << min(attempt-1, 6)
 	return time.Duration(float64(ceiling) * float64(w.random()) / (1 << 32))
 }
 
-// retryAfter reads the header, seconds or a date, up to maxRetryAfter; 0 when there is none.
+// retryAfter parses a Retry-After header, capped at maxRetryAfter. It returns 0 if the header is
+// invalid.
 func (w *webhook) retryAfter(text string) time.Duration {
 	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
 		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
@@ -207,7 +209,7 @@ func (w *webhook) retryAfter(text string) time.Duration {
 	return 0
 }
 
-// unwrapURL drops the address from a client's error; ours names it already, with what must not be shown left out.
+// unwrapURL strips the URL from a client error. Callers add a redacted one.
 func unwrapURL(err error) error {
 	var e *url.Error
 	if errors.As(err, &e) {

@@ -23,7 +23,7 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// serve runs a real server on loopback until the test ends.
+// serve starts an HTTP server for the duration of the test.
 func serve(t *testing.T, h http.HandlerFunc) *httptest.Server {
 	srv := httptest.NewServer(h)
 	t.Cleanup(srv.Close)
@@ -46,7 +46,7 @@ func post(address string) call {
 	}}, index: 1}
 }
 
-func TestACallIsSignedAndSaysWhatWasFound(t *testing.T) {
+func TestWebhookPayloadAndSignature(t *testing.T) {
 	var header http.Header
 	var body []byte
 	srv := serve(t, func(_ http.ResponseWriter, r *http.Request) {
@@ -57,10 +57,10 @@ func TestACallIsSignedAndSaysWhatWasFound(t *testing.T) {
 	text, err := w.DryRun(t.Context(), post(srv.URL))
 	require.NoError(t, err)
 	require.Contains(t, text, "bytes of JSON to "+srv.URL+", signed")
-	require.Nil(t, header, "a dry run does not call")
+	require.Nil(t, header, "a dry run must not send a request")
 	result, err := w.Do(t.Context(), post(srv.URL))
 	require.NoError(t, err)
-	require.Contains(t, result, "was answered with 200, attempt 1")
+	require.Contains(t, result, "returned HTTP 200 on attempt 1")
 
 	require.Equal(t, "p1/2", header.Get(headerKey))
 	at, mac, _ := strings.Cut(strings.TrimPrefix(header.Get(headerSignature), "t="), ",v1=")
@@ -73,16 +73,16 @@ func TestACallIsSignedAndSaysWhatWasFound(t *testing.T) {
 	require.Equal(t, "SLOW", got["cause"])
 }
 
-func TestACallIsRepeatedWithTheSameKeyUntilItIsTaken(t *testing.T) {
+func TestWebhookRetries(t *testing.T) {
 	for name, c := range map[string]struct {
 		codes []int
 		calls int32
 		want  string
 	}{
-		"busy, then taken":     {[]int{503, 429, 500, 200}, 4, ""},
-		"refused for good":     {[]int{400}, 1, "attempt 1: answered with 400"},
-		"never taken":          {[]int{503}, maxAttempts, "attempt 5: answered with 503"},
-		"taken as created":     {[]int{201}, 1, ""},
+		"transient errors":     {[]int{503, 429, 500, 200}, 4, ""},
+		"permanent error":      {[]int{400}, 1, "attempt 1: HTTP status 400"},
+		"attempts exhausted":   {[]int{503}, maxAttempts, "attempt 5: HTTP status 503"},
+		"created":              {[]int{201}, 1, ""},
 		"a redirect that GETs": {[]int{302}, 1, "lose the body"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,7 +109,7 @@ func TestACallIsRepeatedWithTheSameKeyUntilItIsTaken(t *testing.T) {
 	}
 }
 
-func TestRetryAfterIsHonouredUpToALimit(t *testing.T) {
+func TestRetryAfter(t *testing.T) {
 	w := hook(t)
 	for text, want := range map[string]time.Duration{
 		"": 0, "3": 3 * time.Second, "100000": maxRetryAfter, "9999": maxRetryAfter, "-1": 0, "soon": 0,
@@ -120,25 +120,25 @@ func TestRetryAfterIsHonouredUpToALimit(t *testing.T) {
 	}
 }
 
-func TestOnlyListedHostsAreCalled(t *testing.T) {
-	trap := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the trap was called") })
-	port := trap.URL[strings.LastIndex(trap.URL, ":"):]
+func TestWebhookAllowlist(t *testing.T) {
+	blocked := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a blocked server received a request") })
+	port := blocked.URL[strings.LastIndex(blocked.URL, ":"):]
 	for name, c := range map[string]struct {
 		allow   []string
 		address string
 		want    string
 	}{
-		"nothing is listed":           {nil, trap.URL, "is not in the list"},
-		"another host is listed":      {[]string{"hooks.example.com"}, trap.URL, "is not in the list"},
-		"a name that means loopback":  {[]string{"localhost"}, "http://localhost" + port, "private or special address"},
-		"an address in decimal":       {[]string{"127.0.0.1"}, "http://2130706433" + port, "is not in the list"},
-		"an address in octal":         {[]string{"127.0.0.1"}, "http://0177.0.0.1" + port, "is not in the list"},
-		"an address within IPv6":      {[]string{"::ffff:7f00:1"}, "http://[::ffff:7f00:2]" + port, "is not in the list"},
-		"a user in the address":       {[]string{"127.0.0.1"}, "http://a:b@127.0.0.1" + port, "with a user in it"},
-		"another scheme":              {[]string{"127.0.0.1"}, "ftp://127.0.0.1" + port, `scheme "ftp", want https or http`},
-		"no address":                  {[]string{"127.0.0.1"}, "http://%zz", "not an address"},
-		"the metadata of a cloud":     {[]string{"169.254.0.0"}, "http://169.254.169.254/latest", "is not in the list"},
-		"a range that is not its own": {[]string{"10.0.0.0/8"}, trap.URL, "is not in the list"},
+		"nothing is listed":         {nil, blocked.URL, "is not in the webhook allowlist"},
+		"another host is listed":    {[]string{"hooks.example.com"}, blocked.URL, "is not in the webhook allowlist"},
+		"name resolves to loopback": {[]string{"localhost"}, "http://localhost" + port, "private or special address"},
+		"an address in decimal":     {[]string{"127.0.0.1"}, "http://2130706433" + port, "is not in the webhook allowlist"},
+		"an address in octal":       {[]string{"127.0.0.1"}, "http://0177.0.0.1" + port, "is not in the webhook allowlist"},
+		"IPv4-mapped address":       {[]string{"::ffff:7f00:1"}, "http://[::ffff:7f00:2]" + port, "is not in the webhook allowlist"},
+		"credentials":               {[]string{"127.0.0.1"}, "http://a:b@127.0.0.1" + port, "must not contain credentials"},
+		"another scheme":            {[]string{"127.0.0.1"}, "ftp://127.0.0.1" + port, `scheme must be https or http, got "ftp"`},
+		"malformed URL":             {[]string{"127.0.0.1"}, "http://%zz", "invalid URL"},
+		"cloud metadata endpoint":   {[]string{"169.254.0.0"}, "http://169.254.169.254/latest", "is not in the webhook allowlist"},
+		"outside the listed range":  {[]string{"10.0.0.0/8"}, blocked.URL, "is not in the webhook allowlist"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := hook(t, c.allow...).Do(t.Context(), post(c.address))
@@ -147,21 +147,21 @@ func TestOnlyListedHostsAreCalled(t *testing.T) {
 	}
 }
 
-func TestRedirectsAreCheckedAsTheFirstAddressIs(t *testing.T) {
-	trap := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the trap was called") })
+func TestRedirectsAreValidated(t *testing.T) {
+	blocked := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("a blocked server received a request") })
 	var target atomic.Value
 	var hops atomic.Int32
 	srv := serve(t, func(rw http.ResponseWriter, r *http.Request) {
 		hops.Add(1)
 		http.Redirect(rw, r, target.Load().(string), http.StatusTemporaryRedirect)
 	})
-	u, err := url.Parse(trap.URL)
+	u, err := url.Parse(blocked.URL)
 	require.NoError(t, err)
 	for address, want := range map[string]string{
-		"http://169.254.169.254/latest/meta-data": "not in the list",
-		"http://localhost:" + u.Port():            "not in the list",
-		"http://[::1]:" + u.Port():                "not in the list",
-		"file:///etc/passwd":                      "want https or http",
+		"http://169.254.169.254/latest/meta-data": "not in the webhook allowlist",
+		"http://localhost:" + u.Port():            "not in the webhook allowlist",
+		"http://[::1]:" + u.Port():                "not in the webhook allowlist",
+		"file:///etc/passwd":                      "must be https or http",
 		srv.URL:                                   "more than 3 redirects",
 	} {
 		target.Store(address)
@@ -172,7 +172,7 @@ func TestRedirectsAreCheckedAsTheFirstAddressIs(t *testing.T) {
 	}
 }
 
-func TestARedirectToAnotherHostCarriesTheBodyButNoSignature(t *testing.T) {
+func TestCrossHostRedirectDropsSignature(t *testing.T) {
 	var header http.Header
 	var body []byte
 	last := serve(t, func(_ http.ResponseWriter, r *http.Request) {
@@ -189,7 +189,7 @@ func TestARedirectToAnotherHostCarriesTheBodyButNoSignature(t *testing.T) {
 	require.Empty(t, header.Get(headerSignature))
 }
 
-func TestALongAnswerIsNotReadToItsEnd(t *testing.T) {
+func TestLargeResponseSucceeds(t *testing.T) {
 	srv := serve(t, func(rw http.ResponseWriter, _ *http.Request) {
 		_, _ = rw.Write(make([]byte, 64<<20))
 	})
@@ -197,24 +197,24 @@ func TestALongAnswerIsNotReadToItsEnd(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestPrivateAddressesAreKnown(t *testing.T) {
+func TestPrivateAddresses(t *testing.T) {
 	for address, want := range map[string]bool{
 		"127.0.0.1": true, "10.1.2.3": true, "172.16.0.1": true, "192.168.1.1": true, "169.254.169.254": true,
 		"100.100.100.200": true, "0.0.0.0": true, "255.255.255.255": true, "224.0.0.1": true, "::1": true, "::": true,
 		"fe80::1": true, "fd00:ec2::254": true, "::ffff:10.0.0.1": true, "64:ff9b::7f00:1": true, "2002:7f00:1::": true,
 		"8.8.8.8": false, "2606:4700::1111": false, "172.32.0.1": false,
 	} {
-		require.Equal(t, want, private(netip.MustParseAddr(address).Unmap()), address)
+		require.Equal(t, want, isPrivate(netip.MustParseAddr(address).Unmap()), address)
 	}
 	a := newAllowList([]string{"10.0.0.0/8"}, "http://127.0.0.1/x")
 	require.NoError(t, a.checkDial("10.9.9.9:443"))
-	require.NoError(t, a.checkDial("127.0.0.1:1"), "the operator's own address")
+	require.NoError(t, a.checkDial("127.0.0.1:1"), "the configured URL's address must be allowed")
 	require.Error(t, a.checkDial("127.0.0.2:1"))
 	require.NoError(t, a.checkDial("8.8.8.8:443"))
 	require.Error(t, a.checkDial("nonsense"))
 }
 
-func TestASecretDoesNotShow(t *testing.T) {
+func TestSecretIsRedacted(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.WebhookSecret = "sesame"
 	var log strings.Builder
@@ -227,13 +227,13 @@ func TestASecretDoesNotShow(t *testing.T) {
 	require.Empty(t, Secret("").String())
 }
 
-func TestTheConfigNamesEveryFault(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	cfg := Config{WebhookURL: "http://a:b@x", WebhookAllow: []string{"a b", "10.0.0.0/8", "hooks.example.com", "::1"}, Cooldown: -1}
 	err := cfg.Validate()
-	for _, want := range []string{"poll: 0s", "approval_time: 0s", "cooldown: -1ns", "max_pending: 0", "step_timeout: 0s", "webhook_url", `webhook_allow[0]: "a b"`} {
-		require.ErrorContains(t, err, "remediation."+want)
+	for _, want := range []string{"poll-interval .* got 0s", "approval-timeout .* got 0s", "cooldown .* got -1ns", "max-pending .* got 0", "step-timeout .* got 0s", "webhook-url", `webhook-allow\[0\] .* got "a b"`} {
+		require.Regexp(t, `remediation\.`+want, err)
 	}
-	require.NotContains(t, err.Error(), "webhook_allow[1]")
+	require.NotContains(t, err.Error(), "webhook-allow[1]")
 	require.NotContains(t, err.Error(), "a:b")
 	require.NoError(t, settings.Defaults[Config]().Validate())
 }

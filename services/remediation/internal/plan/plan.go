@@ -1,11 +1,11 @@
-// Package plan holds the rules of a plan's life: its states, what approval is bound to, and when one may be proposed.
+// Package plan defines the lifecycle of a remediation plan, its hash and the limits on proposals.
 //
 //	PROPOSED ─► APPROVED ─► RUNNING ─► SUCCEEDED
 //	   │                       └─────► FAILED
 //	   ├─► REJECTED
 //	   └─► EXPIRED
 //
-// The package is pure: it reads no clock and does no I/O.
+// The package reads no clock and does no I/O.
 package plan
 
 import (
@@ -21,7 +21,7 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// The states by short names.
+// Short names for the plan states.
 const (
 	Proposed  = remediationv1.RemediationState_REMEDIATION_STATE_PROPOSED
 	Approved  = remediationv1.RemediationState_REMEDIATION_STATE_APPROVED
@@ -32,18 +32,18 @@ const (
 	Expired   = remediationv1.RemediationState_REMEDIATION_STATE_EXPIRED
 )
 
-// Final tells that a plan in this state never changes again.
+// Final reports whether s is a terminal state.
 func Final(s remediationv1.RemediationState) bool {
 	return s == Succeeded || s == Failed || s == Rejected || s == Expired
 }
 
-// Name gives a state as people write it.
+// Name returns the display name of s.
 func Name(s remediationv1.RemediationState) string {
 	return strings.TrimPrefix(s.String(), "REMEDIATION_STATE_")
 }
 
-// Move checks the step from one state to another.
-func Move(from, to remediationv1.RemediationState) error {
+// CheckTransition returns an error if a state change is not allowed.
+func CheckTransition(from, to remediationv1.RemediationState) error {
 	legal := false
 	switch from {
 	case Proposed:
@@ -54,12 +54,12 @@ func Move(from, to remediationv1.RemediationState) error {
 		legal = to == Succeeded || to == Failed
 	}
 	if !legal {
-		return fmt.Errorf("plan is %s, cannot become %s", Name(from), Name(to))
+		return fmt.Errorf("plan is %s and cannot become %s", Name(from), Name(to))
 	}
 	return nil
 }
 
-// AfterEvent gives the state that an audit event leaves a plan in; false for an event that is not known.
+// AfterEvent returns the state after an audit event, or false for an unknown event.
 func AfterEvent(event string) (remediationv1.RemediationState, bool) {
 	switch event {
 	case "proposed":
@@ -80,8 +80,8 @@ func AfterEvent(event string) (remediationv1.RemediationState, bool) {
 	return 0, false
 }
 
-// Reached tells that a plan whose last event left it in the state known may stand in the state found: an event is
-// recorded before the plan is stored, so the record is never behind.
+// Reached reports whether the audited state known is at or beyond the stored state found. Events
+// are audited first, so this holds unless the audit log is truncated.
 func Reached(known, found remediationv1.RemediationState) bool {
 	return known == found || progress(found) < progress(known)
 }
@@ -100,8 +100,8 @@ func progress(s remediationv1.RemediationState) int {
 	return 0
 }
 
-// Hash is the SHA-256 over the kinds and parameters of the steps in order, hex. Every part is preceded by its length,
-// so no two plans share the bytes that are hashed.
+// Hash returns the hex SHA-256 of the steps' kinds and parameters, each length-prefixed to avoid
+// ambiguity.
 func Hash(steps []*remediationv1.Step) string {
 	h := sha256.New()
 	write := func(s string) {
@@ -120,18 +120,17 @@ func Hash(steps []*remediationv1.Step) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// Limits bounds what is proposed.
+// Limits restricts new proposals.
 type Limits struct {
-	// Cooldown is how long a service is left alone after a plan for it has ended.
+	// Cooldown is the minimum time between plans for a service.
 	Cooldown time.Duration
-	// Pending is the most plans that are not final; more at once is a storm, and people have enough to read.
+	// Pending is the maximum number of unfinished plans.
 	Pending int
 }
 
-// MayPropose is nil when next may be proposed beside the plans there are, else it says why not:
-// one plan for each incident, service and playbook; one at a time for a service, and then a pause; not too many at once.
-//
-// A plan that expired because the cause had moved away does not count against the same incident, once the pause is over.
+// MayPropose returns an error if next would violate limits, overlap another plan for its service,
+// or repeat a plan for the same incident, service and playbook. A superseded plan may be repeated
+// after the cooldown.
 func MayPropose(plans []*remediationv1.Remediation, next *remediationv1.Remediation, now time.Time, limits Limits) error {
 	pending := 0
 	for _, p := range plans {
@@ -147,18 +146,18 @@ func MayPropose(plans []*remediationv1.Remediation, next *remediationv1.Remediat
 		case same && p.GetState() == Expired && p.GetCauseKind() != next.GetCauseKind():
 		case resting:
 			return fmt.Errorf("plan %s for %s ended less than %v ago", p.GetId(), p.GetService(), limits.Cooldown)
-		case same && p.GetPlaybook() == next.GetPlaybook() && !movedAway(plans, p):
+		case same && p.GetPlaybook() == next.GetPlaybook() && !superseded(plans, p):
 			return fmt.Errorf("plan %s was for the same incident, service and playbook", p.GetId())
 		}
 	}
 	if pending >= limits.Pending {
-		return fmt.Errorf("%d plans are pending, want fewer than %d: too much is wrong at once for single plans", pending, limits.Pending)
+		return fmt.Errorf("too many pending plans: %d, limit %d", pending, limits.Pending)
 	}
 	return nil
 }
 
-// movedAway tells that p expired because a later plan of its incident took its place.
-func movedAway(plans []*remediationv1.Remediation, p *remediationv1.Remediation) bool {
+// superseded reports whether p expired and was replaced by a later plan for its incident.
+func superseded(plans []*remediationv1.Remediation, p *remediationv1.Remediation) bool {
 	return p.GetState() == Expired && slices.ContainsFunc(plans, func(q *remediationv1.Remediation) bool {
 		return q.GetIncidentId() == p.GetIncidentId() && q.GetId() > p.GetId()
 	})

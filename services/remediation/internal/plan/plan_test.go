@@ -14,14 +14,14 @@ import (
 
 var states = []remediationv1.RemediationState{0, Proposed, Approved, Running, Succeeded, Failed, Rejected, Expired}
 
-func TestOnlyTheDrawnMovesAreLegal(t *testing.T) {
+func TestTransitions(t *testing.T) {
 	legal := map[[2]remediationv1.RemediationState]bool{
 		{Proposed, Approved}: true, {Proposed, Rejected}: true, {Proposed, Expired}: true,
 		{Approved, Running}: true, {Running, Succeeded}: true, {Running, Failed}: true,
 	}
 	for _, from := range states {
 		for _, to := range states {
-			err := Move(from, to)
+			err := CheckTransition(from, to)
 			require.Equal(t, legal[[2]remediationv1.RemediationState{from, to}], err == nil, "%s to %s", Name(from), Name(to))
 			if Final(from) {
 				require.ErrorContains(t, err, "plan is "+Name(from))
@@ -30,7 +30,7 @@ func TestOnlyTheDrawnMovesAreLegal(t *testing.T) {
 	}
 }
 
-func TestTheRecordIsNeverBehindThePlan(t *testing.T) {
+func TestReached(t *testing.T) {
 	for _, c := range []struct {
 		event string
 		found remediationv1.RemediationState
@@ -52,7 +52,7 @@ func TestTheRecordIsNeverBehindThePlan(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestTheHashTellsEveryTwoPlansApart(t *testing.T) {
+func TestHashDistinguishesPlans(t *testing.T) {
 	step := rapid.Custom(func(t *rapid.T) *remediationv1.Step {
 		return &remediationv1.Step{
 			Kind:       remediationv1.ActionKind(rapid.IntRange(1, 2).Draw(t, "kind")),
@@ -73,7 +73,7 @@ func TestTheHashTellsEveryTwoPlansApart(t *testing.T) {
 	require.Equal(t, before, Hash(one), "what a step did is not part of the plan")
 }
 
-func TestAPlanIsProposedOnceAndServicesAreLeftAloneAfterwards(t *testing.T) {
+func TestMayPropose(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	limits := Limits{Cooldown: 10 * time.Minute, Pending: 3}
 	made := func(id, incident, service string, state remediationv1.RemediationState, ago time.Duration) *remediationv1.Remediation {
@@ -101,7 +101,7 @@ func TestAPlanIsProposedOnceAndServicesAreLeftAloneAfterwards(t *testing.T) {
 		"when the cause has moved and back":   {[]*remediationv1.Remediation{made("1", "i1", "cart", Expired, time.Hour), made("2", "i1", "db", Expired, time.Minute)}, ""},
 		"when it moved back too soon":         {[]*remediationv1.Remediation{made("1", "i1", "cart", Expired, time.Minute), made("2", "i1", "db", Expired, 0)}, "ended less than"},
 		"at once for another kind of cause":   {[]*remediationv1.Remediation{other}, ""},
-		"while half of the system is pending": {[]*remediationv1.Remediation{made("1", "i2", "a", Proposed, 0), made("2", "i3", "b", Running, 0), made("3", "i4", "c", Approved, 0)}, "too much is wrong"},
+		"while half of the system is pending": {[]*remediationv1.Remediation{made("1", "i2", "a", Proposed, 0), made("2", "i3", "b", Running, 0), made("3", "i4", "c", Approved, 0)}, "too many pending plans"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := MayPropose(c.plans, next, now, limits)

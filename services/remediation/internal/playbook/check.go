@@ -11,13 +11,13 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// The bounds of a boost.
+// Limits on the duration of a boost.
 const (
 	MinBoost = time.Minute
 	MaxBoost = 24 * time.Hour
 )
 
-// check checks the parameters of a step, filled in.
+// check validates a step's evaluated parameters.
 func check(kind remediationv1.ActionKind, parameters map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(parameters)) {
 		if err := checkValue(kind, name, parameters[name]); err != nil {
@@ -32,7 +32,7 @@ func checkValue(kind remediationv1.ActionKind, name, value string) error {
 	switch {
 	case kind == remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST && name == "service":
 		if value == "" || len(value) > 256 {
-			err = fmt.Errorf("%d bytes, want 1 to 256", len(value))
+			err = fmt.Errorf("must be 1 to 256 bytes, got %d", len(value))
 		}
 	case name == "ratio":
 		_, err = Ratio(value)
@@ -40,26 +40,26 @@ func checkValue(kind remediationv1.ActionKind, name, value string) error {
 		_, err = For(value)
 	case name == "url":
 		if !strings.HasPrefix(value, "https://") && !strings.HasPrefix(value, "http://") {
-			err = fmt.Errorf("%q, want an address that starts with https:// or http://", value)
+			err = fmt.Errorf("must start with https:// or http://, got %q", value)
 		}
 	}
 	return err
 }
 
-// Ratio reads a share of traces, above 0 up to 1.
+// Ratio parses a sampling ratio between 1e-9 and 1.
 func Ratio(text string) (float64, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(f >= 1e-9 && f <= 1) {
-		return 0, fmt.Errorf("%q, want a number from 1e-9 to 1", text)
+		return 0, fmt.Errorf("must be a number between 1e-9 and 1, got %q", text)
 	}
 	return f, nil
 }
 
-// For reads how long a boost lasts.
+// For parses the duration of a boost.
 func For(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < MinBoost || d > MaxBoost {
-		return 0, fmt.Errorf("%q, want %v to %v", text, MinBoost, MaxBoost)
+		return 0, fmt.Errorf("must be between %v and %v, got %q", MinBoost, MaxBoost, text)
 	}
 	return d, nil
 }

@@ -18,13 +18,13 @@ import (
 const (
 	// maxCost bounds the evaluation of one expression, in CEL's units (about one for a comparison).
 	maxCost = 100_000
-	// maxExpression bounds the text of one, in bytes.
+	// maxExpression limits the length of an expression in bytes.
 	maxExpression = 4 << 10
 	// maxValue bounds a filled-in value, in bytes.
 	maxValue = 4 << 10
 )
 
-// condition is a compiled expression of type bool; the zero value holds always.
+// condition is a compiled boolean expression. The zero value is always true.
 type condition struct{ program cel.Program }
 
 // template is text with expressions in it.
@@ -64,10 +64,10 @@ func (t template) eval(vars map[string]any) (string, error) {
 		}
 		s, ok := asString(v)
 		if !ok {
-			return "", fmt.Errorf("value of type %s, want text", v.Type().TypeName())
+			return "", fmt.Errorf("cannot convert %s to a string", v.Type().TypeName())
 		}
 		if b.WriteString(s); b.Len() > maxValue {
-			return "", fmt.Errorf("more than %d bytes", maxValue)
+			return "", fmt.Errorf("value exceeds %d bytes", maxValue)
 		}
 	}
 	return b.String(), nil
@@ -81,11 +81,11 @@ func asString(v ref.Val) (string, bool) {
 // path leads to a node of the file: keys and indexes.
 type path []any
 
-// compiler compiles a file and gathers its faults.
+// compiler compiles a file and collects its errors.
 type compiler struct {
-	root   *yaml.Node
-	env    *cel.Env
-	faults []error
+	root *yaml.Node
+	env  *cel.Env
+	errs []error
 }
 
 func newCompiler(root *yaml.Node) (*compiler, error) {
@@ -98,7 +98,7 @@ func newCompiler(root *yaml.Node) (*compiler, error) {
 		ext.Strings(),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("set up conditions: %w", err)
+		return nil, fmt.Errorf("create CEL environment: %w", err)
 	}
 	return &compiler{root: root, env: env}, nil
 }
@@ -106,14 +106,14 @@ func newCompiler(root *yaml.Node) (*compiler, error) {
 func (c *compiler) rule(at path, y ruleYAML) *rule {
 	r := &rule{name: y.Name, ties: y.Ties}
 	if y.Name == "" || len(y.Name) > 64 {
-		c.fault(at, fmt.Errorf("name of %d bytes, want 1 to 64", len(y.Name)))
+		c.addError(at, fmt.Errorf("name must be 1 to 64 bytes, got %d", len(y.Name)))
 	}
 	if y.When == "" {
-		c.fault(at, errors.New(`no when, want a condition ("true" for always)`))
+		c.addError(at, errors.New(`when is required (use "true" to always match)`))
 	}
 	r.when = c.condition(at.to("when"), y.When)
 	if len(y.Steps) > maxSteps {
-		c.fault(at, fmt.Errorf("%d steps, want at most %d", len(y.Steps), maxSteps))
+		c.addError(at, fmt.Errorf("must have at most %d steps, got %d", maxSteps, len(y.Steps)))
 	}
 	for i, s := range y.Steps {
 		r.steps = append(r.steps, c.step(at.to("steps").to(i), s))
@@ -125,7 +125,7 @@ func (c *compiler) step(at path, y stepYAML) step {
 	s := step{when: c.condition(at.to("when"), y.When)}
 	switch {
 	case (y.SamplingBoost == nil) == (y.Webhook == nil):
-		c.fault(at, errors.New("want one of sampling_boost and webhook"))
+		c.addError(at, errors.New("must have exactly one of sampling_boost and webhook"))
 	case y.SamplingBoost != nil:
 		s.kind = remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST
 		b := *y.SamplingBoost
@@ -139,12 +139,12 @@ func (c *compiler) step(at path, y stepYAML) step {
 	return s
 }
 
-// checkFixed checks the values that hold no expression now; the others can only be checked when they are filled in.
+// checkFixed validates literal values. Values with expressions are validated after evaluation.
 func (c *compiler) checkFixed(at path, s step) {
 	for name, t := range s.parameters {
 		if fixed, ok := t.fixed(); ok {
 			if err := checkValue(s.kind, name, fixed); err != nil {
-				c.fault(at.to(name), err)
+				c.addError(at.to(name), err)
 			}
 		}
 	}
@@ -167,9 +167,9 @@ func (c *compiler) condition(at path, text string) condition {
 	}
 	program, out, err := c.compile(text)
 	if err == nil && !out.IsExactType(cel.BoolType) {
-		err = fmt.Errorf("%q is of type %s, want bool", text, out)
+		err = fmt.Errorf("%q must be a bool, got %s", text, out)
 	}
-	c.fault(at, err)
+	c.addError(at, err)
 	return condition{program}
 }
 
@@ -177,13 +177,13 @@ func (c *compiler) templates(at path, values map[string]string) map[string]templ
 	out := map[string]template{}
 	for name, text := range values {
 		t, err := c.template(text)
-		c.fault(at.to(name), err)
+		c.addError(at.to(name), err)
 		out[name] = t
 	}
 	return out
 }
 
-// template cuts text at its ${…}. There is no way to write a brace inside an expression but in a string.
+// template splits text into literals and ${…} expressions, each of which ends at the first "}".
 func (c *compiler) template(text string) (template, error) {
 	var out template
 	for {
@@ -194,7 +194,7 @@ func (c *compiler) template(text string) (template, error) {
 		}
 		expression, after, closed := strings.Cut(rest, "}")
 		if !closed {
-			return nil, fmt.Errorf("%q, want a } after ${", text)
+			return nil, fmt.Errorf("unterminated ${ in %q", text)
 		}
 		program, kind, err := c.compile(expression)
 		if err != nil {
@@ -203,7 +203,7 @@ func (c *compiler) template(text string) (template, error) {
 		switch kind.Kind() {
 		case types.StringKind, types.IntKind, types.UintKind, types.DoubleKind, types.BoolKind, types.TimestampKind:
 		default:
-			return nil, fmt.Errorf("%q is of type %s, want text or a number", expression, kind)
+			return nil, fmt.Errorf("%q must be a string or number, got %s", expression, kind)
 		}
 		out = append(out, part{program: program})
 		text = after
@@ -212,7 +212,7 @@ func (c *compiler) template(text string) (template, error) {
 
 func (c *compiler) compile(text string) (cel.Program, *cel.Type, error) {
 	if len(text) > maxExpression {
-		return nil, nil, fmt.Errorf("expression of %d bytes, want at most %d", len(text), maxExpression)
+		return nil, nil, fmt.Errorf("expression must be at most %d bytes, got %d", maxExpression, len(text))
 	}
 	ast, issues := c.env.Compile(text)
 	if issues.Err() != nil {
@@ -226,14 +226,14 @@ func (c *compiler) compile(text string) (cel.Program, *cel.Type, error) {
 	return program, ast.OutputType(), nil
 }
 
-// fault notes err with the line and the path it is about; nil is no fault.
-func (c *compiler) fault(at path, err error) {
+// addError records a non-nil err with its line and path.
+func (c *compiler) addError(at path, err error) {
 	if err != nil {
-		c.faults = append(c.faults, fmt.Errorf("line %d: %s: %w", c.line(at), at, err))
+		c.errs = append(c.errs, fmt.Errorf("line %d: %s: %w", c.line(at), at, err))
 	}
 }
 
-// line gives the line of the deepest node there is on the way to at.
+// line returns the line of the deepest existing node on the path.
 func (c *compiler) line(at path) int {
 	node := c.root
 	if node.Kind == yaml.DocumentNode && len(node.Content) > 0 {

@@ -1,24 +1,26 @@
-// Package playbook turns a cause into steps by rules that people write:
+// Package playbook maps a root cause to remediation steps using YAML rules:
 //
 //	playbooks:
-//	  - name: keep-all-traces-of-the-cause      # unique
+//	  - name: boost-root-cause-sampling   # unique
 //	    when: cause.confidence >= 0.5 && cause.kind in ["SLOW", "FAILING"]
-//	    ties: false                             # true: also when another cause is as probable
+//	    ties: false                       # true also matches tied causes
 //	    steps:
 //	      - sampling_boost: {service: "${cause.service}", ratio: "1", for: 10m}
-//	      - when: webhook_url != ""             # a step may have its own condition
+//	      - when: webhook_url != ""       # optional step condition
 //	        webhook: {url: "${webhook_url}", message: "${incident.title}"}
 //
-// Conditions are CEL (github.com/google/cel-spec) with a bound on cost; a value may hold CEL in ${…}. They see:
+// Conditions and ${…} placeholders are cost-limited CEL expressions over these variables:
 //
-//	cause.service      string      cause.kind   string: SLOW, FAILING, SATURATED, CONTEXT_LOST, RETRY_STORM, TRAFFIC
-//	cause.confidence   double      cause.explanation   string
-//	incident.id        string      incident.title      string      incident.services   list of string
-//	incident.start     timestamp   webhook_url         string, from the configuration
+//	cause.service, cause.explanation   string
+//	cause.kind                         SLOW, FAILING, SATURATED, CONTEXT_LOST, RETRY_STORM or TRAFFIC
+//	cause.confidence                   double
+//	incident.id, incident.title        string
+//	incident.services                  list of string
+//	incident.start                     timestamp
+//	webhook_url                        string, from the configuration
 //
-// The first playbook whose condition holds is used, in the order of the file, and no other: so what is done can be read
-// from top to bottom. One with no steps does nothing, and is the way to switch off what comes below it. An unknown
-// key, variable or field is an error when the file is read, not when the night's incident comes.
+// Only the first matching playbook is used, so one without steps suppresses those after it. Unknown
+// keys, variables and fields are rejected when the file is parsed.
 package playbook
 
 import (
@@ -45,7 +47,7 @@ const (
 	maxSteps     = 10
 )
 
-// Cause is what a playbook sees of a cause.
+// Cause is the type of the CEL variable cause.
 type Cause struct {
 	Service     string  `cel:"service"`
 	Kind        string  `cel:"kind"`
@@ -53,7 +55,7 @@ type Cause struct {
 	Explanation string  `cel:"explanation"`
 }
 
-// Incident is what a playbook sees of an incident.
+// Incident is the type of the CEL variable incident.
 type Incident struct {
 	ID       string    `cel:"id"`
 	Title    string    `cel:"title"`
@@ -61,7 +63,7 @@ type Incident struct {
 	Start    time.Time `cel:"start"`
 }
 
-// Facts is everything a playbook sees. Tied says that the cause has an equal.
+// Facts is the input to Match. Tied reports that another cause is equally probable.
 type Facts struct {
 	Cause      Cause
 	Incident   Incident
@@ -69,8 +71,8 @@ type Facts struct {
 	Tied       bool
 }
 
-// Book is a list of playbooks, compiled. It may be used by many goroutines.
-type Book struct {
+// Set is an ordered list of compiled playbooks. It is safe for concurrent use.
+type Set struct {
 	playbooks []*rule
 }
 
@@ -87,7 +89,6 @@ type step struct {
 	parameters map[string]template
 }
 
-// The file as YAML has it.
 type file struct {
 	Playbooks []ruleYAML `yaml:"playbooks"`
 }
@@ -116,10 +117,10 @@ type webhookYAML struct {
 	Message string `yaml:"message"`
 }
 
-// Parse reads a file of playbooks; its errors name the line.
-func Parse(text []byte) (*Book, error) {
+// Parse compiles a playbook file. Errors include line numbers.
+func Parse(text []byte) (*Set, error) {
 	if len(text) > maxFile {
-		return nil, fmt.Errorf("%d bytes, want at most %d", len(text), maxFile)
+		return nil, fmt.Errorf("file must be at most %d bytes, got %d", maxFile, len(text))
 	}
 	var f file
 	var root yaml.Node
@@ -129,40 +130,41 @@ func Parse(text []byte) (*Book, error) {
 		return nil, err
 	}
 	if err := dec.Decode(&struct{}{}); !errors.Is(err, io.EOF) {
-		return nil, errors.New("a second document, want one")
+		return nil, errors.New("file must contain a single YAML document")
 	}
 	if err := yaml.Unmarshal(text, &root); err != nil {
 		return nil, err
 	}
 	if len(f.Playbooks) > maxPlaybooks {
-		return nil, fmt.Errorf("%d playbooks, want at most %d", len(f.Playbooks), maxPlaybooks)
+		return nil, fmt.Errorf("file must have at most %d playbooks, got %d", maxPlaybooks, len(f.Playbooks))
 	}
 	c, err := newCompiler(&root)
 	if err != nil {
 		return nil, err
 	}
-	book := &Book{}
+	set := &Set{}
 	names := map[string]bool{}
 	for i, y := range f.Playbooks {
 		at := path{"playbooks", i}
 		if names[y.Name] {
-			c.fault(append(at, "name"), fmt.Errorf("%q again, want a name of its own", y.Name))
+			c.addError(append(at, "name"), fmt.Errorf("duplicate name %q", y.Name))
 		}
 		names[y.Name] = true
-		book.playbooks = append(book.playbooks, c.rule(at, y))
+		set.playbooks = append(set.playbooks, c.rule(at, y))
 	}
-	return book, errors.Join(c.faults...)
+	return set, errors.Join(c.errs...)
 }
 
-// Over gives the playbooks of b and then those of below whose name b does not have.
-func (b *Book) Over(below *Book) *Book {
+// WithDefaults returns the playbooks of b followed by the defaults that b does not override by
+// name.
+func (b *Set) WithDefaults(defaults *Set) *Set {
 	names := map[string]bool{}
-	out := &Book{}
+	out := &Set{}
 	for _, r := range b.playbooks {
 		names[r.name] = true
 		out.playbooks = append(out.playbooks, r)
 	}
-	for _, r := range below.playbooks {
+	for _, r := range defaults.playbooks {
 		if !names[r.name] {
 			out.playbooks = append(out.playbooks, r)
 		}
@@ -170,10 +172,9 @@ func (b *Book) Over(below *Book) *Book {
 	return out
 }
 
-// Match gives the name and the steps of the first playbook whose condition holds; "" when there is none. An error, of
-// the condition or of a step, names the playbook; it ends the search, for a rule that cannot be judged must not
-// let a later one act in its place.
-func (b *Book) Match(f Facts) (name string, steps []*remediationv1.Step, err error) {
+// Match returns the name and steps of the first matching playbook, or "". An evaluation error ends
+// the search, so that a later playbook does not run by accident.
+func (b *Set) Match(f Facts) (name string, steps []*remediationv1.Step, err error) {
 	vars := f.variables()
 	for _, r := range b.playbooks {
 		if f.Tied && !r.ties {
@@ -195,7 +196,7 @@ func (b *Book) Match(f Facts) (name string, steps []*remediationv1.Step, err err
 	return "", nil, nil
 }
 
-// fill makes the steps whose condition holds.
+// fill evaluates the steps whose conditions are true.
 func (r *rule) fill(vars map[string]any) ([]*remediationv1.Step, error) {
 	var out []*remediationv1.Step
 	for i, s := range r.steps {

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// allowList says which hosts may be called and which private addresses may be dialled.
+// allowList restricts webhook targets to prevent server-side request forgery.
 type allowList struct {
-	hosts    map[string]bool // lower case, names and addresses
+	hosts    map[string]bool // lower-case names and addresses
 	prefixes []netip.Prefix
 }
 
-// newAllowList reads the entries; the host of base, the operator's own address, is allowed too.
+// newAllowList allows entries and the host of the configured URL base.
 func newAllowList(entries []string, base string) allowList {
 	a := allowList{hosts: map[string]bool{}}
 	if u, err := url.Parse(base); err == nil && base != "" {
@@ -36,13 +36,13 @@ func newAllowList(entries []string, base string) allowList {
 	return a
 }
 
-// checkURL says why u may not be called: its form, or its host.
+// checkURL rejects URLs with an unsupported scheme, credentials or an unlisted host.
 func (a allowList) checkURL(u *url.URL) error {
 	switch {
 	case u.Scheme != "https" && u.Scheme != "http":
-		return fmt.Errorf("scheme %q, want https or http", u.Scheme)
+		return fmt.Errorf("scheme must be https or http, got %q", u.Scheme)
 	case u.User != nil:
-		return fmt.Errorf("address of %s with a user in it, want none", u.Hostname())
+		return fmt.Errorf("URL for %s must not contain credentials", u.Hostname())
 	}
 	host := strings.ToLower(u.Hostname())
 	if a.hosts[host] {
@@ -51,19 +51,19 @@ func (a allowList) checkURL(u *url.URL) error {
 	if addr, err := netip.ParseAddr(host); err == nil && a.listed(addr.Unmap()) {
 		return nil
 	}
-	return fmt.Errorf("host %q is not in the list of hosts that may be called", host)
+	return fmt.Errorf("host %q is not in the webhook allowlist", host)
 }
 
-// checkDial says why an address may not be dialled. It sees what the name was resolved to at that moment, so a name
-// that changes its mind, or an address in another spelling, gains nothing.
+// checkDial rejects unlisted private addresses. It runs after name resolution, which defeats DNS
+// rebinding and alternative address notations.
 func (a allowList) checkDial(address string) error {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil {
-		return refusal{fmt.Errorf("dial %s: not an address", address)}
+		return permanentError{fmt.Errorf("dial %s: invalid address", address)}
 	}
 	addr := ap.Addr().Unmap().WithZone("")
-	if private(addr) && !a.listed(addr) {
-		return refusal{fmt.Errorf("dial %s: a private or special address that is not listed", addr)}
+	if isPrivate(addr) && !a.listed(addr) {
+		return permanentError{fmt.Errorf("dial %s: private or special address is not allowed", addr)}
 	}
 	return nil
 }
@@ -77,9 +77,9 @@ func (a allowList) listed(addr netip.Addr) bool {
 	return false
 }
 
-// private reports addresses that do not lead to another host of the internet, or may lead to one of ours. The clouds'
-// metadata services are among them: 169.254.169.254, fd00:ec2::254, 100.100.100.200.
-func private(addr netip.Addr) bool {
+// isPrivate reports whether addr is not a public internet address. That includes the cloud metadata
+// endpoints 169.254.169.254, fd00:ec2::254 and 100.100.100.200.
+func isPrivate(addr netip.Addr) bool {
 	if !addr.IsGlobalUnicast() || addr.IsPrivate() {
 		return true // also loopback, link-local, multicast, unspecified, broadcast
 	}
@@ -91,8 +91,8 @@ func private(addr netip.Addr) bool {
 	return false
 }
 
-// specialRanges are the ranges of the IANA special-purpose registries that net/netip has no method for. The last ones
-// carry an IPv4 address within an IPv6 one.
+// specialRanges lists IANA special-purpose ranges that net/netip does not classify. The last five
+// embed IPv4 addresses.
 var specialRanges = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"),
 	netip.MustParsePrefix("100.64.0.0/10"), // carrier-grade NAT
@@ -111,7 +111,7 @@ var specialRanges = []netip.Prefix{
 	netip.MustParsePrefix("2001::/32"),
 }
 
-// newTransport makes a transport that dials only what a allows, and knows no proxy.
+// newTransport returns a transport that enforces the allowlist and ignores proxy settings.
 func newTransport(a allowList) *http.Transport {
 	dialer := &net.Dialer{
 		Timeout: callTimeout,
@@ -124,13 +124,13 @@ func newTransport(a allowList) *http.Transport {
 		MaxResponseHeaderBytes: 64 << 10,
 		IdleConnTimeout:        30 * time.Second,
 		MaxIdleConns:           4,
-		DisableCompression:     true, // nothing is unpacked, so nothing can burst
+		DisableCompression:     true, // prevents decompression bombs
 		ForceAttemptHTTP2:      true,
 	}
 }
 
-// hostName reports a name of letters, digits, '-', '_' and '.', or an IP address.
-func hostName(s string) bool {
+// isHost reports whether s is an IP address or consists of host name characters.
+func isHost(s string) bool {
 	if _, err := netip.ParseAddr(s); err == nil {
 		return true
 	}

@@ -17,23 +17,22 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
-// maxDetail bounds what an audit entry and a step say, in bytes.
+// maxDetail limits audit details and step results, in bytes.
 const maxDetail = 2 << 10
 
-// errNoPlan says that there is no plan with the id.
 var errNoPlan = errors.New("no such plan")
 
-// event is a change of a plan, and what the audit trail says of it.
+// event is a plan change with its audit fields.
 type event struct {
 	name   string
 	actor  string
 	detail string
-	// change makes the change in a copy of the plan; nil: only the state of the event's name.
+	// change, if set, makes further modifications to a copy of the plan.
 	change func(*remediationv1.Remediation)
 }
 
-// record writes an event: first the audit trail, then the plan in the state that the event leads to. The move must be
-// legal. It gives the plan as it is now.
+// record validates an event's state transition, writes the audit entry and then the plan, and
+// returns the updated plan.
 func (s *Service) record(id string, e event) (*remediationv1.Remediation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,10 +46,10 @@ func (s *Service) recordLocked(id string, e event) (*remediationv1.Remediation, 
 	}
 	to, known := plan.AfterEvent(e.name)
 	if !known {
-		return nil, fmt.Errorf("event %q is not known", e.name)
+		return nil, fmt.Errorf("unknown event %q", e.name)
 	}
-	if to != plan.Running || p.GetState() != plan.Running { // steps follow each other within RUNNING
-		if err := plan.Move(p.GetState(), to); err != nil {
+	if to != plan.Running || p.GetState() != plan.Running { // step events stay in RUNNING
+		if err := plan.CheckTransition(p.GetState(), to); err != nil {
 			return nil, err
 		}
 	}
@@ -61,10 +60,10 @@ func (s *Service) recordLocked(id string, e event) (*remediationv1.Remediation, 
 	return next, s.store(next, to, e)
 }
 
-// store appends the event and puts the plan in state to. The caller holds mu.
+// store appends the event and saves the plan in state to. The caller holds mu.
 func (s *Service) store(next *remediationv1.Remediation, to remediationv1.RemediationState, e event) error {
 	now := s.deps.Now()
-	if err := s.audit.Append(now, next.GetId(), e.name, e.actor, clip(e.detail, maxDetail)); err != nil {
+	if err := s.audit.Append(now, next.GetId(), e.name, e.actor, truncate(e.detail, maxDetail)); err != nil {
 		return err
 	}
 	if to != next.GetState() {
@@ -75,11 +74,11 @@ func (s *Service) store(next *remediationv1.Remediation, to remediationv1.Remedi
 	return s.put(next)
 }
 
-// put stores a plan and drops the oldest beyond the limit from memory, as the table does. The caller holds mu or is New.
+// put saves a plan and mirrors the table's eviction in memory. The caller holds mu, except in New.
 func (s *Service) put(p *remediationv1.Remediation) error {
 	if err := s.table.Put(p.GetId(), p); err != nil {
-		// The trail is ahead of the plans now; the next start puts that right.
-		s.audit.Break(err)
+		// The audit log is now ahead of the plans. A restart reconciles them.
+		s.audit.Fail(err)
 		return err
 	}
 	s.plans[p.GetId()] = p
@@ -89,7 +88,7 @@ func (s *Service) put(p *remediationv1.Remediation) error {
 			oldest = min(oldest, id)
 		}
 		delete(s.plans, oldest)
-		s.audit.Forget(oldest)
+		s.audit.Evict(oldest)
 	}
 	if s.deps.OnChange != nil {
 		s.deps.OnChange("remediation", p.GetId())
@@ -97,7 +96,7 @@ func (s *Service) put(p *remediationv1.Remediation) error {
 	return nil
 }
 
-// all gives the plans, oldest first; they are not to be changed.
+// all returns the plans, oldest first. The caller must not modify them.
 func (s *Service) all() []*remediationv1.Remediation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,8 +108,8 @@ func (s *Service) all() []*remediationv1.Remediation {
 	return out
 }
 
-// reconcile loads the plans and brings them to where the audit trail says they had come. A plan that is ahead of
-// the trail means that the trail has lost its end: then the trail is broken.
+// reconcile loads the plans and advances them to their audited state. A plan that is ahead of the
+// audit log means that the log was truncated.
 func (s *Service) reconcile() error {
 	rows, _, err := s.table.List("", maxPlans, nil)
 	if err != nil {
@@ -119,30 +118,30 @@ func (s *Service) reconcile() error {
 	for _, p := range rows {
 		s.plans[p.GetId()] = p
 	}
-	if s.audit.Broken() == nil {
+	if s.audit.Err() == nil {
 		for _, p := range rows {
-			if err := s.follow(p); err != nil {
+			if err := s.reconcilePlan(p); err != nil {
 				return err
 			}
 		}
 	}
-	if err := s.audit.Broken(); err != nil {
-		s.deps.Log.Error("audit trail is broken, nothing will be proposed or done", "error", err)
+	if err := s.audit.Err(); err != nil {
+		s.deps.Log.Error("audit log verification failed; remediation is disabled", "error", err)
 	}
 	return nil
 }
 
-// follow brings one plan to the state of its last audit entry.
-func (s *Service) follow(p *remediationv1.Remediation) error {
-	entries := s.audit.Of(p.GetId())
+// reconcilePlan advances a plan to the state of its last audit entry.
+func (s *Service) reconcilePlan(p *remediationv1.Remediation) error {
+	entries := s.audit.Entries(p.GetId())
 	if len(entries) == 0 {
-		s.audit.Break(fmt.Errorf("plan %s is not in it", p.GetId()))
+		s.audit.Fail(fmt.Errorf("no entries for plan %s", p.GetId()))
 		return nil
 	}
 	last := entries[len(entries)-1]
 	state, known := plan.AfterEvent(last.GetEvent())
 	if !known || !plan.Reached(state, p.GetState()) {
-		s.audit.Break(fmt.Errorf("plan %s is %s, the last entry is %q", p.GetId(), plan.Name(p.GetState()), last.GetEvent()))
+		s.audit.Fail(fmt.Errorf("plan %s is %s, but its last entry is %q", p.GetId(), plan.Name(p.GetState()), last.GetEvent()))
 		return nil
 	}
 	if state == p.GetState() {
@@ -159,8 +158,8 @@ func (s *Service) follow(p *remediationv1.Remediation) error {
 	return s.put(next)
 }
 
-// clip cuts s to at most n bytes of valid UTF-8.
-func clip(s string, n int) string {
+// truncate shortens s to at most n bytes of valid UTF-8.
+func truncate(s string, n int) string {
 	s = strings.ToValidUTF8(s, "\uFFFD")
 	if len(s) <= n {
 		return s
