@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGroupingAccuracy measures against labelled files when LOG_LABELS names a folder of them: CSV with the columns
-// Content and EventId. The files are not ours to ship, so nothing is asserted.
+// TestGroupingAccuracy logs the accuracy on the labelled CSV files (columns Content and
+// EventId) in the directory $LOG_LABELS. The files cannot be redistributed, so nothing is asserted.
 func TestGroupingAccuracy(t *testing.T) {
 	dir := os.Getenv("LOG_LABELS")
 	if dir == "" {
-		t.Skip("LOG_LABELS names no folder")
+		t.Skip("LOG_LABELS is not set")
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.csv"))
 	require.NoError(t, err)

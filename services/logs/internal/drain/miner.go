@@ -9,30 +9,30 @@ import (
 )
 
 const (
-	// similarity is the least share of a template's constants that a line must repeat to join it.
+	// similarity is the fraction of a template's constants that a line must match to join it.
 	similarity = 0.6
-	// keep is the share of its first constants that a template never falls below.
+	// keep is the fraction of its original constants that a template must retain.
 	keep = 0.4
-	// maxKeys is how many tokens the tree tells apart at one length (Drain's max child).
+	// maxKeys limits the key tokens per line length (Drain's maxChild).
 	maxKeys = 100
-	// patience is how many templates may differ in little before they are taken for one with a variable: "VM started"
-	// and "VM stopped" are two events, but a word that has taken a fifth form is a value.
-	patience = 4
-	// maxAliases bounds the ids that a template remembers of those it took in.
+	// maxVariants is how many similar templates stay separate before they are merged: "VM started"
+	// and "VM stopped" are distinct events, but a word with a fifth variant is a value.
+	maxVariants = 4
+	// maxAliases limits the IDs of merged templates that a template remembers.
 	maxAliases = 256
-	// maxExample bounds the bytes of the one line that is kept.
+	// maxExample limits the example line, in bytes.
 	maxExample = 1 << 10
 )
 
 // Limits bounds a Miner.
 type Limits struct {
-	// Templates is the most templates held beside Other; at least 1.
+	// Templates is the maximum number of templates, excluding Other. It must be positive.
 	Templates int
-	// Tokens is how many tokens of a line are looked at; at least 1.
+	// Tokens is the maximum number of tokens used per line. It must be positive.
 	Tokens int
 }
 
-// Miner holds the templates of one service. It serves one goroutine.
+// Miner holds the templates of one service. It is not safe for concurrent use.
 type Miner struct {
 	service   string
 	limits    Limits
@@ -47,7 +47,7 @@ type Miner struct {
 	near      []*Template // scratch of find
 }
 
-// Line is what is mined.
+// Line is an input to Add.
 type Line struct {
 	Text     string
 	Time     time.Time
@@ -66,7 +66,7 @@ func New(service string, limits Limits) *Miner {
 	}
 }
 
-// Restore takes in a template as Changed gave it, before the first Add.
+// Restore loads a template returned by Changed. Call it before the first Add.
 func (m *Miner) Restore(t Template) {
 	t.Hits, t.changed = 0, false
 	if t.ID == m.other.ID {
@@ -77,7 +77,7 @@ func (m *Miner) Restore(t Template) {
 	m.insert(&t)
 }
 
-// Add counts a line and returns the template it is counted under, which stays the Miner's own.
+// Add counts a line and returns its template, which the Miner continues to own.
 func (m *Miner) Add(line Line) *Template {
 	m.lines++
 	t := m.find(m.scan.Scan(line.Text, m.limits.Tokens), line)
@@ -104,7 +104,8 @@ func (m *Miner) All(yield func(*Template) bool) {
 	}
 }
 
-// Changed gives copies of the templates that differ since the last call, and the ids of those that are gone.
+// Changed returns copies of the templates modified since the last call, and the IDs of those
+// removed.
 func (m *Miner) Changed() (changed []Template, removed []ID) {
 	for _, t := range m.changed {
 		if !t.changed {
@@ -120,8 +121,8 @@ func (m *Miner) Changed() (changed []Template, removed []ID) {
 	return changed, removed
 }
 
-// find gives the template of a line: one that has it in its own leaf or in the common leaf of its length, else a new
-// one, or, once there are too many that nearly have it, the nearest of them, widened.
+// find returns a matching template from the line's leaf or the shared leaf for its length.
+// Otherwise it creates one or, if there are too many near matches, generalizes the nearest.
 func (m *Miner) find(tokens Tokens, line Line) *Template {
 	if tokens.Len() == 0 {
 		return m.other
@@ -138,7 +139,7 @@ func (m *Miner) find(tokens Tokens, line Line) *Template {
 	switch {
 	case full:
 		return t
-	case len(m.near) < patience:
+	case len(m.near) < maxVariants:
 		return m.create(tokens, leaf, line)
 	}
 	t.widen(tokens)
@@ -150,8 +151,8 @@ func (m *Miner) find(tokens Tokens, line Line) *Template {
 	return t
 }
 
-// search gives the template whose constants are all in the line, the one with the most (full), else the nearest of
-// those that the line may join, which are added to m.near; nil for none.
+// search returns the most specific full match, the nearest partial match, or nil. It appends
+// partial matches to m.near.
 func (m *Miner) search(templates []*Template, line Tokens) (found *Template, full bool) {
 	most := -1
 	for _, t := range templates {
@@ -183,7 +184,7 @@ func nearer(a, b *Template) bool {
 	return bytes.Compare(a.ID[:], b.ID[:]) < 0
 }
 
-// absorb makes u, all of whose lines t has, a part of t.
+// absorb merges u into t, which must cover it.
 func (m *Miner) absorb(t, u *Template) {
 	m.remove(u)
 	t.Count += u.Count
@@ -196,7 +197,7 @@ func (m *Miner) absorb(t, u *Template) {
 	m.removed = append(m.removed, u.ID)
 }
 
-// create starts a template with the line. An id that is taken, which only a collision of hashes can do, is shared.
+// create adds a template for the line. On a hash collision, the ID is shared.
 func (m *Miner) create(tokens Tokens, leaf Leaf, line Line) *Template {
 	form := tokens.Text()
 	id := makeID(m.service, form)
@@ -269,8 +270,9 @@ func (m *Miner) remove(t *Template) {
 	}
 }
 
-// touch raises the rank of t: the base-2 logarithm of a count of uses that halves every halfLife lines, taken back to
-// line 0. So ranks of any age compare as they are, and a rare template outlives a flood of lines that never return.
+// touch updates the eviction rank of t: the log2 of a use count that halves every halfLife lines,
+// normalized to line 0 so that ranks stay comparable. A rare template thus outlives a flood of
+// unique lines.
 func (m *Miner) touch(t *Template) {
 	now := m.lines / (100 * float64(m.limits.Templates))
 	t.rank = now + math.Log2(1+math.Exp2(t.rank-now))
@@ -283,7 +285,7 @@ func (m *Miner) mark(t *Template) {
 	}
 }
 
-// see takes in the times and severity of lines.
+// see updates the time range and maximum severity.
 func (t *Template) see(first, last time.Time, severity int32) {
 	if t.First.IsZero() || first.Before(t.First) {
 		t.First = first
@@ -294,10 +296,10 @@ func (t *Template) see(first, last time.Time, severity int32) {
 	t.Severity = max(t.Severity, severity)
 }
 
-// cut gives a copy of at most n bytes of s that ends with a whole rune.
+// cut returns a copy of s truncated to n bytes at a rune boundary.
 func cut(s string, n int) string { return strings.Clone(s[:whole(s, n)]) }
 
-// whole gives the length, at most n, of the part of s that ends with a whole rune.
+// whole returns the last rune boundary in s at or before n.
 func whole(s string, n int) int {
 	if len(s) <= n {
 		return len(s)

@@ -13,7 +13,7 @@ import (
 
 func line(text string) Line { return Line{Text: text, Time: time.Unix(1, 0), Severity: 9} }
 
-func TestLinesThatDifferInValuesShareATemplate(t *testing.T) {
+func TestValuesAreMasked(t *testing.T) {
 	m := New("cart", Limits{Templates: 10, Tokens: 64})
 	a := m.Add(line("added 3 x EZ-58376 to cart d0c32ad3-b583-50c1-1b24-2a7db17b19f1 in 15ms"))
 	b := m.Add(line("added 12 x FY-1 to cart 00000000-b583-50c1-1b24-2a7db17b19f1 in 1.5s"))
@@ -21,7 +21,7 @@ func TestLinesThatDifferInValuesShareATemplate(t *testing.T) {
 	require.NotSame(t, a, b, "one odd word makes two templates at first")
 }
 
-func TestFewStatesOfAWordStayApart(t *testing.T) {
+func TestFewVariantsStaySeparate(t *testing.T) {
 	m := New("compute", Limits{Templates: 10, Tokens: 64})
 	for _, state := range []string{"Started", "Paused", "Resumed", "Stopped"} {
 		m.Add(line("instance 7 VM " + state + " (Lifecycle Event)"))
@@ -29,7 +29,7 @@ func TestFewStatesOfAWordStayApart(t *testing.T) {
 	require.Equal(t, 4, m.Len())
 }
 
-func TestAWordWithManyFormsBecomesAWildcardAndTakesItsFormsIn(t *testing.T) {
+func TestManyVariantsMerge(t *testing.T) {
 	m := New("mail", Limits{Templates: 10, Tokens: 64})
 	var ids []ID
 	for _, user := range []string{"ann", "bob", "carol", "dave", "eve", "fred"} {
@@ -45,7 +45,7 @@ func TestAWordWithManyFormsBecomesAWildcardAndTakesItsFormsIn(t *testing.T) {
 	require.Len(t, removed, 3)
 }
 
-func TestTheIDStaysWhenTheTemplateWidens(t *testing.T) {
+func TestIDSurvivesGeneralization(t *testing.T) {
 	m := New("mail", Limits{Templates: 10, Tokens: 64})
 	for range 2 {
 		m.Add(line("user ann has logged in from home"))
@@ -62,7 +62,7 @@ func TestTheIDStaysWhenTheTemplateWidens(t *testing.T) {
 	require.NotEqual(t, first.ID, other.ID)
 }
 
-func TestAFloodOfUniqueLinesLeavesTheUsedTemplates(t *testing.T) {
+func TestUniqueLinesDoNotEvictUsedTemplates(t *testing.T) {
 	m := New("web", Limits{Templates: 20, Tokens: 64})
 	for range 50 {
 		m.Add(line("checkout failed: card declined"))
@@ -78,14 +78,14 @@ func TestAFloodOfUniqueLinesLeavesTheUsedTemplates(t *testing.T) {
 	require.Positive(t, m.other.Count)
 }
 
-func TestALineWithoutWordsIsCountedUnderOther(t *testing.T) {
+func TestEmptyLineCountsAsOther(t *testing.T) {
 	m := New("web", Limits{Templates: 1, Tokens: 4})
 	require.Equal(t, Other, m.Add(line(" \t ")).Text())
 	require.Equal(t, "<*>", m.Add(line("17 18")).Text())
 	require.EqualValues(t, 2, total(m))
 }
 
-func TestALongLineIsCountedByItsStart(t *testing.T) {
+func TestLongLineIsTruncated(t *testing.T) {
 	m := New("web", Limits{Templates: 5, Tokens: 8})
 	long := strings.Repeat("word ", 100_000)
 	a := m.Add(line(long))
@@ -94,7 +94,7 @@ func TestALongLineIsCountedByItsStart(t *testing.T) {
 	require.Len(t, a.Example, maxExample)
 }
 
-func TestTheExampleEndsWithAWholeRune(t *testing.T) {
+func TestExampleEndsAtRuneBoundary(t *testing.T) {
 	m := New("web", Limits{Templates: 5, Tokens: 8})
 	require.True(t, utf8.ValidString(m.Add(line("x"+strings.Repeat("é", 1000))).Example))
 }
@@ -109,7 +109,7 @@ func words() *rapid.Generator[string] {
 	return rapid.Map(rapid.SliceOfN(word, 0, 8), func(w []string) string { return strings.Join(w, " ") })
 }
 
-func TestCountsAlwaysAddUpToTheLinesSeen(t *testing.T) {
+func TestCountsSumToLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := New("s", Limits{Templates: rapid.IntRange(1, 8).Draw(t, "templates"), Tokens: rapid.IntRange(1, 6).Draw(t, "tokens")})
 		stored := map[ID]Template{}
@@ -131,7 +131,7 @@ func TestCountsAlwaysAddUpToTheLinesSeen(t *testing.T) {
 	})
 }
 
-func TestALineFindsItsTemplateAgainWhileItLives(t *testing.T) {
+func TestLineKeepsMatchingItsTemplate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := New("s", Limits{Templates: 1000, Tokens: 6})
 		lines := rapid.SliceOfN(words(), 1, 150).Draw(t, "lines")
@@ -149,7 +149,7 @@ func TestALineFindsItsTemplateAgainWhileItLives(t *testing.T) {
 	})
 }
 
-func TestATemplateKeepsItsShareOfConstants(t *testing.T) {
+func TestTemplateRetainsConstants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := New("s", Limits{Templates: 50, Tokens: 8})
 		for _, l := range rapid.SliceOfN(words(), 1, 200).Draw(t, "lines") {

@@ -5,19 +5,20 @@ import (
 	"unicode/utf8"
 )
 
-// Wildcard stands for what varies.
+// Wildcard replaces the variable parts of a template.
 const Wildcard = "<*>"
 
-// maxLineBytes is how much of a line is looked at; what follows has no part in its template.
+// maxLineBytes limits the prefix of a line that is mined.
 const maxLineBytes = 4 << 10
 
 // maxQuote bounds how long a quoted value may be.
 const maxQuote = 1 << 10
 
-// Scanner cuts lines into tokens and masks their values. The zero value is ready; it serves one goroutine.
+// Scanner tokenizes lines and masks values. The zero value is ready to use. It is not safe for
+// concurrent use.
 //
-// The tokens of a line join to its canonical form: blanks collapsed to one, which leads the token after it, and values
-// as <*>. Values with nothing but separators between them are one <*>, so lists of any length look alike.
+// Concatenating the tokens yields the line's canonical form, in which whitespace is collapsed and
+// attached to the next token. Values separated only by punctuation become a single <*>.
 type Scanner struct {
 	line   string
 	form   []byte // canonical form so far
@@ -28,7 +29,7 @@ type Scanner struct {
 	text   int    // index of the quote that ends text which is scanned and not masked; -1 outside
 }
 
-// Scan cuts line into at most limit tokens; the rest of the line is left out. What it gives is valid until the next Scan.
+// Scan returns the first limit tokens of line. They are valid until the next call.
 func (s *Scanner) Scan(line string, limit int) Tokens {
 	line = line[:whole(line, maxLineBytes)]
 	s.line, s.form, s.ends, s.start, s.masked = line, s.form[:0], s.ends[:0], 0, -1
@@ -42,7 +43,7 @@ func (s *Scanner) Scan(line string, limit int) Tokens {
 	return Tokens{form: s.form, ends: s.ends}
 }
 
-// step takes in what starts at i and returns where to go on.
+// step consumes the input at i and returns the next offset.
 func (s *Scanner) step(i int) int {
 	switch c := s.line[i]; {
 	case blank(c):
@@ -79,10 +80,11 @@ func (s *Scanner) step(i int) int {
 	return end
 }
 
-// assignment masks the value after an equals sign, unless it is text in its own right (msg=…) or opens a bracket.
+// assignment masks the value after an equals sign, unless it is a message (msg=…) or opens a
+// bracket.
 func (s *Scanner) assignment(i int) int {
 	key := s.form[s.start:]
-	text := telling(key)
+	text := isMessageKey(key)
 	i++
 	s.literal("=")
 	s.closeToken()
@@ -104,7 +106,7 @@ func (s *Scanner) assignment(i int) int {
 	return end
 }
 
-// valueEnd gives the end of the value at i: a list in brackets, or what goes up to a blank, separator, quote or '='.
+// valueEnd returns the end of the bracketed list or delimited value at i.
 func valueEnd(line string, i int) int {
 	if line[i] == '[' {
 		if n := strings.IndexByte(line[i:], ']'); n > 0 && !strings.Contains(line[i:i+n], "=") {
@@ -117,7 +119,7 @@ func valueEnd(line string, i int) int {
 	return i
 }
 
-// quoted masks what a pair of quotes holds. A quoted key of JSON stays, and so does text in its own right.
+// quoted masks a quoted string, unless it is a JSON key or a message.
 func (s *Scanner) quoted(i int) int {
 	quote := s.line[i : i+1]
 	end := closing(s.line, i)
@@ -131,7 +133,7 @@ func (s *Scanner) quoted(i int) int {
 		return end + 2
 	}
 	n := len(s.ends)
-	if requestLine(s.line[i+1:end]) || n > 0 && len(s.form) == s.start && telling(s.form[s.tokenStart(n-1):s.ends[n-1]]) {
+	if requestLine(s.line[i+1:end]) || n > 0 && len(s.form) == s.start && isMessageKey(s.form[s.tokenStart(n-1):s.ends[n-1]]) {
 		s.text = end
 		s.literal(quote)
 		return i + 1
@@ -142,7 +144,7 @@ func (s *Scanner) quoted(i int) int {
 	return end + 1
 }
 
-// mask writes a <*>, or lets the last one stand for this value too when only separators came since.
+// mask writes a wildcard, merging it with the previous one if only separators intervene.
 func (s *Scanner) mask() {
 	if s.masked >= 0 {
 		s.form = s.form[:s.masked]
@@ -154,7 +156,7 @@ func (s *Scanner) mask() {
 	s.masked, s.before = len(s.form), len(s.ends)
 }
 
-// literal writes text that stays.
+// literal writes unmasked text.
 func (s *Scanner) literal(text string) {
 	s.form = append(s.form, text...)
 	if s.masked >= 0 && !listSeparator(text) {
@@ -170,7 +172,7 @@ func (s *Scanner) closeToken() {
 	}
 }
 
-// hasWord tells that the open token holds more than separators, so that a separator may end it.
+// hasWord reports whether the current token contains anything but separators.
 func (s *Scanner) hasWord() bool {
 	for _, c := range s.form[s.start:] {
 		if c != ' ' && !separator(c) {
@@ -189,8 +191,8 @@ func (s *Scanner) tokenStart(n int) int {
 	return s.ends[n-1]
 }
 
-// closing gives the index of the quote that closes the one at i, or -1; a backslash hides the byte after it. It looks
-// maxQuote bytes ahead, so that a line of quotes is not quadratic.
+// closing returns the index of the unescaped quote that closes the one at i, or -1. Lookahead is
+// limited to maxQuote bytes to avoid quadratic time.
 func closing(line string, i int) int {
 	for j := i + 1; j < min(len(line), i+maxQuote); j++ {
 		switch line[j] {
@@ -203,8 +205,8 @@ func closing(line string, i int) int {
 	return -1
 }
 
-// wordEnd gives the end of the word that starts at i. A colon belongs to it when a word goes on behind it (10:15, ::1).
-// An equals sign belongs to a path or URL (its query), else it ends the word.
+// wordEnd returns the end of the word at i. Words include inner colons (10:15, ::1) and, in paths
+// and URLs, equals signs.
 func wordEnd(line string, i int) int {
 	j := i
 	path := line[i] == '/'
@@ -223,8 +225,8 @@ func wordEnd(line string, i int) int {
 	return max(j, i+1)
 }
 
-// telling reports a key whose value is a message or a class of messages, and not a variable of one.
-func telling(key []byte) bool {
+// isMessageKey reports whether a key's value is a message or category rather than a variable.
+func isMessageKey(key []byte) bool {
 	if n := len(key); n > 0 && (key[n-1] == '=' || key[n-1] == ':') {
 		key = key[:n-1]
 	}
@@ -239,7 +241,7 @@ func telling(key []byte) bool {
 	return false
 }
 
-// requestLine reports text like `GET /cart HTTP/1.1`, whose method tells more than that something was quoted.
+// requestLine reports whether text resembles `GET /cart HTTP/1.1`, whose method should be kept.
 func requestLine(text string) bool {
 	i := 0
 	for i < len(text) && text[i] >= 'A' && text[i] <= 'Z' {

@@ -13,44 +13,44 @@ import (
 // ID identifies a template; it is stable over restarts and machines.
 type ID [8]byte
 
-// String gives 16 lower-case hex digits.
+// String returns 16 lower-case hex digits.
 func (d ID) String() string { return hex.EncodeToString(d[:]) }
 
-// MarshalText gives what String gives.
+// MarshalText implements encoding.TextMarshaler.
 func (d ID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, d[:]), nil }
 
 // UnmarshalText reads 16 hex digits.
 func (d *ID) UnmarshalText(text []byte) error {
 	if len(text) != 2*len(d) {
-		return fmt.Errorf("%d characters, want %d hex digits", len(text), 2*len(d))
+		return fmt.Errorf("must be %d hex digits, got %d characters", 2*len(d), len(text))
 	}
 	if _, err := hex.Decode(d[:], text); err != nil {
-		return fmt.Errorf("%q, want %d hex digits", text, 2*len(d))
+		return fmt.Errorf("must be %d hex digits, got %q", 2*len(d), text)
 	}
 	return nil
 }
 
-// Other is the text of the template that gathers what no other has room for.
+// Other is the text of the overflow template.
 const Other = "other"
 
-// Template is a mined text with what was counted under it.
+// Template is a mined pattern with its statistics.
 type Template struct {
 	ID ID
 	// Leaf is where the tree keeps it.
 	Leaf Leaf
 	// Tokens join to the text.
 	Tokens []string
-	// Floor is the least number of constant tokens it may be left with.
+	// Floor is the minimum number of constant tokens.
 	Floor int
 	// Count is how many lines are accounted to it. For Other that includes the counts of evicted templates.
 	Count uint64
-	// Hits is how many lines came to it since the owner of the Miner last set it to 0.
+	// Hits counts lines since the caller last reset it.
 	Hits uint64
 	// First and Last bound the times of its lines.
 	First, Last time.Time
 	// Severity is the highest severity number seen.
 	Severity int32
-	// Aliases are the ids of templates that were found to be this one, latest last.
+	// Aliases lists the IDs of templates merged into this one, oldest first.
 	Aliases []ID
 	// Example is the start of the line that made it.
 	Example string
@@ -59,14 +59,14 @@ type Template struct {
 	changed bool
 }
 
-// Leaf names a leaf of the tree: the number of tokens, and the first token without a value, or "" for the leaf of
-// lines without one and of those that came when the level was full.
+// Leaf identifies a tree leaf by token count and key token. The key is empty for lines without a
+// constant token and for keys beyond maxKeys.
 type Leaf struct {
 	Length int
 	Token  string
 }
 
-// Text gives the template with <*> for what varies.
+// Text returns the template with wildcards.
 func (t *Template) Text() string { return strings.Join(t.Tokens, "") }
 
 // match compares line with the template, position by position: how many constants agree, and of how many.
@@ -83,7 +83,8 @@ func (t *Template) match(line Tokens) (equal, constants int) {
 	return equal, constants
 }
 
-// widen puts a wildcard where the line differs; it tells whether the text has changed.
+// widen replaces the tokens that differ from the line with wildcards and reports whether any
+// changed.
 func (t *Template) widen(line Tokens) bool {
 	widened := false
 	for i, token := range t.Tokens {
@@ -98,7 +99,7 @@ func (t *Template) widen(line Tokens) bool {
 	return widened
 }
 
-// covers tells that every line of u, a template of the same leaf, is one of t's too.
+// covers reports whether t matches every line of u, a template in the same leaf.
 func (t *Template) covers(u *Template) bool {
 	for i, token := range t.Tokens {
 		if token != u.Tokens[i] && !wild(token) {
@@ -108,7 +109,8 @@ func (t *Template) covers(u *Template) bool {
 	return true
 }
 
-// wildFor makes the wildcard for two tokens; the blank before and the separator behind stay when they have both.
+// wildFor returns the wildcard for two tokens, keeping a shared leading space and trailing
+// separator.
 func wildFor(a string, b []byte) string {
 	w := Wildcard
 	if a[0] == ' ' && b[0] == ' ' {
@@ -120,7 +122,7 @@ func wildFor(a string, b []byte) string {
 	return w
 }
 
-// wild tells that a token holds a value and nothing else that is worth comparing.
+// wild reports whether a token is a wildcard without comparable text.
 func wild[T string | []byte](token T) bool {
 	i := 0
 	found := false
@@ -138,7 +140,7 @@ func wild[T string | []byte](token T) bool {
 	return found
 }
 
-// Tokens is a line cut up; it belongs to the Scanner that made it.
+// Tokens is a tokenized line. It aliases its Scanner's buffers.
 type Tokens struct {
 	form []byte
 	ends []int
@@ -147,7 +149,7 @@ type Tokens struct {
 // Len is the number of tokens.
 func (t Tokens) Len() int { return len(t.ends) }
 
-// At gives token i.
+// At returns token i.
 func (t Tokens) At(i int) []byte {
 	if i == 0 {
 		return t.form[:t.ends[0]]
@@ -155,7 +157,7 @@ func (t Tokens) At(i int) []byte {
 	return t.form[t.ends[i-1]:t.ends[i]]
 }
 
-// Text gives the canonical form.
+// Text returns the canonical form.
 func (t Tokens) Text() string { return string(t.form) }
 
 // strings copies the tokens out of the Scanner.
@@ -168,7 +170,7 @@ func (t Tokens) strings() []string {
 	return out
 }
 
-// key gives the first token without a value; nil when there is none.
+// key returns the first token without a value; nil when there is none.
 func (t Tokens) key() []byte {
 	for i := range t.ends {
 		if token := t.At(i); !bytes.Contains(token, []byte(Wildcard)) {

@@ -2,8 +2,8 @@ package drain
 
 import "strings"
 
-// word writes a word of the line, its values masked: as a whole when it is a path, URL, address, UUID or hex number, else
-// segment by segment, so that numbers, times, IP addresses, versions and counted names (blk_12, node-3) are all seen.
+// word writes a word with its values masked. Paths, URLs, addresses, UUIDs and hex numbers are
+// masked entirely, and other words (blk_12, node-3) by segment.
 func (s *Scanner) word(w string) {
 	body := strings.TrimRight(w, ".!?…")
 	if body == "" {
@@ -39,7 +39,8 @@ func wholeValue(w string) bool {
 	return at > 0 && strings.IndexByte(w[at:], '.') > 1 || host(w)
 }
 
-// host reports a name of at least three labels that has a port, or two digits, which a package's name seldom has.
+// host detects host names: three or more labels with a port or two digits, which package names
+// rarely have.
 func host(w string) bool {
 	name, port, found := strings.Cut(w, ":")
 	dots, digits := 0, 0
@@ -59,7 +60,7 @@ func host(w string) bool {
 	return dots >= 2 && digits >= 2
 }
 
-// dateWords gives the length of the day and month that line starts with ("Sun Jul"), else 0.
+// dateWords returns the length of the day and month that line starts with ("Sun Jul"), else 0.
 func dateWords(line string) int {
 	const days, months = "MonTueWedThuFriSatSun", "JanFebMarAprMayJunJulAugSepOctNovDec"
 	if len(line) < 7 || line[3] != ' ' || len(line) > 7 && wordByte(line[7]) {
@@ -112,7 +113,7 @@ func (s *Scanner) segment(g string) {
 	}
 }
 
-// digitRuns gives where the first run of digits starts, where the last one ends, and how many there are.
+// digitRuns returns where the first run of digits starts, where the last one ends, and how many there are.
 func digitRuns(g string) (first, last, runs int) {
 	for i := range len(g) {
 		if !digit(g[i]) {
