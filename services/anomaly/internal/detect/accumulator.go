@@ -1,0 +1,46 @@
+package detect
+
+// accumulator merges points until they have enough observations to score. The zero value is empty.
+// Rates, gauges and points of unknown weight bypass it.
+type accumulator struct {
+	weight  float64
+	sum     float64 // of value · weight
+	weighed bool    // the series states its observations, so that none stated means none made
+}
+
+// join adds a point and returns the accumulated observation once it is large enough. gap is the
+// seconds since the previous point, or 0.
+func (l *accumulator) join(k Kind, p Point, gap float64) (observation, bool) {
+	if p.Weight > 0 && noises[k].minWeight > 0 {
+		l.weighed = true
+		l.weight += p.Weight
+		l.sum += p.Value * p.Weight
+		if l.weight < noises[k].minWeight {
+			return observation{}, false
+		}
+		p.Value, p.Weight = l.sum/l.weight, l.weight
+	} else if p.Weight == 0 && l.weighed {
+		return observation{}, false
+	}
+	*l = accumulator{weighed: l.weighed}
+	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
+	o.y = k.domain(p.Value)
+	switch {
+	case k == Ratio:
+		o.events, o.trials = p.Value*p.Weight, p.Weight
+	case k == Rate && (p.Weight > 0 || p.Value == 0):
+		o.events, o.trials = p.Value*o.interval, o.interval
+	}
+	return o, true
+}
+
+// interval returns the seconds that a rate point covers, derived from its count or else from gap.
+func interval(k Kind, p Point, gap float64) float64 {
+	switch {
+	case k == Rate && p.Weight > 0 && p.Value > 0:
+		return p.Weight / p.Value
+	case gap > 0:
+		return gap
+	}
+	return 1
+}
