@@ -23,13 +23,12 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
 )
 
-// TestTheDoorsOfSDKsAndAgentsAreSecuredAsThoseOfTelemetry has TLS at all of them, and agents need a token.
-func TestTheDoorsOfSDKsAndAgentsAreSecuredAsThoseOfTelemetry(t *testing.T) {
+func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	dir, as := t.TempDir(), authority.New(t, "any")
 	as.Issue(dir, "localhost")
 	in := func(name string) string { return filepath.Join(dir, name) }
 	authority.Write(t, in("token"), []byte("a-long-random-text-of-a-collector"))
-	authority.Write(t, in("reader"), []byte("a-long-random-text-of-somebody-else"))
+	authority.Write(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
 	authority.Write(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
 	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
 		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
@@ -64,7 +63,7 @@ func TestTheDoorsOfSDKsAndAgentsAreSecuredAsThoseOfTelemetry(t *testing.T) {
 	require.Equal(t, http.StatusOK, ask(http.MethodGet, v.sdks.httpAt.Addr(), "/sampling?service=shop", ""))
 	agents := v.agents.listener.Addr()
 	require.Equal(t, http.StatusUnauthorized, ask(http.MethodPost, agents, opampPath, ""))
-	require.Equal(t, http.StatusForbidden, ask(http.MethodPost, agents, opampPath, "a-long-random-text-of-somebody-else"))
+	require.Equal(t, http.StatusForbidden, ask(http.MethodPost, agents, opampPath, "a-long-random-text-of-a-read-only-user"))
 	require.Equal(t, http.StatusOK, ask(http.MethodPost, agents, opampPath, "a-long-random-text-of-a-collector"))
 
 	conn, err := grpc.NewClient(v.sdks.grpcAt.Addr().String(), grpc.WithTransportCredentials(credentials.NewTLS(known)))

@@ -23,26 +23,28 @@ import (
 )
 
 const (
+	// Path is the HTTP path of the OpAMP endpoint.
 	opampPath       = "/v1/opamp"
-	agentsAtOnce    = 16 // that are written to
+	agentsAtOnce    = 16
 	agentStopTime   = 2 * time.Second
 	agentHeaderTime = 10 * time.Second
 	agentBodyTime   = time.Minute
 	agentIdleTime   = 2 * time.Minute
 )
 
-// agents serves OpAMP. An agent may talk to any voter; what it was told is known there only.
+// Server serves OpAMP over WebSocket and HTTP polling. It is safe for concurrent use.
 type agents struct {
 	log      *slog.Logger
 	now      func() time.Time
 	access   *auth.Control
 	listener *callers
 
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	fleet *fleet.Fleet
 	lines map[fleet.ID]types.Connection // open WebSockets
 }
 
+// NewServer listens on address. An empty address disables the server.
 func newAgents(address string, deps Deps) (*agents, error) {
 	a := &agents{log: deps.Log, now: deps.Now, access: deps.Access, fleet: fleet.New(), lines: map[fleet.ID]types.Connection{}}
 	if address == "" {
@@ -56,7 +58,7 @@ func newAgents(address string, deps Deps) (*agents, error) {
 	return a, nil
 }
 
-// close is for one that is never run.
+// Close releases the listener of a server that was never run.
 func (a *agents) close() error {
 	if a.listener == nil {
 		return nil
@@ -64,7 +66,7 @@ func (a *agents) close() error {
 	return a.listener.Close()
 }
 
-// run answers agents, and tells those that hold a WebSocket what is new for them, until ctx ends.
+// Run serves agents and pushes configuration changes over their WebSockets until ctx ends.
 func (a *agents) run(ctx context.Context, m *machine) error {
 	if a.listener == nil {
 		return nil
@@ -85,7 +87,7 @@ func (a *agents) run(ctx context.Context, m *machine) error {
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), agentStopTime)
 	defer cancel()
 	if s.Shutdown(stop) != nil {
-		_ = s.Close() // ends the requests that were too slow
+		_ = s.Close() // abort the remaining requests
 	}
 	a.listener.end()
 	if err := group.Wait(); !errors.Is(err, http.ErrServerClosed) {
@@ -94,7 +96,7 @@ func (a *agents) run(ctx context.Context, m *machine) error {
 	return nil
 }
 
-// follow keeps what is offered as the documents are.
+// watchDocuments pushes the agent documents whenever they change.
 func (a *agents) follow(ctx context.Context, m *machine) {
 	seen := map[string]uint64{}
 	for {
@@ -110,8 +112,8 @@ func (a *agents) follow(ctx context.Context, m *machine) {
 	}
 }
 
-// offer sends the documents to who is on the line and has not got them. Who does not take them is cut off, and gets them
-// when it comes back.
+// pushConfigs sends the documents to connected agents that lack them. An agent whose send fails is
+// disconnected and receives them when it reconnects.
 func (a *agents) offer(ctx context.Context, documents []*samplingv1.Document) {
 	a.mu.Lock()
 	a.fleet.SetDocuments(documents)
@@ -128,17 +130,17 @@ func (a *agents) offer(ctx context.Context, documents []*samplingv1.Document) {
 		group.Go(func() error {
 			for _, offer := range all {
 				if err := line.Send(ctx, offer); err != nil {
-					a.log.Debug("agent not told", "instance", fmt.Sprintf("%x", offer.GetInstanceUid()), "error", err)
+					a.log.Debug("failed to send configuration to agent", "instance", fmt.Sprintf("%x", offer.GetInstanceUid()), "error", err)
 					return line.Disconnect()
 				}
 			}
 			return nil
 		})
 	}
-	_ = group.Wait() // told
+	_ = group.Wait() // errors are logged above
 }
 
-// accept takes the connections of those who may send. One that polls over HTTP says so by its content type.
+// accept requires the send role. The content type distinguishes HTTP polling from WebSocket.
 func (a *agents) accept(r *http.Request) types.ConnectionResponse {
 	if _, err := a.access.Sender(r.Context(), r.Header.Get("Authorization"), ""); err != nil {
 		return types.ConnectionResponse{
@@ -150,7 +152,7 @@ func (a *agents) accept(r *http.Request) types.ConnectionResponse {
 		OnMessage: func(_ context.Context, line types.Connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
 			answer := a.receive(line, held, m)
 			if held && greeted && answer.GetFlags() == 0 && answer.GetRemoteConfig() == nil && answer.GetErrorResponse() == nil {
-				return nil // there is nothing to say
+				return nil // the response would be empty
 			}
 			greeted = true
 			return answer
@@ -172,25 +174,26 @@ func (a *agents) receive(line types.Connection, held bool, m *protobufs.AgentToS
 	return answer
 }
 
-// leave forgets the connection of agents, unless they have come back over another.
+// disconnect marks the agents on conn as disconnected, unless they have already reconnected.
 func (a *agents) leave(line types.Connection) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for id, of := range a.lines {
 		if of == line {
 			delete(a.lines, id)
-			a.fleet.Leave(id)
+			a.fleet.Disconnect(id)
 		}
 	}
 }
 
+// List returns up to n agents whose instance IDs sort after the given ID.
 func (a *agents) list(after string, n int) []*samplingv1.Agent {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.fleet.List(after, n, a.now())
 }
 
-// documentsOf gives the current documents whose names begin with prefix, with their texts.
+// Documents returns the current version of each document with the name prefix, including content.
 func (m *machine) documentsOf(prefix string) []*samplingv1.Document {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

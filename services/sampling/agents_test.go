@@ -17,11 +17,11 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// collector is an agent that takes every configuration in which nothing is broken.
+// collector is an OpAMP agent that applies any configuration not containing "broken".
 type collector struct {
 	client client.OpAMPClient
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	config  []byte
 	offered int
 }
@@ -42,7 +42,7 @@ func (c *collector) take(ctx context.Context, m *types.MessageData) {
 		c.config = body
 	}
 	c.mu.Unlock()
-	_ = c.client.SetRemoteConfigStatus(status) // seen in the list of agents
+	_ = c.client.SetRemoteConfigStatus(status) // verified through ListAgents
 	_ = c.client.UpdateEffectiveConfig(ctx)
 }
 
@@ -54,7 +54,7 @@ func (c *collector) effective(context.Context) (*protobufs.EffectiveConfig, erro
 	}}, nil
 }
 
-// startCollector connects an agent to a voter, until the test ends.
+// startCollector connects an agent to v for the duration of the test.
 func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 	t.Helper()
 	c := &collector{client: client.NewWebSocket(nil)}
@@ -82,7 +82,7 @@ func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 	return c
 }
 
-// await gives the agents as any voter tells them, once they are as wanted.
+// awaitAgents polls ListAgents until wanted returns true.
 func await(t *testing.T, v *voter, wanted func([]*samplingv1.Agent) bool) (list []*samplingv1.Agent) {
 	t.Helper()
 	require.Eventually(t, func() bool {
@@ -94,14 +94,14 @@ func await(t *testing.T, v *voter, wanted func([]*samplingv1.Agent) bool) (list 
 	return list
 }
 
-func TestAnAgentGetsItsConfigurationAndSaysWhatBecameOfIt(t *testing.T) {
+func TestAgentAppliesAndReportsConfig(t *testing.T) {
 	for _, scheme := range []string{"ws", "http"} {
 		t.Run(scheme, func(t *testing.T) {
 			v := alone(t, t.TempDir(), nil)
 			c := startCollector(t, v, scheme, 1)
 			await(t, v, func(l []*samplingv1.Agent) bool { return len(l) == 1 && l[0].GetHealthy() && l[0].GetConnected() })
 
-			// state waits until the agent has told of the current document, and gives the configuration that it runs.
+			// state waits until the agent reports the given state and effective configuration.
 			state := func(want samplingv1.ConfigState, runs string) *samplingv1.Agent {
 				t.Helper()
 				hash := fmt.Sprintf("%x", sha256.Sum256([]byte(runs)))
@@ -120,12 +120,12 @@ func TestAnAgentGetsItsConfigurationAndSaysWhatBecameOfIt(t *testing.T) {
 			state(samplingv1.ConfigState_CONFIG_STATE_APPLIED, "level: 1")
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			require.Equal(t, 4, c.offered, "each once")
+			require.Equal(t, 4, c.offered, "each version must be offered once")
 		})
 	}
 }
 
-func TestEveryVoterTellsOfTheAgentsOfAllAndNamesTheOnesItCannotAsk(t *testing.T) {
+func TestListAgentsMergesAllVoters(t *testing.T) {
 	c := newCluster(t)
 	for i, v := range c.voters {
 		startCollector(t, v, "ws", byte(i+1))

@@ -12,28 +12,29 @@ import (
 
 const askTimeout = 2 * time.Second
 
-// standing is what a voter tells of itself and its copy of a log. It has no name of its own, since net/rpc takes none
-// that a package does not export.
+// peerStatus describes a voter's replica. It is an alias because net/rpc rejects unexported named
+// types.
 type standing = struct {
-	Name, Raft, RPC string // as in member
+	Name, Raft, RPC string // see transport.Member
 	Life            uint64
-	Logs            int    // how many there are, with this voter
-	Founder         string // who is to found the log, as this voter is configured; "": it does not know
-	Stored          bool   // there is something in its copy, or was
-	Voted           bool   // with this copy
-	Applied         uint64 // up to this entry
+	Logs            int    // configured number of Raft groups
+	Founder         string // voter expected to bootstrap the group; empty if unknown
+	Stored          bool   // the replica holds data, or did before it was quarantined
+	Voted           bool   // this incarnation has had voting rights
+	Applied         uint64 // index of the last applied entry
 }
 
-// task is what a voter has to be able to do to lead a log: it has applied an entry, and reaches the other voters that its leader does.
+// leaderRequirements lists the entry that a leadership transfer target must have applied and the
+// voters it must be able to reach.
 type task = struct {
 	Entry uint64
 	Reach []string
 }
 
-// questions are what voters ask each other about a log, beside Raft.
+// controlService implements the net/rpc methods that replicas call outside the Raft protocol.
 type questions struct{ r *replica }
 
-// Who tells how the asked voter stands.
+// Status returns the status of this replica.
 func (q questions) Who(_ string, out *standing) error {
 	if q.r.copied.Load() == nil {
 		return errNotStarted
@@ -42,7 +43,7 @@ func (q questions) Who(_ string, out *standing) error {
 	return nil
 }
 
-// Leader tells where the leader listens for the others, as far as the asked voter knows; "" where it knows none.
+// Leader returns the Raft address of the leader, or "" if it is unknown.
 func (q questions) Leader(_ string, address *string) error {
 	node := q.r.node.Load()
 	if node == nil {
@@ -53,59 +54,62 @@ func (q questions) Leader(_ string, address *string) error {
 	return nil
 }
 
-// Confirm is for readers: having applied the entry, they know every decision that was acknowledged before they asked.
+// ReadIndex returns an index that covers every decision acknowledged before the call.
 func (q questions) Confirm(_ string, index *uint64) error {
 	*index = q.r.driver.index()
 	return q.r.confirm()
 }
 
-// Fit has no error when the asked voter could lead the log at once.
+// CanLead succeeds if this replica could take over leadership immediately.
 func (q questions) Fit(lead task, _ *bool) error { return q.r.fit(lead) }
 
-// Admit brings the one who asks a step nearer to voting. Without an error it is a voter.
+// Admit performs the next step of adding the caller to the group. It succeeds once the caller
+// votes.
 func (q questions) Admit(newcomer standing, _ *bool) error { return q.r.admit(newcomer, unasked) }
 
-// Reform brings the log a step nearer to having those members alone. Without an error it has.
+// Reconfigure performs the next step of a membership change. It succeeds once the change is
+// complete.
 func (q questions) Reform(wanted []member, _ *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
 	defer cancel()
 	return q.r.reform(ctx, wanted)
 }
 
-// answerer gives what serves questions about one log.
 func answerer(r *replica) (*rpc.Server, error) {
 	s := rpc.NewServer()
-	return s, s.RegisterName("Log", questions{r})
+	return s, s.RegisterName("Replica", questions{r})
 }
 
-// answer serves questions on a connection until it ends.
 func (s *Service) answer(log int, c net.Conn) {
 	if log < len(s.replicas) {
 		s.replicas[log].server.ServeConn(c)
 	}
 }
 
-// asker asks other voters. It keeps a connection for each log of each, and is safe for concurrent use.
+// Client sends control RPCs to other voters over one connection per Target. It is safe for
+// concurrent use.
 type asker struct {
 	port *port
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	closed  bool
 	clients map[line]*rpc.Client
 }
 
+// Target identifies the replica of one Raft group on another voter.
 type line struct {
 	address string
 	log     int
 }
 
-// ask waits for the answer until ctx ends; out must not be read after an error. Errors of a voter are known by errors.Is.
+// Call invokes a net/rpc method and waits for the response until ctx ends. The caller must not read
+// out after an error. Errors returned by the remote method have type rpc.ServerError.
 func (a *asker) ask(ctx context.Context, to line, question string, in, out any) error {
 	c, err := a.client(ctx, to)
 	if err != nil {
-		return fmt.Errorf("ask %s: %w", to.address, err)
+		return fmt.Errorf("call %s: %w", to.address, err)
 	}
-	call := c.Go("Log."+question, in, out, make(chan *rpc.Call, 1))
+	call := c.Go(question, in, out, make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
 		err = call.Error
@@ -118,7 +122,7 @@ func (a *asker) ask(ctx context.Context, to line, question string, in, out any) 
 	}
 	if !errors.As(err, &answer) {
 		a.drop(to, c)
-		return fmt.Errorf("ask %s: %w", to.address, err)
+		return fmt.Errorf("call %s: %w", to.address, err)
 	}
 	for _, known := range []error{errNotLeader, errUnderWay, errRemoved, errStored, errBusy} {
 		if answer.Error() == known.Error() {
@@ -144,7 +148,7 @@ func (a *asker) client(ctx context.Context, to line) (*rpc.Client, error) {
 	if a.closed {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
-	if c := a.clients[to]; c != nil { // another one was faster
+	if c := a.clients[to]; c != nil { // another goroutine connected first
 		return c, conn.Close()
 	}
 	c = rpc.NewClient(conn)
@@ -161,9 +165,10 @@ func (a *asker) drop(to line, c *rpc.Client) {
 		delete(a.clients, to)
 	}
 	a.mu.Unlock()
-	_ = c.Close() // it may be closed already
+	_ = c.Close() // may already be closed
 }
 
+// Close closes all connections. Later calls fail.
 func (a *asker) close() {
 	a.mu.Lock()
 	a.closed = true

@@ -11,22 +11,23 @@ const (
 	maxRest = time.Hour
 )
 
-// balance finds who leads too few logs. It never moves a log without a gain: who gives one leads as many as the taker
-// afterwards, or more. And as one voter gives at a time, the one with the most, no log comes back. The zero value is ready.
+// balancer selects targets for leadership transfers. A transfer never leaves the source with fewer
+// groups than the target, and only the busiest voter transfers, so leadership cannot oscillate. The
+// zero value is ready to use.
 type balance struct {
-	led   map[string]int // logs by leader, at the last look
+	led   map[string]int // groups per leader at the previous check
 	rests map[string]rest
 }
 
-// rest is how long a voter gets no log, since it lost all that it led: for as long as it was away, or its disk or its links
-// were bad. Each time it is twice as long, so that a voter which fails under the load of a leader does not get it for ever.
+// cooldown excludes a voter from transfers after it lost all its leaderships. The duration doubles
+// each time, so that a voter that fails under a leader's load is retried less and less often.
 type rest struct {
 	length time.Duration
 	until  time.Time
 }
 
-// takers gives those to whom self should hand on one of its logs, the best first. leaders has the leader of each log, "" where
-// there is none.
+// candidates returns the voters to which self should transfer a group, best first. leaders holds
+// the leader of each group, or "" during an election.
 func (b *balance) takers(self string, leaders, voters []string, now time.Time) []string {
 	led := map[string]int{}
 	for _, name := range leaders {
@@ -43,7 +44,7 @@ func (b *balance) takers(self string, leaders, voters []string, now time.Time) [
 	}
 	for name, n := range led {
 		if n > led[self] || n == led[self] && name < self {
-			return nil // it is the turn of that one
+			return nil // that voter transfers first
 		}
 	}
 	takers := slices.DeleteFunc(slices.Clone(voters), func(name string) bool {
@@ -53,10 +54,10 @@ func (b *balance) takers(self string, leaders, voters []string, now time.Time) [
 	return takers
 }
 
-// failed has a voter rest.
+// penalize starts a cooldown for the named voter.
 func (b *balance) failed(name string, now time.Time) {
 	last := b.rests[name]
-	if now.Sub(last.until) > maxRest { // long forgiven
+	if now.Sub(last.until) > maxRest { // healthy for long enough to reset the backoff
 		last = rest{}
 	}
 	length := min(max(minRest, 2*last.length), maxRest)

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// counts gives how many logs each voter leads, the fewest first.
+// counts returns the number of groups led by each voter, in ascending order.
 func counts(leaders, voters []string) []int {
 	led := make([]int, len(voters))
 	for _, name := range leaders {
@@ -20,10 +20,10 @@ func counts(leaders, voters []string) []int {
 	return led
 }
 
-func TestLogsAreSpreadFromAnyStartAndThenStay(t *testing.T) {
+func TestBalancerConverges(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		leaders, voters := make([]string, 1<<random.IntN(5)), make([]string, 1+random.IntN(maxVoters))
+		leaders, voters := make([]string, 1<<random.IntN(5)), make([]string, 1+random.IntN(9))
 		for i := range voters {
 			voters[i] = fmt.Sprint("v", i)
 		}
@@ -33,7 +33,7 @@ func TestLogsAreSpreadFromAnyStartAndThenStay(t *testing.T) {
 		views, moves := make([]balance, len(voters)), 0
 		for range 2 * len(leaders) {
 			seen := slices.Clone(leaders)
-			for i, self := range voters { // all at the same time
+			for i, self := range voters { // all voters act on the same view
 				if to := views[i].takers(self, seen, voters, time.Unix(0, 0)); len(to) > 0 {
 					leaders[slices.Index(leaders, self)] = to[0]
 					moves++
@@ -42,11 +42,11 @@ func TestLogsAreSpreadFromAnyStartAndThenStay(t *testing.T) {
 		}
 		led := counts(leaders, voters)
 		require.LessOrEqual(t, led[len(led)-1]-led[0], 1, "seed %d: %v", seed, leaders)
-		require.Less(t, moves, len(leaders), "seed %d: a log moved twice", seed)
+		require.Less(t, moves, len(leaders), "seed %d: a group moved twice", seed)
 	}
 }
 
-func TestAVoterThatFailsAgainAndAgainGetsLogsEverLater(t *testing.T) {
+func TestBalancerCooldownDoubles(t *testing.T) {
 	voters, now := []string{"a", "b"}, time.Unix(0, 0)
 	var b balance
 	gets := func(leaders ...string) bool { return slices.Contains(b.takers("a", leaders, voters, now), "b") }
@@ -63,5 +63,5 @@ func TestAVoterThatFailsAgainAndAgainGetsLogsEverLater(t *testing.T) {
 	gets("a", "a", "b")
 	gets("a", "a", "a")
 	now = now.Add(minRest)
-	require.True(t, gets("a", "a", "a"), "it was good for long")
+	require.True(t, gets("a", "a", "a"), "the cooldown resets after a long healthy period")
 }

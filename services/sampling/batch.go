@@ -14,22 +14,24 @@ import (
 )
 
 const (
-	committers     = 4    // entries under way at a time
-	entryTraces    = 8192 // a committer adds asks to its entry up to here
+	committers     = 4    // maximum entries in flight
+	entryTraces    = 8192 // batching stops at this many traces or entryBytes
 	entryBytes     = 1 << 20
-	queuedAsks     = 256 // further ones wait
+	queuedAsks     = 256 // callers block when the queue is full
 	enqueueTimeout = time.Second
 )
 
+// Transient errors; the caller may retry.
 var (
-	errNotLeader  = errors.New("this voter does not lead")
+	errNotLeader  = errors.New("this voter is not the leader")
 	errNotStarted = errors.New("this voter has not started")
-	errNoLeader   = errors.New("there is no leader")
+	errNoLeader   = errors.New("no leader is elected")
 	errStopped    = errors.New("this voter has stopped")
-	errNoPolicies = errors.New("this voter knows no policies yet")
+	errNoPolicies = errors.New("this voter has not loaded the sampling policies yet")
 )
 
-// ask is what one call wants decided. done has room for the one reply, so that nobody waits for a caller that left.
+// commitRequest holds the proposals of one call. done is buffered so that a committer never blocks
+// on a caller that has returned.
 type ask struct {
 	proposals *decide.Proposals
 	done      chan reply
@@ -40,8 +42,9 @@ type reply struct {
 	err     error
 }
 
-// judge answers for every trace, in their order, once all of them are decided. One without a cause is forgotten. Only
-// the leader can; others get errNotLeader. After another error some may have been decided, and asking again gives these.
+// Decide evaluates the active policies for undecided traces, commits the results and returns one
+// decision per trace, in order. A decision with a nil Cause has expired. Followers return
+// ErrNotLeader. After any other error some traces may have been decided; retrying is safe.
 func (r *replica) judge(ctx context.Context, facts []policy.Trace) ([]decide.Decision, error) {
 	if !r.leads() {
 		return nil, errNotLeader
@@ -65,17 +68,17 @@ func (r *replica) judge(ctx context.Context, facts []policy.Trace) ([]decide.Dec
 	places := map[decide.Outcome]uint32{}
 	r.judging.Lock()
 	for i, o := range rules.set.Judge(&r.memory, r.deps.Now(), open) {
-		outcome := decide.Outcome{Keep: o.Keep, Weighed: o.Matched, Threshold: o.Threshold, Policy: o.Policy, Reason: o.Reason}
+		outcome := decide.Outcome{Keep: o.Keep, Matched: o.Matched, Threshold: o.Threshold, Policy: o.Policy, Reason: o.Reason}
 		at, ok := places[outcome]
 		if !ok {
 			at = uint32(len(places))
 			places[outcome], p.Outcomes = at, append(p.Outcomes, outcome)
 		}
-		// Facts do not tell when the trace started.
-		p.Traces, p.Of, p.Starts = append(p.Traces, open[i].ID[:]...), append(p.Of, at), append(p.Starts, decide.UnknownStart)
+		// TraceFacts carry no start time.
+		p.Traces, p.OutcomeIndexes, p.Starts = append(p.Traces, open[i].ID[:]...), append(p.OutcomeIndexes, at), append(p.Starts, decide.UnknownStart)
 	}
 	r.judging.Unlock()
-	// Without proposals an empty entry still proves that the drops stand: another leader may have upgraded them.
+	// Commit even an empty entry: it proves that no newer leader has upgraded the drops.
 	if _, err := r.agree(ctx, p); err != nil {
 		return nil, err
 	}
@@ -83,9 +86,9 @@ func (r *replica) judge(ctx context.Context, facts []policy.Trace) ([]decide.Dec
 	return decisions, nil
 }
 
-// agree returns once the proposals are in the log and applied here, with what stands in place of some. Only the leader
-// can; others get errNotLeader. It waits for room in the queue and for the reply, until ctx ends; the proposals must not
-// change even after that.
+// Propose blocks until p is committed and applied locally, or ctx ends. It returns the earlier
+// decisions that override proposals. Followers return ErrNotLeader. The caller must not modify p,
+// even after Propose returns.
 func (r *replica) agree(ctx context.Context, p *decide.Proposals) ([]decide.Earlier, error) {
 	if !r.leads() {
 		return nil, errNotLeader
@@ -108,8 +111,8 @@ func (r *replica) agree(ctx context.Context, p *decide.Proposals) ([]decide.Earl
 	}
 }
 
-// commit makes entries of asks until ctx ends. An ask that comes while a committer is free goes at once; those that
-// come while all are busy share the next entry. So entries grow with the load, and nothing waits for a clock.
+// runCommitter turns queued requests into log entries until ctx ends. Requests that arrive while
+// all committers are busy share the next entry, so batches grow with load without a timer.
 func (r *replica) commit(ctx context.Context, node *raft.Raft) {
 	for {
 		select {
@@ -121,7 +124,7 @@ func (r *replica) commit(ctx context.Context, node *raft.Raft) {
 	}
 }
 
-// gather joins asks to an entry that is written and sent in a moment, whatever they say.
+// nextBatch drains queued requests until the entry reaches its trace or byte limit.
 func (r *replica) gather(first ask) []ask {
 	asks, n, bytes := []ask{first}, first.proposals.Len(), first.bytes()
 	for n < entryTraces && bytes < entryBytes {
@@ -135,7 +138,7 @@ func (r *replica) gather(first ask) []ask {
 	return asks
 }
 
-// bytes is about what an ask takes in an entry.
+// bytes estimates the encoded size of the request.
 func (a *ask) bytes() int {
 	n := a.proposals.Len() * decide.TraceBytes
 	for i := range a.proposals.Outcomes {
@@ -167,7 +170,7 @@ func (r *replica) propose(ctx context.Context, node *raft.Raft, asks []ask) {
 	}
 }
 
-// apply returns when the command is committed and applied here, or when this voter cannot say that it ever will be.
+// apply blocks until the command is applied locally. After an error it may still be committed.
 func apply(node *raft.Raft, command []byte) (decide.Result, error) {
 	f := node.Apply(command, enqueueTimeout)
 	if err := f.Error(); err != nil {
@@ -175,11 +178,12 @@ func apply(node *raft.Raft, command []byte) (decide.Result, error) {
 	}
 	done, is := f.Response().(applied)
 	if !is {
-		return decide.Result{}, fmt.Errorf("machine answered with a %T", f.Response())
+		return decide.Result{}, fmt.Errorf("unexpected state machine response %T", f.Response())
 	}
 	return done.Result, done.err
 }
 
+// TraceIDs returns the IDs of the given traces.
 func traces(facts []policy.Trace) []id.Trace {
 	ids := make([]id.Trace, len(facts))
 	for i, f := range facts {

@@ -15,9 +15,9 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// BenchmarkDecideOfThree measures proposals over gRPC to the leader of three voters with their logs on one disk, from
-// callers that each wait for their answer. An operation is a call. The CPU time is that of all voters and the callers.
-func BenchmarkDecideOfThree(b *testing.B) {
+// BenchmarkDecideThreeVoters measures synchronous gRPC calls to the leader of three voters that
+// share a disk. CPU time includes all voters and callers.
+func BenchmarkDecideThreeVoters(b *testing.B) {
 	for _, traces := range []int{1, 512} {
 		b.Run(strconv.Itoa(traces)+" traces", func(b *testing.B) {
 			c := newCluster(b)
@@ -37,7 +37,7 @@ func benchmarkDecide(b *testing.B, client samplingv1.SamplingServiceClient, trac
 		in := &samplingv1.DecideRequest{Proposals: proposals(0, traces, keep)}
 		group.Go(func() {
 			for i := int(next.Add(1)) - 1; i < b.N; i = int(next.Add(1)) - 1 {
-				for at := range traces { // new ones each time
+				for at := range traces { // use new trace IDs for every call
 					binary.BigEndian.PutUint64(in.Proposals.TraceIds[at*16:], uint64(i+1))
 				}
 				begin := time.Now()
@@ -59,7 +59,6 @@ func benchmarkDecide(b *testing.B, client samplingv1.SamplingServiceClient, trac
 	b.ReportMetric(float64(took[b.N*99/100].Microseconds())/1000, "p99-ms")
 }
 
-// processor is the time that this process has used.
 func processor(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))

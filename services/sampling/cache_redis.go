@@ -17,34 +17,36 @@ import (
 
 const (
 	cachePrefix = "triflow:sampling:decision:"
-	// cacheTTL is shorter than any sensible table takes to forget. If the table forgets sooner, the cache still gives
-	// the decision that was binding until then.
+	// cacheTTL is shorter than any reasonable retention. With a shorter retention the cache may
+	// return an expired decision, which is still the one that was committed.
 	cacheTTL = 10 * time.Minute
-	// cacheTimeout bounds what the cache may add to a call; a voter answers in about this time too.
+	// cacheTimeout bounds the latency that a Redis operation adds to a call.
 	cacheTimeout = 50 * time.Millisecond
-	// cachePause is how long Redis is left alone after a fault, so that an outage costs one timeout a pause.
+	// cachePause is how long Redis is bypassed after an error, so an outage costs one timeout per
+	// pause.
 	cachePause = 5 * time.Second
 )
 
-// cachedClient keeps the decisions to keep a trace in Redis, for all processes that share it.
+// cachedClient caches keep decisions in Redis.
 type cachedClient struct {
 	samplingv1.SamplingServiceClient
 	rdb *redis.Client
 	log *slog.Logger
 	now func() time.Time
-	// pausedUntil is the Unix time in ns before which Redis is not asked.
+	// pausedUntil is the Unix time in nanoseconds until which Redis is bypassed.
 	pausedUntil atomic.Int64
 }
 
-// NewCachedClient makes a client that looks decisions up in Redis before it asks next, and stores there what next
-// answers. A trace that is kept stays so, and a cached decision is right; a drop may still be upgraded, so that next is
-// always asked for it, as for what is not decided. So it is for Decide, whose answer carries the epoch. Redis is an aid only: when it is away or slow, next is asked, at most 50 ms
-// later. The client is safe for concurrent use and closes nothing.
+// NewCachedClient wraps next with a read-through Redis cache. Only keep decisions are cached,
+// because a drop can still be upgraded. Decide always calls next, because its response carries the
+// current epoch. If Redis is slow or unavailable, lookups fall back to next within 50 ms.
+//
+// The client is safe for concurrent use. The caller retains ownership of rdb.
 func NewCachedClient(next samplingv1.SamplingServiceClient, rdb *redis.Client, log *slog.Logger) samplingv1.SamplingServiceClient {
 	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now}
 }
 
-// Decide asks next and stores the answer.
+// Decide calls the service and caches the decisions.
 func (c *cachedClient) Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
 	out, err := c.SamplingServiceClient.Decide(ctx, in, opts...)
 	if err == nil {
@@ -53,7 +55,7 @@ func (c *cachedClient) Decide(ctx context.Context, in *samplingv1.DecideRequest,
 	return out, err
 }
 
-// GetDecision asks next for what is not in Redis.
+// GetDecision calls the service on a cache miss.
 func (c *cachedClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
 	if found := c.load(ctx, []string{in.GetTraceId()}); len(found) == 1 && found[0] != nil {
 		return &samplingv1.GetDecisionResponse{Decision: found[0]}, nil
@@ -65,7 +67,7 @@ func (c *cachedClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisi
 	return out, err
 }
 
-// BatchGetDecisions asks next for those that are not in Redis.
+// BatchGetDecisions calls the service for the traces that are not cached.
 func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
 	out := &samplingv1.BatchGetDecisionsResponse{}
 	rest := in.GetTraceIds()
@@ -92,8 +94,8 @@ func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.Bat
 	return out, nil
 }
 
-// load gives for each trace the decision in Redis or nil; without Redis, or for a request that next will refuse, it
-// gives nothing at all.
+// load returns the cached decision of each trace, with nil for a miss. It returns a nil slice if
+// Redis is unavailable or the request is invalid.
 func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv1.Decision {
 	if len(traceIDs) == 0 || len(traceIDs) > maxTraces || !c.usable() {
 		return nil
@@ -153,11 +155,11 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 
 func (c *cachedClient) usable() bool { return c.now().UnixNano() >= c.pausedUntil.Load() }
 
-// failed starts a pause, unless it was the caller who gave up.
+// pause bypasses Redis for cachePause, unless the caller canceled the request.
 func (c *cachedClient) failed(ctx context.Context, err error) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	c.pausedUntil.Store(c.now().Add(cachePause).UnixNano())
-	c.log.Warn("decision cache not used for a while", "pause", cachePause, "error", err)
+	c.log.Warn("decision cache temporarily bypassed", "pause", cachePause, "error", err)
 }

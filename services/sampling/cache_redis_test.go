@@ -14,22 +14,23 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/internal/testenv"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// startRedis runs a server at the address until the returned function is called.
+// startRedis runs a Redis server until stop is called or the test ends.
 func startRedis(t *testing.T, address string) (stop func()) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
-	server := exec.Command("redis-server", "--bind", host, "--port", port, "--save", "", "--appendonly", "no", "--dir", t.TempDir())
+	server := exec.Command(testenv.Program(t, "redis-server"), "--bind", host, "--port", port, "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	if err := server.Start(); err != nil {
-		t.Skipf("no redis-server here: %v", err)
+		t.Fatal(err)
 	}
 	stop = func() {
 		if server.ProcessState == nil {
 			_ = server.Process.Kill()
-			_ = server.Wait() // tells only that it was killed
+			_ = server.Wait()
 		}
 	}
 	t.Cleanup(stop)
@@ -47,7 +48,7 @@ func startRedis(t *testing.T, address string) (stop func()) {
 	return stop
 }
 
-// counting counts the traces that a client is asked for.
+// countingClient counts the traces looked up through it.
 type counting struct {
 	samplingv1.SamplingServiceClient
 	looked atomic.Int64
@@ -63,7 +64,7 @@ func (c *counting) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGe
 	return c.SamplingServiceClient.BatchGetDecisions(ctx, in, opts...)
 }
 
-// cached is a client whose clock stands still until it is moved.
+// cacheFixture is a cachedClient with a manual clock.
 type cached struct {
 	*cachedClient
 	live *counting
@@ -81,7 +82,7 @@ func newCached(t *testing.T, address string) *cached {
 	return c
 }
 
-// lookUp asks for the traces 0 to n-1, and tells how many of them the voter was asked for.
+// lookup requests traces 0 to n-1 and also returns the number of cache misses.
 func (c *cached) lookUp(t *testing.T, n int) (*samplingv1.BatchGetDecisionsResponse, int) {
 	t.Helper()
 	in := &samplingv1.BatchGetDecisionsRequest{}
@@ -94,7 +95,7 @@ func (c *cached) lookUp(t *testing.T, n int) (*samplingv1.BatchGetDecisionsRespo
 	return out, int(c.live.looked.Load() - before)
 }
 
-func TestTheCacheAnswersForWhatWasDecided(t *testing.T) {
+func TestIntegrationDecideFillsCache(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
 	c := newCached(t, address)
@@ -119,11 +120,11 @@ func TestTheCacheAnswersForWhatWasDecided(t *testing.T) {
 	require.LessOrEqual(t, ttl, cacheTTL)
 }
 
-func TestAReadFillsTheCache(t *testing.T) {
+func TestIntegrationLookupFillsCache(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
 	c := newCached(t, address)
-	_, err := c.live.Decide(t.Context(), facts(0, 5)) // past the cache
+	_, err := c.live.Decide(t.Context(), facts(0, 5)) // bypass the cache
 	require.NoError(t, err)
 	_, asked := c.lookUp(t, 5)
 	require.Equal(t, 5, asked)
@@ -131,7 +132,7 @@ func TestAReadFillsTheCache(t *testing.T) {
 	require.Zero(t, asked)
 }
 
-func TestWhatIsNoDecisionOfTheTraceIsNotBelieved(t *testing.T) {
+func TestIntegrationCacheIgnoresInvalidEntries(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
 	c := newCached(t, address)
@@ -146,7 +147,7 @@ func TestWhatIsNoDecisionOfTheTraceIsNotBelieved(t *testing.T) {
 	require.Equal(t, traceID(0), out.GetDecisions()[0].GetTraceId())
 }
 
-func TestAnOutageOfRedisIsNotNoticedByCallers(t *testing.T) {
+func TestIntegrationCacheSurvivesRedisOutage(t *testing.T) {
 	address := addresses(t, 1)[0]
 	stop := startRedis(t, address)
 	c := newCached(t, address)
@@ -160,7 +161,7 @@ func TestAnOutageOfRedisIsNotNoticedByCallers(t *testing.T) {
 	require.False(t, c.usable())
 	startRedis(t, address)
 	_, asked = c.lookUp(t, 5)
-	require.Equal(t, 5, asked, "asked during the pause")
+	require.Equal(t, 5, asked, "Redis must be bypassed during the pause")
 	c.past += cachePause
 	require.Eventually(t, func() bool { // the pool may still hold broken connections
 		c.past += cachePause
@@ -169,8 +170,8 @@ func TestAnOutageOfRedisIsNotNoticedByCallers(t *testing.T) {
 	}, patience, often)
 }
 
-func TestARedisThatDoesNotAnswerCostsOneTimeout(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0") // accepts, as the kernel does, and says nothing
+func TestUnresponsiveRedisPausesCache(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // completes the handshake but never responds
 	require.NoError(t, err)
 	defer listener.Close()
 	c := newCached(t, listener.Addr().String())

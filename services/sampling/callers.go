@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// callerWriteTime is how long one write to a caller may take.
 const callerWriteTime = 10 * time.Second
 
-// callers is a listener that keeps account of its connections, also of those that a handler has taken from the HTTP server:
-// nobody else would end them.
+// trackingListener tracks accepted connections so that shutdown can close hijacked WebSockets,
+// which http.Server leaves open.
 type callers struct {
 	net.Listener
-	served sync.WaitGroup // connections that somebody still serves
+	served sync.WaitGroup // connections not yet closed by their handlers
 
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	ended bool
 	open  map[*caller]struct{}
 }
@@ -34,7 +33,7 @@ func (l *callers) Accept() (net.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended {
-		_ = c.Close() // nobody has used it
+		_ = c.Close()
 		return nil, net.ErrClosed
 	}
 	held := &caller{Conn: c}
@@ -50,20 +49,20 @@ func (l *callers) Accept() (net.Conn, error) {
 	return held, nil
 }
 
-// end cuts all connections, and waits until those who serve them have let go.
+// shutdown closes all connections and waits for their handlers to release them.
 func (l *callers) end() {
-	_ = l.Close() // it may be closed already
+	_ = l.Close() // may already be closed
 	l.mu.Lock()
 	l.ended = true
 	open := slices.Collect(maps.Keys(l.open))
 	l.mu.Unlock()
 	for _, c := range open {
-		_ = c.Conn.Close() // who serves it closes it once more
+		_ = c.Conn.Close() // unblocks the handler, which calls trackedConn.Close
 	}
 	l.served.Wait()
 }
 
-// caller is a connection whose writes end.
+// trackedConn applies writeTimeout to every write.
 type caller struct {
 	net.Conn
 	close func() error

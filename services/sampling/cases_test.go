@@ -17,7 +17,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// logCase is a case about the log itself, for simulated machines. test/cases runs those that need processes.
+// raftCase is a scenario for the simulated cluster. test/cases runs those that need real processes.
 type logCase struct {
 	Signal string
 	Input  struct{ Steps []logStep }
@@ -50,11 +50,11 @@ type logSettings struct {
 	Interval  string `json:"snapshot_interval"`
 }
 
-// TestCasesOfTheLogFromPublicReports runs those of the folder that TRIFLOW_CASES names.
-func TestCasesOfTheLogFromPublicReports(t *testing.T) {
+// TestIntegrationRaftCases runs the cases with signal "raft" in the TRIFLOW_CASES directory.
+func TestIntegrationRaftCases(t *testing.T) {
 	dir := os.Getenv("TRIFLOW_CASES")
 	if dir == "" {
-		t.Skip("NOT TESTED: TRIFLOW_CASES names no folder with cases")
+		t.Skip("TRIFLOW_CASES is not set")
 	}
 	paths, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	require.NoError(t, err)
@@ -74,12 +74,11 @@ func TestCasesOfTheLogFromPublicReports(t *testing.T) {
 	}
 }
 
-// rehearsal is a case on its way.
 type rehearsal struct {
 	*world
 	t      *testing.T
 	raft   logSettings
-	cutOff *simulated // the leader of before the last partition
+	cutOff *simulated // leader before the latest partition
 	ledger *ledger
 	traces int
 }
@@ -124,17 +123,17 @@ func (r *rehearsal) step(s logStep) {
 	case "random_faults":
 		length, err := time.ParseDuration(s.Simulated)
 		require.NoError(r.t, err)
-		for _, seed := range s.Seeds { // which share the time
+		for _, seed := range s.Seeds { // the duration is divided among the seeds
 			r.suffer(rand.New(rand.NewPCG(seed, 1)), s, length/time.Duration(len(s.Seeds)))
 			r.t.Logf("seed %d: %d decisions so far", seed, r.ledger.len())
 		}
 	default:
-		r.t.Fatalf("the harness does not know step %s", s.Do)
+		r.t.Fatalf("unknown step %q", s.Do)
 	}
 	r.tune()
 }
 
-// tune gives all machines the settings of the case, also those that have begun anew.
+// applySettings applies the case's Raft settings to all machines, including restarted ones.
 func (r *rehearsal) tune() {
 	interval, err := time.ParseDuration(cmp.Or(r.raft.Interval, "30s"))
 	require.NoError(r.t, err)
@@ -149,7 +148,7 @@ func (r *rehearsal) tune() {
 	}
 }
 
-// machine finds one by its part.
+// machine resolves a role name used in a case.
 func (r *rehearsal) machine(part string) *simulated {
 	switch part {
 	case "old_leader":
@@ -165,11 +164,11 @@ func (r *rehearsal) machine(part string) *simulated {
 	case "", "leader":
 		return leaderAmong(r.t, r.machines)
 	}
-	r.t.Fatalf("the harness does not know machine %s", part)
+	r.t.Fatalf("unknown machine %q", part)
 	return nil
 }
 
-// apply has traces decided, each by an entry of its own, and counts those that were acknowledged.
+// apply decides count traces, one per entry, and returns the number acknowledged.
 func (r *rehearsal) apply(m *simulated, count int) (acked int) {
 	for range count {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
@@ -183,7 +182,7 @@ func (r *rehearsal) apply(m *simulated, count int) (acked int) {
 	return acked
 }
 
-// part cuts the groups off from each other; "others" are those that no other group names.
+// partition disconnects the groups from each other. "others" stands for all unlisted machines.
 func (r *rehearsal) part(groups [][]string) {
 	group := map[*simulated]int{}
 	rest := -1
@@ -208,7 +207,7 @@ func (r *rehearsal) part(groups [][]string) {
 	}
 }
 
-// suffer cuts machines off and joins them again at random, while clients go on.
+// injectFaults randomly isolates and reconnects machines under client load.
 func (r *rehearsal) suffer(chance *rand.Rand, s logStep, length time.Duration) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var client sync.WaitGroup
@@ -228,7 +227,7 @@ func (r *rehearsal) suffer(chance *rand.Rand, s logStep, length time.Duration) {
 	r.traces++
 }
 
-// check wants what a word says, for as long as the case goes on.
+// check asserts the named invariant.
 func (r *rehearsal) check(word string, want any) {
 	switch word {
 	case "all_nodes_same_applied_index", "state_machines_identical", "unacked_applied", "liveness_after_heal_s<=60", "silent_non_participating_node":
@@ -242,14 +241,14 @@ func (r *rehearsal) check(word string, want any) {
 		if !is {
 			most = sameInstalls
 		}
-		most++ // it may have made the first one itself
+		most++ // the first snapshot may have been taken locally
 		for _, m := range r.machines {
 			for _, s := range m.snapshots {
-				require.LessOrEqual(r.t, float64(s.again), most, "%s got one snapshot again and again", m)
-				require.False(r.t, s.again > sameInstalls && m.stuck.Load() == 0, "%s was stuck and did not say so", m)
+				require.LessOrEqual(r.t, float64(s.again), most, "%s installed one snapshot repeatedly", m)
+				require.False(r.t, s.again > sameInstalls && m.stuck.Load() == 0, "%s did not report repeated installs", m)
 			}
 		}
 	default:
-		r.t.Fatalf("the harness does not know word %s", word)
+		r.t.Fatalf("unknown invariant %q", word)
 	}
 }

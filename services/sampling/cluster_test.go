@@ -15,11 +15,11 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// ledger notes what was acknowledged.
+// ledger records acknowledged decisions.
 type ledger struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	acks  map[string]*samplingv1.Decision
-	wrong []string // traces that were answered in two ways
+	wrong []string // traces that received two different decisions
 }
 
 func (l *ledger) note(decisions []*samplingv1.Decision) {
@@ -39,8 +39,8 @@ func (l *ledger) len() int {
 	return len(l.acks)
 }
 
-// write has traces decided until ctx ends. Half of them every other writer asks for too. A writer asks a dead voter no
-// further, as a client behind discovery would.
+// write requests decisions until ctx ends, failing over between voters. Half of the traces are
+// shared with the other writers.
 func (l *ledger) write(ctx context.Context, t *testing.T, writer int, voters []*voter) {
 	t.Helper()
 	const perCall = 7
@@ -61,7 +61,7 @@ func (l *ledger) write(ctx context.Context, t *testing.T, writer int, voters []*
 	}
 }
 
-// check asks one voter for everything that was acknowledged.
+// check asserts that v has every acknowledged decision.
 func (l *ledger) check(t *testing.T, v *voter) {
 	t.Helper()
 	l.mu.Lock()
@@ -76,13 +76,13 @@ func (l *ledger) check(t *testing.T, v *voter) {
 	}
 }
 
-// level waits until all voters that are up have applied as much as the leader.
+// awaitConvergence waits until all running voters have caught up with the leader.
 func (c *cluster) level(t *testing.T) {
 	t.Helper()
 	leader := c.voters[c.leader(t)]
 	require.NoError(t, leader.replicas[0].node.Load().Barrier(patience).Error())
 	require.Eventually(t, func() bool {
-		want, _ := leader.replicas[0].machine.size() // may grow by what callers asked for before they left
+		want, _ := leader.replicas[0].machine.size() // canceled requests may still be committed
 		for _, v := range c.voters {
 			if v == nil {
 				continue
@@ -95,7 +95,7 @@ func (c *cluster) level(t *testing.T) {
 	}, patience, often)
 }
 
-func TestNoAcknowledgedDecisionIsLostOrDiffersWhenTheLeaderIsKilled(t *testing.T) {
+func TestDecisionsSurviveLeaderCrash(t *testing.T) {
 	c := newCluster(t)
 	first := c.leader(t)
 	setPolicies(t, c.voters[first].client, half())
@@ -124,14 +124,14 @@ func TestNoAcknowledgedDecisionIsLostOrDiffersWhenTheLeaderIsKilled(t *testing.T
 			l.check(t, v)
 		}
 	}
-	c.start(t, first) // from its folder
+	c.start(t, first) // reuses its data directory
 	c.level(t)
 	l.check(t, c.voters[first])
 	c.voters[first].awaitReady(t)
 	require.Equal(t, uint64(2), c.voters[first].replicas[0].machine.rulesNow().epoch)
 }
 
-func TestAVoterThatWasAwayForLongCatchesUpFromASnapshot(t *testing.T) {
+func TestLaggingVoterCatchesUpFromSnapshot(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	away := (leader + 1) % len(c.voters)
@@ -156,7 +156,7 @@ func TestAVoterThatWasAwayForLongCatchesUpFromASnapshot(t *testing.T) {
 	l.check(t, c.voters[away])
 }
 
-func TestAFollowerPassesOnWhatOnlyTheLeaderCanDo(t *testing.T) {
+func TestFollowerForwardsWrites(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -178,7 +178,7 @@ func TestAFollowerPassesOnWhatOnlyTheLeaderCanDo(t *testing.T) {
 	require.Len(t, state.GetVoters(), 3)
 }
 
-func TestWithoutAMajorityNobodySaysThatATraceIsUndecided(t *testing.T) {
+func TestUndecidedLookupRequiresQuorum(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	last := c.voters[leader]
@@ -194,14 +194,14 @@ func TestWithoutAMajorityNobodySaysThatATraceIsUndecided(t *testing.T) {
 	}
 	_, err = get(1)
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	known, err := get(0) // a decision is true whoever leads
+	known, err := get(0) // a keep is final and needs no leader
 	require.NoError(t, err)
 	require.True(t, proto.Equal(out.GetDecisions()[0], known.GetDecisions()[0]))
 	_, err = last.client.Decide(t.Context(), facts(1, 1))
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
-func TestALeaderThatStopsHandsLeadershipOn(t *testing.T) {
+func TestShutdownTransfersLeadership(t *testing.T) {
 	c := newCluster(t)
 	first := c.leader(t)
 	term := c.voters[first].replicas[0].node.Load().CurrentTerm()

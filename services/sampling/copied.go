@@ -13,29 +13,30 @@ import (
 )
 
 const (
-	lifeKey       = "triflow life"  // random, made with the copy
-	votedKey      = "triflow voted" // there once this copy could vote
-	damagedSuffix = ".damaged"
+	lifeKey       = "triflow.incarnation" // random ID assigned when the directory is created
+	votedKey      = "triflow.voted"       // set once this incarnation has voting rights
+	damagedSuffix = ".corrupt"
 )
 
-// copied is a copy of a log: entries, votes and snapshots.
+// replicaState is the open storage and network stream of a replica. It is replaced after a failure.
 type copied struct {
-	self   member // with the life of this copy
-	lost   bool   // there was one before it, which was damaged
+	self   member
+	lost   bool // an earlier incarnation was corrupt
 	guard  *guard
 	snaps  raft.SnapshotStore
 	stream *stream
 }
 
-// open opens the copy in the folder, or makes one. A damaged one is set aside where other voters have the log too: this one
-// gets it again from them, without a vote until then. again tells how the copy before ended.
+// Open opens or creates the replica's storage. previous is the error that ended the last Run, if
+// any. If other voters are configured, corrupt storage is quarantined and the replica rejoins as a
+// non-voter until it has caught up.
 func (r *replica) open(again error) error {
 	err := r.openFolder(again)
-	if errors.Is(err, raftlog.ErrDamaged) && !r.cfg.alone() {
+	if errors.Is(err, raftlog.ErrCorrupt) && !r.cfg.alone() {
 		aside := fmt.Sprintf("%s%s-%d", r.dir, damagedSuffix, r.deps.Now().Unix())
-		r.deps.Log.Error("raft log set aside, to get it again from the other voters", "error", err, "folder", aside)
+		r.deps.Log.Error("quarantined corrupt Raft log; recovering from the other voters", "error", err, "dir", aside)
 		if err := r.host.disk.Rename(r.dir, aside); err != nil {
-			return fmt.Errorf("set raft log aside: %w", err)
+			return fmt.Errorf("quarantine raft log: %w", err)
 		}
 		err = r.openFolder(again)
 	}
@@ -55,52 +56,53 @@ func (r *replica) openFolder(again error) error {
 		return errors.Join(err, store.Close())
 	}
 	if err := readable(c.snaps); err != nil && !r.cfg.alone() {
-		return errors.Join(fmt.Errorf("%w: %w", raftlog.ErrDamaged, err), c.close())
+		return errors.Join(fmt.Errorf("%w: %w", raftlog.ErrCorrupt, err), c.close())
 	}
 	r.copied.Store(c)
 	return nil
 }
 
-// readable reads the newest snapshot to its end. Raft would go on from an older one, and panic where the log begins behind that.
+// verifyLatestSnapshot checks the newest snapshot, so that corruption is handled before Raft
+// starts.
 func readable(snaps raft.SnapshotStore) error {
 	list, err := snaps.List()
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	_, from, err := snaps.Open(list[0].ID) // it checks the sum
+	_, from, err := snaps.Open(list[0].ID) // verifies the checksum
 	if err != nil {
 		return fmt.Errorf("read snapshot %s: %w", list[0].ID, err)
 	}
 	return from.Close()
 }
 
-// makeFolder makes the folder and what happened beside it durable.
+// createDir creates the directory and syncs its parent, which also makes a quarantine durable.
 func (r *replica) makeFolder() error {
 	if err := r.host.disk.MkdirAll(r.dir, 0o700); err != nil {
-		return fmt.Errorf("make folder of log %d: %w", r.number, err)
+		return fmt.Errorf("create directory of Raft group %d: %w", r.number, err)
 	}
 	parent, err := r.host.disk.OpenDir(filepath.Dir(r.dir))
 	if err == nil {
 		err = errors.Join(parent.Sync(), parent.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("make folder of log %d: %w", r.number, err)
+		return fmt.Errorf("sync parent directory of Raft group %d: %w", r.number, err)
 	}
 	return nil
 }
 
 func (r *replica) prepare(c *copied, store *raftlog.Store, again error) error {
-	if errors.Is(again, errStuck) { // what the log holds beside the snapshot is no leader's
+	if errors.Is(again, errStuck) { // see guardedSnapshotStore
 		last, err := store.LastIndex()
 		if err := errors.Join(err, store.DeleteRange(0, last)); err != nil {
-			return fmt.Errorf("begin from the snapshot alone: %w", err)
+			return fmt.Errorf("reset log to snapshot: %w", err)
 		}
 	}
 	life, err := store.GetUint64([]byte(lifeKey))
-	if err != nil { // there is none yet
-		life = rand.Uint64() | 1 // not 0
+	if err != nil { // not assigned yet
+		life = rand.Uint64() | 1 // 0 is reserved for control connections
 		if err := store.SetUint64([]byte(lifeKey), life); err != nil {
-			return fmt.Errorf("name the copy of the log: %w", err)
+			return fmt.Errorf("store incarnation: %w", err)
 		}
 	}
 	_, err = store.Get([]byte(votedKey))
@@ -110,7 +112,7 @@ func (r *replica) prepare(c *copied, store *raftlog.Store, again error) error {
 	}
 	names, err := r.host.disk.List(filepath.Dir(r.dir))
 	if err != nil {
-		return fmt.Errorf("look for damaged raft logs: %w", err)
+		return fmt.Errorf("list quarantined raft logs: %w", err)
 	}
 	for _, name := range names {
 		c.lost = c.lost || strings.HasPrefix(name, filepath.Base(r.dir)+damagedSuffix)
@@ -120,11 +122,11 @@ func (r *replica) prepare(c *copied, store *raftlog.Store, again error) error {
 		c.self.Raft = r.port.listener.Addr().String()
 	}
 	c.stream = r.port.stream(r.number, c.self, r.cfg.Voters)
-	c.guard, err = newGuard(store, func() { _ = c.stream.Close() }, r.alone) // never fails
+	c.guard, err = newGuard(store, func() { _ = c.stream.Close() }, r.alone)
 	return err
 }
 
-// stored says whether there is anything in this copy, or was in one that is lost.
+// hasState reports whether this or a quarantined incarnation has stored any data.
 func (c *copied) stored() bool {
 	last, err := c.guard.LastIndex()
 	if err != nil || last > 0 || c.lost {
@@ -134,5 +136,5 @@ func (c *copied) stored() bool {
 	return err != nil || len(list) > 0
 }
 
-// close closes the files. It may be called more than once.
+// close is idempotent.
 func (c *copied) close() error { return errors.Join(c.stream.Close(), c.guard.Close()) }

@@ -14,10 +14,10 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// crashDir names the environment variable that makes this test program a voter to be killed.
+// crashDirEnv makes the test binary run a voter in the given directory instead of the tests.
 const crashDir = "SAMPLING_TEST_CRASH_DIR"
 
-// voteUntilKilled decides one trace after the other and writes the number of each that was acknowledged.
+// voteUntilKilled decides traces in sequence and prints the number of each acknowledged one.
 func voteUntilKilled(dir string) error {
 	cfg := defaults()
 	cfg.OpAMP = ""
@@ -35,7 +35,7 @@ func voteUntilKilled(dir string) error {
 	}
 }
 
-func TestWhatWasAcknowledgedOutlivesTheProcess(t *testing.T) {
+func TestDecisionsSurviveSIGKILL(t *testing.T) {
 	dir := t.TempDir()
 	program, err := os.Executable()
 	require.NoError(t, err)

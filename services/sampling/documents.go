@@ -11,14 +11,14 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// changed is what Raft hands from the machine to who asked for a change of documents or leases.
+// ChangeResult is the result of applying a document or lease command.
 type changed struct {
 	response proto.Message
 	err      error
 }
 
-// change carries out a command on documents or leases. The rules of a new epoch are worked out without the lock, so that
-// nobody who reads has to wait for that.
+// applyChange applies a document or lease command. It compiles new policies outside the lock to
+// avoid blocking readers.
 func (m *machine) change(term uint64, command []byte) changed {
 	m.mu.Lock()
 	response, err := m.documents.Apply(term, command)
@@ -34,27 +34,29 @@ func (m *machine) change(term uint64, command []byte) changed {
 	return changed{response, err}
 }
 
-// tell wakes who waits for news. The lock has to be held.
+// notifyDocumentWatchers requires m.mu to be held.
 func (m *machine) tell() {
 	close(m.news)
 	m.news = make(chan struct{})
 }
 
-// read gives what a function finds in the documents, which it must not keep.
+// ReadDocuments calls find under the read lock. find must not retain its argument.
 func read[T any](m *machine, find func(*document.State) (T, error)) (T, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return find(m.documents)
 }
 
-// changes gives what is new for who has seen some documents, and what will be closed when there is more.
+// DocumentChanges returns the documents that changed relative to seen, which it updates, and a
+// channel that is closed at the next change.
 func (m *machine) changes(prefix string, seen map[string]uint64) ([]*samplingv1.Document, <-chan struct{}) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.documents.Changes(prefix, seen), m.news
 }
 
-// change has a request agreed, if this voter leads, and gives its response. Others get errNotLeader.
+// Change commits a document or lease request and returns its response. Followers return
+// ErrNotLeader.
 func (s *Service) change(request proto.Message) (proto.Message, error) {
 	if !s.replicas[0].leads() {
 		return nil, errNotLeader
@@ -62,11 +64,11 @@ func (s *Service) change(request proto.Message) (proto.Message, error) {
 	return change(s.replicas[0].node.Load(), s.deps.Now(), request)
 }
 
-// put writes the next version of a document, if etag is that of the current one, or "" and there is none. Only the
-// leader can; others get errNotLeader.
+// PutDocument writes a new version of a document. etag must match the current version, or be empty
+// for a new document. Followers return ErrNotLeader.
 func (s *Service) put(name, etag, content string) (*samplingv1.Document, error) {
 	in := &samplingv1.UpdateDocumentRequest{Name: name, Etag: etag, Content: content}
-	if err := checkChange(in); err != nil { // no voter would take it, and the log would only grow
+	if err := checkChange(in); err != nil { // keep invalid commands out of the log
 		return nil, err
 	}
 	got, err := s.change(in)
@@ -76,7 +78,7 @@ func (s *Service) put(name, etag, content string) (*samplingv1.Document, error) 
 	return got.(*samplingv1.UpdateDocumentResponse).GetDocument(), nil
 }
 
-// document gives the current version as this voter knows it, nil if there is none.
+// Document returns the locally applied version of a document, or nil if it does not exist.
 func (s *Service) document(name string) *samplingv1.Document {
 	d, err := read(s.replicas[0].machine, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
 	if err != nil {
@@ -85,13 +87,13 @@ func (s *Service) document(name string) *samplingv1.Document {
 	return d
 }
 
-// leads tells that this voter may change the documents.
 func (s *Service) leads() bool { return s.replicas[0].leads() }
 
-// policies gives the set in force as this voter knows it, nil without one. It is not to be changed.
+// Policies returns the locally applied policy set, or nil. The caller must not modify it.
 func (s *Service) policies() *samplingv1.PolicySet { return s.replicas[0].machine.rulesNow().message }
 
-// change returns when the request is carried out here, or when this voter cannot say that it ever will be.
+// applyChange blocks until the request is applied locally. After an error it may still be
+// committed.
 func change(node *raft.Raft, now time.Time, request proto.Message) (proto.Message, error) {
 	command, err := document.Encode(now, request)
 	if err != nil {
@@ -103,7 +105,7 @@ func change(node *raft.Raft, now time.Time, request proto.Message) (proto.Messag
 	}
 	done, is := f.Response().(changed)
 	if !is {
-		return nil, fmt.Errorf("machine answered with a %T", f.Response())
+		return nil, fmt.Errorf("unexpected state machine response %T", f.Response())
 	}
 	return done.response, done.err
 }

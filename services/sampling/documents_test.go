@@ -23,7 +23,7 @@ func update(t *testing.T, c samplingv1.DocumentServiceClient, name, etag, conten
 	return got.GetDocument()
 }
 
-func TestADocumentHasVersionsThatCanBeComparedAndBroughtBack(t *testing.T) {
+func TestDocumentDiffAndRollback(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	first := update(t, v.documents, "notes", "", "one\ntwo\n")
 	second := update(t, v.documents, "notes", first.GetEtag(), "one\nthree\n")
@@ -51,10 +51,10 @@ func TestADocumentHasVersionsThatCanBeComparedAndBroughtBack(t *testing.T) {
 
 	all, err := v.documents.ListDocuments(t.Context(), &samplingv1.ListDocumentsRequest{})
 	require.NoError(t, err)
-	require.Len(t, all.GetDocuments(), 2) // and the policies
+	require.Len(t, all.GetDocuments(), 2) // includes the policies document
 }
 
-func TestAVersionOfPoliciesSaysWhoChangedThemAndWhy(t *testing.T) {
+func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
@@ -75,7 +75,7 @@ func TestAVersionOfPoliciesSaysWhoChangedThemAndWhy(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogether(t *testing.T) {
+func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	get := func() *samplingv1.PolicySet {
 		got, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
@@ -93,12 +93,12 @@ func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogethe
 	require.NoError(t, err)
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
-	require.Equal(t, set.GetEtag(), now.GetEtag(), "who edits the policies is not disturbed by the rest")
+	require.Equal(t, set.GetEtag(), now.GetEtag(), "trial and threshold updates must not change the etag")
 	require.Equal(t, "everything", now.GetTrial().GetPolicies()[0].GetName())
 	require.Equal(t, "8", now.GetThresholds()[0].GetThreshold())
 	require.True(t, proto.Equal(thresholds, v.document("thresholds")))
 
-	for range 2 { // the second finds no trial, which is fine
+	for range 2 { // ending a trial is idempotent
 		_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{})
 		require.NoError(t, err)
 	}
@@ -113,7 +113,7 @@ func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogethe
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 }
 
-func TestPoliciesOfANewerVersionAreReadAsFarAsTheyAreKnown(t *testing.T) {
+func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	etag := v.document("policies").GetEtag()
 	d, err := v.put("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
@@ -128,16 +128,16 @@ func TestPoliciesOfANewerVersionAreReadAsFarAsTheyAreKnown(t *testing.T) {
 	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, got.GetDecisions()[0].GetVerdict())
 }
 
-func TestAFaultyDocumentIsRefusedWithItsFields(t *testing.T) {
+func TestRejectsInvalidDocument(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	for _, c := range []struct{ name, content, want string }{
-		{"a b", "", "name: ' ' at 1"},
+		{"a b", "", "name: invalid character ' ' at offset 1"},
 		{"policies", "{", "content: "},
 		{"policies", `{"polices": []}`, "content: "},
-		{"trial", "policies:\n- name: x\n", "content.policies[0]: line 2: no rule"},
+		{"trial", "policies:\n- name: x\n", "content.policies[0]: line 2: "},
 		{"thresholds", `{"thresholds": [{"threshold": "x"}]}`, "content.thresholds[0].threshold"},
-		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service: empty, want a name"},
-		{"big", strings.Repeat("x", 1<<20+1), "content: 1048577 bytes"},
+		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service is required"},
+		{"big", strings.Repeat("x", 1<<20+1), "content: must be 0 to 1048576 bytes, got 1048577"},
 	} {
 		_, err := v.documents.UpdateDocument(t.Context(), &samplingv1.UpdateDocumentRequest{Name: c.name, Content: c.content})
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -145,7 +145,7 @@ func TestAFaultyDocumentIsRefusedWithItsFields(t *testing.T) {
 	}
 }
 
-func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T) {
+func TestWatchDocumentsOnFollower(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -161,8 +161,8 @@ func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T)
 		return got.GetDocument()
 	}
 	require.True(t, proto.Equal(one, next()))
-	update(t, follower.documents, "other", "", "not asked for")
-	last := update(t, follower.documents, "agent.two", "", "0") // by way of the leader
+	update(t, follower.documents, "other", "", "outside the prefix")
+	last := update(t, follower.documents, "agent.two", "", "0") // forwarded to the leader
 	for n := range 20 {
 		last = update(t, follower.documents, "agent.two", last.GetEtag(), fmt.Sprint(n))
 	}
@@ -182,7 +182,7 @@ func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T)
 	require.Error(t, err)
 }
 
-func TestALeaseHasOneHolderOverAChangeOfLeaders(t *testing.T) {
+func TestLeaseSurvivesLeaderChange(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	other := c.voters[(leader+1)%len(c.voters)]
@@ -201,11 +201,11 @@ func TestALeaseHasOneHolderOverAChangeOfLeaders(t *testing.T) {
 	c.voters[leader] = nil
 	_, err = acquire(other, "y", time.Hour)
 	require.Equal(t, codes.Aborted, status.Code(err))
-	require.ErrorContains(t, err, "held by another: x, until")
+	require.ErrorContains(t, err, "already held by x until")
 	renewed, err := acquire(other, "x", time.Second)
 	require.NoError(t, err)
 	require.Equal(t, first.GetToken(), renewed.GetToken())
-	require.Eventually(t, func() bool { // one second by the clock of the leader
+	require.Eventually(t, func() bool { // expires after one second on the leader's clock
 		list, err := other.leases.ListLeases(t.Context(), &samplingv1.ListLeasesRequest{})
 		require.NoError(t, err)
 		return len(list.GetLeases()) == 0

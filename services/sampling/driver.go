@@ -13,18 +13,19 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// driver is the raft.FSM: it drives the machine, and knows up to which entry. A snapshot of it is that index, 8 bytes
-// big-endian, and the machine's.
+// Driver is the raft.FSM that wraps an FSM and tracks the applied index. Its snapshots consist of
+// that index (8 bytes, big-endian) followed by the FSM's snapshot.
 type driver struct {
 	machine *machine
 
-	mu      sync.Mutex // guards all below
-	guard   *guard     // of the copy of the log that drives
-	applied uint64     // the last entry that was for the machine
+	mu      sync.Mutex // guards the fields below
+	guard   *guard
+	applied uint64 // index of the last applied command
 	waiting map[chan struct{}]uint64
 }
 
-// renew has the machine begin anew, driven by another copy of the log.
+// Reset clears the state before Raft restarts. Entries are rejected once storageErr returns an
+// error.
 func (d *driver) renew(g *guard) {
 	d.mu.Lock()
 	d.guard, d.applied = g, 0
@@ -32,7 +33,8 @@ func (d *driver) renew(g *guard) {
 	d.machine.become(decide.New(d.machine.seed), document.New())
 }
 
-// Apply implements raft.FSM. After a fault the entries may have holes.
+// Apply implements raft.FSM. It rejects entries after a storage failure, because some may be
+// missing.
 func (d *driver) Apply(entry *raft.Log) any {
 	d.mu.Lock()
 	g := d.guard
@@ -57,14 +59,14 @@ func (d *driver) reach(index uint64) {
 	}
 }
 
-// index is that of the last entry which the machine has applied.
+// AppliedIndex returns the index of the last applied command.
 func (d *driver) index() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.applied
 }
 
-// await returns when the machine has applied the entry, or ctx ends.
+// WaitApplied blocks until the entry at index is applied or ctx ends.
 func (d *driver) await(ctx context.Context, index uint64) error {
 	d.mu.Lock()
 	if d.applied >= index {
@@ -98,7 +100,7 @@ func (d *driver) Snapshot() (raft.FSMSnapshot, error) {
 func (d *driver) Restore(from io.ReadCloser) error {
 	var b [8]byte
 	if _, err := io.ReadFull(from, b[:]); err != nil {
-		_ = from.Close() // it was only read
+		_ = from.Close()
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	if err := d.machine.Restore(from); err != nil {
@@ -108,7 +110,6 @@ func (d *driver) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// indexed is a snapshot with the index of its last entry.
 type indexed struct {
 	raft.FSMSnapshot
 	index uint64
@@ -117,7 +118,7 @@ type indexed struct {
 // Persist implements raft.FSMSnapshot.
 func (s indexed) Persist(to raft.SnapshotSink) error {
 	if _, err := to.Write(binary.BigEndian.AppendUint64(nil, s.index)); err != nil {
-		_ = to.Cancel() // the first error tells more
+		_ = to.Cancel() // report the write error instead
 		return fmt.Errorf("write snapshot %s: %w", to.ID(), err)
 	}
 	return s.FSMSnapshot.Persist(to)

@@ -15,13 +15,12 @@ import (
 )
 
 const (
-	// forwardedKey marks a call that a voter passed on, so that two voters that each take the other for the leader do
-	// not pass it to and fro.
+	// ForwardedKey is the metadata key that marks a forwarded request. It prevents loops between
+	// voters that each consider the other the leader.
 	forwardedKey   = "triflow-sampling-forwarded"
 	forwardTimeout = 5 * time.Second
 )
 
-// remote is another voter.
 type remote struct {
 	samplingv1.SamplingServiceClient
 	samplingv1.DocumentServiceClient
@@ -29,12 +28,11 @@ type remote struct {
 	samplingv1.AgentServiceClient
 }
 
-// peers are the connections to the gRPC servers of the other voters, each made when it is first needed. They are safe for
-// concurrent use.
+// peerPool caches lazily dialed gRPC connections to other voters. It is safe for concurrent use.
 type peers struct {
 	dial func(address string) (grpc.ClientConnInterface, func() error, error)
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the fields below
 	clients map[string]*remote
 	closers []func() error
 }
@@ -69,7 +67,8 @@ func (p *peers) close() error {
 	return errors.Join(errs...)
 }
 
-// leader gives the client of the voter that leads the log of r, and the context that marks the call. cancel is to be called after it.
+// dialLeader returns a client for the leader of r's group and a context that marks the request as
+// forwarded. The caller must call cancel when the request completes.
 func (s *Service) leader(ctx context.Context, r *replica) (c *remote, marked context.Context, cancel func(), err error) {
 	if len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) > 0 {
 		return nil, nil, nil, errNotLeader
@@ -83,12 +82,12 @@ func (s *Service) leader(ctx context.Context, r *replica) (c *remote, marked con
 	case "":
 		return nil, nil, nil, errNoLeader
 	case s.cfg.Node:
-		return nil, nil, nil, errors.New("the leader is not settled yet")
+		return nil, nil, nil, errors.New("the leader is still initializing")
 	}
 	list, _ := members(node)
 	address := cmp.Or(readMember(named(list, string(id)).Address).RPC, readMember(announced).RPC, s.cfg.VoterRPC[string(id)])
 	if address == "" || s.deps.Dial == nil {
-		return nil, nil, nil, fmt.Errorf("leader %s: its gRPC address is not known", id)
+		return nil, nil, nil, fmt.Errorf("gRPC address of leader %s is unknown", id)
 	}
 	if c, err = s.peers.client(address); err != nil {
 		return nil, nil, nil, err

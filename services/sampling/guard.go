@@ -13,31 +13,32 @@ import (
 )
 
 const (
-	slowDisk = 2 * time.Second // what an append may take
-	// sameInstalls is how often a follower may get one snapshot before it counts as stuck.
+	slowDisk = 2 * time.Second // limit for one storage write
+	// maxRepeatedInstalls is the number of installs of one snapshot that triggers a replica reset.
 	sameInstalls = 3
 )
 
 var (
-	errHangs = errors.New("the disk hangs")
-	errStuck = fmt.Errorf("got the same snapshot %d times", sameInstalls)
+	errHangs = errors.New("disk stalled")
+	// ErrSnapshotLoop is returned by Run when the replica keeps installing the same snapshot.
+	errStuck = fmt.Errorf("installed the same snapshot %d times", sameInstalls)
 )
 
-// guard stands between Raft and the disk. Raft keeps leading with a disk that hangs or fails, and panics where it cannot
-// go on. So at the first fault the guard cuts this copy of the log off from the other voters, which then elect a leader, and
-// says so by failed; from then on nothing is stored or acknowledged. It is a raft.LogStore and a raft.StableStore.
+// guard is a raft.LogStore and raft.StableStore that fences the replica when its disk stalls or
+// fails, which the Raft library does not recover from. On the first error it disconnects the
+// replica, so that the other voters elect a new leader, and rejects all further writes.
 type guard struct {
 	*raftlog.Store
-	recent *raft.LogCache // over the store: the last entries, which are about to be sent and applied
+	recent *raft.LogCache // caches the entries about to be replicated and applied
 	cut    func()
-	alone  func() bool            // nobody else could lead
-	late   atomic.Pointer[string] // what takes too long while this voter is alone, or nil
-	failed chan struct{}          // closed after the first fault
+	alone  func() bool            // reports whether no other voter could lead
+	late   atomic.Pointer[string] // describes a sole voter's stalled write, or nil
+	failed chan struct{}          // closed on the first error
 
-	mu       sync.Mutex // guards all below
-	err      error      // the first fault
-	installs int        // of one snapshot, without an entry stored since
-	snapshot [2]uint64  // its index and term
+	mu       sync.Mutex // guards the fields below
+	err      error      // first error
+	installs int        // installs of one snapshot since the last append
+	snapshot [2]uint64  // index and term of that snapshot
 }
 
 func newGuard(store *raftlog.Store, cut func(), alone func() bool) (*guard, error) {
@@ -48,7 +49,7 @@ func newGuard(store *raftlog.Store, cut func(), alone func() bool) (*guard, erro
 	return &guard{Store: store, recent: recent, cut: cut, alone: alone, failed: make(chan struct{})}, nil
 }
 
-// fault is the first one, or nil.
+// failure returns the first error, or nil.
 func (g *guard) fault() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -68,8 +69,8 @@ func (g *guard) fail(err error) {
 	}
 }
 
-// store does a write in its time, or fails. Who waits for an entry then hears that there is no leader here any more. A
-// voter that is alone waits as long as it takes: to leave would only add to the time without a leader.
+// store runs write with a timeout and reports failure as lost leadership. A sole voter waits
+// indefinitely, because stepping down would only prolong the outage.
 func (g *guard) store(act string, write func() error) error {
 	if g.fault() != nil {
 		return raft.ErrLeadershipLost
@@ -89,7 +90,7 @@ func (g *guard) store(act string, write func() error) error {
 	return nil
 }
 
-// within waits for do, which a hung disk may keep for ever, so long.
+// runWithTimeout abandons fn if it has not returned within limit.
 func within(limit time.Duration, do func() error) error { return ended(limit, started(do)) }
 
 func started(do func() error) <-chan error {
@@ -105,7 +106,7 @@ func ended(limit time.Duration, done <-chan error) error {
 	case err := <-done:
 		return err
 	case <-timer.C:
-		return fmt.Errorf("no end after %s: %w", limit, errHangs)
+		return fmt.Errorf("timed out after %s: %w", limit, errHangs)
 	}
 }
 
@@ -128,8 +129,8 @@ func (g *guard) DeleteRange(low, high uint64) error {
 	return g.store("delete entries", func() error { return g.recent.DeleteRange(low, high) })
 }
 
-// GetLog implements raft.LogStore. Raft panics without an entry that must be there. It gets one that does nothing then,
-// which can do no harm: the copy is cut off already, and the machine takes nothing any more.
+// GetLog implements raft.LogStore. On a read error it fences the replica and returns a no-op entry.
+// This is safe because a fenced replica neither replicates nor applies entries.
 func (g *guard) GetLog(index uint64, into *raft.Log) error {
 	err := g.recent.GetLog(index, into)
 	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
@@ -142,20 +143,20 @@ func (g *guard) GetLog(index uint64, into *raft.Log) error {
 
 // Set implements raft.StableStore.
 func (g *guard) Set(key, value []byte) error {
-	return g.store("store a vote", func() error { return g.Store.Set(key, value) })
+	return g.store("store vote", func() error { return g.Store.Set(key, value) })
 }
 
-// SetUint64 implements raft.StableStore. Raft panics when it cannot store a term; as nobody hears of it any more, it may
-// as well believe that it could.
+// SetUint64 implements raft.StableStore. An error fences the replica instead of being returned, so
+// no other voter can observe a term that was not stored.
 func (g *guard) SetUint64(key []byte, v uint64) error {
-	_ = g.store("store a term", func() error { return g.Store.SetUint64(key, v) }) // told by failed
+	_ = g.store("store term", func() error { return g.Store.SetUint64(key, v) }) // reported through g.failed
 	return nil
 }
 
-// snapshots count how often a follower gets the same one. After an install, Raft 1.8.0 goes on with the index of the last
-// entry that it had before; when that is higher than the snapshot's, it may refuse what follows and get the snapshot again,
-// for ever. What makes it well is to begin from the snapshot without a log. That loses nothing: a leader sends a snapshot to
-// those alone that have none of its entries behind it.
+// guardedSnapshotStore detects a follower that repeatedly installs the same snapshot, which
+// hashicorp/raft v1.7.3 does not prevent. The guard then fails with ErrSnapshotLoop and the replica
+// restarts from the snapshot with an empty log. No committed entry is lost: a leader sends a
+// snapshot only to followers that have none of its later entries.
 type snapshots struct {
 	raft.SnapshotStore
 	guard *guard
@@ -173,7 +174,7 @@ type counted struct {
 	which [2]uint64
 }
 
-// Close implements raft.SnapshotSink. A snapshot counts when it is whole.
+// Close implements raft.SnapshotSink. Only completed snapshots are counted.
 func (c counted) Close() error {
 	if err := c.SnapshotSink.Close(); err != nil {
 		return err

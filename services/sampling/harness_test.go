@@ -37,14 +37,14 @@ const (
 	often    = 5 * time.Millisecond
 )
 
-// voter is a running voter with a gRPC server and a client of it.
+// voter is a running Service with a gRPC server and clients.
 type voter struct {
 	*Service
 	client    samplingv1.SamplingServiceClient
 	documents samplingv1.DocumentServiceClient
 	leases    samplingv1.LeaseServiceClient
 	fleet     samplingv1.AgentServiceClient
-	// stop ends it in good order, kill at once: it hands nothing on. Either may follow the other.
+	// stop shuts down gracefully; kill skips the leadership transfer. Both are idempotent.
 	stop, kill func()
 }
 
@@ -70,7 +70,7 @@ func testDeps(dir string) Deps {
 	return Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: dir, Dial: dial}
 }
 
-// defaults are the settings of a voter that gets in nobody's way.
+// defaults returns a configuration that uses no fixed ports.
 func defaults() Config {
 	cfg := settings.Defaults[Config]()
 	cfg.OpAMP, cfg.RemoteGRPC, cfg.RemoteHTTP = "127.0.0.1:0", "", ""
@@ -123,7 +123,7 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 	return v
 }
 
-// alone runs a single voter until it is ready.
+// startSingle starts a single-voter cluster and waits until it is ready.
 func alone(t testing.TB, dir string, change func(*Config)) *voter {
 	t.Helper()
 	cfg := defaults()
@@ -147,12 +147,12 @@ func (v *voter) awaitReady(t testing.TB) {
 	}, patience, often)
 }
 
-// cluster is three voters, some of which may be down.
+// testCluster is a cluster of three voters.
 type cluster struct {
 	configs []Config
 	dirs    []string
 	rpc     []string
-	voters  []*voter // nil: down
+	voters  []*voter // nil while a voter is down
 }
 
 func newCluster(t testing.TB, change ...func(*Config)) *cluster {
@@ -187,7 +187,7 @@ func (c *cluster) start(t testing.TB, i int) {
 	c.voters[i] = start(t, c.configs[i], c.dirs[i], c.rpc[i])
 }
 
-// leader waits for one that is settled.
+// leader waits for an initialized leader of group 0 and returns its index.
 func (c *cluster) leader(t testing.TB) int {
 	t.Helper()
 	at := -1
@@ -203,7 +203,7 @@ func (c *cluster) leader(t testing.TB) int {
 	return at
 }
 
-// traceID spreads n over the randomness.
+// traceID returns the n-th test trace ID. The randomness bits are evenly distributed.
 func traceID(n int) string {
 	var t id.Trace
 	binary.BigEndian.PutUint64(t[:], uint64(n)+1)

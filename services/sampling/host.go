@@ -11,18 +11,18 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
-// host is the machine that a voter runs on. A test may be one.
+// Host provides the network and storage of a voter. Tests substitute simulated implementations.
 type host struct {
 	listen func(address string) (net.Listener, error)
 	dial   func(ctx context.Context, address string) (net.Conn, error)
 	disk   vfs.FS
-	// segmentBytes is as in raftlog.Options.
+	// SegmentBytes is passed to raftlog.Options.
 	segmentBytes int64
-	// snapshots opens the snapshots of a log in its folder.
+	// OpenSnapshots opens the snapshot store in a replica's directory.
 	snapshots func(dir string, log hclog.Logger) (raft.SnapshotStore, error)
 }
 
-// thisHost is this machine, where voters talk to each other as peers has it.
+// LocalHost returns a Host that uses the operating system and the TLS settings of peers.
 func thisHost(peers *certificate.Peers) host {
 	return host{
 		listen: peers.Listen, dial: peers.Dial, disk: vfs.Default, snapshots: openSnapshots,

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftLogger makes the logger that Raft wants; what it is told goes to log.
+// raftLogger adapts log to the interface required by the Raft library.
 func raftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Off})
 	l.RegisterSink(logSink{log})
@@ -19,8 +19,8 @@ func raftLogger(log *slog.Logger) hclog.Logger {
 
 type logSink struct{ log *slog.Logger }
 
-// Accept lowers everything by one level: what Raft warns of, such as an election, it also heals. That a connection is
-// closed which this voter closed itself, when it goes down, is no fault at all.
+// Accept demotes messages by one level, because Raft recovers from the events it warns about, such
+// as elections. Errors caused by closing our own connections are logged at debug level.
 func (s logSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestGoingDownIsNothingToWarnOf(t *testing.T) {
+func TestLoggerSuppressesShutdownErrors(t *testing.T) {
 	var out bytes.Buffer
 	log := raftLogger(slog.New(slog.NewTextHandler(&out, nil)))
 	log.Error("failed to accept connection", "error", net.ErrClosed)

@@ -13,7 +13,7 @@ import (
 
 func four(c *Config) { c.Logs = 4 }
 
-// patiently asks again while there is no leader, as callers do: on a busy machine one may lose its lead.
+// retry repeats call while it returns Unavailable, because a busy machine can cause elections.
 func patiently[T any](t *testing.T, call func() (T, error)) T {
 	t.Helper()
 	var out T
@@ -26,7 +26,7 @@ func patiently[T any](t *testing.T, call func() (T, error)) T {
 	return out
 }
 
-func TestSeveralLogsAnswerAsOneAndEachHasItsShare(t *testing.T) {
+func TestDecisionsArePartitionedAcrossGroups(t *testing.T) {
 	c := newCluster(t, four)
 	leader := c.leader(t)
 	set := setPolicies(t, c.voters[leader].client, half())
@@ -37,7 +37,7 @@ func TestSeveralLogsAnswerAsOneAndEachHasItsShare(t *testing.T) {
 		return c.voters[0].client.Decide(t.Context(), facts(0, 1000))
 	})
 	for _, d := range first.GetDecisions() {
-		require.Equal(t, set.GetEpoch(), d.GetEpoch(), "judged by other policies than those of the first log")
+		require.Equal(t, set.GetEpoch(), d.GetEpoch(), "all groups must use the policies of group 0")
 	}
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	for i := range 1001 {
@@ -56,19 +56,19 @@ func TestSeveralLogsAnswerAsOneAndEachHasItsShare(t *testing.T) {
 		}
 	}
 	for _, r := range c.voters[leader].replicas {
-		require.Eventually(t, func() bool { // where it follows, it learns a little later what was committed
+		require.Eventually(t, func() bool { // followers apply entries after the leader
 			n, _ := r.machine.size()
 			return n > 190 && n < 310
 		}, patience, often)
 	}
 }
 
-func TestAnotherNumberOfLogsThanTheClusterWasFoundedWithIsRefused(t *testing.T) {
+func TestRejectsChangedGroupCount(t *testing.T) {
 	dir := t.TempDir()
 	v := alone(t, dir, four)
 	v.stop()
 	cfg := v.cfg
 	cfg.Logs = 2
 	_, err := New(cfg, testDeps(dir))
-	require.EqualError(t, err, "sampling.logs: 2, want 4, with which the cluster was founded")
+	require.EqualError(t, err, "sampling.raft-groups must be 4 to match the existing data, got 2")
 }

@@ -14,25 +14,27 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// machine is the replicated state as Raft drives it, a raft.FSM, and as the RPCs read it.
+// FSM holds the replicated decisions, documents and leases of one Raft group. Only Raft's apply
+// goroutine modifies it; reads are safe for concurrent use.
 type machine struct {
 	seed uint64
 
-	mu        sync.RWMutex // guards all below; only Raft, from one goroutine, changes them
+	mu        sync.RWMutex // guards the fields below
 	state     *decide.State
-	documents *document.State // empty but in the first log
+	documents *document.State // empty except in group 0
 	rules     rules
-	news      chan struct{} // closed at the next change of a document
-	life      uint64        // counts the snapshots that were restored
+	news      chan struct{} // closed at the next document change
+	life      uint64        // incremented whenever the state is replaced
 	readers   map[chan struct{}]struct{}
 }
 
-// applied is what Raft hands from the machine to who proposed.
+// ApplyResult is the result of applying a decision command.
 type applied struct {
 	decide.Result
 	err error
 }
 
+// New returns an empty state machine.
 func newMachine() *machine {
 	seed := maphash.Bytes(maphash.MakeSeed(), nil)
 	m := &machine{seed: seed, news: make(chan struct{}), readers: map[chan struct{}]struct{}{}}
@@ -40,7 +42,6 @@ func newMachine() *machine {
 	return m
 }
 
-// become replaces all of the state.
 func (m *machine) become(state *decide.State, documents *document.State) {
 	r := newRules(documents)
 	m.mu.Lock()
@@ -50,9 +51,10 @@ func (m *machine) become(state *decide.State, documents *document.State) {
 	m.tell()
 }
 
-// Apply carries out an entry. What cannot be read changes nothing, here as on every voter.
+// Apply implements raft.FSM. It returns an ApplyResult or a ChangeResult. A malformed command
+// leaves the state unchanged on every voter.
 func (m *machine) Apply(entry *raft.Log) any {
-	if document.Owns(entry.Data) {
+	if document.IsCommand(entry.Data) {
 		return m.change(entry.Term, entry.Data)
 	}
 	m.mu.Lock()
@@ -65,16 +67,16 @@ func (m *machine) Apply(entry *raft.Log) any {
 	return applied{Result: result}
 }
 
-// Snapshot notes where the state stands. Persist reads it while the state goes on.
+// Snapshot implements raft.FSM. The snapshot may be persisted concurrently with Apply.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return snapshot{m.documents.Snapshot(), m.state.Snapshot()}, nil
 }
 
-// Restore replaces the state by that of a snapshot, or leaves it if the snapshot is damaged.
+// Restore implements raft.FSM. A corrupt snapshot leaves the state unchanged.
 func (m *machine) Restore(from io.ReadCloser) error {
-	defer func() { _ = from.Close() }() // it was only read
+	defer func() { _ = from.Close() }()
 	in := bufio.NewReaderSize(from, 1<<16)
 	documents, err := document.Restore(in)
 	if err != nil {
@@ -88,8 +90,8 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// find gives what is decided of the traces, in their order; a missing one has no cause. final tells that none of it can
-// change any more: a voter that lags would give the same later. A drop can, since it may be upgraded.
+// Lookup returns the decision of each trace, in order, with a nil Cause if there is none. final
+// reports whether all are keeps, which never change and can therefore be served by a stale replica.
 func (m *machine) find(traces []id.Trace) (found []decide.Decision, final bool) {
 	found, final = make([]decide.Decision, len(traces)), true
 	m.mu.RLock()
@@ -101,26 +103,27 @@ func (m *machine) find(traces []id.Trace) (found []decide.Decision, final bool) 
 	return found, final
 }
 
+// Rules returns the policies of the current epoch.
 func (m *machine) rulesNow() rules {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.rules
 }
 
+// Limits returns the replicated retention limits.
 func (m *machine) limits() decide.Limits {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Limits()
 }
 
-// size is how many decisions are remembered, and the memory that they take.
+// Size returns the number of retained decisions and their memory usage.
 func (m *machine) size() (decisions, bytes int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.state.Len(), m.state.SizeBytes()
 }
 
-// snapshot writes a state to where Raft keeps it.
 type snapshot struct {
 	documents *document.Snapshot
 	state     *decide.Snapshot
@@ -132,7 +135,7 @@ func (s snapshot) Persist(to raft.SnapshotSink) error {
 		_, err = s.state.WriteTo(to)
 	}
 	if err != nil {
-		_ = to.Cancel() // the first error tells more
+		_ = to.Cancel() // report the write error instead
 		return fmt.Errorf("write snapshot %s: %w", to.ID(), err)
 	}
 	return to.Close()

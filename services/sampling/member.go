@@ -7,22 +7,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// member is a voter as a log knows it. Raft keeps all of it as the address, so that who can read the log can reach
-// every member, by Raft and by gRPC.
+// Member identifies a replica. All fields are encoded in the Raft server address, so the Raft
+// configuration is enough to reach every member over both Raft and gRPC.
 type member struct {
 	Name string
-	// Raft and RPC are host:port; RPC may be empty.
+	// Raft and RPC are host:port addresses. RPC may be empty.
 	Raft, RPC string
-	// Life tells copies of the log apart: a voter that has lost its copy comes back with another life, which does not get
-	// what was meant for the one before, above all no request to vote.
+	// Incarnation changes when a voter loses its data. A new incarnation does not receive messages
+	// addressed to the old one, in particular vote requests.
 	Life uint64
 }
 
+// Address encodes m as a Raft server address.
 func (m member) address() raft.ServerAddress {
 	return raft.ServerAddress(strings.Join([]string{m.Name, m.Raft, m.RPC, strconv.FormatUint(m.Life, 16)}, "|"))
 }
 
-// readMember gives the zero member for what is none.
+// ParseMember decodes the result of Member.Address. It returns the zero Member for invalid input.
 func readMember(a raft.ServerAddress) member {
 	parts := strings.Split(string(a), "|")
 	if len(parts) != 4 {
@@ -35,13 +36,13 @@ func readMember(a raft.ServerAddress) member {
 	return member{parts[0], parts[1], parts[2], life}
 }
 
-// members gives the latest configuration that this copy of the log has, and its index.
+// Servers returns the latest membership known to node and its log index.
 func members(node *raft.Raft) (list []raft.Server, index uint64) {
 	f := node.GetConfiguration()
-	return f.Configuration().Servers, f.Index() // never fails
+	return f.Configuration().Servers, f.Index() // this future never fails
 }
 
-// named gives the member of that name, or the zero server.
+// FindServer returns the named server, or the zero value.
 func named(list []raft.Server, name string) raft.Server {
 	for _, s := range list {
 		if string(s.ID) == name {

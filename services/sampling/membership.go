@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	stepTime      = 50 * time.Millisecond // between two steps of a change of members
-	introduceTime = time.Second           // between two looks whether this voter is a member
+	stepTime      = 50 * time.Millisecond // between steps of a membership change
+	introduceTime = time.Second           // between checks of this voter's own membership
 	changeTimeout = 5 * time.Second
-	levelEntries  = 256 // a newcomer that lags no more than this may vote
+	levelEntries  = 256 // maximum lag, in entries, for promotion to voter
 )
 
+// Errors returned by membership changes.
 var (
-	errUnderWay = errors.New("the members are being changed")
-	errBusy     = errors.New("the members are being changed to others")
-	errRemoved  = errors.New("this voter was removed; with an empty folder it can come back as a new one")
-	errStored   = errors.New("the new voter has logs of its own; it has to come with an empty folder")
+	errUnderWay = errors.New("membership change in progress")
+	errBusy     = errors.New("a conflicting membership change is in progress")
+	errRemoved  = errors.New("this voter was removed from the cluster; clear its data directory to rejoin")
+	errStored   = errors.New("the new voter has existing Raft state; it must join with an empty data directory")
 )
 
-// invitation says who wants a newcomer in.
+// joinOrigin identifies the initiator of a join.
 type invitation bool
 
 const (
-	unasked invitation = false // itself
-	asked   invitation = true  // who changes the members
+	unasked invitation = false // the joining voter
+	asked   invitation = true  // an UpdateVoters request
 )
 
-// standing tells how this voter stands in the log.
 func (r *replica) standing() standing {
 	copied := r.copied.Load()
 	m := copied.self
@@ -47,15 +47,15 @@ func (r *replica) standing() standing {
 
 func memberOf(s standing) member { return member{s.Name, s.Raft, s.RPC, s.Life} }
 
-// admit is a leader's next step towards having the newcomer among the voters, as it is now: first it gets the log without a
-// vote, then the vote. A voter that comes back without its copy loses the vote at once, by a majority of the others, so that
-// it never votes without what it had stored. Without an error there is nothing left to do.
+// admit performs the leader's next step of adding n: first as a non-voter, then as a voter once it
+// has caught up. A voter that returns with a new incarnation is demoted first, so that it never
+// votes without the entries it acknowledged. admit returns nil once n is a voter.
 func (r *replica) admit(n standing, by invitation) error {
 	if !r.leads() {
 		return errNotLeader
 	}
 	if n.Logs != r.cfg.Logs {
-		return fmt.Errorf("voter %s has %d logs, want %d", n.Name, n.Logs, r.cfg.Logs)
+		return fmt.Errorf("voter %s has %d Raft groups, expected %d", n.Name, n.Logs, r.cfg.Logs)
 	}
 	node := r.node.Load()
 	list, index := members(node)
@@ -69,9 +69,9 @@ func (r *replica) admit(n standing, by invitation) error {
 		return errStored
 	case voter && was.Life != n.Life:
 		if r.alive(was) {
-			return fmt.Errorf("voter %s at %s: another one of that name is at %s", n.Name, n.Raft, was.Raft)
+			return fmt.Errorf("voter %s at %s: name is already in use at %s", n.Name, n.Raft, was.Raft)
 		}
-		r.deps.Log.Warn("voter has lost its log, and gets it again", "log", r.number, "voter", n.Name)
+		r.deps.Log.Warn("voter lost its Raft log; demoting it until it catches up", "raft_group", r.number, "voter", n.Name)
 		change = node.DemoteVoter(id, index, changeTimeout)
 	case now.ID == "" || was.Life != n.Life:
 		change = node.AddNonvoter(id, to, index, changeTimeout)
@@ -83,21 +83,22 @@ func (r *replica) admit(n standing, by invitation) error {
 		return nil
 	}
 	if err := change.Error(); err != nil {
-		return fmt.Errorf("change the members of log %d for %s: %w", r.number, n.Name, err)
+		return fmt.Errorf("update membership of Raft group %d for %s: %w", r.number, n.Name, err)
 	}
-	r.deps.Log.Info("members changed", "log", r.number, "voter", n.Name)
+	r.deps.Log.Info("membership changed", "raft_group", r.number, "voter", n.Name)
 	return errUnderWay
 }
 
-// alive says whether that very copy of the log is still there.
+// alive reports whether the given incarnation still responds.
 func (r *replica) alive(m member) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), askTimeout/2)
 	defer cancel()
 	var now standing
-	return r.asker.ask(ctx, line{m.Raft, r.number}, "Who", r.cfg.Node, &now) == nil && now.Life == m.Life
+	return r.asker.ask(ctx, line{m.Raft, r.number}, "Status", r.cfg.Node, &now) == nil && now.Life == m.Life
 }
 
-// reform is a leader's next step towards having those members alone. Without an error there is nothing left to do.
+// reconfigureStep performs the leader's next step towards the wanted membership. It returns nil
+// once the membership matches.
 func (r *replica) reform(ctx context.Context, wanted []member) error {
 	if !r.leads() {
 		return errNotLeader
@@ -111,14 +112,14 @@ func (r *replica) reform(ctx context.Context, wanted []member) error {
 		stay[w.Name] = true
 		now := named(list, w.Name)
 		if is := readMember(now.Address); now.ID != "" && now.Suffrage == raft.Voter && is.Raft == w.Raft && is.RPC == w.RPC {
-			continue // it need not be there
+			continue // unchanged members need not be reachable
 		}
 		var n standing
-		if err := r.asker.ask(ctx, line{w.Raft, r.number}, "Who", r.cfg.Node, &n); err != nil {
+		if err := r.asker.ask(ctx, line{w.Raft, r.number}, "Status", r.cfg.Node, &n); err != nil {
 			return err
 		}
 		if n.Name != w.Name {
-			return fmt.Errorf("voter at %s: is %s, want %s", w.Raft, n.Name, w.Name)
+			return fmt.Errorf("voter at %s is named %s, expected %s", w.Raft, n.Name, w.Name)
 		}
 		n.Raft, n.RPC = w.Raft, w.RPC
 		if err := r.admit(n, asked); err != nil {
@@ -130,11 +131,11 @@ func (r *replica) reform(ctx context.Context, wanted []member) error {
 			continue
 		}
 		if err := r.node.Load().RemoveServer(m.ID, index, changeTimeout).Error(); err != nil {
-			return fmt.Errorf("remove %s from log %d: %w", m.ID, r.number, err)
+			return fmt.Errorf("remove %s from Raft group %d: %w", m.ID, r.number, err)
 		}
 		return errUnderWay
 	}
-	if !stay[r.cfg.Node] { // the next leader removes this one
+	if !stay[r.cfg.Node] { // the next leader removes this voter
 		r.handOn(r.node.Load())
 		return errUnderWay
 	}
@@ -142,14 +143,14 @@ func (r *replica) reform(ctx context.Context, wanted []member) error {
 	return nil
 }
 
-// aim keeps two who change the members at the same time from undoing each other's steps.
+// reconfigLock prevents concurrent membership changes from undoing each other's steps.
 type aim struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	at    string
 	until time.Time
 }
 
-// take says whether nobody has another aim, and keeps it for as long as steps follow each other.
+// acquire takes or extends the lock for a target membership and reports whether it succeeded.
 func (a *aim) take(at string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -166,8 +167,8 @@ func (a *aim) reached() {
 	a.until = time.Time{}
 }
 
-// introduce sees to it that this voter is a member, until ctx ends: one that is new, that comes back without its copy of the
-// log, or that the others do not find where it was.
+// maintainMembership requests admission whenever this voter is new, has lost its data or has
+// changed its address. It runs until ctx ends.
 func (r *replica) introduce(ctx context.Context, node *raft.Raft) {
 	for wait := stepTime; ; {
 		select {
@@ -185,15 +186,16 @@ func (r *replica) introduce(ctx context.Context, node *raft.Raft) {
 			wait = stepTime
 		case errors.Is(err, errRemoved):
 			if !r.removed.Swap(true) {
-				r.deps.Log.Warn("removed from the cluster", "log", r.number)
+				r.deps.Log.Warn("removed from the cluster", "raft_group", r.number)
 			}
 		case err != nil:
-			r.deps.Log.Debug("not introduced", "log", r.number, "error", err)
+			r.deps.Log.Debug("join request failed", "raft_group", r.number, "error", err)
 		}
 	}
 }
 
-// belongs says whether this voter has a vote and a leader, and notes the former for good.
+// checkMembership reports whether this replica is a voter and has a leader. It also persists
+// votedKey.
 func (r *replica) belongs(node *raft.Raft) bool {
 	list, _ := members(node)
 	now := named(list, r.cfg.Node)
@@ -201,7 +203,7 @@ func (r *replica) belongs(node *raft.Raft) bool {
 		return false
 	}
 	if !r.voted.Load() {
-		if r.copied.Load().guard.Set([]byte(votedKey), []byte{1}) != nil { // told by guard.failed
+		if r.copied.Load().guard.Set([]byte(votedKey), []byte{1}) != nil { // reported through guard.failed
 			return false
 		}
 		r.voted.Store(true)
@@ -210,7 +212,7 @@ func (r *replica) belongs(node *raft.Raft) bool {
 	return leader != ""
 }
 
-// introduceOnce asks all others that are known, and those whom they take for the leader, until a leader answers.
+// requestJoin contacts each known voter, following leader redirects, until a leader responds.
 func (r *replica) introduceOnce(ctx context.Context, node *raft.Raft) error {
 	known := map[string]bool{}
 	for _, address := range r.cfg.Join {
@@ -241,14 +243,15 @@ func (r *replica) introduceOnce(ctx context.Context, node *raft.Raft) error {
 	return last
 }
 
-// askSoon asks another voter about the log, and waits no longer than askTimeout.
+// callPeer sends a control RPC with the default timeout.
 func (r *replica) askSoon(ctx context.Context, address, question string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return r.asker.ask(ctx, line{address, r.number}, question, in, out)
 }
 
-// reform makes the members of all logs those alone. It waits until that is done or ctx ends.
+// Reconfigure sets the membership of all groups. It blocks until the change is complete or ctx
+// ends.
 func (s *Service) reform(ctx context.Context, wanted []member) error {
 	slices.SortFunc(wanted, func(a, b member) int { return strings.Compare(a.Name, b.Name) })
 	return s.each(func(r *replica) error {
@@ -256,14 +259,14 @@ func (s *Service) reform(ctx context.Context, wanted []member) error {
 			err := r.reform(ctx, wanted)
 			if errors.Is(err, errNotLeader) {
 				var none bool
-				err = r.askLeader(ctx, "Reform", wanted, &none)
+				err = r.askLeader(ctx, "Reconfigure", wanted, &none)
 			}
 			if err == nil || errors.Is(err, errBusy) || errors.Is(err, errStored) {
 				return err
 			}
 			select {
 			case <-ctx.Done():
-				return fmt.Errorf("%w; last: %w", ctx.Err(), err)
+				return fmt.Errorf("%w; last error: %w", ctx.Err(), err)
 			case <-time.After(stepTime):
 			}
 		}

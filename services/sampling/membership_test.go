@@ -15,7 +15,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// joining runs a voter that knows nothing but the address of another one.
+// startJoining starts a voter that joins the given address, or bootstraps if it is empty.
 func joining(t *testing.T, name, at string) (*voter, *samplingv1.Voter) {
 	t.Helper()
 	own := addresses(t, 2)
@@ -42,7 +42,7 @@ func votersOf(t *testing.T, v *voter) map[string]bool {
 	return votes
 }
 
-func TestTheClusterGrowsFromOneToFiveVotersAndShrinksToThreeUnderLoad(t *testing.T) {
+func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	first, at := joining(t, "v1", "")
 	first.awaitReady(t)
 	all, places := []*voter{first}, []*samplingv1.Voter{at}
@@ -65,13 +65,13 @@ func TestTheClusterGrowsFromOneToFiveVotersAndShrinksToThreeUnderLoad(t *testing
 	}
 	require.Len(t, votersOf(t, first), 5)
 	three := []*samplingv1.Voter{places[0], places[2], places[4]}
-	_, err := all[1].client.UpdateVoters(ctx, &samplingv1.UpdateVotersRequest{Voters: three}) // itself goes, too
+	_, err := all[1].client.UpdateVoters(ctx, &samplingv1.UpdateVotersRequest{Voters: three}) // removes the voter that serves the request
 	require.NoError(t, err)
 	grows()
 	cancel()
 	group.Wait()
 	require.Eventually(t, func() bool { return all[1].Ready() != nil && all[3].Ready() != nil }, patience, often)
-	require.Eventually(t, func() bool { return all[1].Ready().Error() == "sampling in log 0: "+errRemoved.Error() }, patience, often)
+	require.Eventually(t, func() bool { return all[1].Ready().Error() == "sampling: Raft group 0: "+errRemoved.Error() }, patience, often)
 	for _, i := range []int{0, 2, 4} {
 		state, err := all[i].client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 		require.NoError(t, err)
@@ -92,7 +92,7 @@ func TestTheClusterGrowsFromOneToFiveVotersAndShrinksToThreeUnderLoad(t *testing
 	require.Empty(t, l.wrong)
 }
 
-func TestAVoterThatLostItsFolderGetsItBackBeforeItVotes(t *testing.T) {
+func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	lost := (leader + 1) % len(c.voters)
@@ -112,7 +112,7 @@ func TestAVoterThatLostItsFolderGetsItBackBeforeItVotes(t *testing.T) {
 	require.NotEqual(t, before.Life, readMember(named(list, before.Name).Address).Life)
 }
 
-func TestWithoutAMajorityAnEmptiedVoterStaysOut(t *testing.T) {
+func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 	c := newCluster(t)
 	for _, v := range c.voters {
 		v.kill()
@@ -120,7 +120,7 @@ func TestWithoutAMajorityAnEmptiedVoterStaysOut(t *testing.T) {
 	c.dirs[0], c.voters[2] = t.TempDir(), nil
 	c.start(t, 0)
 	c.start(t, 1)
-	// It would be the majority with voter 1, which has all that was acknowledged but cannot know.
+	// Voter 1 cannot prove that it has every acknowledged entry, so the two must not form a quorum.
 	other := c.voters[1].replicas[0]
 	require.Eventually(t, func() bool { return other.node.Load() != nil && other.node.Load().State() == raft.Candidate }, patience, often)
 	require.Error(t, c.voters[0].Ready())
@@ -131,14 +131,14 @@ func TestWithoutAMajorityAnEmptiedVoterStaysOut(t *testing.T) {
 	}
 }
 
-func TestADamagedLogIsSetAsideAndComesBackFromTheOthers(t *testing.T) {
+func TestCorruptLogIsQuarantinedAndRecovered(t *testing.T) {
 	c := newCluster(t)
 	damaged := (c.leader(t) + 1) % len(c.voters)
 	_, err := c.voters[damaged].client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
 	c.level(t)
 	c.voters[damaged].kill()
-	segment := filepath.Join(c.dirs[damaged], "log-00", "raft", "0000000000000001.log")
+	segment := filepath.Join(c.dirs[damaged], "group-00", "raft", "0000000000000001.log")
 	b, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	copy(b[60:], "damage")
@@ -146,18 +146,18 @@ func TestADamagedLogIsSetAsideAndComesBackFromTheOthers(t *testing.T) {
 	c.start(t, damaged)
 	c.voters[damaged].awaitReady(t)
 	c.level(t)
-	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "log-00.damaged-*"))
+	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00.corrupt-*"))
 	require.NoError(t, err)
 	require.Len(t, aside, 1)
 }
 
-func TestUpdateVotersNamesWhatIsWrong(t *testing.T) {
+func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	for want, voters := range map[string][]*samplingv1.Voter{
-		"0 voters, want 1 to 9":    nil,
-		"voters[0].node_id":        {{RaftAddress: "a:1", RpcAddress: "a:2"}},
-		"voters[1].node_id: given": {{NodeId: "a", RaftAddress: "a:1", RpcAddress: "a:2"}, {NodeId: "a", RaftAddress: "b:1", RpcAddress: "b:2"}},
-		"voters[0].raft_address":   {{NodeId: "a", RaftAddress: "a:0", RpcAddress: "a:2"}},
+		"must have 1 to 9 voters, got 0":    nil,
+		"voters[0].node_id":                 {{RaftAddress: "a:1", RpcAddress: "a:2"}},
+		"voters[1].node_id: must be unique": {{NodeId: "a", RaftAddress: "a:1", RpcAddress: "a:2"}, {NodeId: "a", RaftAddress: "b:1", RpcAddress: "b:2"}},
+		"voters[0].raft_address":            {{NodeId: "a", RaftAddress: "a:0", RpcAddress: "a:2"}},
 	} {
 		_, err := v.client.UpdateVoters(t.Context(), &samplingv1.UpdateVotersRequest{Voters: voters})
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -174,7 +174,7 @@ func TestUpdateVotersNamesWhatIsWrong(t *testing.T) {
 	require.Equal(t, codes.FailedPrecondition, status.Code(err), "%v", err)
 }
 
-func TestADamagedSnapshotIsSetAsideAndComesBackFromTheOthers(t *testing.T) {
+func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 	c := newCluster(t)
 	damaged := (c.leader(t) + 1) % len(c.voters)
 	v := c.voters[damaged]
@@ -183,7 +183,7 @@ func TestADamagedSnapshotIsSetAsideAndComesBackFromTheOthers(t *testing.T) {
 	require.Eventually(t, func() bool { return v.replicas[0].driver.index() > 0 }, patience, often)
 	require.NoError(t, v.replicas[0].node.Load().Snapshot().Error())
 	v.kill()
-	states, err := filepath.Glob(filepath.Join(c.dirs[damaged], "log-00", "snapshots", "*", "state.bin"))
+	states, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00", "snapshots", "*", "state.bin"))
 	require.NoError(t, err)
 	require.Len(t, states, 1)
 	b, err := os.ReadFile(states[0])
@@ -192,12 +192,12 @@ func TestADamagedSnapshotIsSetAsideAndComesBackFromTheOthers(t *testing.T) {
 	require.NoError(t, os.WriteFile(states[0], b, 0o600))
 	c.start(t, damaged)
 	c.voters[damaged].awaitReady(t)
-	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "log-00.damaged-*"))
+	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00.corrupt-*"))
 	require.NoError(t, err)
 	require.Len(t, aside, 1)
 }
 
-func TestANewcomerVotesAlsoInLogsWithoutADecision(t *testing.T) {
+func TestNewVoterIsPromotedInEmptyGroups(t *testing.T) {
 	join := func(name string, at ...string) *voter {
 		own := addresses(t, 2)
 		cfg := defaults()

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 
-// metrics are the instruments of the service. The leader counts what it proposed; every voter counts what it passed on.
+// metrics holds the service's instruments. Only the leader counts decisions.
 type metrics struct {
 	decisions  metric.Int64Counter
 	conflicts  metric.Int64Counter
@@ -21,18 +21,18 @@ type metrics struct {
 	forwarded  metric.Int64Counter
 }
 
-// newMetrics gets how many decisions are remembered, and the memory that they take in bytes.
+// newMetrics registers the instruments. retained returns the size of the decision tables.
 func newMetrics(m metric.Meter, remembered func() (decisions, bytes int)) (*metrics, error) {
-	decisions, err1 := m.Int64Counter("triflow.sampling.decisions", metric.WithUnit("{decision}"), metric.WithDescription("Decisions taken, by verdict."))
-	conflicts, err2 := m.Int64Counter("triflow.sampling.conflicts", metric.WithUnit("{decision}"), metric.WithDescription("Traces that were dropped and then kept after all: control conflicts."))
-	forgotten, err3 := m.Int64Counter("triflow.sampling.forgotten", metric.WithUnit("{trace}"), metric.WithDescription("Proposals on traces that are older than what is remembered."))
-	size, err4 := m.Int64Histogram("triflow.sampling.entry.size", metric.WithUnit("{trace}"), metric.WithDescription("Traces of one log entry."),
+	decisions, err1 := m.Int64Counter("triflow.sampling.decisions", metric.WithUnit("{decision}"), metric.WithDescription("Sampling decisions committed, by verdict."))
+	conflicts, err2 := m.Int64Counter("triflow.sampling.conflicts", metric.WithUnit("{decision}"), metric.WithDescription("Drop decisions that were later upgraded to keep."))
+	forgotten, err3 := m.Int64Counter("triflow.sampling.proposals.expired", metric.WithUnit("{trace}"), metric.WithDescription("Proposals rejected because the trace started before the retention horizon."))
+	size, err4 := m.Int64Histogram("triflow.sampling.entry.size", metric.WithUnit("{trace}"), metric.WithDescription("Traces per Raft log entry."),
 		metric.WithExplicitBucketBoundaries(1, 3, 10, 30, 100, 300, 1000, 3000, 10000))
-	commit, err5 := m.Float64Histogram("triflow.sampling.commit.duration", metric.WithUnit("s"), metric.WithDescription("From proposal to application."),
+	commit, err5 := m.Float64Histogram("triflow.sampling.commit.duration", metric.WithUnit("s"), metric.WithDescription("Time from proposing a log entry to applying it."),
 		metric.WithExplicitBucketBoundaries(.001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
-	forwarded, err6 := m.Int64Counter("triflow.sampling.forwarded", metric.WithUnit("{call}"), metric.WithDescription("Calls passed on to the leader."))
-	count, err7 := m.Int64ObservableGauge("triflow.sampling.decisions.remembered", metric.WithUnit("{decision}"), metric.WithDescription("Decisions in the table."))
-	memory, err8 := m.Int64ObservableGauge("triflow.sampling.decisions.memory", metric.WithUnit("By"), metric.WithDescription("Memory of the table."))
+	forwarded, err6 := m.Int64Counter("triflow.sampling.forwarded", metric.WithUnit("{call}"), metric.WithDescription("Requests forwarded to the leader."))
+	count, err7 := m.Int64ObservableGauge("triflow.sampling.decisions.retained", metric.WithUnit("{decision}"), metric.WithDescription("Sampling decisions held in memory."))
+	memory, err8 := m.Int64ObservableGauge("triflow.sampling.decisions.memory", metric.WithUnit("By"), metric.WithDescription("Memory used by retained decisions."))
 	if err := errors.Join(err1, err2, err3, err4, err5, err6, err7, err8); err != nil {
 		return nil, err
 	}
@@ -45,12 +45,11 @@ func newMetrics(m metric.Meter, remembered func() (decisions, bytes int)) (*metr
 	return &metrics{decisions, conflicts, forgotten, size, commit, forwarded}, err
 }
 
-// committed counts an entry that was applied.
 func (m *metrics) committed(ctx context.Context, traces int, r decide.Result, took time.Duration) {
 	m.decisions.Add(ctx, int64(r.Kept), metric.WithAttributes(attribute.String("verdict", "keep")))
 	m.decisions.Add(ctx, int64(r.Dropped), metric.WithAttributes(attribute.String("verdict", "drop")))
 	m.conflicts.Add(ctx, int64(r.Upgraded))
-	m.forgotten.Add(ctx, int64(r.Forgotten))
+	m.forgotten.Add(ctx, int64(r.Expired))
 	m.entrySize.Record(ctx, int64(traces))
 	m.commitTime.Record(ctx, took.Seconds())
 }

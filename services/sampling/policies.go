@@ -13,15 +13,14 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// rules is what an epoch judges by, made ready. It does not change.
+// Rules is the compiled policy set of one epoch. It is immutable.
 type rules struct {
-	message *samplingv1.PolicySet // nil before the first set
+	message *samplingv1.PolicySet // nil until the first policy set is applied
 	set     *policy.Set
 	epoch   uint64
 }
 
-// newRules puts the policy set together from the documents that an epoch is made of. Each of them is a PolicySet in JSON;
-// "thresholds" has only its thresholds.
+// newRules combines the policies, trial and thresholds documents, each a PolicySet in JSON.
 func newRules(d *document.State) rules {
 	m := readSet(d, document.Policies)
 	if m == nil {
@@ -30,12 +29,12 @@ func newRules(d *document.State) rules {
 	m.Epoch = d.Epoch()
 	m.Trial = readSet(d, document.Trial)
 	m.Thresholds = readSet(d, document.Thresholds).GetThresholds()
-	set, _ := policy.Compile(m) // it was checked before it came into the log; a policy that is not known matches nothing
+	set, _ := policy.Compile(m) // validated before commit; unknown policies match nothing
 	return rules{message: m, set: set, epoch: m.GetEpoch()}
 }
 
-// readSet gives the set of a document, nil without one. It passes over what this version does not know, since a newer
-// one may have written it. What it cannot read at all keeps everything.
+// readSet decodes the named document, or returns nil if it does not exist. Unknown fields, which a
+// newer voter may have written, are ignored. Invalid content falls back to DefaultPolicies.
 func readSet(documents *document.State, name string) *samplingv1.PolicySet {
 	d, err := documents.Get(name, 0)
 	if err != nil {
@@ -50,27 +49,26 @@ func readSet(documents *document.State, name string) *samplingv1.PolicySet {
 	return m
 }
 
-// firstPolicies lose nothing until somebody says what may be lost.
+// DefaultPolicies returns the initial policy set, which keeps every trace.
 func firstPolicies() *samplingv1.PolicySet {
 	return &samplingv1.PolicySet{Policies: []*samplingv1.Policy{
 		{Name: "everything", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}},
 	}}
 }
 
-// encodeSet gives the JSON of a set, the same for equal sets, on many lines so that versions can be compared.
+// EncodePolicySet returns deterministic, indented JSON suitable for line diffs.
 func encodeSet(m *samplingv1.PolicySet) (string, error) {
 	text, err := protojson.Marshal(m)
 	if err != nil {
 		return "", fmt.Errorf("encode policies: %w", err)
 	}
 	var out bytes.Buffer
-	if err := json.Indent(&out, text, "", "  "); err != nil { // protojson varies its spaces on purpose
+	if err := json.Indent(&out, text, "", "  "); err != nil { // protojson randomizes whitespace
 		return "", fmt.Errorf("encode policies: %w", err)
 	}
 	return out.String() + "\n", nil
 }
 
-// asWritten gives a set without its output-only fields.
 func asWritten(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 	m = proto.CloneOf(m)
 	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Trial = 0, "", nil, nil, nil, nil

@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// greeting is what a connection between voters begins with; its last byte is the version. Behind it stand the number of
-	// a log, 1 byte, and the life of the copy that is meant, 8 bytes big-endian. Life 0 is for questions (ask.go), the others
-	// are for Raft.
+	// handshakeMagic starts every connection; its last byte is the protocol version. It is followed
+	// by the Raft group (1 byte) and the target incarnation (8 bytes, big-endian). Incarnation 0
+	// selects control RPCs instead of Raft.
 	greeting      = "triflow\x01"
 	greetingBytes = len(greeting) + 1 + 8
 	greetTimeout  = 5 * time.Second
 )
 
-// port is where a voter listens for the others, for all of its logs.
+// Mux multiplexes the Raft and control connections of all groups over one listener.
 type port struct {
 	host     host
 	listener net.Listener
-	answer   func(log int, c net.Conn) // answers questions until the connection ends
-	open     conns                     // that are for no copy of a log, or not yet
+	answer   func(log int, c net.Conn) // blocks until the connection closes
+	open     conns                     // connections not owned by a Stream
 
 	mu      sync.Mutex // guards streams
 	streams map[int]*stream
 }
 
-// newPort listens at address. Nothing is accepted until serve.
+// NewMux takes ownership of l. serveControl is called for each incoming control connection.
 func newPort(h host, address string, answer func(int, net.Conn)) (*port, error) {
 	l, err := h.listen(address)
 	if err != nil {
@@ -44,7 +44,7 @@ func newPort(h host, address string, answer func(int, net.Conn)) (*port, error) 
 	return &port{host: h, listener: l, answer: answer, streams: map[int]*stream{}}, nil
 }
 
-// serve hands connections on until the port is closed, and waits for what it began.
+// Serve accepts connections until the Mux is closed, then waits for their handlers.
 func (p *port) serve() {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -53,19 +53,19 @@ func (p *port) serve() {
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil { // such as too many open files: others will end
+		if err != nil { // transient, for example too many open files
 			time.Sleep(greetTimeout / 100)
 			continue
 		}
 		group.Go(func() {
 			if held, err := p.open.hold(c, nil); err == nil && p.greet(held) != nil {
-				_ = held.Close() // the other side sees it either way
+				_ = held.Close()
 			}
 		})
 	}
 }
 
-// greet reads what the connection is for and hands it over.
+// dispatch reads the handshake and passes the connection to its handler.
 func (p *port) greet(c *conn) error {
 	var b [greetingBytes]byte
 	if err := c.SetReadDeadline(time.Now().Add(greetTimeout)); err != nil {
@@ -78,7 +78,7 @@ func (p *port) greet(c *conn) error {
 		return err
 	}
 	if string(b[:len(greeting)]) != greeting {
-		return fmt.Errorf("greeting %x", b)
+		return fmt.Errorf("invalid handshake %x", b)
 	}
 	log, life := int(b[len(greeting)]), binary.BigEndian.Uint64(b[len(greeting)+1:])
 	if life == 0 {
@@ -89,7 +89,7 @@ func (p *port) greet(c *conn) error {
 	s := p.streams[log]
 	p.mu.Unlock()
 	if s == nil || s.self.Life != life {
-		return fmt.Errorf("log %d has no copy %x here", log, life)
+		return fmt.Errorf("unknown replica: group %d, incarnation %x", log, life)
 	}
 	p.open.forget(c)
 	select {
@@ -100,7 +100,8 @@ func (p *port) greet(c *conn) error {
 	}
 }
 
-// stream begins to take connections for a copy of a log, in the place of the one before.
+// NewStream registers the stream of a group, replacing any previous one. fallback maps voter names
+// to addresses to try when the address stored in Raft is unreachable.
 func (p *port) stream(log int, self member, elsewhere map[string]string) *stream {
 	s := &stream{port: p, log: log, self: self, elsewhere: elsewhere, incoming: make(chan net.Conn), done: make(chan struct{})}
 	p.mu.Lock()
@@ -109,7 +110,7 @@ func (p *port) stream(log int, self member, elsewhere map[string]string) *stream
 	return s
 }
 
-// call makes a connection to a voter. life is that of the copy it is for.
+// Dial connects to one incarnation of a replica, or to its control service if incarnation is 0.
 func (p *port) call(ctx context.Context, address string, log int, life uint64) (net.Conn, error) {
 	c, err := p.host.dial(ctx, address)
 	if err != nil {
@@ -122,33 +123,34 @@ func (p *port) call(ctx context.Context, address string, log int, life uint64) (
 		_, err = c.Write(binary.BigEndian.AppendUint64(append([]byte(greeting), byte(log)), life))
 	}
 	if err = errors.Join(err, c.SetWriteDeadline(time.Time{})); err != nil {
-		return nil, errors.Join(fmt.Errorf("greet %s: %w", address, err), c.Close())
+		return nil, errors.Join(fmt.Errorf("handshake with %s: %w", address, err), c.Close())
 	}
 	return c, nil
 }
 
-// close ends the port and all its connections but those of streams.
+// Close closes the listener and all connections that are not owned by a Stream.
 func (p *port) close() error {
 	err := p.listener.Close()
 	p.open.close()
 	return err
 }
 
-// stream is the raft.StreamLayer of a copy of a log. Closing it closes its connections too, which Raft leaves open, so
-// that nothing serves a voter that has stopped.
+// Stream is the raft.StreamLayer of one replica.
 type stream struct {
 	port      *port
 	log       int
 	self      member
-	elsewhere map[string]string // where else voters may be, by name
+	elsewhere map[string]string
 	incoming  chan net.Conn
 	done      chan struct{} // closed by Close
 	once      sync.Once
 	open      conns
 }
 
+// Addr returns the encoded Member of this replica.
 func (s *stream) Addr() net.Addr { return advertised(s.self.address()) }
 
+// Accept waits for the next Raft connection.
 func (s *stream) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.incoming:
@@ -158,7 +160,7 @@ func (s *stream) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial goes to where the log says that the member is, and if nobody is there, to where the configuration says.
+// Dial connects to the member's address, then to its fallback address if that fails.
 func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -170,20 +172,21 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	return s.open.hold(c, err)
 }
 
+// Close also closes established connections, which Raft leaves open. It always returns nil.
 func (s *stream) Close() error {
 	s.once.Do(func() { close(s.done) })
 	s.open.close()
 	return nil
 }
 
-// conns are connections that can be closed together. The zero value is ready.
+// connSet tracks connections so that they can be closed together. The zero value is ready to use.
 type conns struct {
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	open   map[*conn]struct{}
 }
 
-// hold closes c, if there is one, when the others are closed already.
+// track adds c to the set unless err is non-nil. If the set is closed, it closes c and fails.
 func (s *conns) hold(c net.Conn, err error) (*conn, error) {
 	if err != nil {
 		return nil, err
@@ -213,11 +216,10 @@ func (s *conns) close() {
 	open := slices.Collect(maps.Keys(s.open))
 	s.mu.Unlock()
 	for _, c := range open {
-		_ = c.Close() // the other side sees it either way
+		_ = c.Close()
 	}
 }
 
-// conn is a connection that can be closed with others.
 type conn struct {
 	net.Conn
 	of *conns
@@ -228,7 +230,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// advertised is an address that need not be resolved.
+// unresolvedAddr is a net.Addr that holds an arbitrary string.
 type advertised string
 
 func (advertised) Network() string  { return "tcp" }

@@ -18,14 +18,15 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 
-// proposals are on the traces with the numbers from on. They start a little later, so that none looks forgotten.
+// proposals returns proposals for n consecutive traces. Their start times are in the future, so
+// none is treated as expired.
 func proposals(from, n int, verdict samplingv1.Verdict) *samplingv1.Proposals {
 	p := &samplingv1.Proposals{Epoch: 1, Outcomes: []*samplingv1.Outcome{{Verdict: verdict, Policy: "p", Reason: verdict.String(), Threshold: "8"}}}
 	start := uint32(time.Now().Add(time.Minute).Unix())
 	for i := range n {
 		trace, err := id.ParseTrace(traceID(from + i))
 		if err != nil {
-			panic(err) // traceID makes them
+			panic(err)
 		}
 		p.TraceIds = append(p.TraceIds, trace[:]...)
 		p.OutcomeIndexes, p.StartSeconds = append(p.OutcomeIndexes, 0), append(p.StartSeconds, start)
@@ -44,7 +45,7 @@ func propose(t testing.TB, c samplingv1.SamplingServiceClient, p *samplingv1.Pro
 
 const keep, drop = samplingv1.Verdict_VERDICT_KEEP, samplingv1.Verdict_VERDICT_DROP
 
-func TestProposalsStandUnlessSomethingEarlierDoes(t *testing.T) {
+func TestEarlierDecisionOverridesProposal(t *testing.T) {
 	for _, logs := range []int{1, 4} {
 		v := alone(t, t.TempDir(), func(c *Config) { c.Logs = logs })
 		require.Empty(t, propose(t, v.client, proposals(0, 100, drop)))
@@ -59,15 +60,14 @@ func TestProposalsStandUnlessSomethingEarlierDoes(t *testing.T) {
 	}
 }
 
-// Complaint: a late span got another final verdict, because votes were mapped anew.
-func TestALateSpanGetsTheDecisionOfItsTraceWordForWord(t *testing.T) {
+func TestLateSpanFollowsDecision(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	p := proposals(0, 1, drop)
 	p.Outcomes[0].Completeness = samplingv1.Completeness_COMPLETENESS_NO_ROOT
 	propose(t, v.client, p)
 	first, err := v.client.GetDecision(t.Context(), &samplingv1.GetDecisionRequest{TraceId: traceID(0)})
 	require.NoError(t, err)
-	require.Equal(t, "VERDICT_DROP", first.GetDecision().GetReason(), "drops tell why, too")
+	require.Equal(t, "VERDICT_DROP", first.GetDecision().GetReason(), "drops must record a reason")
 	require.Equal(t, samplingv1.Completeness_COMPLETENESS_NO_ROOT, first.GetDecision().GetCompleteness())
 	setPolicies(t, v.client, half())
 	again, err := v.client.Decide(t.Context(), facts(0, 1))
@@ -76,8 +76,7 @@ func TestALateSpanGetsTheDecisionOfItsTraceWordForWord(t *testing.T) {
 	requireEqual(t, first.GetDecision(), propose(t, v.client, proposals(0, 1, keep))[0].GetDecision())
 }
 
-// Complaints: shared decisions in a cache, one look-up a trace, were too slow; drop verdicts were not shared at all.
-func TestEveryVoterKnowsKeepsAndDropsFromOneCallForManyTraces(t *testing.T) {
+func TestBatchLookupOnEveryVoter(t *testing.T) {
 	c := newCluster(t)
 	propose(t, c.voters[(c.leader(t)+1)%len(c.voters)].client, proposals(0, 2000, drop))
 	propose(t, c.voters[c.leader(t)].client, proposals(2000, 2000, keep))
@@ -96,8 +95,8 @@ func TestEveryVoterKnowsKeepsAndDropsFromOneCallForManyTraces(t *testing.T) {
 	}
 }
 
-// Complaint: verdicts of a node under stress were not shared and their rate not stored, so late spans were weighed wrongly.
-func TestWhatANodeKeptWhileItCouldNotAskReplacesADropWithItsThreshold(t *testing.T) {
+// A provisional keep must carry its threshold so that late spans get the correct adjusted count.
+func TestUpgradeReplacesDropAndThreshold(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	propose(t, v.client, proposals(0, 2, drop))
 	late := proposals(0, 3, keep)
@@ -114,7 +113,7 @@ func TestWhatANodeKeptWhileItCouldNotAskReplacesADropWithItsThreshold(t *testing
 	require.Len(t, propose(t, v.client, late), 3, "an upgrade happens once")
 }
 
-func TestATraceFromBeforeWhatIsRememberedIsAnsweredAsForgotten(t *testing.T) {
+func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {
 	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 10 })
 	propose(t, v.client, proposals(0, 20, drop))
 	old := proposals(0, 1, keep)
@@ -124,7 +123,7 @@ func TestATraceFromBeforeWhatIsRememberedIsAnsweredAsForgotten(t *testing.T) {
 	require.Equal(t, traceID(0), got[0].GetDecision().GetTraceId())
 }
 
-func TestBadProposalsAreRefusedWithFieldValueAndLimit(t *testing.T) {
+func TestRejectsInvalidProposals(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	for field, change := range map[string]func(*samplingv1.Proposals){
 		"proposals.trace_ids":             func(p *samplingv1.Proposals) { p.TraceIds = p.TraceIds[:31] },
@@ -150,14 +149,14 @@ func TestBadProposalsAreRefusedWithFieldValueAndLimit(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestAWatcherSeesEveryDecisionInOrderUntilItIsTooSlow(t *testing.T) {
+func TestWatchDecisionsInOrder(t *testing.T) {
 	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 100 })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	propose(t, v.client, proposals(900, 1, keep))
 	stream, err := v.client.WatchDecisions(ctx, &samplingv1.WatchDecisionsRequest{})
 	require.NoError(t, err)
-	_, err = stream.Header() // from here on it misses nothing
+	_, err = stream.Header() // wait until the watch is established
 	require.NoError(t, err)
 	for from := 0; from < 300; from += 50 {
 		propose(t, v.client, proposals(from, 50, drop))
@@ -186,9 +185,9 @@ func requireEqual(t testing.TB, want, got proto.Message) {
 	require.True(t, proto.Equal(want, got), "want %v\ngot  %v", want, got)
 }
 
-func TestAnEntryIsBoundedWhateverItsAsksSay(t *testing.T) {
+func TestBatchRespectsByteLimit(t *testing.T) {
 	r := &replica{asks: make(chan ask, 10)}
-	long := &decide.Proposals{Traces: make([]byte, decide.TraceBytes), Of: []uint32{0}, Outcomes: make([]decide.Outcome, 3000)}
+	long := &decide.Proposals{Traces: make([]byte, decide.TraceBytes), OutcomeIndexes: []uint32{0}, Outcomes: make([]decide.Outcome, 3000)}
 	for i := range long.Outcomes {
 		long.Outcomes[i].Reason = strings.Repeat("x", 200)
 	}

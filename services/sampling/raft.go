@@ -13,36 +13,34 @@ import (
 const (
 	snapshotsKept   = 2
 	snapshotEvery   = 30 * time.Second
-	snapshotEntries = 4096  // of up to some thousand traces, about 25 bytes each
-	trailingEntries = 10240 // what a voter may lag and still catch up without a snapshot; few make Raft 1.8.0 stick, see guard.go
-	recentEntries   = 256   // held in memory, since they are about to be sent and applied
+	snapshotEntries = 4096  // an entry holds up to several thousand traces of about 25 bytes
+	trailingEntries = 10240 // maximum lag that can be recovered without a snapshot
+	recentEntries   = 256   // size of the in-memory log cache
 	raftIOTimeout   = 5 * time.Second
 	raftPool        = 2
-	// callsInFlight is how many appends a follower gets before it has answered. With more than one, Raft 1.8.0 may wait for
-	// ever to hand an answer on when another one was a refusal, and then that follower gets nothing any more.
+	// maxRPCsInFlight disables pipelining, which can stall replication in hashicorp/raft v1.7.3.
 	callsInFlight = 1
-	// electionTimeout is how long a follower does without its leader, at least; at most it is three times as long. A leader
-	// tells of itself ten times in it, on connections and in goroutines of their own, so that no entry holds that up. That its
-	// process has ended is seen sooner, see succeed.
+	// electionTimeout is the minimum time a follower waits for its leader; the maximum is three
+	// times as long. The leader sends ten heartbeats per timeout on separate connections.
+	// watchLeader detects an exited leader sooner.
 	electionTimeout = 500 * time.Millisecond
 )
 
-// transport is what Raft speaks through.
 type transport interface {
 	raft.Transport
 	raft.WithClose
 }
 
-// begin starts Raft on a copy of the log, and gives what has this voter stand for election at once. Where nothing is stored,
-// it may have to found the log first, which may take until ctx ends.
+// startRaft starts Raft and returns a function that triggers an election. A replica without state
+// may first have to bootstrap the group, which blocks until the other voters respond or ctx ends.
 func (r *replica) begin(ctx context.Context, c *copied) (node *raft.Raft, stand func(), err error) {
 	if !c.stored() {
 		if err := r.found(ctx, c); err != nil {
-			return nil, nil, fmt.Errorf("found log: %w", err)
+			return nil, nil, fmt.Errorf("bootstrap Raft group: %w", err)
 		}
 	}
 	r.driver.renew(c.guard)
-	log := raftLogger(r.deps.Log.With("log", r.number))
+	log := raftLogger(r.deps.Log.With("raft_group", r.number))
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Logger: log, Stream: c.stream, MaxPool: raftPool, Timeout: raftIOTimeout, MaxRPCsInFlight: callsInFlight,
 	})
@@ -52,17 +50,17 @@ func (r *replica) begin(ctx context.Context, c *copied) (node *raft.Raft, stand 
 	}
 	stand = func() { r.stand(trans, c.self) }
 	if list, _ := members(node); len(list) == 1 && string(list[0].ID) == c.self.Name {
-		stand() // without a wait for a leader
+		stand() // a sole voter need not wait for the election timeout
 	}
 	return node, stand, nil
 }
 
-// stand has this voter stand for election, whether it knows a leader or not.
+// campaign starts an election, even if a leader is known.
 func (r *replica) stand(trans transport, self member) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self.Name), Addr: []byte(self.address())}
 	err := trans.TimeoutNow(raft.ServerID(self.Name), self.address(), &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
-	if err != nil { // then it waits
-		r.deps.Log.Debug("no election at once", "log", r.number, "error", err)
+	if err != nil { // fall back to the election timeout
+		r.deps.Log.Debug("failed to trigger election", "raft_group", r.number, "error", err)
 	}
 }
 
@@ -77,8 +75,8 @@ func (r *replica) raftConfig(log hclog.Logger) *raft.Config {
 	return c
 }
 
-// founder is whose part it is to found the log, and so to lead it first: of all that are configured another one for each log
-// in turn. It is "" for a voter that joins others.
+// bootstrapper returns the voter that bootstraps and first leads this group, assigned round-robin.
+// It returns "" if this voter joins an existing cluster.
 func (r *replica) founder() string {
 	if len(r.cfg.Join) > 0 {
 		return ""
@@ -87,16 +85,15 @@ func (r *replica) founder() string {
 	return names[r.number%len(names)]
 }
 
-// found writes the first entry of the log, which names the members, if that is this voter's part, once each of the others
-// has said that it has nothing stored: who is asked to found a log that others have has lost its own, and must not vote with
-// them as if it had not.
+// bootstrap writes the initial membership if this voter is the bootstrapper and all other voters
+// confirm that they have no state. If one has state, this voter has lost its data and must rejoin.
 func (r *replica) found(ctx context.Context, c *copied) error {
 	if r.founder() != r.cfg.Node {
 		return nil
 	}
 	list, stored, err := r.survey(ctx, c)
 	for ; err != nil; list, stored, err = r.survey(ctx, c) {
-		r.deps.Log.Debug("waiting for the voters", "log", r.number, "error", err)
+		r.deps.Log.Debug("waiting for the other voters", "raft_group", r.number, "error", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -115,7 +112,7 @@ func (r *replica) found(ctx context.Context, c *copied) error {
 	return c.guard.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(list)})
 }
 
-// survey gives all configured voters, if all say that they have nothing stored, or that one has.
+// pollVoters returns the initial membership, or hasState if any voter already has Raft state.
 func (r *replica) survey(ctx context.Context, c *copied) (list raft.Configuration, stored bool, err error) {
 	var errs []error
 	for _, name := range r.cfg.names() {
@@ -133,17 +130,17 @@ func (r *replica) survey(ctx context.Context, c *copied) (list raft.Configuratio
 	return list, false, errors.Join(errs...)
 }
 
-// askOther asks a configured voter how it stands.
+// voterStatus queries a configured voter and checks that its configuration matches ours.
 func (r *replica) askOther(ctx context.Context, name string) (standing, error) {
 	var other standing
-	if err := r.askSoon(ctx, r.cfg.Voters[name], "Who", r.cfg.Node, &other); err != nil {
-		return standing{}, err // other may still be written to
+	if err := r.askSoon(ctx, r.cfg.Voters[name], "Status", r.cfg.Node, &other); err != nil {
+		return standing{}, err // the RPC may still be writing to other
 	}
 	if other.Name != name || other.Logs != r.cfg.Logs {
-		return other, fmt.Errorf("voter %s has %d logs, want %s with %d", other.Name, other.Logs, name, r.cfg.Logs)
+		return other, fmt.Errorf("found voter %s with %d Raft groups, expected %s with %d", other.Name, other.Logs, name, r.cfg.Logs)
 	}
-	if !other.Stored && other.Founder != "" && other.Founder != r.cfg.Node { // which may found one without this voter
-		return other, fmt.Errorf("voter %s wants %s to found the log", name, other.Founder)
+	if !other.Stored && other.Founder != "" && other.Founder != r.cfg.Node { // two bootstrappers could form separate clusters
+		return other, fmt.Errorf("voter %s expects %s to bootstrap the group", name, other.Founder)
 	}
 	return other, nil
 }

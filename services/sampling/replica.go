@@ -24,11 +24,12 @@ const (
 	closeTimeout  = 10 * time.Second
 )
 
-// replica is the part of this voter in one of the logs. It outlives its copies of the log: after a fault it goes on with
-// another one.
+// Replica is this voter's member of one Raft group. After a storage failure it can be opened and
+// run again. Open, Run, Close and Stop must not overlap; the other methods are safe for concurrent
+// use.
 type replica struct {
 	number  int
-	dir     string // its folder
+	dir     string
 	cfg     Config
 	deps    Deps
 	metrics *metrics
@@ -36,28 +37,27 @@ type replica struct {
 	port    *port
 	asker   *asker
 	server  *rpc.Server
-	// rules gives the policies in force. They are in the first log, and traces of all logs are judged by them.
 	rules   func() rules
 	machine *machine
 	driver  *driver
-	judging sync.Mutex // guards memory
+	judging sync.Mutex // guards evalState
 	memory  policy.Memory
 	asks    chan ask
-	stopped chan struct{} // closed when nobody answers any more
+	stopped chan struct{} // closed by Stop
 	copied  atomic.Pointer[copied]
 	node    atomic.Pointer[raft.Raft]
-	// settled is the latest term in which this voter led and had applied all that was committed before; 0: none.
+	// readyTerm is the latest term in which this replica completed initLeader, or 0.
 	settled atomic.Uint64
-	fault   atomic.Pointer[string] // why this voter takes no part, or nil
-	voted   atomic.Bool            // with this copy
-	removed atomic.Bool            // by the others
+	fault   atomic.Pointer[string] // reason the replica is offline, or nil
+	voted   atomic.Bool            // this incarnation has had voting rights
+	removed atomic.Bool            // removed from the group by the leader
 	aim     aim
 	proofs  proofs
-	ended   error // how the last copy ended; Run's
+	ended   error
 }
 
-// run takes part in the log until ctx ends or the copy has a fault, which it gives. It votes, and leads when elected; at the
-// end it hands leadership on, if it can, and closes the copy.
+// Run participates in the group until ctx ends or storage fails. On shutdown it tries to transfer
+// leadership. It always closes the storage opened by Open.
 func (r *replica) run(ctx context.Context) error {
 	c := r.copied.Load()
 	node, stand, err := r.begin(ctx, c)
@@ -83,8 +83,8 @@ func (r *replica) run(ctx context.Context) error {
 		r.fault.Store(&why)
 	}
 	r.settled.Store(0)
-	_ = c.stream.Close()                      // never fails; Raft would wait for the answers of others
-	err = within(closeTimeout, func() error { // also ends what the committers wait for
+	_ = c.stream.Close()                      // abort pending RPCs, which would delay shutdown
+	err = within(closeTimeout, func() error { // also unblocks the committers
 		return errors.Join(node.Shutdown().Error(), c.close())
 	})
 	stop()
@@ -92,7 +92,7 @@ func (r *replica) run(ctx context.Context) error {
 	return errors.Join(c.guard.fault(), err)
 }
 
-// refuse answers asks that came before a fault, until ctx ends.
+// Suspend marks the replica offline and rejects queued proposals until ctx ends.
 func (r *replica) refuse(ctx context.Context) {
 	for {
 		select {
@@ -104,17 +104,17 @@ func (r *replica) refuse(ctx context.Context) {
 	}
 }
 
-// handOn lets another voter lead at once, which spares the cluster the wait for an election.
+// stepDown transfers leadership so that the group need not wait for an election timeout.
 func (r *replica) handOn(node *raft.Raft) {
 	if list, _ := members(node); len(list) < 2 || node.State() != raft.Leader {
 		return
 	}
-	if err := node.LeadershipTransfer().Error(); err != nil { // gives up after ElectionTimeout
-		r.deps.Log.Info("leadership not handed on", "log", r.number, "error", err)
+	if err := node.LeadershipTransfer().Error(); err != nil { // bounded by ElectionTimeout
+		r.deps.Log.Info("leadership transfer failed", "raft_group", r.number, "error", err)
 	}
 }
 
-// lead settles whenever this voter is elected.
+// watchLeadership calls initLeader whenever this replica is elected.
 func (r *replica) lead(ctx context.Context, node *raft.Raft) {
 	var elected bool
 	var retry <-chan time.Time
@@ -132,22 +132,23 @@ func (r *replica) lead(ctx context.Context, node *raft.Raft) {
 		}
 		term := node.CurrentTerm()
 		if err := r.settle(node); err != nil {
-			r.deps.Log.Info("leader not settled", "log", r.number, "term", term, "error", err)
+			r.deps.Log.Info("leader initialization failed", "raft_group", r.number, "term", term, "error", err)
 			retry = time.After(settleRetry)
 			continue
 		}
 		r.settled.Store(term)
-		r.deps.Log.Info("leading", "log", r.number, "term", term, "epoch", r.rules().epoch)
+		r.deps.Log.Info("became leader", "raft_group", r.number, "term", term, "epoch", r.rules().epoch)
 	}
 }
 
-// settle applies what former leaders have committed, then puts into the log what a leader's configuration rules.
+// initLeader applies all entries of earlier terms, then commits this voter's retention limits and,
+// in a new cluster, the default policies.
 func (r *replica) settle(node *raft.Raft) error {
 	if err := node.Barrier(settleTimeout).Error(); err != nil {
 		return fmt.Errorf("catch up: %w", err)
 	}
 	want := decide.Limits{Decisions: max(1, r.cfg.MaxDecisions/r.cfg.Logs), Retention: r.cfg.Retention}
-	if r.machine.limits() != want || r.driver.index() == 0 { // a newcomer may vote once it has applied something
+	if r.machine.limits() != want || r.driver.index() == 0 { // promotion of a new member requires an applied command
 		if _, err := apply(node, decide.EncodeLimits(want)); err != nil {
 			return fmt.Errorf("set limits: %w", err)
 		}
@@ -163,14 +164,15 @@ func (r *replica) settle(node *raft.Raft) error {
 		return err
 	}
 	if _, err := change(node, r.deps.Now(), &samplingv1.UpdateDocumentRequest{
-		Name: document.Policies, Content: first, Author: "triflow", Comment: "lose nothing until somebody says what may be lost",
+		Name: document.Policies, Content: first, Author: "triflow", Comment: "default policy: keep all traces",
 	}); err != nil {
-		return fmt.Errorf("set first policies: %w", err)
+		return fmt.Errorf("set default policies: %w", err)
 	}
 	return nil
 }
 
-// move writes down where a voter that is alone is now. Others tell the leader, see introduce.
+// updateOwnAddress records the current address of a sole voter. See maintainMembership for larger
+// groups.
 func (r *replica) move(node *raft.Raft) error {
 	list, index := members(node)
 	to := r.copied.Load().self.address()
@@ -178,12 +180,12 @@ func (r *replica) move(node *raft.Raft) error {
 		return nil
 	}
 	if err := node.AddVoter(list[0].ID, to, index, changeTimeout).Error(); err != nil {
-		return fmt.Errorf("write down the address: %w", err)
+		return fmt.Errorf("update own address: %w", err)
 	}
 	return nil
 }
 
-// alone tells that no other voter could lead the log.
+// soleVoter reports whether no other voter could lead the group.
 func (r *replica) alone() bool {
 	node := r.node.Load()
 	if node == nil {
@@ -195,17 +197,16 @@ func (r *replica) alone() bool {
 	})
 }
 
-// leads tells that this voter may propose, as far as it knows. A leader that was deposed and elected again has
-// another term, so it has to settle again.
+// IsLeader reports whether this replica considers itself the leader and has applied all entries of
+// earlier terms.
 func (r *replica) leads() bool {
 	node := r.node.Load()
 	return node != nil && node.State() == raft.Leader && r.settled.Load() == node.CurrentTerm()
 }
 
-// confirm proves that this voter leads and so knows every decision that was ever acknowledged and not forgotten:
-// those of former leaders since it settled, its own since it applied them. A majority has to store an entry for that, since
-// Raft's own check counts answers to heartbeats from before the question, which a voter that was paused finds in its
-// buffers. Those who ask at the same time share the entry.
+// verifyLeader proves that this replica is still the leader and has therefore applied every
+// acknowledged decision. It commits a barrier instead of calling raft.VerifyLeader, which may count
+// heartbeat responses sent before the call. Concurrent callers share one barrier.
 func (r *replica) confirm() error {
 	if !r.leads() {
 		return errNotLeader
@@ -213,12 +214,12 @@ func (r *replica) confirm() error {
 	return r.proofs.next(func() error { return r.node.Load().Barrier(settleTimeout).Error() })
 }
 
-// proofs lets many wait for the same proof, if it begins after they asked.
+// barrierGroup lets concurrent callers share a barrier that starts after all of them arrived.
 type proofs struct {
-	turn chan struct{} // taken by the proof under way
+	turn chan struct{} // held by the running barrier
 
 	mu      sync.Mutex // guards waiting
-	waiting *proof     // that has not begun
+	waiting *proof     // next barrier, not yet started
 }
 
 type proof struct {
@@ -247,23 +248,23 @@ func (p *proofs) next(prove func() error) error {
 	return mine.err
 }
 
-// fresh returns when this voter has applied every decision that was acknowledged before the call, so that one it does not
-// know then is not taken. Any voter can: a follower asks the leader how far that is (Ongaro's thesis, section 6.4).
+// ReadBarrier blocks until this replica has applied every decision acknowledged before the call. A
+// follower obtains the read index from the leader (Ongaro's thesis, section 6.4).
 func (r *replica) fresh(ctx context.Context) error {
 	err := r.confirm()
 	if !errors.Is(err, errNotLeader) {
 		return err
 	}
 	var index uint64
-	if err := r.askLeader(ctx, "Confirm", r.cfg.Node, &index); ctx.Err() != nil {
+	if err := r.askLeader(ctx, "ReadIndex", r.cfg.Node, &index); ctx.Err() != nil {
 		return ctx.Err()
-	} else if err != nil { // not its own deadline, which is not that of the call
+	} else if err != nil { // not wrapped: an internal timeout must not look like the caller's
 		return fmt.Errorf("%w: %s", errNoLeader, err.Error())
 	}
 	return r.driver.await(ctx, index)
 }
 
-// askLeader asks who leads the log, as far as this voter knows.
+// callLeader sends a control RPC to the current leader.
 func (r *replica) askLeader(ctx context.Context, question string, in, out any) error {
 	node := r.node.Load()
 	if node == nil {

@@ -20,6 +20,7 @@ import (
 )
 
 const (
+	// MaxTraces is the maximum number of traces per request.
 	maxTraces  = 4096
 	retryAfter = 200 * time.Millisecond
 )
@@ -29,7 +30,7 @@ type server struct {
 	s *Service
 }
 
-// Register adds the services of the contract to r.
+// Register adds the sampling, document, lease and agent services to r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	samplingv1.RegisterSamplingServiceServer(r, &server{s: s})
 	samplingv1.RegisterDocumentServiceServer(r, &documentServer{s: s})
@@ -64,7 +65,7 @@ func (v *server) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetD
 	return out, nil
 }
 
-// find looks up traces of one log; one that is undecided gives nil.
+// lookup reads the decisions of traces in one group. Undecided traces yield nil.
 func find(ctx context.Context, r *replica, ids []id.Trace) ([]*samplingv1.Decision, error) {
 	known, final := r.machine.find(ids)
 	if !final {
@@ -91,7 +92,7 @@ func (v *server) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequ
 	return &samplingv1.GetDecisionResponse{Decision: found[0]}, nil
 }
 
-// forward passes a call on to who leads the log of r.
+// forward sends a request to the leader of r's group.
 func forward[In, Out any](ctx context.Context, s *Service, r *replica, in In, call func(*remote, context.Context, In, ...grpc.CallOption) (Out, error)) (Out, error) {
 	var none Out
 	asked := ctx
@@ -101,15 +102,14 @@ func forward[In, Out any](ctx context.Context, s *Service, r *replica, in In, ca
 	}
 	defer cancel()
 	out, err := call(c, ctx, in)
-	// The caller may have more time than a leader is given: it can ask again.
+	// If only the forwarding timeout expired, the caller still has time to retry.
 	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded && asked.Err() == nil {
 		return none, rpc.Unavailable(retryAfter, status.Convert(err).Message())
 	}
 	return out, err
 }
 
-// failure is the status of an error of Raft, where all that a change of leaders brings can be tried again, or of what
-// keeps a document or lease from being changed.
+// toStatus maps an error to a gRPC status. Errors caused by a leader change are retryable.
 func failure(err error) error {
 	if _, said := status.FromError(err); said {
 		return err
@@ -127,7 +127,7 @@ func failure(err error) error {
 	}
 	for refusal, code := range map[error]codes.Code{
 		document.ErrNotFound: codes.NotFound, document.ErrStale: codes.Aborted, document.ErrHeld: codes.Aborted,
-		document.ErrFull: codes.ResourceExhausted, document.ErrNeeded: codes.FailedPrecondition,
+		document.ErrFull: codes.ResourceExhausted, document.ErrRequired: codes.FailedPrecondition,
 	} {
 		if errors.Is(err, refusal) {
 			return status.Error(code, err.Error())
@@ -138,7 +138,7 @@ func failure(err error) error {
 
 func readFacts(list []*samplingv1.TraceFacts) ([]policy.Trace, error) {
 	if n := len(list); n < 1 || n > maxTraces {
-		return nil, rpc.InvalidArgument("traces", fmt.Sprintf("%d traces, want 1 to %d", n, maxTraces))
+		return nil, rpc.InvalidArgument("traces", fmt.Sprintf("must have 1 to %d traces, got %d", maxTraces, n))
 	}
 	var faults rpc.Violations
 	facts := make([]policy.Trace, len(list))
@@ -154,7 +154,7 @@ func readFacts(list []*samplingv1.TraceFacts) ([]policy.Trace, error) {
 
 func readIDs(list []string) ([]id.Trace, error) {
 	if n := len(list); n < 1 || n > maxTraces {
-		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("%d ids, want 1 to %d", n, maxTraces))
+		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have 1 to %d IDs, got %d", maxTraces, n))
 	}
 	var faults rpc.Violations
 	ids := make([]id.Trace, len(list))
@@ -166,7 +166,7 @@ func readIDs(list []string) ([]id.Trace, error) {
 	return ids, faults.Err()
 }
 
-// messages gives nil for what is not decided.
+// decisionsToProto converts decisions, leaving nil for undecided traces.
 func messages(decisions []decide.Decision) []*samplingv1.Decision {
 	list := make([]*samplingv1.Decision, len(decisions))
 	for i, d := range decisions {

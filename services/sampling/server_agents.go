@@ -26,7 +26,7 @@ type agentServer struct {
 	s *Service
 }
 
-// ListAgents joins what the voters know. An agent that has moved from one to another is told of by the later one.
+// ListAgents merges the agents of all voters. If an agent appears twice, its latest report wins.
 func (v *agentServer) ListAgents(ctx context.Context, in *samplingv1.ListAgentsRequest) (*samplingv1.ListAgentsResponse, error) {
 	var faults rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultAgents, maxAgentsPage)
@@ -59,7 +59,7 @@ func (v *agentServer) ListAgents(ctx context.Context, in *samplingv1.ListAgentsR
 	return out, nil
 }
 
-// summed gives each service once, by name.
+// mergeSamplers sums the counts per service and sorts them by service name.
 func summed(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSampler) {
 	slices.SortFunc(all, func(a, b *samplingv1.RemoteSampler) int { return strings.Compare(a.GetService(), b.GetService()) })
 	for _, s := range all {
@@ -72,7 +72,7 @@ func summed(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSampler) 
 	return sums
 }
 
-// askOthers adds the same page of the other voters, and tells whether one of them has more.
+// queryPeers appends the same page from every other voter and reports whether any has more pages.
 func (v *agentServer) askOthers(ctx context.Context, in *samplingv1.ListAgentsRequest, out *samplingv1.ListAgentsResponse) (more bool) {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, forwardedKey, v.s.cfg.Node), askTime)
 	defer cancel()

@@ -41,7 +41,7 @@ func (v *server) GetCluster(context.Context, *samplingv1.GetClusterRequest) (*sa
 	return out, nil
 }
 
-// voters are the members of the first log, as this voter sees them.
+// voters returns the locally known members of group 0.
 func (s *Service) voters() []*samplingv1.Voter {
 	node := s.replicas[0].node.Load()
 	if node == nil {
@@ -74,7 +74,7 @@ func (v *server) UpdateVoters(ctx context.Context, in *samplingv1.UpdateVotersRe
 
 func readVoters(list []*samplingv1.Voter) ([]member, error) {
 	if n := len(list); n < 1 || n > maxVoters {
-		return nil, rpc.InvalidArgument("voters", fmt.Sprintf("%d voters, want 1 to %d", n, maxVoters))
+		return nil, rpc.InvalidArgument("voters", fmt.Sprintf("must have 1 to %d voters, got %d", maxVoters, n))
 	}
 	var faults rpc.Violations
 	wanted := make([]member, len(list))
@@ -82,15 +82,15 @@ func readVoters(list []*samplingv1.Voter) ([]member, error) {
 	for i, m := range list {
 		add := func(field, text string) { faults.Add(fmt.Sprintf("voters[%d].%s", i, field), text) }
 		if n := len(m.GetNodeId()); n < 1 || n > 64 || strings.Contains(m.GetNodeId(), "|") {
-			add("node_id", fmt.Sprintf("%q, want 1 to 64 characters without |", m.GetNodeId()))
+			add("node_id", fmt.Sprintf("must be 1 to 64 characters without '|', got %q", m.GetNodeId()))
 		}
 		if seen[m.GetNodeId()] {
-			add("node_id", "given twice")
+			add("node_id", "must be unique")
 		}
 		seen[m.GetNodeId()] = true
 		for field, address := range map[string]string{"raft_address": m.GetRaftAddress(), "rpc_address": m.GetRpcAddress()} {
 			if _, port, err := net.SplitHostPort(address); err != nil || port == "0" || strings.Contains(address, "|") {
-				add(field, fmt.Sprintf("%q, want host:port", address))
+				add(field, fmt.Sprintf("must be host:port, got %q", address))
 			}
 		}
 		wanted[i] = member{Name: m.GetNodeId(), Raft: m.GetRaftAddress(), RPC: m.GetRpcAddress()}

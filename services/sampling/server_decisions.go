@@ -25,7 +25,7 @@ func (v *server) Decide(ctx context.Context, in *samplingv1.DecideRequest) (*sam
 	case len(in.GetTraces()) == 0:
 		out, err = v.propose(ctx, in.GetProposals())
 	default:
-		return nil, rpc.InvalidArgument("proposals", "given with traces, want one of them")
+		return nil, rpc.InvalidArgument("proposals", "must not be set together with traces")
 	}
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func (v *server) Decide(ctx context.Context, in *samplingv1.DecideRequest) (*sam
 	return out, nil
 }
 
-// judge decides traces by their facts.
+// decide evaluates the policies on the server and commits the results.
 func (v *server) judge(ctx context.Context, list []*samplingv1.TraceFacts) (*samplingv1.DecideResponse, error) {
 	facts, err := readFacts(list)
 	if err != nil {
@@ -71,7 +71,7 @@ func (v *server) judgeIn(ctx context.Context, r *replica, facts []policy.Trace, 
 	return out, nil
 }
 
-// propose has decisions agreed that the caller worked out.
+// propose commits decisions that the caller has already evaluated.
 func (v *server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplingv1.DecideResponse, error) {
 	all, ids, err := readProposals(m)
 	if err != nil {
@@ -83,7 +83,7 @@ func (v *server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 		list, err := r.agree(ctx, p)
 		if errors.Is(err, errNotLeader) {
 			part := &samplingv1.Proposals{
-				Epoch: m.GetEpoch(), Outcomes: m.GetOutcomes(), TraceIds: p.Traces, OutcomeIndexes: p.Of, StartSeconds: p.Starts, Kind: m.GetKind(),
+				Epoch: m.GetEpoch(), Outcomes: m.GetOutcomes(), TraceIds: p.Traces, OutcomeIndexes: p.OutcomeIndexes, StartSeconds: p.Starts, Kind: m.GetKind(),
 			}
 			out, err := forward(ctx, v.s, r, &samplingv1.DecideRequest{Proposals: part}, (*remote).Decide)
 			for _, e := range out.GetEarlier() {
@@ -108,7 +108,8 @@ func (v *server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 	return out, err
 }
 
-// WatchDecisions reads the table itself, so that a reader costs the others nothing, however slow it is.
+// WatchDecisions streams directly from the decision tables, so a slow watcher needs no buffer and
+// delays no other client.
 func (v *server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDecisionsResponse]) error {
 	wake := make(chan struct{}, 1)
 	cursors := make([]cursor, len(v.s.replicas))
@@ -116,7 +117,7 @@ func (v *server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, to grpc.Ser
 		cursors[i] = r.machine.watch(wake)
 		defer r.machine.unwatch(wake)
 	}
-	if err := to.SendHeader(metadata.MD{}); err != nil { // tells the reader that nothing is missed from now on
+	if err := to.SendHeader(metadata.MD{}); err != nil { // signals that the watch is established
 		return err
 	}
 	for {
@@ -147,7 +148,7 @@ func (v *server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, to grpc.Ser
 	}
 }
 
-// message gives a decision; one without a cause is on a trace that is forgotten.
+// DecisionToProto converts d. A nil Cause denotes a trace older than the retention horizon.
 func message(d decide.Decision) *samplingv1.Decision {
 	if d.Cause == nil {
 		return &samplingv1.Decision{TraceId: d.Trace.String(), Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}
@@ -157,13 +158,13 @@ func message(d decide.Decision) *samplingv1.Decision {
 		Policy: d.Policy, Reason: d.Reason, Epoch: d.Epoch, Term: d.Term, Upgraded: d.Upgraded,
 		DecideTime: timestamppb.New(d.Time), Completeness: samplingv1.Completeness(d.Completeness),
 	}
-	if d.Weighed {
+	if d.Matched {
 		m.Threshold = d.Threshold.String()
 	}
 	if d.Keep {
 		m.Verdict = samplingv1.Verdict_VERDICT_KEEP
 	}
-	if d.Keep && d.Weighed {
+	if d.Keep && d.Matched {
 		m.AdjustedCount = d.Threshold.AdjustedCount()
 	}
 	return m

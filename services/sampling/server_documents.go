@@ -20,7 +20,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/strategy"
 )
 
-// documentServer answers reads with what this voter has applied.
+// documentServer serves reads from local state, which may lag behind the leader.
 type documentServer struct {
 	samplingv1.UnimplementedDocumentServiceServer
 	s *Service
@@ -46,7 +46,7 @@ func (v *documentServer) DiffDocument(_ context.Context, in *samplingv1.DiffDocu
 	if err != nil {
 		return nil, err
 	}
-	from := &samplingv1.Document{} // what was before the first version
+	from := &samplingv1.Document{} // the first version is compared with an empty document
 	if number := in.GetFromVersion(); number > 0 || to.GetVersion() > 1 {
 		if number == 0 {
 			number = to.GetVersion() - 1
@@ -77,7 +77,7 @@ func (v *documentServer) RollbackDocument(ctx context.Context, in *samplingv1.Ro
 	return agreed(ctx, v.s, in, (*remote).RollbackDocument)
 }
 
-// WatchDocuments keeps nothing for a slow reader: when it is ready again, it gets what has changed since.
+// WatchDocuments streams document changes. A slow watcher skips intermediate versions.
 func (v *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
 	if v.s.replicas[0].machine.rulesNow().epoch == 0 {
 		return notCaughtUp()
@@ -104,7 +104,8 @@ func (v *documentServer) get(name string, version uint64) (*samplingv1.Document,
 	return look(v.s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
 }
 
-// look reads documents, unless this voter has so few of the log's entries that it would deny what there is.
+// readDocuments reads local state. It fails until the replica has applied the initial policies, to
+// avoid reporting existing documents as missing.
 func look[T any](s *Service, find func(*document.State) (T, error)) (T, error) {
 	var none T
 	if s.replicas[0].machine.rulesNow().epoch == 0 {
@@ -118,10 +119,10 @@ func look[T any](s *Service, find func(*document.State) (T, error)) (T, error) {
 }
 
 func notCaughtUp() error {
-	return rpc.Unavailable(retryAfter, "there are no policies before the first leader")
+	return rpc.Unavailable(retryAfter, errNoPolicies.Error())
 }
 
-// agreed has a request carried out by way of the log, here or by the leader.
+// commitOrForward validates a request and commits it, or forwards it to the leader.
 func agreed[In, Out proto.Message](ctx context.Context, s *Service, in In, call func(*remote, context.Context, In, ...grpc.CallOption) (Out, error)) (Out, error) {
 	var none Out
 	if err := checkChange(in); err != nil {
@@ -136,25 +137,25 @@ func agreed[In, Out proto.Message](ctx context.Context, s *Service, in In, call 
 	}
 	out, is := response.(Out)
 	if !is {
-		return none, failure(fmt.Errorf("%T was answered with a %T", in, response))
+		return none, failure(fmt.Errorf("request %T produced unexpected response %T", in, response))
 	}
 	return out, nil
 }
 
 func checkChange(in proto.Message) error {
 	var faults rpc.Violations
-	for _, f := range document.Check(in) {
+	for _, f := range document.Validate(in) {
 		faults.Add(f.Path, f.Text)
 	}
 	return faults.Err()
 }
 
-// checkContent refuses a text that its readers could not use, and gives it as it is to be stored.
+// normalizeContent validates documents with a known format and returns the content to store.
 func checkContent(name, content string) (string, error) {
 	switch {
 	case strings.HasPrefix(name, fleet.Prefix):
 		var faults rpc.Violations
-		faults.Check("content", fleet.Check(name, content))
+		faults.Check("content", fleet.Validate(name, content))
 		return content, faults.Err()
 	case name == settingsName:
 		var faults rpc.Violations

@@ -6,7 +6,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// leaseServer has even the list go through the log, since only what the log says ends a lease.
+// leaseServer commits every request, including ListLeases, because only log entries expire leases.
 type leaseServer struct {
 	samplingv1.UnimplementedLeaseServiceServer
 	s *Service

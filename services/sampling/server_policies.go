@@ -23,10 +23,10 @@ func (v *server) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest) 
 func (v *server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolicySetRequest) (*samplingv1.UpdatePolicySetResponse, error) {
 	var faults rpc.Violations
 	if in.GetEtag() == "" {
-		faults.Add("etag", "empty, want that of the set that was read")
+		faults.Add("etag", "is required; use the etag of the current policy set")
 	}
 	if in.GetPolicySet() == nil {
-		faults.Add("policy_set", "missing, want a set")
+		faults.Add("policy_set", "is required")
 	}
 	if err := checkSet(faults, in.GetPolicySet()); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (v *server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(v.s.replicas[0].machine.rulesNow().message)}, nil
 }
 
-// UpdateTrial replaces whatever is on trial.
+// UpdateTrial replaces the shadow policy set. An empty set ends the trial.
 func (v *server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequest) (*samplingv1.UpdateTrialResponse, error) {
 	if err := checkSet(nil, in.GetPolicySet()); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (v *server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequ
 	case etag != "":
 		_, err = v.s.change(&samplingv1.DeleteDocumentRequest{Name: document.Trial, Etag: etag})
 	case !v.s.replicas[0].leads():
-		err = errNotLeader // who may know of a trial that this voter does not
+		err = errNotLeader // the leader may have a trial that is not yet applied here
 	}
 	if errors.Is(err, errNotLeader) {
 		return forward(ctx, v.s, v.s.replicas[0], in, (*remote).UpdateTrial)
@@ -68,7 +68,7 @@ func (v *server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequ
 	return &samplingv1.UpdateTrialResponse{}, nil
 }
 
-// putSet makes set the content of a change, and the change binding.
+// putPolicySet commits change with set as its content.
 func (s *Service) putSet(set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (err error) {
 	if change.Content, err = encodeSet(asWritten(set)); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (s *Service) putSet(set *samplingv1.PolicySet, change *samplingv1.UpdateDoc
 	return err
 }
 
-// checkSet adds the faults of a set to those known.
+// validatePolicySet returns the given violations together with those of set.
 func checkSet(faults rpc.Violations, set *samplingv1.PolicySet) error {
 	for _, f := range policy.Validate(set) {
 		faults.Add("policy_set."+f.Path, f.Text)

@@ -26,23 +26,23 @@ const (
 	sdkMaxBytes = 64 << 10
 )
 
-// sdkServer serves Jaeger's remote sampling protocol. An address that is empty is not served. Nobody needs a token, since
-// SDKs have no way to send one there.
+// Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Requests are not
+// authenticated, because SDKs cannot attach a token to them.
 type sdkServer struct {
 	strategies *strategies
 	log        *slog.Logger
 	grpcAt     net.Listener
 	httpAt     net.Listener
 
-	mu    sync.Mutex        // guards asked
-	asked map[string]uint64 // answers by service
+	mu    sync.Mutex        // guards requests
+	asked map[string]uint64 // successful requests by service
 }
 
-// maxAsked bounds the services whose answers are counted, and longestAsked the bytes of their names.
+// Limits on the services for which requests are counted.
 const maxAsked, longestAsked = 1000, 256
 
-// answer tells a service how to sample, and counts that.
-func (v *sdkServer) answer(service string) (strategy.Answer, error) {
+// strategyFor returns the strategy of a service and counts the request.
+func (v *sdkServer) answer(service string) (strategy.Response, error) {
 	a, err := v.strategies.answer(service)
 	if err != nil {
 		return a, err
@@ -55,7 +55,7 @@ func (v *sdkServer) answer(service string) (strategy.Answer, error) {
 	return a, nil
 }
 
-// samplers gives the services that asked.
+// Samplers returns the request count of each service.
 func (v *sdkServer) samplers() (all []*samplingv1.RemoteSampler) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -65,35 +65,35 @@ func (v *sdkServer) samplers() (all []*samplingv1.RemoteSampler) {
 	return all
 }
 
-// newSDKServer listens; nothing is served until run.
+// NewServer opens the listeners. An empty address disables that protocol.
 func newSDKServer(cfg Config, s *strategies, deps Deps) (*sdkServer, error) {
 	v := &sdkServer{strategies: s, log: deps.Log, asked: map[string]uint64{}}
 	var err error
 	if cfg.RemoteGRPC != "" {
 		if v.grpcAt, err = deps.Access.Listen(cfg.RemoteGRPC); err != nil {
-			return nil, fmt.Errorf("sampling.remote_grpc: %w", err)
+			return nil, fmt.Errorf("sampling.remote-grpc: %w", err)
 		}
 	}
 	if cfg.RemoteHTTP != "" {
 		if v.httpAt, err = deps.Access.Listen(cfg.RemoteHTTP); err != nil {
 			v.close()
-			return nil, fmt.Errorf("sampling.remote_http: %w", err)
+			return nil, fmt.Errorf("sampling.remote-http: %w", err)
 		}
 	}
 	return v, nil
 }
 
-// close lets go of the ports, also if run was never called.
+// Close releases the listeners, even if Run was never called.
 func (v *sdkServer) close() {
 	for _, l := range []net.Listener{v.grpcAt, v.httpAt} {
 		if l != nil {
-			_ = l.Close() // closed already if it was served
+			_ = l.Close() // Run may already have closed it
 		}
 	}
 }
 
-// run serves until ctx ends. A port that fails is logged and does not keep the voter from voting: SDKs go on with what
-// they have.
+// Run serves until ctx ends. A listener failure is only logged: SDKs keep their last strategy, and
+// the voter must remain available.
 func (v *sdkServer) run(ctx context.Context) {
 	g := grpc.NewServer(grpc.MaxRecvMsgSize(sdkMaxBytes), grpc.ConnectionTimeout(sdkTimeout))
 	jaegerv2.RegisterSamplingManagerServer(g, v)
@@ -107,28 +107,28 @@ func (v *sdkServer) run(ctx context.Context) {
 		}
 		group.Go(func() {
 			if err := serve(at); ctx.Err() == nil {
-				v.log.Error("SDKs are not told any more how much to sample", "server.address", at.Addr(), "error", err)
+				v.log.Error("remote sampling server failed", "server.address", at.Addr(), "error", err)
 			}
 		})
 	}
 	serve(v.grpcAt, g.Serve)
 	serve(v.httpAt, h.Serve)
 	<-ctx.Done()
-	g.Stop() // an answer takes no time, and SDKs ask again
+	g.Stop() // no need to drain: SDKs poll again
 	_ = h.Close()
 	group.Wait()
 }
 
-// ServeHTTP answers GET on any path, as Jaeger does.
+// ServeHTTP accepts GET on any path, as Jaeger does.
 func (v *sdkServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet {
 		w.Header().Set("Allow", http.MethodGet)
-		http.Error(w, fmt.Sprintf("method %s, want GET", r.Method), http.StatusMethodNotAllowed)
+		http.Error(w, fmt.Sprintf("method must be GET, got %s", r.Method), http.StatusMethodNotAllowed)
 		return
 	}
 	services := r.URL.Query()["service"]
 	if len(services) != 1 {
-		http.Error(w, fmt.Sprintf("service: %d values, want 1", len(services)), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("exactly one service parameter is required, got %d", len(services)), http.StatusBadRequest)
 		return
 	}
 	answer, err := v.answer(services[0])
@@ -141,10 +141,10 @@ func (v *sdkServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // who does not read it asks again
+	_ = json.NewEncoder(w).Encode(answer) // the SDK retries at its next poll
 }
 
-// GetSamplingStrategy is the same over gRPC.
+// GetSamplingStrategy implements Jaeger's SamplingManager gRPC service.
 func (v *sdkServer) GetSamplingStrategy(_ context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
 	answer, err := v.answer(in.GetServiceName())
 	if errors.Is(err, errNoPolicies) {
@@ -156,7 +156,7 @@ func (v *sdkServer) GetSamplingStrategy(_ context.Context, in *jaegerv2.Sampling
 	return toJaeger(answer), nil
 }
 
-func toJaeger(a strategy.Answer) *jaegerv2.SamplingStrategyResponse {
+func toJaeger(a strategy.Response) *jaegerv2.SamplingStrategyResponse {
 	out := &jaegerv2.SamplingStrategyResponse{StrategyType: jaegerv2.SamplingStrategyType(jaegerv2.SamplingStrategyType_value[a.Type])}
 	if p := a.Probability; p != nil {
 		out.ProbabilisticSampling = &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: p.Rate}

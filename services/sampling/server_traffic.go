@@ -36,26 +36,26 @@ func (v *server) GetTrial(ctx context.Context, in *samplingv1.GetTrialRequest) (
 func checkReport(in *samplingv1.ReportTrafficRequest) error {
 	var faults rpc.Violations
 	if n := len(in.GetNode()); n < 1 || n > 64 {
-		faults.Add("node", fmt.Sprintf("%d characters, want 1 to 64", n))
+		faults.Add("node", fmt.Sprintf("must be 1 to 64 characters, got %d", n))
 	}
 	if in.GetSequence() == 0 {
-		faults.Add("sequence", "0, want 1 or more")
+		faults.Add("sequence", "must be positive")
 	}
 	if p := in.GetPeriod(); p.CheckValid() != nil || p.AsDuration() <= 0 {
-		faults.Add("period", fmt.Sprintf("%v, want more than 0", p.AsDuration()))
+		faults.Add("period", fmt.Sprintf("must be positive, got %v", p.AsDuration()))
 	}
 	for _, list := range []struct {
 		name string
 		n    int
 	}{{"keys", len(in.GetKeys())}, {"roots", len(in.GetRoots())}, {"trial", len(in.GetTrial())}} {
 		if list.n > maxReported {
-			faults.Add(list.name, fmt.Sprintf("%d of them, want at most %d", list.n, maxReported))
-			return faults.Err() // not one fault for each
+			faults.Add(list.name, fmt.Sprintf("%d elements exceed the limit of %d", list.n, maxReported))
+			return faults.Err() // avoid one violation per element
 		}
 	}
 	amount := func(field string, i int, name string, n float64) {
-		if !(n >= 0 && n <= math.MaxFloat32) { // so that sums are numbers too
-			faults.Add(fmt.Sprintf("%s[%d].%s", field, i, name), fmt.Sprintf("%v, want 0 or more", n))
+		if !(n >= 0 && n <= math.MaxFloat32) { // the upper bound keeps sums finite
+			faults.Add(fmt.Sprintf("%s[%d].%s", field, i, name), fmt.Sprintf("must be finite and non-negative, got %v", n))
 		}
 	}
 	for i, k := range in.GetKeys() {

@@ -17,21 +17,22 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
-// retryPart is how long a voter that has left waits before it tries to take part again.
+// restartDelay is how long a voter stays offline after a storage failure.
 const retryPart = 5 * time.Second
 
-// Deps is what the service is given.
+// Deps holds the dependencies of a Service.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Access says how SDKs and agents come in; nil lets everybody in, in plain text.
+	// Access configures TLS and authentication for SDKs and agents. Nil disables both.
 	Access *auth.Control
-	// Peers is TLS among voters; nil is plain text.
+	// Peers configures TLS between voters. Nil disables it.
 	Peers *certificate.Peers
-	// Dial makes the connection to the gRPC address of another voter, and what closes it. nil will do for a single voter.
+	// Dial connects to another voter's gRPC address and returns a close function. It may be nil for
+	// a single voter.
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
 }
 
@@ -49,7 +50,7 @@ type Service struct {
 	replicas []*replica // the first one has the documents too, of which some are the policies
 }
 
-// New opens the stores in deps.Dir and the port for the other voters. Nothing runs until Run.
+// New opens the stores in deps.Dir and the listeners. Call Run to start serving.
 func New(cfg Config, deps Deps) (*Service, error) { return newOn(thisHost(deps.Peers), cfg, deps) }
 
 func newOn(h host, cfg Config, deps Deps) (*Service, error) {
@@ -98,22 +99,22 @@ func newOn(h host, cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-func logFolder(n int) string { return fmt.Sprintf("log-%02d", n) }
+func logFolder(n int) string { return fmt.Sprintf("group-%02d", n) }
 
-// checkLogs refuses another number of logs than the folder was made with: a trace would be looked for in another log
-// than the one that has its decision.
+// checkGroupCount rejects a change of the group count, which would route traces to groups that do
+// not hold their decisions.
 func checkLogs(h host, dir string, logs int) error {
 	found := 0
 	for found < maxLogs {
 		if _, err := h.disk.Stat(filepath.Join(dir, logFolder(found))); errors.Is(err, os.ErrNotExist) {
 			break
 		} else if err != nil {
-			return fmt.Errorf("look for raft logs: %w", err)
+			return fmt.Errorf("list Raft groups: %w", err)
 		}
 		found++
 	}
 	if found > 0 && found != logs {
-		return fmt.Errorf("sampling.logs: %d, want %d, with which the cluster was founded", logs, found)
+		return fmt.Errorf("sampling.raft-groups must be %d to match the existing data, got %d", found, logs)
 	}
 	return nil
 }
@@ -216,7 +217,7 @@ func (s *Service) sitOut(ctx context.Context) {
 		text := "another log of this voter has a fault"
 		if r.ended != nil {
 			text = r.ended.Error()
-			s.deps.Log.Error("voter takes no part", "log", r.number, "error", r.ended)
+			s.deps.Log.Error("voter takes no part", "raft_group", r.number, "error", r.ended)
 		}
 		r.fault.Store(&text)
 	}

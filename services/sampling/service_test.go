@@ -34,7 +34,7 @@ func setPolicies(t *testing.T, c samplingv1.SamplingServiceClient, set *sampling
 	return got.GetPolicySet()
 }
 
-func TestEverythingIsKeptBeforeAnybodySetsPolicies(t *testing.T) {
+func TestDefaultPolicyKeepsEverything(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
@@ -47,7 +47,7 @@ func TestEverythingIsKeptBeforeAnybodySetsPolicies(t *testing.T) {
 	require.NotZero(t, d.GetTerm())
 }
 
-func TestTheFirstDecisionOfATraceWins(t *testing.T) {
+func TestFirstDecisionWins(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	setPolicies(t, v.client, half())
 	first, err := v.client.Decide(t.Context(), facts(0, 200))
@@ -72,7 +72,7 @@ func TestTheFirstDecisionOfATraceWins(t *testing.T) {
 	require.Equal(t, "errors", second.GetDecisions()[200].GetPolicy())
 }
 
-func TestASingleVoterKeepsDecisionsAndPoliciesOverARestart(t *testing.T) {
+func TestStateSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	v := alone(t, dir, nil)
 	set := setPolicies(t, v.client, half())
@@ -90,14 +90,14 @@ func TestASingleVoterKeepsDecisionsAndPoliciesOverARestart(t *testing.T) {
 	require.Equal(t, uint64(2), set.GetEpoch())
 }
 
-func TestASnapshotBringsEverythingBack(t *testing.T) {
+func TestRestoreFromSnapshotAndLog(t *testing.T) {
 	dir := t.TempDir()
 	v := alone(t, dir, nil)
 	setPolicies(t, v.client, half())
 	before, err := v.client.Decide(t.Context(), facts(0, 500))
 	require.NoError(t, err)
 	require.NoError(t, v.replicas[0].node.Load().Snapshot().Error())
-	last, err := v.client.Decide(t.Context(), facts(500, 1)) // after the snapshot, so from the log
+	last, err := v.client.Decide(t.Context(), facts(500, 1)) // recovered from the log, not the snapshot
 	require.NoError(t, err)
 	v.kill()
 
@@ -108,7 +108,7 @@ func TestASnapshotBringsEverythingBack(t *testing.T) {
 	require.True(t, proto.Equal(before, after))
 }
 
-func TestOfSeveralWritersWithTheSameEtagOneWins(t *testing.T) {
+func TestConcurrentPolicyUpdatesHaveOneWinner(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestOfSeveralWritersWithTheSameEtagOneWins(t *testing.T) {
 	require.Equal(t, int32(7), lost.Load())
 }
 
-func TestTheTableForgetsBeyondItsLimitInTheOrderOfApplication(t *testing.T) {
+func TestOldestDecisionIsEvictedFirst(t *testing.T) {
 	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 3 })
 	for i := range 4 {
 		_, err := v.client.Decide(t.Context(), facts(i, 1))
@@ -151,7 +151,7 @@ func TestTheTableForgetsBeyondItsLimitInTheOrderOfApplication(t *testing.T) {
 	require.Len(t, state.GetVoters(), 1)
 }
 
-func TestABadRequestNamesItsFields(t *testing.T) {
+func TestInvalidRequestListsFields(t *testing.T) {
 	v := alone(t, t.TempDir(), nil)
 	ctx := t.Context()
 	bad := facts(0, 3)
@@ -184,7 +184,7 @@ func TestABadRequestNamesItsFields(t *testing.T) {
 	}
 }
 
-func TestWithoutALeaderACallIsToBeTriedAgain(t *testing.T) {
+func TestUnavailableWithoutLeader(t *testing.T) {
 	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, Logs: 1}, testDeps(t.TempDir()))
 	require.NoError(t, err)
 	v := &server{s: s}
@@ -209,7 +209,7 @@ func TestWithoutALeaderACallIsToBeTriedAgain(t *testing.T) {
 	check()
 }
 
-func TestAForwardedCallIsNotForwardedAgain(t *testing.T) {
+func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]

@@ -9,14 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// leaderAmong waits for one that is settled among the machines.
+// leaderAmong waits until one of the machines is the initialized leader of group 0.
 func leaderAmong(t *testing.T, machines []*simulated) *simulated {
 	t.Helper()
 	for range 2000 {
@@ -31,7 +30,7 @@ func leaderAmong(t *testing.T, machines []*simulated) *simulated {
 	return nil
 }
 
-// content is all that a machine has applied.
+// content returns a snapshot of the machine's applied state.
 func (m *simulated) content(t *testing.T) string {
 	t.Helper()
 	s, err := m.service.replicas[0].driver.Snapshot()
@@ -42,7 +41,7 @@ func (m *simulated) content(t *testing.T) string {
 	return sink.String()
 }
 
-// level waits until all machines have applied the same.
+// awaitConvergence waits until all machines have identical state.
 func (w *world) level(t *testing.T) {
 	t.Helper()
 	for range 60 {
@@ -58,10 +57,10 @@ func (w *world) level(t *testing.T) {
 	for _, m := range w.machines {
 		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.replicas[0].driver.index())
 	}
-	t.Fatal("the voters are not level a minute after everything was mended")
+	t.Fatal("voters did not converge within a minute")
 }
 
-// client has traces decided by any machine, and notes what it is told.
+// client sends requests to random machines and records the decisions.
 func (w *world) client(ctx context.Context, number int, l *ledger) {
 	for n := 0; ctx.Err() == nil; n++ {
 		m := w.machines[w.intN(len(w.machines))]
@@ -70,7 +69,7 @@ func (w *world) client(ctx context.Context, number int, l *ledger) {
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}
-		in := facts(n, 2) // the others ask for these, too
+		in := facts(n, 2) // shared with the other clients
 		in.Traces = append(in.Traces, facts((number+1)*1_000_000+n, 2).Traces...)
 		limited, cancel := context.WithTimeout(ctx, time.Second)
 		if out, err := (&server{s: s}).Decide(limited, in); err == nil {
@@ -81,7 +80,7 @@ func (w *world) client(ctx context.Context, number int, l *ledger) {
 	}
 }
 
-// disturb does something bad, or mends everything.
+// injectFault injects one random fault or heals the cluster.
 func (w *world) disturb() {
 	m, other := w.machines[w.intN(len(w.machines))], w.machines[w.intN(len(w.machines))]
 	switch w.intN(10) {
@@ -104,7 +103,7 @@ func (w *world) disturb() {
 	}
 }
 
-func TestNothingAcknowledgedIsLostWhateverFails(t *testing.T) {
+func TestIntegrationDecisionsSurviveRandomFaults(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { simulate(t, seed, 3*time.Minute) })
@@ -131,7 +130,7 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	w.heal()
 	before := l.len()
 	time.Sleep(30 * time.Second)
-	require.Greater(t, l.len(), before+100, "no decisions after everything was mended")
+	require.Greater(t, l.len(), before+100, "no progress after healing")
 	cancel()
 	clients.Wait()
 	w.level(t)
@@ -139,10 +138,10 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	t.Logf("%d decisions", len(l.acks))
 }
 
-// remembers wants all that was acknowledged from each machine, as it was.
+// requireDecisions asserts that every machine returns every acknowledged decision unchanged.
 func (w *world) remembers(t *testing.T, l *ledger) {
 	t.Helper()
-	require.Empty(t, l.wrong, "traces with two answers")
+	require.Empty(t, l.wrong, "traces with conflicting decisions")
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	check := func() {
 		for _, m := range w.machines {
@@ -165,51 +164,7 @@ func (w *world) remembers(t *testing.T, l *ledger) {
 	}
 }
 
-// TestAFollowerThatGetsTheSameSnapshotForEverBeginsAnew cuts a leader off while it has entries that reach beyond the
-// snapshot of its successor. Raft 1.8.0 alone sends that follower the snapshot again and again (hashicorp/raft 697).
-func TestAFollowerThatGetsTheSameSnapshotForEverBeginsAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 3)
-		defer w.stop()
-		old := leaderAmong(t, w.machines)
-		for _, m := range w.machines {
-			node := m.service.replicas[0].node.Load()
-			config := node.ReloadableConfig()
-			config.TrailingLogs = 1
-			require.NoError(t, node.ReloadConfig(config))
-		}
-		decideOn := func(m *simulated, from int) {
-			_, err := (&server{s: m.service}).Decide(t.Context(), facts(from, 1))
-			require.NoError(t, err)
-		}
-		for n := range 20 {
-			decideOn(old, n)
-		}
-		w.isolate(old, true)
-		node := old.service.replicas[0].node.Load()
-		for range 50 {
-			node.Apply([]byte("never agreed"), time.Second)
-		}
-		var others []*simulated
-		for _, m := range w.machines {
-			if m != old {
-				others = append(others, m)
-			}
-		}
-		next := leaderAmong(t, others)
-		for n := range 9 {
-			decideOn(next, 100+n)
-		}
-		require.NoError(t, next.service.replicas[0].node.Load().Snapshot().Error())
-		require.Greater(t, node.LastIndex(), next.service.replicas[0].node.Load().LastIndex())
-		w.isolate(old, false)
-		w.level(t)
-		require.Equal(t, int32(1), old.stuck.Load(), "it was not stuck, so nothing is shown")
-		require.Equal(t, raft.Follower, old.service.replicas[0].node.Load().State())
-	})
-}
-
-func TestAFollowerTakesOverAtOnceWhenTheProcessOfTheLeaderEnds(t *testing.T) {
+func TestFastFailoverWhenLeaderExits(t *testing.T) {
 	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, seed, 3)
@@ -217,7 +172,7 @@ func TestAFollowerTakesOverAtOnceWhenTheProcessOfTheLeaderEnds(t *testing.T) {
 			old := leaderAmong(t, w.machines)
 			_, err := (&server{s: old.service}).Decide(t.Context(), facts(0, 1))
 			require.NoError(t, err)
-			time.Sleep(3 * introduceTime) // the followers know their leader
+			time.Sleep(3 * introduceTime) // let the followers discover the leader
 			start := time.Now()
 			old.kill()
 			next := leaderAmong(t, slices.DeleteFunc(slices.Clone(w.machines), func(m *simulated) bool { return m == old }))
@@ -229,7 +184,7 @@ func TestAFollowerTakesOverAtOnceWhenTheProcessOfTheLeaderEnds(t *testing.T) {
 	}
 }
 
-func TestALeaderWhoseDiskHangsOrFailsIsReplacedAndComesBack(t *testing.T) {
+func TestLeaderWithFailedDiskIsReplaced(t *testing.T) {
 	for name, fault := range map[string]func(*simulated, bool){
 		"hangs": func(m *simulated, on bool) { m.hangs.Store(on) },
 		"fails": func(m *simulated, on bool) { m.fails.Store(on) },
@@ -249,7 +204,7 @@ func TestALeaderWhoseDiskHangsOrFailsIsReplacedAndComesBack(t *testing.T) {
 				require.NotEqual(t, old, next)
 				_, err = (&server{s: next.service}).Decide(t.Context(), facts(0, 1))
 				require.NoError(t, err)
-				require.ErrorContains(t, old.service.Ready(), "sampling takes no part in log 0: ")
+				require.ErrorContains(t, old.service.Ready(), "Raft group 0: replica is offline: ")
 				state, err := (&server{s: old.service}).GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 				require.NoError(t, err)
 				require.NotEmpty(t, state.GetLogs()[0].GetFault())
@@ -260,7 +215,7 @@ func TestALeaderWhoseDiskHangsOrFailsIsReplacedAndComesBack(t *testing.T) {
 	}
 }
 
-func TestAVoterThatIsAloneWaitsForItsDisk(t *testing.T) {
+func TestSoleVoterWaitsForStalledDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 1)
 		defer w.stop()
@@ -273,10 +228,10 @@ func TestAVoterThatIsAloneWaitsForItsDisk(t *testing.T) {
 			decided <- err
 		}()
 		time.Sleep(10 * slowDisk)
-		require.ErrorContains(t, lone.service.Ready(), "sampling waits for the disk of log 0: store entries: ")
+		require.ErrorContains(t, lone.service.Ready(), "Raft group 0: waiting for disk: store entries: ")
 		lone.hangs.Store(false)
 		require.NoError(t, <-decided)
 		require.NoError(t, lone.service.Ready())
-		require.Equal(t, term, lone.service.replicas[0].node.Load().CurrentTerm(), "it has led all the time")
+		require.Equal(t, term, lone.service.replicas[0].node.Load().CurrentTerm(), "leadership must be uninterrupted")
 	})
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// syncedBytes is how much of a snapshot may wait for the disk. It is in the way of the log, which is on the same one.
+// snapshotSyncBytes bounds unsynced snapshot data, which would delay log writes on the same disk.
 const syncedBytes = 4 << 20
 
-// shelves is the store of snapshots of the library, whose files reach the disk as they are written and not all at the end.
+// syncingSnapshotStore is a raft.FileSnapshotStore that syncs snapshots incrementally.
 type shelves struct {
 	raft.SnapshotStore
 	dir string
@@ -30,7 +30,7 @@ func (s shelves) Create(version raft.SnapshotVersion, index, term uint64, member
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.Open(filepath.Join(s.dir, "snapshots", sink.ID()+".tmp", "state.bin")) // where the library writes it
+	file, err := os.Open(filepath.Join(s.dir, "snapshots", sink.ID()+".tmp", "state.bin")) // path used by raft.FileSnapshotStore
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open snapshot to sync it: %w", err), sink.Cancel())
 	}
@@ -58,8 +58,8 @@ func (s *synced) Close() error { return s.end(s.SnapshotSink.Close) }
 // Cancel implements raft.SnapshotSink.
 func (s *synced) Cancel() error { return s.end(s.SnapshotSink.Cancel) }
 
-// end may come more than once, as Raft does it.
+// finish may be called more than once.
 func (s *synced) end(how func() error) error {
-	_ = s.file.Close() // it was only synced
+	_ = s.file.Close()
 	return how()
 }

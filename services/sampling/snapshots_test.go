@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestALongSnapshotIsSyncedOnItsWay(t *testing.T) {
+func TestLargeSnapshotIsSyncedIncrementally(t *testing.T) {
 	store, err := openSnapshots(t.TempDir(), hclog.NewNullLogger())
 	require.NoError(t, err)
 	sink, err := store.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)

@@ -6,14 +6,14 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// replicaOf gives the replica of the log that has the decision of a trace. The last bits tell, since the first ones are
-// a clock or zero with some makers of ids.
+// ReplicaFor returns the replica that owns a trace. It uses the low bits of the ID, because some
+// generators put a timestamp or zeros in the high bits.
 func (s *Service) replicaOf(trace id.Trace) *replica {
 	return s.replicas[int(trace[len(trace)-1])&(len(s.replicas)-1)]
 }
 
-// split calls do for each log that has some of the traces, all at the same time, with their places in the list, and
-// waits for them. It gives the error of the first log that has one.
+// Partition calls fn concurrently for each group that owns some of the traces, passing their
+// indexes. It waits for all calls and returns the error of the lowest-numbered group that failed.
 func (s *Service) split(traces []id.Trace, do func(r *replica, places []int) error) error {
 	places := make([][]int, len(s.replicas))
 	for i, t := range traces {
@@ -33,7 +33,7 @@ func (s *Service) split(traces []id.Trace, do func(r *replica, places []int) err
 	})
 }
 
-// each calls do for every log, all at the same time, and waits for them. It gives the error of the first log that has one.
+// forEach calls fn concurrently for every replica and returns the first error in group order.
 func (s *Service) each(do func(r *replica) error) error {
 	errs := make([]error, len(s.replicas))
 	var group sync.WaitGroup
@@ -49,7 +49,7 @@ func (s *Service) each(do func(r *replica) error) error {
 	return nil
 }
 
-// pick gives the items at some places, in ascending order, of a list.
+// pick returns the elements of list at the given ascending indexes.
 func pick[T any](list []T, places []int) []T {
 	if len(places) == len(list) {
 		return list

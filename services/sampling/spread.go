@@ -10,15 +10,15 @@ import (
 
 const (
 	spreadEvery = time.Second
-	// steadyLooks is how often one after the other a voter has to be fit, before it gets a log.
+	// requiredChecks is the number of consecutive checks that a transfer target must pass.
 	steadyLooks = 3
-	fitTime     = 100 * time.Millisecond // what the disk and the way of a fit voter may take together
+	fitTime     = 100 * time.Millisecond // limit on a transfer target's combined disk and network latency
 )
 
-var errUnfit = errors.New("this voter cannot lead now")
+var errUnfit = errors.New("this voter is not ready to lead")
 
-// spread hands logs on from who leads many to who leads few, such as one that came back, until ctx ends. Founders and
-// successors differ by log, so that there is seldom anything to do.
+// rebalance evens out leaderships, for example after a voter restarts, until ctx ends. Transfers
+// are rare, because bootstrap and failover already choose different leaders per group.
 func (s *Service) spread(ctx context.Context) {
 	var b balance
 	var last string
@@ -38,7 +38,7 @@ func (s *Service) spread(ctx context.Context) {
 	}
 }
 
-// relief gives a calm log that this voter should not lead any longer, and a voter that is fit to; or "".
+// nextTransfer returns an idle group to give up and a healthy target, or an empty target name.
 func (s *Service) relief(ctx context.Context, b *balance) (*replica, string) {
 	leaders := make([]string, len(s.replicas))
 	for i, r := range s.replicas {
@@ -55,7 +55,7 @@ func (s *Service) relief(ctx context.Context, b *balance) (*replica, string) {
 		voters = append(voters, string(m.ID))
 	}
 	for _, to := range b.takers(s.cfg.Node, leaders, voters, time.Now()) {
-		for n := len(s.replicas) - 1; n >= 0; n-- { // the first log last: its leader knows the traffic
+		for n := len(s.replicas) - 1; n >= 0; n-- { // group 0 last: its leader holds the traffic estimates
 			r := s.replicas[n]
 			if !r.leads() || len(r.asks) > 0 {
 				continue
@@ -63,13 +63,13 @@ func (s *Service) relief(ctx context.Context, b *balance) (*replica, string) {
 			if r.fits(ctx, to) {
 				return r, to
 			}
-			break // its disk and its links are the same for the other logs
+			break // the target's other replicas share its disk and network
 		}
 	}
 	return nil, ""
 }
 
-// fits tells whether that voter could lead the log at once: it, its disk and the way to it are quick, and it lags by little.
+// CanTransferTo reports whether the named voter is caught up and responsive enough to lead.
 func (r *replica) fits(ctx context.Context, name string) bool {
 	list, _ := members(r.node.Load())
 	m := named(list, name)
@@ -85,20 +85,20 @@ func (r *replica) fits(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, fitTime)
 	defer cancel()
 	var none bool
-	return r.asker.ask(ctx, line{readMember(m.Address).Raft, r.number}, "Fit", lead, &none) == nil
+	return r.asker.ask(ctx, line{readMember(m.Address).Raft, r.number}, "CanLead", lead, &none) == nil
 }
 
-// reaches tells whether the voter at an address answers soon.
+// reachable reports whether the voter at address responds within probeTimeout.
 func (r *replica) reaches(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, fitTime)
 	defer cancel()
 	var other standing
-	return r.asker.ask(ctx, line{address, r.number}, "Who", r.cfg.Node, &other) == nil
+	return r.asker.ask(ctx, line{address, r.number}, "Status", r.cfg.Node, &other) == nil
 }
 
-// fit returns when this voter has applied the entry, reaches the others and its disk has taken something. Raft may take seconds until it
-// sends entries again to who was away, and a leader that hands on to such a one refuses all calls meanwhile. A voter whom only the old
-// leader reaches would be left without any.
+// canLead checks that this replica is caught up, reaches the other voters and can write to disk. A
+// leader rejects all requests while it transfers to a lagging replica, and a voter that only the
+// old leader reaches would be left without a leader.
 func (r *replica) fit(lead task) error {
 	c, node := r.copied.Load(), r.node.Load()
 	if c == nil || node == nil || r.fault.Load() != nil || !r.voted.Load() {
@@ -114,15 +114,16 @@ func (r *replica) fit(lead task) error {
 			return errUnfit
 		}
 	}
-	return c.guard.Set([]byte(votedKey), []byte{1}) // which it holds already
+	return c.guard.Set([]byte(votedKey), []byte{1}) // rewrite an existing key to probe the disk
 }
 
-// handTo has that voter lead the log, and tells whether that came about.
+// TransferTo transfers leadership to the named voter. It returns false if that voter was not
+// elected in time, and true otherwise or if ctx ends first.
 func (r *replica) handTo(ctx context.Context, name string) bool {
 	node := r.node.Load()
 	list, _ := members(node)
-	r.deps.Log.Info("handing leadership on", "log", r.number, "to", name)
-	// Nobody waits for the answer, which never comes when Raft is shut down. It gives up after electionTimeout.
+	r.deps.Log.Info("transferring leadership", "raft_group", r.number, "to", name)
+	// The transfer is bounded by electionTimeout, so wait on ctx instead of on its future.
 	_ = node.LeadershipTransferToServer(raft.ServerID(name), named(list, name).Address)
 	if !pause(ctx, 2*electionTimeout) {
 		return true

@@ -12,7 +12,6 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// leads counts the logs that a machine leads.
 func (m *simulated) leads() (n int) {
 	if m.service == nil {
 		return 0
@@ -25,7 +24,7 @@ func (m *simulated) leads() (n int) {
 	return n
 }
 
-// led waits until each log has a leader, and gives how many each machine leads.
+// awaitLeaders waits until every group has a leader and returns the count per machine.
 func (w *world) led(t *testing.T) []int {
 	t.Helper()
 	for range 2000 {
@@ -39,11 +38,11 @@ func (w *world) led(t *testing.T) []int {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	t.Fatal("not every log has a leader within 20 s")
+	t.Fatal("some groups have no leader after 20s")
 	return nil
 }
 
-func TestTheVotersShareTheLeadOfTheLogsFromTheBeginningAndAfterOneWasAway(t *testing.T) {
+func TestLeadershipRebalancesAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 3, four)
 		defer w.stop()
@@ -53,7 +52,7 @@ func TestTheVotersShareTheLeadOfTheLogsFromTheBeginningAndAfterOneWasAway(t *tes
 		require.Equal(t, []int{0, 2, 2}, w.led(t))
 		w.machines[0].start()
 		time.Sleep(minRest / 2)
-		require.Equal(t, []int{0, 2, 2}, w.led(t), "it has only just come back")
+		require.Equal(t, []int{0, 2, 2}, w.led(t), "the restarted voter is still in cooldown")
 		time.Sleep(minRest)
 		require.Equal(t, []int{1, 1, 2}, w.led(t))
 		terms := func() (all []uint64) {
@@ -64,15 +63,15 @@ func TestTheVotersShareTheLeadOfTheLogsFromTheBeginningAndAfterOneWasAway(t *tes
 		}
 		before := terms()
 		time.Sleep(time.Minute)
-		require.Equal(t, before, terms(), "a log changed its leader without need")
+		require.Equal(t, before, terms(), "unnecessary leader change")
 	})
 }
 
-func TestAVoterThatIsSlowOrBehindGetsNoLog(t *testing.T) {
+func TestUnhealthyVoterGetsNoLeadership(t *testing.T) {
 	for name, fault := range map[string]func(*simulated, bool){
 		"slow disk": func(m *simulated, on bool) { m.slow.Store(on) },
-		"cut off":   func(m *simulated, on bool) { m.world.isolate(m, on) },
-		"cut off from one": func(m *simulated, on bool) {
+		"isolated":  func(m *simulated, on bool) { m.world.isolate(m, on) },
+		"partially isolated": func(m *simulated, on bool) {
 			m.world.sever(m, m.world.machines[1], on)
 			m.world.sever(m.world.machines[1], m, on)
 		},
@@ -84,7 +83,7 @@ func TestAVoterThatIsSlowOrBehindGetsNoLog(t *testing.T) {
 				w.led(t)
 				m := w.machines[0]
 				m.crash()
-				time.Sleep(10 * time.Second) // the others take its logs over
+				time.Sleep(10 * time.Second) // wait for failover
 				fault(m, true)
 				m.start()
 				time.Sleep(2 * minRest)
@@ -97,7 +96,7 @@ func TestAVoterThatIsSlowOrBehindGetsNoLog(t *testing.T) {
 	}
 }
 
-func TestLogsAreHandedOnUnderLoadWithoutASecondAnswer(t *testing.T) {
+func TestIntegrationLeadershipTransferUnderLoad(t *testing.T) {
 	c := newCluster(t, func(c *Config) { c.Logs = 8 })
 	led := func() []int {
 		n := make([]int, len(c.voters))

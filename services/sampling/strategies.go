@@ -9,24 +9,25 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/strategy"
 )
 
-// settingsName has what people say about remote sampling. Without it SDKs are told to sample everything.
+// SettingsDocument names the remote sampling configuration. Without it, SDKs sample every trace.
 const settingsName = "remote-sampling"
 
-// strategies answers SDKs from what this voter knows of the log. Many goroutines may use it.
+// Strategies derives sampling strategies from the replicated documents and caches their parsed
+// form. It is safe for concurrent use.
 type strategies struct {
 	documents documents
 	now       func() time.Time
 
-	mu           sync.Mutex // guards all below
+	mu           sync.Mutex // guards the fields below
 	read         bool
 	settingsEtag string
 	parsed       *strategy.Settings
 	err          error
 	sharesEtag   string
-	shares       strategy.Shares
+	shares       strategy.Probabilities
 }
 
-// settings gives the same pointer as long as the document stays.
+// Settings returns the parsed configuration. The pointer changes only when the document does.
 func (s *strategies) settings() (*strategy.Settings, error) {
 	d := s.documents.document(settingsName)
 	s.mu.Lock()
@@ -34,7 +35,7 @@ func (s *strategies) settings() (*strategy.Settings, error) {
 	if s.read && d.GetEtag() == s.settingsEtag {
 		return s.parsed, s.err
 	}
-	s.read, s.settingsEtag, s.parsed, s.err = true, d.GetEtag(), strategy.Everything(), nil
+	s.read, s.settingsEtag, s.parsed, s.err = true, d.GetEtag(), strategy.DefaultSettings(), nil
 	if d.GetContent() != "" {
 		if s.parsed, s.err = strategy.Parse([]byte(d.GetContent())); s.err != nil {
 			s.err = fmt.Errorf("document %s, version %d: %w", settingsName, d.GetVersion(), s.err)
@@ -43,24 +44,24 @@ func (s *strategies) settings() (*strategy.Settings, error) {
 	return s.parsed, s.err
 }
 
-// answer tells a service how to sample.
-func (s *strategies) answer(service string) (strategy.Answer, error) {
-	if s.documents.document(document.Policies) == nil { // this voter knows nothing yet, also not how little is wanted
-		return strategy.Answer{}, errNoPolicies
+// For returns the current sampling strategy of a service.
+func (s *strategies) answer(service string) (strategy.Response, error) {
+	if s.documents.document(document.Policies) == nil { // not caught up: the default could sample far too much
+		return strategy.Response{}, errNoPolicies
 	}
 	settings, err := s.settings()
 	if err != nil {
-		return strategy.Answer{}, err
+		return strategy.Response{}, err
 	}
 	return settings.For(service, s.sharesNow(), s.now()), nil
 }
 
-func (s *strategies) sharesNow() strategy.Shares {
+func (s *strategies) sharesNow() strategy.Probabilities {
 	d := s.documents.document(sharesName)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d.GetEtag() != s.sharesEtag {
-		s.sharesEtag, s.shares = d.GetEtag(), strategy.ToShares(decodeThresholds(d.GetContent()))
+		s.sharesEtag, s.shares = d.GetEtag(), strategy.ToProbabilities(decodeThresholds(d.GetContent()))
 	}
 	return s.shares
 }

@@ -25,10 +25,10 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// book is documents in memory, as the leader has them.
+// fakeStore holds documents in memory.
 type book struct {
-	unborn bool       // there has been no leader
-	mu     sync.Mutex // guards all below
+	unborn bool       // the initial policies are not applied yet
+	mu     sync.Mutex // guards the fields below
 	follow bool
 	set    *samplingv1.PolicySet
 	at     map[string]*samplingv1.Document
@@ -79,7 +79,7 @@ func (b *book) write(t testing.TB, name, content string) {
 	require.NoError(t, err)
 }
 
-func TestAVoterThatKnowsNothingYetTellsSDKsNothing(t *testing.T) {
+func TestUnavailableBeforePoliciesLoad(t *testing.T) {
 	grpcAt, httpAt := serveSDKs(t, &book{unborn: true})
 	resp, err := http.Get("http://" + httpAt + "/sampling?service=a")
 	require.NoError(t, err)
@@ -107,7 +107,7 @@ func serveSDKs(t *testing.T, b *book) (grpcAt, httpAt string) {
 	return v.grpcAt.Addr().String(), v.httpAt.Addr().String()
 }
 
-func TestTheSamplerOfOpenTelemetryHeedsWhatItIsToldOverHTTP(t *testing.T) {
+func TestOpenTelemetrySamplerFollowsStrategy(t *testing.T) {
 	b := &book{}
 	b.write(t, settingsName, fmt.Sprintf(`{
 		"default_strategy": {"type": "probabilistic", "param": 0},
@@ -119,7 +119,7 @@ func TestTheSamplerOfOpenTelemetryHeedsWhatItIsToldOverHTTP(t *testing.T) {
 		"boosts": [{"service": "cart", "operation": "pay", "probability": 1, "until": %q}]}`, time.Now().Add(time.Hour).Format(time.RFC3339)))
 	b.write(t, sharesName, `{"thresholds": [{"policy": "cart", "key": "list", "threshold": "c"}]}`)
 	_, at := serveSDKs(t, b)
-	// sampled gives how many of 4000 traces that begin with an operation are sampled.
+	// sampled returns how many of 4000 root spans the SDK samples.
 	sampled := func(service, operation string) (n int) {
 		s := jaegerremote.New(service, jaegerremote.WithSamplingServerURL("http://"+at+"/sampling"),
 			jaegerremote.WithInitialSampler(sdktrace.NeverSample()), jaegerremote.WithSamplingRefreshInterval(time.Hour))
@@ -143,7 +143,7 @@ func TestTheSamplerOfOpenTelemetryHeedsWhatItIsToldOverHTTP(t *testing.T) {
 	require.InDelta(t, 5, sampled("limited", "x"), 1)
 }
 
-func TestTheAnswerOverGRPCIsTheSame(t *testing.T) {
+func TestStrategyOverGRPC(t *testing.T) {
 	b := &book{}
 	at, _ := serveSDKs(t, b)
 	conn, err := grpc.NewClient("passthrough:///"+at, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -155,7 +155,7 @@ func TestTheAnswerOverGRPCIsTheSame(t *testing.T) {
 		require.NoError(t, err)
 		return out
 	}
-	require.Equal(t, 1.0, ask("a").GetProbabilisticSampling().GetSamplingRate(), "nothing is lost before anybody has said what may be")
+	require.Equal(t, 1.0, ask("a").GetProbabilisticSampling().GetSamplingRate(), "the default samples everything")
 	b.write(t, settingsName, `{"service_strategies": [{"service": "limited", "type": "ratelimiting", "param": 5}], "adaptive": {"traces_per_second": 10, "min_traces_per_second": 0.5}}`)
 	b.write(t, sharesName, `{"thresholds": [{"policy": "cart", "key": "list", "threshold": "c"}]}`)
 	limited := ask("limited")
@@ -170,11 +170,11 @@ func TestTheAnswerOverGRPCIsTheSame(t *testing.T) {
 	require.Equal(t, 0.25, cart.GetPerOperationStrategies()[0].GetProbabilisticSampling().GetSamplingRate())
 	b.write(t, settingsName, `{"default_strategy": 7}`)
 	_, err = client.GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "a"})
-	require.Equal(t, codes.Internal, status.Code(err), "SDKs go on with what they have")
+	require.Equal(t, codes.Internal, status.Code(err), "invalid settings must not be served")
 	require.ErrorContains(t, err, "document remote-sampling, version 2: ")
 }
 
-func TestOverHTTPAServiceIsNamedOnce(t *testing.T) {
+func TestHTTPRequestValidation(t *testing.T) {
 	b := &book{}
 	_, at := serveSDKs(t, b)
 	ask := func(method, path string) (int, string) {
@@ -194,9 +194,9 @@ func TestOverHTTPAServiceIsNamedOnce(t *testing.T) {
 	}{
 		{"GET", "/sampling?service=a", 200, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":1}}` + "\n"},
 		{"GET", "/?service=a", 200, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":1}}` + "\n"},
-		{"GET", "/sampling", 400, "service: 0 values, want 1\n"},
-		{"GET", "/sampling?service=a&service=b", 400, "service: 2 values, want 1\n"},
-		{"POST", "/sampling?service=a", 405, "method POST, want GET\n"},
+		{"GET", "/sampling", 400, "exactly one service parameter is required, got 0\n"},
+		{"GET", "exactly one service parameter is required, got 2\n", 400, "service: 2 values, want 1\n"},
+		{"POST", "/sampling?service=a", 405, "method must be GET, got POST\n"},
 	} {
 		code, body := ask(c.method, c.path)
 		require.Equal(t, c.code, code, c.path)
@@ -208,17 +208,17 @@ func TestOverHTTPAServiceIsNamedOnce(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 }
 
-func TestABusyPortForSDKsIsNamed(t *testing.T) {
+func TestNewServerReportsPortInUse(t *testing.T) {
 	first, err := newSDKServer(Config{RemoteGRPC: "127.0.0.1:0", RemoteHTTP: "127.0.0.1:0"}, nil, Deps{})
 	require.NoError(t, err)
 	defer first.close()
 	_, err = newSDKServer(Config{RemoteGRPC: first.grpcAt.Addr().String()}, nil, Deps{})
-	require.ErrorContains(t, err, "sampling.remote_grpc: ")
+	require.ErrorContains(t, err, "sampling.remote-grpc: ")
 	_, err = newSDKServer(Config{RemoteHTTP: first.httpAt.Addr().String()}, nil, Deps{})
-	require.ErrorContains(t, err, "sampling.remote_http: ")
+	require.ErrorContains(t, err, "sampling.remote-http: ")
 }
 
-func TestWhoAsksHowToSampleIsCountedByService(t *testing.T) {
+func TestRequestsAreCountedByService(t *testing.T) {
 	b := &book{}
 	b.write(t, settingsName, `{"default_strategy": {"type": "probabilistic", "param": 1}}`)
 	v := &sdkServer{strategies: &strategies{documents: b, now: time.Now}, asked: map[string]uint64{}}

@@ -11,28 +11,28 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// turnTime is how long a follower has to be elected before the next one tries.
+// campaignStagger is the delay between the election attempts of successive followers.
 const turnTime = 100 * time.Millisecond
 
-// quietTime is how long nothing came from a leader that is gone: two of its heartbeats.
+// minLeaderSilence equals two maximum heartbeat intervals.
 const quietTime = electionTimeout * 2 / 5
 
-// succeed has this voter stand for election when the process of the leader has ended, until ctx ends. Followers see that at
-// once, as nobody listens at its address any more, and take turns. So electionTimeout, which is for all else that can happen to
-// a leader, may be long enough for a busy machine.
+// watchLeader starts an election as soon as the leader's process exits, which followers detect from
+// refused connections. This lets electionTimeout be long enough for a busy machine without slowing
+// the common failover. It runs until ctx ends.
 func (r *replica) succeed(ctx context.Context, node *raft.Raft, stand func()) {
 	for pause(ctx, stepTime) {
 		leader, id := node.LeaderWithID()
 		if id == "" || string(id) == r.cfg.Node || !r.outlives(ctx, node, leader) || time.Since(node.LastContact()) < quietTime {
-			continue // who still hears of it is only refused, by a firewall or a name that leads elsewhere
+			continue // with recent heartbeats, a refused connection indicates a firewall or DNS problem
 		}
-		all, _ := members(node) // Raft's own list
+		all, _ := members(node) // owned by Raft; do not modify
 		list := slices.DeleteFunc(slices.Clone(all), func(s raft.Server) bool { return s.Suffrage != raft.Voter || s.Address == leader })
 		at := slices.IndexFunc(list, func(s raft.Server) bool { return string(s.ID) == r.cfg.Node })
 		if at < 0 {
 			continue
 		}
-		r.deps.Log.Info("leader is gone", "log", r.number, "leader", id)
+		r.deps.Log.Info("leader process exited", "raft_group", r.number, "leader", id)
 		for turns := (at + r.number) % len(list); pause(ctx, time.Duration(turns)*turnTime); turns = len(list) {
 			if now, _ := node.LeaderWithID(); now != "" && now != leader {
 				break
@@ -42,7 +42,8 @@ func (r *replica) succeed(ctx context.Context, node *raft.Raft, stand func()) {
 	}
 }
 
-// outlives returns when nobody listens any more where the leader was, or false when it cannot tell or another one leads.
+// leaderExited reports whether the leader's address refuses connections. Otherwise it blocks until
+// the connection breaks or the leader changes.
 func (r *replica) outlives(ctx context.Context, node *raft.Raft, leader raft.ServerAddress) bool {
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -50,20 +51,20 @@ func (r *replica) outlives(ctx context.Context, node *raft.Raft, leader raft.Ser
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
-	defer func() { _ = c.Close() }() // nothing was sent
+	defer func() { _ = c.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	for err = os.ErrDeadlineExceeded; errors.Is(err, os.ErrDeadlineExceeded); {
 		if now, _ := node.LeaderWithID(); now != leader {
 			return false
 		}
 		if err = c.SetReadDeadline(time.Now().Add(introduceTime)); err == nil {
-			_, err = c.Read(make([]byte, 1)) // nothing comes
+			_, err = c.Read(make([]byte, 1)) // the peer never writes
 		}
 	}
-	return false // the next call will be refused, unless it was the connection alone
+	return false // the next call tells a broken connection from an exited process
 }
 
-// pause waits, and tells whether ctx goes on.
+// sleep waits for d and reports whether ctx is still active.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

@@ -18,34 +18,35 @@ import (
 )
 
 const (
-	// sharesName has for SDKs, by service and operation, what document.Thresholds has by policy and key.
+	// ProbabilitiesDocument names the adaptive thresholds for SDKs, keyed by service and operation.
 	sharesName = "remote-sampling.shares"
 
 	turnEvery = time.Second
 )
 
-// documents are what is in the first log, as this voter knows it.
+// Store provides access to the replicated documents.
 type documents interface {
-	// leads tells that this voter may change it.
+	// IsLeader reports whether this voter may write documents.
 	leads() bool
-	// policies gives the set in force, nil without one. It is not to be changed.
+	// Policies returns the active policy set, or nil. The caller must not modify it.
 	policies() *samplingv1.PolicySet
-	// document gives the current version, nil without one.
+	// Document returns the current version of a document, or nil.
 	document(name string) *samplingv1.Document
-	// put writes the next version if etag is that of the current one, or "" and there is none.
+	// PutDocument writes a new version if etag matches. An empty etag creates the document.
 	put(name, etag, content string) (*samplingv1.Document, error)
 }
 
-// traffic is what the leader hears of the nodes, and what it makes of it: the thresholds of budgets, the shares for SDKs,
-// and the counts of the trial. It begins anew with each leader, from what is in force.
+// Controller turns traffic reports into budget thresholds, SDK probabilities and trial counts. It
+// is active only on the leader and restarts from the stored documents after an election. It is safe
+// for concurrent use.
 type traffic struct {
 	documents  documents
 	strategies *strategies
 	now        func() time.Time
 	log        *slog.Logger
 
-	mu     sync.Mutex // guards all below
-	leader bool       // whether the others are those of this leader
+	mu     sync.Mutex // guards the fields below
+	leader bool       // the fields below are initialized for this leadership
 	known  map[string]string
 	budget *budget.Controller
 	sdk    *strategy.Adaptive
@@ -53,10 +54,11 @@ type traffic struct {
 	shared []string
 }
 
+// NewController returns a Controller and registers its metrics.
 func newTraffic(d documents, s *strategies, deps Deps) (*traffic, error) {
 	t := &traffic{documents: d, strategies: s, now: deps.Now, log: deps.Log}
-	_, err := deps.Meter.Int64ObservableGauge("triflow.sampling.budget.shared", metric.WithUnit("{policy}"),
-		metric.WithDescription("Policies that have more keys than are told apart; the others share a threshold. 0 but on the leader."),
+	_, err := deps.Meter.Int64ObservableGauge("triflow.sampling.budget.overflow", metric.WithUnit("{policy}"),
+		metric.WithDescription("Policies whose keys exceed the limit and share an overflow threshold. Always 0 on followers."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			t.mu.Lock()
 			defer t.mu.Unlock()
@@ -66,7 +68,7 @@ func newTraffic(d documents, s *strategies, deps Deps) (*traffic, error) {
 	return t, err
 }
 
-// run keeps the thresholds up to date while this voter leads, until ctx ends.
+// Run updates the documents periodically until ctx ends.
 func (t *traffic) run(ctx context.Context) {
 	tick := time.NewTicker(turnEvery)
 	defer tick.Stop()
@@ -80,7 +82,7 @@ func (t *traffic) run(ctx context.Context) {
 	}
 }
 
-// turn works out what is due and has it agreed.
+// step computes and commits the updates that are due.
 func (t *traffic) turn() {
 	t.mu.Lock()
 	if !t.ready() {
@@ -94,22 +96,22 @@ func (t *traffic) turn() {
 		trialCounts:         t.trial.due(now),
 	}
 	etags := map[string]string{document.Thresholds: t.known[document.Thresholds], sharesName: t.known[sharesName], trialCounts: t.documents.document(trialCounts).GetEtag()}
-	if shared := t.budget.Shared(); !slices.Equal(shared, t.shared) {
-		t.log.Warn("keys beyond the limit share a threshold", "policies", shared, "limit", budget.MaxKeys)
+	if shared := t.budget.Overflowed(); !slices.Equal(shared, t.shared) {
+		t.log.Warn("policy key limit exceeded; additional keys share a threshold", "policies", shared, "limit", budget.MaxKeys)
 		t.shared = shared
 	}
 	t.mu.Unlock()
-	for name, content := range next { // what is written is taken up in the next turn
+	for name, content := range next { // the next refresh reads these writes back
 		if content == "" {
 			continue
 		}
 		if _, err := t.documents.put(name, etags[name], content); err != nil {
-			t.log.Warn("document not written", "document", name, "error", err)
+			t.log.Warn("failed to write document", "document", name, "error", err)
 		}
 	}
 }
 
-// ready brings the state in line with what is agreed, and tells whether this voter leads. The lock has to be held.
+// refresh loads changed documents and reports whether this voter is the leader. t.mu must be held.
 func (t *traffic) ready() bool {
 	if !t.documents.leads() {
 		t.leader, t.budget, t.sdk, t.trial, t.shared = false, nil, nil, trial{}, nil
@@ -122,27 +124,27 @@ func (t *traffic) ready() bool {
 		t.sdk = strategy.NewAdaptive(t.thresholds(sharesName), now)
 	}
 	if t.documents.document(document.Thresholds).GetEtag() != t.known[document.Thresholds] {
-		t.budget.InForce(t.thresholds(document.Thresholds), now)
+		t.budget.SetActive(t.thresholds(document.Thresholds), now)
 	}
 	if t.documents.document(sharesName).GetEtag() != t.known[sharesName] {
-		t.sdk.InForce(t.thresholds(sharesName), now)
+		t.sdk.SetActive(t.thresholds(sharesName), now)
 	}
-	if s, err := t.strategies.settings(); err == nil { // else what was said before holds on
-		t.sdk.Use(s, now)
+	if s, err := t.strategies.settings(); err == nil { // otherwise keep the last valid settings
+		t.sdk.SetSettings(s, now)
 	}
 	t.trial.follow(t.documents)
 	return true
 }
 
-// thresholds reads a document and notes its version.
+// loadThresholds decodes a document and records its etag.
 func (t *traffic) thresholds(name string) budget.Thresholds {
 	d := t.documents.document(name)
 	t.known[name] = d.GetEtag()
 	return decodeThresholds(d.GetContent())
 }
 
-// add takes the report of a node in, and gives the part of each budget that is the node's until the next. It is false when this
-// voter does not lead.
+// Report records a node's traffic and returns the fraction of each budget that the node may use
+// until its next report. Followers ignore the report.
 func (t *traffic) add(in *samplingv1.ReportTrafficRequest) (part float64, leads bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,7 +152,7 @@ func (t *traffic) add(in *samplingv1.ReportTrafficRequest) (part float64, leads 
 		return 0, false
 	}
 	now := t.now()
-	r := budget.Report{Node: in.GetNode(), Life: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
+	r := budget.Report{Node: in.GetNode(), Incarnation: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
 	roots := make([]strategy.Root, len(in.GetRoots()))
 	for i, m := range in.GetRoots() {
 		roots[i] = strategy.Root{Service: m.GetService(), Operation: m.GetOperation(), Traces: float64(m.GetTraces()), Adjusted: m.GetAdjusted()}
@@ -165,10 +167,11 @@ func (t *traffic) add(in *samplingv1.ReportTrafficRequest) (part float64, leads 
 	if t.budget.Add(r, now) {
 		t.trial.add(in)
 	}
-	return t.budget.Part(in.GetNode(), now), true
+	return t.budget.NodeShare(in.GetNode(), now), true
 }
 
-// trialNow gives the counts of the trial, nil without one, and whether this voter leads.
+// Trial returns the counts of the active trial, or nil if there is none or this voter is a
+// follower.
 func (t *traffic) trialNow() (*samplingv1.GetTrialResponse, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,7 +181,7 @@ func (t *traffic) trialNow() (*samplingv1.GetTrialResponse, bool) {
 	return t.trial.response(), true
 }
 
-// budgets gives those of a policy set with the policies that share each.
+// budgets returns the budgets of set, each with the policies that share it.
 func budgets(set *samplingv1.PolicySet) []budget.Budget {
 	list := make([]budget.Budget, len(set.GetBudgets()))
 	for i, m := range set.GetBudgets() {
@@ -207,7 +210,7 @@ func budgets(set *samplingv1.PolicySet) []budget.Budget {
 	return list
 }
 
-// encodeThresholds gives the content of a document, "" for nil. Like the other sets, it is a PolicySet in JSON.
+// EncodeThresholds encodes t as a PolicySet in JSON. It returns "" if t is nil.
 func encodeThresholds(t budget.Thresholds) string {
 	if t == nil {
 		return ""
@@ -219,7 +222,8 @@ func encodeThresholds(t budget.Thresholds) string {
 	return protojson.Format(m)
 }
 
-// decodeThresholds passes over what it cannot read.
+// DecodeThresholds reverses EncodeThresholds. It skips invalid thresholds and returns nil for
+// invalid JSON.
 func decodeThresholds(content string) budget.Thresholds {
 	m := &samplingv1.PolicySet{}
 	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), m) != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// desk is traffic with a clock that the test moves.
+// fixture is a Controller with a manual clock.
 type desk struct {
 	*traffic
 	book *book
@@ -37,7 +37,7 @@ func newDesk(t *testing.T, b *book) *desk {
 	return d
 }
 
-// pass lets some seconds pass, in which one node reports every ten of them.
+// advance simulates the given number of seconds, with one node reporting every ten.
 func (d *desk) pass(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
 	t.Helper()
 	for range seconds {
@@ -46,13 +46,13 @@ func (d *desk) pass(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
 			d.sent++
 			part, leads := d.add(d.report(keys...))
 			require.True(t, leads)
-			require.InDelta(t, 1, part, 0, "it is the only node")
+			require.InDelta(t, 1, part, 0, "a single node gets the entire budget")
 		}
 		d.turn()
 	}
 }
 
-// leading reports, and tells whether the desk leads.
+// accepts submits r and reports whether the controller is the leader.
 func (d *desk) leading(r *samplingv1.ReportTrafficRequest) bool {
 	_, leads := d.add(r)
 	return leads
@@ -67,7 +67,7 @@ func (d *desk) report(keys ...*samplingv1.KeyTraffic) *samplingv1.ReportTrafficR
 }
 
 func (d *desk) share(policy, key string) float64 {
-	return decodeThresholds(d.book.document(document.Thresholds).GetContent()).Of(budget.Key{Policy: policy, Key: key}).Probability()
+	return decodeThresholds(d.book.document(document.Thresholds).GetContent()).Lookup(budget.Key{Policy: policy, Key: key}).Probability()
 }
 
 func sharing() *samplingv1.PolicySet {
@@ -82,7 +82,7 @@ func sharing() *samplingv1.PolicySet {
 	}
 }
 
-func TestTheLeaderWritesThresholdsAndTheNextOneGoesOnFromThem(t *testing.T) {
+func TestNewLeaderResumesFromStoredThresholds(t *testing.T) {
 	b := &book{set: sharing()}
 	d := newDesk(t, b)
 	keys := []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}, {Policy: "q", Traces: 1000}, {Policy: "free", Traces: 1e6}}
@@ -93,12 +93,12 @@ func TestTheLeaderWritesThresholdsAndTheNextOneGoesOnFromThem(t *testing.T) {
 	require.Less(t, written, uint64(20))
 	next := newDesk(t, b)
 	next.at = d.at
-	next.pass(t, 25, keys[0]) // of q it has not heard yet
+	next.pass(t, 25, keys[0]) // no traffic reported for q yet
 	require.InEpsilon(t, .025, next.share("p", "a"), .05)
 	require.InEpsilon(t, .075, next.share("q", ""), .05)
 }
 
-func TestReportsToAnyVoterMakeThresholdsOnAll(t *testing.T) {
+func TestReportToFollowerUpdatesAllVoters(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -114,7 +114,7 @@ func TestReportsToAnyVoterMakeThresholdsOnAll(t *testing.T) {
 		Keys:  []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}},
 		Trial: []*samplingv1.TrialCount{{Traces: 7}},
 	}
-	for range 2 { // the second counts for nothing
+	for range 2 { // the duplicate must be ignored
 		out, err := follower.client.ReportTraffic(t.Context(), report)
 		require.NoError(t, err)
 		require.NotZero(t, out.GetEpoch())
@@ -134,7 +134,7 @@ func TestReportsToAnyVoterMakeThresholdsOnAll(t *testing.T) {
 	require.Equal(t, codes.NotFound, status.Code(err))
 }
 
-func TestAFollowerTakesNoReports(t *testing.T) {
+func TestFollowerIgnoresReports(t *testing.T) {
 	b := &book{set: sharing()}
 	d := newDesk(t, b)
 	d.pass(t, 10)
@@ -145,7 +145,7 @@ func TestAFollowerTakesNoReports(t *testing.T) {
 	d.turn()
 }
 
-func TestThresholdsThatSomebodyElseWritesAreTakenUp(t *testing.T) {
+func TestExternalThresholdUpdateIsLoaded(t *testing.T) {
 	b := &book{set: sharing()}
 	d := newDesk(t, b)
 	keys := []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}}
@@ -156,16 +156,16 @@ func TestThresholdsThatSomebodyElseWritesAreTakenUp(t *testing.T) {
 	require.InEpsilon(t, .1, d.share("p", "a"), .5)
 }
 
-func TestTheTrialIsCountedOnceAndByTheNextLeaderToo(t *testing.T) {
+func TestTrialCountsSurviveLeaderChange(t *testing.T) {
 	set := sharing()
 	set.Trial = &samplingv1.PolicySet{Etag: "t1", UpdateTime: timestamppb.New(time.Unix(1, 0))}
 	b := &book{set: set}
 	d := newDesk(t, b)
 	d.pass(t, 70)
-	require.True(t, d.leading(d.report()), "the same again")
+	require.True(t, d.leading(d.report()), "duplicate report")
 	early := d.report()
 	early.Sequence, early.Epoch = 1000, 4
-	require.True(t, d.leading(early), "by the trial before")
+	require.True(t, d.leading(early), "report from the previous trial")
 	got, _ := d.trialNow()
 	require.Len(t, got.GetCounts(), 1)
 	require.Equal(t, 3*d.sent, got.GetCounts()[0].GetTraces())
@@ -185,7 +185,7 @@ func TestTheTrialIsCountedOnceAndByTheNextLeaderToo(t *testing.T) {
 	require.Nil(t, none)
 }
 
-func TestSharesForSDKsComeFromTheRootsThatAreReported(t *testing.T) {
+func TestSDKProbabilitiesFollowRootTraffic(t *testing.T) {
 	b := &book{set: sharing()}
 	b.write(t, settingsName, `{"default_strategy": {"type": "probabilistic", "param": 1}, "adaptive": {"traces_per_second": 1}}`)
 	d := newDesk(t, b)
@@ -196,7 +196,7 @@ func TestSharesForSDKsComeFromTheRootsThatAreReported(t *testing.T) {
 	require.InDelta(t, .1, answer.Operations.List[0].Probability.Rate, .05)
 }
 
-func TestOutcomesOfATrialBeyondTheLimitAreCountedTogether(t *testing.T) {
+func TestTrialOutcomeOverflow(t *testing.T) {
 	n := trial{counts: map[outcomes]*samplingv1.TrialCount{}}
 	for i := range 2 * maxOutcomes {
 		n.count(&samplingv1.TrialCount{Policy: fmt.Sprint(i), Traces: 1})
@@ -205,22 +205,22 @@ func TestOutcomesOfATrialBeyondTheLimitAreCountedTogether(t *testing.T) {
 	require.Equal(t, uint64(maxOutcomes), n.counts[outcomes{policy: "*", trialPolicy: "*"}].GetTraces())
 }
 
-func TestAReportWithFaultsIsRefused(t *testing.T) {
+func TestRejectsInvalidReport(t *testing.T) {
 	good := func() *samplingv1.ReportTrafficRequest {
 		return &samplingv1.ReportTrafficRequest{Node: "n", Sequence: 1, Period: durationpb.New(time.Second)}
 	}
 	require.NoError(t, checkReport(good()))
 	for want, change := range map[string]func(*samplingv1.ReportTrafficRequest){
-		"node: 0 characters, want 1 to 64": func(r *samplingv1.ReportTrafficRequest) { r.Node = "" },
-		"sequence: 0, want 1 or more":      func(r *samplingv1.ReportTrafficRequest) { r.Sequence = 0 },
-		"period: 0s, want more than 0":     func(r *samplingv1.ReportTrafficRequest) { r.Period = nil },
-		"keys: 10001 of them, want at most 10000": func(r *samplingv1.ReportTrafficRequest) {
+		"node: must be 1 to 64 characters, got 0": func(r *samplingv1.ReportTrafficRequest) { r.Node = "" },
+		"sequence: must be positive":              func(r *samplingv1.ReportTrafficRequest) { r.Sequence = 0 },
+		"period: must be positive, got 0s":        func(r *samplingv1.ReportTrafficRequest) { r.Period = nil },
+		"keys: 10001 elements exceed the limit of 10000": func(r *samplingv1.ReportTrafficRequest) {
 			r.Keys = make([]*samplingv1.KeyTraffic, maxReported+1)
 		},
-		"keys[0].spans: NaN, want 0 or more": func(r *samplingv1.ReportTrafficRequest) {
+		"keys[0].spans: must be finite and non-negative, got NaN": func(r *samplingv1.ReportTrafficRequest) {
 			r.Keys = []*samplingv1.KeyTraffic{{Spans: math.NaN()}}
 		},
-		"roots[0].adjusted: -1, want 0 or more": func(r *samplingv1.ReportTrafficRequest) {
+		"roots[0].adjusted: must be finite and non-negative, got -1": func(r *samplingv1.ReportTrafficRequest) {
 			r.Roots = []*samplingv1.RootTraffic{{Adjusted: -1}}
 		},
 	} {
@@ -232,7 +232,7 @@ func TestAReportWithFaultsIsRefused(t *testing.T) {
 	}
 }
 
-func FuzzThresholdsAreReadAsTheyWereWritten(f *testing.F) {
+func FuzzThresholdsRoundTrip(f *testing.F) {
 	f.Add(`{"thresholds": [{"policy": "p", "key": "a\u001fb", "threshold": "c"}]}`)
 	f.Add(`{"thresholds": [{"threshold": "x"}]}`)
 	f.Fuzz(func(t *testing.T, content string) {

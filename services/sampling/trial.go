@@ -13,29 +13,29 @@ import (
 )
 
 const (
-	// trialCounts is the document by which a new leader goes on counting. It lacks the last minute at most.
+	// trialCountsDocument checkpoints the counts, so a leader change loses at most one interval.
 	trialCounts = "trial.counts"
 	trialEvery  = time.Minute
 
-	maxOutcomes = 1000 // that are told apart; further ones count for the policy "*"
+	maxOutcomes = 1000 // additional combinations are counted under the policy "*"
 )
 
-// trial counts what the policy set on trial said of traces, and the one in force. The zero value is of no trial.
+// trial compares the verdicts of the shadow and active policy sets. The zero value means no trial.
 type trial struct {
-	set     *samplingv1.PolicySet // nil without one
-	epoch   uint64                // the first one that had it
+	set     *samplingv1.PolicySet // shadow policy set, or nil
+	epoch   uint64                // first epoch of the trial
 	counts  map[outcomes]*samplingv1.TrialCount
 	changed bool
 	written time.Time
 }
 
-// outcomes are what two sets said.
 type outcomes struct {
 	verdict, trialVerdict samplingv1.Verdict
 	policy, trialPolicy   string
 }
 
-// follow begins anew when there is another set on trial, with what a former leader has counted of it.
+// refresh resets the counts when the shadow policy set changes, resuming from a matching
+// checkpoint.
 func (t *trial) follow(d documents) {
 	now := d.policies()
 	if now.GetTrial().GetEtag() == t.set.GetEtag() {
@@ -54,7 +54,7 @@ func (t *trial) follow(d documents) {
 	t.changed = false
 }
 
-// add counts what a node reports, unless it judged by an earlier trial.
+// add counts a report unless it belongs to an earlier trial.
 func (t *trial) add(in *samplingv1.ReportTrafficRequest) {
 	if t.set == nil || in.GetEpoch() < t.epoch {
 		return
@@ -81,7 +81,7 @@ func (t *trial) count(c *samplingv1.TrialCount) {
 	t.changed = true
 }
 
-// response tells the counts, nil without a trial.
+// response returns the counts, or nil if there is no trial.
 func (t *trial) response() *samplingv1.GetTrialResponse {
 	if t.set == nil {
 		return nil
@@ -96,7 +96,7 @@ func (t *trial) response() *samplingv1.GetTrialResponse {
 	return out
 }
 
-// due gives what is to be written down now, or "".
+// checkpoint returns the encoded counts if a checkpoint is due, and "" otherwise.
 func (t *trial) due(now time.Time) string {
 	if !t.changed || now.Sub(t.written) < trialEvery {
 		return ""

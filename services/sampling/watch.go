@@ -6,17 +6,17 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 
-// errBehind tells a reader that what it would have to read next is gone.
-var errBehind = errors.New("the reader was too slow: decisions that it has not read are forgotten here")
+// ErrWatcherBehind indicates that decisions were evicted before a watcher read them.
+var errBehind = errors.New("watcher fell behind: unread decisions were evicted")
 
-// cursor is how far a reader has read the decisions of a machine. The machine's own table is what buffers for it.
+// Cursor is a watcher's position in the decision table.
 type cursor struct {
-	life uint64 // of the machine, which is another one after a snapshot was restored
+	life uint64 // restoring a snapshot invalidates the cursor
 	next uint64
 }
 
-// watch gives the place after the latest decision. Until unwatch, wake is filled whenever there may be more; it has room
-// for one.
+// Watch returns a cursor after the latest decision and signals wake whenever more may be available.
+// wake must have a buffer of one.
 func (m *machine) watch(wake chan struct{}) cursor {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -24,23 +24,25 @@ func (m *machine) watch(wake chan struct{}) cursor {
 	return cursor{m.life, m.state.Next()}
 }
 
+// Unwatch stops signaling wake.
 func (m *machine) unwatch(wake chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.readers, wake)
 }
 
-// wake tells the readers that there is more. The lock has to be held.
+// notifyDecisionWatchers requires m.mu to be held.
 func (m *machine) wake() {
 	for r := range m.readers {
 		select {
 		case r <- struct{}{}:
-		default: // it has not looked since it was told last
+		default: // a signal is already pending
 		}
 	}
 }
 
-// since gives the decisions of about one entry after a cursor, none if there is no more, or errBehind.
+// ReadDecisions returns about one log entry's worth of decisions and advances c. It returns nil at
+// the end of the table, or ErrWatcherBehind.
 func (m *machine) since(c *cursor) ([]decide.Decision, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -25,35 +25,35 @@ import (
 )
 
 var (
-	errCut  = errors.New("cut")
+	errCut  = errors.New("network partitioned")
 	errDisk = errors.New("input/output error")
 )
 
-// world is a network of simulated machines, for a bubble of synctest: its time is that of the bubble.
+// simCluster is a network of simulated machines. It must run inside a synctest bubble.
 type world struct {
 	t        *testing.T
 	machines []*simulated
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	chance *rand.Rand
 	cut    map[[2]*simulated]bool // from, to
 }
 
-// simulated is a machine with a disk in memory.
+// simMachine runs one voter on an in-memory disk.
 type simulated struct {
 	world     *world
 	cfg       Config
 	disk      *vfs.MemFS
-	snapshots map[string]*shelf // by folder
-	hangs     atomic.Bool       // each write waits until it does not
-	fails     atomic.Bool       // each write gives an error
-	slow      atomic.Bool       // each write takes fitTime
-	clock     atomic.Int64      // how far it is ahead, in ns
+	snapshots map[string]*shelf // by directory
+	hangs     atomic.Bool       // writes block while set
+	fails     atomic.Bool       // writes fail while set
+	slow      atomic.Bool       // writes take probeTimeout while set
+	clock     atomic.Int64      // nanoseconds
 	listener  atomic.Pointer[pipes]
-	service   *Service // nil while it is down; the test's own
+	service   *Service // nil while down; only for the test goroutine
 	running   atomic.Pointer[Service]
 	halt      func()
-	stuck     atomic.Int32 // how often it got the same snapshot again and again
+	stuck     atomic.Int32 // times ErrSnapshotLoop was logged
 	killed    chan struct{}
 }
 
@@ -65,7 +65,7 @@ func newWorld(t *testing.T, seed uint64, size int, change ...func(*Config)) *wor
 	}
 	for i := range size {
 		cfg := defaults()
-		cfg.OpAMP = "" // the bubble holds no sockets
+		cfg.OpAMP = "" // synctest cannot wait on real sockets
 		m := &simulated{world: w, cfg: cfg, disk: vfs.NewCrashableMem(), snapshots: map[string]*shelf{}, killed: make(chan struct{})}
 		m.cfg.Node, m.cfg.Raft, m.cfg.Voters = fmt.Sprint("v", i), fmt.Sprintf("v%d:1", i), voters
 		for _, f := range change {
@@ -101,7 +101,7 @@ func (w *world) severed(from, to *simulated) bool {
 	return w.cut[[2]*simulated{from, to}]
 }
 
-// isolate cuts a machine off from all others, or joins it to them again.
+// isolate disconnects m from all other machines, or reconnects it.
 func (w *world) isolate(m *simulated, severed bool) {
 	for _, other := range w.machines {
 		if other != m {
@@ -111,7 +111,8 @@ func (w *world) isolate(m *simulated, severed bool) {
 	}
 }
 
-// heal mends everything and waits for nothing.
+// heal clears partitions and disk failures and restarts crashed machines without waiting for
+// recovery.
 func (w *world) heal() {
 	w.mu.Lock()
 	clear(w.cut)
@@ -125,7 +126,7 @@ func (w *world) heal() {
 	}
 }
 
-// stop ends all machines, and waits for what is on its way between them.
+// stop halts all machines and waits for in-flight messages to drain.
 func (w *world) stop() {
 	for _, m := range w.machines {
 		m.hangs.Store(false)
@@ -173,14 +174,14 @@ func (m *simulated) start() {
 		},
 	}
 	s, err := newOn(h, m.cfg, Deps{Log: slog.New(m), Meter: noop.Meter{}, Now: m.now, Dir: "data"})
-	if err != nil { // the disk fails
+	if err != nil { // injected disk failure
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = s.Run(ctx) // a failing disk may spoil the end
+		_ = s.Run(ctx) // may report an injected disk failure
 	}()
 	m.service = s
 	m.running.Store(s)
@@ -192,7 +193,7 @@ func (m *simulated) start() {
 	}
 }
 
-// crash takes the power away. Of what was not synced, some blocks are on the disk.
+// crash simulates a power loss that preserves half of the unsynced blocks.
 func (m *simulated) crash() {
 	m.world.isolate(m, true)
 	m.world.mu.Lock()
@@ -204,7 +205,7 @@ func (m *simulated) crash() {
 	m.world.isolate(m, false)
 }
 
-// Enabled, Handle, WithAttrs and WithGroup implement slog.Handler: it counts how often the service got stuck.
+// simMachine implements slog.Handler to count ErrSnapshotLoop.
 func (*simulated) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelError }
 func (m *simulated) WithAttrs([]slog.Attr) slog.Handler         { return m }
 func (m *simulated) WithGroup(string) slog.Handler              { return m }
@@ -219,7 +220,7 @@ func (m *simulated) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// kill ends the process for good, as the others see it: its connections end, and there are no new ones.
+// kill simulates a process exit: existing connections close and new ones are refused.
 func (m *simulated) kill() {
 	m.world.isolate(m, true)
 	close(m.killed)
@@ -252,11 +253,12 @@ func (m *simulated) dial(ctx context.Context, address string) (net.Conn, error) 
 	return nil, errCut
 }
 
-// link is one end of a connection. What is sent takes some time; while the way is cut it waits, and comes late or never.
+// simConn is one end of a connection with random latency. A partition delays writes and eventually
+// closes the connection.
 type link struct {
 	net.Conn
 	from, to *simulated
-	out      chan []byte // sent, and not arrived
+	out      chan []byte // writes in flight
 	done     chan struct{}
 	once     sync.Once
 }
@@ -307,7 +309,6 @@ func (l *link) Close() error {
 func (l *link) SetDeadline(t time.Time) error    { return l.SetReadDeadline(t) }
 func (l *link) SetWriteDeadline(time.Time) error { return nil }
 
-// pipes is a net.Listener.
 type pipes struct {
 	address  string
 	incoming chan net.Conn
@@ -331,16 +332,16 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return advertised(p.address) }
 
-// shelf is a raft.SnapshotStore that survives its users.
+// memSnapshotStore is a raft.SnapshotStore that survives restarts.
 type shelf struct {
-	mu    sync.Mutex // guards all below
+	mu    sync.Mutex // guards the fields below
 	list  []*sheet   // newest first
-	last  [2]uint64  // index and term of the latest
-	times int        // that it was taken in, one after the other
-	again int        // the most times of any
+	last  [2]uint64  // index and term of the latest snapshot
+	times int        // consecutive installs of that snapshot
+	again int        // maximum of installs
 }
 
-// sheet is a snapshot, and its sink while it is written.
+// memSnapshot is both a stored snapshot and its raft.SnapshotSink.
 type sheet struct {
 	raft.SnapshotMeta
 	bytes.Buffer

@@ -10,120 +10,119 @@ import (
 )
 
 const (
-	// MaxKeys is how many keys of a policy are told apart, first come, first served. Further ones share Others.
+	// MaxKeys is the number of keys tracked per policy. Later keys are counted under OverflowKey.
 	MaxKeys = 500
-	// Others is the key of those that share one.
-	Others = "*"
+	// OverflowKey aggregates the keys that exceed a limit.
+	OverflowKey = "*"
 
-	maxAllKeys  = 4000 // of all policies together, so that their thresholds fit into a document
-	maxKeyBytes = 128  // written out; longer keys share one
-	maxPolicies = 1000 // what is reported of further ones is not counted
-	maxNodes    = 1000 // the one that was silent for longest gives way
+	maxAllKeys  = 4000 // across policies, so that the thresholds fit in one document
+	maxKeyBytes = 128  // quoted length; longer keys overflow
+	maxPolicies = 1000 // additional policies are ignored
+	maxNodes    = 1000 // the least recently seen node is evicted
 
-	smoothing  = 30 * time.Second // time constant of the averages, unless few traces were seen
-	evidence   = 20               // traces that an average is made of at least
-	silence    = 3                // periods without a report after which a node counts no more
-	idle       = 5 * time.Minute  // after which a key is forgotten, and at the latest a node counts no more
-	deviations = 4                // standard deviations that chance does not explain
+	smoothing       = 30 * time.Second // minimum time constant of the moving averages
+	minSamples      = 20               // the time constant grows to cover this many traces
+	stalePeriods    = 3                // missed reports after which a node is ignored
+	idleTimeout     = 5 * time.Minute  // expiry of idle keys; also caps the staleness of a node
+	resetDeviations = 4                // standard deviations that indicate a real rate change
 )
 
-// Key names the traces that have a threshold of their own: those of one value of the key fields of a policy.
+// Key identifies a policy and one value of its key fields. Each Key has its own threshold.
 type Key struct{ Policy, Key string }
 
 func (k Key) compare(other Key) int {
 	return cmp.Or(cmp.Compare(k.Policy, other.Policy), cmp.Compare(k.Key, other.Key))
 }
 
-// named tells that the key is one of those that are bounded.
-func (k Key) named() bool { return k.Key != "" && k.Key != Others }
+// named reports whether k counts towards the key limits.
+func (k Key) named() bool { return k.Key != "" && k.Key != OverflowKey }
 
-// Amount is how much matched, or how much of it comes in a second.
+// Amount is a traffic volume or a per-second rate.
 type Amount struct{ Traces, Spans, Bytes float64 }
 
-func (a Amount) plus(b Amount, times float64) Amount {
-	return Amount{a.Traces + b.Traces*times, a.Spans + b.Spans*times, a.Bytes + b.Bytes*times}
+func (a Amount) plus(b Amount, factor float64) Amount {
+	return Amount{a.Traces + b.Traces*factor, a.Spans + b.Spans*factor, a.Bytes + b.Bytes*factor}
 }
 
-// Traffic is what matched a key in the time of a report.
+// Traffic is the volume that matched a key during a report period.
 type Traffic struct {
 	Key
 	Amount
-	// Seen is the number of traces that were counted, where these stand for others; 0: as many as Amount.Traces.
+	// Seen is the sample size if Amount is extrapolated. Zero means Amount.Traces.
 	Seen float64
 }
 
-// Report is what one node has seen since the one before.
+// Report holds the traffic of one node since its previous report.
 type Report struct {
 	Node string
-	// Life tells the starts of a node apart and grows with each; Sequence numbers the reports of one life.
-	Life     int64
-	Sequence uint64
-	Period   time.Duration
-	Traffic  []Traffic
+	// Incarnation increases when the node restarts. Sequence orders reports within an incarnation.
+	Incarnation int64
+	Sequence    uint64
+	Period      time.Duration
+	Traffic     []Traffic
 }
 
-// Demand estimates how much there is of each key, over all nodes. Each node counts with the rates of its last report,
-// so that it does not matter how the reports fall in time; one that falls silent ages out.
+// Demand estimates the cluster-wide rate of each key. Each node contributes the rates of its latest
+// report until it becomes stale, so report timing does not affect the sum.
 //
-// The sum is smoothed, but only as far as its changes may be chance: what is more than four standard deviations of a
-// Poisson process off the average replaces it at once. So a burst, a node that came or left, and a key that vanished
-// are followed without delay, and steady traffic gives a steady estimate.
+// The sum is smoothed exponentially, but a change of more than four Poisson standard deviations
+// resets the average. Bursts and node changes therefore take effect immediately.
 type Demand struct {
-	nodes    map[string]*node
-	keys     map[Key]*estimate
-	policies map[string]int // keys told apart of each policy that was reported
-	named    int            // sum of policies
-	shared   map[string]time.Time
-	at       time.Time
+	nodes      map[string]*node
+	keys       map[Key]*estimate
+	policies   map[string]int // number of named keys per policy
+	named      int            // total number of named keys
+	overflowed map[string]time.Time
+	updated    time.Time
 }
 
 type node struct {
-	life     int64
-	sequence uint64
-	heard    time.Time
-	period   time.Duration
-	rates    []rate
+	incarnation int64
+	sequence    uint64
+	lastReport  time.Time
+	period      time.Duration
+	rates       []rate
 }
 
 type rate struct {
-	of       *estimate
-	amount   Amount  // a second
-	kept     Amount  // of it, as expected
-	seen     float64 // traces that were counted, a second
-	variance float64 // of amount.Traces, squared
+	estimate *estimate
+	amount   Amount  // per second
+	kept     Amount  // expected kept portion of amount
+	seen     float64 // observed traces per second
+	variance float64 // variance of amount.Traces
 }
 
 type estimate struct {
-	key   Key
-	now   rate // sum of the nodes
-	mean  rate // smoothed
-	busy  time.Time
-	fresh bool // has no average yet
+	key      Key
+	current  rate // sum over nodes
+	mean     rate // smoothed
+	lastSeen time.Time
+	fresh    bool // mean is not initialized
 }
 
-// NewDemand knows of nothing.
+// NewDemand returns an empty estimator.
 func NewDemand() *Demand {
-	return &Demand{nodes: map[string]*node{}, keys: map[Key]*estimate{}, policies: map[string]int{}, shared: map[string]time.Time{}}
+	return &Demand{nodes: map[string]*node{}, keys: map[Key]*estimate{}, policies: map[string]int{}, overflowed: map[string]time.Time{}}
 }
 
-// Add takes a report in, unless it or a later one of the node was there before.
+// Add records a report. It returns false for a duplicate or out-of-order report.
 func (d *Demand) Add(r Report, now time.Time) bool {
 	n := d.nodes[r.Node]
-	if n != nil && (r.Life < n.life || r.Life == n.life && r.Sequence <= n.sequence) {
+	if n != nil && (r.Incarnation < n.incarnation || r.Incarnation == n.incarnation && r.Sequence <= n.sequence) {
 		return false
 	}
 	if n == nil {
 		if len(d.nodes) >= maxNodes {
-			d.dropNode()
+			d.evictNode()
 		}
 		n = &node{}
 		d.nodes[r.Node] = n
 	}
-	n.life, n.sequence, n.heard, n.period, n.rates = r.Life, r.Sequence, now, r.Period, n.rates[:0]
+	n.incarnation, n.sequence, n.lastReport, n.period, n.rates = r.Incarnation, r.Sequence, now, r.Period, n.rates[:0]
 	seconds := max(r.Period, time.Millisecond).Seconds()
 	for _, t := range r.Traffic {
-		of := d.estimate(t.Key, now)
-		if of == nil || !(t.Traces > 0) {
+		est := d.estimate(t.Key, now)
+		if est == nil || !(t.Traces > 0) {
 			continue
 		}
 		seen := t.Traces
@@ -131,14 +130,14 @@ func (d *Demand) Add(r Report, now time.Time) bool {
 			seen = min(seen, t.Seen)
 		}
 		n.rates = append(n.rates, rate{
-			of: of, amount: Amount{}.plus(t.Amount, 1/seconds), seen: seen / seconds,
+			estimate: est, amount: Amount{}.plus(t.Amount, 1/seconds), seen: seen / seconds,
 			variance: t.Traces * t.Traces / seen / (seconds * seconds),
 		})
 	}
 	return true
 }
 
-// Repeat takes a report as if it said the same as the one before, for when its figures mean nothing.
+// Repeat is like Add but retains the node's previous rates. Use it when r's counts are unreliable.
 func (d *Demand) Repeat(r Report, now time.Time) bool {
 	n := d.nodes[r.Node]
 	if n == nil {
@@ -153,12 +152,12 @@ func (d *Demand) Repeat(r Report, now time.Time) bool {
 	return counted
 }
 
-// Part gives the part of all traffic that a node has, of those heard from lately; at least half of what each would have if all had
-// the same, so that one whose traffic begins is not held back. It is 1 when nothing is known.
-func (d *Demand) Part(name string, now time.Time) float64 {
+// NodeShare returns a node's fraction of the recent traffic, or 1 if no node has reported. It is at
+// least half of an equal share, so that a node with new traffic is not starved.
+func (d *Demand) NodeShare(name string, now time.Time) float64 {
 	own, all, nodes := 0.0, 0.0, 0.0
 	for other, n := range d.nodes {
-		if n.silent(now) {
+		if n.stale(now) {
 			continue
 		}
 		nodes++
@@ -175,20 +174,22 @@ func (d *Demand) Part(name string, now time.Time) float64 {
 	return max(own/all, 0.5/max(nodes, 1))
 }
 
-// silent tells that a node has not reported for so long that its last report says nothing any more.
-func (n *node) silent(now time.Time) bool { return now.Sub(n.heard) > min(silence*n.period, idle) }
+// stale reports whether the node's last report is too old to use.
+func (n *node) stale(now time.Time) bool {
+	return now.Sub(n.lastReport) > min(stalePeriods*n.period, idleTimeout)
+}
 
-// Shared gives the policies of which some keys share one, in order.
-func (d *Demand) Shared() []string { return slices.Sorted(maps.Keys(d.shared)) }
+// Overflowed returns the sorted names of the policies that recently exceeded a key limit.
+func (d *Demand) Overflowed() []string { return slices.Sorted(maps.Keys(d.overflowed)) }
 
-func (d *Demand) dropNode() {
+func (d *Demand) evictNode() {
 	oldest := slices.MinFunc(slices.Collect(maps.Keys(d.nodes)), func(a, b string) int {
-		return cmp.Or(d.nodes[a].heard.Compare(d.nodes[b].heard), cmp.Compare(a, b))
+		return cmp.Or(d.nodes[a].lastReport.Compare(d.nodes[b].lastReport), cmp.Compare(a, b))
 	})
 	delete(d.nodes, oldest)
 }
 
-// estimate finds or makes the place where a key is counted; nil: nowhere.
+// estimate returns or creates the estimate for k. It returns nil if maxPolicies is exceeded.
 func (d *Demand) estimate(k Key, now time.Time) *estimate {
 	if e := d.keys[k]; e != nil {
 		return e
@@ -198,86 +199,86 @@ func (d *Demand) estimate(k Key, now time.Time) *estimate {
 		return nil
 	}
 	if k.named() && (named >= MaxKeys || d.named >= maxAllKeys || len(strconv.Quote(k.Key)) > maxKeyBytes) {
-		d.shared[k.Policy] = now
-		return d.estimate(Key{k.Policy, Others}, now)
+		d.overflowed[k.Policy] = now
+		return d.estimate(Key{k.Policy, OverflowKey}, now)
 	}
 	if k.named() {
 		named++
 		d.named++
 	}
 	d.policies[k.Policy] = named
-	e := &estimate{key: k, busy: now, fresh: true}
+	e := &estimate{key: k, lastSeen: now, fresh: true}
 	d.keys[k] = e
 	return e
 }
 
-// update brings the averages up to now. It is false when no node has reported lately, so that nothing is known.
+// update advances the averages to now. It returns false if no node has reported recently.
 func (d *Demand) update(now time.Time) bool {
 	for _, e := range d.keys {
-		e.now = rate{}
+		e.current = rate{}
 	}
-	heard := false
+	reported := false
 	for name, n := range d.nodes {
-		if quiet := now.Sub(n.heard); quiet > 2*idle {
-			delete(d.nodes, name) // until then its reports are known if they come again
+		if age := now.Sub(n.lastReport); age > 2*idleTimeout {
+			delete(d.nodes, name) // kept until now to detect duplicate reports
 			continue
-		} else if n.silent(now) {
+		} else if n.stale(now) {
 			n.rates = nil
 			continue
 		}
-		heard = true
+		reported = true
 		for _, r := range n.rates {
-			r.of.now = r.of.now.plus(r, 1)
-			r.of.busy = now
+			r.estimate.current = r.estimate.current.plus(r, 1)
+			r.estimate.lastSeen = now
 		}
 	}
-	passed := max(0, now.Sub(d.at).Seconds())
-	d.at = now
-	if !heard {
+	elapsed := max(0, now.Sub(d.updated).Seconds())
+	d.updated = now
+	if !reported {
 		return false
 	}
 	for k, e := range d.keys {
-		e.follow(passed)
-		if now.Sub(e.busy) > idle {
-			d.forget(k)
+		e.smooth(elapsed)
+		if now.Sub(e.lastSeen) > idleTimeout {
+			d.evictKey(k)
 		}
 	}
-	maps.DeleteFunc(d.shared, func(_ string, last time.Time) bool { return now.Sub(last) > idle })
+	maps.DeleteFunc(d.overflowed, func(_ string, last time.Time) bool { return now.Sub(last) > idleTimeout })
 	return true
 }
 
-// follow moves the average a part of the way, or all of it when the change is no chance.
-func (e *estimate) follow(seconds float64) {
-	constant := min(max(smoothing.Seconds(), evidence/e.mean.seen), idle.Seconds())
-	part := 1 - math.Exp(-seconds/constant)
-	off := e.now.amount.Traces - e.mean.amount.Traces
-	if e.fresh || off*off > deviations*deviations*max(e.now.variance, e.mean.variance) {
-		part = 1
+// smooth updates the moving average, or resets it after a significant change.
+func (e *estimate) smooth(seconds float64) {
+	constant := min(max(smoothing.Seconds(), minSamples/e.mean.seen), idleTimeout.Seconds())
+	alpha := 1 - math.Exp(-seconds/constant)
+	deviation := e.current.amount.Traces - e.mean.amount.Traces
+	if e.fresh || deviation*deviation > resetDeviations*resetDeviations*max(e.current.variance, e.mean.variance) {
+		alpha = 1
 	}
 	e.fresh = false
-	e.mean = rate{}.plus(e.mean, 1-part).plus(e.now, part)
+	e.mean = rate{}.plus(e.mean, 1-alpha).plus(e.current, alpha)
 }
 
-func (r rate) plus(other rate, times float64) rate {
+func (r rate) plus(other rate, factor float64) rate {
 	return rate{
-		amount: r.amount.plus(other.amount, times), kept: r.kept.plus(other.kept, times),
-		seen: r.seen + times*other.seen, variance: r.variance + times*other.variance,
+		amount: r.amount.plus(other.amount, factor), kept: r.kept.plus(other.kept, factor),
+		seen: r.seen + factor*other.seen, variance: r.variance + factor*other.variance,
 	}
 }
 
-func (d *Demand) forget(k Key) {
+func (d *Demand) evictKey(k Key) {
 	delete(d.keys, k)
 	if k.named() {
 		d.policies[k.Policy]--
 		d.named--
 	}
-	if d.policies[k.Policy] == 0 && d.keys[Key{k.Policy, ""}] == nil && d.keys[Key{k.Policy, Others}] == nil {
+	if d.policies[k.Policy] == 0 && d.keys[Key{k.Policy, ""}] == nil && d.keys[Key{k.Policy, OverflowKey}] == nil {
 		delete(d.policies, k.Policy)
 	}
 }
 
-// of gives the estimates of each policy, by key.
-func (d *Demand) of() map[string][]*estimate {
+// byPolicy returns the estimates of each policy, sorted by key.
+func (d *Demand) byPolicy() map[string][]*estimate {
 	all := map[string][]*estimate{}
 	for _, e := range slices.SortedFunc(maps.Values(d.keys), func(a, b *estimate) int { return a.key.compare(b.key) }) {
 		all[e.key.Policy] = append(all[e.key.Policy], e)

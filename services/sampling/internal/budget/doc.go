@@ -1,19 +1,15 @@
-// Package budget works out how much of each kind of trace to keep, so that all policies that share a budget keep as
-// much as it allows together, over all nodes.
+// Package budget computes sampling thresholds that keep the policies sharing a budget at its
+// cluster-wide target.
 //
-//	reports of nodes ──► demand: a rate for each key ──► shares: weighted max-min fairness ──► thresholds, if it matters
+//	node reports ──► rate per key ──► weighted max-min allocation ──► thresholds
 //
-// Fairness has two levels. A budget is filled into its policies by their weights, and what a policy gets into its keys
-// by the logarithm of their traffic, the log-share of Honeycomb's dynsampler. Nobody gets more than there is of him, and
-// what he leaves goes to the others, so that rare keys are kept whole and nothing of a budget is wasted while there is
-// something to keep. See Bertsekas and Gallager, "Data Networks", 1992, section 6.5.2, on max-min fairness.
+// A budget is divided among policies by weight, and within a policy among keys by the logarithm of
+// their traffic, as in Honeycomb's dynsampler. Unused allocations are redistributed, so rare keys
+// are kept in full. See Bertsekas and Gallager, "Data Networks", 1992, section 6.5.2.
 //
-// Counts that are estimated from kept traces stay unbiased, because a threshold is made of what was reported before it
-// came into force. It never depends on the randomness of the traces that it is applied to: given the past, a trace is
-// kept with exactly the probability that is written on it.
+// Adjusted counts remain unbiased because a threshold depends only on earlier reports, never on the
+// randomness of the traces it is applied to. Reports count matching traces before sampling, so the
+// only feedback is the slow repayment of overspend.
 //
-// Reports tell what matched, kept or not, so a threshold changes nothing of what the next one is made of. The only
-// feedback is slow: what a burst took too much before it was held back is saved in the next minutes.
-//
-// The package reads no clock. Its types are not safe for concurrent use.
+// The package does no I/O and reads no clock. Its types are not safe for concurrent use.
 package budget

@@ -1,48 +1,48 @@
 package decide
 
-// causes holds each cause once, as long as a decision has it. Freed places are used again.
-type causes struct {
-	list  []*Cause // nil where free
-	uses  []uint32
+// causePool interns causes with reference counts and reuses freed slots.
+type causePool struct {
+	list  []*Cause // nil for free slots
+	refs  []uint32
 	free  []uint32
 	known map[Cause]uint32
 }
 
-func newCauses() causes { return causes{known: map[Cause]uint32{}} }
+func newCausePool() causePool { return causePool{known: map[Cause]uint32{}} }
 
-// retain notes one more use of c and gives its place. The texts of c are copied if they are new.
-func (c *causes) retain(v rawCause) uint32 {
-	at, ok := c.known[Cause{
-		Outcome: Outcome{Keep: v.keep, Weighed: v.weighed, Threshold: v.threshold, Policy: string(v.policy), Reason: string(v.reason), Completeness: v.completeness},
+// retain adds a reference to v and returns its slot. It copies the strings of a new cause.
+func (c *causePool) retain(v rawCause) uint32 {
+	idx, ok := c.known[Cause{
+		Outcome: Outcome{Keep: v.keep, Matched: v.matched, Threshold: v.threshold, Policy: string(v.policy), Reason: string(v.reason), Completeness: v.completeness},
 		Epoch:   v.epoch, Term: v.term, Upgraded: v.upgraded,
 	}]
 	if !ok {
 		cause := v.cause()
-		at = c.place(&cause)
-		c.known[cause] = at
+		idx = c.allocate(&cause)
+		c.known[cause] = idx
 	}
-	c.uses[at]++
-	return at
+	c.refs[idx]++
+	return idx
 }
 
-func (c *causes) place(v *Cause) uint32 {
+func (c *causePool) allocate(v *Cause) uint32 {
 	if n := len(c.free); n > 0 {
-		at := c.free[n-1]
+		idx := c.free[n-1]
 		c.free = c.free[:n-1]
-		c.list[at] = v
-		return at
+		c.list[idx] = v
+		return idx
 	}
 	c.list = append(c.list, v)
-	c.uses = append(c.uses, 0)
+	c.refs = append(c.refs, 0)
 	return uint32(len(c.list) - 1)
 }
 
-// release notes that a use of the cause at a place has ended.
-func (c *causes) release(at uint32) {
-	if c.uses[at]--; c.uses[at] > 0 {
+// release drops a reference and frees the slot when none remain.
+func (c *causePool) release(idx uint32) {
+	if c.refs[idx]--; c.refs[idx] > 0 {
 		return
 	}
-	delete(c.known, *c.list[at])
-	c.list[at] = nil
-	c.free = append(c.free, at)
+	delete(c.known, *c.list[idx])
+	c.list[idx] = nil
+	c.free = append(c.free, idx)
 }

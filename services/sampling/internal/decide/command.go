@@ -15,18 +15,18 @@ const (
 	kindProposals = 1
 	kindLimits    = 3
 
-	keepFlag, weighedFlag, upgradedFlag = 1, 2, 4
-	// completenessShift is where the completeness begins among the flags. Voters of an earlier version do not look there.
+	keepFlag, matchedFlag, upgradedFlag = 1, 2, 4
+	// completenessShift is the bit offset of the completeness within the flags.
 	completenessShift = 3
 
 	startBytes = 4
-	// MaxOutcomes is how many different outcomes proposals may have.
+	// MaxOutcomes is the maximum number of distinct outcomes in one Proposals.
 	MaxOutcomes = 1 << 12
 )
 
-var errShort = errors.New("ends too early")
+var errTruncated = errors.New("unexpected end of data")
 
-// EncodeProposals makes the command that takes the decisions that are not taken yet. It does not check them.
+// EncodeProposals encodes a command that applies the proposals. It does not validate them.
 func EncodeProposals(now time.Time, all ...*Proposals) []byte {
 	const perTrace, perOutcome = TraceBytes + 2 + startBytes, 128
 	size := 16
@@ -50,13 +50,13 @@ func (p *Proposals) append(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(p.Len()))
 	b = append(b, p.Traces...)
-	if placeBytes(len(p.Outcomes)) == 1 {
-		for _, at := range p.Of {
-			b = append(b, byte(at))
+	if indexBytes(len(p.Outcomes)) == 1 {
+		for _, idx := range p.OutcomeIndexes {
+			b = append(b, byte(idx))
 		}
 	} else {
-		for _, at := range p.Of {
-			b = binary.BigEndian.AppendUint16(b, uint16(at))
+		for _, idx := range p.OutcomeIndexes {
+			b = binary.BigEndian.AppendUint16(b, uint16(idx))
 		}
 	}
 	for _, start := range p.Starts {
@@ -69,23 +69,23 @@ func (o *Outcome) append(b []byte, flags byte) []byte {
 	if o.Keep {
 		flags |= keepFlag
 	}
-	if o.Weighed {
-		flags |= weighedFlag
+	if o.Matched {
+		flags |= matchedFlag
 	}
 	b = append(b, flags|o.Completeness<<completenessShift)
 	b = binary.AppendUvarint(b, uint64(o.Threshold))
 	return appendText(appendText(b, o.Policy), o.Reason)
 }
 
-// placeBytes is how many bytes name one of n outcomes.
-func placeBytes(n int) int {
+// indexBytes returns the width of an index into n outcomes.
+func indexBytes(n int) int {
 	if n <= 1<<8 {
 		return 1
 	}
 	return 2
 }
 
-// EncodeLimits makes the command that sets what is remembered.
+// EncodeLimits encodes a command that sets the retention limits.
 func EncodeLimits(l Limits) []byte {
 	b := binary.AppendUvarint([]byte{commandVersion, kindLimits}, uint64(l.Decisions))
 	return binary.AppendUvarint(b, uint64(l.Retention))
@@ -95,19 +95,19 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// section is a part of a command: one asker's proposals, as they stand there.
+// section is a decoded Proposals whose slices alias the command.
 type section struct {
-	kind     Kind
-	epoch    uint64
-	outcomes []rawCause
-	traces   []byte
-	of       []byte // each placeBytes wide
-	starts   []byte
+	kind           Kind
+	epoch          uint64
+	outcomes       []rawCause
+	traces         []byte
+	outcomeIndexes []byte // indexBytes per trace
+	starts         []byte
 }
 
-// rawCause is a cause whose texts are a part of the command.
+// rawCause is a Cause whose strings alias the command.
 type rawCause struct {
-	keep, weighed, upgraded bool
+	keep, matched, upgraded bool
 	completeness            uint8
 	threshold               threshold.Threshold
 	policy, reason          []byte
@@ -115,28 +115,28 @@ type rawCause struct {
 }
 
 func (r rawCause) cause() Cause {
-	return Cause{Outcome{r.keep, r.weighed, r.threshold, string(r.policy), string(r.reason), r.completeness}, r.epoch, r.term, r.upgraded}
+	return Cause{Outcome{r.keep, r.matched, r.threshold, string(r.policy), string(r.reason), r.completeness}, r.epoch, r.term, r.upgraded}
 }
 
 func (s *section) len() int { return len(s.traces) / TraceBytes }
 
-func (s *section) place(i int) int {
-	if placeBytes(len(s.outcomes)) == 1 {
-		return int(s.of[i])
+func (s *section) outcomeIndex(i int) int {
+	if indexBytes(len(s.outcomes)) == 1 {
+		return int(s.outcomeIndexes[i])
 	}
-	return int(binary.BigEndian.Uint16(s.of[2*i:]))
+	return int(binary.BigEndian.Uint16(s.outcomeIndexes[2*i:]))
 }
 
-// read takes a section over, and uses the memory of the one that was there.
+// read decodes the next section into s, reusing its buffers.
 func (s *section) read(r *reader, term uint64) {
 	s.kind = Kind(r.byte())
 	if s.kind > Upgrade {
-		r.fail(fmt.Errorf("proposals of kind %d, want 0 or 1", s.kind))
+		r.fail(fmt.Errorf("proposal kind must be 0 or 1, got %d", s.kind))
 	}
 	s.epoch = r.uvarint()
 	n := r.uvarint()
 	if n > MaxOutcomes {
-		r.fail(fmt.Errorf("%d outcomes, want at most %d", n, MaxOutcomes))
+		r.fail(fmt.Errorf("%d outcomes exceed the limit of %d", n, MaxOutcomes))
 		return
 	}
 	s.outcomes = s.outcomes[:0]
@@ -145,18 +145,18 @@ func (s *section) read(r *reader, term uint64) {
 		c.epoch, c.term, c.upgraded = s.epoch, term, false
 		s.outcomes = append(s.outcomes, c)
 	}
-	width := placeBytes(len(s.outcomes))
+	width := indexBytes(len(s.outcomes))
 	traces := r.count(TraceBytes + width + startBytes)
-	s.traces, s.of, s.starts = r.bytes(traces*TraceBytes), r.bytes(traces*width), r.bytes(traces*startBytes)
+	s.traces, s.outcomeIndexes, s.starts = r.bytes(traces*TraceBytes), r.bytes(traces*width), r.bytes(traces*startBytes)
 	for i := range s.len() {
-		if at := s.place(i); at >= len(s.outcomes) {
-			r.fail(fmt.Errorf("outcome %d, want one of %d", at, len(s.outcomes)))
+		if idx := s.outcomeIndex(i); idx >= len(s.outcomes) {
+			r.fail(fmt.Errorf("outcome index %d is out of range for %d outcomes", idx, len(s.outcomes)))
 			return
 		}
 	}
 }
 
-// reader takes bytes apart. After a fault everything reads as zero, and err tells the first.
+// reader decodes binary data. After the first error, stored in err, all reads return zero values.
 type reader struct {
 	rest []byte
 	err  error
@@ -181,7 +181,7 @@ func (r *reader) varint() int64 {
 
 func skip[T any](r *reader, v T, n int) T {
 	if n <= 0 {
-		r.fail(errShort)
+		r.fail(errTruncated)
 		var zero T
 		return zero
 	}
@@ -189,10 +189,10 @@ func skip[T any](r *reader, v T, n int) T {
 	return v
 }
 
-// bytes gives n bytes of what is read itself.
+// bytes returns the next n bytes without copying.
 func (r *reader) bytes(n int) []byte {
 	if n < 0 || n > len(r.rest) {
-		r.fail(errShort)
+		r.fail(errTruncated)
 		return nil
 	}
 	b := r.rest[:n:n]
@@ -200,32 +200,32 @@ func (r *reader) bytes(n int) []byte {
 	return b
 }
 
-// text refuses what a snapshot could not be restored with.
-func (r *reader) text(most uint64) []byte {
+// text reads a length-prefixed string. The limit ensures that it fits in a snapshot block.
+func (r *reader) text(limit uint64) []byte {
 	n := r.uvarint()
-	if n > most {
-		r.fail(fmt.Errorf("text of %d bytes, want at most %d", n, most))
+	if n > limit {
+		r.fail(fmt.Errorf("string of %d bytes exceeds the limit of %d", n, limit))
 		return nil
 	}
 	return r.bytes(int(n))
 }
 
-func (r *reader) moment() moment { return moment{r.varint(), r.varint()} }
+func (r *reader) timestamp() timestamp { return timestamp{r.varint(), r.varint()} }
 
 func (r *reader) cause() (c rawCause) {
 	flags := r.byte()
-	c.keep, c.weighed, c.upgraded = flags&keepFlag != 0, flags&weighedFlag != 0, flags&upgradedFlag != 0
+	c.keep, c.matched, c.upgraded = flags&keepFlag != 0, flags&matchedFlag != 0, flags&upgradedFlag != 0
 	c.completeness = flags >> completenessShift % MaxCompleteness
 	c.threshold = threshold.Threshold(r.uvarint())
 	c.policy, c.reason = r.text(maxTextBytes), r.text(maxTextBytes)
 	return c
 }
 
-// count reads how many items of at least the given size follow, so that a wrong number cannot ask for memory.
+// count reads an element count and checks it against the remaining input to bound allocations.
 func (r *reader) count(itemBytes int) int {
 	n := r.uvarint()
 	if n > uint64(len(r.rest)/itemBytes) {
-		r.fail(errShort)
+		r.fail(errTruncated)
 		return 0
 	}
 	return int(n)
@@ -233,7 +233,7 @@ func (r *reader) count(itemBytes int) int {
 
 func (r *reader) end() {
 	if len(r.rest) > 0 {
-		r.fail(fmt.Errorf("%d bytes too many", len(r.rest)))
+		r.fail(fmt.Errorf("%d trailing bytes", len(r.rest)))
 	}
 }
 

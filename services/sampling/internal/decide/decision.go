@@ -10,97 +10,100 @@ import (
 // TraceBytes is the size of a trace id in Proposals.
 const TraceBytes = len(id.Trace{})
 
-// UnknownStart is the start of a trace that nobody knows. It is later than all that is forgotten.
+// UnknownStart marks a trace without a start time. Such a trace is never treated as expired.
 const UnknownStart = 1<<32 - 1
 
-// Outcome is what policies make of a trace.
+// Outcome is the result of evaluating the policies for a trace.
 type Outcome struct {
 	// Keep is the verdict.
 	Keep bool
-	// Weighed tells that Threshold means something: a policy matched.
-	Weighed bool
-	// Threshold is the outgoing one.
+	// Matched reports whether a policy matched. Threshold is valid only if one did.
+	Matched bool
+	// Threshold is the outgoing sampling threshold.
 	Threshold threshold.Threshold
 	// Policy names the policy that set the threshold; at most 64 bytes.
 	Policy string
-	// Reason is a sentence of at most 256 bytes. It should be one of a few: each different one is stored once.
+	// Reason is an explanation of at most 256 bytes. Reasons are interned and should have low
+	// cardinality.
 	Reason string
-	// Completeness is the number that the contract gives to what is missing of the trace, below MaxCompleteness.
+	// Completeness is the protobuf enum value, less than MaxCompleteness.
 	Completeness uint8
 }
 
-// MaxCompleteness is where numbers of Completeness end: they have three bits.
+// MaxCompleteness is the exclusive upper bound of Outcome.Completeness, which is stored in three
+// bits.
 const MaxCompleteness = 1 << 3
 
-// Kind says what proposals may change.
+// Kind determines whether proposals may replace existing decisions.
 type Kind byte
 
 const (
-	// First decides traces that are not decided yet.
+	// First applies only to undecided traces.
 	First Kind = iota
-	// Upgrade also turns a drop into the proposed keep.
+	// Upgrade also replaces a drop with the proposed keep.
 	Upgrade
 )
 
-// Proposals are decisions that somebody would like to be taken, judged by one policy set. The lists have one element
-// per trace, in the same order.
+// Proposals is a batch of proposed decisions from one policy set. Traces, OutcomeIndexes and Starts
+// have one element per trace.
 type Proposals struct {
 	Kind Kind
-	// Epoch of the policy set.
+	// Epoch identifies the policy set.
 	Epoch uint64
-	// Outcomes are the different ones, at most MaxOutcomes.
+	// Outcomes holds up to MaxOutcomes distinct outcomes.
 	Outcomes []Outcome
-	// Traces are ids of TraceBytes each, without a separator.
+	// Traces holds the concatenated trace IDs.
 	Traces []byte
-	// Of gives the place of each trace's outcome.
-	Of []uint32
-	// Starts are the earliest starts that are known of the traces, in seconds of Unix time.
+	// OutcomeIndexes maps each trace to an element of Outcomes.
+	OutcomeIndexes []uint32
+	// Starts holds the earliest known start of each trace in Unix seconds.
 	Starts []uint32
 }
 
-// Len is the number of traces.
-func (p *Proposals) Len() int { return len(p.Of) }
+// Len returns the number of traces.
+func (p *Proposals) Len() int { return len(p.OutcomeIndexes) }
 
-// Cause is what many decisions have in common.
+// Cause holds the fields shared by many decisions.
 type Cause struct {
 	Outcome
-	// Epoch of the policy set that it was judged by.
+	// Epoch identifies the evaluated policy set.
 	Epoch uint64
-	// Term of the leader that proposed.
+	// Term is the Raft term of the proposal.
 	Term uint64
-	// Upgraded tells that a drop was decided before.
+	// Upgraded reports whether this decision replaced a drop.
 	Upgraded bool
 }
 
-// as tells that c decides of a trace what a proposal does, whoever leads, whatever was before and however much had come.
-func (c Cause) as(proposed *Cause) bool {
+// equivalent reports whether c equals proposed, ignoring Term, Upgraded and Completeness.
+func (c Cause) equivalent(proposed *Cause) bool {
 	c.Term, c.Upgraded, c.Completeness = proposed.Term, proposed.Upgraded, proposed.Completeness
 	return c == *proposed
 }
 
-// Decision is what was decided about a trace.
+// Decision is the committed sampling decision of a trace.
 type Decision struct {
 	Trace id.Trace
-	// Time is the proposing leader's clock.
+	// Time comes from the proposing leader's clock.
 	Time time.Time
-	// Cause must not be changed. It is nil where nothing is known.
+	// Cause is shared and must not be modified. It is nil if there is no decision.
 	*Cause
 }
 
-// Earlier is a decision that stands in place of a proposal.
+// Earlier is an existing decision that overrides a proposal.
 type Earlier struct {
-	// Index counts the traces of the whole command, from 0.
+	// Index is the position of the trace within the entire command.
 	Index int
-	// Decision has no cause if the trace is forgotten: then nothing was decided.
+	// Decision has a nil Cause if the trace has expired.
 	Decision
 }
 
-// Result is what a command did.
+// Result describes the effect of a command.
 type Result struct {
-	// Earlier has the proposals that others stand in place of, in their order. A decision that says the same is none.
+	// Earlier lists the overridden proposals in order. Proposals equivalent to the existing
+	// decision are omitted.
 	Earlier []Earlier
-	// Kept, Dropped and Upgraded count the decisions that came to stand; an upgraded one is in Kept too.
+	// Kept, Dropped and Upgraded count new decisions. Kept includes Upgraded.
 	Kept, Dropped, Upgraded int
-	// Forgotten counts the traces that were not decided because they are older than what is remembered.
-	Forgotten int
+	// Expired counts traces left undecided because they started before the horizon.
+	Expired int
 }

@@ -1,46 +1,44 @@
-// Package decide is the state machine of the decisions taken, driven by a Raft log. It reads no clock and does no I/O; the
-// same commands in the same order give the same state, however they were grouped.
-//
-//	         ┌─ upgrade proposed ─┐
-//	undecided ──► dropped ──► kept, upgraded        each ──► forgotten
-//	     └──────► kept
+// Package decide implements the replicated table of sampling decisions. It does no I/O and reads no
+// clock. The same proposals in the same order produce the same state, regardless of batching.
 //
 // Invariants:
-//   - The first decision of a trace wins. It is what every later proposal is answered with, while it is remembered. One
-//     thing can follow it: a drop becomes a keep, once, if that is proposed as an upgrade.
-//   - A decision is remembered for Limits.Retention, unless there are more than Limits.Decisions. Each new one pushes out
-//     the two oldest at most, if they are too old or too many, on every replica at the same command, because the limits
-//     are themselves set by a command. So without new ones none is forgotten.
-//   - A trace that is not found, and started no later than the latest decision that was forgotten was taken (the
-//     horizon), may have been decided. It is answered as forgotten and nothing is decided. Starts are compared in whole
-//     seconds, rounded down.
-//   - A command that cannot be read changes nothing.
+//   - The first decision of a trace wins for as long as it is retained. The only exception is an
+//     Upgrade proposal, which can replace a drop with a keep.
+//   - Each new decision evicts up to two of the oldest if they exceed the Limits. Limits are set by
+//     a command, so all replicas evict identically. An idle table evicts nothing.
+//   - The horizon is the time of the newest evicted decision. An unknown trace that started at or
+//     before it (rounded down to seconds) may already have been decided, so it is reported as
+//     expired and not decided again.
+//   - A malformed command changes nothing.
 //
-// What follows from the rule for starts: traces of the past that are sent now, and those of a clock that is behind by more
-// than what is remembered, are forgotten at once, as soon as anything was; they are decided while nothing was. A trace
-// with a clock that is ahead, or whose start is not given, is never taken for forgotten, and would be decided again if
-// it came back after the retention; so would one of which a span starts after the decision and comes after the retention.
-// A leader's clock that jumps makes nothing be forgotten early. One that is ahead by more than what is remembered, for as
-// long as that, makes all traces look old; what it has dated does not count any more once a clock is right again.
+// # Clock skew
 //
-// A command is
+// After the first eviction, backfilled traces and traces from a clock that lags behind the horizon
+// are reported as expired. A trace can be decided again after eviction if its start is unknown or
+// later than its first decision. A jump of the leader's clock never evicts early. A leader clock
+// that stays ahead by more than the retention makes all traces appear expired until it is corrected.
+//
+// # Encoding
+//
+// A command is encoded as:
 //
 //	version 1 byte = 2, kind 1 byte, body
 //	1 proposals: time varint, sections to the end, each
 //	  kind 1 byte (0 first, 1 upgrade), epoch uvarint,
 //	  n uvarint, n outcomes, each: flags 1 byte, threshold uvarint, policy text, reason text
-//	  m uvarint, m trace ids of 16, m places of outcomes (1 byte each, or 2 if n > 256), m starts u32 in s
+//	  m uvarint, m trace ids of 16, m outcome indexes (1 byte each, or 2 if n > 256), m starts u32 in s
 //	3 limits:    decisions uvarint, retention uvarint in ns
 //
-// where a text is length uvarint and bytes; flags are 1 keep, 2 a policy matched, 4 upgraded. Fixed numbers are
-// big-endian, times are nanoseconds of Unix time. A snapshot is a sequence of blocks of whole records,
+// Text is a uvarint length followed by bytes. The flags are 1 (keep), 2 (matched) and 4 (upgraded),
+// followed by three bits of completeness. Fixed-width integers are big-endian and times are Unix
+// nanoseconds. A snapshot is a sequence of blocks, each holding complete records:
 //
 //	each block: length u32, CRC-32C u32 of all contents so far, contents
-//	first:      magic "TRIFDECS", version 1 byte = 2, decisions uvarint, retention uvarint, moment,
+//	first:      magic "TRIFDECS", version 1 byte = 2, decisions uvarint, retention uvarint, timestamp,
 //	            horizon varint
-//	then:       0 end | 1 moment | 2 cause: outcome, epoch uvarint, term uvarint | 3 + n uvarint: trace 16
+//	then:       0 end | 1 timestamp | 2 cause: outcome, epoch uvarint, term uvarint | 3 + n uvarint: trace 16
 //
-// where the last is a decision by the n-th cause at the latest moment, the oldest first; a moment is the
-// leader's time varint and the age of the log varint. Causes stand where they are first
-// used, so equal states have equal snapshots, byte for byte.
+// The last record type is a decision with the n-th cause and the preceding timestamp. A timestamp is
+// two varints: leader time and logical time. Decisions are written oldest first and causes at their
+// first use, so equal states produce identical snapshots.
 package decide

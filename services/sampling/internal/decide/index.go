@@ -9,27 +9,26 @@ import (
 
 const (
 	shardBits = 8
-	// A shard grows by half when it is three quarters full, so that it is half full at least.
-	fewestCells = 8
+	// A shard grows by 50% at a load factor of 3/4, which leaves it half full.
+	minBuckets = 8
 )
 
-// index finds decisions by trace. It is a hash table by linear probing whose cells are kept in the order of their hash
-// (Amble, Knuth, "Ordered hash tables", 1974), which ends the search for a missing trace early and lets a shard grow by
-// copying it from one end to the other, without a look at the decisions. There are many shards, so that no growth takes
-// longer than a few decisions do.
+// index maps trace IDs to decisions. It uses linear probing with cells ordered by hash (Amble and
+// Knuth, "Ordered hash tables", 1974), so misses end early and resizing is a sequential copy.
+// Sharding keeps each resize short.
 type index struct {
-	seed   uint64 // keeps who chooses trace ids from choosing their cells; no part of the replicated state
+	seed   uint64 // protects against hash flooding; not replicated
 	shards [1 << shardBits]shard
 }
 
-// shard has homes cells where hashes begin, and some more for those that do not fit at the end; the last is always free.
+// shard has one cell per bucket plus overflow cells at the end. The last cell is always empty.
 type shard struct {
-	cells []cell
-	homes uint32
-	used  uint32
+	cells   []cell
+	buckets uint32
+	used    uint32
 }
 
-// cell is 32 bits of the hash, the lowest of them set, above the lowest 32 bits of a decision's number; 0: free.
+// cell packs an odd 32-bit hash above the low 32 bits of a decision number. Zero means empty.
 type cell uint64
 
 func makeCell(hash, ref uint32) cell { return cell(hash)<<32 | cell(ref) }
@@ -38,7 +37,7 @@ func (c cell) hash() uint32 { return uint32(c >> 32) }
 
 func (c cell) ref() uint32 { return uint32(c) }
 
-// locate gives the shard of a trace, and its hash there.
+// locate returns the shard and hash of a trace.
 func (x *index) locate(trace *id.Trace) (*shard, uint32) {
 	const odd = 0x9e3779b97f4a7c15
 	a := binary.LittleEndian.Uint64(trace[:8]) ^ x.seed
@@ -48,88 +47,88 @@ func (x *index) locate(trace *id.Trace) (*shard, uint32) {
 	return &x.shards[sum>>(64-shardBits)], uint32(sum>>(32-shardBits)) | 1
 }
 
-func (s *shard) home(hash uint32) uint32 { return uint32(uint64(hash) * uint64(s.homes) >> 32) }
+func (s *shard) bucket(hash uint32) uint32 { return uint32(uint64(hash) * uint64(s.buckets) >> 32) }
 
-// seek gives the first cell that does not come before the hash. Cells of that hash follow one another.
+// seek returns the position of the first cell with the given hash, or its insertion point.
 func (s *shard) seek(hash uint32) int {
-	at := int(s.home(hash))
-	for at < len(s.cells) && s.cells[at] != 0 && s.cells[at].hash() < hash {
-		at++
+	pos := int(s.bucket(hash))
+	for pos < len(s.cells) && s.cells[pos] != 0 && s.cells[pos].hash() < hash {
+		pos++
 	}
-	return at
+	return pos
 }
 
-// touch reads the cell where the search for a trace begins.
+// touch loads the first cell that a lookup of trace would probe.
 func (x *index) touch(trace *id.Trace) cell {
 	s, hash := x.locate(trace)
 	if len(s.cells) == 0 {
 		return 0
 	}
-	return s.cells[s.home(hash)]
+	return s.cells[s.bucket(hash)]
 }
 
-// insert adds a cell at the place that seek gave for its hash.
-func (s *shard) insert(at int, c cell) {
-	for 4*s.used >= 3*s.homes || !s.put(at, c) {
-		s.resize(s.homes + s.homes/2)
-		at = s.seek(c.hash())
+// insert adds c at a position returned by seek.
+func (s *shard) insert(pos int, c cell) {
+	for 4*s.used >= 3*s.buckets || !s.put(pos, c) {
+		s.resize(s.buckets + s.buckets/2)
+		pos = s.seek(c.hash())
 	}
 	s.used++
 }
 
-// put makes room for c at a place, unless that would take the last cell.
-func (s *shard) put(at int, c cell) bool {
-	end := at
+// put shifts cells to insert c. It returns false if that would fill the last cell.
+func (s *shard) put(pos int, c cell) bool {
+	end := pos
 	for s.cells[end] != 0 {
 		end++
 	}
 	if end == len(s.cells)-1 {
 		return false
 	}
-	copy(s.cells[at+1:end+1], s.cells[at:end])
-	s.cells[at] = c
+	copy(s.cells[pos+1:end+1], s.cells[pos:end])
+	s.cells[pos] = c
 	return true
 }
 
-// remove frees a cell and moves up those that were pushed off their place.
-func (s *shard) remove(at int) {
-	next := at + 1
-	for s.cells[next] != 0 && int(s.home(s.cells[next].hash())) < next {
+// remove deletes a cell and shifts displaced cells back.
+func (s *shard) remove(pos int) {
+	next := pos + 1
+	for s.cells[next] != 0 && int(s.bucket(s.cells[next].hash())) < next {
 		next++
 	}
-	copy(s.cells[at:next-1], s.cells[at+1:next])
+	copy(s.cells[pos:next-1], s.cells[pos+1:next])
 	s.cells[next-1] = 0
 	s.used--
-	if s.homes > fewestCells && 4*s.used < s.homes {
-		s.resize(s.homes / 2)
+	if s.buckets > minBuckets && 4*s.used < s.buckets {
+		s.resize(s.buckets / 2)
 	}
 }
 
-// resize spreads the cells over another number of homes, or over more if they do not fit.
-func (s *shard) resize(homes uint32) {
+// resize rehashes into at least the given number of buckets.
+func (s *shard) resize(buckets uint32) {
 	old := s.cells
 	for {
-		homes = max(homes, fewestCells)
-		s.homes, s.cells = homes, make([]cell, homes+homes/32+fewestCells)
-		if s.spread(old) {
+		buckets = max(buckets, minBuckets)
+		s.buckets, s.cells = buckets, make([]cell, buckets+buckets/32+minBuckets)
+		if s.rehash(old) {
 			return
 		}
-		homes += homes / 4
+		buckets += buckets / 4
 	}
 }
 
-// spread puts sorted cells in their places, and tells whether the last one stayed free.
-func (s *shard) spread(sorted []cell) bool {
+// rehash inserts sorted cells and reports whether they fit.
+func (s *shard) rehash(sorted []cell) bool {
 	free := 0
 	for _, c := range sorted {
 		if c == 0 {
 			continue
 		}
-		at := max(free, int(s.home(c.hash())))
-		if at >= len(s.cells)-1 {
+		pos := max(free, int(s.bucket(c.hash())))
+		if pos >= len(s.cells)-1 {
 			return false
 		}
-		s.cells[at], free = c, at+1
+		s.cells[pos], free = c, pos+1
 	}
 	return true
 }

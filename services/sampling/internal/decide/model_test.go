@@ -14,8 +14,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 
-// wish is one proposal by itself.
-type wish struct {
+type proposal struct {
 	kind    decide.Kind
 	epoch   uint64
 	trace   id.Trace
@@ -23,24 +22,24 @@ type wish struct {
 	start   uint32
 }
 
-func (w wish) proposals() *decide.Proposals {
+func (w proposal) proposals() *decide.Proposals {
 	return &decide.Proposals{
 		Kind: w.kind, Epoch: w.epoch, Outcomes: []decide.Outcome{w.outcome},
-		Traces: w.trace[:], Of: []uint32{0}, Starts: []uint32{w.start},
+		Traces: w.trace[:], OutcomeIndexes: []uint32{0}, Starts: []uint32{w.start},
 	}
 }
 
-// together packs wishes of one kind and epoch.
-func together(wishes []wish) *decide.Proposals {
-	p := &decide.Proposals{Kind: wishes[0].kind, Epoch: wishes[0].epoch}
-	places := map[decide.Outcome]int{}
-	for _, w := range wishes {
-		at, ok := places[w.outcome]
+// batchOf combines proposals of the same kind and epoch.
+func batchOf(proposals []proposal) *decide.Proposals {
+	p := &decide.Proposals{Kind: proposals[0].kind, Epoch: proposals[0].epoch}
+	indexes := map[decide.Outcome]int{}
+	for _, w := range proposals {
+		at, ok := indexes[w.outcome]
 		if !ok {
-			at = len(places)
-			places[w.outcome], p.Outcomes = at, append(p.Outcomes, w.outcome)
+			at = len(indexes)
+			indexes[w.outcome], p.Outcomes = at, append(p.Outcomes, w.outcome)
 		}
-		p.Traces, p.Of, p.Starts = append(p.Traces, w.trace[:]...), append(p.Of, uint32(at)), append(p.Starts, w.start)
+		p.Traces, p.OutcomeIndexes, p.Starts = append(p.Traces, w.trace[:]...), append(p.OutcomeIndexes, uint32(at)), append(p.Starts, w.start)
 	}
 	return p
 }
@@ -50,22 +49,22 @@ func trace(n uint64) (t id.Trace) {
 	return t
 }
 
-// wishes are of one kind and epoch. Few traces make repeats and forgetting likely.
-func wishes() *rapid.Generator[[]wish] {
-	return rapid.Custom(func(t *rapid.T) []wish {
+// genProposals generates proposals of one kind and epoch. A small ID range makes duplicates likely.
+func genProposals() *rapid.Generator[[]proposal] {
+	return rapid.Custom(func(t *rapid.T) []proposal {
 		kind, epoch := rapid.SampledFrom([]decide.Kind{decide.First, decide.First, decide.Upgrade}).Draw(t, "kind"), rapid.Uint64Range(1, 3).Draw(t, "epoch")
-		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) wish {
-			w := wish{kind: kind, epoch: epoch, trace: trace(rapid.Uint64Range(1, 60).Draw(t, "trace"))}
+		return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) proposal {
+			w := proposal{kind: kind, epoch: epoch, trace: trace(rapid.Uint64Range(1, 60).Draw(t, "trace"))}
 			w.start = rapid.OneOf(rapid.Uint32Range(950, 1100), rapid.Just(uint32(decide.UnknownStart))).Draw(t, "start")
 			w.outcome.Keep = rapid.Bool().Draw(t, "keep")
 			w.outcome.Completeness = rapid.Uint8Range(0, decide.MaxCompleteness-1).Draw(t, "completeness")
 			w.outcome.Reason = rapid.SampledFrom([]string{"slow", "error", "none"}).Draw(t, "reason")
-			if rapid.Bool().Draw(t, "weighed") {
-				w.outcome.Weighed, w.outcome.Policy = true, rapid.SampledFrom([]string{"a", "b"}).Draw(t, "policy")
+			if rapid.Bool().Draw(t, "matched") {
+				w.outcome.Matched, w.outcome.Policy = true, rapid.SampledFrom([]string{"a", "b"}).Draw(t, "policy")
 				w.outcome.Threshold = threshold.Threshold(rapid.Uint64Range(0, 3).Draw(t, "threshold"))
 			}
 			return w
-		}), 1, 30).Draw(t, "wishes")
+		}), 1, 30).Draw(t, "proposals")
 	})
 }
 
@@ -77,18 +76,18 @@ func snapshot(t require.TestingT, s *decide.State) []byte {
 	return out.Bytes()
 }
 
-// model is the state machine at its plainest: a list, oldest first.
+// model is a reference implementation that stores decisions in a list, oldest first.
 type model struct {
-	limits  decide.Limits
-	taken   []decide.Decision
-	ages    []time.Duration // of the log when each was taken
-	now     time.Time
-	age     time.Duration
-	horizon time.Time
+	limits    decide.Limits
+	decisions []decide.Decision
+	ages      []time.Duration // logical time of each decision
+	now       time.Time
+	age       time.Duration
+	horizon   time.Time
 }
 
 func (m *model) find(trace id.Trace) (found decide.Decision) {
-	for _, d := range m.taken {
+	for _, d := range m.decisions {
 		if d.Trace == trace {
 			found = d
 		}
@@ -96,8 +95,8 @@ func (m *model) find(trace id.Trace) (found decide.Decision) {
 	return found
 }
 
-// apply gives what stands on the trace, and whether the wish brought that about.
-func (m *model) apply(w wish, term uint64, now time.Time) (decide.Decision, bool) {
+// apply returns the trace's resulting decision and whether w created it.
+func (m *model) apply(w proposal, term uint64, now time.Time) (decide.Decision, bool) {
 	if now.After(m.now) {
 		m.age += min(time.Minute, now.Sub(m.now))
 	}
@@ -113,10 +112,10 @@ func (m *model) apply(w wish, term uint64, now time.Time) (decide.Decision, bool
 		return decide.Decision{Trace: w.trace}, false
 	}
 	d := decide.Decision{Trace: w.trace, Time: now, Cause: &decide.Cause{Outcome: w.outcome, Epoch: w.epoch, Term: term, Upgraded: upgrade}}
-	m.taken, m.ages = append(m.taken, d), append(m.ages, m.age)
+	m.decisions, m.ages = append(m.decisions, d), append(m.ages, m.age)
 	for range 2 {
-		oldest := m.taken[0].Time
-		if m.age-m.ages[0] <= m.limits.Retention && len(m.taken) <= m.limits.Decisions {
+		oldest := m.decisions[0].Time
+		if m.age-m.ages[0] <= m.limits.Retention && len(m.decisions) <= m.limits.Decisions {
 			break
 		}
 		if oldest.After(now) {
@@ -125,19 +124,19 @@ func (m *model) apply(w wish, term uint64, now time.Time) (decide.Decision, bool
 		if oldest.After(m.horizon) {
 			m.horizon = oldest
 		}
-		m.taken, m.ages = m.taken[1:], m.ages[1:]
+		m.decisions, m.ages = m.decisions[1:], m.ages[1:]
 	}
 	return d, true
 }
 
-// says gives what a cause decides of a trace that had come as far as another one.
-func says(d decide.Decision, completeness uint8) (c decide.Cause) {
+// normalizedCause clears or overrides the fields that do not affect equivalence.
+func normalizedCause(d decide.Decision, completeness uint8) (c decide.Cause) {
 	c = *d.Cause
 	c.Term, c.Upgraded, c.Completeness = 0, false, completeness
 	return c
 }
 
-func TestEveryGroupingAndEverySnapshotGivesTheStateOfThePlainModel(t *testing.T) {
+func TestStateMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		left, right := decide.New(1), decide.New(2)
 		m := &model{limits: decide.DefaultLimits()}
@@ -152,21 +151,21 @@ func TestEveryGroupingAndEverySnapshotGivesTheStateOfThePlainModel(t *testing.T)
 					require.NoError(t, err)
 				}
 			}
-			first, second := wishes().Draw(t, "first"), wishes().Draw(t, "second")
-			result, err := left.Apply(term, decide.EncodeProposals(now, together(first), together(second)))
+			first, second := genProposals().Draw(t, "first"), genProposals().Draw(t, "second")
+			result, err := left.Apply(term, decide.EncodeProposals(now, batchOf(first), batchOf(second)))
 			require.NoError(t, err)
 			var earlier []decide.Earlier
 			for i, w := range append(first, second...) {
 				// The right replica gets the same proposals one by one.
 				_, err := right.Apply(term, decide.EncodeProposals(now, w.proposals()))
 				require.NoError(t, err)
-				stands, won := m.apply(w, term, now)
-				if !won && (stands.Cause == nil || says(stands, w.outcome.Completeness) != (decide.Cause{Outcome: w.outcome, Epoch: w.epoch})) {
-					earlier = append(earlier, decide.Earlier{Index: i, Decision: stands})
+				existing, won := m.apply(w, term, now)
+				if !won && (existing.Cause == nil || normalizedCause(existing, w.outcome.Completeness) != (decide.Cause{Outcome: w.outcome, Epoch: w.epoch})) {
+					earlier = append(earlier, decide.Earlier{Index: i, Decision: existing})
 				}
 			}
 			require.Equal(t, earlier, result.Earlier)
-			require.Equal(t, len(m.taken), left.Len())
+			require.Equal(t, len(m.decisions), left.Len())
 			require.Equal(t, m.horizon, left.Horizon())
 			bytesLeft := snapshot(t, left)
 			require.Equal(t, bytesLeft, snapshot(t, right))
@@ -181,8 +180,8 @@ func TestEveryGroupingAndEverySnapshotGivesTheStateOfThePlainModel(t *testing.T)
 	})
 }
 
-// The model is too slow for what comes with size: growing shards, several chunks, numbers beyond them.
-func TestALargeTableFindsWhatItRemembersAndNothingElse(t *testing.T) {
+// This covers shard growth and multiple chunks, for which the model is too slow.
+func TestLargeTable(t *testing.T) {
 	const limit, batch, steps = 50_000, 1000, 200
 	s := decide.New(7)
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: limit, Retention: time.Hour}))
@@ -190,11 +189,11 @@ func TestALargeTableFindsWhatItRemembersAndNothingElse(t *testing.T) {
 	var old *decide.Snapshot
 	var then []byte
 	for step := range uint64(steps) {
-		var all []wish
+		var all []proposal
 		for i := range uint64(batch) {
-			all = append(all, wish{trace: trace(step*batch + i), start: decide.UnknownStart, outcome: decide.Outcome{Reason: []string{"a", "b"}[i%2]}})
+			all = append(all, proposal{trace: trace(step*batch + i), start: decide.UnknownStart, outcome: decide.Outcome{Reason: []string{"a", "b"}[i%2]}})
 		}
-		_, err := s.Apply(1, decide.EncodeProposals(time.Unix(int64(step), 0), together(all)))
+		_, err := s.Apply(1, decide.EncodeProposals(time.Unix(int64(step), 0), batchOf(all)))
 		require.NoError(t, err)
 		if step == steps/2 {
 			old, then = s.Snapshot(), snapshot(t, s)
@@ -212,5 +211,5 @@ func TestALargeTableFindsWhatItRemembersAndNothingElse(t *testing.T) {
 	var later bytes.Buffer
 	_, err = old.WriteTo(&later)
 	require.NoError(t, err)
-	require.Equal(t, then, later.Bytes(), "the snapshot changed with the state")
+	require.Equal(t, then, later.Bytes(), "later commands modified the snapshot")
 }

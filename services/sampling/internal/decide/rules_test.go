@@ -12,69 +12,69 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
 
-func apply(t testing.TB, s *decide.State, seconds int64, wishes ...wish) decide.Result {
+func apply(t testing.TB, s *decide.State, seconds int64, proposals ...proposal) decide.Result {
 	t.Helper()
-	result, err := s.Apply(3, decide.EncodeProposals(time.Unix(seconds, 0), together(wishes)))
+	result, err := s.Apply(3, decide.EncodeProposals(time.Unix(seconds, 0), batchOf(proposals)))
 	require.NoError(t, err)
 	return result
 }
 
-func keep(n uint64, reason string) wish {
-	return wish{trace: trace(n), epoch: 1, start: decide.UnknownStart, outcome: decide.Outcome{Keep: true, Reason: reason}}
+func keep(n uint64, reason string) proposal {
+	return proposal{trace: trace(n), epoch: 1, start: decide.UnknownStart, outcome: decide.Outcome{Keep: true, Reason: reason}}
 }
 
-func drop(n uint64, reason string) wish {
+func drop(n uint64, reason string) proposal {
 	w := keep(n, reason)
 	w.outcome.Keep = false
 	return w
 }
 
-func upgrade(w wish) wish {
+func upgrade(w proposal) proposal {
 	w.kind = decide.Upgrade
 	return w
 }
 
-func TestADropBecomesAKeepOnceAndNothingElseEverChanges(t *testing.T) {
+func TestDropIsUpgradedOnlyOnce(t *testing.T) {
 	s := decide.New(1)
-	require.Equal(t, decide.Result{Kept: 1, Dropped: 1}, apply(t, s, 1, drop(1, "chance"), keep(2, "slow")))
+	require.Equal(t, decide.Result{Kept: 1, Dropped: 1}, apply(t, s, 1, drop(1, "probabilistic"), keep(2, "slow")))
 	require.Len(t, apply(t, s, 2, keep(1, "error")).Earlier, 1, "only an upgrade may change a drop")
 	require.Equal(t, decide.Result{Kept: 1, Upgraded: 1}, apply(t, s, 3, upgrade(keep(1, "error"))))
-	for _, w := range []wish{upgrade(keep(1, "again")), upgrade(drop(1, "chance")), drop(1, "chance")} {
+	for _, w := range []proposal{upgrade(keep(1, "again")), upgrade(drop(1, "probabilistic")), drop(1, "probabilistic")} {
 		got := apply(t, s, 4, w)
 		require.Len(t, got.Earlier, 1)
 		require.Equal(t, "error", got.Earlier[0].Reason)
 		require.True(t, got.Earlier[0].Upgraded)
 	}
-	require.Len(t, apply(t, s, 5, upgrade(drop(2, "chance"))).Earlier, 1, "a keep stays")
+	require.Len(t, apply(t, s, 5, upgrade(drop(2, "probabilistic"))).Earlier, 1, "a keep is final")
 }
 
-func TestTheSameProposalAgainIsBindingAsProposed(t *testing.T) {
+func TestProposalsAreIdempotent(t *testing.T) {
 	s := decide.New(1)
-	apply(t, s, 1, drop(1, "chance"))
+	apply(t, s, 1, drop(1, "probabilistic"))
 	apply(t, s, 2, upgrade(keep(1, "error")))
-	require.Equal(t, decide.Result{}, apply(t, s, 3, upgrade(keep(1, "error"))), "its answer was lost")
+	require.Equal(t, decide.Result{}, apply(t, s, 3, upgrade(keep(1, "error"))), "retry after a lost response")
 }
 
-func TestATraceFromBeforeWhatIsRememberedIsNotDecidedAgain(t *testing.T) {
+func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {
 	s := decide.New(1)
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: 2, Retention: time.Hour}))
 	require.NoError(t, err)
-	started := func(w wish, at uint32) wish { w.start = at; return w }
-	require.Empty(t, apply(t, s, 100, started(drop(1, "chance"), 5)).Earlier, "nothing is forgotten yet")
-	apply(t, s, 101, drop(2, "chance"))
-	apply(t, s, 102, drop(3, "chance")) // pushes the first out
+	started := func(w proposal, at uint32) proposal { w.start = at; return w }
+	require.Empty(t, apply(t, s, 100, started(drop(1, "probabilistic"), 5)).Earlier, "no horizon before the first eviction")
+	apply(t, s, 101, drop(2, "probabilistic"))
+	apply(t, s, 102, drop(3, "probabilistic")) // evicts trace 1
 	got := apply(t, s, 103, started(keep(1, "error"), 100), upgrade(started(keep(9, "error"), 99)), started(keep(4, "error"), 101))
 	require.Equal(t, []decide.Earlier{{Index: 0, Decision: decide.Decision{Trace: trace(1)}}, {Index: 1, Decision: decide.Decision{Trace: trace(9)}}}, got.Earlier)
 	require.Equal(t, 1, got.Kept)
 }
 
-func TestAClockThatJumpsMakesNothingBeForgottenEarlyAndNoTraceLookOldForEver(t *testing.T) {
+func TestClockJumpDoesNotAffectRetention(t *testing.T) {
 	const right, wrong = 1_000_000, 900_000_000
 	s := decide.New(1)
 	_, err := s.Apply(1, decide.EncodeLimits(decide.Limits{Decisions: 10, Retention: time.Hour}))
 	require.NoError(t, err)
-	recent := func(n uint64) wish {
-		w := drop(n, "chance")
+	recent := func(n uint64) proposal {
+		w := drop(n, "probabilistic")
 		w.start = right + 1
 		return w
 	}
@@ -85,51 +85,51 @@ func TestAClockThatJumpsMakesNothingBeForgottenEarlyAndNoTraceLookOldForEver(t *
 		require.Empty(t, apply(t, s, wrong, recent(10+n)).Earlier)
 	}
 	require.Equal(t, 10, s.Len())
-	for n := range uint64(10) { // push out all of the above
+	for n := range uint64(10) { // evict all earlier decisions
 		require.Empty(t, apply(t, s, right+2, recent(20+n)).Earlier)
 	}
 	require.Equal(t, int64(right), s.Horizon().Unix())
 }
 
-func TestCommandThatCannotBeReadChangesNothing(t *testing.T) {
+func TestMalformedCommandChangesNothing(t *testing.T) {
 	s := decide.New(1)
 	before := snapshot(t, s)
-	whole := decide.EncodeProposals(time.Unix(1, 0), together([]wish{keep(1, "none"), drop(2, "slow")}))
+	encoded := decide.EncodeProposals(time.Unix(1, 0), batchOf([]proposal{keep(1, "none"), drop(2, "slow")}))
 	head := len(decide.EncodeProposals(time.Unix(1, 0)))
-	for n := range whole {
+	for n := range encoded {
 		if n == head {
-			continue // is a command without proposals
+			continue // a valid command without proposals
 		}
-		_, err := s.Apply(1, whole[:n])
+		_, err := s.Apply(1, encoded[:n])
 		require.Error(t, err, "%d bytes", n)
 	}
 	for _, l := range []decide.Limits{{}, {Decisions: decide.MaxLimit + 1, Retention: 1}, {Decisions: 1, Retention: decide.MaxRetention + 1}} {
 		_, err := s.Apply(1, decide.EncodeLimits(l))
-		require.ErrorContains(t, err, "want 1 to")
+		require.ErrorContains(t, err, "must be between 1 and")
 	}
 	require.Equal(t, before, snapshot(t, s))
 }
 
-func TestDamagedSnapshotIsRefused(t *testing.T) {
+func TestRejectsCorruptSnapshot(t *testing.T) {
 	s := decide.New(1)
 	apply(t, s, 1, keep(1, "none"), drop(2, "slow"))
-	whole := snapshot(t, s)
-	for i := range whole {
-		damaged := bytes.Clone(whole)
-		damaged[i] ^= 1
-		_, err := decide.Restore(bytes.NewReader(damaged), 1)
+	encoded := snapshot(t, s)
+	for i := range encoded {
+		corrupted := bytes.Clone(encoded)
+		corrupted[i] ^= 1
+		_, err := decide.Restore(bytes.NewReader(corrupted), 1)
 		require.Error(t, err, "byte %d", i)
-		_, err = decide.Restore(bytes.NewReader(whole[:i]), 1)
+		_, err = decide.Restore(bytes.NewReader(encoded[:i]), 1)
 		require.Error(t, err, "%d bytes", i)
 	}
-	rest := bytes.NewReader(append(bytes.Clone(whole), "more"...))
+	rest := bytes.NewReader(append(bytes.Clone(encoded), "more"...))
 	_, err := decide.Restore(rest, 1)
 	require.NoError(t, err)
-	require.Equal(t, 4, rest.Len(), "what follows the snapshot is left")
+	require.Equal(t, 4, rest.Len(), "Restore must not read past the snapshot")
 }
 
 func FuzzCommand(f *testing.F) {
-	f.Add(decide.EncodeProposals(time.Unix(1, 0), together([]wish{keep(1, "none"), drop(2, "slow")})))
+	f.Add(decide.EncodeProposals(time.Unix(1, 0), batchOf([]proposal{keep(1, "none"), drop(2, "slow")})))
 	f.Add(decide.EncodeLimits(decide.Limits{Decisions: 1, Retention: time.Second}))
 	f.Fuzz(func(t *testing.T, command []byte) {
 		s := decide.New(1)
@@ -158,7 +158,7 @@ func FuzzSnapshot(f *testing.F) {
 	})
 }
 
-// framed makes a block with the right sum, so that the fuzzer gets past it.
+// framed adds a valid length and checksum so that the fuzzer reaches the record decoder.
 func framed(content []byte) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(len(content)))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(content, crc32.MakeTable(crc32.Castagnoli)))

@@ -19,13 +19,13 @@ const (
 	maxBlockBytes = blockBytes + 4*maxTextBytes
 	frameBytes    = 4 + 4
 
-	endRecord, momentRecord, causeRecord, firstDecision = 0, 1, 2, 3
+	endRecord, timestampRecord, causeRecord, firstDecision = 0, 1, 2, 3
 )
 
-// Snapshot is a state as it was at one moment. It can be written while the state goes on.
+// Snapshot is an immutable view of a State. It may be written while the State changes.
 type Snapshot struct{ state State }
 
-// Snapshot notes where the state stands; it copies no decisions.
+// Snapshot returns a view of the current state without copying the decisions.
 func (s *State) Snapshot() *Snapshot {
 	return &Snapshot{State{limits: s.limits, now: s.now, horizon: s.horizon, table: s.table.view()}}
 }
@@ -33,7 +33,7 @@ func (s *State) Snapshot() *Snapshot {
 // WriteTo streams the snapshot.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	out := &blockWriter{w: w, b: make([]byte, frameBytes, blockBytes+blockBytes/4)}
-	s.state.writeHead(out)
+	s.state.writeHeader(out)
 	s.state.table.write(out)
 	out.b = append(out.b, endRecord)
 	out.flush()
@@ -43,7 +43,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return out.n, nil
 }
 
-func (s *State) writeHead(out *blockWriter) {
+func (s *State) writeHeader(out *blockWriter) {
 	b := append(out.b, snapshotMagic...)
 	b = append(b, snapshotVersion)
 	b = binary.AppendUvarint(b, uint64(s.limits.Decisions))
@@ -53,22 +53,22 @@ func (s *State) writeHead(out *blockWriter) {
 }
 
 func (t *table) write(out *blockWriter) {
-	places := make([]uint64, len(t.causes.list)) // the record that names a cause; 0: it was not written yet
+	indexes := make([]uint64, len(t.causes.list)) // record tag of each cause; 0 until it is written
 	next := uint64(firstDecision)
-	before, b := moment{}, out.b
+	before, b := timestamp{}, out.b
 	for number := t.first; number < t.next && out.err == nil; {
-		slots, taken := t.span(number)
-		if taken != before || number == t.first {
-			before = taken
-			b = taken.append(append(b, momentRecord))
+		slots, decidedAt := t.span(number)
+		if decidedAt != before || number == t.first {
+			before = decidedAt
+			b = decidedAt.append(append(b, timestampRecord))
 		}
 		for i := range slots {
 			s := &slots[i]
-			if places[s.cause] == 0 {
-				places[s.cause], next = next, next+1
+			if indexes[s.cause] == 0 {
+				indexes[s.cause], next = next, next+1
 				b = t.causes.list[s.cause].append(append(b, causeRecord))
 			}
-			b = append(binary.AppendUvarint(b, places[s.cause]), s.trace[:]...)
+			b = append(binary.AppendUvarint(b, indexes[s.cause]), s.trace[:]...)
 			if len(b) >= blockBytes {
 				out.b = b
 				out.flush()
@@ -80,7 +80,7 @@ func (t *table) write(out *blockWriter) {
 	out.b = b
 }
 
-func (m moment) append(b []byte) []byte {
+func (m timestamp) append(b []byte) []byte {
 	return binary.AppendVarint(binary.AppendVarint(b, m.nanos), m.age)
 }
 
@@ -93,7 +93,7 @@ func (c *Cause) append(b []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, c.Epoch), c.Term)
 }
 
-// Restore makes the state that a snapshot was taken of. It reads no further than to the snapshot's end.
+// Restore reads a snapshot from r without consuming any data that follows it.
 func Restore(r io.Reader, seed uint64) (*State, error) {
 	s := New(seed)
 	in := &blockReader{r: r}
@@ -108,22 +108,22 @@ func (s *State) restore(in *blockReader) error {
 	if err != nil {
 		return err
 	}
-	if err := s.readHead(block); err != nil {
+	if err := s.readHeader(block); err != nil {
 		return err
 	}
 	var causes []uint32
-	var taken moment
+	var decidedAt timestamp
 	for {
 		for len(block.rest) > 0 {
 			switch record := block.uvarint(); record {
 			case endRecord:
-				for _, at := range causes {
-					s.table.causes.release(at)
+				for _, idx := range causes {
+					s.table.causes.release(idx)
 				}
 				block.end()
 				return block.err
-			case momentRecord:
-				taken = block.moment()
+			case timestampRecord:
+				decidedAt = block.timestamp()
 			case causeRecord:
 				c := block.cause()
 				c.epoch, c.term = block.uvarint(), block.uvarint()
@@ -134,11 +134,11 @@ func (s *State) restore(in *blockReader) error {
 					break
 				}
 				if record-firstDecision >= uint64(len(causes)) {
-					return fmt.Errorf("cause %d, want one of %d", record-firstDecision, len(causes))
+					return fmt.Errorf("cause index %d is out of range for %d causes", record-firstDecision, len(causes))
 				}
-				at := causes[record-firstDecision]
-				s.table.causes.uses[at]++
-				s.table.add(s.table.find((*id.Trace)(trace)), (*id.Trace)(trace), taken, at)
+				idx := causes[record-firstDecision]
+				s.table.causes.refs[idx]++
+				s.table.add(s.table.find((*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
 			}
 		}
 		if block.err != nil {
@@ -150,22 +150,22 @@ func (s *State) restore(in *blockReader) error {
 	}
 }
 
-func (s *State) readHead(r *reader) error {
+func (s *State) readHeader(r *reader) error {
 	if magic := r.bytes(len(snapshotMagic)); string(magic) != snapshotMagic {
-		return fmt.Errorf("magic %q, want %q", magic, snapshotMagic)
+		return fmt.Errorf("invalid magic %q, expected %q", magic, snapshotMagic)
 	}
 	if v := r.byte(); v != snapshotVersion {
-		return fmt.Errorf("version %d, want %d", v, snapshotVersion)
+		return fmt.Errorf("unsupported version %d, expected %d", v, snapshotVersion)
 	}
 	s.limits = Limits{int(r.uvarint()), time.Duration(r.uvarint())}
-	s.now, s.horizon = r.moment(), r.varint()
+	s.now, s.horizon = r.timestamp(), r.varint()
 	return r.err
 }
 
-// blockWriter writes blocks of whole records. After a fault it writes nothing more.
+// blockWriter writes checksummed blocks of complete records. It stops at the first error.
 type blockWriter struct {
 	w   io.Writer
-	b   []byte // the next block, after room for its frame
+	b   []byte // pending block, including space for its header
 	sum uint32
 	n   int64
 	err error
@@ -184,39 +184,39 @@ func (w *blockWriter) flush() {
 	w.b = w.b[:frameBytes]
 }
 
-// blockReader reads what a blockWriter has written.
+// blockReader reads and verifies the output of a blockWriter.
 type blockReader struct {
 	r   io.Reader
 	b   []byte
 	sum uint32
 }
 
-// next gives a block, which the call after overwrites.
+// next returns a block that is valid until the following call.
 func (r *blockReader) next() (*reader, error) {
 	var frame [frameBytes]byte
 	if _, err := io.ReadFull(r.r, frame[:]); err != nil {
-		return nil, unexpected(err)
+		return nil, unexpectedEOF(err)
 	}
 	size := binary.BigEndian.Uint32(frame[:])
 	if size > maxBlockBytes {
-		return nil, fmt.Errorf("block of %d bytes, want at most %d", size, maxBlockBytes)
+		return nil, fmt.Errorf("block of %d bytes exceeds the limit of %d", size, maxBlockBytes)
 	}
 	if int(size) > cap(r.b) {
 		r.b = make([]byte, max(size, blockBytes+blockBytes/4))
 	}
 	r.b = r.b[:size]
 	if _, err := io.ReadFull(r.r, r.b); err != nil {
-		return nil, unexpected(err)
+		return nil, unexpectedEOF(err)
 	}
 	r.sum = crc32.Update(r.sum, castagnoli(), r.b)
 	if want := binary.BigEndian.Uint32(frame[4:]); r.sum != want {
-		return nil, fmt.Errorf("CRC-32C %08x, want %08x", r.sum, want)
+		return nil, fmt.Errorf("checksum mismatch: got %08x, expected %08x", r.sum, want)
 	}
 	return &reader{rest: r.b}, nil
 }
 
-// unexpected makes an end between two blocks as wrong as one within.
-func unexpected(err error) error {
+// unexpectedEOF treats EOF at a block boundary as truncation.
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// MaxLimit is the highest number of decisions that may be remembered.
+	// MaxLimit is the upper bound of Limits.Decisions.
 	MaxLimit = 1 << 30
-	// MaxRetention is the longest time that they may be remembered for.
+	// MaxRetention is the upper bound of Limits.Retention.
 	MaxRetention = 10 * 365 * 24 * time.Hour
-	// maxTextBytes bounds a text of a cause.
+	// maxTextBytes limits the policy name and reason.
 	maxTextBytes = 1 << 10
-	// longestStep is how far one command can move the time by which decisions age.
-	longestStep = time.Minute
-	// forgotten is how many decisions a new one may push out, so that a lower limit is reached soon, but no command
-	// takes long.
-	forgotten = 2
+	// maxClockStep limits how far one command advances logical time.
+	maxClockStep = time.Minute
+	// evictionsPerInsert lets the table shrink to a lowered limit while bounding the work per
+	// command.
+	evictionsPerInsert = 2
 )
 
-// Limits say what is remembered: the decisions of the last Retention, but at most so many.
+// Limits bounds the retained decisions by count and age.
 type Limits struct {
 	// Decisions is 1 to MaxLimit.
 	Decisions int
@@ -30,30 +30,29 @@ type Limits struct {
 	Retention time.Duration
 }
 
-// DefaultLimits hold before a command says otherwise.
+// DefaultLimits returns the limits that apply until a command sets them.
 func DefaultLimits() Limits { return Limits{Decisions: 1_000_000, Retention: time.Hour} }
 
-// State is the replicated state. It is not safe for concurrent use while it changes.
+// State is the replicated decision table. Apply must not run concurrently with any other method.
 type State struct {
 	limits Limits
-	now    moment // of the latest proposals
-	// horizon is the time of the latest decision that was forgotten, in ns of Unix time; 0: none was.
-	horizon  int64
-	table    *table
-	sections []section // those of the command being applied, kept for their memory
-	places   []uint32
+	now    timestamp // time of the latest proposals
+	// horizon is the time of the newest evicted decision in Unix nanoseconds, or 0.
+	horizon    int64
+	table      *table
+	sections   []section // scratch buffer reused across commands
+	causeSlots []uint32
 }
 
-// New makes the state before the first command. The seed should be secret and may differ between replicas: it only
-// orders the index in memory.
+// New returns an empty State. The hash seed should be secret and may differ between replicas.
 func New(seed uint64) *State { return &State{limits: DefaultLimits(), table: newTable(seed)} }
 
-// Apply carries out a command that was agreed in the given term. An error means that the command cannot be read; then
-// nothing has changed. It keeps nothing of the command's memory.
+// Apply executes a command committed in the given term. A malformed command returns an error and
+// changes nothing. Apply does not retain command.
 func (s *State) Apply(term uint64, command []byte) (Result, error) {
 	r := &reader{rest: command}
 	if v := r.byte(); v != commandVersion {
-		return Result{}, fmt.Errorf("apply command: version %d, want %d", v, commandVersion)
+		return Result{}, fmt.Errorf("apply command: unsupported version %d, expected %d", v, commandVersion)
 	}
 	var result Result
 	kind := r.byte()
@@ -63,7 +62,7 @@ func (s *State) Apply(term uint64, command []byte) (Result, error) {
 	case kindLimits:
 		s.applyLimits(r)
 	default:
-		r.fail(fmt.Errorf("unknown, want 1 to %d", kindLimits))
+		r.fail(fmt.Errorf("kind must be %d or %d", kindProposals, kindLimits))
 	}
 	if r.err != nil {
 		return Result{}, fmt.Errorf("apply command of kind %d: %w", kind, r.err)
@@ -71,7 +70,7 @@ func (s *State) Apply(term uint64, command []byte) (Result, error) {
 	return result, nil
 }
 
-// Get looks a decision up.
+// Get returns the decision of a trace and whether there is one.
 func (s *State) Get(trace id.Trace) (Decision, bool) {
 	p := s.table.find(&trace)
 	if !p.found {
@@ -80,11 +79,11 @@ func (s *State) Get(trace id.Trace) (Decision, bool) {
 	return s.table.decision(p.number), true
 }
 
-// Next is the number that the next decision to come to stand gets. Numbers hold until the state is restored.
+// Next returns the sequence number of the next decision. Numbers are not preserved by Restore.
 func (s *State) Next() uint64 { return s.table.next }
 
-// From gives decisions in the order in which they came to stand, from a number below Next on: those of about one
-// command. It gives none if the first of them is forgotten.
+// From returns about one command's worth of decisions in commit order, starting at number, which
+// must be less than Next. It returns nil if that decision was evicted.
 func (s *State) From(number uint64) []Decision {
 	if number < s.table.first {
 		return nil
@@ -97,14 +96,14 @@ func (s *State) From(number uint64) []Decision {
 	return decisions
 }
 
-// Len is how many decisions are remembered. One that was upgraded counts twice until the drop is forgotten.
+// Len returns the number of retained decisions. An upgrade counts twice until its drop is evicted.
 func (s *State) Len() int { return s.table.len() }
 
-// Limits tell what may be remembered.
+// Limits returns the current retention limits.
 func (s *State) Limits() Limits { return s.limits }
 
-// Horizon is the time of the latest decision that was forgotten; the zero time if there is none. A trace that started
-// up to then and is not found is not decided any more.
+// Horizon returns the time of the newest evicted decision, or the zero time. Unknown traces that
+// started at or before it are treated as expired.
 func (s *State) Horizon() time.Time {
 	if s.horizon == 0 {
 		return time.Time{}
@@ -112,10 +111,10 @@ func (s *State) Horizon() time.Time {
 	return time.Unix(0, s.horizon).UTC()
 }
 
-// SizeBytes is the memory that the decisions take.
+// SizeBytes returns the memory used by the decisions.
 func (s *State) SizeBytes() int { return s.table.sizeBytes() }
 
-// applyProposals reads all of them before it changes anything.
+// applyProposals decodes the entire command before modifying the state.
 func (s *State) applyProposals(term uint64, r *reader) (result Result) {
 	nanos := r.varint()
 	n := 0
@@ -138,37 +137,37 @@ func (s *State) applyProposals(term uint64, r *reader) (result Result) {
 }
 
 func (s *State) applySection(sec *section, from int, result *Result) {
-	s.places = s.places[:0]
-	for _, o := range sec.outcomes { // held to the end, so that none is forgotten in between
-		s.places = append(s.places, s.table.causes.retain(o))
+	s.causeSlots = s.causeSlots[:0]
+	for _, o := range sec.outcomes { // pin the causes so that eviction cannot free them
+		s.causeSlots = append(s.causeSlots, s.table.causes.retain(o))
 	}
 	for i := range sec.len() {
-		if i%fetched == 0 {
-			s.table.fetch(sec.traces[i*TraceBytes : min(i+fetched, sec.len())*TraceBytes])
+		if i%prefetchBatch == 0 {
+			s.table.prefetch(sec.traces[i*TraceBytes : min(i+prefetchBatch, sec.len())*TraceBytes])
 		}
 		trace := (*id.Trace)(sec.traces[i*TraceBytes:])
-		at := sec.place(i)
-		cause := s.places[at]
+		idx := sec.outcomeIndex(i)
+		cause := s.causeSlots[idx]
 		proposed := s.table.causes.list[cause]
 		p := s.table.find(trace)
 		if p.found {
-			stands := s.table.decision(p.number)
-			if sec.kind != Upgrade || stands.Keep || !proposed.Keep {
-				if !stands.as(proposed) {
-					result.Earlier = append(result.Earlier, Earlier{from + i, stands})
+			existing := s.table.decision(p.number)
+			if sec.kind != Upgrade || existing.Keep || !proposed.Keep {
+				if !existing.equivalent(proposed) {
+					result.Earlier = append(result.Earlier, Earlier{from + i, existing})
 				}
 				continue
 			}
-			upgraded := sec.outcomes[at]
+			upgraded := sec.outcomes[idx]
 			upgraded.upgraded = true
 			cause = s.table.causes.retain(upgraded)
 			result.Upgraded++
-		} else if s.past(binary.BigEndian.Uint32(sec.starts[i*startBytes:])) {
+		} else if s.expired(binary.BigEndian.Uint32(sec.starts[i*startBytes:])) {
 			result.Earlier = append(result.Earlier, Earlier{from + i, Decision{Trace: *trace}})
-			result.Forgotten++
+			result.Expired++
 			continue
 		} else {
-			s.table.causes.uses[cause]++
+			s.table.causes.refs[cause]++
 		}
 		s.table.add(p, trace, s.now, cause)
 		if proposed.Keep {
@@ -176,43 +175,43 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 		} else {
 			result.Dropped++
 		}
-		s.forget()
+		s.evict()
 	}
-	for _, at := range s.places {
-		s.table.causes.release(at)
+	for _, idx := range s.causeSlots {
+		s.table.causes.release(idx)
 	}
 }
 
-// past tells that a trace that started in that second may have been decided and forgotten.
-func (s *State) past(startSeconds uint32) bool {
+// expired reports whether a trace with this start time may have had its decision evicted.
+func (s *State) expired(startSeconds uint32) bool {
 	return s.horizon != 0 && startSeconds != UnknownStart && int64(startSeconds)*int64(time.Second) <= s.horizon
 }
 
-// advance sets the time. Decisions age by what passes between commands, no more than longestStep each, so that a clock
-// that jumps makes nothing be forgotten early. After a longer pause they stay longer.
+// advance updates the clock. Logical time grows by at most maxClockStep per command, so a clock
+// jump cannot evict decisions early.
 func (s *State) advance(nanos int64) {
 	if nanos > s.now.nanos {
-		s.now.age += min(nanos-s.now.nanos, int64(longestStep))
+		s.now.age += min(nanos-s.now.nanos, int64(maxClockStep))
 	}
 	s.now.nanos = nanos
-	s.horizon = s.credible(s.horizon)
+	s.horizon = s.clampHorizon(s.horizon)
 }
 
-// forget lets go of the oldest decisions as far as there are too many, or they are too old.
-func (s *State) forget() {
-	for range forgotten {
-		taken := s.table.taken(s.table.first)
-		if s.now.age-taken.age <= int64(s.limits.Retention) && s.table.len() <= s.limits.Decisions {
+// evict removes the oldest decisions if they exceed a limit.
+func (s *State) evict() {
+	for range evictionsPerInsert {
+		decidedAt := s.table.timeOf(s.table.first)
+		if s.now.age-decidedAt.age <= int64(s.limits.Retention) && s.table.len() <= s.limits.Decisions {
 			return
 		}
-		s.table.forget()
-		s.horizon = max(s.horizon, s.credible(taken.nanos))
+		s.table.evict()
+		s.horizon = max(s.horizon, s.clampHorizon(decidedAt.nanos))
 	}
 }
 
-// credible gives the time of a decision that was forgotten, unless that is still to come: it was taken by a clock that
-// was ahead, and would make all traces look old until then.
-func (s *State) credible(nanos int64) int64 {
+// clampHorizon replaces a future timestamp, written by a leader with a fast clock, that would
+// otherwise make all traces appear expired.
+func (s *State) clampHorizon(nanos int64) int64 {
 	if nanos > s.now.nanos {
 		return max(0, s.now.nanos-int64(s.limits.Retention))
 	}
@@ -225,10 +224,10 @@ func (s *State) applyLimits(r *reader) {
 		return
 	}
 	if decisions < 1 || decisions > MaxLimit {
-		r.fail(fmt.Errorf("%d decisions, want 1 to %d", decisions, MaxLimit))
+		r.fail(fmt.Errorf("decision limit must be between 1 and %d, got %d", MaxLimit, decisions))
 	}
 	if retention < 1 || retention > uint64(MaxRetention) {
-		r.fail(fmt.Errorf("retention of %d ns, want 1 to %d", retention, MaxRetention))
+		r.fail(fmt.Errorf("retention must be between 1 and %d ns, got %d", MaxRetention, retention))
 	}
 	if r.err == nil {
 		s.limits = Limits{int(decisions), time.Duration(retention)}

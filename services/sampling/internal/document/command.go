@@ -12,13 +12,13 @@ import (
 
 const (
 	commandVersion = 0x81
-	maxNanos       = 1 << 62 // the year 2116; beyond, sums of times could overflow
+	maxNanos       = 1 << 62 // year 2116; later times could overflow when added
 )
 
-// Owns tells whether a command of the log is one of this package.
-func Owns(command []byte) bool { return len(command) > 0 && command[0]&0x80 != 0 }
+// IsCommand reports whether a log entry is a document or lease command.
+func IsCommand(command []byte) bool { return len(command) > 0 && command[0]&0x80 != 0 }
 
-// Encode makes the command that carries out a request, one of those that the package comment lists.
+// Encode returns the command for one of the requests listed in the package documentation.
 func Encode(now time.Time, request proto.Message) ([]byte, error) {
 	packed, err := anypb.New(request)
 	if err != nil {
@@ -30,14 +30,14 @@ func Encode(now time.Time, request proto.Message) ([]byte, error) {
 
 func decode(command []byte) (nanos int64, request proto.Message, err error) {
 	if len(command) == 0 || command[0] != commandVersion {
-		return 0, nil, fmt.Errorf("command begins with % x, want %x", command[:min(1, len(command))], commandVersion)
+		return 0, nil, fmt.Errorf("unsupported command version % x, expected %x", command[:min(1, len(command))], commandVersion)
 	}
 	nanos, n := binary.Varint(command[1:])
 	if n <= 0 {
-		return 0, nil, errors.New("command ends within its time")
+		return 0, nil, errors.New("truncated command timestamp")
 	}
 	if nanos < 0 || nanos > maxNanos {
-		return 0, nil, fmt.Errorf("time of %d ns, want 0 to %d", nanos, int64(maxNanos))
+		return 0, nil, fmt.Errorf("timestamp %d is outside the range 0 to %d", nanos, int64(maxNanos))
 	}
 	var packed anypb.Any
 	if err := proto.Unmarshal(command[1+n:], &packed); err != nil {

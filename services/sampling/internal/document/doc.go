@@ -1,34 +1,33 @@
-// Package document is the state machine of all that is changed by compare-and-set: named texts with their versions, and
-// leases. It reads no clock and does no I/O; the same commands in the same order give the same state.
+// Package document implements the replicated state machine for versioned documents and leases. It is
+// deterministic, does no I/O and reads no clock.
 //
 // Invariants:
-//   - A document is replaced, deleted or rolled back only by who names the etag of its last version. No etag comes twice.
-//   - Versions are numbered from 1 without a gap. What deletes a document is a version too, without content.
-//   - Each change of "policies", "trial" or "thresholds" begins an epoch, numbered from 1; no other change does.
-//   - A lease has one holder at a time. Each new holder of any lease gets a higher token than all before.
-//   - A command that cannot be carried out changes nothing but the time.
+//   - Updates, deletions and rollbacks require the current etag. Etags are never reused.
+//   - Versions are numbered consecutively from 1. A deletion is a version without content.
+//   - Only changes to "policies", "trial" and "thresholds" increment the epoch.
+//   - A lease has at most one holder. Fencing tokens increase across all leases.
+//   - A rejected command at most advances the clock.
 //
-// Time is what the commands say, which is the clock of the leader that proposed them. When it goes back, or another leader's clock
-// goes on from it, the leases move with it: each lasts as long from then as it had left.
+// Commands carry the leader's time. When it moves backwards or the leader changes, leases keep their
+// remaining duration.
 //
-// Bounds: a text has at most MaxContentBytes; all versions of all documents together 64 MiB, counting 1 KiB each besides
-// the text; a document 50 versions, or 3 of "thresholds", which change all the time; there are at most 1000 documents and
-// 1000 leases. Old versions make room for new ones, the oldest of all documents first, and the document that was deleted
-// longest ago makes room for a new name. When only current versions are left, a change is refused. The bounds are part
-// of the format: replicas with other ones would come to differ.
+// The state holds at most 1000 leases, 1000 documents, 50 versions per document (3 for "thresholds")
+// and 64 MiB, counting 1 KiB of metadata per version. Old versions and deleted documents are evicted
+// oldest first; if that is not enough, the change is rejected. These limits are part of the format,
+// because replicas with different limits would diverge.
 //
-// A command is
+// A command is encoded as:
 //
-//	version 1 byte = 0x81, time varint (ns of Unix time), google.protobuf.Any with a request of the contract
+//	version 1 byte = 0x81, time varint (ns of Unix time), google.protobuf.Any with the request
 //
-// which is UpdateDocument, DeleteDocument, RollbackDocument, AcquireLease, ReleaseLease or ListLeases: that one only
-// brings the time, by which leases end. The highest bit of the first byte tells these commands from those on decisions.
-// A snapshot is
+// The request is UpdateDocument, DeleteDocument, RollbackDocument, AcquireLease, ReleaseLease or
+// ListLeases, which only advances the clock. The high bit of the first byte distinguishes these from
+// decision commands. A snapshot is encoded as:
 //
 //	magic "TRIFDOCS", version u32 = 2, revision u64, epoch u64, token u64, time i64, versions u32, leases u32, term u64,
 //	versions, each (revision u64, length varint, Document), by name, then oldest first,
 //	leases, each (length varint, Lease), by name,
-//	CRC-32C u32 of all before
+//	CRC-32C u32 of the preceding bytes
 //
-// all big-endian. Equal states have equal snapshots, byte for byte.
+// Integers are big-endian. Equal states produce identical snapshots.
 package document

@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	maxDocuments     = 1000
-	maxVersions      = 50
-	maxOfThresholds  = 3
-	maxBytes         = 64 << 20
-	bytesBesidesText = 1 << 10 // name, author, comment and the rest, at most
+	maxDocuments         = 1000
+	maxVersions          = 50
+	maxThresholdVersions = 3
+	maxBytes             = 64 << 20
+	metadataBytes        = 1 << 10 // upper bound for name, author, comment and other metadata
 )
 
-// version is one of a document, with the number of the change that brought it.
+// version is a document version and the global revision that created it.
 type version struct {
 	*samplingv1.Document
 	revision uint64
 }
 
-func (v version) bytes() int { return len(v.GetContent()) + bytesBesidesText }
+func (v version) bytes() int { return len(v.GetContent()) + metadataBytes }
 
-// Get gives a version of a document; 0 is the current one.
+// Get returns a version of a document, or ErrNotFound. Number 0 selects the current version.
 func (s *State) Get(name string, number uint64) (*samplingv1.Document, error) {
 	last := s.last(name)
 	if number == 0 && !last.GetDeleted() && last.Document != nil {
@@ -46,7 +46,7 @@ func (s *State) Get(name string, number uint64) (*samplingv1.Document, error) {
 	return nil, fmt.Errorf("version %d of document %s: %w", number, name, ErrNotFound)
 }
 
-// List gives the documents that there are, by name, without their texts.
+// List returns the metadata of the documents with a name prefix, sorted by name.
 func (s *State) List(prefix string) []*samplingv1.Document {
 	var found []*samplingv1.Document
 	for _, name := range slices.Sorted(maps.Keys(s.documents)) {
@@ -57,7 +57,7 @@ func (s *State) List(prefix string) []*samplingv1.Document {
 	return found
 }
 
-// Versions gives those that are kept of a document, newest first, without their texts.
+// Versions returns the metadata of a document's retained versions, newest first.
 func (s *State) Versions(name string) ([]*samplingv1.Document, error) {
 	if len(s.documents[name]) == 0 {
 		return nil, fmt.Errorf("document %s: %w", name, ErrNotFound)
@@ -69,27 +69,27 @@ func (s *State) Versions(name string) ([]*samplingv1.Document, error) {
 	return found, nil
 }
 
-// Changes gives the last version of each document that is not as in seen, in the order in which they came, and notes
-// them there by name. A document that was deleted is only given if it was seen before.
+// Changes returns the latest version of each document whose revision differs from seen, in revision
+// order, and updates seen. Deletions are returned only for documents in seen.
 func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Document {
-	var fresh []version
+	var changed []version
 	for name := range s.documents {
 		last := s.last(name)
 		before, known := seen[name]
 		if strings.HasPrefix(name, prefix) && before != last.revision && (known || !last.GetDeleted()) {
-			fresh = append(fresh, last)
+			changed = append(changed, last)
 		}
 	}
 	for name := range seen {
-		if _, known := s.documents[name]; !known { // deleted so long ago that it is forgotten
-			fresh = append(fresh, version{Document: &samplingv1.Document{Name: name, Deleted: true}})
+		if _, known := s.documents[name]; !known { // its tombstone was evicted
+			changed = append(changed, version{Document: &samplingv1.Document{Name: name, Deleted: true}})
 		}
 	}
-	slices.SortFunc(fresh, func(a, b version) int {
+	slices.SortFunc(changed, func(a, b version) int {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), strings.Compare(a.GetName(), b.GetName()))
 	})
-	out := make([]*samplingv1.Document, len(fresh))
-	for i, v := range fresh {
+	out := make([]*samplingv1.Document, len(changed))
+	for i, v := range changed {
 		if out[i] = v.Document; v.GetDeleted() {
 			delete(seen, v.GetName())
 		} else {
@@ -101,7 +101,7 @@ func (s *State) Changes(prefix string, seen map[string]uint64) []*samplingv1.Doc
 
 func (s *State) update(r *samplingv1.UpdateDocumentRequest) (*samplingv1.Document, error) {
 	last := s.last(r.GetName())
-	isNew := last.GetDeleted() && r.GetEtag() == "" // one that never was has no etag either
+	isNew := last.GetDeleted() && r.GetEtag() == "" // match already accepts an empty etag for unknown names
 	if err := last.match(r.GetName(), r.GetEtag()); err != nil && !isNew {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (s *State) remove(r *samplingv1.DeleteDocumentRequest) error {
 		return err
 	}
 	if r.GetName() == Policies {
-		return fmt.Errorf("document %s: %w: there have to be policies", Policies, ErrNeeded)
+		return fmt.Errorf("document %s %w: a policy set is required", Policies, ErrRequired)
 	}
 	_, err := s.append(&samplingv1.Document{Name: r.GetName(), Deleted: true})
 	return err
@@ -134,11 +134,11 @@ func (s *State) rollback(r *samplingv1.RollbackDocumentRequest) (*samplingv1.Doc
 		return nil, err
 	}
 	return s.append(&samplingv1.Document{
-		Name: r.GetName(), Content: old.GetContent(), Author: r.GetAuthor(), Comment: fmt.Sprintf("back to version %d", r.GetVersion()),
+		Name: r.GetName(), Content: old.GetContent(), Author: r.GetAuthor(), Comment: fmt.Sprintf("rollback to version %d", r.GetVersion()),
 	})
 }
 
-// last is zero for a document that never was.
+// last returns the latest version, or the zero value for an unknown document.
 func (s *State) last(name string) version {
 	if all := s.documents[name]; len(all) > 0 {
 		return all[len(all)-1]
@@ -146,40 +146,40 @@ func (s *State) last(name string) version {
 	return version{}
 }
 
-// match tells whether who names an etag has read the last version.
+// match returns ErrStale unless etag identifies v.
 func (v version) match(name, etag string) error {
 	if etag != v.GetEtag() {
-		return fmt.Errorf("document %s: %w: %q, want %q", name, ErrStale, etag, v.GetEtag())
+		return fmt.Errorf("document %s: %w: got %q, current is %q", name, ErrStale, etag, v.GetEtag())
 	}
 	return nil
 }
 
-// append makes d the last version of its document.
+// append adds d as the latest version of its document.
 func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	next, name := version{d, s.revision + 1}, d.GetName()
-	if err := s.makeRoom(name, next.bytes()); err != nil {
+	if err := s.reserve(name, next.bytes()); err != nil {
 		return nil, err
 	}
 	s.revision = next.revision
 	d.Version = s.last(name).GetVersion() + 1
-	d.UpdateTime = timestamppb.New(at(s.nanos))
-	// The sum tells contents apart that have the same revision in different lives of a cluster.
+	d.UpdateTime = timestamppb.New(unixTime(s.nanos))
+	// The checksum distinguishes equal revisions after a cluster is recreated.
 	d.Etag = fmt.Sprintf("%d-%08x", next.revision, crc32.Checksum([]byte(d.GetContent()), castagnoli()))
 	s.documents[name] = append(s.documents[name], next)
 	s.bytes += next.bytes()
-	most := maxVersions
+	limit := maxVersions
 	switch name {
 	case Thresholds:
-		most = maxOfThresholds
+		limit = maxThresholdVersions
 		s.epoch++
 	case Policies, Trial:
 		s.epoch++
 	}
-	if len(s.documents[name]) > most {
-		s.forget(name)
+	if len(s.documents[name]) > limit {
+		s.evict(name)
 	}
 	for s.bytes > maxBytes {
-		s.forget(s.oldest(func(all []version) uint64 {
+		s.evict(s.oldest(func(all []version) uint64 {
 			if len(all) == 1 {
 				return 0
 			}
@@ -189,35 +189,36 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	return d, nil
 }
 
-// makeRoom refuses what would not fit even without old versions, and forgets a deleted document for a new name.
-func (s *State) makeRoom(name string, bytes int) error {
+// reserve returns ErrFull if the version would not fit even after evicting all history. At the
+// document limit it evicts the oldest deleted document.
+func (s *State) reserve(name string, bytes int) error {
 	for other := range s.documents {
 		if other != name {
 			bytes += s.last(other).bytes()
 		}
 	}
 	if bytes > maxBytes {
-		return fmt.Errorf("document %s: %w: all would have %d bytes, want at most %d", name, ErrFull, bytes, maxBytes)
+		return fmt.Errorf("document %s: %w: total of %d bytes exceeds the limit of %d", name, ErrFull, bytes, maxBytes)
 	}
 	if len(s.documents[name]) > 0 || len(s.documents) < maxDocuments {
 		return nil
 	}
-	gone := s.oldest(func(all []version) uint64 {
+	deleted := s.oldest(func(all []version) uint64 {
 		if last := all[len(all)-1]; last.GetDeleted() {
 			return last.revision
 		}
 		return 0
 	})
-	if gone == "" {
-		return fmt.Errorf("document %s: %w: there are %d documents", name, ErrFull, maxDocuments)
+	if deleted == "" {
+		return fmt.Errorf("document %s: %w: limit is %d documents", name, ErrFull, maxDocuments)
 	}
-	for len(s.documents[gone]) > 0 {
-		s.forget(gone)
+	for len(s.documents[deleted]) > 0 {
+		s.evict(deleted)
 	}
 	return nil
 }
 
-// oldest names the document for which revision is the lowest; 0 means that it has to stay. "": all have.
+// oldest returns the name of the document with the lowest non-zero revision, or "".
 func (s *State) oldest(revision func([]version) uint64) string {
 	var found string
 	var lowest uint64
@@ -229,8 +230,8 @@ func (s *State) oldest(revision func([]version) uint64) string {
 	return found
 }
 
-// forget takes the first version from a document. It leaves the list as it is for a snapshot that reads it.
-func (s *State) forget(name string) {
+// evict removes a document's oldest version. It copies the slice, which a snapshot may share.
+func (s *State) evict(name string) {
 	s.bytes -= s.documents[name][0].bytes()
 	if s.documents[name] = slices.Clone(s.documents[name][1:]); len(s.documents[name]) == 0 {
 		delete(s.documents, name)

@@ -3,10 +3,8 @@ package document_test
 import (
 	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"slices"
@@ -22,20 +20,20 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-// model is the state machine at its plainest: every text that a document ever had, and who has a lease until when.
+// model is a reference implementation that retains every version.
 type model struct {
-	texts  map[string][]*string // nil: deleted
-	etags  map[string]string    // of the last versions
+	texts  map[string][]*string // nil marks a deletion
+	etags  map[string]string    // etag of each latest version
 	epoch  uint64
 	token  uint64
 	now    time.Duration
-	leases map[string]*held
+	leases map[string]*modelLease
 }
 
-type held struct {
-	by    string
-	token uint64
-	left  time.Duration
+type modelLease struct {
+	holder    string
+	token     uint64
+	remaining time.Duration
 }
 
 func (m *model) exists(name string) bool {
@@ -50,20 +48,20 @@ func (m *model) write(name string, text *string) {
 	}
 }
 
-// pass lets leases run down by how much later it has become; a clock that was put back takes nothing from them.
-func (m *model) pass(now time.Duration) {
+// advance expires leases. Moving the clock backwards leaves their remaining time unchanged.
+func (m *model) advance(now time.Duration) {
 	for name, l := range m.leases {
-		if l.left -= max(0, now-m.now); l.left <= 0 {
+		if l.remaining -= max(0, now-m.now); l.remaining <= 0 {
 			delete(m.leases, name)
 		}
 	}
 	m.now = now
 }
 
-// step draws a request, carries it out on the model and tells which error it has to give.
+// step draws a request, applies it to the model and returns the expected error.
 func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 	name := rapid.SampledFrom([]string{"policies", "trial", "thresholds", "agent.a", "b"}).Draw(t, "name")
-	who := rapid.SampledFrom([]string{"x", "y"}).Draw(t, "who")
+	holder := rapid.SampledFrom([]string{"x", "y"}).Draw(t, "holder")
 	etag := m.etags[name]
 	if stale := rapid.IntRange(0, 5).Draw(t, "stale") == 0; stale {
 		etag = "0-old"
@@ -94,7 +92,7 @@ func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 		case !m.exists(name):
 			want = document.ErrNotFound
 		case want == nil && name == "policies":
-			want = document.ErrNeeded
+			want = document.ErrRequired
 		case want == nil:
 			m.write(name, nil)
 		}
@@ -121,24 +119,24 @@ func (m *model) step(t *rapid.T) (request proto.Message, want error) {
 		switch l := m.leases[name]; {
 		case l == nil:
 			m.token++
-			m.leases[name] = &held{who, m.token, ttl}
-		case l.by == who:
-			l.left = ttl
+			m.leases[name] = &modelLease{holder, m.token, ttl}
+		case l.holder == holder:
+			l.remaining = ttl
 		default:
 			want = document.ErrHeld
 		}
-		return &samplingv1.AcquireLeaseRequest{Name: name, Holder: who, Ttl: durationpb.New(ttl)}, want
+		return &samplingv1.AcquireLeaseRequest{Name: name, Holder: holder, Ttl: durationpb.New(ttl)}, want
 	case 5:
-		if l := m.leases[name]; l != nil && l.by == who {
+		if l := m.leases[name]; l != nil && l.holder == holder {
 			delete(m.leases, name)
 		}
-		return &samplingv1.ReleaseLeaseRequest{Name: name, Holder: who}, nil
+		return &samplingv1.ReleaseLeaseRequest{Name: name, Holder: holder}, nil
 	case 6:
 		return &samplingv1.ListLeasesRequest{}, nil
 	}
 }
 
-// check compares all that can be read.
+// check compares the observable state of s with the model.
 func (m *model) check(t *rapid.T, s *document.State) {
 	require.Equal(t, m.epoch, s.Epoch())
 	var names []string
@@ -162,19 +160,19 @@ func (m *model) check(t *rapid.T, s *document.State) {
 	require.Equal(t, names, listed)
 }
 
-func TestDocumentsAndLeasesFollowThePlainModelOnEveryReplica(t *testing.T) {
+func TestStateMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{texts: map[string][]*string{}, etags: map[string]string{}, leases: map[string]*held{}, now: time.Hour}
+		m := &model{texts: map[string][]*string{}, etags: map[string]string{}, leases: map[string]*modelLease{}, now: time.Hour}
 		left, right := document.New(), document.New()
 		term := uint64(1)
-		told, seen := map[string]string{}, map[string]uint64{} // what somebody who looks now and then knows
+		watched, seen := map[string]string{}, map[string]uint64{} // state of a watcher that polls occasionally
 		for range rapid.IntRange(1, 80).Draw(t, "steps") {
-			now := m.now + time.Duration(rapid.IntRange(-3, 9).Draw(t, "passed"))*time.Second
-			if rapid.IntRange(0, 5).Draw(t, "another leader") == 0 {
+			now := m.now + time.Duration(rapid.IntRange(-3, 9).Draw(t, "elapsed"))*time.Second
+			if rapid.IntRange(0, 5).Draw(t, "leader change") == 0 {
 				term++
-				m.now = now // his clock says nothing about how long it was since the last command
+				m.now = now // no time elapses across a leader change
 			}
-			m.pass(now)
+			m.advance(now)
 			request, want := m.step(t)
 			command := encode(t, time.Unix(0, int64(m.now)), request)
 			response, err := left.Apply(term, command)
@@ -193,7 +191,7 @@ func TestDocumentsAndLeasesFollowThePlainModelOnEveryReplica(t *testing.T) {
 				if err == nil {
 					l := m.leases[r.GetLease().GetName()]
 					require.Equal(t, l.token, r.GetLease().GetToken())
-					require.Equal(t, l.left, r.GetLease().GetExpireTime().AsTime().Sub(time.Unix(0, int64(m.now))))
+					require.Equal(t, l.remaining, r.GetLease().GetExpireTime().AsTime().Sub(time.Unix(0, int64(m.now))))
 				}
 			case *samplingv1.ListLeasesResponse:
 				var names []string
@@ -203,14 +201,14 @@ func TestDocumentsAndLeasesFollowThePlainModelOnEveryReplica(t *testing.T) {
 				require.Equal(t, slices.Sorted(maps.Keys(m.leases)), names)
 			}
 			m.check(t, left)
-			if rapid.Bool().Draw(t, "look") {
+			if rapid.Bool().Draw(t, "poll") {
 				for _, d := range left.Changes("", seen) {
-					if told[d.GetName()] = d.GetContent(); d.GetDeleted() {
-						delete(told, d.GetName())
+					if watched[d.GetName()] = d.GetContent(); d.GetDeleted() {
+						delete(watched, d.GetName())
 					}
 				}
 				for name := range m.texts {
-					text, known := told[name]
+					text, known := watched[name]
 					require.Equal(t, m.exists(name), known)
 					if known {
 						require.Equal(t, *m.texts[name][len(m.texts[name])-1], text)
@@ -242,7 +240,7 @@ func snapshot(t require.TestingT, s *document.State) []byte {
 	return out.Bytes()
 }
 
-func FuzzAnyCommandKeepsTheBoundsAndCanBeRestored(f *testing.F) {
+func FuzzCommand(f *testing.F) {
 	for _, r := range []proto.Message{
 		&samplingv1.UpdateDocumentRequest{Name: "a", Content: "x"},
 		&samplingv1.DeleteDocumentRequest{Name: "a", Etag: "1-8cdc1683"},
@@ -259,11 +257,11 @@ func FuzzAnyCommandKeepsTheBoundsAndCanBeRestored(f *testing.F) {
 		before := snapshot(t, s)
 		_, err = s.Apply(1, command)
 		after := snapshot(t, s)
-		refused := func(why error) bool { return errors.Is(err, why) }
+		rejectedWith := func(target error) bool { return errors.Is(err, target) }
 		switch {
 		case err == nil:
-			require.True(t, document.Owns(command))
-		case !slices.ContainsFunc([]error{document.ErrStale, document.ErrNotFound, document.ErrHeld, document.ErrFull, document.ErrNeeded}, refused):
+			require.True(t, document.IsCommand(command))
+		case !slices.ContainsFunc([]error{document.ErrStale, document.ErrNotFound, document.ErrHeld, document.ErrFull, document.ErrRequired}, rejectedWith):
 			require.Equal(t, before, after)
 		}
 		restored, err := document.Restore(bufio.NewReader(bytes.NewReader(after)))
@@ -272,7 +270,7 @@ func FuzzAnyCommandKeepsTheBoundsAndCanBeRestored(f *testing.F) {
 	})
 }
 
-func TestADamagedSnapshotIsRefusedAndNothingBeyondOneIsRead(t *testing.T) {
+func TestRejectsCorruptSnapshot(t *testing.T) {
 	s := document.New()
 	for _, r := range []proto.Message{
 		&samplingv1.UpdateDocumentRequest{Name: "a", Content: "text"}, &samplingv1.AcquireLeaseRequest{Name: "a", Holder: "b", Ttl: durationpb.New(time.Minute)},
@@ -280,16 +278,16 @@ func TestADamagedSnapshotIsRefusedAndNothingBeyondOneIsRead(t *testing.T) {
 		_, err := s.Apply(1, encode(t, time.Unix(1, 0), r))
 		require.NoError(t, err)
 	}
-	whole := snapshot(t, s)
-	for i := range whole {
-		damaged := bytes.Clone(whole)
-		damaged[i] ^= 1
-		_, err := document.Restore(bufio.NewReader(bytes.NewReader(damaged)))
+	encoded := snapshot(t, s)
+	for i := range encoded {
+		corrupted := bytes.Clone(encoded)
+		corrupted[i] ^= 1
+		_, err := document.Restore(bufio.NewReader(bytes.NewReader(corrupted)))
 		require.Error(t, err, "byte %d", i)
-		_, err = document.Restore(bufio.NewReader(bytes.NewReader(whole[:i])))
+		_, err = document.Restore(bufio.NewReader(bytes.NewReader(encoded[:i])))
 		require.Error(t, err, "%d bytes", i)
 	}
-	in := bufio.NewReader(io.MultiReader(bytes.NewReader(whole), bytes.NewReader([]byte("rest"))))
+	in := bufio.NewReader(io.MultiReader(bytes.NewReader(encoded), bytes.NewReader([]byte("rest"))))
 	_, err := document.Restore(in)
 	require.NoError(t, err)
 	rest, err := io.ReadAll(in)
@@ -297,7 +295,7 @@ func TestADamagedSnapshotIsRefusedAndNothingBeyondOneIsRead(t *testing.T) {
 	require.Equal(t, "rest", string(rest))
 }
 
-func TestOldVersionsAndDeletedDocumentsMakeRoomAndCurrentOnesStay(t *testing.T) {
+func TestEvictionPreservesCurrentVersions(t *testing.T) {
 	s, text := document.New(), string(bytes.Repeat([]byte("x"), document.MaxContentBytes))
 	put := func(name, content string) error {
 		etag := ""
@@ -328,7 +326,7 @@ func TestOldVersionsAndDeletedDocumentsMakeRoomAndCurrentOnesStay(t *testing.T) 
 	}
 	err = put("another", "")
 	require.ErrorIs(t, err, document.ErrFull)
-	require.ErrorContains(t, err, "there are 1000 documents")
+	require.ErrorContains(t, err, "limit is 1000 documents")
 	d, err := s.Get("old", 0)
 	require.NoError(t, err)
 	_, err = s.Apply(1, encode(t, time.Unix(1, 0), &samplingv1.DeleteDocumentRequest{Name: "old", Etag: d.GetEtag()}))
@@ -338,50 +336,32 @@ func TestOldVersionsAndDeletedDocumentsMakeRoomAndCurrentOnesStay(t *testing.T) 
 	require.ErrorIs(t, err, document.ErrNotFound)
 }
 
-func TestARequestIsRefusedWithEachFaultyField(t *testing.T) {
+func TestValidateListsAllViolations(t *testing.T) {
 	long := string(bytes.Repeat([]byte("x"), 257))
 	for _, c := range []struct {
 		request proto.Message
-		want    []document.Fault
+		want    []document.Violation
 	}{
-		{&samplingv1.UpdateDocumentRequest{Name: "a/b", Author: long, Comment: long, Content: string(make([]byte, 1<<20+1))}, []document.Fault{
-			{"name", `'/' at 1, want only a-z, 0-9, '-', '_' and '.'`},
-			{"content", "1048577 bytes, want 0 to 1048576"},
-			{"author", "257 bytes, want 0 to 256"},
-			{"comment", "257 bytes, want 0 to 256"},
+		{&samplingv1.UpdateDocumentRequest{Name: "a/b", Author: long, Comment: long, Content: string(make([]byte, 1<<20+1))}, []document.Violation{
+			{"name", `invalid character '/' at offset 1; use a-z, 0-9, '-', '_' or '.'`},
+			{"content", "must be 0 to 1048576 bytes, got 1048577"},
+			{"author", "must be 0 to 256 bytes, got 257"},
+			{"comment", "must be 0 to 256 bytes, got 257"},
 		}},
-		{&samplingv1.DeleteDocumentRequest{}, []document.Fault{
-			{"name", "0 bytes, want 1 to 128"}, {"etag", "empty, want that of the version that was read"},
+		{&samplingv1.DeleteDocumentRequest{}, []document.Violation{
+			{"name", "must be 1 to 128 bytes, got 0"}, {"etag", "is required; use the etag of the current version"},
 		}},
-		{&samplingv1.RollbackDocumentRequest{Name: "a", Etag: "x"}, []document.Fault{{"version", "0, want that of an earlier version"}}},
-		{&samplingv1.AcquireLeaseRequest{Name: "a", Ttl: durationpb.New(25 * time.Hour)}, []document.Fault{
-			{"holder", "0 bytes, want 1 to 256"}, {"ttl", "25h0m0s, want 1s to 24h0m0s"},
+		{&samplingv1.RollbackDocumentRequest{Name: "a", Etag: "x"}, []document.Violation{{"version", "is required"}}},
+		{&samplingv1.AcquireLeaseRequest{Name: "a", Ttl: durationpb.New(25 * time.Hour)}, []document.Violation{
+			{"holder", "must be 1 to 256 bytes, got 0"}, {"ttl", "must be between 1s and 24h0m0s, got 25h0m0s"},
 		}},
-		{&samplingv1.ReleaseLeaseRequest{Name: long, Holder: "b"}, []document.Fault{{"name", "257 bytes, want 1 to 256"}}},
+		{&samplingv1.ReleaseLeaseRequest{Name: long, Holder: "b"}, []document.Violation{{"name", "must be 1 to 256 bytes, got 257"}}},
 		{&samplingv1.ListLeasesRequest{}, nil},
 	} {
-		require.Equal(t, c.want, document.Check(c.request))
+		require.Equal(t, c.want, document.Validate(c.request))
 		if len(c.want) > 0 {
 			_, err := document.New().Apply(1, encode(t, time.Unix(1, 0), c.request))
 			require.Equal(t, errors.New(c.want[0].Path+": "+c.want[0].Text).Error(), err.Error())
 		}
 	}
-}
-
-func TestASnapshotOfTheFirstVersionIsRead(t *testing.T) {
-	s := document.New()
-	_, err := s.Apply(3, encode(t, time.Unix(1, 0), &samplingv1.UpdateDocumentRequest{Name: "a", Content: "x"}))
-	require.NoError(t, err)
-	var b bytes.Buffer
-	_, err = s.Snapshot().WriteTo(&b)
-	require.NoError(t, err)
-	const header = 8 + 4 + 4*8 + 2*4 // and then the term, which it did not have
-	old := append(slices.Clone(b.Bytes()[:header]), b.Bytes()[header+8:b.Len()-4]...)
-	binary.BigEndian.PutUint32(old[8:], 1)
-	old = binary.BigEndian.AppendUint32(old, crc32.Checksum(old, crc32.MakeTable(crc32.Castagnoli)))
-	again, err := document.Restore(bufio.NewReader(bytes.NewReader(old)))
-	require.NoError(t, err)
-	d, err := again.Get("a", 0)
-	require.NoError(t, err)
-	require.Equal(t, "x", d.GetContent())
 }

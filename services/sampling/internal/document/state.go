@@ -10,51 +10,52 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Names of the documents that an epoch is made of.
+// Names of the documents whose changes start a new epoch.
 const (
 	Policies   = "policies"
 	Trial      = "trial"
 	Thresholds = "thresholds"
 )
 
-// What keeps a request from being carried out. The error that wraps one of these says which document or lease.
+// Errors returned by State, wrapped with the name of the document or lease.
 var (
 	ErrNotFound = errors.New("not found")
-	ErrStale    = errors.New("the etag is not the current one")
-	ErrHeld     = errors.New("held by another")
-	ErrFull     = errors.New("no room")
-	ErrNeeded   = errors.New("cannot be deleted")
+	ErrStale    = errors.New("etag mismatch")
+	ErrHeld     = errors.New("already held")
+	ErrFull     = errors.New("capacity exceeded")
+	ErrRequired = errors.New("cannot be deleted")
 )
 
-// State is the replicated state. It is not safe for concurrent use while it changes. Documents that it gives out do not
-// change, and must not be changed.
+// State holds the replicated documents and leases. Apply must not run concurrently with any other
+// method. Returned documents are shared and must not be modified.
 type State struct {
-	revision  uint64 // counts the changes of documents
+	revision  uint64 // incremented by every document change
 	epoch     uint64
-	token     uint64 // the last that was given out
-	nanos     int64  // the time, as of the last command
-	term      uint64 // of the leader who said it
-	bytes     int    // of all versions
+	token     uint64 // most recently issued fencing token
+	nanos     int64  // Unix time of the last command
+	term      uint64 // Raft term of the last command
+	bytes     int    // total size of all versions
 	documents map[string][]version
 	leases    map[string]lease
 }
 
-// New makes the state before the first command.
+// New returns an empty State.
 func New() *State {
 	return &State{documents: map[string][]version{}, leases: map[string]lease{}}
 }
 
-// Epoch numbers what is judged by; 0: nothing yet.
+// Epoch returns the current policy epoch, or 0 before the first policy set.
 func (s *State) Epoch() uint64 { return s.epoch }
 
-// Apply carries out a command of a leader's term and gives the response to its request. It keeps nothing of the command's memory.
+// Apply executes a command committed in the given term and returns its response. It does not retain
+// command.
 func (s *State) Apply(term uint64, command []byte) (proto.Message, error) {
 	nanos, request, err := decode(command)
 	if err != nil {
 		return nil, err
 	}
-	if faults := Check(request); len(faults) > 0 {
-		return nil, fmt.Errorf("%s: %s", faults[0].Path, faults[0].Text)
+	if violations := Validate(request); len(violations) > 0 {
+		return nil, fmt.Errorf("%s: %s", violations[0].Path, violations[0].Text)
 	}
 	s.advance(term, nanos)
 	switch r := request.(type) {
@@ -73,13 +74,13 @@ func (s *State) Apply(term uint64, command []byte) (proto.Message, error) {
 		s.release(r)
 		return &samplingv1.ReleaseLeaseResponse{}, nil
 	case *samplingv1.ListLeasesRequest:
-		return &samplingv1.ListLeasesResponse{Leases: s.held(r.GetPrefix())}, nil
+		return &samplingv1.ListLeasesResponse{Leases: s.listLeases(r.GetPrefix())}, nil
 	}
-	return nil, fmt.Errorf("command carries a %T", request)
+	return nil, fmt.Errorf("unsupported request type %T", request)
 }
 
-// advance sets the time, and ends the leases that it has passed. How much of it passed between two leaders nobody knows, so that nothing
-// counts: a lease that lasts longer does no harm, and one that ends before its holder thinks so may.
+// advance updates the clock and expires leases. No time elapses across a leader change, because the
+// clocks are not comparable and extending a lease is safer than ending it early.
 func (s *State) advance(term uint64, nanos int64) {
 	shift := min(0, nanos-s.nanos)
 	if term != s.term {
@@ -87,7 +88,7 @@ func (s *State) advance(term uint64, nanos int64) {
 	}
 	s.nanos, s.term = nanos, term
 	for name, l := range s.leases {
-		if l.end += shift; l.end <= nanos {
+		if l.expiry += shift; l.expiry <= nanos {
 			delete(s.leases, name)
 			continue
 		}
@@ -95,4 +96,4 @@ func (s *State) advance(term uint64, nanos int64) {
 	}
 }
 
-func at(nanos int64) time.Time { return time.Unix(0, nanos).UTC() }
+func unixTime(nanos int64) time.Time { return time.Unix(0, nanos).UTC() }

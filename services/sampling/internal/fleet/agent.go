@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	offerAgain    = 30 * time.Second
-	silence       = 90 * time.Second // three polls missed
-	maxAttributes = 64
-	maxTextBytes  = 1 << 10 // of what an agent says; the rest is cut off
+	offerRetryInterval = 30 * time.Second
+	pollTimeout        = 90 * time.Second // three missed polls
+	maxAttributes      = 64
+	maxTextBytes       = 1 << 10 // longer strings from agents are truncated
 )
 
-// agent is what one has told.
+// agent holds the last reported state of an agent.
 type agent struct {
 	sequence     uint64
 	capabilities uint64
@@ -34,17 +34,17 @@ type agent struct {
 	healthy      bool
 	healthError  string
 	effective    string
-	held         bool // by an open connection
-	left         bool // it said so, or its connection was closed
-	seen         time.Time
+	persistent   bool // has an open WebSocket
+	disconnected bool // sent a disconnect message or closed its connection
+	lastSeen     time.Time
 
-	offered   []byte // the hash of what it was last sent
+	offered   []byte // hash of the last configuration sent
 	offeredAt time.Time
 }
 
-// take notes what a message says; what it leaves out has not changed.
-func (a *agent) take(m *protobufs.AgentToServer, now time.Time) {
-	a.sequence, a.seen, a.left = m.GetSequenceNum(), now, false
+// update merges a message into the state. Omitted fields are unchanged.
+func (a *agent) update(m *protobufs.AgentToServer, now time.Time) {
+	a.sequence, a.lastSeen, a.disconnected = m.GetSequenceNum(), now, false
 	if m.GetCapabilities() != 0 {
 		a.capabilities = m.GetCapabilities()
 	}
@@ -52,52 +52,56 @@ func (a *agent) take(m *protobufs.AgentToServer, now time.Time) {
 		a.attributes = map[string]string{}
 		for _, kv := range slices.Concat(d.GetIdentifyingAttributes(), d.GetNonIdentifyingAttributes()) {
 			if len(a.attributes) < maxAttributes {
-				a.attributes[clip(kv.GetKey())] = clip(text(kv.GetValue()))
+				a.attributes[truncate(kv.GetKey())] = truncate(formatValue(kv.GetValue()))
 			}
 		}
 	}
 	if s := m.GetRemoteConfigStatus(); s != nil {
 		a.status = &protobufs.RemoteConfigStatus{
-			LastRemoteConfigHash: s.GetLastRemoteConfigHash(), Status: s.GetStatus(), ErrorMessage: clip(s.GetErrorMessage()),
+			LastRemoteConfigHash: s.GetLastRemoteConfigHash(), Status: s.GetStatus(), ErrorMessage: truncate(s.GetErrorMessage()),
 		}
 		if len(s.GetLastRemoteConfigHash()) > sha256.Size {
-			a.status.LastRemoteConfigHash = nil // none of ours
+			a.status.LastRemoteConfigHash = nil // too long to be one of our hashes
 		}
 	}
 	if h := m.GetHealth(); h != nil {
-		a.healthy, a.healthError = h.GetHealthy(), clip(h.GetLastError())
+		a.healthy, a.healthError = h.GetHealthy(), truncate(h.GetLastError())
 	}
 	if e := m.GetEffectiveConfig(); e != nil {
 		a.effective = effectiveHash(e.GetConfigMap().GetConfigMap())
 	}
 }
 
-// wants tells whether a configuration is to be sent.
-func (a *agent) wants(hash []byte, now time.Time) bool {
+// needsConfig reports whether the configuration with this hash should be sent.
+func (a *agent) needsConfig(hash []byte, now time.Time) bool {
 	switch {
-	case hash == nil, !a.can(protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig),
+	case hash == nil, !a.hasCapability(protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig),
 		bytes.Equal(hash, a.status.GetLastRemoteConfigHash()):
 		return false
 	case !bytes.Equal(hash, a.offered):
 		return true
 	}
-	return a.can(protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig) && now.Sub(a.offeredAt) >= offerAgain
+	return a.hasCapability(protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig) && now.Sub(a.offeredAt) >= offerRetryInterval
 }
 
-func (a *agent) can(c protobufs.AgentCapabilities) bool { return a.capabilities&uint64(c) != 0 }
+func (a *agent) hasCapability(c protobufs.AgentCapabilities) bool {
+	return a.capabilities&uint64(c) != 0
+}
 
-func (a *agent) connected(now time.Time) bool { return a.held || !a.left && now.Sub(a.seen) < silence }
+func (a *agent) connected(now time.Time) bool {
+	return a.persistent || !a.disconnected && now.Sub(a.lastSeen) < pollTimeout
+}
 
-func (a *agent) message(id ID, sources []source, now time.Time) *samplingv1.Agent {
+func (a *agent) toProto(id ID, sources []source, now time.Time) *samplingv1.Agent {
 	m := &samplingv1.Agent{
-		InstanceId: id.String(), Attributes: maps.Clone(a.attributes), Connected: a.connected(now), LastSeenTime: timestamppb.New(a.seen),
+		InstanceId: id.String(), Attributes: maps.Clone(a.attributes), Connected: a.connected(now), LastSeenTime: timestamppb.New(a.lastSeen),
 		EffectiveConfigHash: a.effective, Healthy: a.healthy, HealthError: a.healthError,
 	}
 	for _, s := range sources {
 		m.Documents = append(m.Documents, Prefix+s.name)
 	}
 	hash := configHash(sources)
-	if hash == nil || !a.can(protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig) {
+	if hash == nil || !a.hasCapability(protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig) {
 		return m
 	}
 	m.ConfigState = samplingv1.ConfigState_CONFIG_STATE_OFFERED
@@ -115,14 +119,15 @@ func (a *agent) message(id ID, sources []source, now time.Time) *samplingv1.Agen
 	return m
 }
 
-// configHash is nil for no sources. Equal texts have equal hashes, so one that is rolled back is known again.
+// configHash hashes names and contents, so a rollback restores the earlier hash. It returns nil if
+// there are no sources.
 func configHash(sources []source) []byte {
 	if len(sources) == 0 {
 		return nil
 	}
 	h := sha256.New()
 	for _, s := range sources {
-		h.Write([]byte(s.name + "\n")) // which names cannot have
+		h.Write([]byte(s.name + "\n")) // names cannot contain newlines
 		h.Write(s.sum[:])
 	}
 	return h.Sum(nil)
@@ -139,7 +144,7 @@ func effectiveHash(files map[string]*protobufs.AgentConfigObject) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-func text(value *protobufs.AnyValue) string {
+func formatValue(value *protobufs.AnyValue) string {
 	switch v := value.GetValue().(type) {
 	case *protobufs.AnyValue_StringValue:
 		return v.StringValue
@@ -163,7 +168,7 @@ func text(value *protobufs.AnyValue) string {
 	return out.String()
 }
 
-func clip(s string) string {
+func truncate(s string) string {
 	if len(s) > maxTextBytes {
 		s = s[:maxTextBytes]
 	}

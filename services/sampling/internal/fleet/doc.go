@@ -1,15 +1,13 @@
-// Package fleet is what a voter knows of the agents that talk to it over OpAMP, and what it answers them. It reads no clock
-// and does no I/O.
+// Package fleet tracks OpAMP agents and computes the responses to their messages. It does no I/O
+// and reads no clock. See https://opentelemetry.io/docs/specs/opamp.
 //
-//	unknown ─ first message ─► known, asked for its full state if that was not in it
-//	known ─ its documents differ from what it has ─► OFFERED ─► APPLYING ─► APPLIED or FAILED
+// A configuration moves from OFFERED through APPLYING to APPLIED or FAILED.
 //
 // Invariants:
-//   - An agent is offered what is meant for it until it says that it has got it, at most every offerAgain; one that does
-//     not report on configurations gets each once. So neither a lost answer nor an agent that refuses makes a loop.
-//   - A message that does not follow the one before it is answered with a request for the full state.
-//   - When nothing is meant for an agent any more, it keeps what it has.
-//   - At most maxAgents are known; one that left makes room for a new one, and without any, new ones are told to come later.
-//
-// The protocol is OpAMP, opentelemetry.io/docs/specs/opamp.
+//   - An offer is repeated at most every 30 seconds until the agent reports its status, even a
+//     failure. Agents that do not report status receive each configuration once.
+//   - After a sequence gap, or a first message without a description, the server requests the
+//     agent's full state.
+//   - An agent that no longer matches any document keeps its configuration.
+//   - At maxAgents, a new agent replaces a disconnected one or is told to retry later.
 package fleet

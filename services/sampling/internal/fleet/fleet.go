@@ -16,27 +16,28 @@ import (
 
 const (
 	maxAgents  = 10_000
-	comeLater  = 30 * time.Second
+	retryAfter = 30 * time.Second
 	serverCaps = protobufs.ServerCapabilities_ServerCapabilities_AcceptsStatus |
 		protobufs.ServerCapabilities_ServerCapabilities_OffersRemoteConfig |
 		protobufs.ServerCapabilities_ServerCapabilities_AcceptsEffectiveConfig
 )
 
-// ID is the instance id that an agent gives itself.
+// ID is an agent's self-assigned instance UID.
 type ID [16]byte
 
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// Fleet is the agents that a voter knows. It is not safe for concurrent use.
+// Fleet tracks the agents of one voter. It is not safe for concurrent use.
 type Fleet struct {
 	sources []source
 	agents  map[ID]*agent
 }
 
-// New makes a fleet without agents and documents.
+// New returns an empty Fleet.
 func New() *Fleet { return &Fleet{agents: map[ID]*agent{}} }
 
-// SetDocuments replaces what agents are offered. Documents that Check refuses are meant for nobody.
+// SetDocuments replaces the available configurations. Documents with an invalid selector are
+// ignored.
 func (f *Fleet) SetDocuments(documents []*samplingv1.Document) {
 	f.sources = nil
 	for _, d := range documents {
@@ -47,44 +48,44 @@ func (f *Fleet) SetDocuments(documents []*samplingv1.Document) {
 	slices.SortFunc(f.sources, func(a, b source) int { return strings.Compare(a.name, b.name) })
 }
 
-// Receive notes what an agent says and gives the answer. held tells that the connection stays open, until Leave. The id is
-// zero when the message has none.
-func (f *Fleet) Receive(m *protobufs.AgentToServer, held bool, now time.Time) (ID, *protobufs.ServerToAgent) {
-	answer := &protobufs.ServerToAgent{InstanceUid: m.GetInstanceUid(), Capabilities: uint64(serverCaps)}
+// Receive processes a message and returns the agent's ID, which is zero if the message is rejected,
+// and the response. A persistent connection counts as open until Disconnect.
+func (f *Fleet) Receive(m *protobufs.AgentToServer, persistent bool, now time.Time) (ID, *protobufs.ServerToAgent) {
+	response := &protobufs.ServerToAgent{InstanceUid: m.GetInstanceUid(), Capabilities: uint64(serverCaps)}
 	if len(m.GetInstanceUid()) != len(ID{}) {
-		answer.ErrorResponse = &protobufs.ServerErrorResponse{
+		response.ErrorResponse = &protobufs.ServerErrorResponse{
 			Type:         protobufs.ServerErrorResponseType_ServerErrorResponseType_BadRequest,
-			ErrorMessage: fmt.Sprintf("instance_uid: %d bytes, want %d", len(m.GetInstanceUid()), len(ID{})),
+			ErrorMessage: fmt.Sprintf("instance_uid must be %d bytes, got %d", len(ID{}), len(m.GetInstanceUid())),
 		}
-		return ID{}, answer
+		return ID{}, response
 	}
 	id := ID(m.GetInstanceUid())
 	a, known := f.agents[id]
 	if !known {
-		if !f.makeRoom(now) {
-			answer.ErrorResponse = &protobufs.ServerErrorResponse{
+		if !f.reserve(now) {
+			response.ErrorResponse = &protobufs.ServerErrorResponse{
 				Type:         protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable,
-				ErrorMessage: fmt.Sprintf("there are %d agents", maxAgents),
-				Details:      &protobufs.ServerErrorResponse_RetryInfo{RetryInfo: &protobufs.RetryInfo{RetryAfterNanoseconds: uint64(comeLater)}},
+				ErrorMessage: fmt.Sprintf("limit of %d agents reached", maxAgents),
+				Details:      &protobufs.ServerErrorResponse_RetryInfo{RetryInfo: &protobufs.RetryInfo{RetryAfterNanoseconds: uint64(retryAfter)}},
 			}
-			return ID{}, answer
+			return ID{}, response
 		}
 		a = &agent{}
 		f.agents[id] = a
 	}
-	follows := m.GetSequenceNum() == a.sequence+1
-	if a.take(m, now); known && !follows || !known && m.GetAgentDescription() == nil {
-		answer.Flags = uint64(protobufs.ServerToAgentFlags_ServerToAgentFlags_ReportFullState)
+	inSequence := m.GetSequenceNum() == a.sequence+1
+	if a.update(m, now); known && !inSequence || !known && m.GetAgentDescription() == nil {
+		response.Flags = uint64(protobufs.ServerToAgentFlags_ServerToAgentFlags_ReportFullState)
 	}
-	if a.held = held; m.GetAgentDisconnect() != nil {
-		f.Leave(id)
-		return id, answer
+	if a.persistent = persistent; m.GetAgentDisconnect() != nil {
+		f.Disconnect(id)
+		return id, response
 	}
-	answer.RemoteConfig = f.offer(a, now)
-	return id, answer
+	response.RemoteConfig = f.offer(a, now)
+	return id, response
 }
 
-// Offer gives what an agent is to be told without having asked; nil: nothing.
+// Offer returns a configuration message to push to an agent, or nil if none is due.
 func (f *Fleet) Offer(id ID, now time.Time) *protobufs.ServerToAgent {
 	a, known := f.agents[id]
 	if !known {
@@ -97,14 +98,14 @@ func (f *Fleet) Offer(id ID, now time.Time) *protobufs.ServerToAgent {
 	return &protobufs.ServerToAgent{InstanceUid: id[:], Capabilities: uint64(serverCaps), RemoteConfig: config}
 }
 
-// Leave notes that an agent has gone.
-func (f *Fleet) Leave(id ID) {
+// Disconnect marks an agent as disconnected.
+func (f *Fleet) Disconnect(id ID) {
 	if a, known := f.agents[id]; known {
-		a.held, a.left = false, true
+		a.persistent, a.disconnected = false, true
 	}
 }
 
-// List gives up to n agents whose ids come after the given text, in their order.
+// List returns up to n agents whose hexadecimal IDs sort after the given ID, in order.
 func (f *Fleet) List(after string, n int, now time.Time) []*samplingv1.Agent {
 	ids := slices.SortedFunc(maps.Keys(f.agents), func(a, b ID) int { return slices.Compare(a[:], b[:]) })
 	from, _ := slices.BinarySearchFunc(ids, after, func(id ID, after string) int {
@@ -113,15 +114,15 @@ func (f *Fleet) List(after string, n int, now time.Time) []*samplingv1.Agent {
 	var out []*samplingv1.Agent
 	for _, id := range ids[from:min(len(ids), from+n)] {
 		a := f.agents[id]
-		out = append(out, a.message(id, f.meantFor(a), now))
+		out = append(out, a.toProto(id, f.sourcesFor(a), now))
 	}
 	return out
 }
 
 func (f *Fleet) offer(a *agent, now time.Time) *protobufs.AgentRemoteConfig {
-	sources := f.meantFor(a)
+	sources := f.sourcesFor(a)
 	hash := configHash(sources)
-	if !a.wants(hash, now) {
+	if !a.needsConfig(hash, now) {
 		return nil
 	}
 	a.offered, a.offeredAt = hash, now
@@ -132,33 +133,34 @@ func (f *Fleet) offer(a *agent, now time.Time) *protobufs.AgentRemoteConfig {
 	return &protobufs.AgentRemoteConfig{Config: &protobufs.AgentConfigMap{ConfigMap: files}, ConfigHash: hash}
 }
 
-func (f *Fleet) meantFor(a *agent) []source {
+func (f *Fleet) sourcesFor(a *agent) []source {
 	if a.attributes == nil {
-		return nil // it has not said yet what it is
+		return nil // no description received yet
 	}
-	var fit []source
+	var matching []source
 	for _, s := range f.sources {
-		if s.fits(a.attributes) {
-			fit = append(fit, s)
+		if s.matches(a.attributes) {
+			matching = append(matching, s)
 		}
 	}
-	return fit
+	return matching
 }
 
-// makeRoom forgets the agent that was silent for longest, if there are too many.
-func (f *Fleet) makeRoom(now time.Time) bool {
+// reserve reports whether another agent fits, evicting the least recently seen disconnected one if
+// necessary.
+func (f *Fleet) reserve(now time.Time) bool {
 	if len(f.agents) < maxAgents {
 		return true
 	}
 	var oldest *agent
-	var its ID
+	var oldestID ID
 	for id, a := range f.agents {
-		if !a.connected(now) && (oldest == nil || a.seen.Before(oldest.seen)) {
-			oldest, its = a, id
+		if !a.connected(now) && (oldest == nil || a.lastSeen.Before(oldest.lastSeen)) {
+			oldest, oldestID = a, id
 		}
 	}
 	if oldest != nil {
-		delete(f.agents, its)
+		delete(f.agents, oldestID)
 	}
 	return len(f.agents) < maxAgents
 }

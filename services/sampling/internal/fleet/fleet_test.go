@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	takes   = protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig
-	reports = takes | protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig
+	accepts = protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig
+	reports = accepts | protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig
 	full    = uint64(protobufs.ServerToAgentFlags_ServerToAgentFlags_ReportFullState)
 )
 
@@ -29,10 +29,10 @@ func value(s string) *protobufs.AnyValue {
 	return &protobufs.AnyValue{Value: &protobufs.AnyValue_StringValue{StringValue: s}}
 }
 
-// hello is the first message of a collector.
-func hello(n int, can protobufs.AgentCapabilities) *protobufs.AgentToServer {
+// hello returns an agent's first message.
+func hello(n int, capabilities protobufs.AgentCapabilities) *protobufs.AgentToServer {
 	return &protobufs.AgentToServer{
-		InstanceUid: uid(n), SequenceNum: 1, Capabilities: uint64(can),
+		InstanceUid: uid(n), SequenceNum: 1, Capabilities: uint64(capabilities),
 		AgentDescription: &protobufs.AgentDescription{
 			IdentifyingAttributes: []*protobufs.KeyValue{{Key: "service.name", Value: value("collector")}},
 			NonIdentifyingAttributes: []*protobufs.KeyValue{
@@ -53,9 +53,9 @@ func documents(contents map[string]string) (all []*samplingv1.Document) {
 	return all
 }
 
-func TestADocumentGoesToTheAgentsThatItsFirstLineOrItsNameSays(t *testing.T) {
-	for content, fits := range map[string]bool{
-		"a: 1":                                       false, // the name is another service's
+func TestDocumentSelectors(t *testing.T) {
+	for content, matches := range map[string]bool{
+		"a: 1":                                       false, // without a selector, the name must match service.name
 		"# agents: *\na: 1":                          true,
 		"# agents: service.name=collector":           true,
 		"# agents: env = prod, cores=4\r\na: 1":      true,
@@ -65,42 +65,42 @@ func TestADocumentGoesToTheAgentsThatItsFirstLineOrItsNameSays(t *testing.T) {
 	} {
 		f := fleet.New()
 		f.SetDocuments(documents(map[string]string{"other": content, "collector": `{"b": 2}`}))
-		_, answer := f.Receive(hello(1, reports), true, time.Unix(1, 0))
-		files := answer.GetRemoteConfig().GetConfig().GetConfigMap()
+		_, response := f.Receive(hello(1, reports), true, time.Unix(1, 0))
+		files := response.GetRemoteConfig().GetConfig().GetConfigMap()
 		require.Equal(t, "application/json", files["collector"].GetContentType())
-		if !fits {
+		if !matches {
 			require.Len(t, files, 1, content)
 			continue
 		}
-		require.Equal(t, content, string(files["other"].GetBody()), "as it is")
+		require.Equal(t, content, string(files["other"].GetBody()), "content must be unmodified")
 		require.Equal(t, "text/yaml", files["other"].GetContentType())
 	}
-	require.EqualError(t, fleet.Check("agent.x", "# agents: env\n"), `first line: "env", want # agents: KEY=VALUE, KEY=VALUE or # agents: *`)
-	require.Error(t, fleet.Check("agent.", ""))
-	require.NoError(t, fleet.Check("agent.x", "# about agents\n"))
+	require.EqualError(t, fleet.Validate("agent.x", "# agents: env\n"), `invalid selector "env" in line 1, expected # agents: KEY=VALUE, KEY=VALUE or # agents: *`)
+	require.Error(t, fleet.Validate("agent.", ""))
+	require.NoError(t, fleet.Validate("agent.x", "# about agents\n"))
 }
 
-func TestAnOfferIsRepeatedUntilItIsAnsweredAndARefusalIsAnAnswer(t *testing.T) {
+func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 	now := time.Unix(1000, 0)
 	f := fleet.New()
 	f.SetDocuments(documents(map[string]string{"collector": "one"}))
-	_, answer := f.Receive(hello(1, reports), false, now)
-	hash := answer.GetRemoteConfig().GetConfigHash()
+	_, response := f.Receive(hello(1, reports), false, now)
+	hash := response.GetRemoteConfig().GetConfigHash()
 	require.NotEmpty(t, hash)
-	_, answer = f.Receive(next(1, 2), false, now.Add(29*time.Second))
-	require.Nil(t, answer.GetRemoteConfig())
-	_, answer = f.Receive(next(1, 3), false, now.Add(30*time.Second))
-	require.Equal(t, hash, answer.GetRemoteConfig().GetConfigHash(), "the answer may have been lost")
+	_, response = f.Receive(next(1, 2), false, now.Add(29*time.Second))
+	require.Nil(t, response.GetRemoteConfig())
+	_, response = f.Receive(next(1, 3), false, now.Add(30*time.Second))
+	require.Equal(t, hash, response.GetRemoteConfig().GetConfigHash(), "the first offer may have been lost")
 
-	refusal := next(1, 4)
-	refusal.RemoteConfigStatus = &protobufs.RemoteConfigStatus{
+	rejection := next(1, 4)
+	rejection.RemoteConfigStatus = &protobufs.RemoteConfigStatus{
 		LastRemoteConfigHash: hash, Status: protobufs.RemoteConfigStatuses_RemoteConfigStatuses_FAILED, ErrorMessage: "no exporter",
 	}
 	for n := range 10 {
-		refusal.SequenceNum = uint64(4 + n)
-		_, answer = f.Receive(refusal, false, now.Add(time.Hour*time.Duration(n)))
-		require.Nil(t, answer.GetRemoteConfig())
-		require.Zero(t, answer.GetFlags())
+		rejection.SequenceNum = uint64(4 + n)
+		_, response = f.Receive(rejection, false, now.Add(time.Hour*time.Duration(n)))
+		require.Nil(t, response.GetRemoteConfig())
+		require.Zero(t, response.GetFlags())
 	}
 	a := f.List("", 1, now)[0]
 	require.Equal(t, samplingv1.ConfigState_CONFIG_STATE_FAILED, a.GetConfigState())
@@ -110,15 +110,15 @@ func TestAnOfferIsRepeatedUntilItIsAnsweredAndARefusalIsAnAnswer(t *testing.T) {
 	require.NotNil(t, f.Offer(fleet.ID(uid(1)), now))
 	require.Nil(t, f.Offer(fleet.ID(uid(1)), now))
 	f.SetDocuments(documents(map[string]string{"collector": "one"}))
-	require.Nil(t, f.Offer(fleet.ID(uid(1)), now), "it was refused before")
+	require.Nil(t, f.Offer(fleet.ID(uid(1)), now), "the agent already rejected this configuration")
 	f.SetDocuments(nil)
 	require.Nil(t, f.Offer(fleet.ID(uid(1)), now))
 }
 
-func TestWhoDoesNotReportGetsEachConfigurationOnceAndWhoDoesNotTakeAnyNone(t *testing.T) {
+func TestOffersRespectCapabilities(t *testing.T) {
 	f := fleet.New()
 	f.SetDocuments(documents(map[string]string{"collector": "one"}))
-	_, quiet := f.Receive(hello(1, takes), false, time.Unix(1, 0))
+	_, quiet := f.Receive(hello(1, accepts), false, time.Unix(1, 0))
 	require.NotNil(t, quiet.GetRemoteConfig())
 	_, quiet = f.Receive(next(1, 2), false, time.Unix(10_000, 0))
 	require.Nil(t, quiet.GetRemoteConfig())
@@ -127,7 +127,7 @@ func TestWhoDoesNotReportGetsEachConfigurationOnceAndWhoDoesNotTakeAnyNone(t *te
 	require.Equal(t, samplingv1.ConfigState_CONFIG_STATE_UNSPECIFIED, f.List("", 2, time.Unix(1, 0))[1].GetConfigState())
 }
 
-func TestTheFullStateIsAskedForAfterAGapAndOfAStranger(t *testing.T) {
+func TestFullStateRequestedAfterGap(t *testing.T) {
 	f := fleet.New()
 	for _, c := range []struct {
 		message *protobufs.AgentToServer
@@ -135,29 +135,29 @@ func TestTheFullStateIsAskedForAfterAGapAndOfAStranger(t *testing.T) {
 	}{
 		{next(1, 7), full}, {next(1, 8), 0}, {next(1, 10), full}, {hello(2, reports), 0}, {next(2, 2), 0}, {next(2, 2), full}, {next(2, 3), 0},
 	} {
-		_, answer := f.Receive(c.message, true, time.Unix(1, 0))
-		require.Equal(t, c.want, answer.GetFlags(), "%v", c.message)
+		_, response := f.Receive(c.message, true, time.Unix(1, 0))
+		require.Equal(t, c.want, response.GetFlags(), "%v", c.message)
 	}
-	_, answer := f.Receive(&protobufs.AgentToServer{InstanceUid: []byte("short")}, true, time.Unix(1, 0))
-	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_BadRequest, answer.GetErrorResponse().GetType())
-	require.Equal(t, "instance_uid: 5 bytes, want 16", answer.GetErrorResponse().GetErrorMessage())
+	_, response := f.Receive(&protobufs.AgentToServer{InstanceUid: []byte("short")}, true, time.Unix(1, 0))
+	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_BadRequest, response.GetErrorResponse().GetType())
+	require.Equal(t, "instance_uid must be 16 bytes, got 5", response.GetErrorResponse().GetErrorMessage())
 }
 
-func TestAnAgentThatLeftMakesRoomForANewOne(t *testing.T) {
-	const most = 10_000
+func TestDisconnectedAgentIsEvicted(t *testing.T) {
+	const limit = 10_000
 	f, now := fleet.New(), time.Unix(1000, 0)
-	for n := range most {
-		_, answer := f.Receive(hello(n, reports), true, now)
-		require.Nil(t, answer.GetErrorResponse())
+	for n := range limit {
+		_, response := f.Receive(hello(n, reports), true, now)
+		require.Nil(t, response.GetErrorResponse())
 	}
-	_, answer := f.Receive(hello(most, reports), true, now.Add(time.Hour))
-	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable, answer.GetErrorResponse().GetType())
-	require.Equal(t, uint64(30*time.Second), answer.GetErrorResponse().GetRetryInfo().GetRetryAfterNanoseconds())
-	f.Leave(fleet.ID(uid(3)))
+	_, response := f.Receive(hello(limit, reports), true, now.Add(time.Hour))
+	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable, response.GetErrorResponse().GetType())
+	require.Equal(t, uint64(30*time.Second), response.GetErrorResponse().GetRetryInfo().GetRetryAfterNanoseconds())
+	f.Disconnect(fleet.ID(uid(3)))
 	require.False(t, f.List(fmt.Sprintf("%x", uid(2)), 1, now)[0].GetConnected())
-	_, answer = f.Receive(hello(most, reports), true, now)
-	require.Nil(t, answer.GetErrorResponse())
-	list := f.List(fmt.Sprintf("%x", uid(2)), most, now)
-	require.Len(t, list, most-3)
+	_, response = f.Receive(hello(limit, reports), true, now)
+	require.Nil(t, response.GetErrorResponse())
+	list := f.List(fmt.Sprintf("%x", uid(2)), limit, now)
+	require.Len(t, list, limit-3)
 	require.Equal(t, fmt.Sprintf("%x", uid(4)), list[0].GetInstanceId())
 }

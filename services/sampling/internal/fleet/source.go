@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// Prefix begins the names of the documents that agents get.
+	// Prefix is the name prefix of agent configuration documents.
 	Prefix = "agent."
 
-	selectorMark = "# agents:"
-	serviceName  = "service.name"
+	selectorPrefix = "# agents:"
+	serviceName    = "service.name"
 )
 
-// source is a document for some agents.
+// source is a parsed agent configuration document.
 type source struct {
 	name     string            // without Prefix
-	selector map[string]string // attributes that an agent has to have; empty: all agents
+	selector map[string]string // required agent attributes; empty matches all agents
 	file     *protobufs.AgentConfigObject
 	sum      [sha256.Size]byte
 }
 
 func newSource(d *samplingv1.Document) (source, error) {
 	name := strings.TrimPrefix(d.GetName(), Prefix)
-	selector, err := readSelector(name, d.GetContent())
+	selector, err := parseSelector(name, d.GetContent())
 	file := &protobufs.AgentConfigObject{Body: []byte(d.GetContent()), ContentType: "text/yaml"}
 	if json.Valid(file.GetBody()) {
 		file.ContentType = "application/json"
@@ -38,20 +38,20 @@ func newSource(d *samplingv1.Document) (source, error) {
 	return source{name, selector, file, sha256.Sum256(file.GetBody())}, err
 }
 
-// Check tells what is wrong with the line that says which agents a document is for.
-func Check(name, content string) error {
+// Validate checks the name and selector line of an agent configuration document.
+func Validate(name, content string) error {
 	if name == Prefix {
-		return errors.New("has no name after \"agent.\"")
+		return errors.New("a name is required after \"agent.\"")
 	}
-	_, err := readSelector(strings.TrimPrefix(name, Prefix), content)
+	_, err := parseSelector(strings.TrimPrefix(name, Prefix), content)
 	return err
 }
 
-// readSelector takes the first line if it is one for us, "# agents: KEY=VALUE, …" or "# agents: *". Without, the name of
-// the document is the agent's service.name.
-func readSelector(name, content string) (map[string]string, error) {
+// parseSelector parses a first line of the form "# agents: KEY=VALUE, ..." or "# agents: *".
+// Without one, the document selects agents whose service.name equals name.
+func parseSelector(name, content string) (map[string]string, error) {
 	line, _, _ := strings.Cut(content, "\n")
-	list, found := strings.CutPrefix(strings.TrimSpace(line), selectorMark)
+	list, found := strings.CutPrefix(strings.TrimSpace(line), selectorPrefix)
 	if !found {
 		return map[string]string{serviceName: name}, nil
 	}
@@ -62,16 +62,16 @@ func readSelector(name, content string) (map[string]string, error) {
 	for pair := range strings.SplitSeq(list, ",") {
 		key, value, found := strings.Cut(pair, "=")
 		if key = strings.TrimSpace(key); !found || key == "" {
-			return nil, fmt.Errorf("first line: %q, want %s KEY=VALUE, KEY=VALUE or %s *", strings.TrimSpace(pair), selectorMark, selectorMark)
+			return nil, fmt.Errorf("invalid selector %q in line 1, expected %s KEY=VALUE, KEY=VALUE or %s *", strings.TrimSpace(pair), selectorPrefix, selectorPrefix)
 		}
 		selector[key] = strings.TrimSpace(value)
 	}
 	return selector, nil
 }
 
-func (s source) fits(attributes map[string]string) bool {
+func (s source) matches(attributes map[string]string) bool {
 	for key, value := range s.selector {
-		if has, known := attributes[key]; !known || has != value {
+		if actual, known := attributes[key]; !known || actual != value {
 			return false
 		}
 	}

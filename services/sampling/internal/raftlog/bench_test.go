@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/raftlog"
 )
 
-// BenchmarkStoreLogs stores entries as large as those of a loaded leader, each call synced.
+// BenchmarkStoreLogs measures synced appends of entry sizes typical of an idle and a busy leader.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, size := range []int{100, 12 << 10} {
 		b.Run(fmt.Sprintf("%d bytes", size), func(b *testing.B) {

@@ -12,8 +12,8 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/raftlog"
 )
 
-// acts fill some segments, cut and compact the log, and vote.
-func acts() []func(*raftlog.Store) error {
+// operations returns a workload that fills segments, truncates both ends of the log and votes.
+func operations() []func(*raftlog.Store) error {
 	store := func(from uint64, n, size int, term uint64) func(*raftlog.Store) error {
 		return func(s *raftlog.Store) error { return s.StoreLogs(entries(from, n, size, term)) }
 	}
@@ -28,41 +28,42 @@ func acts() []func(*raftlog.Store) error {
 	}
 }
 
-// play does the acts until one fails, and gives what the log was after each one that did not.
-func play(t *testing.T, fs vfs.FS) []content {
+// runOperations runs the workload until an operation fails and returns the contents after each
+// success.
+func runOperations(t *testing.T, fs vfs.FS) []content {
 	t.Helper()
 	s, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 	if err != nil {
 		return nil
 	}
 	seen := []content{read(t, s)}
-	for _, act := range acts() {
-		if err := act(s); err != nil {
-			require.Error(t, s.StoreLogs(entries(21, 1, 1, 1)), "a store that has failed goes on")
+	for _, op := range operations() {
+		if err := op(s); err != nil {
+			require.Error(t, s.StoreLogs(entries(21, 1, 1, 1)), "a failed store must reject further writes")
 			break
 		}
 		seen = append(seen, read(t, s))
 	}
-	_ = s.Close() // the power may be gone
+	_ = s.Close() // may fail after the simulated power loss
 	return seen
 }
 
-func TestAPowerCutAtAnyByteCostsNothingThatWasAcknowledged(t *testing.T) {
-	whole := newPower()
-	all := play(t, whole)
-	require.Len(t, all, len(acts())+1)
-	chance := rand.New(rand.NewPCG(1, 1))
-	for last, size := range whole.sizes {
+func TestPowerLossPreservesAcknowledgedWrites(t *testing.T) {
+	intact := newFaultyFS()
+	all := runOperations(t, intact)
+	require.Len(t, all, len(operations())+1)
+	rng := rand.New(rand.NewPCG(1, 1))
+	for last, size := range intact.sizes {
 		stride := 1
-		if size > 512 || testing.Short() { // as much of the same
+		if size > 512 || testing.Short() { // sample the offsets of large writes
 			stride = 61 + size/64
 		}
 		for torn := 0; torn <= size; torn += stride {
-			p := newPower()
-			p.last, p.torn = last, torn
-			seen := play(t, p)
+			p := newFaultyFS()
+			p.crashStep, p.torn = last, torn
+			seen := runOperations(t, p)
 			for _, kept := range []int{0, 50, 100} {
-				after := p.FS.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: kept, RNG: chance})
+				after := p.FS.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: kept, RNG: rng})
 				s := open(t, after)
 				got := read(t, s)
 				require.NoError(t, s.Close())
@@ -70,35 +71,35 @@ func TestAPowerCutAtAnyByteCostsNothingThatWasAcknowledged(t *testing.T) {
 					require.Equal(t, all[0], got)
 					continue
 				}
-				next := all[min(len(seen), len(all)-1)] // the act under way may have been done
+				next := all[min(len(seen), len(all)-1)] // the interrupted operation may have completed
 				if got.last != next.last || len(got.entries) != len(next.entries) || got.term != next.term || got.vote != next.vote {
 					next = seen[len(seen)-1]
 				}
-				require.Equal(t, next, got, "step %d torn at byte %d, %d %% of what was not synced is there", last, torn, kept)
+				require.Equal(t, next, got, "step %d torn at byte %d, %d%% of unsynced data preserved", last, torn, kept)
 			}
 		}
 	}
 }
 
-func TestAFailedStepEndsTheStoreAndOpeningItAgainFindsAllThatWasAcknowledged(t *testing.T) {
-	whole := newPower()
-	all := play(t, whole)
-	for fails := range whole.sizes {
-		p := newPower()
-		p.fails = fails
-		seen := play(t, p)
+func TestReopenAfterIOError(t *testing.T) {
+	intact := newFaultyFS()
+	all := runOperations(t, intact)
+	for fails := range intact.sizes {
+		p := newFaultyFS()
+		p.failStep = fails
+		seen := runOperations(t, p)
 		s := open(t, p)
 		got := read(t, s)
 		require.NoError(t, s.Close())
 		require.Contains(t, all[max(len(seen)-1, 0):min(len(seen)+1, len(all))], got, "step %d", fails)
 		after := open(t, p.FS.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{}))
-		require.Equal(t, got, read(t, after), "what was told after opening must be on disk")
+		require.Equal(t, got, read(t, after), "data visible after Open must be durable")
 		require.NoError(t, after.Close())
 	}
 }
 
-// file reads a whole file and gives what writes it.
-func file(t *testing.T, fs vfs.FS, name string) ([]byte, func([]byte)) {
+// editFile returns the contents of a file and a function that replaces them.
+func editFile(t *testing.T, fs vfs.FS, name string) ([]byte, func([]byte)) {
 	t.Helper()
 	f, err := fs.Open(fs.PathJoin(dir, name))
 	require.NoError(t, err)
@@ -118,7 +119,7 @@ func file(t *testing.T, fs vfs.FS, name string) ([]byte, func([]byte)) {
 	}
 }
 
-func TestAFlippedBitIsSetRightOrFound(t *testing.T) {
+func TestBitFlipIsRepairedOrDetected(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	require.NoError(t, s.SetUint64([]byte("term"), 3))
@@ -130,16 +131,16 @@ func TestAFlippedBitIsSetRightOrFound(t *testing.T) {
 	require.NoError(t, s.Close())
 	names, err := fs.List(dir)
 	require.NoError(t, err)
-	found := 0 // in the headers of segments, which are not mended
+	found := 0 // flips in segment headers are detected but not repaired
 	for _, name := range names {
-		b, write := file(t, fs, name)
+		b, write := editFile(t, fs, name)
 		end := len(bytes.TrimRight(b, "\x00")) + 8
 		for bit := 0; bit < len(b)*8; bit++ {
 			switch {
 			case bit > end*8:
-				bit += 600 // zeros behind everything
+				bit += 600 // sample the trailing zeros
 			case bit > 1200*8:
-				bit += 12 // more of the same
+				bit += 12 // sample large payloads
 			}
 			if bit >= len(b)*8 {
 				break
@@ -149,7 +150,7 @@ func TestAFlippedBitIsSetRightOrFound(t *testing.T) {
 			b[bit/8] ^= 1 << (bit % 8)
 			s, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 			if err != nil {
-				require.ErrorIs(t, err, raftlog.ErrDamaged)
+				require.ErrorIs(t, err, raftlog.ErrCorrupt)
 				require.ErrorContains(t, err, name)
 				found++
 				continue
@@ -162,23 +163,23 @@ func TestAFlippedBitIsSetRightOrFound(t *testing.T) {
 	require.Equal(t, 2*40*8, found)
 }
 
-func TestDamageBeforeAnotherRecordIsAnErrorThatNamesThePlace(t *testing.T) {
+func TestMidLogCorruptionReportsOffset(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	require.NoError(t, s.StoreLogs(entries(1, 1, 100, 1)))
 	require.NoError(t, s.StoreLogs(entries(2, 1, 100, 1)))
 	require.NoError(t, s.Close())
-	b, write := file(t, fs, "0000000000000001.log")
-	for _, at := range []int{41, 100} { // in the header and in the payload of the first record
-		damaged := bytes.Clone(b)
-		damaged[at], damaged[at+1] = ^damaged[at], ^damaged[at+1]
-		write(damaged)
+	b, write := editFile(t, fs, "0000000000000001.log")
+	for _, offset := range []int{41, 100} { // in the header and in the payload of the first record
+		corrupted := bytes.Clone(b)
+		corrupted[offset], corrupted[offset+1] = ^corrupted[offset], ^corrupted[offset+1]
+		write(corrupted)
 		_, err := raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
-		require.EqualError(t, err, "open raft log: log/0000000000000001.log at byte 40: damaged")
+		require.EqualError(t, err, "open raft log: log/0000000000000001.log at byte 40: corrupt data")
 	}
-	damaged := bytes.Clone(b)
-	copy(damaged[250:], make([]byte, 20)) // in the last record: as if it had never been written whole
-	write(damaged)
+	corrupted := bytes.Clone(b)
+	copy(corrupted[250:], make([]byte, 20)) // corruption of the last record looks like a torn write
+	write(corrupted)
 	s = open(t, fs)
 	last, err := s.LastIndex()
 	require.NoError(t, err)
@@ -186,10 +187,10 @@ func TestDamageBeforeAnotherRecordIsAnErrorThatNamesThePlace(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func FuzzOpenRefusesOrGivesALogThatWorks(f *testing.F) {
+func FuzzOpen(f *testing.F) {
 	f.Add(uint16(100), []byte{1, 2, 3}, uint16(4096))
 	f.Add(uint16(0), []byte{}, uint16(50))
-	f.Fuzz(func(t *testing.T, at uint16, change []byte, size uint16) {
+	f.Fuzz(func(t *testing.T, offset uint16, change []byte, size uint16) {
 		fs := vfs.NewMem()
 		s := open(t, fs)
 		require.NoError(t, s.StoreLogs(entries(1, 20, 50, 1)))
@@ -197,8 +198,8 @@ func FuzzOpenRefusesOrGivesALogThatWorks(f *testing.F) {
 		require.NoError(t, s.Close())
 		names, err := fs.List(dir)
 		require.NoError(t, err)
-		b, write := file(t, fs, names[0])
-		copy(b[min(int(at), len(b)):], change)
+		b, write := editFile(t, fs, names[0])
+		copy(b[min(int(offset), len(b)):], change)
 		write(b[:min(len(b), int(size))])
 		s, err = raftlog.Open(dir, raftlog.Options{FS: fs, SegmentBytes: 4096})
 		if err != nil {

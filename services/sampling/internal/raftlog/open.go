@@ -13,19 +13,19 @@ import (
 const (
 	defaultSegmentBytes = 16 << 20
 	maxRecordBytes      = 1 << 30
-	maxBufferBytes      = 4 << 20 // kept for the next record
+	maxBufferBytes      = 4 << 20 // largest write buffer that is reused
 )
 
-// Options may be left empty.
+// Options configures a Store. The zero value selects the defaults.
 type Options struct {
-	// FS is where the folder is; nil: the disk of this machine.
+	// FS defaults to the operating system's file system.
 	FS vfs.FS
-	// SegmentBytes is the size of a segment, 4096 to 1 GiB; 0: 16 MiB. A record that does not fit gets a larger one.
+	// SegmentBytes is the segment size, from 4 KiB to 1 GiB (default 16 MiB). An oversized record
+	// gets a larger segment.
 	SegmentBytes int64
 }
 
-// Open opens the store in a folder of its own, which is made if it is missing. The error is ErrDamaged when something
-// that was acknowledged cannot be read.
+// Open opens or creates a store in dir. It returns ErrCorrupt if acknowledged data is unreadable.
 func Open(dir string, o Options) (*Store, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -34,9 +34,9 @@ func Open(dir string, o Options) (*Store, error) {
 		o.SegmentBytes = defaultSegmentBytes
 	}
 	if o.SegmentBytes < 4096 || o.SegmentBytes > 1<<30 {
-		return nil, fmt.Errorf("size of a segment: %d bytes, want 4096 to %d", o.SegmentBytes, 1<<30)
+		return nil, fmt.Errorf("segment size must be between 4096 and %d bytes, got %d", 1<<30, o.SegmentBytes)
 	}
-	s := &Store{fs: o.FS, dir: dir, segmentBytes: o.SegmentBytes, writing: make(turn, 1), next: 1}
+	s := &Store{fs: o.FS, dir: dir, segmentBytes: o.SegmentBytes, writeMu: make(chanMutex, 1), next: 1}
 	if err := o.FS.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open raft log: %w", err)
 	}
@@ -57,17 +57,17 @@ func (s *Store) load() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(parent.Sync(), parent.Close()); err != nil { // the folder may be new
+	if err := errors.Join(parent.Sync(), parent.Close()); err != nil { // the directory may be new
 		return err
 	}
-	if s.folder, err = s.fs.OpenDir(s.dir); err != nil {
+	if s.dirFile, err = s.fs.OpenDir(s.dir); err != nil {
 		return err
 	}
 	names, err := s.fs.List(s.dir)
 	if err != nil {
 		return err
 	}
-	s.spared = slices.Contains(names, spareName)
+	s.hasSpare = slices.Contains(names, spareName)
 	slices.Sort(names)
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, suffix) })
 	if err := s.openState(len(names) > 0); err != nil {
@@ -79,19 +79,19 @@ func (s *Store) load() error {
 		}
 	}
 	if len(names) > 0 {
-		return s.active.renew()
+		return s.active.rewriteLast()
 	}
-	return s.begin(0)
+	return s.rotate(0)
 }
 
 func (s *Store) loadSegment(name string) error {
 	g := &segment{name: s.path(name)}
 	var err error
 	if g.number, err = strconv.ParseUint(strings.TrimSuffix(name, suffix), 16, 64); err != nil {
-		return fmt.Errorf("%s: its name is no number in hex", g.name)
+		return fmt.Errorf("%s: segment name must be hexadecimal", g.name)
 	}
 	if s.active != nil && g.number != s.next {
-		return fmt.Errorf("%s: segment %d is missing before it: %w", g.name, s.next, ErrDamaged)
+		return fmt.Errorf("%s: preceding segment %d is missing: %w", g.name, s.next, ErrCorrupt)
 	}
 	if g.file, err = s.fs.OpenReadWrite(g.name, vfs.WriteCategoryUnspecified); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (s *Store) loadSegment(name string) error {
 	g.size = info.Size()
 	previousEnd, err := g.load(func(r record) error {
 		if r.kind == kindEntries && len(s.records) > 0 && r.index <= s.last() {
-			return g.damaged(r.at)
+			return g.corruptAt(r.offset)
 		}
 		s.apply(r)
 		return nil
@@ -113,7 +113,7 @@ func (s *Store) loadSegment(name string) error {
 		return err
 	}
 	if s.active != nil && previousEnd != s.active.end {
-		return s.active.damaged(s.active.end)
+		return s.active.corruptAt(s.active.end)
 	}
 	s.active, s.next = g, g.number+1
 	return nil

@@ -13,37 +13,37 @@ type segment struct {
 	name         string
 	number, salt uint64
 	file         vfs.File
-	size         int64 // of the file
-	latest, end  int64 // where the last record begins, 0 without one, and where it ends
+	size         int64 // file size
+	latest, end  int64 // start (0 if empty) and end offsets of the last record
 }
 
-// record is where entries are.
+// record locates a record within a segment.
 type record struct {
 	header
-	of *segment
-	at int64
+	segment *segment
+	offset  int64
 }
 
-// end is the index behind the last entry.
+// end returns the index after the record's last entry.
 func (r record) end() uint64 { return r.index + uint64(r.count) }
 
-// read gives the payload of the record.
+// read returns the verified payload.
 func (r record) read() ([]byte, error) {
 	payload := make([]byte, r.length)
-	if _, err := r.of.file.ReadAt(payload, r.at+recordBytes); err != nil {
-		return nil, fmt.Errorf("read %s at byte %d: %w", r.of.name, r.at, err)
+	if _, err := r.segment.file.ReadAt(payload, r.offset+recordHeaderBytes); err != nil {
+		return nil, fmt.Errorf("read %s at byte %d: %w", r.segment.name, r.offset, err)
 	}
-	if sum(payload) != r.sum {
-		return nil, r.of.damaged(r.at)
+	if checksum(payload) != r.sum {
+		return nil, r.segment.corruptAt(r.offset)
 	}
 	return payload, nil
 }
 
-func (s *segment) damaged(at int64) error {
-	return fmt.Errorf("%s at byte %d: %w", s.name, at, ErrDamaged)
+func (s *segment) corruptAt(offset int64) error {
+	return fmt.Errorf("%s at byte %d: %w", s.name, offset, ErrCorrupt)
 }
 
-// write puts a whole record behind the last one, and syncs it.
+// write appends and syncs an encoded record.
 func (s *segment) write(b []byte) error {
 	if _, err := s.file.WriteAt(b, s.end); err != nil {
 		return fmt.Errorf("write %s at byte %d: %w", s.name, s.end, err)
@@ -55,8 +55,9 @@ func (s *segment) write(b []byte) error {
 	return nil
 }
 
-// renew writes the last record once more. It may never have been synced, or in vain, and who reads it relies on it.
-func (s *segment) renew() error {
+// rewriteLast makes the last record durable before it is served: its original sync may have failed
+// or never happened.
+func (s *segment) rewriteLast() error {
 	if s.latest == 0 {
 		return nil
 	}
@@ -68,35 +69,35 @@ func (s *segment) renew() error {
 	return s.write(b)
 }
 
-// load reads the header and then the records, in their order, up to the first place without one.
+// load reads the header and calls each for every record up to the end or a torn tail.
 func (s *segment) load(each func(record) error) (previousEnd int64, err error) {
 	data := make([]byte, s.size)
 	if _, err := s.file.ReadAt(data, 0); err != nil && !errors.Is(err, io.EOF) {
 		return 0, fmt.Errorf("read %s: %w", s.name, err)
 	}
-	if s.size < segmentBytes {
-		return 0, s.damaged(0)
+	if s.size < segmentHeaderBytes {
+		return 0, s.corruptAt(0)
 	}
 	var number uint64
-	if number, s.salt, previousEnd, err = decodeSegment(data[:segmentBytes]); err != nil {
+	if number, s.salt, previousEnd, err = decodeSegmentHeader(data[:segmentHeaderBytes]); err != nil {
 		return 0, fmt.Errorf("%s: %w", s.name, err)
 	}
 	if number != s.number {
-		return 0, fmt.Errorf("%s: has number %d: %w", s.name, number, ErrDamaged)
+		return 0, fmt.Errorf("%s: header has segment number %d: %w", s.name, number, ErrCorrupt)
 	}
-	for s.end = segmentBytes; s.end+recordBytes <= s.size; {
+	for s.end = segmentHeaderBytes; s.end+recordHeaderBytes <= s.size; {
 		rest := data[s.end:]
-		h, ok := whole(s.salt, rest)
+		h, ok := verifyRecord(s.salt, rest)
 		if !ok {
-			more := s.anotherIn(rest)
-			if !mend(s.salt, rest) {
+			more := s.hasLaterRecord(rest)
+			if !repairRecord(s.salt, rest) {
 				if more {
-					return 0, s.damaged(s.end)
+					return 0, s.corruptAt(s.end)
 				}
 				break
 			}
-			h, _ = whole(s.salt, rest)
-			if err := s.write(rest[:recordBytes+h.length]); err != nil {
+			h, _ = verifyRecord(s.salt, rest)
+			if err := s.write(rest[:recordHeaderBytes+h.length]); err != nil {
 				return 0, err
 			}
 			s.end = s.latest
@@ -104,15 +105,15 @@ func (s *segment) load(each func(record) error) (previousEnd int64, err error) {
 		if err := each(record{h, s, s.end}); err != nil {
 			return 0, err
 		}
-		s.latest, s.end = s.end, s.end+recordBytes+int64(h.length)
+		s.latest, s.end = s.end, s.end+recordHeaderBytes+int64(h.length)
 	}
 	return previousEnd, nil
 }
 
-// anotherIn says whether a record begins behind what should be the first one of rest.
-func (s *segment) anotherIn(rest []byte) bool {
-	for at := alignment; at+recordBytes <= len(rest); at += alignment {
-		if _, ok := decodeHeader(s.salt, rest[at:]); ok {
+// hasLaterRecord reports whether rest contains a valid record header after its start.
+func (s *segment) hasLaterRecord(rest []byte) bool {
+	for offset := alignment; offset+recordHeaderBytes <= len(rest); offset += alignment {
+		if _, ok := decodeHeader(s.salt, rest[offset:]); ok {
 			return true
 		}
 	}

@@ -9,40 +9,41 @@ import (
 )
 
 const (
-	spareName  = "spare"
-	makingName = "spare.new"
-	suffix     = ".log"
-	zeroBytes  = 1 << 20 // written at a time when a segment is made
+	spareName     = "spare"
+	spareTempName = "spare.new"
+	suffix        = ".log"
+	zeroBytes     = 1 << 20 // write size for preallocation
 )
 
-// prepare has a spare made when the segment in use is half full, so that nobody waits for it. writing is held.
-func (s *Store) prepare() {
-	if !s.spared && s.active.end > s.active.size/2 {
-		s.spared = true
-		s.making.Go(func() { _ = s.makeSpare(s.segmentBytes) }) // who needs it tries again, and tells
+// preallocate creates a spare in the background once the active segment is half full. writeMu must
+// be held.
+func (s *Store) preallocate() {
+	if !s.hasSpare && s.active.end > s.active.size/2 {
+		s.hasSpare = true
+		s.preallocating.Go(func() { _ = s.makeSpare(s.segmentBytes) }) // rotate retries and reports the error
 	}
 }
 
-// makeSpare writes a file of zeros, so that the writes which count change neither its size nor where its blocks are.
+// makeSpare writes a zero-filled file, so that appends need not update file metadata.
 func (s *Store) makeSpare(size int64) error {
-	making := s.path(makingName)
-	f, err := s.fs.Create(making, vfs.WriteCategoryUnspecified)
+	tempPath := s.path(spareTempName)
+	f, err := s.fs.Create(tempPath, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return fmt.Errorf("make %s: %w", making, err)
+		return fmt.Errorf("create %s: %w", tempPath, err)
 	}
-	for at := int64(0); at < size && err == nil; at += zeroBytes {
-		_, err = f.Write(make([]byte, min(size-at, zeroBytes))) // a vfs may change what it is given
+	for offset := int64(0); offset < size && err == nil; offset += zeroBytes {
+		_, err = f.Write(make([]byte, min(size-offset, zeroBytes))) // vfs may modify the buffer
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", making, errors.Join(err, s.fs.Remove(making)))
+		return fmt.Errorf("write %s: %w", tempPath, errors.Join(err, s.fs.Remove(tempPath)))
 	}
-	return s.fs.Rename(making, s.path(spareName))
+	return s.fs.Rename(tempPath, s.path(spareName))
 }
 
-// begin makes the spare, or a new one, the segment in use; it has room for a record of so many bytes. writing is held.
-func (s *Store) begin(room int64) error {
-	s.making.Wait()
-	size, previousEnd := max(s.segmentBytes, segmentBytes+room), int64(0)
+// rotate starts a new segment with space for a record of minBytes. writeMu must be held.
+func (s *Store) rotate(minBytes int64) error {
+	s.preallocating.Wait()
+	size, previousEnd := max(s.segmentBytes, segmentHeaderBytes+minBytes), int64(0)
 	if s.active != nil {
 		previousEnd = s.active.end
 	}
@@ -51,19 +52,19 @@ func (s *Store) begin(room int64) error {
 	} else if err := s.makeSpare(size); err != nil {
 		return err
 	}
-	s.spared = false
-	next := &segment{number: s.next, salt: rand.Uint64(), size: size, end: segmentBytes}
+	s.hasSpare = false
+	next := &segment{number: s.next, salt: rand.Uint64(), size: size, end: segmentHeaderBytes}
 	next.name = s.path(fmt.Sprintf("%016x", next.number) + suffix)
 	var err error
 	if next.file, err = s.fs.OpenReadWrite(s.path(spareName), vfs.WriteCategoryUnspecified); err != nil {
 		return fmt.Errorf("open spare segment: %w", err)
 	}
-	_, err = next.file.WriteAt(encodeSegment(next.number, next.salt, previousEnd), 0)
-	if err = errors.Join(err, next.file.SyncData()); err == nil { // before it has the name of a segment
-		err = errors.Join(s.fs.Rename(s.path(spareName), next.name), s.folder.Sync())
+	_, err = next.file.WriteAt(encodeSegmentHeader(next.number, next.salt, previousEnd), 0)
+	if err = errors.Join(err, next.file.SyncData()); err == nil { // the header must be durable before the rename
+		err = errors.Join(s.fs.Rename(s.path(spareName), next.name), s.dirFile.Sync())
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("begin %s: %w", next.name, err), next.file.Close())
+		return errors.Join(fmt.Errorf("start segment %s: %w", next.name, err), next.file.Close())
 	}
 	s.next++
 	s.active = next
@@ -71,11 +72,11 @@ func (s *Store) begin(room int64) error {
 	return nil
 }
 
-// release gives up the oldest segments that have none of the entries. Nobody reads from them any more. writing is held.
+// release recycles or removes leading segments that hold no live entries. writeMu must be held.
 func (s *Store) release() error {
 	keep := s.active
 	if len(s.records) > 0 {
-		keep = s.records[0].of
+		keep = s.records[0].segment
 	}
 	for s.segments[0] != keep {
 		old := s.segments[0]
@@ -84,14 +85,14 @@ func (s *Store) release() error {
 			return fmt.Errorf("close %s: %w", old.name, err)
 		}
 		var err error
-		if !s.spared && old.size == s.segmentBytes {
-			s.spared = true
+		if !s.hasSpare && old.size == s.segmentBytes {
+			s.hasSpare = true
 			err = s.fs.Rename(old.name, s.path(spareName))
 		} else {
 			err = s.fs.Remove(old.name)
 		}
-		// In this order on the disk too: a segment without the one after it would be damage.
-		if err = errors.Join(err, s.folder.Sync()); err != nil {
+		// Sync after each segment, because a gap in the numbering would be treated as corruption.
+		if err = errors.Join(err, s.dirFile.Sync()); err != nil {
 			return fmt.Errorf("release %s: %w", old.name, err)
 		}
 	}

@@ -16,20 +16,20 @@ const (
 	slots     = 2
 )
 
-// errNotFound is known to the library by its text alone.
+// errNotFound must keep this text, which the Raft library compares.
 var errNotFound = errors.New("not found")
 
-// state is what Raft keeps by key.
+// state holds the key-value pairs of the raft.StableStore.
 type state struct {
 	file     vfs.File
 	sequence uint64
 	values   map[string][]byte
 }
 
-// Set stores a value. Together with their keys they take up to 4068 bytes.
+// Set stores a value durably. All keys and values together are limited to 4068 bytes.
 func (s *Store) Set(key, value []byte) error {
-	s.writing.take()
-	defer s.writing.leave()
+	s.writeMu.lock()
+	defer s.writeMu.unlock()
 	if s.failed != nil {
 		return s.failed
 	}
@@ -48,7 +48,7 @@ func (s *Store) Set(key, value []byte) error {
 	return nil
 }
 
-// Get reads a value.
+// Get returns a copy of the value of key, or an error if it is not set.
 func (s *Store) Get(key []byte) ([]byte, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -59,50 +59,50 @@ func (s *Store) Get(key []byte) ([]byte, error) {
 	return bytes.Clone(v), nil
 }
 
-// SetUint64 stores a number.
+// SetUint64 implements raft.StableStore.
 func (s *Store) SetUint64(key []byte, v uint64) error {
-	return s.Set(key, little.AppendUint64(nil, v))
+	return s.Set(key, byteOrder.AppendUint64(nil, v))
 }
 
-// GetUint64 reads a number.
+// GetUint64 implements raft.StableStore.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
 	b, err := s.Get(key)
 	if err != nil {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("number %q: %d bytes, want 8", key, len(b))
+		return 0, fmt.Errorf("value of %q must be 8 bytes, got %d", key, len(b))
 	}
-	return little.Uint64(b), nil
+	return byteOrder.Uint64(b), nil
 }
 
-// openState reads the state, or makes an empty one, which is right only before the first segment.
+// openState loads the state file. It may be missing only if there are no segments.
 func (s *Store) openState(segments bool) error {
 	path := s.path(stateName)
 	_, missing := s.fs.Stat(path)
 	if missing != nil && segments {
-		return fmt.Errorf("%s: missing: %w", path, ErrDamaged)
+		return fmt.Errorf("%s: missing: %w", path, ErrCorrupt)
 	}
 	var err error
 	if s.state.file, err = s.fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified); err != nil {
 		return err
 	}
 	s.state.values = map[string][]byte{}
-	if whole := s.state.read(); !whole && segments {
-		return fmt.Errorf("%s: %w", path, ErrDamaged)
+	if intact := s.state.read(); !intact && segments {
+		return fmt.Errorf("%s: %w", path, ErrCorrupt)
 	}
 	if !segments && len(s.state.values) > 0 {
-		return fmt.Errorf("%s: there is no segment beside it: %w", path, ErrDamaged)
+		return fmt.Errorf("%s: all segments are missing: %w", path, ErrCorrupt)
 	}
 	b, err := s.state.encode()
 	if err != nil {
 		return err
 	}
-	// What was read may never have been synced, and one slot may be torn.
-	return errors.Join(s.state.write(b), s.folder.Sync())
+	// Rewrite both slots, because the data may be unsynced and one slot may be torn.
+	return errors.Join(s.state.write(b), s.dirFile.Sync())
 }
 
-// write puts a slot into both places, one after the other.
+// write writes and syncs b to each slot in turn.
 func (s *state) write(b []byte) error {
 	for n := range int64(slots) {
 		if _, err := s.file.WriteAt(bytes.Clone(b), n*slotBytes); err != nil {
@@ -118,23 +118,23 @@ func (s *state) write(b []byte) error {
 func (s *state) encode() ([]byte, error) {
 	b := make([]byte, 28, slotBytes)
 	copy(b, magic)
-	little.PutUint32(b[8:], version)
-	little.PutUint64(b[16:], s.sequence)
-	little.PutUint32(b[24:], uint32(len(s.values)))
+	byteOrder.PutUint32(b[8:], version)
+	byteOrder.PutUint64(b[16:], s.sequence)
+	byteOrder.PutUint32(b[24:], uint32(len(s.values)))
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		value := s.values[key]
 		if len(b)+4+len(key)+len(value) > slotBytes {
 			return nil, fmt.Errorf("more than %d bytes", slotBytes-28)
 		}
-		b = little.AppendUint16(little.AppendUint16(b, uint16(len(key))), uint16(len(value)))
+		b = byteOrder.AppendUint16(byteOrder.AppendUint16(b, uint16(len(key))), uint16(len(value)))
 		b = append(append(b, key...), value...)
 	}
 	b = b[:slotBytes]
-	little.PutUint32(b[12:], blockSum(b))
+	byteOrder.PutUint32(b[12:], blockSum(b))
 	return b, nil
 }
 
-// read takes the newer of the slots that are whole; false without one.
+// read loads the newest intact slot and reports whether there is one.
 func (s *state) read() bool {
 	found := false
 	for n := range int64(slots) {
@@ -142,17 +142,17 @@ func (s *state) read() bool {
 		if _, err := s.file.ReadAt(b, n*slotBytes); err != nil || checkBlock(b) != nil {
 			continue
 		}
-		sequence := little.Uint64(b[16:])
+		sequence := byteOrder.Uint64(b[16:])
 		if found && sequence <= s.sequence {
 			continue
 		}
 		found, s.sequence, s.values = true, sequence, map[string][]byte{}
 		rest := b[28:]
-		for range little.Uint32(b[24:]) {
+		for range byteOrder.Uint32(b[24:]) {
 			if len(rest) < 4 {
 				return false
 			}
-			k, v := int(little.Uint16(rest)), int(little.Uint16(rest[2:]))
+			k, v := int(byteOrder.Uint16(rest)), int(byteOrder.Uint16(rest[2:]))
 			if k+v > len(rest)-4 {
 				return false
 			}

@@ -14,50 +14,51 @@ import (
 )
 
 var (
-	// ErrDamaged tells that something which was acknowledged cannot be read.
-	ErrDamaged = errors.New("damaged")
+	// ErrCorrupt indicates that acknowledged data cannot be read.
+	ErrCorrupt = errors.New("corrupt data")
 	errClosed  = errors.New("raft log is closed")
 )
 
 // Store is a raft.LogStore and a raft.StableStore.
 type Store struct {
-	fs           vfs.FS
-	dir          string
-	folder       vfs.File
-	lock         io.Closer
-	segmentBytes int64
-	making       sync.WaitGroup // who makes the spare
+	fs            vfs.FS
+	dir           string
+	dirFile       vfs.File
+	lock          io.Closer
+	segmentBytes  int64
+	preallocating sync.WaitGroup // background preallocation
 
-	writing  turn // taken while something is written; guards all up to mu
+	writeMu  chanMutex // serializes writes; guards the fields up to mu
 	state    state
 	segments []*segment // oldest first
-	active   *segment   // the last of them
-	next     uint64     // number of the next one
-	spared   bool       // there is a spare, or it is being made
+	active   *segment   // last element of segments
+	next     uint64     // number of the next segment
+	hasSpare bool       // a spare exists or is being created
 	buffer   []byte
 
-	mu      sync.RWMutex // guards all below, and state; who changes them has writing too
-	records []record     // with entries, without gaps
-	first   uint64       // entries below are gone, although the first record may have them
-	failed  error        // of a write; none follows it
+	mu      sync.RWMutex // guards state and the fields below; writers also hold writeMu
+	records []record     // contiguous entry records
+	first   uint64       // first live index; may lie inside records[0]
+	failed  error        // first write error; fails all later writes
 	closed  bool
 
-	latest atomic.Pointer[payload] // read last
+	cached atomic.Pointer[payload] // most recently read payload
 }
 
-// turn is a mutex that simulated time can wait for: who has it may be waiting for a slow disk.
-type turn chan struct{}
+// chanMutex is a mutex that, unlike sync.Mutex, lets testing/synctest advance time while goroutines
+// wait.
+type chanMutex chan struct{}
 
-func (t turn) take()  { t <- struct{}{} }
-func (t turn) leave() { <-t }
+func (t chanMutex) lock()   { t <- struct{}{} }
+func (t chanMutex) unlock() { <-t }
 
 type payload struct {
-	of    *segment
-	at    int64
-	bytes []byte
+	segment *segment
+	offset  int64
+	bytes   []byte
 }
 
-// FirstIndex is the lowest index stored, or 0.
+// FirstIndex returns the lowest stored index, or 0 if the log is empty.
 func (s *Store) FirstIndex() (uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -67,7 +68,7 @@ func (s *Store) FirstIndex() (uint64, error) {
 	return s.first, nil
 }
 
-// LastIndex is the highest index stored, or 0.
+// LastIndex returns the highest stored index, or 0 if the log is empty.
 func (s *Store) LastIndex() (uint64, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -82,7 +83,7 @@ func (s *Store) last() uint64 {
 	return r.end() - 1
 }
 
-// GetLog reads an entry, or gives raft.ErrLogNotFound.
+// GetLog reads an entry or returns raft.ErrLogNotFound.
 func (s *Store) GetLog(index uint64, into *raft.Log) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -93,18 +94,18 @@ func (s *Store) GetLog(index uint64, into *raft.Log) error {
 		return raft.ErrLogNotFound
 	}
 	r := s.records[sort.Search(len(s.records), func(i int) bool { return s.records[i].index > index })-1]
-	p := s.latest.Load()
-	if p == nil || p.of != r.of || p.at != r.at {
+	p := s.cached.Load()
+	if p == nil || p.segment != r.segment || p.offset != r.offset {
 		bytes, err := r.read()
 		if err != nil {
 			return err
 		}
-		p = &payload{r.of, r.at, bytes}
-		s.latest.Store(p)
+		p = &payload{r.segment, r.offset, bytes}
+		s.cached.Store(p)
 	}
 	e, err := entryAt(p.bytes, index-r.index)
 	if err != nil {
-		return r.of.damaged(r.at)
+		return r.segment.corruptAt(r.offset)
 	}
 	e.Index = index
 	*into = e
@@ -114,18 +115,18 @@ func (s *Store) GetLog(index uint64, into *raft.Log) error {
 // StoreLog stores an entry.
 func (s *Store) StoreLog(entry *raft.Log) error { return s.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs stores all entries or none. They follow each other and the last one that is stored. When they begin later,
-// after a snapshot, those before the gap are given up.
+// StoreLogs atomically appends consecutive entries. If they leave a gap after the last stored
+// entry, as happens after a snapshot, all earlier entries are discarded.
 func (s *Store) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	s.writing.take()
-	defer s.writing.leave()
+	s.writeMu.lock()
+	defer s.writeMu.unlock()
 	want := max(s.last()+1, entries[0].Index)
 	for i, e := range entries {
 		if e.Index != want+uint64(i) {
-			return fmt.Errorf("store entry %d: want %d, which is next", e.Index, want+uint64(i))
+			return fmt.Errorf("store entry %d: expected index %d", e.Index, want+uint64(i))
 		}
 	}
 	r, err := s.write(header{kind: kindEntries, index: want, count: uint32(len(entries))}, entries)
@@ -138,21 +139,21 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange deletes the entries from low to high, both included, at the beginning or at the end of the log.
+// DeleteRange deletes the inclusive range, which must be a prefix or suffix of the log.
 func (s *Store) DeleteRange(low, high uint64) error {
-	s.writing.take()
-	defer s.writing.leave()
+	s.writeMu.lock()
+	defer s.writeMu.unlock()
 	last := s.last()
 	low, high = max(low, s.first), min(high, last)
 	if low > high || last == 0 {
 		return nil
 	}
-	h := header{kind: kindBegin, index: high + 1}
+	h := header{kind: kindTruncateHead, index: high + 1}
 	if low > s.first {
 		if high < last {
-			return fmt.Errorf("delete entries %d to %d: they are in the middle of %d to %d", low, high, s.first, last)
+			return fmt.Errorf("delete entries %d to %d: not a prefix or suffix of %d to %d", low, high, s.first, last)
 		}
-		h = header{kind: kindEnd, index: low}
+		h = header{kind: kindTruncateTail, index: low}
 	}
 	r, err := s.write(h, nil)
 	if err != nil {
@@ -164,7 +165,7 @@ func (s *Store) DeleteRange(low, high uint64) error {
 	return s.fail(s.release())
 }
 
-// apply does to the list of entries what a record says; mu is held.
+// apply updates the in-memory index. mu must be held.
 func (s *Store) apply(r record) {
 	switch r.kind {
 	case kindEntries:
@@ -172,38 +173,38 @@ func (s *Store) apply(r record) {
 			s.records, s.first = nil, r.index
 		}
 		s.records = append(s.records, r)
-	case kindEnd:
+	case kindTruncateTail:
 		n := sort.Search(len(s.records), func(i int) bool { return s.records[i].index >= r.index })
 		s.records = s.records[:n]
 		if n > 0 {
 			s.records[n-1].count = uint32(min(s.records[n-1].end(), r.index) - s.records[n-1].index)
 		}
-	case kindBegin:
+	case kindTruncateHead:
 		n := sort.Search(len(s.records), func(i int) bool { return s.records[i].end() > r.index })
 		s.records = append([]record(nil), s.records[n:]...)
 		s.first = max(s.first, r.index)
 	}
 }
 
-// write appends a record; its length and sum are worked out here. writing is held.
+// write fills in the length and checksums of h and appends the record. writeMu must be held.
 func (s *Store) write(h header, entries []*raft.Log) (record, error) {
 	if s.failed != nil {
 		return record{}, s.failed
 	}
-	b := append(s.buffer[:0], make([]byte, recordBytes)...)
+	b := append(s.buffer[:0], make([]byte, recordHeaderBytes)...)
 	for _, e := range entries {
 		b = appendEntry(b, e)
 	}
 	b = append(b, make([]byte, -len(b)&(alignment-1))...)
 	if len(b) > maxRecordBytes {
-		return record{}, fmt.Errorf("store %d entries: %d bytes, want at most %d", len(entries), len(b), maxRecordBytes)
+		return record{}, fmt.Errorf("store %d entries: %d bytes exceed the limit of %d", len(entries), len(b), maxRecordBytes)
 	}
-	h.length, h.sum, h.second = uint32(len(b)-recordBytes), sum(b[recordBytes:]), crc32.ChecksumIEEE(b[recordBytes:])
+	h.length, h.sum, h.secondSum = uint32(len(b)-recordHeaderBytes), checksum(b[recordHeaderBytes:]), crc32.ChecksumIEEE(b[recordHeaderBytes:])
 	if cap(b) <= maxBufferBytes {
 		s.buffer = b
 	}
 	if s.active.end+int64(len(b)) > s.active.size {
-		if err := s.begin(int64(len(b))); err != nil {
+		if err := s.rotate(int64(len(b))); err != nil {
 			return record{}, s.fail(err)
 		}
 	}
@@ -212,11 +213,11 @@ func (s *Store) write(h header, entries []*raft.Log) (record, error) {
 	if err := s.active.write(b); err != nil {
 		return record{}, s.fail(err)
 	}
-	s.prepare()
+	s.preallocate()
 	return r, nil
 }
 
-// fail makes err, unless it is nil, the answer to all that would be written. writing is held.
+// fail makes a non-nil err the result of all later writes. writeMu must be held.
 func (s *Store) fail(err error) error {
 	if err == nil {
 		return nil
@@ -229,10 +230,10 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
-// Close closes the store, which gives an error from then on.
+// Close releases the files and the directory lock. It is idempotent.
 func (s *Store) Close() error {
-	s.writing.take()
-	defer s.writing.leave()
+	s.writeMu.lock()
+	defer s.writeMu.unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -243,7 +244,7 @@ func (s *Store) Close() error {
 }
 
 func (s *Store) closeFiles() error {
-	s.making.Wait()
+	s.preallocating.Wait()
 	var errs []error
 	for _, g := range s.segments {
 		errs = append(errs, g.file.Close())
@@ -251,8 +252,8 @@ func (s *Store) closeFiles() error {
 	if s.state.file != nil {
 		errs = append(errs, s.state.file.Close())
 	}
-	if s.folder != nil {
-		errs = append(errs, s.folder.Close())
+	if s.dirFile != nil {
+		errs = append(errs, s.dirFile.Close())
 	}
 	return errors.Join(append(errs, s.lock.Close())...)
 }

@@ -30,8 +30,8 @@ func entries(from uint64, n, size int, term uint64) []*raft.Log {
 	list := make([]*raft.Log, n)
 	for i := range list {
 		e := &raft.Log{Index: from + uint64(i), Term: term, Type: raft.LogType(i % 3), Data: make([]byte, size), Extensions: []byte{}}
-		for at := range e.Data {
-			e.Data[at] = byte(int(e.Index) + at + int(term))
+		for offset := range e.Data {
+			e.Data[offset] = byte(int(e.Index) + offset + int(term))
 		}
 		if i%2 == 1 {
 			e.Extensions, e.AppendedAt = []byte("more"), time.Unix(int64(term), int64(i))
@@ -41,15 +41,14 @@ func entries(from uint64, n, size int, term uint64) []*raft.Log {
 	return list
 }
 
-// content is all that a store tells.
+// content is the observable state of a store.
 type content struct {
 	first, last uint64
-	entries     []string // short, for messages
+	entries     []string // summaries, for readable diffs
 	term        uint64
 	vote        string
 }
 
-// store is what Raft asks for.
 type store interface {
 	raft.LogStore
 	raft.StableStore
@@ -83,15 +82,15 @@ func read(t require.TestingT, s store) content {
 	return c
 }
 
-func TestTheStoreAnswersAsTheOneInMemoryAlsoWhenOpenedAgainAndAfterAPowerCut(t *testing.T) {
+func TestStoreMatchesInmemStore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()
 		s, reference := open(t, fs), raft.NewInmemStore()
 		defer func() { require.NoError(t, s.Close()) }()
-		both := func(do func(store) error,
+		both := func(fn func(store) error,
 		) {
-			require.NoError(t, do(s))
-			require.NoError(t, do(reference))
+			require.NoError(t, fn(s))
+			require.NoError(t, fn(reference))
 		}
 		for term := range rapid.Uint64Range(1, 40).Draw(t, "steps") {
 			first, _ := reference.FirstIndex()
@@ -103,7 +102,7 @@ func TestTheStoreAnswersAsTheOneInMemoryAlsoWhenOpenedAgainAndAfterAPowerCut(t *
 				})
 			case 1:
 				if last == 0 {
-					continue // the one in memory is confused by that
+					continue // InmemStore mishandles deletion from an empty log
 				}
 				to := rapid.Uint64Range(first, last).Draw(t, "to")
 				both(func(s store) error {
@@ -139,20 +138,20 @@ func TestTheStoreAnswersAsTheOneInMemoryAlsoWhenOpenedAgainAndAfterAPowerCut(t *
 	})
 }
 
-func TestWhatDoesNotFollowIsRefusedAndChangesNothing(t *testing.T) {
+func TestInvalidWriteChangesNothing(t *testing.T) {
 	s := open(t, vfs.NewMem())
 	defer func() { require.NoError(t, s.Close()) }()
 	require.NoError(t, s.StoreLogs(entries(5, 10, 3, 1)))
 	before := read(t, s)
-	require.EqualError(t, s.StoreLogs(entries(14, 2, 3, 1)), "store entry 14: want 15, which is next")
-	require.EqualError(t, s.StoreLogs([]*raft.Log{{Index: 15}, {Index: 17}}), "store entry 17: want 16, which is next")
-	require.EqualError(t, s.DeleteRange(6, 7), "delete entries 6 to 7: they are in the middle of 5 to 14")
+	require.EqualError(t, s.StoreLogs(entries(14, 2, 3, 1)), "store entry 14: expected index 15")
+	require.EqualError(t, s.StoreLogs([]*raft.Log{{Index: 15}, {Index: 17}}), "store entry 17: expected index 16")
+	require.EqualError(t, s.DeleteRange(6, 7), "delete entries 6 to 7: not a prefix or suffix of 5 to 14")
 	require.ErrorContains(t, s.Set([]byte("vote"), make([]byte, 4096)), "more than 4068 bytes")
 	require.Equal(t, before, read(t, s))
 	require.NoError(t, s.StoreLogs(entries(15, 1, 3, 1)))
 }
 
-func TestWhatIsBeforeAGapIsGivenUp(t *testing.T) {
+func TestGapDiscardsEarlierEntries(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	require.NoError(t, s.StoreLogs(entries(1, 10, 3, 1)))
@@ -165,14 +164,14 @@ func TestWhatIsBeforeAGapIsGivenUp(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-func TestSegmentsAreUsedAgain(t *testing.T) {
+func TestSegmentsAreRecycled(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	defer func() { require.NoError(t, s.Close()) }()
-	for at := uint64(1); at < 1000; at += 10 {
-		require.NoError(t, s.StoreLogs(entries(at, 10, 100, 1)))
-		if at > 20 {
-			require.NoError(t, s.DeleteRange(1, at-20))
+	for offset := uint64(1); offset < 1000; offset += 10 {
+		require.NoError(t, s.StoreLogs(entries(offset, 10, 100, 1)))
+		if offset > 20 {
+			require.NoError(t, s.DeleteRange(1, offset-20))
 		}
 	}
 	names, err := fs.List(dir)
@@ -180,7 +179,7 @@ func TestSegmentsAreUsedAgain(t *testing.T) {
 	require.LessOrEqual(t, len(names), 6, "%v", names) // lock, state, a spare, and three segments at most
 }
 
-func TestOneProcessHasTheFolder(t *testing.T) {
+func TestDirectoryLockAndClose(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	_, err := raftlog.Open(dir, raftlog.Options{FS: fs})

@@ -9,65 +9,67 @@ import (
 )
 
 const (
-	// heed is how long SDKs take to ask for new shares, and nodes to report what came of them.
-	heed = 75 * time.Second
-	// measure is how long they are watched then, at least, before they get other ones.
-	measure = time.Minute
-	// forget is how long a service is told apart after its last trace.
-	forget = time.Hour
-	// lowest is the smallest share that is given out, as in Jaeger.
-	lowest = 1e-5
-	// certain is by how much the thresholds of traces have to say that there are more, for them to be believed.
-	certain = 1.01
+	// propagationDelay is the time for SDKs to poll new probabilities and for nodes to report the
+	// effect.
+	propagationDelay = 75 * time.Second
+	// minObservation is the minimum measurement time after propagationDelay before the next update.
+	minObservation = time.Minute
+	// serviceTTL is how long a service is tracked after its last trace.
+	serviceTTL = time.Hour
+	// minProbability is the lowest probability served, as in Jaeger.
+	minProbability = 1e-5
+	// minAdjustment is the ratio of adjusted to received traces above which SDKs are assumed to
+	// record thresholds.
+	minAdjustment = 1.01
 )
 
-// Root counts traces by what they began with.
+// Root counts the traces with one root service and operation.
 type Root struct {
 	Service, Operation string
-	// Traces came; Adjusted is how many they stand for by the thresholds they came with, at least as many.
+	// Traces is the number received. Adjusted is the sum of their adjusted counts.
 	Traces, Adjusted float64
 }
 
-// Report is what came to a node. Node to Period are as in budget.Report.
+// Report holds the root counts of one node. The embedded Traffic field is ignored.
 type Report struct {
 	budget.Report
 	Roots []Root
 }
 
-// Adaptive shares a budget among the operations of all services by weighted fairness, as package budget does among the
-// keys of policies. It is not safe for concurrent use.
+// Adaptive divides a trace budget among services and operations using package budget. It is not
+// safe for concurrent use.
 type Adaptive struct {
 	settings   *Settings
-	controller *budget.Controller // nil until SDKs heed what was in force at the start
-	inForce    budget.Thresholds
-	since      time.Time            // when SDKs were last given something else
-	services   map[string]time.Time // when they were last there
+	controller *budget.Controller // nil until the initial thresholds have propagated
+	active     budget.Thresholds
+	since      time.Time            // last change of the served strategies
+	services   map[string]time.Time // last seen time
 }
 
-// NewAdaptive goes on from what is in force.
-func NewAdaptive(inForce budget.Thresholds, now time.Time) *Adaptive {
-	a := &Adaptive{settings: Everything(), services: map[string]time.Time{}}
-	a.InForce(inForce, now)
+// NewAdaptive resumes from the active thresholds.
+func NewAdaptive(active budget.Thresholds, now time.Time) *Adaptive {
+	a := &Adaptive{settings: DefaultSettings(), services: map[string]time.Time{}}
+	a.SetActive(active, now)
 	return a
 }
 
-// InForce tells what SDKs are given from now on.
-func (a *Adaptive) InForce(t budget.Thresholds, now time.Time) {
-	a.inForce, a.since = maps.Clone(t), now
-	if a.inForce == nil {
-		a.inForce = budget.Thresholds{}
+// SetActive records the thresholds served from now on.
+func (a *Adaptive) SetActive(t budget.Thresholds, now time.Time) {
+	a.active, a.since = maps.Clone(t), now
+	if a.active == nil {
+		a.active = budget.Thresholds{}
 	}
-	a.inForce[budget.Key{}] = a.settings.unlisted()
+	a.active[budget.Key{}] = a.settings.defaultThreshold()
 	if a.controller != nil {
-		a.controller.InForce(a.inForce, now)
+		a.controller.SetActive(a.active, now)
 	}
 }
 
-// Use tells what people say from now on. It is to be the same pointer as long as that is the same.
-func (a *Adaptive) Use(s *Settings, now time.Time) {
+// SetSettings updates the configuration. Changes are detected by pointer comparison.
+func (a *Adaptive) SetSettings(s *Settings, now time.Time) {
 	if s != a.settings {
 		a.settings, a.since = s, now
-		a.inForce[budget.Key{}] = s.unlisted()
+		a.active[budget.Key{}] = s.defaultThreshold()
 	}
 	for _, b := range s.Boosts {
 		if !now.Before(b.Until) && b.Until.After(a.since) {
@@ -76,37 +78,37 @@ func (a *Adaptive) Use(s *Settings, now time.Time) {
 	}
 }
 
-// Add takes a report in.
+// Add records a report. Its counts are ignored while a change is still propagating.
 func (a *Adaptive) Add(r Report, now time.Time) {
-	heeded := now.Sub(a.since) >= heed+r.Period
+	propagated := now.Sub(a.since) >= propagationDelay+r.Period
 	switch {
-	case a.settings.Adaptive == nil || a.controller == nil && !heeded:
+	case a.settings.Adaptive == nil || a.controller == nil && !propagated:
 		return
 	case a.controller == nil:
-		a.controller = budget.NewController(a.inForce, now)
-	case !heeded:
+		a.controller = budget.NewController(a.active, now)
+	case !propagated:
 		a.controller.Repeat(r.Report, now)
 		return
 	}
 	r.Traffic = nil
 	for _, root := range r.Roots {
-		if _, own := a.settings.rule(root.Service); own || root.Service == "" || !(root.Traces > 0) {
+		if _, explicit := a.settings.rule(root.Service); explicit || root.Service == "" || !(root.Traces > 0) {
 			continue
 		}
 		k := budget.Key{Policy: root.Service, Key: root.Operation}
-		there := root.Adjusted
-		if there < certain*root.Traces {
-			there = root.Traces / a.share(k, now)
+		estimated := root.Adjusted
+		if estimated < minAdjustment*root.Traces {
+			estimated = root.Traces / a.probability(k, now)
 		}
-		r.Traffic = append(r.Traffic, budget.Traffic{Key: k, Amount: budget.Amount{Traces: there}, Seen: root.Traces})
+		r.Traffic = append(r.Traffic, budget.Traffic{Key: k, Amount: budget.Amount{Traces: estimated}, Seen: root.Traces})
 		a.services[root.Service] = now
 	}
 	a.controller.Add(r.Report, now)
 }
 
-// share gives what SDKs sample of an operation.
-func (a *Adaptive) share(k budget.Key, now time.Time) float64 {
-	p := max(lowest, a.inForce.Of(k).Probability())
+// probability returns the effective sampling probability of an operation, including boosts.
+func (a *Adaptive) probability(k budget.Key, now time.Time) float64 {
+	p := max(minProbability, a.active.Lookup(k).Probability())
 	for _, b := range a.settings.Boosts {
 		if b.Service == k.Policy && (b.Operation == "" || b.Operation == k.Key) && now.Before(b.Until) {
 			p = max(p, b.Probability)
@@ -115,34 +117,34 @@ func (a *Adaptive) share(k budget.Key, now time.Time) float64 {
 	return p
 }
 
-// Step gives the thresholds that are to replace those in force, by service and operation, or nil when these may stay.
-// Call it every second or so.
+// Step returns new thresholds keyed by service and operation, or nil if no update is due. Call it
+// about once per second.
 func (a *Adaptive) Step(now time.Time) budget.Thresholds {
 	limit := a.settings.Adaptive
 	if a.controller == nil || limit == nil {
 		return nil
 	}
-	maps.DeleteFunc(a.services, func(_ string, last time.Time) bool { return now.Sub(last) > forget })
-	b := budget.Budget{Target: limit.TracesPerSecond, Least: limit.MinTracesPerSecond}
+	maps.DeleteFunc(a.services, func(_ string, last time.Time) bool { return now.Sub(last) > serviceTTL })
+	b := budget.Budget{Target: limit.TracesPerSecond, MinPerKey: limit.MinTracesPerSecond}
 	for _, service := range slices.Sorted(maps.Keys(a.services)) {
 		b.Policies = append(b.Policies, budget.Policy{Name: service, Weight: 1})
 	}
 	next := a.controller.Step([]budget.Budget{b}, now)
-	if next == nil || now.Sub(a.since) < heed+measure {
+	if next == nil || now.Sub(a.since) < propagationDelay+minObservation {
 		return nil
 	}
 	delete(next, budget.Key{})
 	return next
 }
 
-// ToShares gives thresholds as For takes them.
-func ToShares(t budget.Thresholds) Shares {
-	shares := Shares{}
+// ToProbabilities converts thresholds for use with Settings.For.
+func ToProbabilities(t budget.Thresholds) Probabilities {
+	probabilities := Probabilities{}
 	for k, v := range t {
-		if shares[k.Policy] == nil {
-			shares[k.Policy] = map[string]float64{}
+		if probabilities[k.Policy] == nil {
+			probabilities[k.Policy] = map[string]float64{}
 		}
-		shares[k.Policy][k.Key] = max(lowest, v.Probability())
+		probabilities[k.Policy][k.Key] = max(minProbability, v.Probability())
 	}
-	return shares
+	return probabilities
 }

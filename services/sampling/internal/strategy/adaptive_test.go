@@ -14,26 +14,26 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/budget"
 )
 
-// fleet is processes that ask every minute and sample by what they heard then, and nodes that report what came.
-type fleet struct {
+// simulation models SDKs that poll every minute and nodes that report the received traces.
+type simulation struct {
 	adaptive *Adaptive
 	settings *Settings
 	random   *rand.Rand
-	rates    map[budget.Key]float64 // a second, before sampling
-	inForce  Shares
-	heard    Shares
+	rates    map[budget.Key]float64 // traces per second before sampling
+	active   Probabilities
+	polled   Probabilities
 	now      time.Time
 	sequence uint64
 }
 
-func newFleet(s *Settings, rates map[budget.Key]float64) *fleet {
-	f := &fleet{adaptive: NewAdaptive(nil, start), settings: s, random: rand.New(rand.NewPCG(1, 2)), rates: rates, now: start}
-	f.adaptive.Use(s, start)
+func newSimulation(s *Settings, rates map[budget.Key]float64) *simulation {
+	f := &simulation{adaptive: NewAdaptive(nil, start), settings: s, random: rand.New(rand.NewPCG(1, 2)), rates: rates, now: start}
+	f.adaptive.SetSettings(s, start)
 	return f
 }
 
-func (f *fleet) share(k budget.Key) float64 {
-	got := f.settings.For(k.Policy, f.heard, f.now)
+func (f *simulation) probability(k budget.Key) float64 {
+	got := f.settings.For(k.Policy, f.polled, f.now)
 	for _, o := range got.Operations.List {
 		if o.Name == k.Key {
 			return o.Probability.Rate
@@ -42,41 +42,41 @@ func (f *fleet) share(k budget.Key) float64 {
 	return got.Operations.Default
 }
 
-// run lets some minutes pass and gives what was sampled of each operation, a second.
-func (f *fleet) run(minutes int) map[budget.Key]float64 {
+// run simulates the given minutes and returns the sampled traces per second of each operation.
+func (f *simulation) run(minutes int) map[budget.Key]float64 {
 	const nodes = 3
-	came := map[budget.Key]float64{}
+	received := map[budget.Key]float64{}
 	for range minutes {
-		f.heard = f.inForce
+		f.polled = f.active
 		for range 6 {
 			f.now = f.now.Add(10 * time.Second)
 			f.sequence++
-			f.adaptive.Use(f.settings, f.now)
+			f.adaptive.SetSettings(f.settings, f.now)
 			for n := range nodes {
-				r := Report{Report: budget.Report{Node: fmt.Sprint(n), Life: 1, Sequence: f.sequence, Period: 10 * time.Second}}
+				r := Report{Report: budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: f.sequence, Period: 10 * time.Second}}
 				for _, k := range slices.SortedFunc(maps.Keys(f.rates), byName) {
-					rate, least := f.rates[k], f.settings.Adaptive.MinTracesPerSecond
-					sampled := max(rate*f.share(k), min(rate, least)) // each process samples the least of each operation
+					rate, lowerBound := f.rates[k], f.settings.Adaptive.MinTracesPerSecond
+					sampled := max(rate*f.probability(k), min(rate, lowerBound)) // SDKs enforce the per-operation lower bound
 					count := poisson(f.random, sampled*10/nodes)
-					came[k] += count / float64(60*minutes)
+					received[k] += count / float64(60*minutes)
 					r.Roots = append(r.Roots, Root{k.Policy, k.Key, count, count})
 				}
 				f.adaptive.Add(r, f.now)
 			}
 			if next := f.adaptive.Step(f.now); next != nil {
-				f.adaptive.InForce(next, f.now)
-				f.inForce = ToShares(next)
+				f.adaptive.SetActive(next, f.now)
+				f.active = ToProbabilities(next)
 			}
 		}
 	}
-	return came
+	return received
 }
 
 func byName(a, b budget.Key) int {
 	return cmp.Or(cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Key, b.Key))
 }
 
-// poisson draws how many events there are when n are expected, as the number of exponential waits that fit.
+// poisson draws from a Poisson distribution with mean n by summing exponential intervals.
 func poisson(r *rand.Rand, n float64) float64 {
 	count := -1.0
 	for left := n; left >= 0; count++ {
@@ -85,45 +85,45 @@ func poisson(r *rand.Rand, n float64) float64 {
 	return count
 }
 
-func sum(of map[budget.Key]float64) (all float64) {
-	for _, n := range of {
+func sum(rates map[budget.Key]float64) (all float64) {
+	for _, n := range rates {
 		all += n
 	}
 	return all
 }
 
-func TestSDKsThatWriteNoThresholdComeToTheBudget(t *testing.T) {
+func TestConvergesWithoutSDKThresholds(t *testing.T) {
 	busy, usual, rare := budget.Key{Policy: "shop", Key: "list"}, budget.Key{Policy: "shop", Key: "pay"}, budget.Key{Policy: "mail", Key: "send"}
 	s := parse(t, `{"adaptive": {"traces_per_second": 20, "min_traces_per_second": 0.05}}`)
-	f := newFleet(s, map[budget.Key]float64{busy: 2000, usual: 100, rare: 1})
+	f := newSimulation(s, map[budget.Key]float64{busy: 2000, usual: 100, rare: 1})
 	f.run(30)
 	got := f.run(120)
 	require.InEpsilon(t, 20, sum(got), .1)
-	require.InEpsilon(t, 1, got[rare], .1, "what is rare is sampled whole")
+	require.InEpsilon(t, 1, got[rare], .1, "rare operations must be sampled in full")
 	require.Greater(t, got[usual], 5.0)
 	f.rates[busy] = 200
 	f.run(15)
-	require.InEpsilon(t, 20, sum(f.run(60)), .1, "a tenth of the load is sampled ten times as much")
+	require.InEpsilon(t, 20, sum(f.run(60)), .1, "the probability must rise when the load falls")
 }
 
-func TestABoostDoesNotMisleadWhatIsConcludedFromTraces(t *testing.T) {
+func TestBoostDoesNotSkewEstimates(t *testing.T) {
 	pay := budget.Key{Policy: "shop", Key: "pay"}
 	s := parse(t, `{"adaptive": {"traces_per_second": 10}, "boosts": [{"service": "shop", "operation": "pay", "probability": 1, "until": "2026-01-01T13:00:00Z"}]}`)
-	f := newFleet(s, map[budget.Key]float64{pay: 200})
+	f := newSimulation(s, map[budget.Key]float64{pay: 200})
 	require.InEpsilon(t, 200, f.run(59)[pay], .02)
 	f.run(3)
 	require.InEpsilon(t, 10, f.run(30)[pay], .15)
 }
 
-func TestThresholdsTellHowMuchThereIs(t *testing.T) {
+func TestUsesAdjustedCounts(t *testing.T) {
 	s := parse(t, `{"adaptive": {"traces_per_second": 10}}`)
 	a := NewAdaptive(nil, start)
-	a.Use(s, start)
+	a.SetSettings(s, start)
 	var next budget.Thresholds
 	for i := range 30 {
 		now := start.Add(time.Duration(i) * 10 * time.Second)
 		a.Add(Report{
-			budget.Report{Node: "n", Life: 1, Sequence: uint64(i + 1), Period: 10 * time.Second},
+			budget.Report{Node: "n", Incarnation: 1, Sequence: uint64(i + 1), Period: 10 * time.Second},
 			[]Root{{"a", "x", 100, 1000}, {"", "no name", 5, 5}},
 		}, now)
 		if next = a.Step(now); next != nil {
@@ -131,17 +131,17 @@ func TestThresholdsTellHowMuchThereIs(t *testing.T) {
 		}
 	}
 	require.Len(t, next, 1)
-	// 100 a second were there. Of the budget of 10 a part was left until now, which may be used up.
-	require.InDelta(t, .125, next.Of(budget.Key{Policy: "a", Key: "x"}).Probability(), .025)
+	// The true rate is 100/s and the budget is 10/s, plus credit for earlier underspend.
+	require.InDelta(t, .125, next.Lookup(budget.Key{Policy: "a", Key: "x"}).Probability(), .025)
 }
 
-func TestNothingIsWorkedOutForServicesWithAStrategyOfTheirOwn(t *testing.T) {
+func TestSkipsServicesWithExplicitStrategy(t *testing.T) {
 	s := parse(t, `{"adaptive": {"traces_per_second": 1}, "service_strategies": [{"service": "own", "type": "probabilistic", "param": 1}]}`)
-	own, other := budget.Key{Policy: "own", Key: "x"}, budget.Key{Policy: "other", Key: "x"}
-	f := newFleet(s, map[budget.Key]float64{other: 100})
+	explicit, other := budget.Key{Policy: "own", Key: "x"}, budget.Key{Policy: "other", Key: "x"}
+	f := newSimulation(s, map[budget.Key]float64{other: 100})
 	f.run(10)
-	require.Contains(t, f.inForce, "other")
-	r := Report{budget.Report{Node: "n", Life: 1, Sequence: 1, Period: time.Second}, []Root{{own.Policy, own.Key, 9, 9}}}
+	require.Contains(t, f.active, "other")
+	r := Report{budget.Report{Node: "n", Incarnation: 1, Sequence: 1, Period: time.Second}, []Root{{explicit.Policy, explicit.Key, 9, 9}}}
 	f.adaptive.Add(r, f.now.Add(time.Hour))
 	require.NotContains(t, f.adaptive.services, "own")
 }

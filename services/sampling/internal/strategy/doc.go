@@ -1,13 +1,11 @@
-// Package strategy works out what SDKs are told that ask by Jaeger's remote sampling protocol how much to sample.
+// Package strategy computes the strategies served by Jaeger's remote sampling protocol.
 //
-//	document "remote-sampling" ─► Settings ─┐
-//	roots that came ─► Adaptive ─► Shares ──┴► Answer to a service at a time
+// Settings extends Jaeger's strategies file with temporary boosts and with an adaptive budget
+// shared by all services that have no explicit strategy.
 //
-// The settings are those of Jaeger's strategies file, and two things more: a budget that is shared among all services
-// without a strategy of their own, and boosts, which end by themselves.
+// SDKs poll about once a minute, and most do not record a threshold on sampled traces. Adaptive
+// therefore infers the original traffic from the received traces and the active probability, after
+// waiting for that probability to reach the SDKs.
 //
-// An SDK asks about once a minute, and most write no threshold on what they sample. So Adaptive concludes from what came
-// and from the share in force how much there is, and does so only after SDKs had the time to ask for that share.
-//
-// The package reads no clock.
+// The package does no I/O and reads no clock.
 package strategy

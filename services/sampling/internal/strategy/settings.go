@@ -14,11 +14,11 @@ const (
 	probabilistic = "probabilistic"
 	rateLimiting  = "ratelimiting"
 
-	// defaultRatio is what Jaeger samples where its file says nothing.
+	// defaultRatio is Jaeger's default sampling probability.
 	defaultRatio = 0.001
 )
 
-// Settings are what people say about remote sampling. They do not change.
+// Settings is the remote sampling configuration. It is immutable after parsing.
 type Settings struct {
 	Default  ServiceRule   `json:"default_strategy"`
 	Services []ServiceRule `json:"service_strategies"`
@@ -26,52 +26,52 @@ type Settings struct {
 	Boosts   []Boost       `json:"boosts"`
 }
 
-// Rule is how to sample; its zero value is Jaeger's default.
+// Rule is a sampling strategy. The zero value selects Jaeger's default.
 type Rule struct {
 	// Type is probabilistic or ratelimiting.
 	Type string `json:"type"`
-	// Param is a share of 0 to 1, or traces a second of each process.
+	// Param is a probability between 0 and 1, or a per-process limit in traces per second.
 	Param float64 `json:"param"`
 }
 
-// ServiceRule is how to sample a service, and some of its operations otherwise.
+// ServiceRule is the strategy of a service, with optional per-operation overrides.
 type ServiceRule struct {
 	Service string `json:"service"`
 	Rule
 	Operations []OperationRule `json:"operation_strategies"`
 }
 
-// OperationRule is how to sample an operation; it is probabilistic.
+// OperationRule is the strategy of an operation. It must be probabilistic.
 type OperationRule struct {
 	Operation string `json:"operation"`
 	Rule
 }
 
-// Budget is what all services without a strategy of their own may begin together.
+// Budget is the combined trace rate of all services without an explicit strategy.
 type Budget struct {
-	// TracesPerSecond is more than 0.
+	// TracesPerSecond must be positive.
 	TracesPerSecond float64 `json:"traces_per_second"`
-	// MinTracesPerSecond is what each operation gets first, 0 or more.
+	// MinTracesPerSecond is reserved for each operation. It must not be negative.
 	MinTracesPerSecond float64 `json:"min_traces_per_second"`
 }
 
-// Boost raises the share of a service, or of one of its operations, for a time.
+// Boost temporarily raises the sampling probability of a service or operation.
 type Boost struct {
 	Service string `json:"service"`
-	// Operation is empty for all.
+	// Operation is empty to boost all operations.
 	Operation string `json:"operation"`
-	// Probability is more than 0, at most 1. What is sampled more anyhow stays.
+	// Probability is in (0, 1]. A boost never lowers a probability.
 	Probability float64 `json:"probability"`
-	// Until is when it ends.
+	// Until is the expiry time.
 	Until time.Time `json:"until"`
 }
 
-// Everything is what holds before anybody has said anything: nothing is lost.
-func Everything() *Settings {
+// DefaultSettings returns settings that sample every trace.
+func DefaultSettings() *Settings {
 	return &Settings{Default: ServiceRule{Rule: Rule{probabilistic, 1}}}
 }
 
-// Parse reads settings in JSON. Its error has a line for each value that is wrong.
+// Parse decodes and validates JSON settings. The error has one line per invalid field.
 func Parse(text []byte) (*Settings, error) {
 	s := &Settings{}
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -82,56 +82,56 @@ func Parse(text []byte) (*Settings, error) {
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("more than one JSON value")
 	}
-	var errs faults
-	s.Default.complete(&errs, "default_strategy")
+	var errs violations
+	s.Default.normalize(&errs, "default_strategy")
 	named := map[string]bool{}
 	for i := range s.Services {
 		r, path := &s.Services[i], fmt.Sprintf("service_strategies[%d]", i)
-		errs.want(r.Service != "" && !named[r.Service], "%s.service: %q, want a name that is not there yet", path, r.Service)
+		errs.check(r.Service != "" && !named[r.Service], "%s.service must be non-empty and unique, got %q", path, r.Service)
 		named[r.Service] = true
-		r.complete(&errs, path)
+		r.normalize(&errs, path)
 	}
 	if b := s.Adaptive; b != nil {
-		errs.want(b.TracesPerSecond > 0, "adaptive.traces_per_second: %v, want more than 0", b.TracesPerSecond)
-		errs.want(b.MinTracesPerSecond >= 0, "adaptive.min_traces_per_second: %v, want 0 or more", b.MinTracesPerSecond)
+		errs.check(b.TracesPerSecond > 0, "adaptive.traces_per_second must be positive, got %v", b.TracesPerSecond)
+		errs.check(b.MinTracesPerSecond >= 0, "adaptive.min_traces_per_second must not be negative, got %v", b.MinTracesPerSecond)
 	}
 	for i, b := range s.Boosts {
-		errs.want(b.Service != "", "boosts[%d].service: empty, want a name", i)
-		errs.want(b.Probability > 0 && b.Probability <= 1, "boosts[%d].probability: %v, want more than 0, at most 1", i, b.Probability)
-		errs.want(!b.Until.IsZero(), "boosts[%d].until: missing, want a time", i)
+		errs.check(b.Service != "", "boosts[%d].service is required", i)
+		errs.check(b.Probability > 0 && b.Probability <= 1, "boosts[%d].probability must be greater than 0 and at most 1, got %v", i, b.Probability)
+		errs.check(!b.Until.IsZero(), "boosts[%d].until is required", i)
 	}
 	return s, errors.Join(errs...)
 }
 
-type faults []error
+type violations []error
 
-func (f *faults) want(ok bool, format string, args ...any) {
+func (f *violations) check(ok bool, format string, args ...any) {
 	if !ok {
 		*f = append(*f, fmt.Errorf(format, args...))
 	}
 }
 
-func (r *ServiceRule) complete(errs *faults, path string) {
-	r.Rule.complete(errs, path)
+func (r *ServiceRule) normalize(errs *violations, path string) {
+	r.Rule.normalize(errs, path)
 	named := map[string]bool{}
 	for i := range r.Operations {
 		o, path := &r.Operations[i], fmt.Sprintf("%s.operation_strategies[%d]", path, i)
-		errs.want(o.Operation != "" && !named[o.Operation], "%s.operation: %q, want a name that is not there yet", path, o.Operation)
+		errs.check(o.Operation != "" && !named[o.Operation], "%s.operation must be non-empty and unique, got %q", path, o.Operation)
 		named[o.Operation] = true
-		o.Rule.complete(errs, path)
-		errs.want(o.Type != rateLimiting, "%s.type: %q, want %s, the only one for operations", path, o.Type, probabilistic)
+		o.Rule.normalize(errs, path)
+		errs.check(o.Type != rateLimiting, "%s.type must be %s, got %q", path, probabilistic, o.Type)
 	}
 }
 
-func (r *Rule) complete(errs *faults, path string) {
+func (r *Rule) normalize(errs *violations, path string) {
 	switch {
 	case *r == Rule{}:
 		*r = Rule{probabilistic, defaultRatio}
 	case r.Type == probabilistic:
-		errs.want(r.Param >= 0 && r.Param <= 1, "%s.param: %v, want 0 to 1", path, r.Param)
+		errs.check(r.Param >= 0 && r.Param <= 1, "%s.param must be between 0 and 1, got %v", path, r.Param)
 	case r.Type == rateLimiting:
-		errs.want(r.Param >= 0 && r.Param <= math.MaxInt32 && r.Param == math.Trunc(r.Param), "%s.param: %v, want a whole number, 0 to %d", path, r.Param, math.MaxInt32)
+		errs.check(r.Param >= 0 && r.Param <= math.MaxInt32 && r.Param == math.Trunc(r.Param), "%s.param must be an integer between 0 and %d, got %v", path, math.MaxInt32, r.Param)
 	default:
-		errs.want(false, "%s.type: %q, want %s or %s", path, r.Type, probabilistic, rateLimiting)
+		errs.check(false, "%s.type must be %s or %s, got %q", path, probabilistic, rateLimiting, r.Type)
 	}
 }

@@ -10,23 +10,23 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// MaxContentBytes is the longest text of a document.
+// MaxContentBytes is the maximum size of a document's content.
 const MaxContentBytes = 1 << 20
 
 const (
 	maxNameBytes = 128
-	maxNoteBytes = 256 // author and comment; name and holder of a lease
+	maxNoteBytes = 256 // limits author, comment, lease name and holder
 	minTTL       = time.Second
 	maxTTL       = 24 * time.Hour
 	nameAlphabet = "abcdefghijklmnopqrstuvwxyz0123456789-_."
 )
 
-// Fault is what is wrong with a field of a request.
-type Fault struct{ Path, Text string }
+// Violation describes an invalid request field.
+type Violation struct{ Path, Text string }
 
-// Check lists every fault of a request that a command can carry.
-func Check(request proto.Message) []Fault {
-	var c checker
+// Validate returns all violations in a document or lease request.
+func Validate(request proto.Message) []Violation {
+	var c validator
 	switch r := request.(type) {
 	case *samplingv1.UpdateDocumentRequest:
 		c.name(r.GetName())
@@ -41,42 +41,42 @@ func Check(request proto.Message) []Fault {
 		c.etag(r.GetEtag())
 		c.length("author", r.GetAuthor(), 0, maxNoteBytes)
 		if r.GetVersion() == 0 {
-			c.add("version", "0, want that of an earlier version")
+			c.add("version", "is required")
 		}
 	case *samplingv1.AcquireLeaseRequest:
 		c.length("name", r.GetName(), 1, maxNoteBytes)
 		c.length("holder", r.GetHolder(), 1, maxNoteBytes)
 		if ttl := r.GetTtl().AsDuration(); r.GetTtl().CheckValid() != nil || ttl < minTTL || ttl > maxTTL {
-			c.add("ttl", "%s, want %s to %s", ttl, minTTL, maxTTL)
+			c.add("ttl", "must be between %s and %s, got %s", minTTL, maxTTL, ttl)
 		}
 	case *samplingv1.ReleaseLeaseRequest:
 		c.length("name", r.GetName(), 1, maxNoteBytes)
 		c.length("holder", r.GetHolder(), 1, maxNoteBytes)
 	}
-	return c.faults
+	return c.violations
 }
 
-type checker struct{ faults []Fault }
+type validator struct{ violations []Violation }
 
-func (c *checker) add(path, format string, args ...any) {
-	c.faults = append(c.faults, Fault{path, fmt.Sprintf(format, args...)})
+func (c *validator) add(path, format string, args ...any) {
+	c.violations = append(c.violations, Violation{path, fmt.Sprintf(format, args...)})
 }
 
-func (c *checker) name(name string) {
+func (c *validator) name(name string) {
 	c.length("name", name, 1, maxNameBytes)
 	if i := strings.IndexFunc(name, func(r rune) bool { return !strings.ContainsRune(nameAlphabet, r) }); i >= 0 {
-		c.add("name", "%q at %d, want only a-z, 0-9, '-', '_' and '.'", []rune(name[i:])[0], i)
+		c.add("name", "invalid character %q at offset %d; use a-z, 0-9, '-', '_' or '.'", []rune(name[i:])[0], i)
 	}
 }
 
-func (c *checker) length(path, text string, least, most int) {
-	if n := len(text); n < least || n > most {
-		c.add(path, "%d bytes, want %d to %d", n, least, most)
+func (c *validator) length(path, text string, minBytes, limit int) {
+	if n := len(text); n < minBytes || n > limit {
+		c.add(path, "must be %d to %d bytes, got %d", minBytes, limit, n)
 	}
 }
 
-func (c *checker) etag(etag string) {
+func (c *validator) etag(etag string) {
 	if etag == "" {
-		c.add("etag", "empty, want that of the version that was read")
+		c.add("etag", "is required; use the etag of the current version")
 	}
 }

@@ -9,52 +9,52 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/budget"
 )
 
-// Answer is what goes out to an SDK, in the very form of Jaeger's JSON: an absent branch is left out, and all else is
-// there even when it is zero. SDKs look at Operations first, and at Type never.
-type Answer struct {
+// Response is a sampling strategy in Jaeger's JSON format: absent strategies are omitted, but zero
+// values are not. SDKs give Operations precedence and ignore Type.
+type Response struct {
 	Type         string         `json:"strategyType"`
 	Probability  *Probability   `json:"probabilisticSampling,omitempty"`
 	RateLimiting *RateLimiting  `json:"rateLimitingSampling,omitempty"`
 	Operations   *PerOperations `json:"operationSampling,omitempty"`
 }
 
-// The types of strategies.
+// Values of Response.Type.
 const (
 	Probabilistic = "PROBABILISTIC"
 	RateLimited   = "RATE_LIMITING"
 )
 
-// Probability is a share of 0 to 1.
+// Probability is a sampling probability between 0 and 1.
 type Probability struct {
 	Rate float64 `json:"samplingRate"`
 }
 
-// RateLimiting is a limit for each process.
+// RateLimiting is a per-process rate limit.
 type RateLimiting struct {
 	MaxTracesPerSecond int32 `json:"maxTracesPerSecond"`
 }
 
-// PerOperations has the shares of operations, and what the others get.
+// PerOperations holds per-operation probabilities and the default for other operations.
 type PerOperations struct {
 	Default float64 `json:"defaultSamplingProbability"`
-	// LowerBound is what each process samples of each operation at least, traces a second.
+	// LowerBound is the minimum traces per second for each operation and process.
 	LowerBound float64     `json:"defaultLowerBoundTracesPerSecond"`
 	List       []Operation `json:"perOperationStrategies"`
 	UpperBound float64     `json:"defaultUpperBoundTracesPerSecond"`
 }
 
-// Operation is the share of one operation.
+// Operation is the sampling probability of one operation.
 type Operation struct {
 	Name        string      `json:"operation"`
 	Probability Probability `json:"probabilisticSampling"`
 }
 
-// Shares are what Adaptive has worked out: by service, then by operation.
-type Shares map[string]map[string]float64
+// Probabilities holds adaptive sampling probabilities by service and operation.
+type Probabilities map[string]map[string]float64
 
-// For gives what a service is told now.
-func (s *Settings) For(service string, shares Shares, now time.Time) Answer {
-	rule, own := s.rule(service)
+// For returns the strategy of a service at the given time.
+func (s *Settings) For(service string, probabilities Probabilities, now time.Time) Response {
+	rule, explicit := s.rule(service)
 	operations := map[string]float64{}
 	for _, o := range s.Default.Operations {
 		operations[o.Operation] = o.Param
@@ -62,30 +62,30 @@ func (s *Settings) For(service string, shares Shares, now time.Time) Answer {
 	for _, o := range rule.Operations {
 		operations[o.Operation] = o.Param
 	}
-	adaptive := s.Adaptive != nil && !own
+	adaptive := s.Adaptive != nil && !explicit
 	if adaptive {
-		maps.Copy(operations, shares[service])
+		maps.Copy(operations, probabilities[service])
 	}
-	fallback, lowest := rule.Param, 0.0
-	if rule.Type == rateLimiting { // where operations are told apart, only a lower bound can be said
-		fallback, lowest = defaultRatio, rule.Param
+	fallback, lowerBound := rule.Param, 0.0
+	if rule.Type == rateLimiting { // per-operation strategies can express a rate only as a lower bound
+		fallback, lowerBound = defaultRatio, rule.Param
 	}
 	if adaptive {
-		lowest = s.Adaptive.MinTracesPerSecond
-		if p, known := operations[budget.Others]; known {
+		lowerBound = s.Adaptive.MinTracesPerSecond
+		if p, known := operations[budget.OverflowKey]; known {
 			fallback = p
-			delete(operations, budget.Others)
+			delete(operations, budget.OverflowKey)
 		}
 	}
 	boosted := s.boost(service, &fallback, operations, now)
-	out := Answer{Type: Probabilistic}
+	out := Response{Type: Probabilistic}
 	if rule.Type == rateLimiting && !boosted {
 		out.Type, out.RateLimiting = RateLimited, &RateLimiting{int32(rule.Param)}
 	} else {
 		out.Probability = &Probability{fallback}
 	}
 	if len(operations) > 0 || adaptive {
-		out.Operations = &PerOperations{Default: fallback, LowerBound: lowest, List: make([]Operation, 0, len(operations))}
+		out.Operations = &PerOperations{Default: fallback, LowerBound: lowerBound, List: make([]Operation, 0, len(operations))}
 		for _, name := range slices.Sorted(maps.Keys(operations)) {
 			out.Operations.List = append(out.Operations.List, Operation{name, Probability{operations[name]}})
 		}
@@ -93,7 +93,7 @@ func (s *Settings) For(service string, shares Shares, now time.Time) Answer {
 	return out
 }
 
-// rule gives the rule of a service, and whether it is its own.
+// rule returns the rule of a service and whether it is configured explicitly.
 func (s *Settings) rule(service string) (ServiceRule, bool) {
 	for _, r := range s.Services {
 		if r.Service == service {
@@ -103,7 +103,7 @@ func (s *Settings) rule(service string) (ServiceRule, bool) {
 	return s.Default, false
 }
 
-// boost raises the shares of a service to those of its boosts, and tells whether one is for all of it.
+// boost applies the active boosts of a service and reports whether one covers all its operations.
 func (s *Settings) boost(service string, fallback *float64, operations map[string]float64, now time.Time) bool {
 	var all float64
 	for _, b := range s.Boosts {
@@ -127,15 +127,15 @@ func (s *Settings) boost(service string, fallback *float64, operations map[strin
 	return all > 0
 }
 
-// unlisted gives the threshold of operations that have no share yet.
-func (s *Settings) unlisted() threshold.Threshold {
+// defaultThreshold returns the threshold of operations without an adaptive probability.
+func (s *Settings) defaultThreshold() threshold.Threshold {
 	p := defaultRatio
 	if s.Default.Type == probabilistic {
-		p = max(lowest, s.Default.Param)
+		p = max(minProbability, s.Default.Param)
 	}
 	t, err := threshold.FromProbability(p, threshold.DefaultPrecision)
 	if err != nil {
-		return 0 // cannot be: the settings were checked
+		return 0 // unreachable: Parse validated the probability
 	}
 	return t
 }

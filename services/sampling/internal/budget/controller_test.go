@@ -14,27 +14,27 @@ const reportEvery = 10
 
 var start = time.Unix(1_767_225_600, 0)
 
-// world is nodes with traffic, and the controller they report to. Everything is counted as a node would.
-type world struct {
+// simulation generates traffic on several nodes that report to one controller.
+type simulation struct {
 	t          *testing.T
 	random     *rand.Rand
 	controller *Controller
 	budgets    []Budget
-	inForce    Thresholds
-	rates      map[Key]Amount // what comes in a second over all nodes; Spans and Bytes of each trace
+	active     Thresholds
+	rates      map[Key]Amount // total traces per second; Spans and Bytes are per trace
 	nodes      int
 	second     int
 	sequence   uint64
 	pending    []map[Key]Amount
-	kept       map[Key]float64 // traces since the last call of run
+	kept       map[Key]float64 // traces kept during the last run
 	truth      map[Key]float64
 	estimated  map[Key]float64 // sum of adjusted counts
-	limited    Amount          // what was kept since the last call of run
+	keptTotal  Amount          // total kept during the last run
 	changes    int
 }
 
-func newWorld(t *testing.T, seed uint64, nodes int, budgets ...Budget) *world {
-	w := &world{
+func newSimulation(t *testing.T, seed uint64, nodes int, budgets ...Budget) *simulation {
+	w := &simulation{
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), controller: NewController(nil, start), budgets: budgets,
 		rates: map[Key]Amount{}, nodes: nodes, truth: map[Key]float64{}, estimated: map[Key]float64{},
 	}
@@ -44,7 +44,7 @@ func newWorld(t *testing.T, seed uint64, nodes int, budgets ...Budget) *world {
 	return w
 }
 
-// poisson draws how many events there are when n are expected.
+// poisson draws from a Poisson distribution with mean n.
 func poisson(r *rand.Rand, n float64) int {
 	if n > 50 {
 		return int(math.Round(n + math.Sqrt(n)*r.NormFloat64()))
@@ -56,41 +56,41 @@ func poisson(r *rand.Rand, n float64) int {
 	return count
 }
 
-func (w *world) now() time.Time { return start.Add(time.Duration(w.second) * time.Second) }
+func (w *simulation) now() time.Time { return start.Add(time.Duration(w.second) * time.Second) }
 
-// run lets some seconds pass and counts what is kept in them.
-func (w *world) run(seconds int) {
-	w.kept, w.limited = map[Key]float64{}, Amount{}
+// run simulates the given number of seconds.
+func (w *simulation) run(seconds int) {
+	w.kept, w.keptTotal = map[Key]float64{}, Amount{}
 	for range seconds {
 		w.second++
 		for _, b := range w.budgets {
 			for _, p := range b.Policies {
-				w.come(p.Name)
+				w.generate(p.Name)
 			}
 		}
 		for n := range w.nodes {
-			if (w.second+n)%reportEvery == 0 { // not all at the same time
+			if (w.second+n)%reportEvery == 0 { // stagger the reports
 				w.report(n)
 			}
 		}
 		if next := w.controller.Step(w.budgets, w.now()); next != nil {
-			w.controller.InForce(next, w.now())
-			w.inForce = next
+			w.controller.SetActive(next, w.now())
+			w.active = next
 			w.changes++
 		}
 	}
 }
 
-func (w *world) come(policy string) {
+func (w *simulation) generate(policy string) {
 	for _, k := range sorted(w.rates) {
 		if k.Policy != policy {
 			continue
 		}
 		each := w.rates[k]
-		t := w.inForce.Of(k)
+		t := w.active.Lookup(k)
 		p := t.Probability()
 		for _, at := range w.pending {
-			// A Poisson process of which each event is kept by chance is two independent ones.
+			// Thinning a Poisson process yields two independent Poisson processes.
 			rate := each.Traces / float64(w.nodes)
 			kept := poisson(w.random, rate*p)
 			n := kept + poisson(w.random, rate*(1-p))
@@ -98,15 +98,15 @@ func (w *world) come(policy string) {
 			at[k] = at[k].plus(one, float64(n))
 			w.truth[k] += float64(n)
 			w.kept[k] += float64(kept)
-			w.limited = w.limited.plus(one, float64(kept))
+			w.keptTotal = w.keptTotal.plus(one, float64(kept))
 			w.estimated[k] += float64(kept) * t.AdjustedCount()
 		}
 	}
 }
 
-func (w *world) report(n int) {
+func (w *simulation) report(n int) {
 	w.sequence++
-	r := Report{Node: fmt.Sprint("node-", n), Life: 1, Sequence: w.sequence, Period: reportEvery * time.Second}
+	r := Report{Node: fmt.Sprint("node-", n), Incarnation: 1, Sequence: w.sequence, Period: reportEvery * time.Second}
 	for _, k := range sorted(w.pending[n]) {
 		r.Traffic = append(r.Traffic, Traffic{Key: k, Amount: w.pending[n][k]})
 	}
@@ -114,7 +114,7 @@ func (w *world) report(n int) {
 	clear(w.pending[n])
 }
 
-func TestABudgetIsKeptWhileTheLoadChanges(t *testing.T) {
+func TestBudgetHoldsUnderChangingLoad(t *testing.T) {
 	for _, c := range []struct {
 		unit   Unit
 		target float64
@@ -124,89 +124,89 @@ func TestABudgetIsKeptWhileTheLoadChanges(t *testing.T) {
 		{Spans, 1000, func(a Amount) float64 { return a.Spans }},
 		{Bytes, 400_000, func(a Amount) float64 { return a.Bytes }},
 	} {
-		w := newWorld(t, 7, 3, Budget{Unit: c.unit, Target: c.target, Policies: []Policy{{"a", 1}, {"b", 2}}})
+		w := newSimulation(t, 7, 3, Budget{Unit: c.unit, Target: c.target, Policies: []Policy{{"a", 1}, {"b", 2}}})
 		var sum float64
 		const steps, each = 8, 300
 		for step := range steps {
-			for i := range 8 { // from a tenth of the load to ten times as much, each key in its own time
+			for i := range 8 { // vary each key from 0.1x to 10x, out of phase
 				load := math.Pow(10, math.Sin(float64(step+i)))
 				w.rates[Key{"a", fmt.Sprint(i)}] = Amount{load * 50, 5 + float64(i), 2000}
 				w.rates[Key{"b", fmt.Sprint(i)}] = Amount{load * 20, 30, 9000}
 			}
 			w.run(each)
-			if step > 0 { // before, there are the first seconds, in which nothing is known
-				sum += c.of(w.limited)
+			if step > 0 { // exclude the warm-up
+				sum += c.of(w.keptTotal)
 			}
 		}
 		require.InEpsilon(t, c.target*(steps-1)*each, sum, .03, "unit %v", c.unit)
 	}
 }
 
-func TestARatioHoldsForAllThatMatches(t *testing.T) {
-	w := newWorld(t, 3, 2, Budget{Unit: Ratio, Target: .1, Policies: []Policy{{"a", 1}}})
-	w.rates[Key{"a", "much"}] = Amount{Traces: 990}
-	w.rates[Key{"a", "little"}] = Amount{Traces: 10}
+func TestRatioBudget(t *testing.T) {
+	w := newSimulation(t, 3, 2, Budget{Unit: Ratio, Target: .1, Policies: []Policy{{"a", 1}}})
+	w.rates[Key{"a", "frequent"}] = Amount{Traces: 990}
+	w.rates[Key{"a", "rare"}] = Amount{Traces: 10}
 	w.run(600)
 	w.run(600)
-	require.InEpsilon(t, .1*1000*600, w.limited.Traces, .02)
-	require.InEpsilon(t, 10*600, w.kept[Key{"a", "little"}], .05, "the rare key is kept whole")
+	require.InEpsilon(t, .1*1000*600, w.keptTotal.Traces, .02)
+	require.InEpsilon(t, 10*600, w.kept[Key{"a", "rare"}], .05, "all traces of the rare key must be kept")
 }
 
-func TestRareKeysAreKeptWholeAndUnusedSharesFlowOn(t *testing.T) {
-	w := newWorld(t, 1, 4, Budget{Target: 100, Policies: []Policy{{"heavy", 1}, {"light", 1}}})
+func TestUnusedBudgetIsRedistributed(t *testing.T) {
+	w := newSimulation(t, 1, 4, Budget{Target: 100, Policies: []Policy{{"heavy", 1}, {"light", 1}}})
 	w.rates[Key{"heavy", "flood"}] = Amount{Traces: 3000}
 	w.rates[Key{"heavy", "rare"}] = Amount{Traces: .2}
 	w.rates[Key{"light", ""}] = Amount{Traces: 10}
-	w.run(600) // until what the first seconds took is saved
+	w.run(600) // repay the initial overspend
 	w.run(1000)
-	require.Zero(t, w.inForce.Of(Key{"heavy", "rare"}))
-	require.Zero(t, w.inForce.Of(Key{"light", ""}))
+	require.Zero(t, w.active.Lookup(Key{"heavy", "rare"}))
+	require.Zero(t, w.active.Lookup(Key{"light", ""}))
 	require.InEpsilon(t, 89.8*1000, w.kept[Key{"heavy", "flood"}], .03)
 }
 
-func TestWhenThereIsNotEnoughPoliciesShareByWeight(t *testing.T) {
-	w := newWorld(t, 1, 2, Budget{Target: 100, Policies: []Policy{{"a", 1}, {"b", 3}}})
+func TestPoliciesShareByWeight(t *testing.T) {
+	w := newSimulation(t, 1, 2, Budget{Target: 100, Policies: []Policy{{"a", 1}, {"b", 3}}})
 	for i := range 20 {
-		w.rates[Key{"a", fmt.Sprint(i)}] = Amount{Traces: 50} // that it has more keys gives it no more
+		w.rates[Key{"a", fmt.Sprint(i)}] = Amount{Traces: 50} // more keys must not increase the policy's share
 	}
 	w.rates[Key{"b", ""}] = Amount{Traces: 500}
-	w.run(600) // until what the first seconds took is saved
+	w.run(600) // repay the initial overspend
 	w.run(1000)
 	require.InEpsilon(t, 75*1000, w.kept[Key{"b", ""}], .03)
-	require.InEpsilon(t, 100*1000, w.limited.Traces, .03)
+	require.InEpsilon(t, 100*1000, w.keptTotal.Traces, .03)
 }
 
-func TestABurstIsHeldBackAndWhatItTookIsSaved(t *testing.T) {
-	w := newWorld(t, 1, 1, Budget{Target: 100, Policies: []Policy{{"a", 1}}})
+func TestBurstIsThrottledAndRepaid(t *testing.T) {
+	w := newSimulation(t, 1, 1, Budget{Target: 100, Policies: []Policy{{"a", 1}}})
 	w.rates[Key{"a", ""}] = Amount{Traces: 200}
 	w.run(120)
 	w.rates[Key{"a", ""}] = Amount{Traces: 5000}
-	w.run(2 * reportEvery) // the first report has a part of it, the second is all of it
+	w.run(2 * reportEvery) // only the second report covers the full burst rate
 	w.run(60)
-	require.Less(t, w.limited.Traces, 100.0*60)
-	require.Greater(t, w.limited.Traces, 100.0*60/2*.9, "at most half of the target is held back for it")
+	require.Less(t, w.keptTotal.Traces, 100.0*60)
+	require.Greater(t, w.keptTotal.Traces, 100.0*60/2*.9, "repayment must use at most half the target")
 	w.run(600)
 	w.run(600)
-	require.InEpsilon(t, 100*600, w.limited.Traces, .02)
+	require.InEpsilon(t, 100*600, w.keptTotal.Traces, .02)
 }
 
-func TestSteadyTrafficMakesFewEpochs(t *testing.T) {
-	w := newWorld(t, 1, 5, Budget{Target: 100, Policies: []Policy{{"a", 1}}})
+func TestSteadyTrafficRarelyChangesThresholds(t *testing.T) {
+	w := newSimulation(t, 1, 5, Budget{Target: 100, Policies: []Policy{{"a", 1}}})
 	for i := range 50 {
 		w.rates[Key{"a", fmt.Sprint(i)}] = Amount{Traces: math.Pow(1.2, float64(i)) / 10}
 	}
 	w.run(300)
 	w.changes = 0
 	w.run(1200)
-	require.Less(t, w.changes, 12, "of 120 periods")
+	require.Less(t, w.changes, 12, "changes in 120 periods")
 }
 
-// The mean error over many runs is compared with what is known of it: it is 0, give or take its own standard error.
-func TestEstimatesFromKeptTracesAreUnbiased(t *testing.T) {
+// The mean error over many seeds must be within four standard errors of zero.
+func TestAdjustedCountsAreUnbiased(t *testing.T) {
 	const seeds = 200
-	off := map[Key][]float64{}
+	deviation := map[Key][]float64{}
 	for seed := range uint64(seeds) {
-		w := newWorld(t, seed, 3, Budget{Target: 20, Policies: []Policy{{"a", 1}, {"b", 1}}})
+		w := newSimulation(t, seed, 3, Budget{Target: 20, Policies: []Policy{{"a", 1}, {"b", 1}}})
 		for step := range 6 {
 			w.rates[Key{"a", "x"}] = Amount{Traces: 20 * math.Pow(3, float64(step%3))}
 			w.rates[Key{"a", "y"}] = Amount{Traces: 5}
@@ -214,10 +214,10 @@ func TestEstimatesFromKeptTracesAreUnbiased(t *testing.T) {
 			w.run(40)
 		}
 		for k, n := range w.truth {
-			off[k] = append(off[k], w.estimated[k]/n-1)
+			deviation[k] = append(deviation[k], w.estimated[k]/n-1)
 		}
 	}
-	for k, all := range off {
+	for k, all := range deviation {
 		var sum, squares float64
 		for _, o := range all {
 			sum, squares = sum+o, squares+o*o
@@ -228,20 +228,20 @@ func TestEstimatesFromKeptTracesAreUnbiased(t *testing.T) {
 	}
 }
 
-func TestANewLeaderGoesOnFromTheThresholdsInForce(t *testing.T) {
+func TestNewControllerResumesFromActiveThresholds(t *testing.T) {
 	budgets := []Budget{{Target: 100, Policies: []Policy{{"a", 1}, {"b", 1}}}}
-	w := newWorld(t, 1, 4, budgets...)
+	w := newSimulation(t, 1, 4, budgets...)
 	w.rates[Key{"a", ""}] = Amount{Traces: 4000}
 	w.rates[Key{"b", ""}] = Amount{Traces: 4000}
 	w.run(100)
-	before := w.inForce
+	before := w.active
 	w.controller = NewController(before, w.now())
-	for range 29 { // it hears of one node after the other
+	for range 29 { // nodes report one at a time during the warm-up
 		w.run(1)
-		require.GreaterOrEqual(t, w.inForce.Of(Key{"a", ""}), before.Of(Key{"a", ""}))
-		require.GreaterOrEqual(t, w.inForce.Of(Key{"b", ""}), before.Of(Key{"b", ""}))
+		require.GreaterOrEqual(t, w.active.Lookup(Key{"a", ""}), before.Lookup(Key{"a", ""}))
+		require.GreaterOrEqual(t, w.active.Lookup(Key{"b", ""}), before.Lookup(Key{"b", ""}))
 	}
 	w.rates[Key{"a", ""}] = Amount{Traces: 50}
 	w.run(60)
-	require.Zero(t, w.inForce.Of(Key{"a", ""}), "after that it lets through what there is room for")
+	require.Zero(t, w.active.Lookup(Key{"a", ""}), "thresholds may fall after the warm-up")
 }

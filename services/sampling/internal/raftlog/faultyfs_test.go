@@ -1,0 +1,106 @@
+package raftlog_test
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+var errPowerLoss = errors.New("simulated power loss")
+
+// faultyFS injects a power loss or an I/O error at a chosen step.
+type faultyFS struct {
+	vfs.FS
+	mu        sync.Mutex // guards the fields below
+	steps     int        // number of operations so far
+	sizes     []int      // bytes written by each step
+	crashStep int        // step at which power is lost; negative disables
+	torn      int        // bytes of that step that reach the file
+	failStep  int        // step that fails once; negative disables
+}
+
+func newFaultyFS() *faultyFS {
+	return &faultyFS{FS: vfs.NewCrashableMem(), crashStep: -1, failStep: -1}
+}
+
+// step returns how many of n bytes may be written.
+func (p *faultyFS) step(n int) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.steps++
+	p.sizes = append(p.sizes, n)
+	switch offset := p.steps - 1; {
+	case offset == p.failStep:
+		return 0, errPowerLoss
+	case p.crashStep < 0 || offset < p.crashStep:
+		return n, nil
+	case offset == p.crashStep:
+		return min(n, p.torn), errPowerLoss
+	}
+	return 0, errPowerLoss
+}
+
+func (p *faultyFS) file(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &faultyFile{f, p}, nil
+}
+
+func (p *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if _, err := p.step(0); err != nil {
+		return nil, err
+	}
+	return p.file(p.FS.Create(name, c))
+}
+
+func (p *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+	return p.file(p.FS.OpenReadWrite(name, c, o...))
+}
+
+func (p *faultyFS) OpenDir(name string) (vfs.File, error) { return p.file(p.FS.OpenDir(name)) }
+
+func (p *faultyFS) Rename(from, to string) error {
+	if _, err := p.step(0); err != nil {
+		return err
+	}
+	return p.FS.Rename(from, to)
+}
+
+func (p *faultyFS) Remove(name string) error {
+	if _, err := p.step(0); err != nil {
+		return err
+	}
+	return p.FS.Remove(name)
+}
+
+type faultyFile struct {
+	vfs.File
+	p *faultyFS
+}
+
+func (f *faultyFile) Write(b []byte) (int, error) {
+	n, err := f.p.step(len(b))
+	if n > 0 {
+		_, _ = f.File.Write(b[:n])
+	}
+	return n, err
+}
+
+func (f *faultyFile) WriteAt(b []byte, offset int64) (int, error) {
+	n, err := f.p.step(len(b))
+	if n > 0 {
+		_, _ = f.File.WriteAt(b[:n], offset)
+	}
+	return n, err
+}
+
+func (f *faultyFile) Sync() error {
+	if _, err := f.p.step(0); err != nil {
+		return err
+	}
+	return f.File.Sync()
+}
+
+func (f *faultyFile) SyncData() error { return f.Sync() }
