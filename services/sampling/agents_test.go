@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/opamp"
 )
 
 // collector is an OpAMP agent that applies any configuration not containing "broken".
@@ -26,7 +27,7 @@ type collector struct {
 	offered int
 }
 
-func (c *collector) take(ctx context.Context, m *types.MessageData) {
+func (c *collector) onMessage(ctx context.Context, m *types.MessageData) {
 	if m.RemoteConfig == nil {
 		return
 	}
@@ -61,21 +62,21 @@ func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 	if scheme == "http" {
 		c.client = client.NewHTTP(nil)
 	}
-	can := protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig | protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig |
+	capabilities := protobufs.AgentCapabilities_AgentCapabilities_AcceptsRemoteConfig | protobufs.AgentCapabilities_AgentCapabilities_ReportsRemoteConfig |
 		protobufs.AgentCapabilities_AgentCapabilities_ReportsEffectiveConfig | protobufs.AgentCapabilities_AgentCapabilities_ReportsHealth |
 		protobufs.AgentCapabilities_AgentCapabilities_ReportsHeartbeat
-	require.NoError(t, c.client.SetCapabilities(&can))
+	require.NoError(t, c.client.SetCapabilities(&capabilities))
 	require.NoError(t, c.client.SetAgentDescription(&protobufs.AgentDescription{IdentifyingAttributes: []*protobufs.KeyValue{
 		{Key: "service.name", Value: &protobufs.AnyValue{Value: &protobufs.AnyValue_StringValue{StringValue: "collector"}}},
 	}}))
 	require.NoError(t, c.client.SetHealth(&protobufs.ComponentHealth{Healthy: true}))
 	beat := 20 * time.Millisecond
 	require.NoError(t, c.client.Start(t.Context(), types.StartSettings{
-		OpAMPServerURL: scheme + "://" + v.agents.listener.Addr().String() + opampPath, InstanceUid: types.InstanceUid{id},
-		HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.take, GetEffectiveConfig: c.effective},
+		OpAMPServerURL: scheme + "://" + v.agents.Addr().String() + opamp.Path, InstanceUid: types.InstanceUid{id},
+		HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.onMessage, GetEffectiveConfig: c.effective},
 	}))
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		require.NoError(t, c.client.Stop(ctx))
 	})
@@ -83,29 +84,29 @@ func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 }
 
 // awaitAgents polls ListAgents until wanted returns true.
-func await(t *testing.T, v *voter, wanted func([]*samplingv1.Agent) bool) (list []*samplingv1.Agent) {
+func awaitAgents(t *testing.T, v *voter, wanted func([]*samplingv1.Agent) bool) (list []*samplingv1.Agent) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		got, err := v.fleet.ListAgents(t.Context(), &samplingv1.ListAgentsRequest{})
 		require.NoError(t, err)
 		list = got.GetAgents()
 		return wanted(list)
-	}, patience, often)
+	}, testTimeout, testTick)
 	return list
 }
 
 func TestAgentAppliesAndReportsConfig(t *testing.T) {
 	for _, scheme := range []string{"ws", "http"} {
 		t.Run(scheme, func(t *testing.T) {
-			v := alone(t, t.TempDir(), nil)
+			v := startSingle(t, t.TempDir(), nil)
 			c := startCollector(t, v, scheme, 1)
-			await(t, v, func(l []*samplingv1.Agent) bool { return len(l) == 1 && l[0].GetHealthy() && l[0].GetConnected() })
+			awaitAgents(t, v, func(l []*samplingv1.Agent) bool { return len(l) == 1 && l[0].GetHealthy() && l[0].GetConnected() })
 
 			// state waits until the agent reports the given state and effective configuration.
 			state := func(want samplingv1.ConfigState, runs string) *samplingv1.Agent {
 				t.Helper()
 				hash := fmt.Sprintf("%x", sha256.Sum256([]byte(runs)))
-				return await(t, v, func(l []*samplingv1.Agent) bool {
+				return awaitAgents(t, v, func(l []*samplingv1.Agent) bool {
 					return l[0].GetConfigState() == want && l[0].GetEffectiveConfigHash() == hash
 				})[0]
 			}
@@ -132,7 +133,7 @@ func TestListAgentsMergesAllVoters(t *testing.T) {
 	}
 	update(t, c.voters[0].documents, "agent.all", "", "# agents: *")
 	for _, v := range c.voters {
-		list := await(t, v, func(l []*samplingv1.Agent) bool {
+		list := awaitAgents(t, v, func(l []*samplingv1.Agent) bool {
 			return len(l) == 3 && l[0].GetConfigState() == samplingv1.ConfigState_CONFIG_STATE_APPLIED &&
 				l[1].GetConfigState() == l[0].GetConfigState() && l[2].GetConfigState() == l[0].GetConfigState()
 		})

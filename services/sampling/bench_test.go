@@ -28,11 +28,11 @@ func BenchmarkDecideThreeVoters(b *testing.B) {
 
 func benchmarkDecide(b *testing.B, client samplingv1.SamplingServiceClient, traces, callers int) {
 	b.Helper()
-	took := make([]time.Duration, b.N)
+	elapsed := make([]time.Duration, b.N)
 	var next atomic.Int64
 	var group sync.WaitGroup
 	b.ResetTimer()
-	before := processor(b)
+	before := cpuTime(b)
 	for range callers {
 		in := &samplingv1.DecideRequest{Proposals: proposals(0, traces, keep)}
 		group.Go(func() {
@@ -45,21 +45,21 @@ func benchmarkDecide(b *testing.B, client samplingv1.SamplingServiceClient, trac
 					b.Error(err)
 					return
 				}
-				took[i] = time.Since(begin)
+				elapsed[i] = time.Since(begin)
 			}
 		})
 	}
 	group.Wait()
 	b.StopTimer()
-	cpu := processor(b) - before
-	slices.Sort(took)
+	cpu := cpuTime(b) - before
+	slices.Sort(elapsed)
 	b.ReportMetric(float64(b.N*traces)/b.Elapsed().Seconds(), "decisions/s")
 	b.ReportMetric(float64(cpu.Nanoseconds())/1000/float64(b.N*traces), "CPU-µs/decision")
-	b.ReportMetric(float64(took[b.N/2].Microseconds())/1000, "p50-ms")
-	b.ReportMetric(float64(took[b.N*99/100].Microseconds())/1000, "p99-ms")
+	b.ReportMetric(float64(elapsed[b.N/2].Microseconds())/1000, "p50-ms")
+	b.ReportMetric(float64(elapsed[b.N*99/100].Microseconds())/1000, "p99-ms")
 }
 
-func processor(b *testing.B) time.Duration {
+func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())

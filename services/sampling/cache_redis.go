@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
 )
 
 const (
@@ -97,7 +98,7 @@ func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.Bat
 // load returns the cached decision of each trace, with nil for a miss. It returns a nil slice if
 // Redis is unavailable or the request is invalid.
 func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv1.Decision {
-	if len(traceIDs) == 0 || len(traceIDs) > maxTraces || !c.usable() {
+	if len(traceIDs) == 0 || len(traceIDs) > api.MaxTraces || !c.usable() {
 		return nil
 	}
 	keys := make([]string, len(traceIDs))
@@ -112,14 +113,14 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 	defer cancel()
 	values, err := c.rdb.MGet(ctx, keys...).Result()
 	if err != nil {
-		c.failed(ctx, err)
+		c.pause(ctx, err)
 		return nil
 	}
 	found := make([]*samplingv1.Decision, len(keys))
 	for i, v := range values {
-		text, is := v.(string)
+		text, ok := v.(string)
 		d := &samplingv1.Decision{}
-		if is && proto.Unmarshal([]byte(text), d) == nil && cachePrefix+d.GetTraceId() == keys[i] {
+		if ok && proto.Unmarshal([]byte(text), d) == nil && cachePrefix+d.GetTraceId() == keys[i] {
 			found[i] = d
 		}
 	}
@@ -149,14 +150,14 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 		return nil
 	})
 	if err != nil {
-		c.failed(ctx, err)
+		c.pause(ctx, err)
 	}
 }
 
 func (c *cachedClient) usable() bool { return c.now().UnixNano() >= c.pausedUntil.Load() }
 
 // pause bypasses Redis for cachePause, unless the caller canceled the request.
-func (c *cachedClient) failed(ctx context.Context, err error) {
+func (c *cachedClient) pause(ctx context.Context, err error) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}

@@ -41,70 +41,70 @@ func startRedis(t *testing.T, address string) (stop func()) {
 		}
 		defer conn.Close()
 		_, err = conn.Write([]byte("PING\r\n"))
-		answer := make([]byte, 5)
-		n, _ := conn.Read(answer)
-		return err == nil && string(answer[:n]) == "+PONG"
-	}, patience, often)
+		response := make([]byte, 5)
+		n, _ := conn.Read(response)
+		return err == nil && string(response[:n]) == "+PONG"
+	}, testTimeout, testTick)
 	return stop
 }
 
 // countingClient counts the traces looked up through it.
-type counting struct {
+type countingClient struct {
 	samplingv1.SamplingServiceClient
-	looked atomic.Int64
+	lookups atomic.Int64
 }
 
-func (c *counting) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
-	c.looked.Add(1)
+func (c *countingClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
+	c.lookups.Add(1)
 	return c.SamplingServiceClient.GetDecision(ctx, in, opts...)
 }
 
-func (c *counting) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
-	c.looked.Add(int64(len(in.GetTraceIds())))
+func (c *countingClient) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
+	c.lookups.Add(int64(len(in.GetTraceIds())))
 	return c.SamplingServiceClient.BatchGetDecisions(ctx, in, opts...)
 }
 
 // cacheFixture is a cachedClient with a manual clock.
-type cached struct {
+type cacheFixture struct {
 	*cachedClient
-	live *counting
-	past time.Duration
+	live    *countingClient
+	elapsed time.Duration
 }
 
-func newCached(t *testing.T, address string) *cached {
+func newCacheFixture(t *testing.T, address string) *cacheFixture {
 	t.Helper()
 	rdb := redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
 	t.Cleanup(func() { require.NoError(t, rdb.Close()) })
-	c := &cached{live: &counting{SamplingServiceClient: alone(t, t.TempDir(), nil).client}}
+	c := &cacheFixture{live: &countingClient{SamplingServiceClient: startSingle(t, t.TempDir(), nil).client}}
 	c.cachedClient = NewCachedClient(c.live, rdb, slog.New(slog.DiscardHandler)).(*cachedClient)
 	begin := time.Now()
-	c.now = func() time.Time { return begin.Add(c.past) }
+	c.now = func() time.Time { return begin.Add(c.elapsed) }
 	return c
 }
 
 // lookup requests traces 0 to n-1 and also returns the number of cache misses.
-func (c *cached) lookUp(t *testing.T, n int) (*samplingv1.BatchGetDecisionsResponse, int) {
+func (c *cacheFixture) lookup(t *testing.T, n int) (*samplingv1.BatchGetDecisionsResponse, int) {
 	t.Helper()
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	for i := range n {
 		in.TraceIds = append(in.TraceIds, traceID(i))
 	}
-	before := c.live.looked.Load()
+	before := c.live.lookups.Load()
 	out, err := c.BatchGetDecisions(t.Context(), in)
 	require.NoError(t, err)
-	return out, int(c.live.looked.Load() - before)
+	return out, int(c.live.lookups.Load() - before)
 }
 
 func TestIntegrationDecideFillsCache(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
-	c := newCached(t, address)
+	c := newCacheFixture(t, address)
 	decided, err := c.Decide(t.Context(), facts(0, 10))
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), decided.GetEpoch())
 
-	out, asked := c.lookUp(t, 12)
-	require.Equal(t, 2, asked)
+	out, misses := c.lookup(t, 12)
+	require.Equal(t, 2, misses)
 	require.Equal(t, []string{traceID(10), traceID(11)}, out.GetUnknownTraceIds())
 	require.Len(t, out.GetDecisions(), 10)
 	for i, d := range out.GetDecisions() {
@@ -113,7 +113,7 @@ func TestIntegrationDecideFillsCache(t *testing.T) {
 	one, err := c.GetDecision(t.Context(), &samplingv1.GetDecisionRequest{TraceId: traceID(4)})
 	require.NoError(t, err)
 	require.True(t, proto.Equal(decided.GetDecisions()[4], one.GetDecision()))
-	require.Equal(t, int64(2), c.live.looked.Load())
+	require.Equal(t, int64(2), c.live.lookups.Load())
 	ttl, err := c.rdb.TTL(t.Context(), cachePrefix+traceID(4)).Result()
 	require.NoError(t, err)
 	require.Positive(t, ttl)
@@ -123,59 +123,59 @@ func TestIntegrationDecideFillsCache(t *testing.T) {
 func TestIntegrationLookupFillsCache(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
-	c := newCached(t, address)
+	c := newCacheFixture(t, address)
 	_, err := c.live.Decide(t.Context(), facts(0, 5)) // bypass the cache
 	require.NoError(t, err)
-	_, asked := c.lookUp(t, 5)
-	require.Equal(t, 5, asked)
-	_, asked = c.lookUp(t, 5)
-	require.Zero(t, asked)
+	_, misses := c.lookup(t, 5)
+	require.Equal(t, 5, misses)
+	_, misses = c.lookup(t, 5)
+	require.Zero(t, misses)
 }
 
 func TestIntegrationCacheIgnoresInvalidEntries(t *testing.T) {
 	address := addresses(t, 1)[0]
 	startRedis(t, address)
-	c := newCached(t, address)
+	c := newCacheFixture(t, address)
 	_, err := c.Decide(t.Context(), facts(0, 2))
 	require.NoError(t, err)
 	other, err := proto.Marshal(&samplingv1.Decision{TraceId: traceID(7)})
 	require.NoError(t, err)
 	require.NoError(t, c.rdb.Set(t.Context(), cachePrefix+traceID(0), other, 0).Err())
 	require.NoError(t, c.rdb.Set(t.Context(), cachePrefix+traceID(1), "\xff", 0).Err())
-	out, asked := c.lookUp(t, 2)
-	require.Equal(t, 2, asked)
+	out, misses := c.lookup(t, 2)
+	require.Equal(t, 2, misses)
 	require.Equal(t, traceID(0), out.GetDecisions()[0].GetTraceId())
 }
 
 func TestIntegrationCacheSurvivesRedisOutage(t *testing.T) {
 	address := addresses(t, 1)[0]
 	stop := startRedis(t, address)
-	c := newCached(t, address)
+	c := newCacheFixture(t, address)
 	_, err := c.Decide(t.Context(), facts(0, 5))
 	require.NoError(t, err)
 	stop()
 
-	out, asked := c.lookUp(t, 5)
-	require.Equal(t, 5, asked)
+	out, misses := c.lookup(t, 5)
+	require.Equal(t, 5, misses)
 	require.Len(t, out.GetDecisions(), 5)
 	require.False(t, c.usable())
 	startRedis(t, address)
-	_, asked = c.lookUp(t, 5)
-	require.Equal(t, 5, asked, "Redis must be bypassed during the pause")
-	c.past += cachePause
+	_, misses = c.lookup(t, 5)
+	require.Equal(t, 5, misses, "Redis must be bypassed during the pause")
+	c.elapsed += cachePause
 	require.Eventually(t, func() bool { // the pool may still hold broken connections
-		c.past += cachePause
-		_, asked := c.lookUp(t, 5)
-		return asked == 0
-	}, patience, often)
+		c.elapsed += cachePause
+		_, misses := c.lookup(t, 5)
+		return misses == 0
+	}, testTimeout, testTick)
 }
 
 func TestUnresponsiveRedisPausesCache(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0") // completes the handshake but never responds
 	require.NoError(t, err)
 	defer listener.Close()
-	c := newCached(t, listener.Addr().String())
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	c := newCacheFixture(t, listener.Addr().String())
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err = c.Decide(ctx, facts(0, 1))
 	require.NoError(t, err)

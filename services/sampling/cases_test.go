@@ -18,20 +18,20 @@ import (
 )
 
 // raftCase is a scenario for the simulated cluster. test/cases runs those that need real processes.
-type logCase struct {
+type raftCase struct {
 	Signal string
-	Input  struct{ Steps []logStep }
+	Input  struct{ Steps []caseStep }
 	Expect struct {
 		Checks                []map[string]any
 		Invariants, Forbidden []string
 	}
 }
 
-type logStep struct {
+type caseStep struct {
 	Do          string
 	Nodes       int
 	Node        string
-	Raft        logSettings
+	Raft        raftSettings
 	Count       int
 	To          string
 	ExpectAcked *int `json:"expect_acked"`
@@ -44,7 +44,7 @@ type logStep struct {
 	StepMax     int     `json:"step_ms_max"`
 }
 
-type logSettings struct {
+type raftSettings struct {
 	Threshold uint64 `json:"snapshot_threshold"`
 	Trailing  uint64 `json:"trailing_logs"`
 	Interval  string `json:"snapshot_interval"`
@@ -61,49 +61,49 @@ func TestIntegrationRaftCases(t *testing.T) {
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
-		var c logCase
+		var c raftCase
 		if head := (struct{ Signal string }{}); json.Unmarshal(text, &head) != nil || head.Signal != "raft" {
 			continue
 		}
 		require.NoError(t, json.Unmarshal(text, &c))
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				(&rehearsal{t: t, ledger: &ledger{acks: map[string]*samplingv1.Decision{}}}).play(&c)
+				(&caseRunner{t: t, ledger: &ledger{acks: map[string]*samplingv1.Decision{}}}).run(&c)
 			})
 		})
 	}
 }
 
-type rehearsal struct {
-	*world
-	t      *testing.T
-	raft   logSettings
-	cutOff *simulated // leader before the latest partition
-	ledger *ledger
-	traces int
+type caseRunner struct {
+	*simCluster
+	t         *testing.T
+	raft      raftSettings
+	oldLeader *simMachine // leader before the latest partition
+	ledger    *ledger
+	traces    int
 }
 
-func (r *rehearsal) play(c *logCase) {
+func (r *caseRunner) run(c *raftCase) {
 	for i, s := range c.Input.Steps {
 		r.step(s)
 		for _, check := range c.Expect.Checks {
 			if check["after"] == float64(i+1) {
 				delete(check, "after")
-				for word, want := range check {
-					r.check(word, want)
+				for invariant, want := range check {
+					r.check(invariant, want)
 				}
 			}
 		}
 	}
-	for _, word := range append(c.Expect.Invariants, c.Expect.Forbidden...) {
-		r.check(word, nil)
+	for _, invariant := range append(c.Expect.Invariants, c.Expect.Forbidden...) {
+		r.check(invariant, nil)
 	}
 }
 
-func (r *rehearsal) step(s logStep) {
+func (r *caseRunner) step(s caseStep) {
 	switch s.Do {
 	case "start_cluster":
-		r.world, r.raft = newWorld(r.t, 1, s.Nodes), s.Raft
+		r.simCluster, r.raft = newSimCluster(r.t, 1, s.Nodes), s.Raft
 		r.t.Cleanup(r.stop)
 		leaderAmong(r.t, r.machines)
 	case "apply":
@@ -112,8 +112,8 @@ func (r *rehearsal) step(s logStep) {
 			require.Equal(r.t, *s.ExpectAcked, acked)
 		}
 	case "partition":
-		r.cutOff = leaderAmong(r.t, r.machines)
-		r.part(s.Groups)
+		r.oldLeader = leaderAmong(r.t, r.machines)
+		r.partition(s.Groups)
 	case "kill":
 		r.machine(s.Node).crash()
 	case "advance":
@@ -124,24 +124,24 @@ func (r *rehearsal) step(s logStep) {
 		length, err := time.ParseDuration(s.Simulated)
 		require.NoError(r.t, err)
 		for _, seed := range s.Seeds { // the duration is divided among the seeds
-			r.suffer(rand.New(rand.NewPCG(seed, 1)), s, length/time.Duration(len(s.Seeds)))
+			r.injectFaults(rand.New(rand.NewPCG(seed, 1)), s, length/time.Duration(len(s.Seeds)))
 			r.t.Logf("seed %d: %d decisions so far", seed, r.ledger.len())
 		}
 	default:
 		r.t.Fatalf("unknown step %q", s.Do)
 	}
-	r.tune()
+	r.applySettings()
 }
 
 // applySettings applies the case's Raft settings to all machines, including restarted ones.
-func (r *rehearsal) tune() {
+func (r *caseRunner) applySettings() {
 	interval, err := time.ParseDuration(cmp.Or(r.raft.Interval, "30s"))
 	require.NoError(r.t, err)
 	for _, m := range r.machines {
-		if m.service == nil || m.service.replicas[0].node.Load() == nil {
+		if m.service == nil || m.service.node.Primary().Raft() == nil {
 			continue
 		}
-		node := m.service.replicas[0].node.Load()
+		node := m.service.node.Primary().Raft()
 		config := node.ReloadableConfig()
 		config.SnapshotThreshold, config.TrailingLogs, config.SnapshotInterval = r.raft.Threshold, r.raft.Trailing, interval
 		require.NoError(r.t, node.ReloadConfig(config))
@@ -149,14 +149,14 @@ func (r *rehearsal) tune() {
 }
 
 // machine resolves a role name used in a case.
-func (r *rehearsal) machine(part string) *simulated {
-	switch part {
+func (r *caseRunner) machine(role string) *simMachine {
+	switch role {
 	case "old_leader":
-		return r.cutOff
+		return r.oldLeader
 	case "new_leader":
-		var others []*simulated
+		var others []*simMachine
 		for _, m := range r.machines {
-			if m != r.cutOff {
+			if m != r.oldLeader {
 				others = append(others, m)
 			}
 		}
@@ -164,17 +164,17 @@ func (r *rehearsal) machine(part string) *simulated {
 	case "", "leader":
 		return leaderAmong(r.t, r.machines)
 	}
-	r.t.Fatalf("unknown machine %q", part)
+	r.t.Fatalf("unknown machine %q", role)
 	return nil
 }
 
 // apply decides count traces, one per entry, and returns the number acknowledged.
-func (r *rehearsal) apply(m *simulated, count int) (acked int) {
+func (r *caseRunner) apply(m *simMachine, count int) (acked int) {
 	for range count {
 		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
 		r.traces++
-		if out, err := (&server{s: m.service}).Decide(ctx, facts(r.traces, 1)); err == nil {
-			r.ledger.note(out.GetDecisions())
+		if out, err := m.service.api.Decide(ctx, facts(r.traces, 1)); err == nil {
+			r.ledger.record(out.GetDecisions())
 			acked++
 		}
 		cancel()
@@ -183,8 +183,8 @@ func (r *rehearsal) apply(m *simulated, count int) (acked int) {
 }
 
 // partition disconnects the groups from each other. "others" stands for all unlisted machines.
-func (r *rehearsal) part(groups [][]string) {
-	group := map[*simulated]int{}
+func (r *caseRunner) partition(groups [][]string) {
+	group := map[*simMachine]int{}
 	rest := -1
 	for i, names := range groups {
 		for _, name := range names {
@@ -202,24 +202,24 @@ func (r *rehearsal) part(groups [][]string) {
 	}
 	for _, a := range r.machines {
 		for _, b := range r.machines {
-			r.sever(a, b, group[a] != group[b])
+			r.setBlocked(a, b, group[a] != group[b])
 		}
 	}
 }
 
 // injectFaults randomly isolates and reconnects machines under client load.
-func (r *rehearsal) suffer(chance *rand.Rand, s logStep, length time.Duration) {
+func (r *caseRunner) injectFaults(rng *rand.Rand, s caseStep, length time.Duration) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var client sync.WaitGroup
 	client.Go(func() { r.client(ctx, 1+r.traces, r.ledger) })
 	for began := time.Now(); time.Since(began) < length; {
-		time.Sleep(time.Duration(1+chance.IntN(s.StepMax)) * time.Millisecond)
-		switch dice := chance.Float64(); {
-		case dice < s.Cut:
-			r.isolate(r.machines[chance.IntN(len(r.machines))], true)
-		case dice < s.Cut+s.Heal:
+		time.Sleep(time.Duration(1+rng.IntN(s.StepMax)) * time.Millisecond)
+		switch roll := rng.Float64(); {
+		case roll < s.Cut:
+			r.isolate(r.machines[rng.IntN(len(r.machines))], true)
+		case roll < s.Cut+s.Heal:
 			r.heal()
-			r.tune()
+			r.applySettings()
 		}
 	}
 	cancel()
@@ -228,27 +228,27 @@ func (r *rehearsal) suffer(chance *rand.Rand, s logStep, length time.Duration) {
 }
 
 // check asserts the named invariant.
-func (r *rehearsal) check(word string, want any) {
-	switch word {
+func (r *caseRunner) check(invariant string, want any) {
+	switch invariant {
 	case "all_nodes_same_applied_index", "state_machines_identical", "unacked_applied", "liveness_after_heal_s<=60", "silent_non_participating_node":
-		r.level(r.t)
+		r.awaitConvergence(r.t)
 		require.Equal(r.t, 1, r.apply(leaderAmong(r.t, r.machines), 1))
 	case "acked_lost":
-		r.level(r.t)
-		r.remembers(r.t, r.ledger)
+		r.awaitConvergence(r.t)
+		r.requireDecisions(r.t, r.ledger)
 	case "max_installs_of_one_snapshot_per_peer", "install_snapshot_loop", "stuck_follower_healed_and_counted":
-		most, is := want.(float64)
-		if !is {
-			most = sameInstalls
+		limit, ok := want.(float64)
+		if !ok {
+			limit = maxRepeatedInstalls
 		}
-		most++ // the first snapshot may have been taken locally
+		limit++ // the first snapshot may have been taken locally
 		for _, m := range r.machines {
 			for _, s := range m.snapshots {
-				require.LessOrEqual(r.t, float64(s.again), most, "%s installed one snapshot repeatedly", m)
-				require.False(r.t, s.again > sameInstalls && m.stuck.Load() == 0, "%s did not report repeated installs", m)
+				require.LessOrEqual(r.t, float64(s.maxInstalls), limit, "%s installed one snapshot repeatedly", m)
+				require.False(r.t, s.maxInstalls > maxRepeatedInstalls && m.snapshotLoops.Load() == 0, "%s did not report repeated installs", m)
 			}
 		}
 	default:
-		r.t.Fatalf("unknown invariant %q", word)
+		r.t.Fatalf("unknown invariant %q", invariant)
 	}
 }

@@ -8,10 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/services/sampling/internal/cluster"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
-
-const maxLogs = 16
 
 // Config configures cluster membership, listeners and decision retention.
 type Config struct {
@@ -23,7 +22,7 @@ type Config struct {
 	OpAMP        string            `name:"opamp" default:"127.0.0.1:4320" help:"Listen address for OpAMP over WebSocket and HTTP. Empty disables it."`
 	RemoteGRPC   string            `name:"remote-grpc" default:"127.0.0.1:5779" help:"Listen address for Jaeger remote sampling over gRPC. Empty disables it."`
 	RemoteHTTP   string            `name:"remote-http" default:"127.0.0.1:5778" help:"Listen address for Jaeger remote sampling over HTTP. Empty disables it."`
-	Logs         int               `name:"raft-groups" default:"1" help:"Number of Raft groups that partition the decisions: 1, 2, 4, 8 or 16. Must match on all voters and cannot change after bootstrap."`
+	RaftGroups   int               `name:"raft-groups" default:"1" help:"Number of Raft groups that partition the decisions: 1, 2, 4, 8 or 16. Must match on all voters and cannot change after bootstrap."`
 	Retention    time.Duration     `name:"retention" default:"1h" help:"Retention of sampling decisions (1s to 87600h). Should exceed the longest span delay. The leader's value applies."`
 	MaxDecisions int               `name:"max-decisions" default:"4000000" help:"Maximum retained decisions (1 to 1073741824); the oldest are evicted first. One million use 32 MB. The leader's value applies."`
 }
@@ -53,8 +52,8 @@ func (c Config) Validate() error {
 	if c.Retention < time.Second || c.Retention > decide.MaxRetention {
 		add("sampling.retention must be between 1s and %v, got %v", decide.MaxRetention, c.Retention)
 	}
-	if c.Logs < 1 || c.Logs > maxLogs || c.Logs&(c.Logs-1) != 0 {
-		add("sampling.raft-groups must be 1, 2, 4, 8 or %d, got %d", maxLogs, c.Logs)
+	if c.RaftGroups < 1 || c.RaftGroups > cluster.MaxGroups || c.RaftGroups&(c.RaftGroups-1) != 0 {
+		add("sampling.raft-groups must be 1, 2, 4, 8 or %d, got %d", cluster.MaxGroups, c.RaftGroups)
 	}
 	if _, in := c.Voters[c.Node]; !in && len(c.Voters) > 0 {
 		add("sampling.voters must include this node (%q)", c.Node)
@@ -78,19 +77,4 @@ func (c Config) Validate() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// standalone reports whether no other voter is configured.
-func (c Config) alone() bool { return len(c.names()) == 1 && len(c.Join) == 0 }
-
-// names returns the sorted names of the configured voters, always including this one.
-func (c Config) names() []string {
-	names := []string{c.Node}
-	for name := range c.Voters {
-		if name != c.Node {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }

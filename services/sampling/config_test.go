@@ -15,7 +15,7 @@ func TestDefaultConfigIsValid(t *testing.T) {
 
 func TestValidateListsAllErrors(t *testing.T) {
 	err := Config{
-		Raft: "here", RemoteGRPC: "5779", RemoteHTTP: "there", MaxDecisions: 0, Logs: 3,
+		Raft: "here", RemoteGRPC: "5779", RemoteHTTP: "there", MaxDecisions: 0, RaftGroups: 3,
 		Voters:   map[string]string{"a": "a:0", "b": "b"},
 		Join:     []string{"c"},
 		VoterRPC: map[string]string{"a": "a", "x": "x:1"},

@@ -15,7 +15,7 @@ import (
 )
 
 // crashDirEnv makes the test binary run a voter in the given directory instead of the tests.
-const crashDir = "SAMPLING_TEST_CRASH_DIR"
+const crashDirEnv = "SAMPLING_TEST_CRASH_DIR"
 
 // voteUntilKilled decides traces in sequence and prints the number of each acknowledged one.
 func voteUntilKilled(dir string) error {
@@ -26,7 +26,7 @@ func voteUntilKilled(dir string) error {
 		return err
 	}
 	go func() { _ = s.Run(context.Background()) }()
-	v := &server{s: s}
+	v := s.api
 	for n := 0; ; {
 		if _, err := v.Decide(context.Background(), facts(n, 1)); err == nil {
 			fmt.Println(n)
@@ -40,7 +40,7 @@ func TestDecisionsSurviveSIGKILL(t *testing.T) {
 	program, err := os.Executable()
 	require.NoError(t, err)
 	child := exec.CommandContext(t.Context(), program)
-	child.Env = append(os.Environ(), crashDir+"="+dir)
+	child.Env = append(os.Environ(), crashDirEnv+"="+dir)
 	out, err := child.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, child.Start())
@@ -55,7 +55,7 @@ func TestDecisionsSurviveSIGKILL(t *testing.T) {
 	require.Error(t, child.Wait())
 	require.GreaterOrEqual(t, last, 100)
 
-	v := alone(t, dir, nil)
+	v := startSingle(t, dir, nil)
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	for n := range last + 1 {
 		in.TraceIds = append(in.TraceIds, traceID(n))

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
 func update(t *testing.T, c samplingv1.DocumentServiceClient, name, etag, content string) *samplingv1.Document {
@@ -24,7 +25,7 @@ func update(t *testing.T, c samplingv1.DocumentServiceClient, name, etag, conten
 }
 
 func TestDocumentDiffAndRollback(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	first := update(t, v.documents, "notes", "", "one\ntwo\n")
 	second := update(t, v.documents, "notes", first.GetEtag(), "one\nthree\n")
 	diff, err := v.documents.DiffDocument(t.Context(), &samplingv1.DiffDocumentRequest{Name: "notes"})
@@ -55,14 +56,14 @@ func TestDocumentDiffAndRollback(t *testing.T) {
 }
 
 func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
 	_, err = v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{
-		PolicySet: half(), Etag: old.GetPolicySet().GetEtag(), Author: "me", Comment: "half is enough",
+		PolicySet: halfPolicySet(), Etag: old.GetPolicySet().GetEtag(), Author: "me", Comment: "half is enough",
 	})
 	require.NoError(t, err)
-	_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: firstPolicies(), Author: "you", Comment: "is it?"})
+	_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies(), Author: "you", Comment: "is it?"})
 	require.NoError(t, err)
 	for name, want := range map[string][2]string{"policies": {"me", "half is enough"}, "trial": {"you", "is it?"}} {
 		got, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: name})
@@ -70,13 +71,13 @@ func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
 		require.Equal(t, want, [2]string{got.GetDocument().GetAuthor(), got.GetDocument().GetComment()})
 	}
 	_, err = v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{
-		PolicySet: half(), Etag: "x", Author: strings.Repeat("x", 257),
+		PolicySet: halfPolicySet(), Etag: "x", Author: strings.Repeat("x", 257),
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
 func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	get := func() *samplingv1.PolicySet {
 		got, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 		require.NoError(t, err)
@@ -86,17 +87,17 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 	update(t, v.documents, "notes", "", "anything")
 	require.Equal(t, uint64(1), get().GetEpoch())
 
-	set := setPolicies(t, v.client, half())
-	_, err := v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: firstPolicies()})
+	set := setPolicies(t, v.client, halfPolicySet())
+	_, err := v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies()})
 	require.NoError(t, err)
-	thresholds, err := v.put("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
+	thresholds, err := v.node.Primary().PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
 	require.NoError(t, err)
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
 	require.Equal(t, set.GetEtag(), now.GetEtag(), "trial and threshold updates must not change the etag")
 	require.Equal(t, "everything", now.GetTrial().GetPolicies()[0].GetName())
 	require.Equal(t, "8", now.GetThresholds()[0].GetThreshold())
-	require.True(t, proto.Equal(thresholds, v.document("thresholds")))
+	require.True(t, proto.Equal(thresholds, v.node.Primary().Document("thresholds")))
 
 	for range 2 { // ending a trial is idempotent
 		_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{})
@@ -114,14 +115,14 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 }
 
 func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
-	etag := v.document("policies").GetEtag()
-	d, err := v.put("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
+	v := startSingle(t, t.TempDir(), nil)
+	etag := v.node.Primary().Document("policies").GetEtag()
+	d, err := v.node.Primary().PutDocument("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
 	require.NoError(t, err)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	require.Equal(t, "all", got.GetDecisions()[0].GetPolicy())
-	_, err = v.put("policies", d.GetEtag(), "policies: none of ours")
+	_, err = v.node.Primary().PutDocument("policies", d.GetEtag(), "policies: none of ours")
 	require.NoError(t, err)
 	got, err = v.client.Decide(t.Context(), facts(1, 1))
 	require.NoError(t, err)
@@ -129,7 +130,7 @@ func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
 }
 
 func TestRejectsInvalidDocument(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	for _, c := range []struct{ name, content, want string }{
 		{"a b", "", "name: invalid character ' ' at offset 1"},
 		{"policies", "{", "content: "},
@@ -150,8 +151,8 @@ func TestWatchDocumentsOnFollower(t *testing.T) {
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
 	one := update(t, c.voters[leader].documents, "agent.one", "", "1")
-	require.Eventually(t, func() bool { return follower.document("agent.one") != nil }, patience, often)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	require.Eventually(t, func() bool { return follower.node.Primary().Document("agent.one") != nil }, testTimeout, testTick)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	watch, err := follower.documents.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: "agent."})
 	require.NoError(t, err)
@@ -192,7 +193,7 @@ func TestLeaseSurvivesLeaderChange(t *testing.T) {
 		require.Eventually(t, func() bool {
 			got, err = v.leases.AcquireLease(t.Context(), &samplingv1.AcquireLeaseRequest{Name: "restart cart", Holder: holder, Ttl: durationpb.New(ttl)})
 			return status.Code(err) != codes.Unavailable
-		}, patience, often)
+		}, testTimeout, testTick)
 		return got.GetLease(), err
 	}
 	first, err := acquire(other, "x", time.Hour)
@@ -209,7 +210,7 @@ func TestLeaseSurvivesLeaderChange(t *testing.T) {
 		list, err := other.leases.ListLeases(t.Context(), &samplingv1.ListLeasesRequest{})
 		require.NoError(t, err)
 		return len(list.GetLeases()) == 0
-	}, patience, often)
+	}, testTimeout, testTick)
 	next, err := acquire(other, "y", time.Hour)
 	require.NoError(t, err)
 	require.Greater(t, next.GetToken(), first.GetToken())

@@ -25,7 +25,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(crashDir); dir != "" {
+	if dir := os.Getenv(crashDirEnv); dir != "" {
 		fmt.Fprintln(os.Stderr, voteUntilKilled(dir))
 		os.Exit(1)
 	}
@@ -33,13 +33,21 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	patience = 20 * time.Second
-	often    = 5 * time.Millisecond
+	testTimeout = 20 * time.Second
+	testTick    = 5 * time.Millisecond
+
+	// Expected timing and limits of the cluster and raftgroup packages.
+	electionTimeout     = 500 * time.Millisecond
+	diskTimeout         = 2 * time.Second
+	probeTimeout        = 100 * time.Millisecond
+	minCooldown         = 30 * time.Second
+	maxRepeatedInstalls = 3
 )
 
 // voter is a running Service with a gRPC server and clients.
 type voter struct {
 	*Service
+	cfg       Config
 	client    samplingv1.SamplingServiceClient
 	documents samplingv1.DocumentServiceClient
 	leases    samplingv1.LeaseServiceClient
@@ -98,7 +106,7 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 	group.Go(func() { _ = srv.Serve(listener) })
 	group.Go(func() { require.NoError(t, s.Run(ctx)) })
 	v := &voter{
-		Service: s, client: samplingv1.NewSamplingServiceClient(conn),
+		Service: s, cfg: cfg, client: samplingv1.NewSamplingServiceClient(conn),
 		documents: samplingv1.NewDocumentServiceClient(conn), leases: samplingv1.NewLeaseServiceClient(conn),
 		fleet: samplingv1.NewAgentServiceClient(conn),
 	}
@@ -109,8 +117,8 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 	})
 	v.kill = func() {
 		srv.Stop()
-		for _, r := range s.replicas {
-			if node := r.node.Load(); node != nil {
+		for _, r := range s.node.Replicas() {
+			if node := r.Raft(); node != nil {
 				_ = node.Shutdown().Error()
 			}
 		}
@@ -124,7 +132,7 @@ func startWith(t testing.TB, cfg Config, deps Deps, rpcAddress string) *voter {
 }
 
 // startSingle starts a single-voter cluster and waits until it is ready.
-func alone(t testing.TB, dir string, change func(*Config)) *voter {
+func startSingle(t testing.TB, dir string, change func(*Config)) *voter {
 	t.Helper()
 	cfg := defaults()
 	if change != nil {
@@ -138,36 +146,36 @@ func alone(t testing.TB, dir string, change func(*Config)) *voter {
 func (v *voter) awaitReady(t testing.TB) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		for _, r := range v.replicas {
-			if r.node.Load() == nil || r.node.Load().State() == raft.Leader && !r.leads() {
+		for _, r := range v.node.Replicas() {
+			if r.Raft() == nil || r.Raft().State() == raft.Leader && !r.IsLeader() {
 				return false
 			}
 		}
 		return v.Ready() == nil
-	}, patience, often)
+	}, testTimeout, testTick)
 }
 
 // testCluster is a cluster of three voters.
-type cluster struct {
+type testCluster struct {
 	configs []Config
 	dirs    []string
 	rpc     []string
 	voters  []*voter // nil while a voter is down
 }
 
-func newCluster(t testing.TB, change ...func(*Config)) *cluster {
+func newCluster(t testing.TB, change ...func(*Config)) *testCluster {
 	t.Helper()
 	const size = 3
 	at := addresses(t, 2*size)
 	names := []string{"a", "b", "c"}
-	raftAt, rpcAt := map[string]string{}, map[string]string{}
+	raftAddrs, rpcAddrs := map[string]string{}, map[string]string{}
 	for i, n := range names {
-		raftAt[n], rpcAt[n] = at[i], at[size+i]
+		raftAddrs[n], rpcAddrs[n] = at[i], at[size+i]
 	}
-	c := &cluster{rpc: at[size:], voters: make([]*voter, size)}
+	c := &testCluster{rpc: at[size:], voters: make([]*voter, size)}
 	for i, n := range names {
 		cfg := defaults()
-		cfg.Node, cfg.Raft, cfg.Voters, cfg.VoterRPC = n, at[i], raftAt, rpcAt
+		cfg.Node, cfg.Raft, cfg.Voters, cfg.VoterRPC = n, at[i], raftAddrs, rpcAddrs
 		for _, f := range change {
 			f(&cfg)
 		}
@@ -182,24 +190,24 @@ func newCluster(t testing.TB, change ...func(*Config)) *cluster {
 	return c
 }
 
-func (c *cluster) start(t testing.TB, i int) {
+func (c *testCluster) start(t testing.TB, i int) {
 	t.Helper()
 	c.voters[i] = start(t, c.configs[i], c.dirs[i], c.rpc[i])
 }
 
 // leader waits for an initialized leader of group 0 and returns its index.
-func (c *cluster) leader(t testing.TB) int {
+func (c *testCluster) leader(t testing.TB) int {
 	t.Helper()
 	at := -1
 	require.Eventually(t, func() bool {
 		for i, v := range c.voters {
-			if v != nil && v.replicas[0].leads() {
+			if v != nil && v.node.Primary().IsLeader() {
 				at = i
 				return true
 			}
 		}
 		return false
-	}, patience, often)
+	}, testTimeout, testTick)
 	return at
 }
 

@@ -13,14 +13,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
+	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
+	"github.com/triflow/triflow/services/sampling/internal/transport"
 )
 
 // startJoining starts a voter that joins the given address, or bootstraps if it is empty.
-func joining(t *testing.T, name, at string) (*voter, *samplingv1.Voter) {
+func startJoining(t *testing.T, name, at string) (*voter, *samplingv1.Voter) {
 	t.Helper()
 	own := addresses(t, 2)
 	cfg := defaults()
-	cfg.Node, cfg.Raft, cfg.Logs = name, own[0], 2
+	cfg.Node, cfg.Raft, cfg.RaftGroups = name, own[0], 2
 	cfg.VoterRPC = map[string]string{name: own[1]}
 	if at != "" {
 		cfg.Join = []string{at}
@@ -31,9 +34,9 @@ func joining(t *testing.T, name, at string) (*voter, *samplingv1.Voter) {
 func votersOf(t *testing.T, v *voter) map[string]bool {
 	t.Helper()
 	votes := map[string]bool{}
-	for _, r := range v.replicas {
-		if node := r.node.Load(); node != nil {
-			list, _ := members(node)
+	for _, r := range v.node.Replicas() {
+		if node := r.Raft(); node != nil {
+			list, _ := raftgroup.Servers(node)
 			for _, m := range list {
 				votes[string(m.ID)] = votes[string(m.ID)] || m.Suffrage == raft.Voter
 			}
@@ -43,9 +46,9 @@ func votersOf(t *testing.T, v *voter) map[string]bool {
 }
 
 func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
-	first, at := joining(t, "v1", "")
+	first, at := startJoining(t, "v1", "")
 	first.awaitReady(t)
-	all, places := []*voter{first}, []*samplingv1.Voter{at}
+	all, members := []*voter{first}, []*samplingv1.Voter{at}
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -53,25 +56,25 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	for w := range 2 {
 		group.Go(func() { l.write(ctx, t, w, []*voter{first}) })
 	}
-	grows := func() {
+	awaitProgress := func() {
 		from := l.len()
-		require.Eventually(t, func() bool { return l.len() > from+200 }, patience, often)
+		require.Eventually(t, func() bool { return l.len() > from+200 }, testTimeout, testTick)
 	}
 	for _, name := range []string{"v2", "v3", "v4", "v5"} {
-		v, place := joining(t, name, at.GetRaftAddress())
-		all, places = append(all, v), append(places, place)
-		require.Eventually(t, func() bool { return v.Ready() == nil && votersOf(t, v)[name] }, patience, often)
-		grows()
+		v, member := startJoining(t, name, at.GetRaftAddress())
+		all, members = append(all, v), append(members, member)
+		require.Eventually(t, func() bool { return v.Ready() == nil && votersOf(t, v)[name] }, testTimeout, testTick)
+		awaitProgress()
 	}
 	require.Len(t, votersOf(t, first), 5)
-	three := []*samplingv1.Voter{places[0], places[2], places[4]}
+	three := []*samplingv1.Voter{members[0], members[2], members[4]}
 	_, err := all[1].client.UpdateVoters(ctx, &samplingv1.UpdateVotersRequest{Voters: three}) // removes the voter that serves the request
 	require.NoError(t, err)
-	grows()
+	awaitProgress()
 	cancel()
 	group.Wait()
-	require.Eventually(t, func() bool { return all[1].Ready() != nil && all[3].Ready() != nil }, patience, often)
-	require.Eventually(t, func() bool { return all[1].Ready().Error() == "sampling: Raft group 0: "+errRemoved.Error() }, patience, often)
+	require.Eventually(t, func() bool { return all[1].Ready() != nil && all[3].Ready() != nil }, testTimeout, testTick)
+	require.Eventually(t, func() bool { return all[1].Ready().Error() == "sampling: Raft group 0: "+raftgroup.ErrRemoved.Error() }, testTimeout, testTick)
 	for _, i := range []int{0, 2, 4} {
 		state, err := all[i].client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 		require.NoError(t, err)
@@ -80,7 +83,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		l.mu.Lock()
 		for trace := range l.acks {
-			if in.TraceIds = append(in.TraceIds, trace); len(in.TraceIds) == maxTraces {
+			if in.TraceIds = append(in.TraceIds, trace); len(in.TraceIds) == api.MaxTraces {
 				break
 			}
 		}
@@ -89,7 +92,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, got.GetUnknownTraceIds())
 	}
-	require.Empty(t, l.wrong)
+	require.Empty(t, l.conflicts)
 }
 
 func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
@@ -99,17 +102,17 @@ func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
 	out, err := c.voters[leader].client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
-	l.note(out.GetDecisions())
-	before := c.voters[lost].replicas[0].copied.Load().self
+	l.record(out.GetDecisions())
+	before := c.voters[lost].node.Primary().Self()
 	c.voters[lost].kill()
 	c.dirs[lost] = t.TempDir()
 	c.start(t, lost)
 	c.voters[lost].awaitReady(t)
-	require.Eventually(t, func() bool { return votersOf(t, c.voters[lost])[before.Name] }, patience, often)
-	c.level(t)
+	require.Eventually(t, func() bool { return votersOf(t, c.voters[lost])[before.Name] }, testTimeout, testTick)
+	c.awaitConvergence(t)
 	l.check(t, c.voters[lost])
-	list, _ := members(c.voters[leader].replicas[0].node.Load())
-	require.NotEqual(t, before.Life, readMember(named(list, before.Name).Address).Life)
+	list, _ := raftgroup.Servers(c.voters[leader].node.Primary().Raft())
+	require.NotEqual(t, before.Incarnation, transport.ParseMember(raftgroup.FindServer(list, before.Name).Address).Incarnation)
 }
 
 func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
@@ -121,8 +124,8 @@ func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 	c.start(t, 0)
 	c.start(t, 1)
 	// Voter 1 cannot prove that it has every acknowledged entry, so the two must not form a quorum.
-	other := c.voters[1].replicas[0]
-	require.Eventually(t, func() bool { return other.node.Load() != nil && other.node.Load().State() == raft.Candidate }, patience, often)
+	other := c.voters[1].node.Primary()
+	require.Eventually(t, func() bool { return other.Raft() != nil && other.Raft().State() == raft.Candidate }, testTimeout, testTick)
 	require.Error(t, c.voters[0].Ready())
 	require.Error(t, c.voters[1].Ready())
 	c.start(t, 2)
@@ -133,26 +136,26 @@ func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 
 func TestCorruptLogIsQuarantinedAndRecovered(t *testing.T) {
 	c := newCluster(t)
-	damaged := (c.leader(t) + 1) % len(c.voters)
-	_, err := c.voters[damaged].client.Decide(t.Context(), facts(0, 100))
+	corrupt := (c.leader(t) + 1) % len(c.voters)
+	_, err := c.voters[corrupt].client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
-	c.level(t)
-	c.voters[damaged].kill()
-	segment := filepath.Join(c.dirs[damaged], "group-00", "raft", "0000000000000001.log")
+	c.awaitConvergence(t)
+	c.voters[corrupt].kill()
+	segment := filepath.Join(c.dirs[corrupt], "group-00", "raft", "0000000000000001.log")
 	b, err := os.ReadFile(segment)
 	require.NoError(t, err)
 	copy(b[60:], "damage")
 	require.NoError(t, os.WriteFile(segment, b, 0o600))
-	c.start(t, damaged)
-	c.voters[damaged].awaitReady(t)
-	c.level(t)
-	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00.corrupt-*"))
+	c.start(t, corrupt)
+	c.voters[corrupt].awaitReady(t)
+	c.awaitConvergence(t)
+	quarantine, err := filepath.Glob(filepath.Join(c.dirs[corrupt], "group-00.corrupt-*"))
 	require.NoError(t, err)
-	require.Len(t, aside, 1)
+	require.Len(t, quarantine, 1)
 }
 
 func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	for want, voters := range map[string][]*samplingv1.Voter{
 		"must have 1 to 9 voters, got 0":    nil,
 		"voters[0].node_id":                 {{RaftAddress: "a:1", RpcAddress: "a:2"}},
@@ -163,7 +166,7 @@ func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
 		require.ErrorContains(t, err, want)
 	}
-	other := alone(t, t.TempDir(), func(c *Config) { c.Node = "b" })
+	other := startSingle(t, t.TempDir(), func(c *Config) { c.Node = "b" })
 	self, err := v.client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 	require.NoError(t, err)
 	foreign, err := other.client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
@@ -176,45 +179,45 @@ func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
 
 func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 	c := newCluster(t)
-	damaged := (c.leader(t) + 1) % len(c.voters)
-	v := c.voters[damaged]
+	corrupt := (c.leader(t) + 1) % len(c.voters)
+	v := c.voters[corrupt]
 	_, err := v.client.Decide(t.Context(), facts(0, 100))
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return v.replicas[0].driver.index() > 0 }, patience, often)
-	require.NoError(t, v.replicas[0].node.Load().Snapshot().Error())
+	require.Eventually(t, func() bool { return v.node.Primary().Driver.AppliedIndex() > 0 }, testTimeout, testTick)
+	require.NoError(t, v.node.Primary().Raft().Snapshot().Error())
 	v.kill()
-	states, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00", "snapshots", "*", "state.bin"))
+	states, err := filepath.Glob(filepath.Join(c.dirs[corrupt], "group-00", "snapshots", "*", "state.bin"))
 	require.NoError(t, err)
 	require.Len(t, states, 1)
 	b, err := os.ReadFile(states[0])
 	require.NoError(t, err)
 	b[len(b)/2] ^= 1
 	require.NoError(t, os.WriteFile(states[0], b, 0o600))
-	c.start(t, damaged)
-	c.voters[damaged].awaitReady(t)
-	aside, err := filepath.Glob(filepath.Join(c.dirs[damaged], "group-00.corrupt-*"))
+	c.start(t, corrupt)
+	c.voters[corrupt].awaitReady(t)
+	quarantine, err := filepath.Glob(filepath.Join(c.dirs[corrupt], "group-00.corrupt-*"))
 	require.NoError(t, err)
-	require.Len(t, aside, 1)
+	require.Len(t, quarantine, 1)
 }
 
 func TestNewVoterIsPromotedInEmptyGroups(t *testing.T) {
 	join := func(name string, at ...string) *voter {
 		own := addresses(t, 2)
 		cfg := defaults()
-		cfg.Node, cfg.Raft, cfg.Logs, cfg.Join = name, own[0], 4, at
+		cfg.Node, cfg.Raft, cfg.RaftGroups, cfg.Join = name, own[0], 4, at
 		cfg.VoterRPC = map[string]string{name: own[1]}
 		return start(t, cfg, t.TempDir(), own[1])
 	}
 	first := join("v1")
 	first.awaitReady(t)
-	join("v2", first.replicas[0].copied.Load().self.Raft)
+	join("v2", first.node.Primary().Self().Raft)
 	require.Eventually(t, func() bool {
-		for _, r := range first.replicas {
-			list, _ := members(r.node.Load())
-			if now := named(list, "v2"); now.ID == "" || now.Suffrage != raft.Voter {
+		for _, r := range first.node.Replicas() {
+			list, _ := raftgroup.Servers(r.Raft())
+			if now := raftgroup.FindServer(list, "v2"); now.ID == "" || now.Suffrage != raft.Voter {
 				return false
 			}
 		}
 		return true
-	}, patience, often)
+	}, testTimeout, testTick)
 }

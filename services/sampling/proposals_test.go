@@ -3,7 +3,6 @@ package sampling
 import (
 	"context"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/services/sampling/internal/decide"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
 // proposals returns proposals for n consecutive traces. Their start times are in the future, so
@@ -46,8 +45,8 @@ func propose(t testing.TB, c samplingv1.SamplingServiceClient, p *samplingv1.Pro
 const keep, drop = samplingv1.Verdict_VERDICT_KEEP, samplingv1.Verdict_VERDICT_DROP
 
 func TestEarlierDecisionOverridesProposal(t *testing.T) {
-	for _, logs := range []int{1, 4} {
-		v := alone(t, t.TempDir(), func(c *Config) { c.Logs = logs })
+	for _, groups := range []int{1, 4} {
+		v := startSingle(t, t.TempDir(), func(c *Config) { c.RaftGroups = groups })
 		require.Empty(t, propose(t, v.client, proposals(0, 100, drop)))
 		earlier := propose(t, v.client, proposals(90, 100, keep))
 		require.Len(t, earlier, 10)
@@ -61,7 +60,7 @@ func TestEarlierDecisionOverridesProposal(t *testing.T) {
 }
 
 func TestLateSpanFollowsDecision(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	p := proposals(0, 1, drop)
 	p.Outcomes[0].Completeness = samplingv1.Completeness_COMPLETENESS_NO_ROOT
 	propose(t, v.client, p)
@@ -69,7 +68,7 @@ func TestLateSpanFollowsDecision(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "VERDICT_DROP", first.GetDecision().GetReason(), "drops must record a reason")
 	require.Equal(t, samplingv1.Completeness_COMPLETENESS_NO_ROOT, first.GetDecision().GetCompleteness())
-	setPolicies(t, v.client, half())
+	setPolicies(t, v.client, halfPolicySet())
 	again, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	requireEqual(t, first.GetDecision(), again.GetDecisions()[0])
@@ -80,7 +79,7 @@ func TestBatchLookupOnEveryVoter(t *testing.T) {
 	c := newCluster(t)
 	propose(t, c.voters[(c.leader(t)+1)%len(c.voters)].client, proposals(0, 2000, drop))
 	propose(t, c.voters[c.leader(t)].client, proposals(2000, 2000, keep))
-	c.level(t)
+	c.awaitConvergence(t)
 	for _, v := range c.voters {
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		for n := range 4000 {
@@ -97,7 +96,7 @@ func TestBatchLookupOnEveryVoter(t *testing.T) {
 
 // A provisional keep must carry its threshold so that late spans get the correct adjusted count.
 func TestUpgradeReplacesDropAndThreshold(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	propose(t, v.client, proposals(0, 2, drop))
 	late := proposals(0, 3, keep)
 	late.Kind, late.Outcomes[0].Threshold = samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE, "c"
@@ -114,7 +113,7 @@ func TestUpgradeReplacesDropAndThreshold(t *testing.T) {
 }
 
 func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {
-	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 10 })
+	v := startSingle(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 10 })
 	propose(t, v.client, proposals(0, 20, drop))
 	old := proposals(0, 1, keep)
 	old.StartSeconds[0] -= 120
@@ -124,7 +123,7 @@ func TestExpiredTraceIsNotDecidedAgain(t *testing.T) {
 }
 
 func TestRejectsInvalidProposals(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	for field, change := range map[string]func(*samplingv1.Proposals){
 		"proposals.trace_ids":             func(p *samplingv1.Proposals) { p.TraceIds = p.TraceIds[:31] },
 		"proposals.outcome_indexes":       func(p *samplingv1.Proposals) { p.OutcomeIndexes = nil },
@@ -150,7 +149,7 @@ func TestRejectsInvalidProposals(t *testing.T) {
 }
 
 func TestWatchDecisionsInOrder(t *testing.T) {
-	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 100 })
+	v := startSingle(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 100 })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	propose(t, v.client, proposals(900, 1, keep))
@@ -169,10 +168,10 @@ func TestWatchDecisionsInOrder(t *testing.T) {
 			}
 		}
 	}
-	c := v.replicas[0].machine.watch(make(chan struct{}, 1))
+	c := v.node.Primary().FSM.Watch(make(chan struct{}, 1))
 	propose(t, v.client, proposals(1000, 200, drop))
-	_, err = v.replicas[0].machine.since(&c)
-	require.ErrorIs(t, err, errBehind)
+	_, err = v.node.Primary().FSM.ReadDecisions(&c)
+	require.ErrorIs(t, err, fsm.ErrWatcherBehind)
 	v.stop()
 	for err == nil || status.Code(err) == codes.Unknown {
 		_, err = stream.Recv()
@@ -183,16 +182,4 @@ func TestWatchDecisionsInOrder(t *testing.T) {
 func requireEqual(t testing.TB, want, got proto.Message) {
 	t.Helper()
 	require.True(t, proto.Equal(want, got), "want %v\ngot  %v", want, got)
-}
-
-func TestBatchRespectsByteLimit(t *testing.T) {
-	r := &replica{asks: make(chan ask, 10)}
-	long := &decide.Proposals{Traces: make([]byte, decide.TraceBytes), OutcomeIndexes: []uint32{0}, Outcomes: make([]decide.Outcome, 3000)}
-	for i := range long.Outcomes {
-		long.Outcomes[i].Reason = strings.Repeat("x", 200)
-	}
-	for range 10 {
-		r.asks <- ask{proposals: long}
-	}
-	require.Len(t, r.gather(<-r.asks), 2)
 }

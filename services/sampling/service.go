@@ -3,10 +3,7 @@ package sampling
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -15,10 +12,14 @@ import (
 
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/adaptive"
+	"github.com/triflow/triflow/services/sampling/internal/api"
+	"github.com/triflow/triflow/services/sampling/internal/cluster"
+	"github.com/triflow/triflow/services/sampling/internal/opamp"
+	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
+	"github.com/triflow/triflow/services/sampling/internal/remote"
 )
-
-// restartDelay is how long a voter stays offline after a storage failure.
-const retryPart = 5 * time.Second
 
 // Deps holds the dependencies of a Service.
 type Deps struct {
@@ -36,201 +37,78 @@ type Deps struct {
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
 }
 
-// Service is one voter. It has a replica of every log. Its RPCs and Ready may be called by many goroutines.
+// Service is one voter of the sampling cluster. Its RPCs and Ready are safe for concurrent use.
 type Service struct {
-	cfg      Config
-	deps     Deps
-	metrics  *metrics
-	port     *port
-	asker    *asker
-	peers    *peers
-	agents   *agents
-	traffic  *traffic
-	sdks     *sdkServer
-	replicas []*replica // the first one has the documents too, of which some are the policies
+	node     *cluster.Node
+	adaptive *adaptive.Controller
+	remote   *remote.Server
+	agents   *opamp.Server
+	api      *api.Server
 }
 
 // New opens the stores in deps.Dir and the listeners. Call Run to start serving.
-func New(cfg Config, deps Deps) (*Service, error) { return newOn(thisHost(deps.Peers), cfg, deps) }
+func New(cfg Config, deps Deps) (*Service, error) {
+	return newWithHost(raftgroup.LocalHost(deps.Peers), cfg, deps)
+}
 
-func newOn(h host, cfg Config, deps Deps) (*Service, error) {
+func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: cfg, deps: deps, peers: &peers{dial: deps.Dial, clients: map[string]*remote{}}}
-	var err error
-	if s.metrics, err = newMetrics(deps.Meter, s.remembered); err != nil {
+	m, err := newMetrics(deps.Meter)
+	if err != nil {
 		return nil, err
 	}
-	if err := checkLogs(h, deps.Dir, cfg.Logs); err != nil {
+	node, err := cluster.Open(deps.Dir, cfg.Raft, raftgroup.Config{
+		Node: cfg.Node, Voters: cfg.Voters, VoterRPC: cfg.VoterRPC, Join: cfg.Join,
+		RaftGroups: cfg.RaftGroups, Retention: cfg.Retention, MaxDecisions: cfg.MaxDecisions,
+	}, raftgroup.Deps{Log: deps.Log, Now: deps.Now, Host: host, OnCommit: m.recordCommit})
+	if err != nil {
 		return nil, err
 	}
-	if s.port, err = newPort(h, cfg.Raft, s.answer); err != nil {
-		return nil, err
+	if err := observeDecisions(deps.Meter, node); err != nil {
+		return nil, errors.Join(err, node.Close())
 	}
-	s.asker = &asker{port: s.port}
-	for n := range cfg.Logs {
-		r := &replica{
-			number: n, dir: filepath.Join(deps.Dir, logFolder(n)), cfg: cfg, deps: deps, metrics: s.metrics,
-			host: h, port: s.port, asker: s.asker, machine: newMachine(),
-			proofs: proofs{turn: make(chan struct{}, 1)}, asks: make(chan ask, queuedAsks), stopped: make(chan struct{}),
-		}
-		s.replicas = append(s.replicas, r)
-		r.rules, r.driver = s.replicas[0].machine.rulesNow, &driver{machine: r.machine}
-		if r.server, err = answerer(r); err != nil {
-			return nil, errors.Join(err, s.close())
-		}
+	s := &Service{node: node}
+	strategies := remote.NewStrategies(node.Primary(), deps.Now)
+	if s.adaptive, err = adaptive.NewController(node.Primary(), strategies, deps.Meter, deps.Log, deps.Now); err != nil {
+		return nil, errors.Join(err, node.Close())
 	}
-	strategies := &strategies{documents: s, now: deps.Now}
-	if s.traffic, err = newTraffic(s, strategies, deps); err != nil {
-		return nil, errors.Join(err, s.close())
+	listeners := remote.Config{GRPC: cfg.RemoteGRPC, HTTP: cfg.RemoteHTTP, Access: deps.Access}
+	if s.remote, err = remote.NewServer(listeners, strategies, deps.Log); err != nil {
+		return nil, errors.Join(err, node.Close())
 	}
-	if s.sdks, err = newSDKServer(cfg, strategies, deps); err != nil {
-		return nil, errors.Join(err, s.close())
+	if s.agents, err = opamp.NewServer(cfg.OpAMP, deps.Access, deps.Log, deps.Now); err != nil {
+		s.remote.Close()
+		return nil, errors.Join(err, node.Close())
 	}
-	if s.agents, err = newAgents(cfg.OpAMP, deps); err != nil {
-		s.sdks.close()
-		return nil, errors.Join(err, s.close())
-	}
-	if err := s.open(); err != nil {
-		s.sdks.close()
-		return nil, errors.Join(err, s.agents.close(), s.close())
-	}
+	s.api = api.NewServer(api.Deps{
+		Node: node, Agents: s.agents, Remote: s.remote, Adaptive: s.adaptive,
+		VoterRPC: cfg.VoterRPC, Dial: deps.Dial, Forwarded: m.forwarded,
+	})
 	return s, nil
 }
 
-func logFolder(n int) string { return fmt.Sprintf("group-%02d", n) }
-
-// checkGroupCount rejects a change of the group count, which would route traces to groups that do
-// not hold their decisions.
-func checkLogs(h host, dir string, logs int) error {
-	found := 0
-	for found < maxLogs {
-		if _, err := h.disk.Stat(filepath.Join(dir, logFolder(found))); errors.Is(err, os.ErrNotExist) {
-			break
-		} else if err != nil {
-			return fmt.Errorf("list Raft groups: %w", err)
-		}
-		found++
-	}
-	if found > 0 && found != logs {
-		return fmt.Errorf("sampling.raft-groups must be %d to match the existing data, got %d", found, logs)
-	}
-	return nil
+// Register adds the sampling, document, lease and agent services to r.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	samplingv1.RegisterSamplingServiceServer(r, s.api)
+	samplingv1.RegisterDocumentServiceServer(r, s.api)
+	samplingv1.RegisterLeaseServiceServer(r, s.api)
+	samplingv1.RegisterAgentServiceServer(r, s.api)
 }
 
-// open opens the copies of all logs, or none.
-func (s *Service) open() error {
-	for n, r := range s.replicas {
-		if err := r.open(r.ended); err != nil {
-			r.ended = err
-			for _, opened := range s.replicas[:n] {
-				err = errors.Join(err, opened.copied.Load().close())
-			}
-			return err
-		}
-	}
-	return nil
-}
+// Ready returns nil if every Raft group has a leader and the policies are loaded.
+func (s *Service) Ready() error { return s.node.Ready() }
 
-// close gives up what is not a copy of a log.
-func (s *Service) close() error {
-	s.asker.close()
-	return errors.Join(s.peers.close(), s.port.close())
-}
-
-// Ready is nil when every log has a leader, and there are policies to judge by.
-func (s *Service) Ready() error {
-	for _, r := range s.replicas {
-		if fault := r.fault.Load(); fault != nil {
-			return fmt.Errorf("sampling takes no part in log %d: %s", r.number, *fault)
-		}
-		if late := r.copied.Load().guard.late.Load(); late != nil {
-			return fmt.Errorf("sampling waits for the disk of log %d: %s", r.number, *late)
-		}
-		node := r.node.Load()
-		if node == nil {
-			return errors.New("sampling has not started")
-		}
-		if r.removed.Load() {
-			return fmt.Errorf("sampling in log %d: %w", r.number, errRemoved)
-		}
-		if _, leader := node.LeaderWithID(); leader == "" {
-			return fmt.Errorf("sampling has no leader of log %d", r.number)
-		}
-	}
-	if s.replicas[0].rules().epoch == 0 {
-		return errors.New("sampling has no policies yet")
-	}
-	return nil
-}
-
-// Run votes, and leads when elected, until ctx ends. Then it hands leadership on, if it can, and closes the stores. A voter
-// whose disk hangs or fails leaves the others, says so, and tries again.
+// Run serves until ctx ends, then tries to transfer leadership and closes the stores. After a disk
+// failure the voter goes offline, reports the error through Ready and retries every five seconds.
 func (s *Service) Run(ctx context.Context) error {
-	var port sync.WaitGroup
-	port.Go(s.port.serve)
-	port.Go(func() { s.traffic.run(ctx) })
-	port.Go(func() { s.sdks.run(ctx) })
-	served := make(chan error, 1)
-	port.Go(func() { served <- s.agents.run(ctx, s.replicas[0].machine) })
-	err := s.takePart(ctx)
-	for ctx.Err() == nil {
-		s.sitOut(ctx)
-		if ctx.Err() != nil {
-			err = nil
-			break
-		}
-		if err = s.open(); err == nil {
-			err = s.takePart(ctx)
-		}
-	}
-	if errors.Is(err, context.Canceled) { // while it waited for others to found the cluster
-		err = nil
-	}
-	for _, r := range s.replicas {
-		close(r.stopped)
-	}
-	err = errors.Join(err, <-served, s.close())
-	port.Wait()
-	return err
-}
-
-// takePart runs all logs until ctx ends or one has a fault: a voter that cannot judge by the latest policies, or whose disk
-// hangs, is better without any.
-func (s *Service) takePart(ctx context.Context) error {
-	ctx, leave := context.WithCancel(ctx)
-	var spreading sync.WaitGroup
-	defer spreading.Wait()
-	defer leave()
-	spreading.Go(func() { s.spread(ctx) })
-	return s.each(func(r *replica) error {
-		defer leave()
-		r.ended = r.run(ctx)
-		return r.ended
-	})
-}
-
-// sitOut waits before the next try. It says why, and that somebody else leads.
-func (s *Service) sitOut(ctx context.Context) {
-	for _, r := range s.replicas {
-		text := "another log of this voter has a fault"
-		if r.ended != nil {
-			text = r.ended.Error()
-			s.deps.Log.Error("voter takes no part", "raft_group", r.number, "error", r.ended)
-		}
-		r.fault.Store(&text)
-	}
-	ctx, cancel := context.WithTimeout(ctx, retryPart)
-	defer cancel()
-	_ = s.each(func(r *replica) error { r.refuse(ctx); return nil }) // never fails
-}
-
-// remembered counts the decisions in all logs, and the memory that they take.
-func (s *Service) remembered() (decisions, bytes int) {
-	for _, r := range s.replicas {
-		n, size := r.machine.size()
-		decisions, bytes = decisions+n, bytes+size
-	}
-	return decisions, bytes
+	var wg sync.WaitGroup
+	var agentsErr error
+	wg.Go(func() { s.adaptive.Run(ctx) })
+	wg.Go(func() { s.remote.Run(ctx) })
+	wg.Go(func() { agentsErr = s.agents.Run(ctx, s.node.Primary().FSM) })
+	err := s.node.Run(ctx)
+	wg.Wait()
+	return errors.Join(err, agentsErr, s.api.Close())
 }

@@ -16,9 +16,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
 )
 
-func half() *samplingv1.PolicySet {
+func halfPolicySet() *samplingv1.PolicySet {
 	return &samplingv1.PolicySet{Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
@@ -35,7 +36,7 @@ func setPolicies(t *testing.T, c samplingv1.SamplingServiceClient, set *sampling
 }
 
 func TestDefaultPolicyKeepsEverything(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	d := got.GetDecisions()[0]
@@ -48,8 +49,8 @@ func TestDefaultPolicyKeepsEverything(t *testing.T) {
 }
 
 func TestFirstDecisionWins(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
-	setPolicies(t, v.client, half())
+	v := startSingle(t, t.TempDir(), nil)
+	setPolicies(t, v.client, halfPolicySet())
 	first, err := v.client.Decide(t.Context(), facts(0, 200))
 	require.NoError(t, err)
 	again := facts(0, 201)
@@ -74,13 +75,13 @@ func TestFirstDecisionWins(t *testing.T) {
 
 func TestStateSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
-	v := alone(t, dir, nil)
-	set := setPolicies(t, v.client, half())
+	v := startSingle(t, dir, nil)
+	set := setPolicies(t, v.client, halfPolicySet())
 	before, err := v.client.Decide(t.Context(), facts(0, 1000))
 	require.NoError(t, err)
 	v.stop()
 
-	v = alone(t, dir, nil)
+	v = startSingle(t, dir, nil)
 	after, err := v.client.Decide(t.Context(), facts(0, 1000))
 	require.NoError(t, err)
 	require.True(t, proto.Equal(before, after))
@@ -92,16 +93,16 @@ func TestStateSurvivesRestart(t *testing.T) {
 
 func TestRestoreFromSnapshotAndLog(t *testing.T) {
 	dir := t.TempDir()
-	v := alone(t, dir, nil)
-	setPolicies(t, v.client, half())
+	v := startSingle(t, dir, nil)
+	setPolicies(t, v.client, halfPolicySet())
 	before, err := v.client.Decide(t.Context(), facts(0, 500))
 	require.NoError(t, err)
-	require.NoError(t, v.replicas[0].node.Load().Snapshot().Error())
+	require.NoError(t, v.node.Primary().Raft().Snapshot().Error())
 	last, err := v.client.Decide(t.Context(), facts(500, 1)) // recovered from the log, not the snapshot
 	require.NoError(t, err)
 	v.kill()
 
-	v = alone(t, dir, nil)
+	v = startSingle(t, dir, nil)
 	after, err := v.client.Decide(t.Context(), facts(0, 501))
 	require.NoError(t, err)
 	before.Decisions = append(before.Decisions, last.GetDecisions()...)
@@ -109,14 +110,14 @@ func TestRestoreFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestConcurrentPolicyUpdatesHaveOneWinner(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
 	var won, lost atomic.Int32
 	var group sync.WaitGroup
 	for i := range 8 {
 		group.Go(func() {
-			set := half()
+			set := halfPolicySet()
 			set.Policies[0].Name = fmt.Sprintf("errors-%d", i)
 			_, err := v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: old.GetPolicySet().GetEtag()})
 			switch status.Code(err) {
@@ -133,7 +134,7 @@ func TestConcurrentPolicyUpdatesHaveOneWinner(t *testing.T) {
 }
 
 func TestOldestDecisionIsEvictedFirst(t *testing.T) {
-	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 3 })
+	v := startSingle(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 3 })
 	for i := range 4 {
 		_, err := v.client.Decide(t.Context(), facts(i, 1))
 		require.NoError(t, err)
@@ -152,7 +153,7 @@ func TestOldestDecisionIsEvictedFirst(t *testing.T) {
 }
 
 func TestInvalidRequestListsFields(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+	v := startSingle(t, t.TempDir(), nil)
 	ctx := t.Context()
 	bad := facts(0, 3)
 	bad.Traces[1].TraceId, bad.Traces[2].Randomness = "00", "xyz"
@@ -185,15 +186,15 @@ func TestInvalidRequestListsFields(t *testing.T) {
 }
 
 func TestUnavailableWithoutLeader(t *testing.T) {
-	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, Logs: 1}, testDeps(t.TempDir()))
+	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, RaftGroups: 1}, testDeps(t.TempDir()))
 	require.NoError(t, err)
-	v := &server{s: s}
+	v := s.api
 	check := func() {
 		require.Error(t, s.Ready())
 		_, err1 := v.Decide(t.Context(), facts(0, 1))
 		_, err2 := v.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
 		_, err3 := v.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
-		_, err4 := v.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: half(), Etag: "x"})
+		_, err4 := v.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: halfPolicySet(), Etag: "x"})
 		for _, err := range []error{err1, err2, err3, err4} {
 			require.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 			require.IsType(t, &errdetails.RetryInfo{}, status.Convert(err).Details()[0])
@@ -213,10 +214,10 @@ func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
-	marked := metadata.AppendToOutgoingContext(t.Context(), forwardedKey, "x")
+	marked := metadata.AppendToOutgoingContext(t.Context(), api.ForwardedKey, "x")
 	_, err := follower.client.Decide(marked, facts(0, 1))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err = follower.client.Decide(ctx, facts(0, 1))
 	require.NoError(t, err)

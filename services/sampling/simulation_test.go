@@ -13,14 +13,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
 )
 
 // leaderAmong waits until one of the machines is the initialized leader of group 0.
-func leaderAmong(t *testing.T, machines []*simulated) *simulated {
+func leaderAmong(t *testing.T, machines []*simMachine) *simMachine {
 	t.Helper()
 	for range 2000 {
 		for _, m := range machines {
-			if m.service != nil && m.service.replicas[0].leads() {
+			if m.service != nil && m.service.node.Primary().IsLeader() {
 				return m
 			}
 		}
@@ -31,18 +32,18 @@ func leaderAmong(t *testing.T, machines []*simulated) *simulated {
 }
 
 // content returns a snapshot of the machine's applied state.
-func (m *simulated) content(t *testing.T) string {
+func (m *simMachine) content(t *testing.T) string {
 	t.Helper()
-	s, err := m.service.replicas[0].driver.Snapshot()
+	s, err := m.service.node.Primary().Driver.Snapshot()
 	require.NoError(t, err)
-	sink := &sheet{of: &shelf{}}
+	sink := &memSnapshot{store: &memSnapshotStore{}}
 	require.NoError(t, s.Persist(sink))
 	s.Release()
 	return sink.String()
 }
 
 // awaitConvergence waits until all machines have identical state.
-func (w *world) level(t *testing.T) {
+func (w *simCluster) awaitConvergence(t *testing.T) {
 	t.Helper()
 	for range 60 {
 		time.Sleep(time.Second)
@@ -55,13 +56,13 @@ func (w *world) level(t *testing.T) {
 		}
 	}
 	for _, m := range w.machines {
-		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.replicas[0].driver.index())
+		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.node.Primary().Driver.AppliedIndex())
 	}
 	t.Fatal("voters did not converge within a minute")
 }
 
 // client sends requests to random machines and records the decisions.
-func (w *world) client(ctx context.Context, number int, l *ledger) {
+func (w *simCluster) client(ctx context.Context, number int, l *ledger) {
 	for n := 0; ctx.Err() == nil; n++ {
 		m := w.machines[w.intN(len(w.machines))]
 		s := m.running.Load()
@@ -72,8 +73,8 @@ func (w *world) client(ctx context.Context, number int, l *ledger) {
 		in := facts(n, 2) // shared with the other clients
 		in.Traces = append(in.Traces, facts((number+1)*1_000_000+n, 2).Traces...)
 		limited, cancel := context.WithTimeout(ctx, time.Second)
-		if out, err := (&server{s: s}).Decide(limited, in); err == nil {
-			l.note(out.GetDecisions())
+		if out, err := s.api.Decide(limited, in); err == nil {
+			l.record(out.GetDecisions())
 		}
 		cancel()
 		time.Sleep(time.Duration(w.intN(100)) * time.Millisecond)
@@ -81,19 +82,19 @@ func (w *world) client(ctx context.Context, number int, l *ledger) {
 }
 
 // injectFault injects one random fault or heals the cluster.
-func (w *world) disturb() {
+func (w *simCluster) injectFault() {
 	m, other := w.machines[w.intN(len(w.machines))], w.machines[w.intN(len(w.machines))]
 	switch w.intN(10) {
 	case 0, 1:
 		w.isolate(m, true)
 	case 2:
-		w.sever(m, other, true)
+		w.setBlocked(m, other, true)
 	case 3:
 		m.hangs.Store(true)
 	case 4:
 		m.fails.Store(true)
 	case 5:
-		m.clock.Store(int64(w.intN(600)-300) * int64(time.Second))
+		m.clockOffset.Store(int64(w.intN(600)-300) * int64(time.Second))
 	case 6, 7:
 		if m.service != nil {
 			m.crash()
@@ -113,7 +114,7 @@ func TestIntegrationDecisionsSurviveRandomFaults(t *testing.T) {
 
 func simulate(t *testing.T, seed uint64, length time.Duration) {
 	t.Helper()
-	w := newWorld(t, seed, 3)
+	w := newSimCluster(t, seed, 3)
 	defer w.stop()
 	leaderAmong(t, w.machines)
 	l := &ledger{acks: map[string]*samplingv1.Decision{}}
@@ -125,7 +126,7 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	}
 	for begin := time.Now(); time.Since(begin) < length; {
 		time.Sleep(time.Duration(w.intN(4000)) * time.Millisecond)
-		w.disturb()
+		w.injectFault()
 	}
 	w.heal()
 	before := l.len()
@@ -133,19 +134,19 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 	require.Greater(t, l.len(), before+100, "no progress after healing")
 	cancel()
 	clients.Wait()
-	w.level(t)
-	w.remembers(t, l)
+	w.awaitConvergence(t)
+	w.requireDecisions(t, l)
 	t.Logf("%d decisions", len(l.acks))
 }
 
 // requireDecisions asserts that every machine returns every acknowledged decision unchanged.
-func (w *world) remembers(t *testing.T, l *ledger) {
+func (w *simCluster) requireDecisions(t *testing.T, l *ledger) {
 	t.Helper()
-	require.Empty(t, l.wrong, "traces with conflicting decisions")
+	require.Empty(t, l.conflicts, "traces with conflicting decisions")
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	check := func() {
 		for _, m := range w.machines {
-			out, err := (&server{s: m.service}).BatchGetDecisions(t.Context(), in)
+			out, err := m.service.api.BatchGetDecisions(t.Context(), in)
 			require.NoError(t, err)
 			require.Empty(t, out.GetUnknownTraceIds(), "lost on %s", m)
 			for _, d := range out.GetDecisions() {
@@ -155,7 +156,7 @@ func (w *world) remembers(t *testing.T, l *ledger) {
 		in.TraceIds = nil
 	}
 	for trace := range l.acks {
-		if in.TraceIds = append(in.TraceIds, trace); len(in.TraceIds) == maxTraces {
+		if in.TraceIds = append(in.TraceIds, trace); len(in.TraceIds) == api.MaxTraces {
 			check()
 		}
 	}
@@ -167,17 +168,17 @@ func (w *world) remembers(t *testing.T, l *ledger) {
 func TestFastFailoverWhenLeaderExits(t *testing.T) {
 	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, seed, 3)
+			w := newSimCluster(t, seed, 3)
 			defer w.stop()
 			old := leaderAmong(t, w.machines)
-			_, err := (&server{s: old.service}).Decide(t.Context(), facts(0, 1))
+			_, err := old.service.api.Decide(t.Context(), facts(0, 1))
 			require.NoError(t, err)
-			time.Sleep(3 * introduceTime) // let the followers discover the leader
+			time.Sleep(3 * time.Second) // let the followers discover the leader
 			start := time.Now()
 			old.kill()
-			next := leaderAmong(t, slices.DeleteFunc(slices.Clone(w.machines), func(m *simulated) bool { return m == old }))
+			next := leaderAmong(t, slices.DeleteFunc(slices.Clone(w.machines), func(m *simMachine) bool { return m == old }))
 			require.Less(t, time.Since(start), electionTimeout)
-			found, err := (&server{s: next.service}).BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
+			found, err := next.service.api.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
 			require.NoError(t, err)
 			require.Len(t, found.GetDecisions(), 1)
 		})
@@ -185,31 +186,31 @@ func TestFastFailoverWhenLeaderExits(t *testing.T) {
 }
 
 func TestLeaderWithFailedDiskIsReplaced(t *testing.T) {
-	for name, fault := range map[string]func(*simulated, bool){
-		"hangs": func(m *simulated, on bool) { m.hangs.Store(on) },
-		"fails": func(m *simulated, on bool) { m.fails.Store(on) },
+	for name, fault := range map[string]func(*simMachine, bool){
+		"hangs": func(m *simMachine, on bool) { m.hangs.Store(on) },
+		"fails": func(m *simMachine, on bool) { m.fails.Store(on) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, 1, 3)
+				w := newSimCluster(t, 1, 3)
 				defer w.stop()
 				old := leaderAmong(t, w.machines)
 				fault(old, true)
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 				defer cancel()
-				_, err := (&server{s: old.service}).Decide(ctx, facts(0, 1))
+				_, err := old.service.api.Decide(ctx, facts(0, 1))
 				require.Error(t, err)
 				time.Sleep(time.Second)
 				next := leaderAmong(t, w.machines)
 				require.NotEqual(t, old, next)
-				_, err = (&server{s: next.service}).Decide(t.Context(), facts(0, 1))
+				_, err = next.service.api.Decide(t.Context(), facts(0, 1))
 				require.NoError(t, err)
 				require.ErrorContains(t, old.service.Ready(), "Raft group 0: replica is offline: ")
-				state, err := (&server{s: old.service}).GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
+				state, err := old.service.api.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 				require.NoError(t, err)
 				require.NotEmpty(t, state.GetLogs()[0].GetFault())
 				fault(old, false)
-				w.level(t)
+				w.awaitConvergence(t)
 			})
 		})
 	}
@@ -217,21 +218,21 @@ func TestLeaderWithFailedDiskIsReplaced(t *testing.T) {
 
 func TestSoleVoterWaitsForStalledDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 1)
+		w := newSimCluster(t, 1, 1)
 		defer w.stop()
 		lone := leaderAmong(t, w.machines)
-		term := lone.service.replicas[0].node.Load().CurrentTerm()
+		term := lone.service.node.Primary().Raft().CurrentTerm()
 		lone.hangs.Store(true)
 		decided := make(chan error, 1)
 		go func() {
-			_, err := (&server{s: lone.service}).Decide(t.Context(), facts(0, 1))
+			_, err := lone.service.api.Decide(t.Context(), facts(0, 1))
 			decided <- err
 		}()
-		time.Sleep(10 * slowDisk)
+		time.Sleep(10 * diskTimeout)
 		require.ErrorContains(t, lone.service.Ready(), "Raft group 0: waiting for disk: store entries: ")
 		lone.hangs.Store(false)
 		require.NoError(t, <-decided)
 		require.NoError(t, lone.service.Ready())
-		require.Equal(t, term, lone.service.replicas[0].node.Load().CurrentTerm(), "leadership must be uninterrupted")
+		require.Equal(t, term, lone.service.node.Primary().Raft().CurrentTerm(), "leadership must be uninterrupted")
 	})
 }

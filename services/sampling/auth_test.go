@@ -1,0 +1,75 @@
+package sampling
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"io"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"testing"
+	"time"
+
+	jaegerv2 "github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
+	"github.com/triflow/triflow/services/sampling/internal/opamp"
+)
+
+func TestListenersUseTLSAndAuthentication(t *testing.T) {
+	dir, ca := t.TempDir(), authority.New(t, "any")
+	ca.Issue(dir, "localhost")
+	in := func(name string) string { return filepath.Join(dir, name) }
+	authority.Write(t, in("token"), []byte("a-long-random-text-of-a-collector"))
+	authority.Write(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
+	authority.Write(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
+	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
+		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
+	require.NoError(t, err)
+	cfg := defaults()
+	addrs := addresses(t, 2)
+	cfg.RemoteGRPC, cfg.RemoteHTTP = addrs[0], addrs[1]
+	deps := testDeps(t.TempDir())
+	deps.Access = control
+	v := startWith(t, cfg, deps, "127.0.0.1:0")
+	v.awaitReady(t)
+
+	roots := x509.NewCertPool()
+	roots.AddCert(ca.Cert)
+	known := &tls.Config{RootCAs: roots}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: known, ForceAttemptHTTP2: true}}
+	t.Cleanup(client.CloseIdleConnections)
+	request := func(method, address, path, token string) int {
+		t.Helper()
+		r, err := http.NewRequestWithContext(t.Context(), method, "https://"+address+path, http.NoBody)
+		require.NoError(t, err)
+		r.Header.Set("Content-Type", "application/x-protobuf")
+		if token != "" {
+			r.Header.Set("Authorization", "Bearer "+token)
+		}
+		response, err := client.Do(r)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		_, err = io.Copy(io.Discard, response.Body)
+		require.NoError(t, err)
+		return response.StatusCode
+	}
+	require.Equal(t, http.StatusOK, request(http.MethodGet, cfg.RemoteHTTP, "/sampling?service=shop", ""))
+	agents := v.agents.Addr().String()
+	require.Equal(t, http.StatusUnauthorized, request(http.MethodPost, agents, opamp.Path, ""))
+	require.Equal(t, http.StatusForbidden, request(http.MethodPost, agents, opamp.Path, "a-long-random-text-of-a-read-only-user"))
+	require.Equal(t, http.StatusOK, request(http.MethodPost, agents, opamp.Path, "a-long-random-text-of-a-collector"))
+
+	conn, err := grpc.NewClient(cfg.RemoteGRPC, grpc.WithTransportCredentials(credentials.NewTLS(known)))
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "shop"})
+	require.Equal(t, codes.OK, status.Code(err), "%v", err)
+}

@@ -1,0 +1,205 @@
+package adaptive
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/budget"
+	"github.com/triflow/triflow/services/sampling/internal/document"
+	"github.com/triflow/triflow/services/sampling/internal/remote"
+	"github.com/triflow/triflow/services/sampling/internal/strategy"
+)
+
+const stepInterval = time.Second
+
+// Store provides access to the replicated documents.
+type Store interface {
+	// IsLeader reports whether this voter may write documents.
+	IsLeader() bool
+	// Policies returns the active policy set, or nil. The caller must not modify it.
+	Policies() *samplingv1.PolicySet
+	// Document returns the current version of a document, or nil.
+	Document(name string) *samplingv1.Document
+	// PutDocument writes a new version if etag matches. An empty etag creates the document.
+	PutDocument(name, etag, content string) (*samplingv1.Document, error)
+}
+
+// Controller turns traffic reports into budget thresholds, SDK probabilities and trial counts. It
+// is active only on the leader and restarts from the stored documents after an election. It is safe
+// for concurrent use.
+type Controller struct {
+	documents  Store
+	strategies *remote.Strategies
+	now        func() time.Time
+	log        *slog.Logger
+
+	mu         sync.Mutex // guards the fields below
+	leader     bool       // the fields below are initialized for this leadership
+	etags      map[string]string
+	budget     *budget.Controller
+	sdk        *strategy.Adaptive
+	trial      trial
+	overflowed []string
+}
+
+// NewController returns a Controller and registers its metrics.
+func NewController(d Store, s *remote.Strategies, meter metric.Meter, log *slog.Logger, now func() time.Time) (*Controller, error) {
+	c := &Controller{documents: d, strategies: s, now: now, log: log}
+	_, err := meter.Int64ObservableGauge("triflow.sampling.budget.overflow", metric.WithUnit("{policy}"),
+		metric.WithDescription("Policies whose keys exceed the limit and share an overflow threshold. Always 0 on followers."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			o.Observe(int64(len(c.overflowed)))
+			return nil
+		}))
+	return c, err
+}
+
+// Run updates the documents periodically until ctx ends.
+func (c *Controller) Run(ctx context.Context) {
+	tick := time.NewTicker(stepInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			c.step()
+		}
+	}
+}
+
+// step computes and commits the updates that are due.
+func (c *Controller) step() {
+	c.mu.Lock()
+	if !c.refresh() {
+		c.mu.Unlock()
+		return
+	}
+	now := c.now()
+	next := map[string]string{
+		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budgets(c.documents.Policies()), now)),
+		remote.ProbabilitiesDocument: budget.EncodeThresholds(c.sdk.Step(now)),
+		trialCountsDocument:          c.trial.checkpoint(now),
+	}
+	etags := map[string]string{document.Thresholds: c.etags[document.Thresholds], remote.ProbabilitiesDocument: c.etags[remote.ProbabilitiesDocument], trialCountsDocument: c.documents.Document(trialCountsDocument).GetEtag()}
+	if overflowed := c.budget.Overflowed(); !slices.Equal(overflowed, c.overflowed) {
+		c.log.Warn("policy key limit exceeded; additional keys share a threshold", "policies", overflowed, "limit", budget.MaxKeys)
+		c.overflowed = overflowed
+	}
+	c.mu.Unlock()
+	for name, content := range next { // the next refresh reads these writes back
+		if content == "" {
+			continue
+		}
+		if _, err := c.documents.PutDocument(name, etags[name], content); err != nil {
+			c.log.Warn("failed to write document", "document", name, "error", err)
+		}
+	}
+}
+
+// refresh loads changed documents and reports whether this voter is the leader. c.mu must be held.
+func (c *Controller) refresh() bool {
+	if !c.documents.IsLeader() {
+		c.leader, c.budget, c.sdk, c.trial, c.overflowed = false, nil, nil, trial{}, nil
+		return false
+	}
+	now := c.now()
+	if !c.leader {
+		c.leader, c.etags = true, map[string]string{}
+		c.budget = budget.NewController(c.loadThresholds(document.Thresholds), now)
+		c.sdk = strategy.NewAdaptive(c.loadThresholds(remote.ProbabilitiesDocument), now)
+	}
+	if c.documents.Document(document.Thresholds).GetEtag() != c.etags[document.Thresholds] {
+		c.budget.SetActive(c.loadThresholds(document.Thresholds), now)
+	}
+	if c.documents.Document(remote.ProbabilitiesDocument).GetEtag() != c.etags[remote.ProbabilitiesDocument] {
+		c.sdk.SetActive(c.loadThresholds(remote.ProbabilitiesDocument), now)
+	}
+	if s, err := c.strategies.Settings(); err == nil { // otherwise keep the last valid settings
+		c.sdk.SetSettings(s, now)
+	}
+	c.trial.refresh(c.documents)
+	return true
+}
+
+// loadThresholds decodes a document and records its etag.
+func (c *Controller) loadThresholds(name string) budget.Thresholds {
+	d := c.documents.Document(name)
+	c.etags[name] = d.GetEtag()
+	return budget.DecodeThresholds(d.GetContent())
+}
+
+// Report records a node's traffic and returns the fraction of each budget that the node may use
+// until its next report. Followers ignore the report.
+func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64, isLeader bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.refresh() {
+		return 0, false
+	}
+	now := c.now()
+	r := budget.Report{Node: in.GetNode(), Incarnation: in.GetStartNanos(), Sequence: in.GetSequence(), Period: in.GetPeriod().AsDuration()}
+	roots := make([]strategy.Root, len(in.GetRoots()))
+	for i, m := range in.GetRoots() {
+		roots[i] = strategy.Root{Service: m.GetService(), Operation: m.GetOperation(), Traces: float64(m.GetTraces()), Adjusted: m.GetAdjusted()}
+	}
+	c.sdk.Add(strategy.Report{Report: r, Roots: roots}, now)
+	for _, m := range in.GetKeys() {
+		r.Traffic = append(r.Traffic, budget.Traffic{
+			Key:    budget.Key{Policy: m.GetPolicy(), Key: m.GetKey()},
+			Amount: budget.Amount{Traces: m.GetTraces(), Spans: m.GetSpans(), Bytes: m.GetBytes()},
+		})
+	}
+	if c.budget.Add(r, now) {
+		c.trial.add(in)
+	}
+	return c.budget.NodeShare(in.GetNode(), now), true
+}
+
+// Trial returns the counts of the active trial, or nil if there is none or this voter is a
+// follower.
+func (c *Controller) Trial() (*samplingv1.GetTrialResponse, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.refresh() {
+		return nil, false
+	}
+	return c.trial.response(), true
+}
+
+// budgets returns the budgets of set, each with the policies that share it.
+func budgets(set *samplingv1.PolicySet) []budget.Budget {
+	list := make([]budget.Budget, len(set.GetBudgets()))
+	for i, m := range set.GetBudgets() {
+		b := &list[i]
+		b.Name = m.GetName()
+		switch target := m.GetTarget().(type) {
+		case *samplingv1.Budget_TracesPerSecond:
+			b.Unit, b.Target = budget.Traces, target.TracesPerSecond
+		case *samplingv1.Budget_SpansPerSecond:
+			b.Unit, b.Target = budget.Spans, target.SpansPerSecond
+		case *samplingv1.Budget_BytesPerSecond:
+			b.Unit, b.Target = budget.Bytes, target.BytesPerSecond
+		case *samplingv1.Budget_Ratio:
+			b.Unit, b.Target = budget.Ratio, target.Ratio
+		}
+		for _, p := range set.GetPolicies() {
+			if p.GetBudget() != "" && p.GetBudget() == m.GetName() {
+				weight := p.GetWeight()
+				if weight == 0 {
+					weight = 1
+				}
+				b.Policies = append(b.Policies, budget.Policy{Name: p.GetName(), Weight: weight})
+			}
+		}
+	}
+	return list
+}

@@ -1,0 +1,223 @@
+package adaptive
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/budget"
+	"github.com/triflow/triflow/services/sampling/internal/document"
+	"github.com/triflow/triflow/services/sampling/internal/remote"
+)
+
+// fixture is a Controller with a manual clock.
+type fixture struct {
+	*Controller
+	store *fakeStore
+	clock time.Time
+	sent  uint64
+}
+
+func newFixture(t *testing.T, b *fakeStore) *fixture {
+	d := &fixture{store: b, clock: time.Unix(1_767_225_600, 0)}
+	now := func() time.Time { return d.clock }
+	var err error
+	d.Controller, err = NewController(b, remote.NewStrategies(b, now), noop.Meter{}, slog.New(slog.DiscardHandler), now)
+	require.NoError(t, err)
+	return d
+}
+
+// advance simulates the given number of seconds, with one node reporting every ten.
+func (d *fixture) advance(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
+	t.Helper()
+	for range seconds {
+		d.clock = d.clock.Add(time.Second)
+		if d.clock.Unix()%10 == 0 {
+			d.sent++
+			part, isLeader := d.Report(d.report(keys...))
+			require.True(t, isLeader)
+			require.InDelta(t, 1, part, 0, "a single node gets the entire budget")
+		}
+		d.step()
+	}
+}
+
+// accepts submits r and reports whether the controller is the leader.
+func (d *fixture) accepts(r *samplingv1.ReportTrafficRequest) bool {
+	_, isLeader := d.Report(r)
+	return isLeader
+}
+
+func (d *fixture) report(keys ...*samplingv1.KeyTraffic) *samplingv1.ReportTrafficRequest {
+	return &samplingv1.ReportTrafficRequest{
+		Node: "n", StartNanos: 1, Sequence: d.sent, Period: durationpb.New(10 * time.Second), Keys: keys, Epoch: d.store.Policies().GetEpoch(),
+		Roots: []*samplingv1.RootTraffic{{Service: "cart", Operation: "pay", Traces: 100, Adjusted: 100}},
+		Trial: []*samplingv1.TrialCount{{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: "p", TrialVerdict: samplingv1.Verdict_VERDICT_DROP, Traces: 3, Spans: 9}},
+	}
+}
+
+func (d *fixture) probability(policy, key string) float64 {
+	return budget.DecodeThresholds(d.store.Document(document.Thresholds).GetContent()).Lookup(budget.Key{Policy: policy, Key: key}).Probability()
+}
+
+func TestNewLeaderResumesFromStoredThresholds(t *testing.T) {
+	b := &fakeStore{set: budgetPolicySet()}
+	d := newFixture(t, b)
+	keys := []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}, {Policy: "q", Traces: 1000}, {Policy: "free", Traces: 1e6}}
+	d.advance(t, 600, keys...)
+	require.InEpsilon(t, .025, d.probability("p", "a"), .05)
+	require.InEpsilon(t, .075, d.probability("q", ""), .05)
+	written := b.Document(document.Thresholds).GetVersion()
+	require.Less(t, written, uint64(20))
+	next := newFixture(t, b)
+	next.clock = d.clock
+	next.advance(t, 25, keys[0]) // no traffic reported for q yet
+	require.InEpsilon(t, .025, next.probability("p", "a"), .05)
+	require.InEpsilon(t, .075, next.probability("q", ""), .05)
+}
+
+func TestFollowerIgnoresReports(t *testing.T) {
+	b := &fakeStore{set: budgetPolicySet()}
+	d := newFixture(t, b)
+	d.advance(t, 10)
+	b.follower = true
+	require.False(t, d.accepts(d.report()))
+	_, isLeader := d.Trial()
+	require.False(t, isLeader)
+	d.step()
+}
+
+func TestExternalThresholdUpdateIsLoaded(t *testing.T) {
+	b := &fakeStore{set: budgetPolicySet()}
+	d := newFixture(t, b)
+	keys := []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}}
+	d.advance(t, 300, keys...)
+	b.write(t, document.Thresholds, `{"thresholds": [{"policy": "p", "key": "a", "threshold": "0"}], "unknown": 1}`)
+	require.Equal(t, 1.0, d.probability("p", "a"))
+	d.advance(t, 60, keys...)
+	require.InEpsilon(t, .1, d.probability("p", "a"), .5)
+}
+
+func TestTrialCountsSurviveLeaderChange(t *testing.T) {
+	set := budgetPolicySet()
+	set.Trial = &samplingv1.PolicySet{Etag: "t1", UpdateTime: timestamppb.New(time.Unix(1, 0))}
+	b := &fakeStore{set: set}
+	d := newFixture(t, b)
+	d.advance(t, 70)
+	require.True(t, d.accepts(d.report()), "duplicate report")
+	early := d.report()
+	early.Sequence, early.Epoch = 1000, 4
+	require.True(t, d.accepts(early), "report from the previous trial")
+	got, _ := d.Trial()
+	require.Len(t, got.GetCounts(), 1)
+	require.Equal(t, 3*d.sent, got.GetCounts()[0].GetTraces())
+	require.Equal(t, "t1", got.GetPolicySet().GetEtag())
+	next := newFixture(t, b)
+	again, _ := next.Trial()
+	require.Greater(t, again.GetCounts()[0].GetTraces(), uint64(0))
+	require.LessOrEqual(t, again.GetCounts()[0].GetTraces(), got.GetCounts()[0].GetTraces())
+	set = budgetPolicySet()
+	set.Trial = &samplingv1.PolicySet{Etag: "t2"}
+	b.set = set
+	none, _ := next.Trial()
+	require.Empty(t, none.GetCounts())
+	b.set = budgetPolicySet()
+	none, isLeader := next.Trial()
+	require.True(t, isLeader)
+	require.Nil(t, none)
+}
+
+func TestSDKProbabilitiesFollowRootTraffic(t *testing.T) {
+	b := &fakeStore{set: budgetPolicySet()}
+	b.write(t, remote.SettingsDocument, `{"default_strategy": {"type": "probabilistic", "param": 1}, "adaptive": {"traces_per_second": 1}}`)
+	d := newFixture(t, b)
+	d.advance(t, 200)
+	response, err := d.strategies.For("cart")
+	require.NoError(t, err)
+	require.Equal(t, "pay", response.Operations.List[0].Name)
+	require.InDelta(t, .1, response.Operations.List[0].Probability.Rate, .05)
+}
+
+func TestTrialOutcomeOverflow(t *testing.T) {
+	n := trial{counts: map[outcomePair]*samplingv1.TrialCount{}}
+	for i := range 2 * maxOutcomes {
+		n.count(&samplingv1.TrialCount{Policy: fmt.Sprint(i), Traces: 1})
+	}
+	require.Len(t, n.counts, maxOutcomes+1)
+	require.Equal(t, uint64(maxOutcomes), n.counts[outcomePair{policy: "*", trialPolicy: "*"}].GetTraces())
+}
+
+func budgetPolicySet() *samplingv1.PolicySet {
+	return &samplingv1.PolicySet{
+		Epoch:   5,
+		Budgets: []*samplingv1.Budget{{Name: "all", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 10}}},
+		Policies: []*samplingv1.Policy{
+			{Name: "p", Share: &samplingv1.Policy_Budget{Budget: "all"}},
+			{Name: "free", Share: &samplingv1.Policy_Ratio{Ratio: .1}},
+			{Name: "q", Share: &samplingv1.Policy_Budget{Budget: "all"}, Weight: 3},
+		},
+	}
+}
+
+// fakeStore holds documents in memory.
+type fakeStore struct {
+	mu        sync.Mutex // guards the fields below
+	follower  bool
+	set       *samplingv1.PolicySet
+	documents map[string]*samplingv1.Document
+}
+
+func (b *fakeStore) IsLeader() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.follower
+}
+
+func (b *fakeStore) Policies() *samplingv1.PolicySet {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.set
+}
+
+func (b *fakeStore) Document(name string) *samplingv1.Document {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if name == document.Policies && b.documents[name] == nil {
+		return &samplingv1.Document{Name: name}
+	}
+	return b.documents[name]
+}
+
+func (b *fakeStore) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.follower {
+		return nil, errors.New("not the leader")
+	}
+	if b.documents[name].GetEtag() != etag {
+		return nil, document.ErrStale
+	}
+	next := b.documents[name].GetVersion() + 1
+	if b.documents == nil {
+		b.documents = map[string]*samplingv1.Document{}
+	}
+	b.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
+	return b.documents[name], nil
+}
+
+// write replaces a document.
+func (b *fakeStore) write(t testing.TB, name, content string) {
+	t.Helper()
+	_, err := b.PutDocument(name, b.Document(name).GetEtag(), content)
+	require.NoError(t, err)
+}

@@ -1,0 +1,203 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
+	"github.com/triflow/triflow/services/sampling/internal/fleet"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
+	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
+	"github.com/triflow/triflow/services/sampling/internal/remote"
+	"github.com/triflow/triflow/services/sampling/internal/strategy"
+)
+
+// GetDocument returns one version of a document.
+func (s *Server) GetDocument(_ context.Context, in *samplingv1.GetDocumentRequest) (*samplingv1.GetDocumentResponse, error) {
+	d, err := s.get(in.GetName(), in.GetVersion())
+	return &samplingv1.GetDocumentResponse{Document: d}, err
+}
+
+// ListDocuments returns the metadata of the documents with a name prefix.
+func (s *Server) ListDocuments(_ context.Context, in *samplingv1.ListDocumentsRequest) (*samplingv1.ListDocumentsResponse, error) {
+	list, err := readDocuments(s, func(d *document.State) ([]*samplingv1.Document, error) { return d.List(in.GetPrefix()), nil })
+	return &samplingv1.ListDocumentsResponse{Documents: list}, err
+}
+
+// ListDocumentVersions returns the metadata of a document's versions, newest first.
+func (s *Server) ListDocumentVersions(_ context.Context, in *samplingv1.ListDocumentVersionsRequest) (*samplingv1.ListDocumentVersionsResponse, error) {
+	list, err := readDocuments(s, func(d *document.State) ([]*samplingv1.Document, error) { return d.Versions(in.GetName()) })
+	return &samplingv1.ListDocumentVersionsResponse{Versions: list}, err
+}
+
+// DiffDocument returns a unified diff, by default between the last two versions.
+func (s *Server) DiffDocument(_ context.Context, in *samplingv1.DiffDocumentRequest) (*samplingv1.DiffDocumentResponse, error) {
+	to, err := s.get(in.GetName(), in.GetToVersion())
+	if err != nil {
+		return nil, err
+	}
+	from := &samplingv1.Document{} // the first version is compared with an empty document
+	if number := in.GetFromVersion(); number > 0 || to.GetVersion() > 1 {
+		if number == 0 {
+			number = to.GetVersion() - 1
+		}
+		if from, err = s.get(in.GetName(), number); err != nil {
+			return nil, err
+		}
+	}
+	label := func(d *samplingv1.Document) string { return fmt.Sprintf("%s version %d", in.GetName(), d.GetVersion()) }
+	return &samplingv1.DiffDocumentResponse{Diff: udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())}, nil
+}
+
+// UpdateDocument validates and stores a new version if the etag matches.
+func (s *Server) UpdateDocument(ctx context.Context, in *samplingv1.UpdateDocumentRequest) (*samplingv1.UpdateDocumentResponse, error) {
+	content, err := normalizeContent(in.GetName(), in.GetContent())
+	if err != nil {
+		return nil, err
+	}
+	in = proto.CloneOf(in)
+	in.Content = content
+	return commitOrForward(ctx, s, in, (*peerClient).UpdateDocument)
+}
+
+// DeleteDocument deletes a document if the etag matches.
+func (s *Server) DeleteDocument(ctx context.Context, in *samplingv1.DeleteDocumentRequest) (*samplingv1.DeleteDocumentResponse, error) {
+	return commitOrForward(ctx, s, in, (*peerClient).DeleteDocument)
+}
+
+// RollbackDocument stores the content of an earlier version as a new version.
+func (s *Server) RollbackDocument(ctx context.Context, in *samplingv1.RollbackDocumentRequest) (*samplingv1.RollbackDocumentResponse, error) {
+	return commitOrForward(ctx, s, in, (*peerClient).RollbackDocument)
+}
+
+// WatchDocuments streams document changes. A slow watcher skips intermediate versions.
+func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
+	if s.primary.FSM.Rules().Epoch == 0 {
+		return notCaughtUp()
+	}
+	seen := map[string]uint64{}
+	for {
+		changes, updated := s.primary.FSM.DocumentChanges(in.GetPrefix(), seen)
+		for _, d := range changes {
+			if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: d}); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-updated:
+		case <-to.Context().Done():
+			return toStatus(to.Context().Err())
+		case <-s.primary.Stopped():
+			return toStatus(raftgroup.ErrStopped)
+		}
+	}
+}
+
+func (s *Server) get(name string, version uint64) (*samplingv1.Document, error) {
+	return readDocuments(s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
+}
+
+// readDocuments reads local state. It fails until the replica has applied the initial policies, to
+// avoid reporting existing documents as missing.
+func readDocuments[T any](s *Server, find func(*document.State) (T, error)) (T, error) {
+	var none T
+	if s.primary.FSM.Rules().Epoch == 0 {
+		return none, notCaughtUp()
+	}
+	found, err := fsm.ReadDocuments(s.primary.FSM, find)
+	if err != nil {
+		return none, toStatus(err)
+	}
+	return found, nil
+}
+
+func notCaughtUp() error {
+	return rpc.Unavailable(retryAfter, raftgroup.ErrNoPolicies.Error())
+}
+
+// commitOrForward validates a request and commits it, or forwards it to the leader.
+func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in In, call func(*peerClient, context.Context, In, ...grpc.CallOption) (Out, error)) (Out, error) {
+	var none Out
+	if err := validateChange(in); err != nil {
+		return none, err
+	}
+	response, err := s.primary.Change(in)
+	if errors.Is(err, raftgroup.ErrNotLeader) {
+		return forward(ctx, s, s.primary, in, call)
+	}
+	if err != nil {
+		return none, toStatus(err)
+	}
+	out, ok := response.(Out)
+	if !ok {
+		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, response))
+	}
+	return out, nil
+}
+
+func validateChange(in proto.Message) error {
+	var violations rpc.Violations
+	for _, f := range document.Validate(in) {
+		violations.Add(f.Path, f.Text)
+	}
+	return violations.Err()
+}
+
+// normalizeContent validates documents with a known format and returns the content to store.
+func normalizeContent(name, content string) (string, error) {
+	switch {
+	case strings.HasPrefix(name, fleet.Prefix):
+		var violations rpc.Violations
+		violations.Check("content", fleet.Validate(name, content))
+		return content, violations.Err()
+	case name == remote.SettingsDocument:
+		var violations rpc.Violations
+		_, err := strategy.Parse([]byte(content))
+		violations.Check("content", err)
+		return content, violations.Err()
+	case name != document.Policies && name != document.Trial && name != document.Thresholds:
+		return content, nil
+	}
+	if name == document.Thresholds {
+		return normalizeThresholds(content)
+	}
+	set, err := policy.Read([]byte(content))
+	if err != nil {
+		return "", rpc.InvalidArgument("content", err.Error())
+	}
+	var violations rpc.Violations
+	for _, f := range policy.Validate(set) {
+		violations.Add("content."+f.Path, fmt.Sprintf("line %d: %s", policy.Line([]byte(content), f.Path), f.Text))
+	}
+	if err := violations.Err(); err != nil {
+		return "", err
+	}
+	return fsm.EncodePolicySet(withoutOutputFields(set))
+}
+
+func normalizeThresholds(content string) (string, error) {
+	var set samplingv1.PolicySet
+	if err := protojson.Unmarshal([]byte(content), &set); err != nil {
+		return "", rpc.InvalidArgument("content", err.Error())
+	}
+	var violations rpc.Violations
+	for i, t := range set.GetThresholds() {
+		_, err := threshold.Parse(t.GetThreshold())
+		violations.Check(fmt.Sprintf("content.thresholds[%d].threshold", i), err)
+	}
+	if err := violations.Err(); err != nil {
+		return "", err
+	}
+	return fsm.EncodePolicySet(&samplingv1.PolicySet{Thresholds: set.GetThresholds()})
+}

@@ -1,0 +1,99 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
+	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
+)
+
+// GetPolicySet returns the active policies with their thresholds and trial.
+func (s *Server) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest) (*samplingv1.GetPolicySetResponse, error) {
+	r := s.primary.FSM.Rules()
+	if r.Proto == nil {
+		return nil, notCaughtUp()
+	}
+	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(r.Proto)}, nil
+}
+
+// UpdatePolicySet replaces the policies if the etag matches.
+func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolicySetRequest) (*samplingv1.UpdatePolicySetResponse, error) {
+	var violations rpc.Violations
+	if in.GetEtag() == "" {
+		violations.Add("etag", "is required; use the etag of the current policy set")
+	}
+	if in.GetPolicySet() == nil {
+		violations.Add("policy_set", "is required")
+	}
+	if err := validatePolicySet(violations, in.GetPolicySet()); err != nil {
+		return nil, err
+	}
+	err := s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(),
+	})
+	if errors.Is(err, raftgroup.ErrNotLeader) {
+		return forward(ctx, s, s.primary, in, (*peerClient).UpdatePolicySet)
+	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(s.primary.FSM.Rules().Proto)}, nil
+}
+
+// UpdateTrial replaces the shadow policy set. An empty set ends the trial.
+func (s *Server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequest) (*samplingv1.UpdateTrialResponse, error) {
+	if err := validatePolicySet(nil, in.GetPolicySet()); err != nil {
+		return nil, err
+	}
+	etag, err := s.primary.Document(document.Trial).GetEtag(), error(nil)
+	switch {
+	case len(in.GetPolicySet().GetPolicies()) > 0:
+		err = s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+			Name: document.Trial, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
+		})
+	case etag != "":
+		_, err = s.primary.Change(&samplingv1.DeleteDocumentRequest{Name: document.Trial, Etag: etag})
+	case !s.primary.IsLeader():
+		err = raftgroup.ErrNotLeader // the leader may have a trial that is not yet applied here
+	}
+	if errors.Is(err, raftgroup.ErrNotLeader) {
+		return forward(ctx, s, s.primary, in, (*peerClient).UpdateTrial)
+	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &samplingv1.UpdateTrialResponse{}, nil
+}
+
+// putPolicySet commits change with set as its content.
+func (s *Server) putPolicySet(set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (err error) {
+	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
+		return err
+	}
+	if err := validateChange(change); err != nil {
+		return err
+	}
+	_, err = s.primary.Change(change)
+	return err
+}
+
+// validatePolicySet returns the given violations together with those of set.
+func validatePolicySet(violations rpc.Violations, set *samplingv1.PolicySet) error {
+	for _, f := range policy.Validate(set) {
+		violations.Add("policy_set."+f.Path, f.Text)
+	}
+	return violations.Err()
+}
+
+func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
+	m = proto.CloneOf(m)
+	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Trial = 0, "", nil, nil, nil, nil
+	return m
+}

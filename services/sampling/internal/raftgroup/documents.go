@@ -1,0 +1,66 @@
+package raftgroup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
+)
+
+// Change commits a document or lease request and returns its response. Followers return
+// ErrNotLeader.
+func (r *Replica) Change(request proto.Message) (proto.Message, error) {
+	if !r.IsLeader() {
+		return nil, ErrNotLeader
+	}
+	return applyChange(r.node.Load(), r.deps.Now(), request)
+}
+
+// PutDocument writes a new version of a document. etag must match the current version, or be empty
+// for a new document. Followers return ErrNotLeader.
+func (r *Replica) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
+	in := &samplingv1.UpdateDocumentRequest{Name: name, Etag: etag, Content: content}
+	if v := document.Validate(in); len(v) > 0 { // keep invalid commands out of the log
+		return nil, fmt.Errorf("%s: %s", v[0].Path, v[0].Text)
+	}
+	got, err := r.Change(in)
+	if err != nil {
+		return nil, err
+	}
+	return got.(*samplingv1.UpdateDocumentResponse).GetDocument(), nil
+}
+
+// Document returns the locally applied version of a document, or nil if it does not exist.
+func (r *Replica) Document(name string) *samplingv1.Document {
+	d, err := fsm.ReadDocuments(r.FSM, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
+	if err != nil {
+		return nil
+	}
+	return d
+}
+
+// Policies returns the locally applied policy set, or nil. The caller must not modify it.
+func (r *Replica) Policies() *samplingv1.PolicySet { return r.FSM.Rules().Proto }
+
+// applyChange blocks until the request is applied locally. After an error it may still be
+// committed.
+func applyChange(node *raft.Raft, now time.Time, request proto.Message) (proto.Message, error) {
+	command, err := document.Encode(now, request)
+	if err != nil {
+		return nil, err
+	}
+	f := node.Apply(command, enqueueTimeout)
+	if err := f.Error(); err != nil {
+		return nil, err
+	}
+	done, ok := f.Response().(fsm.ChangeResult)
+	if !ok {
+		return nil, fmt.Errorf("unexpected state machine response %T", f.Response())
+	}
+	return done.Response, done.Err
+}

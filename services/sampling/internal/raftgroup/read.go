@@ -1,0 +1,68 @@
+package raftgroup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// ReadBarrier blocks until this replica has applied every decision acknowledged before the call. A
+// follower obtains the read index from the leader (Ongaro's thesis, section 6.4).
+func (r *Replica) ReadBarrier(ctx context.Context) error {
+	err := r.verifyLeader()
+	if !errors.Is(err, ErrNotLeader) {
+		return err
+	}
+	var index uint64
+	if err := r.callLeader(ctx, "ReadIndex", r.cfg.Node, &index); ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil { // not wrapped: an internal timeout must not look like the caller's
+		return fmt.Errorf("%w: %s", ErrNoLeader, err.Error())
+	}
+	return r.Driver.WaitApplied(ctx, index)
+}
+
+// verifyLeader proves that this replica is still the leader and has therefore applied every
+// acknowledged decision. It commits a barrier instead of calling raft.VerifyLeader, which may count
+// heartbeat responses sent before the call. Concurrent callers share one barrier.
+func (r *Replica) verifyLeader() error {
+	if !r.IsLeader() {
+		return ErrNotLeader
+	}
+	return r.barriers.do(func() error { return r.node.Load().Barrier(barrierTimeout).Error() })
+}
+
+// barrierGroup lets concurrent callers share a barrier that starts after all of them arrived.
+type barrierGroup struct {
+	running chan struct{} // held by the running barrier
+
+	mu      sync.Mutex // guards waiting
+	waiting *barrier   // next barrier, not yet started
+}
+
+type barrier struct {
+	done chan struct{}
+	err  error
+}
+
+func (p *barrierGroup) do(commit func() error) error {
+	p.mu.Lock()
+	pending := p.waiting
+	if pending != nil {
+		p.mu.Unlock()
+		<-pending.done
+		return pending.err
+	}
+	pending = &barrier{done: make(chan struct{})}
+	p.waiting = pending
+	p.mu.Unlock()
+	p.running <- struct{}{}
+	p.mu.Lock()
+	p.waiting = nil
+	p.mu.Unlock()
+	pending.err = commit()
+	<-p.running
+	close(pending.done)
+	return pending.err
+}

@@ -1,0 +1,141 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/triflow/triflow/services/sampling/internal/raftlog"
+	"github.com/triflow/triflow/services/sampling/internal/transport"
+)
+
+const (
+	incarnationKey   = "triflow.incarnation" // random ID assigned when the directory is created
+	votedKey         = "triflow.voted"       // set once this incarnation has voting rights
+	quarantineSuffix = ".corrupt"
+)
+
+// replicaState is the open storage and network stream of a replica. It is replaced after a failure.
+type replicaState struct {
+	self        transport.Member
+	quarantined bool // an earlier incarnation was corrupt
+	guard       *guard
+	snaps       raft.SnapshotStore
+	stream      *transport.Stream
+}
+
+// Open opens or creates the replica's storage. previous is the error that ended the last Run, if
+// any. If other voters are configured, corrupt storage is quarantined and the replica rejoins as a
+// non-voter until it has caught up.
+func (r *Replica) Open(previous error) error {
+	err := r.openState(previous)
+	if errors.Is(err, raftlog.ErrCorrupt) && !r.cfg.standalone() {
+		quarantine := fmt.Sprintf("%s%s-%d", r.dir, quarantineSuffix, r.deps.Now().Unix())
+		r.deps.Log.Error("quarantined corrupt Raft log; recovering from the other voters", "error", err, "dir", quarantine)
+		if err := r.deps.Host.FS.Rename(r.dir, quarantine); err != nil {
+			return fmt.Errorf("quarantine raft log: %w", err)
+		}
+		err = r.openState(previous)
+	}
+	return err
+}
+
+func (r *Replica) openState(previous error) error {
+	if err := r.createDir(); err != nil {
+		return err
+	}
+	store, err := raftlog.Open(filepath.Join(r.dir, "raft"), raftlog.Options{FS: r.deps.Host.FS, SegmentBytes: r.deps.Host.SegmentBytes})
+	if err != nil {
+		return err
+	}
+	c := &replicaState{}
+	if err := r.initState(c, store, previous); err != nil {
+		return errors.Join(err, store.Close())
+	}
+	if err := verifyLatestSnapshot(c.snaps); err != nil && !r.cfg.standalone() {
+		return errors.Join(fmt.Errorf("%w: %w", raftlog.ErrCorrupt, err), c.close())
+	}
+	r.state.Store(c)
+	return nil
+}
+
+// verifyLatestSnapshot checks the newest snapshot, so that corruption is handled before Raft
+// starts.
+func verifyLatestSnapshot(snaps raft.SnapshotStore) error {
+	list, err := snaps.List()
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	_, from, err := snaps.Open(list[0].ID) // verifies the checksum
+	if err != nil {
+		return fmt.Errorf("read snapshot %s: %w", list[0].ID, err)
+	}
+	return from.Close()
+}
+
+// createDir creates the directory and syncs its parent, which also makes a quarantine durable.
+func (r *Replica) createDir() error {
+	if err := r.deps.Host.FS.MkdirAll(r.dir, 0o700); err != nil {
+		return fmt.Errorf("create directory of Raft group %d: %w", r.Group, err)
+	}
+	parent, err := r.deps.Host.FS.OpenDir(filepath.Dir(r.dir))
+	if err == nil {
+		err = errors.Join(parent.Sync(), parent.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("sync parent directory of Raft group %d: %w", r.Group, err)
+	}
+	return nil
+}
+
+func (r *Replica) initState(c *replicaState, store *raftlog.Store, previous error) error {
+	if errors.Is(previous, ErrSnapshotLoop) { // see guardedSnapshotStore
+		last, err := store.LastIndex()
+		if err := errors.Join(err, store.DeleteRange(0, last)); err != nil {
+			return fmt.Errorf("reset log to snapshot: %w", err)
+		}
+	}
+	incarnation, err := store.GetUint64([]byte(incarnationKey))
+	if err != nil { // not assigned yet
+		incarnation = rand.Uint64() | 1 // 0 is reserved for control connections
+		if err := store.SetUint64([]byte(incarnationKey), incarnation); err != nil {
+			return fmt.Errorf("store incarnation: %w", err)
+		}
+	}
+	_, err = store.Get([]byte(votedKey))
+	r.voted.Store(err == nil)
+	if c.snaps, err = r.deps.Host.OpenSnapshots(r.dir, raftLogger(r.deps.Log)); err != nil {
+		return fmt.Errorf("open snapshots in %s: %w", r.dir, err)
+	}
+	names, err := r.deps.Host.FS.List(filepath.Dir(r.dir))
+	if err != nil {
+		return fmt.Errorf("list quarantined raft logs: %w", err)
+	}
+	for _, name := range names {
+		c.quarantined = c.quarantined || strings.HasPrefix(name, filepath.Base(r.dir)+quarantineSuffix)
+	}
+	c.self = transport.Member{Name: r.cfg.Node, Raft: r.cfg.Voters[r.cfg.Node], RPC: r.cfg.VoterRPC[r.cfg.Node], Incarnation: incarnation}
+	if c.self.Raft == "" {
+		c.self.Raft = r.mux.Addr().String()
+	}
+	c.stream = r.mux.NewStream(r.Group, c.self, r.cfg.Voters)
+	c.guard, err = newGuard(store, func() { _ = c.stream.Close() }, r.soleVoter)
+	return err
+}
+
+// hasState reports whether this or a quarantined incarnation has stored any data.
+func (c *replicaState) hasState() bool {
+	last, err := c.guard.LastIndex()
+	if err != nil || last > 0 || c.quarantined {
+		return true
+	}
+	list, err := c.snaps.List()
+	return err != nil || len(list) > 0
+}
+
+// close is idempotent.
+func (c *replicaState) close() error { return errors.Join(c.stream.Close(), c.guard.Close()) }

@@ -1,0 +1,2 @@
+// Package remote serves sampling strategies to SDKs using Jaeger's remote sampling protocol.
+package remote

@@ -1,0 +1,187 @@
+package remote
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	jaegerv2 "github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/security/auth"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/strategy"
+)
+
+const (
+	requestTimeout  = 10 * time.Second
+	maxRequestBytes = 64 << 10
+)
+
+// Config configures the listeners of a Server.
+type Config struct {
+	// GRPC and HTTP are listen addresses.
+	GRPC, HTTP string
+	// Access provides TLS. Nil disables it.
+	Access *auth.Control
+}
+
+// Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Requests are not
+// authenticated, because SDKs cannot attach a token to them.
+type Server struct {
+	strategies   *Strategies
+	log          *slog.Logger
+	grpcListener net.Listener
+	httpListener net.Listener
+
+	mu       sync.Mutex        // guards requests
+	requests map[string]uint64 // successful requests by service
+}
+
+// Limits on the services for which requests are counted.
+const maxServices, maxServiceNameBytes = 1000, 256
+
+// strategyFor returns the strategy of a service and counts the request.
+func (s *Server) strategyFor(service string) (strategy.Response, error) {
+	a, err := s.strategies.For(service)
+	if err != nil {
+		return a, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.requests[service]; known || len(s.requests) < maxServices && len(service) <= maxServiceNameBytes {
+		s.requests[strings.Clone(service)]++
+	}
+	return a, nil
+}
+
+// Samplers returns the request count of each service.
+func (s *Server) Samplers() (all []*samplingv1.RemoteSampler) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for service, n := range s.requests {
+		all = append(all, &samplingv1.RemoteSampler{Service: strings.ToValidUTF8(service, ""), Answers: n})
+	}
+	return all
+}
+
+// NewServer opens the listeners. An empty address disables that protocol.
+func NewServer(cfg Config, strategies *Strategies, log *slog.Logger) (*Server, error) {
+	s := &Server{strategies: strategies, log: log, requests: map[string]uint64{}}
+	var err error
+	if cfg.GRPC != "" {
+		if s.grpcListener, err = cfg.Access.Listen(cfg.GRPC); err != nil {
+			return nil, fmt.Errorf("sampling.remote-grpc: %w", err)
+		}
+	}
+	if cfg.HTTP != "" {
+		if s.httpListener, err = cfg.Access.Listen(cfg.HTTP); err != nil {
+			s.Close()
+			return nil, fmt.Errorf("sampling.remote-http: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// Close releases the listeners, even if Run was never called.
+func (s *Server) Close() {
+	for _, l := range []net.Listener{s.grpcListener, s.httpListener} {
+		if l != nil {
+			_ = l.Close() // Run may already have closed it
+		}
+	}
+}
+
+// Run serves until ctx ends. A listener failure is only logged: SDKs keep their last strategy, and
+// the voter must remain available.
+func (s *Server) Run(ctx context.Context) {
+	g := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes), grpc.ConnectionTimeout(requestTimeout))
+	jaegerv2.RegisterSamplingManagerServer(g, s)
+	h := &http.Server{
+		Handler: s, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxRequestBytes,
+	}
+	var group sync.WaitGroup
+	serve := func(listener net.Listener, serve func(net.Listener) error) {
+		if listener == nil {
+			return
+		}
+		group.Go(func() {
+			if err := serve(listener); ctx.Err() == nil {
+				s.log.Error("remote sampling server failed", "server.address", listener.Addr(), "error", err)
+			}
+		})
+	}
+	serve(s.grpcListener, g.Serve)
+	serve(s.httpListener, h.Serve)
+	<-ctx.Done()
+	g.Stop() // no need to drain: SDKs poll again
+	_ = h.Close()
+	group.Wait()
+}
+
+// ServeHTTP accepts GET on any path, as Jaeger does.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodGet {
+		w.Header().Set("Allow", http.MethodGet)
+		http.Error(w, fmt.Sprintf("method must be GET, got %s", r.Method), http.StatusMethodNotAllowed)
+		return
+	}
+	services := r.URL.Query()["service"]
+	if len(services) != 1 {
+		http.Error(w, fmt.Sprintf("exactly one service parameter is required, got %d", len(services)), http.StatusBadRequest)
+		return
+	}
+	response, err := s.strategyFor(services[0])
+	if errors.Is(err, errNotReady) {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(response) // the SDK retries at its next poll
+}
+
+// GetSamplingStrategy implements Jaeger's SamplingManager gRPC service.
+func (s *Server) GetSamplingStrategy(_ context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
+	response, err := s.strategyFor(in.GetServiceName())
+	if errors.Is(err, errNotReady) {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	if err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
+	}
+	return toJaeger(response), nil
+}
+
+func toJaeger(a strategy.Response) *jaegerv2.SamplingStrategyResponse {
+	out := &jaegerv2.SamplingStrategyResponse{StrategyType: jaegerv2.SamplingStrategyType(jaegerv2.SamplingStrategyType_value[a.Type])}
+	if p := a.Probability; p != nil {
+		out.ProbabilisticSampling = &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: p.Rate}
+	}
+	if l := a.RateLimiting; l != nil {
+		out.RateLimitingSampling = &jaegerv2.RateLimitingSamplingStrategy{MaxTracesPerSecond: l.MaxTracesPerSecond}
+	}
+	if o := a.Operations; o != nil {
+		out.OperationSampling = &jaegerv2.PerOperationSamplingStrategies{
+			DefaultSamplingProbability: o.Default, DefaultLowerBoundTracesPerSecond: o.LowerBound, DefaultUpperBoundTracesPerSecond: o.UpperBound,
+		}
+		for _, each := range o.List {
+			out.OperationSampling.PerOperationStrategies = append(out.OperationSampling.PerOperationStrategies, &jaegerv2.OperationSamplingStrategy{
+				Operation: each.Name, ProbabilisticSampling: &jaegerv2.ProbabilisticSamplingStrategy{SamplingRate: each.Probability.Rate},
+			})
+		}
+	}
+	return out
+}
