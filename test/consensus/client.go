@@ -18,81 +18,80 @@ import (
 )
 
 const (
-	callLimit = time.Second          // of the calls of a client, a tenth to all of it
-	restEvery = 4 * time.Millisecond // between two calls of a client
-	hotTraces = 8                    // asked for by all clients at a time
-	asksEach  = 15                   // of a trace, before another takes its place
-	oldShare  = 0.1                  // of asks are for one from before
+	callTimeout      = time.Second          // each call uses between 10% and 100% of this
+	callInterval     = 4 * time.Millisecond // delay between a client's calls
+	hotTraces        = 8                    // traces that all clients contend for at a time
+	requestsPerTrace = 15                   // requests before the window of hot traces advances
+	oldTraceRatio    = 0.1                  // fraction of requests for earlier traces
 )
 
-// run is what the clients of one seed share.
+// run holds the state shared by the clients of one seed.
 type run struct {
-	seed    uint64
-	history *history
-	ledger  *ledger
-	asks    atomic.Int64
-	clients int // so far
-	logs    int // that share the traces, by the last bits of their numbers
+	seed     uint64
+	history  *history
+	ledger   *ledger
+	requests atomic.Int64
+	clients  int // number of clients started
+	groups   int // number of Raft groups
 }
 
-// trace names the n-th one of the run.
+// trace returns the ID of the run's n-th trace.
 func (r *run) trace(n int64) string { return fmt.Sprintf("%016x%016x", r.seed+1, n+1) }
 
-// earliest gives the epoch by which a trace is judged at the earliest while one is in force. Only the leader of the first log knows that
-// at once; the others judge by the one before for a moment.
-func (r *run) earliest(trace string, inForce uint64) uint64 {
-	if n, err := strconv.ParseUint(trace[16:], 16, 64); err != nil || n%uint64(r.logs) != 0 {
+// minEpoch returns the lowest epoch that may decide trace. Only the leader of group 0 is guaranteed
+// to use the active epoch; the others may lag.
+func (r *run) minEpoch(trace string, active uint64) uint64 {
+	if n, err := strconv.ParseUint(trace[16:], 16, 64); err != nil || n%uint64(r.groups) != 0 {
 		return 0
 	}
-	return inForce
+	return active
 }
 
-// pick gives a trace that others ask for too.
+// pick returns a trace that other clients are likely to request too.
 func (r *run) pick(random *rand.Rand) string {
-	n := r.asks.Add(1) / asksEach
-	if n > 0 && random.Float64() < oldShare {
+	n := r.requests.Add(1) / requestsPerTrace
+	if n > 0 && random.Float64() < oldTraceRatio {
 		return r.trace(random.Int64N(n))
 	}
 	return r.trace(n + random.Int64N(hotTraces))
 }
 
-// asked is what clients know of a voter.
-type asked interface {
+type voterClient interface {
 	samplingv1.SamplingServiceClient
 	samplingv1.DocumentServiceClient
 	samplingv1.LeaseServiceClient
 }
 
-// client does one thing after the other at one voter.
+// client sends sequential requests to one voter.
 type client struct {
 	*run
 	number             int
 	random             *rand.Rand
-	voter              asked
-	changes, proposals int                   // that it has made so far
-	done               atomic.Int64          // calls that were answered
-	latest             atomic.Pointer[error] // result
+	voter              voterClient
+	changes, proposals int                   // counters used to generate unique names
+	done               atomic.Int64          // successful calls
+	latest             atomic.Pointer[error] // result of the latest call
 }
 
-func newClient(r *run, number int, voter asked) *client {
+func newClient(r *run, number int, voter voterClient) *client {
 	return &client{run: r, number: number, random: rand.New(rand.NewPCG(r.seed, uint64(number+1))), voter: voter}
 }
 
-// work goes on until ctx ends. The last call may take until its own limit.
+// work sends random requests until ctx ends. A call in flight is allowed to finish.
 func (c *client) work(ctx context.Context) {
 	for ctx.Err() == nil {
-		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callLimit/time.Duration(1+c.random.IntN(10)))
+		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout/time.Duration(1+c.random.IntN(10)))
 		var err error
-		switch dice := c.random.Float64(); {
-		case dice < 0.02:
-			err = c.change(call)
-		case dice < 0.04:
-			err = c.write(call)
-		case dice < 0.06:
-			err = c.hold(call)
-		case dice < 0.35:
-			err = c.lookUp(call, c.traces())
-		case dice < 0.65:
+		switch roll := c.random.Float64(); {
+		case roll < 0.02:
+			err = c.updatePolicies(call)
+		case roll < 0.04:
+			err = c.updateDocument(call)
+		case roll < 0.06:
+			err = c.useLease(call)
+		case roll < 0.35:
+			err = c.lookup(call, c.traces())
+		case roll < 0.65:
 			err = c.decide(call)
 		default:
 			err = c.propose(call)
@@ -104,31 +103,31 @@ func (c *client) work(ctx context.Context) {
 		if c.latest.Store(&err); err == nil {
 			c.done.Add(1)
 		}
-		_ = wait(ctx, c.rest(err))
+		_ = wait(ctx, c.backoff(err))
 	}
 }
 
-// rest is the pause after an answer. One that refuses must say for how long, and only what passes may be refused.
-func (c *client) rest(err error) time.Duration {
+// backoff returns the delay before the next call. It records non-transient errors as violations.
+func (c *client) backoff(err error) time.Duration {
 	s := status.Convert(err)
 	switch s.Code() {
 	case codes.OK, codes.DeadlineExceeded, codes.Canceled:
-		return restEvery
+		return callInterval
 	case codes.Unavailable:
 		for _, d := range s.Details() {
-			if info, is := d.(*errdetails.RetryInfo); is {
+			if info, ok := d.(*errdetails.RetryInfo); ok {
 				return info.GetRetryDelay().AsDuration()
 			}
 		}
-		return restEvery // the connection broke
+		return callInterval // connection failure
 	}
-	c.ledger.blame(fmt.Errorf("client %d: %w", c.number, err))
-	return restEvery
+	c.ledger.recordViolation(fmt.Errorf("client %d: %w", c.number, err))
+	return callInterval
 }
 
 func (c *client) name() string { return fmt.Sprintf("c%d", c.number) }
 
-// traces picks some, each once.
+// traces returns a random set of distinct traces.
 func (c *client) traces() []string {
 	seen := map[string]bool{}
 	var traces []string
@@ -137,78 +136,78 @@ func (c *client) traces() []string {
 			seen[t], traces = true, append(traces, t)
 		}
 	}
-	c.ledger.ask(traces)
+	c.ledger.recordRequest(traces)
 	return traces
 }
 
 func (c *client) decide(ctx context.Context) error {
 	traces := c.traces()
-	ask := &samplingv1.DecideRequest{}
+	request := &samplingv1.DecideRequest{}
 	for _, t := range traces {
-		ask.Traces = append(ask.Traces, &samplingv1.TraceFacts{TraceId: t, SpanCount: 1, Services: []string{c.name()}})
+		request.Traces = append(request.Traces, &samplingv1.TraceFacts{TraceId: t, SpanCount: 1, Services: []string{c.name()}})
 	}
 	in, began := proposal{writer: c.name(), drop: drops(c.number)}, c.history.now()
-	inForce := c.ledger.floor()
-	got, err := c.voter.Decide(ctx, ask)
+	active := c.ledger.activeEpoch()
+	got, err := c.voter.Decide(ctx, request)
 	if err != nil {
 		for _, t := range traces {
-			in.epoch = c.earliest(t, inForce)
-			c.history.add(t, c.number, began, in, lost{})
+			in.epoch = c.minEpoch(t, active)
+			c.history.add(t, c.number, began, in, indeterminate{})
 		}
 		return err
 	}
 	if len(got.GetDecisions()) != len(traces) {
-		c.ledger.blame(fmt.Errorf("%d decisions of %d traces", len(got.GetDecisions()), len(traces)))
+		c.ledger.recordViolation(fmt.Errorf("got %d decisions for %d traces", len(got.GetDecisions()), len(traces)))
 		return nil
 	}
 	for i, t := range traces {
-		in.epoch = c.earliest(t, inForce)
-		c.told(t, began, in, got.GetDecisions()[i])
+		in.epoch = c.minEpoch(t, active)
+		c.recordDecision(t, began, in, got.GetDecisions()[i])
 	}
 	return nil
 }
 
-func (c *client) lookUp(ctx context.Context, traces []string) error {
+func (c *client) lookup(ctx context.Context, traces []string) error {
 	began := c.history.now()
 	got, err := c.voter.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: traces})
 	if err != nil {
-		return err // who reads and hears nothing has done nothing
+		return err // a failed read has no effect on the history
 	}
 	for _, d := range got.GetDecisions() {
-		c.told(d.GetTraceId(), began, proposal{}, d)
+		c.recordDecision(d.GetTraceId(), began, proposal{}, d)
 	}
 	for _, t := range got.GetUnknownTraceIds() {
-		c.ledger.undecided(t, began)
+		c.ledger.recordUndecided(t, began)
 		c.history.add(t, c.number, began, proposal{}, decision{})
 	}
 	return nil
 }
 
-// told notes an answer about a trace.
-func (c *client) told(trace string, began int64, in proposal, answer *samplingv1.Decision) {
-	d := read(answer)
-	if answer.GetTraceId() != trace {
-		c.ledger.blame(fmt.Errorf("asked for trace %s, told of %s", trace, answer.GetTraceId()))
+// recordDecision adds a response to the history and the ledger.
+func (c *client) recordDecision(trace string, began int64, in proposal, response *samplingv1.Decision) {
+	d := parseDecision(response)
+	if response.GetTraceId() != trace {
+		c.ledger.recordViolation(fmt.Errorf("requested trace %s, got %s", trace, response.GetTraceId()))
 	}
 	if in.writer != "" {
-		c.history.add(trace, c.number, began, in, noted{})
+		c.history.add(trace, c.number, began, in, accepted{})
 	}
 	c.history.add(trace, c.number, began, proposal{}, d)
-	c.ledger.heard(trace, c.history.now())
-	c.ledger.decided(trace, d)
-	set, _, _ := strings.Cut(answer.GetPolicy(), "/")
-	c.ledger.judged(d.epoch, set)
+	c.ledger.recordObserved(trace, c.history.now())
+	c.ledger.recordDecision(trace, d)
+	set, _, _ := strings.Cut(response.GetPolicy(), "/")
+	c.ledger.recordPolicySet(d.epoch, set)
 }
 
-// read gives all that a decision says. Its policy is named after the policy set and who proposed.
-func read(d *samplingv1.Decision) decision {
+// parseDecision converts d to the model's form. Policy names have the form "set/writer".
+func parseDecision(d *samplingv1.Decision) decision {
 	_, writer, _ := strings.Cut(d.GetPolicy(), "/")
 	drop := d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
 	return decision{writer: writer, epoch: d.GetEpoch(), drop: drop, upgraded: d.GetUpgraded(), text: fmt.Sprintf("%v by %s at %s×%v in term %d at %v: %s",
 		d.GetVerdict(), d.GetPolicy(), d.GetThreshold(), d.GetAdjustedCount(), d.GetTerm(), d.GetDecideTime().AsTime(), d.GetReason())}
 }
 
-// wait returns nil after d, or when ctx ends with its cause.
+// wait sleeps for d. It returns the cause if ctx ends first.
 func wait(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

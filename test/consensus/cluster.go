@@ -19,31 +19,32 @@ import (
 // diskBytes is the size of a voter's disk.
 const diskBytes = 256 << 20
 
-// severalLogs are what all clusters but the first one have. Their leaders are then on different voters, and move.
-const severalLogs = 4
+// multiGroupCount is the number of Raft groups in every cluster except the first, which has one.
+const multiGroupCount = 4
 
 // cluster is a set of voters with their links and disks.
 type cluster struct {
-	voters []*voter
-	gone   []*voter // removed, but still running
-	links  *links   // nil where there are no namespaces
-	able   able
+	voters  []*voter
+	removed []*voter // removed, but still running
+	links   *links   // nil without network namespaces
+	caps    capabilities
 
 	home, binary, subnet string
-	logs                 int
+	groups               int
 }
 
-// able tells what this machine lets a test do.
-type able struct{ links, disks bool }
+// capabilities lists the fault types available on this machine.
+type capabilities struct{ links, disks bool }
 
-// can tells whether the fault can be made.
-func (a able) can(k kind) bool { return (a.links || !k.onLinks()) && (a.disks || !k.onDisk()) }
+func (a capabilities) supports(k faultKind) bool {
+	return (a.links || !k.onLinks()) && (a.disks || !k.onDisk())
+}
 
-// newCluster starts so many voters with their data below home. The number tells clusters side by side apart.
-func newCluster(home, binary string, number, size int, able able) (c *cluster, err error) {
-	c = &cluster{able: able, logs: severalLogs}
+// newCluster starts size voters with their data under home. number selects a unique subnet.
+func newCluster(home, binary string, number, size int, caps capabilities) (c *cluster, err error) {
+	c = &cluster{caps: caps, groups: multiGroupCount}
 	if number == 1 {
-		c.logs = 1
+		c.groups = 1
 	}
 	defer func() {
 		if err != nil {
@@ -52,7 +53,7 @@ func newCluster(home, binary string, number, size int, able able) (c *cluster, e
 	}()
 	c.home, c.binary, c.subnet = home, binary, fmt.Sprintf("127.99.%d", number)
 	port := raftPort
-	if able.links {
+	if caps.links {
 		if c.links, err = newLinks(number, size); err != nil {
 			return c, err
 		}
@@ -71,7 +72,7 @@ func newCluster(home, binary string, number, size int, able able) (c *cluster, e
 	return c, nil
 }
 
-// add starts one more voter, which finds the others by further arguments.
+// add starts another voter with additional command-line arguments.
 func (c *cluster) add(args ...string) (err error) {
 	i := len(c.voters)
 	v := &voter{name: fmt.Sprintf("v%d", i), binary: c.binary}
@@ -79,10 +80,10 @@ func (c *cluster) add(args ...string) (err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
-	if c.able.links {
+	if c.caps.links {
 		v.host = c.links.network.hosts[i]
 	}
-	if c.able.disks {
+	if c.caps.disks {
 		if v.disk, err = disk.New(dir, diskBytes); err != nil {
 			return err
 		}
@@ -90,7 +91,7 @@ func (c *cluster) add(args ...string) (err error) {
 	}
 	v.args = append([]string{
 		"sampling", "--data", filepath.Join(dir, "data"), "--listen", address(c.subnet, i, rpcPort), "--admin", "127.0.0.1:0",
-		"--sampling-node", v.name, "--sampling-raft", address(c.subnet, i, raftPort), "--sampling-logs", strconv.Itoa(c.logs),
+		"--sampling-node", v.name, "--sampling-raft", address(c.subnet, i, raftPort), "--sampling-raft-groups", strconv.Itoa(c.groups),
 	}, args...)
 	if err := v.connect(address(c.subnet, i, rpcPort)); err != nil {
 		return err
@@ -99,10 +100,9 @@ func (c *cluster) add(args ...string) (err error) {
 	return v.start()
 }
 
-// close ends all of it.
 func (c *cluster) close() error {
 	var errs []error
-	for _, v := range append(c.gone, c.voters...) {
+	for _, v := range append(c.removed, c.voters...) {
 		errs = append(errs, v.close())
 	}
 	if c.links != nil {
@@ -111,12 +111,12 @@ func (c *cluster) close() error {
 	return errors.Join(errs...)
 }
 
-// leader gives the index of the voter that takes itself for the leader of the latest term, or 0 if nobody does.
+// leader returns the index of the voter that claims leadership in the highest term, or 0.
 func (c *cluster) leader(ctx context.Context) int {
 	best, term := 0, uint64(0)
 	for i, v := range c.voters {
-		asked, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
-		got, err := v.GetCluster(asked, &samplingv1.GetClusterRequest{})
+		callCtx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		got, err := v.GetCluster(callCtx, &samplingv1.GetClusterRequest{})
 		cancel()
 		if err == nil && got.GetLeaderId() == v.name && got.GetTerm() > term {
 			best, term = i, got.GetTerm()
@@ -125,8 +125,8 @@ func (c *cluster) leader(ctx context.Context) int {
 	return best
 }
 
-// hit gives the indices of those whom a fault befalls now.
-func (c *cluster) hit(ctx context.Context, v victim) []int {
+// resolve returns the indexes of the voters that currently match a target.
+func (c *cluster) resolve(ctx context.Context, v target) []int {
 	if v == everyone {
 		all := make([]int, len(c.voters))
 		for i := range all {
@@ -141,15 +141,15 @@ func (c *cluster) hit(ctx context.Context, v victim) []int {
 	return []int{at}
 }
 
-// tell writes what the voters have said, in all their lives, into the folder.
-func (c *cluster) tell(dir string) error {
+// writeLogs writes the output of every voter process to dir.
+func (c *cluster) writeLogs(dir string) error {
 	var errs []error
-	for _, v := range append(c.gone, c.voters...) {
-		var said strings.Builder
-		for i, life := range v.lives {
-			fmt.Fprintf(&said, "life %d, process %d\n%s", i+1, life.PID(), life.Output())
+	for _, v := range append(c.removed, c.voters...) {
+		var output strings.Builder
+		for i, process := range v.processes {
+			fmt.Fprintf(&output, "start %d, process %d\n%s", i+1, process.PID(), process.Output())
 		}
-		errs = append(errs, os.WriteFile(filepath.Join(dir, v.name+".log"), []byte(said.String()), 0o600))
+		errs = append(errs, os.WriteFile(filepath.Join(dir, v.name+".log"), []byte(output.String()), 0o600))
 	}
 	return errors.Join(errs...)
 }

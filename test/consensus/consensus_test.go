@@ -3,11 +3,9 @@
 package consensus
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -17,132 +15,129 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/test/program"
 )
 
-// Environment variables say how many seeds are examined instead of 50, from which on instead of 0, and what program
-// instead of this one.
+// Environment variables that override the number of seeds (50), the first seed (0) and the binary.
 const (
-	seedCount = "TRIFLOW_TEST_SEEDS"
-	firstSeed = "TRIFLOW_TEST_SEED"
-	other     = "TRIFLOW_TEST_BINARY"
+	seedCountEnv = "TRIFLOW_TEST_SEEDS"
+	firstSeedEnv = "TRIFLOW_TEST_SEED"
+	binaryEnv    = "TRIFLOW_TEST_BINARY"
 )
 
-// side is how many clusters work side by side. Most of the time they wait for the end of a fault.
-const side = 3
+// parallelClusters can exceed the CPU count, because clusters mostly wait for faults to end.
+const parallelClusters = 3
 
-var triflow string
-
-func TestMain(m *testing.M) { os.Exit(build(m)) }
-
-func build(m *testing.M) int {
-	if triflow = os.Getenv(other); triflow != "" {
-		return m.Run()
+// binary returns the path of the triflow executable, building it unless binaryEnv is set.
+func binary(t *testing.T) string {
+	t.Helper()
+	if path := os.Getenv(binaryEnv); path != "" {
+		return path
 	}
-	dir, err := os.MkdirTemp("", "triflow-consensus-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	triflow = filepath.Join(dir, "triflow")
-	if err := program.Build(context.Background(), "../..", triflow); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+	path := filepath.Join(t.TempDir(), "triflow")
+	require.NoError(t, program.Build(t.Context(), "../..", path))
+	return path
 }
 
-func number(t *testing.T, name string, otherwise uint64) uint64 {
+// detectCapabilities checks each prerequisite in a subtest, so that a missing one is reported while
+// the remaining fault types still run.
+func detectCapabilities(t *testing.T) capabilities {
+	var caps capabilities
+	t.Run("disk fault prerequisites", func(t *testing.T) {
+		requireRoot(t)
+		caps.disks = true
+	})
+	t.Run("network fault prerequisites", func(t *testing.T) {
+		requireRoot(t)
+		testenv.Program(t, "ip")
+		testenv.Program(t, "nft")
+		caps.links = true
+	})
+	return caps
+}
+
+func requireRoot(t *testing.T) {
+	t.Helper()
+	if os.Getuid() != 0 {
+		testenv.Missing(t, "fault injection requires root")
+	}
+}
+
+func envUint(t *testing.T, name string, fallback uint64) uint64 {
 	text := os.Getenv(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	require.NoError(t, err, name)
 	return n
 }
 
-// abilities finds out what this machine lets a test do, and says loudly what is left out.
-func abilities(t *testing.T) able {
-	a := able{links: os.Getuid() == 0, disks: os.Getuid() == 0}
-	for _, p := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(p); err != nil {
-			a.links = false
-		}
-	}
-	if !a.links {
-		t.Log("LINKS ARE NOT TESTED: this needs root, ip and nft")
-	}
-	if !a.disks {
-		t.Log("DISKS ARE NOT TESTED: this needs root")
-	}
-	return a
-}
+// summary aggregates the results of all clusters.
+type summary struct {
+	t      *testing.T
+	binary string
+	caps   capabilities
 
-// tally is what the runs of all clusters came to.
-type tally struct {
-	t    *testing.T
-	able able
-
-	mu    sync.Mutex // guards the rest
-	fired map[kind]int
+	mu    sync.Mutex // guards the fields below
+	fired map[faultKind]int
 	total result
 }
 
-func (y *tally) add(seed uint64, r result, took time.Duration) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.t.Logf("seed %d in %v: %v; %v", seed, took.Round(time.Millisecond), r.fired, r)
+func (s *summary) add(seed uint64, r result, elapsed time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.t.Logf("seed %d in %v: %v; %v", seed, elapsed.Round(time.Millisecond), r.fired, r)
 	for _, f := range r.fired {
-		y.fired[f.kind]++
+		s.fired[f.kind]++
 	}
-	y.total.answered += r.answered
-	y.total.open += r.open
-	y.total.traces += r.traces
-	y.total.healed = max(y.total.healed, r.healed)
+	s.total.completed += r.completed
+	s.total.indeterminate += r.indeterminate
+	s.total.traces += r.traces
+	s.total.recovery = max(s.total.recovery, r.recovery)
 }
 
-func TestDecisionsAndPoliciesAreLinearizableWhileVotersDisksAndLinksFail(t *testing.T) {
-	y := &tally{t: t, able: abilities(t), fired: map[kind]int{}}
-	seeds := make(chan uint64, number(t, seedCount, 50))
+func TestIntegrationLinearizableUnderFaults(t *testing.T) {
+	s := &summary{t: t, caps: detectCapabilities(t), binary: binary(t), fired: map[faultKind]int{}}
+	seeds := make(chan uint64, envUint(t, seedCountEnv, 50))
 	for i := range uint64(cap(seeds)) {
-		seeds <- number(t, firstSeed, 0) + i
+		seeds <- envUint(t, firstSeedEnv, 0) + i
 	}
 	close(seeds)
 	var clusters errgroup.Group
-	for i := range side {
-		clusters.Go(func() error { return y.examine(i+1, seeds) })
+	for i := range parallelClusters {
+		clusters.Go(func() error { return s.runSeeds(i+1, seeds) })
 	}
 	require.NoError(t, clusters.Wait())
-	t.Logf("in all: %v; faults felt: %v", y.total, y.fired)
-	for k := range kinds {
-		require.True(t, y.fired[k] > 0 || !y.able.can(k) || cap(seeds) < voterFaults, "%v never happened", k)
+	t.Logf("total: %v; effective faults: %v", s.total, s.fired)
+	for k := range numKinds {
+		require.True(t, s.fired[k] > 0 || !s.caps.supports(k) || cap(seeds) < voterFaults, "fault %v never took effect", k)
 	}
 }
 
-// examine lets one cluster live through seeds until there are none, or one shows a fault.
-func (y *tally) examine(number int, seeds <-chan uint64) error {
-	return with(number, 3, y.able, func(c *cluster, home string) error {
+// runSeeds runs seeds on one cluster until none remain or one fails.
+func (s *summary) runSeeds(number int, seeds <-chan uint64) error {
+	return withCluster(s.binary, number, 3, s.caps, func(c *cluster, home string) error {
 		for seed := range seeds {
 			began := time.Now()
-			r, err := c.examine(y.t.Context(), seed, home)
+			r, err := c.runSeed(s.t.Context(), seed, home)
 			if err != nil {
 				return fmt.Errorf("seed %d, %+v: %w", seed, newSchedule(seed), err)
 			}
-			y.add(seed, r, time.Since(began))
+			s.add(seed, r, time.Since(began))
 		}
 		return nil
 	})
 }
 
-// with gives f a cluster and its folder, which stays if there is an error.
-func with(number, size int, able able, f func(c *cluster, home string) error) (err error) {
+// withCluster calls f with a new cluster. The cluster's directory is preserved on failure.
+func withCluster(triflow string, number, size int, caps capabilities, f func(c *cluster, home string) error) (err error) {
 	home, err := os.MkdirTemp("", "triflow-consensus-")
 	if err != nil {
 		return err
 	}
-	c, err := newCluster(home, triflow, number, size, able)
+	c, err := newCluster(home, triflow, number, size, caps)
 	if err != nil {
 		return err
 	}
@@ -152,9 +147,9 @@ func with(number, size int, able able, f func(c *cluster, home string) error) (e
 	return os.RemoveAll(home)
 }
 
-func TestNoTraceIsDecidedTwiceWhileVotersComeAndGo(t *testing.T) {
-	require.NoError(t, with(side+1, 1, able{}, func(c *cluster, home string) error {
-		r, err := c.grow(t.Context(), 0, home)
+func TestIntegrationLinearizableDuringMembershipChanges(t *testing.T) {
+	require.NoError(t, withCluster(binary(t), parallelClusters+1, 1, capabilities{}, func(c *cluster, home string) error {
+		r, err := c.resize(t.Context(), 0, home)
 		t.Log(r)
 		return err
 	}))

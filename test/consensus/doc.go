@@ -1,17 +1,17 @@
-// Package consensus holds sampling to its first promise, one decision per trace, the same everywhere, while all goes wrong:
-// real processes, each on a host and a disk of its own, are killed, stopped and restarted; their links lose everything one
-// way or both ways, or are slow; their disks lose power, fail, hang and are full.
+// Package consensus checks that the sampling service is linearizable under faults. Voters run as
+// real processes, each with its own network namespace and disk. Processes are killed, paused and
+// restarted; links are partitioned or delayed; disks lose power, fail, stall and fill up.
 //
-// Clients at every voter ask for the same few traces, change the policies and a document, and take a lease. What they did
-// and were told is a history, in which porcupine looks for an order that a single machine could have taken, by trace. A
-// ledger counts beside it what was acknowledged; in the end each voter by itself has to know all of it.
+// Clients on every voter contend for the same traces, policies, document and lease. Porcupine
+// checks the history of each register. A ledger independently records acknowledged results, and
+// every voter must return them at the end. One cluster has a single Raft group; the others have
+// several.
 //
-// One of the clusters has a single log. The others have several, whose leaders differ and move.
+// Faults are derived from a seed, and consecutive seeds cover all fault types. The test fails if a
+// type never takes effect. Set TRIFLOW_TEST_SEEDS to change the number of seeds and
+// TRIFLOW_TEST_SEED to choose the first. A failure reports its seed and a directory with the
+// voters' logs and history.html, which visualizes the first non-linearizable register.
 //
-// What goes wrong comes from a seed, and seeds in turn go through all faults. A fault that was never felt fails the test.
-// TRIFLOW_TEST_SEEDS=1000 makes the test long, TRIFLOW_TEST_SEED=17 begins with a seed again. A run that fails names its seed and
-// a folder with history.html, a page that shows the first register without such an order, and with the logs of the voters.
-//
-// That the test can fail is checked by hand: break a promise, build, and name the program in TRIFLOW_TEST_BINARY. A log that
-// was not synced (pebble.NoSync in each write) was found in seed 2, the first that kills all voters at once.
+// To check the test itself, point TRIFLOW_TEST_BINARY at a deliberately broken build. For example,
+// a build that did not sync its log failed at seed 2, the first that kills all voters.
 package consensus

@@ -13,40 +13,40 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// checkLimit bounds the search for an order of the operations on one register. It takes milliseconds as a rule.
-const checkLimit = 20 * time.Second
+// checkTimeout bounds the linearizability check of one register, which usually takes milliseconds.
+const checkTimeout = 20 * time.Second
 
-// history is what clients did and were told, by register. Many goroutines may add to it.
+// history records client operations by register. It is safe for concurrent use.
 type history struct {
 	began time.Time
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	registers map[string]*register
 	counts    counts
 }
 
-// register is one value that is linearizable by itself.
+// register is a value whose linearizability is checked independently.
 type register struct {
 	model      porcupine.Model
 	operations []porcupine.Operation
 }
 
-// counts are of operations.
-type counts struct{ answered, open int }
+type counts struct{ completed, indeterminate int }
 
 func newHistory() *history { return &history{began: time.Now(), registers: map[string]*register{}} }
 
-// now is the time for call.
+// now returns a monotonic timestamp for add.
 func (h *history) now() int64 { return int64(time.Since(h.began)) }
 
-// define says what a register is that is no trace.
+// define sets the model of a register. The default is traceModel.
 func (h *history) define(name string, model porcupine.Model) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.registers[name] = &register{model: model}
 }
 
-// add notes an operation on a register that began at call and ends now. One that is lost may take effect at any later time.
+// add records an operation that started at call and ends now. An indeterminate operation may take
+// effect at any later time.
 func (h *history) add(name string, client int, call int64, input, output any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -56,52 +56,51 @@ func (h *history) add(name string, client int, call int64, input, output any) {
 		h.registers[name] = r
 	}
 	end := h.now()
-	if _, open := output.(lost); open {
+	if _, open := output.(indeterminate); open {
 		end = math.MaxInt64
-		h.counts.open++
+		h.counts.indeterminate++
 	} else {
-		h.counts.answered++
+		h.counts.completed++
 	}
 	r.operations = append(r.operations, porcupine.Operation{ClientId: client, Input: input, Call: call, Output: output, Return: end})
 }
 
-// check tells of each register whose operations have no order in which they could have happened. The first is drawn as the
-// page history.html in the folder.
+// check returns an error for each non-linearizable register and visualizes the first in dir.
 func (h *history) check(dir string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(h.registers)) {
 		r := h.registers[name]
-		if len(errs) > maxFaults {
+		if len(errs) > maxViolations {
 			break
 		}
-		if result := porcupine.CheckOperationsTimeout(r.model, effective(r.operations), checkLimit); result != porcupine.Ok {
+		if result := porcupine.CheckOperationsTimeout(r.model, effective(r.operations), checkTimeout); result != porcupine.Ok {
 			errs = append(errs, fmt.Errorf("%s is not linearizable: %s over %d operations", name, result, len(r.operations)))
 			if len(errs) == 1 {
-				errs = append(errs, r.draw(filepath.Join(dir, "history.html")))
+				errs = append(errs, r.visualize(filepath.Join(dir, "history.html")))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// effective leaves out what nobody heard of and nobody built on: look-ups, changes of a value that no other change was from,
-// and proposals that no answer names. They have changed nothing, since each run ends with answers from every voter; but each
-// would double the orders to look through. Only a drop may have been replaced by an upgrade before it was told.
+// effective removes indeterminate operations whose effects were never observed, since each doubles
+// the search space. This is sound because every run ends by reading all values. Drops are kept if
+// an upgrade may have hidden them.
 func effective(operations []porcupine.Operation) []porcupine.Operation {
 	from, writers, upgraded := map[string]bool{}, map[string]bool{}, false
 	for _, o := range operations {
-		if in, is := o.Input.(change); is {
+		if in, ok := o.Input.(change); ok {
 			from[in.from] = true
 		}
-		if told, is := o.Output.(decision); is {
-			writers[told.writer] = true
-			upgraded = upgraded || told.upgraded
+		if observed, ok := o.Output.(decision); ok {
+			writers[observed.writer] = true
+			upgraded = upgraded || observed.upgraded
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(operations), func(o porcupine.Operation) bool {
-		if _, open := o.Output.(lost); !open {
+		if _, open := o.Output.(indeterminate); !open {
 			return false
 		}
 		switch in := o.Input.(type) {
@@ -114,11 +113,10 @@ func effective(operations []porcupine.Operation) []porcupine.Operation {
 	})
 }
 
-// draw writes the page.
-func (r *register) draw(path string) error {
-	_, info := porcupine.CheckOperationsVerbose(r.model, effective(r.operations), checkLimit)
+func (r *register) visualize(path string) error {
+	_, info := porcupine.CheckOperationsVerbose(r.model, effective(r.operations), checkTimeout)
 	if err := porcupine.VisualizePath(r.model, info, path); err != nil {
-		return fmt.Errorf("draw history: %w", err)
+		return fmt.Errorf("visualize history: %w", err)
 	}
 	return nil
 }

@@ -12,11 +12,11 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// document is the name of the register that all changes of the run's document are on.
+// document names the register for the run's document.
 const document = "document"
 
-// write replaces the run's document, if what it reads first is still its latest version.
-func (c *client) write(ctx context.Context) error {
+// updateDocument reads the run's document and replaces it by compare-and-set.
+func (c *client) updateDocument(ctx context.Context) error {
 	name := fmt.Sprintf("test.%d", c.seed)
 	now, err := c.voter.GetDocument(ctx, &samplingv1.GetDocumentRequest{Name: name})
 	if err != nil && status.Code(err) != codes.NotFound {
@@ -31,51 +31,50 @@ func (c *client) write(ctx context.Context) error {
 		c.history.add(document, c.number, began, in, stale{})
 		return errStale
 	case err != nil:
-		c.history.add(document, c.number, began, in, lost{})
+		c.history.add(document, c.number, began, in, indeterminate{})
 		return err
 	}
 	c.history.add(document, c.number, began, in, version{got.GetDocument().GetContent(), got.GetDocument().GetVersion()})
 	return nil
 }
 
-// leaseTTL is the shortest that there is.
+// leaseTTL is the minimum that the service accepts.
 const leaseTTL = time.Second
 
-// hold takes the run's lease, or renews it, and gives it back at times.
-func (c *client) hold(ctx context.Context) error {
+// useLease acquires, renews or releases the run's lease.
+func (c *client) useLease(ctx context.Context) error {
 	name := fmt.Sprintf("test.%d", c.seed)
 	if c.random.IntN(3) == 0 {
-		c.ledger.releases(c.name())
+		c.ledger.recordRelease(c.name())
 		_, err := c.voter.ReleaseLease(ctx, &samplingv1.ReleaseLeaseRequest{Name: name, Holder: c.name()})
 		return err
 	}
-	least := c.ledger.token()
+	minToken := c.ledger.token()
 	got, err := c.voter.AcquireLease(ctx, &samplingv1.AcquireLeaseRequest{Name: name, Holder: c.name(), Ttl: durationpb.New(leaseTTL)})
 	if status.Code(err) == codes.Aborted {
-		return nil // another one holds it
+		return nil // held by another client
 	}
 	if err == nil {
-		c.ledger.holds(tenure{c.name(), got.GetLease().GetToken(), got.GetLease().GetExpireTime().AsTime()}, least, time.Now())
+		c.ledger.recordGrant(leaseGrant{c.name(), got.GetLease().GetToken(), got.GetLease().GetExpireTime().AsTime()}, minToken, time.Now())
 	}
 	return err
 }
 
-// tenure is that somebody has the lease.
-type tenure struct {
+type leaseGrant struct {
 	holder string
 	token  uint64
 	until  time.Time
 }
 
-// token is the newest that anybody was given.
+// token returns the highest fencing token granted so far.
 func (l *ledger) token() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lease.token
 }
 
-// releases notes that a holder is about to give the lease back, so that it does not count on it any more.
-func (l *ledger) releases(holder string) {
+// recordRelease records that holder no longer relies on the lease. Call it before releasing.
+func (l *ledger) recordRelease(holder string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lease.holder == holder {
@@ -83,19 +82,19 @@ func (l *ledger) releases(holder string) {
 	}
 }
 
-// holds notes that somebody was given the lease by now, who asked when the newest token was least. Nobody else may count on
-// it at this time.
-func (l *ledger) holds(t tenure, least uint64, now time.Time) {
+// recordGrant checks that tokens increase and that grants do not overlap. minToken is the highest
+// token known when the request was sent.
+func (l *ledger) recordGrant(t leaseGrant, minToken uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.lease
 	switch {
-	case t.token < least:
-		l.fault("the lease goes to %+v after token %d", t, least)
+	case t.token < minToken:
+		l.violationf("lease granted as %+v after token %d", t, minToken)
 	case t.token < before.token:
-		return // this answer comes late
+		return // delayed response
 	case t.token == before.token && t.holder != before.holder, t.token > before.token && now.Before(before.until):
-		l.fault("two hold the lease at %v: %+v and %+v", now, before, t)
+		l.violationf("two holders of the lease at %v: %+v and %+v", now, before, t)
 	}
 	l.lease = t
 }

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// links are those between the voters of a cluster, each on a host of its own. A relay stands before the Raft port of each.
+// links injects network faults between voters. A relay in front of each Raft port adds latency.
 type links struct {
 	network *network
 	relays  []*relay
-	lags    [][]atomic.Int64 // by the two ends: for how long what is said between them is held back
+	lags    [][]atomic.Int64 // delay between each pair of hosts
 }
 
-// lagged is how late what is said over a slow link comes: more than an election takes at times.
-const lagged = 120 * time.Millisecond
+// linkDelay is long enough to disturb some elections.
+const linkDelay = 120 * time.Millisecond
 
 // newLinks connects hosts 10.99.<number>.1 and so on.
 func newLinks(number, hosts int) (*links, error) {
@@ -31,11 +31,11 @@ func newLinks(number, hosts int) (*links, error) {
 	l := &links{network: n, lags: make([][]atomic.Int64, hosts)}
 	for i, host := range n.hosts {
 		l.lags[i] = make([]atomic.Int64, hosts)
-		at, err := host.listen(address(n.subnet, i, relayPort))
+		listener, err := host.listen(address(n.subnet, i, relayPort))
 		if err != nil {
 			return nil, fmt.Errorf("%w, %w", err, l.close())
 		}
-		l.relays = append(l.relays, newRelay(at,
+		l.relays = append(l.relays, newRelay(listener,
 			func(ctx context.Context) (net.Conn, error) { return host.dial(ctx, address(n.subnet, i, raftPort)) },
 			func(from net.Addr) time.Duration {
 				ip := from.(*net.TCPAddr).IP.To4()
@@ -47,29 +47,29 @@ func newLinks(number, hosts int) (*links, error) {
 
 func (l *links) close() error {
 	for _, r := range l.relays {
-		_ = r.close() // its port goes with its host
+		_ = r.close() // the port disappears with the namespace
 	}
 	return l.network.close()
 }
 
-// harm begins a fault of the links of the hosts.
-func (l *links) harm(k kind, hosts []int) error {
+// inject starts a network fault on the given hosts.
+func (l *links) inject(k faultKind, hosts []int) error {
 	for _, i := range hosts {
 		for j := range l.network.hosts {
-			if i == j || k == split && j != (i+1)%len(l.network.hosts) {
+			if i == j || k == partialPartition && j != (i+1)%len(l.network.hosts) {
 				continue
 			}
-			if k == slow {
-				l.lags[i][j].Store(int64(lagged))
-				l.lags[j][i].Store(int64(lagged))
+			if k == slowLink {
+				l.lags[i][j].Store(int64(linkDelay))
+				l.lags[j][i].Store(int64(linkDelay))
 				continue
 			}
-			if k != deaf {
+			if k != dropInbound {
 				if err := l.drop(i, j); err != nil {
 					return err
 				}
 			}
-			if k != mute {
+			if k != dropOutbound {
 				if err := l.drop(j, i); err != nil {
 					return err
 				}
@@ -79,32 +79,32 @@ func (l *links) harm(k kind, hosts []int) error {
 	return nil
 }
 
-// drop loses all that host i sends to host j.
+// drop discards all packets from host i to host j.
 func (l *links) drop(i, j int) error {
-	from, _, _ := net.SplitHostPort(l.relays[i].at.Addr().String())
+	from, _, _ := net.SplitHostPort(l.relays[i].listener.Addr().String())
 	_, err := l.network.hosts[j].command(fmt.Sprintf("add rule inet t in ip saddr %s counter drop", from), "nft", "-f", "-")
 	return err
 }
 
 var dropped = regexp.MustCompile(`packets (\d+)`)
 
-// heal ends all faults of links, and tells how many packets were lost or pieces late.
-func (l *links) heal() (felt int64, err error) {
+// heal reverts all network faults and returns the sum of dropped packets and delayed bytes.
+func (l *links) heal() (affected int64, err error) {
 	for i, host := range l.network.hosts {
 		for j := range l.lags[i] {
 			l.lags[i][j].Store(0)
 		}
-		felt += l.relays[i].late.Swap(0)
-		said, err := host.command("list chain inet t in\nflush chain inet t in\n", "nft", "-f", "-")
+		affected += l.relays[i].delayed.Swap(0)
+		output, err := host.command("list chain inet t in\nflush chain inet t in\n", "nft", "-f", "-")
 		if err != nil {
 			return 0, err
 		}
-		for _, found := range dropped.FindAllStringSubmatch(said, -1) {
+		for _, found := range dropped.FindAllStringSubmatch(output, -1) {
 			n, _ := strconv.ParseInt(found[1], 10, 64)
-			felt += n
+			affected += n
 		}
 	}
-	return felt, nil
+	return affected, nil
 }
 
 // Ports are the same on every host.
@@ -114,5 +114,5 @@ const (
 	relayPort = 7421
 )
 
-// address is that of a port of host i in a subnet.
+// address returns the host:port of host i in a subnet.
 func address(subnet string, i, port int) string { return fmt.Sprintf("%s.%d:%d", subnet, i+1, port) }

@@ -6,135 +6,133 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A trace is a register that is written once, but that a drop may be replaced by a keep once more. An operation on it wants
-// to write, or only reads.
+// A trace is modeled as a write-once register, except that a drop can be upgraded to a keep.
 
-// proposal is the input of an operation on a trace. The zero value only reads.
+// proposal is the input of an operation on a trace. The zero value is a read.
 type proposal struct {
-	writer  string // who proposes; its name is in the decision that it wins; empty: nobody, it reads
-	epoch   uint64 // the earliest by which it can be judged
+	writer  string // identifies the proposal in the resulting decision
+	epoch   uint64 // lowest acceptable epoch
 	drop    bool
-	upgrade bool // if it keeps, it may replace a drop
+	upgrade bool // a keep may replace a drop
 }
 
-// decision is what is in the register, and the output of an operation. The zero value is an undecided trace.
+// decision is the register's value and an operation's output. The zero value means undecided.
 type decision struct {
-	writer   string // who won
+	writer   string // winning proposal
 	epoch    uint64
 	drop     bool
 	upgraded bool
-	text     string // all that was answered; empty: nobody was told yet, or only that the proposal stands
+	text     string // complete response; empty if not observed yet
 }
 
-// is tells whether an answer is about d, as far as either is known.
-func (d decision) is(told decision) bool {
-	if told.text == "" || d.text == "" {
-		return d.writer == told.writer && d.drop == told.drop && (told.text == "" || d.upgraded == told.upgraded && d.epoch <= told.epoch)
+// matches reports whether the known fields of d and observed agree.
+func (d decision) matches(observed decision) bool {
+	if observed.text == "" || d.text == "" {
+		return d.writer == observed.writer && d.drop == observed.drop && (observed.text == "" || d.upgraded == observed.upgraded && d.epoch <= observed.epoch)
 	}
-	return d == told
+	return d == observed
 }
 
 // trace is the state of the register.
 type trace struct {
-	now    decision
-	before decision // the drop that was replaced
+	current decision
+	before  decision // the drop that was replaced
 }
 
-// lost is the output of an operation that nobody heard the answer of.
-type lost struct{}
+// indeterminate is the output of an operation that received no response.
+type indeterminate struct{}
 
-// noted is the output of a proposal whose answer is noted as a look-up at the same time. Who proposes is told what stands
-// afterwards, which may be an upgrade that came in between.
-type noted struct{}
+// accepted is the output of a proposal whose response is recorded as a separate, concurrent read,
+// because the response may already reflect a later upgrade.
+type accepted struct{}
 
-// traceModel is the model of one trace: the first proposal wins, and is what everybody is told from then on, until an
-// upgrade. A voter that lags may tell of the drop for a while after it.
+// traceModel specifies that the first proposal wins until it is upgraded. A lagging voter may still
+// return the drop after an upgrade.
 func traceModel() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return trace{} },
 		Step: func(state, input, output any) (bool, any) {
-			s := state.(trace).take(input.(proposal))
-			told, answered := output.(decision)
+			s := state.(trace).apply(input.(proposal))
+			observed, completed := output.(decision)
 			switch {
-			case !answered:
+			case !completed:
 				return true, s
-			case s.now.is(told):
-				if told.text != "" {
-					s.now = told
+			case s.current.matches(observed):
+				if observed.text != "" {
+					s.current = observed
 				}
 				return true, s
-			case s.now.upgraded && s.before.is(told):
-				if told.text != "" {
-					s.before = told
+			case s.current.upgraded && s.before.matches(observed):
+				if observed.text != "" {
+					s.before = observed
 				}
 				return true, s
 			}
 			return false, s
 		},
 		DescribeOperation: func(input, output any) string {
-			what := "look up"
+			op := "look up"
 			if in := input.(proposal); in.writer != "" {
-				what = fmt.Sprintf("propose %+v", in)
+				op = fmt.Sprintf("propose %+v", in)
 			}
-			return what + " → " + describe(output)
+			return op + " → " + describe(output)
 		},
-		DescribeState: func(state any) string { return describe(state.(trace).now) },
+		DescribeState: func(state any) string { return describe(state.(trace).current) },
 	}
 }
 
-// take is what a proposal does.
-func (t trace) take(p proposal) trace {
+func (t trace) apply(p proposal) trace {
 	next := decision{writer: p.writer, epoch: p.epoch, drop: p.drop}
 	switch {
 	case p.writer == "":
-	case t.now == decision{}:
-		t.now = next
-	case p.upgrade && !p.drop && t.now.drop:
+	case t.current == decision{}:
+		t.current = next
+	case p.upgrade && !p.drop && t.current.drop:
 		next.upgraded = true
-		return trace{now: next, before: t.now}
+		return trace{current: next, before: t.current}
 	}
 	return t
 }
 
-func describe(answer any) string {
-	d, answered := answer.(decision)
+func describe(response any) string {
+	d, completed := response.(decision)
 	switch {
-	case !answered:
-		return "no answer"
+	case !completed:
+		return "no response"
 	case d == decision{}:
 		return "undecided"
 	}
 	return fmt.Sprintf("%s in epoch %d: %s", d.writer, d.epoch, d.text)
 }
 
-// A versioned value is a register that is written by compare-and-set. Each write has a name of its own.
+// A versioned value is modeled as a compare-and-set register in which every write is unique.
 
 // change is the input of a compare-and-set.
 type change struct{ from, to string }
 
-// version is what is in the register, and the output of a change that was made.
+// version is the register's value and the output of a successful change.
 type version struct {
 	name  string
 	epoch uint64
 }
 
-// stale is the output of a change that was refused since it was not from what is there.
+// stale is the output of a change rejected for an etag mismatch.
 type stale struct{}
 
-// versionModel is the model of a value that begins as told. Each change counts one epoch.
+// versionModel starts at first and increments the epoch with each change.
 func versionModel(first version) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return first },
 		Step: func(state, input, output any) (bool, any) {
-			now, in := state.(version), input.(change)
-			next := version{in.to, now.epoch + 1}
-			if now.name != in.from {
-				_, made := output.(version)
-				return !made, now
+			current, in := state.(version), input.(change)
+			next := version{in.to, current.epoch + 1}
+			if current.name != in.from {
+				_, applied := output.(version)
+				return !applied, current
 			}
-			_, refused := output.(stale)
-			told, made := output.(version)
-			return !refused && (!made || told == next), next
+			_, rejected := output.(stale)
+			observed, applied := output.(version)
+			return !rejected && (!applied || observed == next), next
 		},
 		DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v → %+v", input, output) },
 	}

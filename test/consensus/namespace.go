@@ -15,17 +15,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// namespace is a network namespace by the name that ip(8) gives it; "" is that of this process.
+// namespace is the ip(8) name of a network namespace. The empty name is the current namespace.
 type namespace string
 
-// do runs f inside. What f opens or starts there stays there.
+// do runs f in the namespace. Sockets and processes created by f remain in it.
 func (n namespace) do(f func() error) error {
 	if n == "" {
 		return f()
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for ever: the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		done <- func() error {
 			at, err := os.Open("/run/netns/" + string(n))
 			if err != nil {
@@ -57,28 +57,28 @@ func (n namespace) listen(address string) (at net.Listener, err error) {
 	return at, err
 }
 
-// command runs a program inside with the script as its input, and gives what it says.
-func (n namespace) command(script, name string, args ...string) (said string, err error) {
+// command runs a program in the namespace with script as its input and returns its output.
+func (n namespace) command(script, name string, args ...string) (output string, err error) {
 	err = n.do(func() error {
-		c := exec.Command(name, args...) //nolint:noctx // half a change of the network helps nobody
+		c := exec.Command(name, args...) //nolint:noctx // cancellation would leave the network half configured
 		c.Stdin = strings.NewReader(script)
 		out, err := c.CombinedOutput()
-		if said = string(out); err != nil {
-			return fmt.Errorf("%s %s: %w: %s%s", name, strings.Join(args, " "), err, script, said)
+		if output = string(out); err != nil {
+			return fmt.Errorf("%s %s: %w: %s%s", name, strings.Join(args, " "), err, script, output)
 		}
 		return nil
 	})
-	return said, err
+	return output, err
 }
 
-// network is a switch with hosts, each in a namespace of its own.
+// network is a bridge that connects one namespace per host.
 type network struct {
-	subnet string // the first three bytes of the hosts' addresses, which end in 1, 2 and so on
+	subnet string // first three octets; hosts are numbered from 1
 	hub    namespace
 	hosts  []namespace
 }
 
-// newNetwork makes so many hosts. Only root may.
+// newNetwork requires root.
 func newNetwork(number, hosts int) (*network, error) {
 	n := &network{subnet: fmt.Sprintf("10.99.%d", number), hub: namespace(fmt.Sprintf("triflow%d-%d", os.Getpid(), number))}
 	script := fmt.Sprintf("netns add %[1]s\n-n %[1]s link add hub type bridge\n-n %[1]s link set hub up\n", n.hub)

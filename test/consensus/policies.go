@@ -13,14 +13,14 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// policySet is the name of the register that all changes of policies are on.
+// policySet names the register for policy changes.
 const policySet = "policy set"
 
 // maxClients bounds the number of clients of a run.
 const maxClients = 16
 
-// policies make a set of a name with one policy for each client, so that a decision tells whose proposal has won and by
-// which set it was judged. Those of odd clients drop.
+// policies returns a set with one policy per client, so that a decision identifies both the winning
+// client and the policy set.
 func policies(name string) *samplingv1.PolicySet {
 	set := &samplingv1.PolicySet{}
 	for i := range maxClients {
@@ -34,10 +34,10 @@ func policies(name string) *samplingv1.PolicySet {
 	return set
 }
 
-// drops tells whether the policy of a client drops.
+// drops reports whether a client's policy drops traces.
 func drops(client int) bool { return client%2 == 1 }
 
-// nameOf is the name that policies gave the set.
+// nameOf returns the name that was passed to policies.
 func nameOf(set *samplingv1.PolicySet) string {
 	if len(set.GetPolicies()) == 0 {
 		return ""
@@ -46,17 +46,17 @@ func nameOf(set *samplingv1.PolicySet) string {
 	return name
 }
 
-// errStale tells that another client was faster, which is an answer like any other.
-var errStale = errors.New("replaced meanwhile")
+// errStale indicates a lost compare-and-set race, which counts as a successful call.
+var errStale = errors.New("modified concurrently")
 
-// change replaces the policies by others, if those that it reads first are still in force.
-func (c *client) change(ctx context.Context) error {
-	now, err := c.voter.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
+// updatePolicies reads the policy set and replaces it by compare-and-set.
+func (c *client) updatePolicies(ctx context.Context) error {
+	current, err := c.voter.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
 	if err != nil {
 		return err
 	}
-	set := now.GetPolicySet()
-	c.ledger.judged(set.GetEpoch(), nameOf(set))
+	set := current.GetPolicySet()
+	c.ledger.recordPolicySet(set.GetEpoch(), nameOf(set))
 	c.changes++
 	in := change{from: nameOf(set), to: fmt.Sprintf("%d.%s.%d", c.seed, c.name(), c.changes)}
 	began := c.history.now()
@@ -66,12 +66,12 @@ func (c *client) change(ctx context.Context) error {
 		c.history.add(policySet, c.number, began, in, stale{})
 		return errStale
 	case err != nil:
-		c.history.add(policySet, c.number, began, in, lost{})
+		c.history.add(policySet, c.number, began, in, indeterminate{})
 		return err
 	}
 	v := version{nameOf(got.GetPolicySet()), got.GetPolicySet().GetEpoch()}
 	c.history.add(policySet, c.number, began, in, v)
-	c.ledger.judged(v.epoch, v.name)
-	c.ledger.acknowledged(v.epoch)
+	c.ledger.recordPolicySet(v.epoch, v.name)
+	c.ledger.recordEpoch(v.epoch)
 	return nil
 }

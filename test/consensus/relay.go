@@ -11,28 +11,28 @@ import (
 	"time"
 )
 
-// relay passes connections on, and what comes over them as late as it is told.
+// relay is a TCP proxy with adjustable latency.
 type relay struct {
-	at    net.Listener
-	dial  func(context.Context) (net.Conn, error)
-	lag   func(from net.Addr) time.Duration
-	late  atomic.Int64 // bytes that were held back
-	stop  context.CancelFunc
-	group sync.WaitGroup
+	listener net.Listener
+	dial     func(context.Context) (net.Conn, error)
+	lag      func(from net.Addr) time.Duration
+	delayed  atomic.Int64 // number of delayed bytes
+	stop     context.CancelFunc
+	group    sync.WaitGroup
 }
 
-// newRelay serves at until close.
-func newRelay(at net.Listener, dial func(context.Context) (net.Conn, error), lag func(from net.Addr) time.Duration) *relay {
+// newRelay serves the listener until close is called.
+func newRelay(listener net.Listener, dial func(context.Context) (net.Conn, error), lag func(from net.Addr) time.Duration) *relay {
 	ctx, stop := context.WithCancel(context.Background())
-	r := &relay{at: at, dial: dial, lag: lag, stop: stop}
+	r := &relay{listener: listener, dial: dial, lag: lag, stop: stop}
 	r.group.Go(func() {
 		for {
-			from, err := at.Accept()
+			from, err := listener.Accept()
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
 			if err == nil {
-				r.group.Go(func() { r.pass(ctx, from) })
+				r.group.Go(func() { r.proxy(ctx, from) })
 			}
 		}
 	})
@@ -40,18 +40,18 @@ func newRelay(at net.Listener, dial func(context.Context) (net.Conn, error), lag
 }
 
 func (r *relay) close() error {
-	err := r.at.Close()
+	err := r.listener.Close()
 	r.stop()
 	r.group.Wait()
 	return err
 }
 
-// pass serves a connection until either side ends it.
-func (r *relay) pass(ctx context.Context, from net.Conn) {
+// proxy forwards a connection until either side closes it.
+func (r *relay) proxy(ctx context.Context, from net.Conn) {
 	defer from.Close()
 	to, err := r.dial(ctx)
 	if err != nil {
-		return // as if nobody listened
+		return // the voter is down
 	}
 	defer to.Close()
 	ctx, end := context.WithCancel(ctx)
@@ -61,25 +61,25 @@ func (r *relay) pass(ctx context.Context, from net.Conn) {
 	go func() {
 		defer close(back)
 		defer end()
-		r.carry(ctx, from, to, from.RemoteAddr())
+		r.pipe(ctx, from, to, from.RemoteAddr())
 	}()
-	r.carry(ctx, to, from, from.RemoteAddr())
+	r.pipe(ctx, to, from, from.RemoteAddr())
 	end()
 	<-back
 }
 
-// carry copies. What comes while a piece is held back follows it at once.
-func (r *relay) carry(ctx context.Context, to, from net.Conn, peer net.Addr) {
-	piece := make([]byte, 64<<10)
+// pipe copies one direction, delaying each chunk.
+func (r *relay) pipe(ctx context.Context, to, from net.Conn, peer net.Addr) {
+	buf := make([]byte, 64<<10)
 	for {
-		n, err := from.Read(piece)
+		n, err := from.Read(buf)
 		if lag := r.lag(peer); lag > 0 && n > 0 {
-			r.late.Add(int64(n))
+			r.delayed.Add(int64(n))
 			if wait(ctx, lag) != nil {
 				return
 			}
 		}
-		if _, failed := to.Write(piece[:n]); failed != nil || err != nil {
+		if _, failed := to.Write(buf[:n]); failed != nil || err != nil {
 			return
 		}
 	}

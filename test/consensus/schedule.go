@@ -6,85 +6,88 @@ import (
 	"time"
 )
 
-// kind is what happens to a voter, its disk, or its links.
-type kind int
+// faultKind is a type of process, disk or network fault.
+type faultKind int
 
 const (
-	kill    kind = iota // SIGKILL
-	restart             // the end that Ctrl-C asks for
-	pause               // SIGSTOP
-	power               // SIGKILL, and whatever was not synced is gone
-	broken              // writes and syncs fail
-	full                // SIGKILL, and no room on the disk for the next start
-	hung                // writes and syncs wait
-	apart               // nothing goes between the voter and the others
-	mute                // nothing comes from the voter
-	deaf                // nothing comes to the voter
-	split               // nothing goes between the voter and the next one
-	slow                // all that Raft says takes longer
-	kinds
+	kill             faultKind = iota // SIGKILL
+	restart                           // graceful shutdown
+	pause                             // SIGSTOP
+	powerLoss                         // SIGKILL and loss of unsynced data
+	diskError                         // writes and syncs fail
+	diskFull                          // SIGKILL and restart on a full disk
+	diskStall                         // writes and syncs block
+	isolate                           // drop all traffic to and from the voter
+	dropOutbound                      // drop traffic from the voter
+	dropInbound                       // drop traffic to the voter
+	partialPartition                  // drop traffic between the voter and one peer
+	slowLink                          // delay Raft traffic
+	numKinds
 )
 
-func (k kind) String() string {
-	return [kinds]string{"kill", "restart", "pause", "power", "broken", "full", "hung", "apart", "mute", "deaf", "split", "slow"}[k]
+func (k faultKind) String() string {
+	return [numKinds]string{
+		"kill", "restart", "pause", "power loss", "disk error", "disk full", "disk stall",
+		"isolate", "drop outbound", "drop inbound", "partial partition", "slow link",
+	}[k]
 }
 
-// onLinks tells faults of links from those of voters.
-func (k kind) onLinks() bool { return k >= apart }
+// onLinks reports whether k is a network fault.
+func (k faultKind) onLinks() bool { return k >= isolate }
 
-// onDisk tells the faults that need a disk of their own.
-func (k kind) onDisk() bool { return k >= power && k <= hung }
+// onDisk reports whether k needs a dedicated disk.
+func (k faultKind) onDisk() bool { return k >= powerLoss && k <= diskStall }
 
-// victim is whom a fault befalls, as known when it begins.
-type victim int
+// target selects the voters affected by a fault. It is resolved when the fault starts.
+type target int
 
 const (
-	leader victim = iota
+	leader target = iota
 	follower
 	everyone
-	victims
+	numTargets
 )
 
-func (v victim) String() string { return [victims]string{"leader", "follower", "everyone"}[v] }
+func (v target) String() string { return [numTargets]string{"leader", "follower", "everyone"}[v] }
 
 // fault is one event of a run.
 type fault struct {
-	kind   kind
-	victim victim
-	after  time.Duration // since the one before has ended
-	lasts  time.Duration
+	kind     faultKind
+	target   target
+	delay    time.Duration // after the end of the previous fault
+	duration time.Duration
 }
 
-func (f fault) String() string { return fmt.Sprintf("%v %v for %v", f.kind, f.victim, f.lasts) }
+func (f fault) String() string { return fmt.Sprintf("%v %v for %v", f.kind, f.target, f.duration) }
 
-// schedule is what goes wrong in a run: in each list one after the other, the two side by side.
+// schedule holds two sequences of faults that run concurrently.
 type schedule struct{ voters, links []fault }
 
 const (
-	voterFaults = int(apart) * int(victims)
-	linkFaults  = int(kinds-apart) * int(victims)
-	laneLength  = 2
+	voterFaults    = int(isolate) * int(numTargets)
+	linkFaults     = int(numKinds-isolate) * int(numTargets)
+	sequenceLength = 2
 )
 
-// newSchedule makes the schedule of a seed. Seeds that follow each other go through all faults of either list in turn;
-// what comes after the first one, and when, is chance.
+// newSchedule derives a schedule from seed. The first fault of each sequence cycles through all
+// combinations of kind and target; later faults and all timings are random.
 func newSchedule(seed uint64) schedule {
 	random := rand.New(rand.NewPCG(seed, 0))
-	lane := func(base kind, size int) []fault {
-		faults := make([]fault, laneLength)
+	sequence := func(base faultKind, size int) []fault {
+		faults := make([]fault, sequenceLength)
 		for i := range faults {
 			n := int(seed % uint64(size))
 			if i > 0 {
 				n = random.IntN(size)
 			}
 			faults[i] = fault{
-				kind: base + kind(n/int(victims)), victim: victim(n % int(victims)),
-				after: between(random, 50, 300), lasts: between(random, 200, 1200),
+				kind: base + faultKind(n/int(numTargets)), target: target(n % int(numTargets)),
+				delay: between(random, 50, 300), duration: between(random, 200, 1200),
 			}
 		}
 		return faults
 	}
-	return schedule{voters: lane(kill, voterFaults), links: lane(apart, linkFaults)}
+	return schedule{voters: sequence(kill, voterFaults), links: sequence(isolate, linkFaults)}
 }
 
 func between(random *rand.Rand, from, to int) time.Duration {

@@ -23,11 +23,11 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// voter is a process of `triflow sampling`, which dies and comes back, and the client of whoever is at its place.
+// voter is a restartable `triflow sampling` process and a client for it.
 type voter struct {
 	name   string
 	host   namespace
-	disk   *disk.Disk // nil where there are none
+	disk   *disk.Disk // nil without disk fault injection
 	binary string
 	args   []string
 	conn   *grpc.ClientConn
@@ -35,10 +35,10 @@ type voter struct {
 	samplingv1.DocumentServiceClient
 	samplingv1.LeaseServiceClient
 	*program.Program
-	lives []*program.Program // and all before
+	processes []*program.Program // every process started, including the current one
 }
 
-// connect makes the client. It speaks from the voter's own host, so that it reaches a voter that is cut off.
+// connect dials from the voter's own namespace, so that the client can reach an isolated voter.
 func (v *voter) connect(rpc string) (err error) {
 	quick := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}
 	v.conn, err = grpc.NewClient("passthrough:///"+rpc, grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -53,26 +53,27 @@ func (v *voter) connect(rpc string) (err error) {
 func (v *voter) start() error {
 	return v.host.do(func() (err error) {
 		if v.Program, err = program.Start(v.binary, nil, v.args...); err == nil {
-			v.lives = append(v.lives, v.Program)
+			v.processes = append(v.processes, v.Program)
 		}
 		return err
 	})
 }
 
-// stop ends the voter as Ctrl-C does, once it lives far enough to hear of it.
+// stop waits for the first output, which shows that signals are handled, then shuts down
+// gracefully.
 func (v *voter) stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	if _, err := v.Match(ctx, anything); err != nil {
+	if _, err := v.Match(ctx, anyOutput); err != nil {
 		return err
 	}
 	return v.Stop()
 }
 
-var anything = regexp.MustCompile(`.`)
+var anyOutput = regexp.MustCompile(`.`)
 
-// revive starts the voter again if its disk has ended it, as whatever runs it would.
-func (v *voter) revive() error {
+// restartIfExited restarts the process if a disk fault ended it, as a supervisor would.
+func (v *voter) restartIfExited() error {
 	select {
 	case <-v.Ended():
 		return v.start()
@@ -81,15 +82,15 @@ func (v *voter) revive() error {
 	}
 }
 
-// stopLimit bounds how long it takes until a new process listens to signals, and until all threads of one have stopped.
-const stopLimit = 10 * time.Second
+// stopTimeout bounds the waits in stop and halt.
+const stopTimeout = 10 * time.Second
 
-// halt stops the process where it is. When it returns, none of its threads runs, so nothing more is said or written.
+// halt sends SIGSTOP and waits until all threads have stopped.
 func (v *voter) halt() error {
 	if err := syscall.Kill(v.PID(), syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("halt %s: %w", v.name, err)
 	}
-	for end := time.Now().Add(stopLimit); ; {
+	for end := time.Now().Add(stopTimeout); ; {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", v.PID()))
 		if err != nil {
 			return err
@@ -110,10 +111,10 @@ func (v *voter) halt() error {
 	}
 }
 
-// resume lets a halted process go on.
+// resume continues a halted process.
 func (v *voter) resume() error { return syscall.Kill(v.PID(), syscall.SIGCONT) }
 
-// close ends it for good.
+// close kills the process and releases its disk.
 func (v *voter) close() error {
 	err := v.conn.Close()
 	if v.Program != nil {
