@@ -1,48 +1,48 @@
 /*
- * How one trace gets one decision: nodes that hold parts of it propose what they have worked out, a replicated log orders
- * the proposals, and the first one stands. README.md says what each part stands for in the code.
+ * Sampling decision protocol: nodes that hold parts of a trace propose verdicts, a replicated
+ * log orders them, and the first proposal wins. README.md maps the model to the code.
  *
- * Raft itself is taken as it is proven: what a majority has stays, in one order. What a leader has taken and no majority
- * has yet is lost when the leader changes, or not.
+ * Raft is assumed to be correct: committed entries are durable and totally ordered.
+ * Uncommitted entries may be lost in a leader change.
  */
 
 #define NODES   2
-#define CHANGES 2 /* of leader, or answers that get lost */
-#define OUTAGES 1 /* times without a quorum */
+#define CHANGES 2 /* leader changes and lost responses */
+#define OUTAGES 1 /* periods without a quorum */
 
 #define NONE      0
 #define DROP      1
 #define KEEP      2
-#define FORGOTTEN 3
-#define AGAIN     4 /* no answer: the entry was lost, or only its answer */
+#define EXPIRED 3
+#define RETRY     4 /* the entry or its response was lost */
 
-byte decided = NONE; /* as the voters have it that are up to date */
+byte decided = NONE; /* committed state */
 #ifdef READ_STALE
-byte lagging = NONE; /* as one has it that is behind */
+byte lagging = NONE; /* state of a lagging replica */
 #endif
 bool upgraded;
-byte decisions; /* how often something was decided that was not before */
+byte decisions; /* number of first decisions */
 
-/* What the leader has taken and not committed: by whom, the verdict, and whether it may change a drop. */
-chan tail = [NODES] of { byte, byte, bool };
-chan answer[NODES] = [1] of { byte };
+/* Uncommitted entries: proposer, verdict and upgrade flag. */
+chan uncommitted = [NODES] of { byte, byte, bool };
+chan response[NODES] = [1] of { byte };
 
 bool quorum = true;
 byte changes, outages;
 
-/* What a node tells of the trace, and whether that is provisional. */
-byte told[NODES] = NONE;
-bool provisional[NODES], settled[NODES];
-byte rises[NODES]; /* from a final drop to keep */
+/* The verdict that each node reports, and whether it is provisional. */
+byte reported[NODES] = NONE;
+bool provisional[NODES], finished[NODES];
+byte upgrades[NODES]; /* changes from a final drop to keep */
 
-/* apply is the state machine of the log. */
+/* apply is the replicated state machine. */
 inline apply(verdict, upgrade) {
 	if
 #ifdef LAST_WINS
-	:: decided != FORGOTTEN -> decided = verdict
+	:: decided != EXPIRED -> decided = verdict
 #endif
-#ifdef DECIDE_FORGOTTEN
-	:: decided == FORGOTTEN -> decided = verdict; decisions++
+#ifdef DECIDE_EXPIRED
+	:: decided == EXPIRED -> decided = verdict; decisions++
 #endif
 	:: decided == NONE -> decided = verdict; decisions++
 	:: decided == DROP && upgrade && !upgraded -> decided = verdict; upgraded = true
@@ -51,24 +51,24 @@ inline apply(verdict, upgrade) {
 }
 
 active proctype voters() {
-	byte by, verdict;
+	byte proposer, verdict;
 	bool upgrade;
 end:	do
-	:: atomic { quorum && nempty(tail) -> /* a majority has it */
-		tail?by,verdict,upgrade;
+	:: atomic { quorum && nempty(uncommitted) -> /* commit */
+		uncommitted?proposer,verdict,upgrade;
 		apply(verdict, upgrade);
 #ifndef ACKNOWLEDGE_EARLY
 		if
-		:: answer[by]!decided
-		:: changes < CHANGES -> changes++; answer[by]!AGAIN /* the answer is lost, the decision is not */
+		:: response[proposer]!decided
+		:: changes < CHANGES -> changes++; response[proposer]!RETRY /* committed, but the response is lost */
 		fi
 #endif
 	   }
-	:: atomic { changes < CHANGES && nempty(tail) -> /* another leader, who does not have it */
+	:: atomic { changes < CHANGES && nempty(uncommitted) -> /* a leader change discards the entry */
 		changes++;
-		tail?by,verdict,upgrade;
+		uncommitted?proposer,verdict,upgrade;
 #ifndef ACKNOWLEDGE_EARLY
-		answer[by]!AGAIN
+		response[proposer]!RETRY
 #endif
 	   }
 	:: atomic { quorum && outages < OUTAGES -> outages++; quorum = false }
@@ -76,53 +76,53 @@ end:	do
 #ifdef READ_STALE
 	:: atomic { lagging != decided -> lagging = decided }
 #endif
-	:: atomic { decided == DROP || decided == KEEP -> decided = FORGOTTEN } /* it is older than the retention */
+	:: atomic { decided == DROP || decided == KEEP -> decided = EXPIRED } /* retention expires */
 	od
 }
 
-/* tell changes what node i tells, and checks that it may. */
-inline tell(i, verdict, final) {
+/* report updates the verdict of node i and asserts that the change is allowed. */
+inline report(i, verdict, final) {
 	d_step {
 		if
-		:: told[i] == NONE || provisional[i] /* nothing binding was told */
+		:: reported[i] == NONE || provisional[i] /* no final verdict yet */
 		:: else ->
 			assert(final);
 			if
-			:: verdict != told[i] -> assert(told[i] == DROP && verdict == KEEP); rises[i]++; assert(rises[i] == 1)
+			:: verdict != reported[i] -> assert(reported[i] == DROP && verdict == KEEP); upgrades[i]++; assert(upgrades[i] == 1)
 			:: else
 			fi
 		fi;
-		assert(!provisional[i] || told[i] != KEEP || verdict == KEEP); /* keep wins */
-		told[i] = verdict;
+		assert(!provisional[i] || reported[i] != KEEP || verdict == KEEP); /* keep wins */
+		reported[i] = verdict;
 		provisional[i] = !final
 	}
 }
 
-/* ask proposes until there is an answer, in got. */
-inline ask(i, verdict, upgrade) {
-	got = AGAIN;
+/* propose retries until it receives a response, which it stores in got. */
+inline propose(i, verdict, upgrade) {
+	got = RETRY;
 	do
-	:: got != AGAIN -> break
-	:: got == AGAIN ->
+	:: got != RETRY -> break
+	:: got == RETRY ->
 		atomic {
-			tail!i,verdict,upgrade;
+			uncommitted!i,verdict,upgrade;
 #ifdef ACKNOWLEDGE_EARLY
 			got = (decided == NONE -> verdict : decided)
 #endif
 		}
 #ifndef ACKNOWLEDGE_EARLY
 		do
-		:: atomic { answer[i]?got -> break }
-		:: atomic { !quorum && told[i] == NONE -> /* past the deadline of the trace */
+		:: atomic { response[i]?got -> break }
+		:: atomic { !quorum && reported[i] == NONE -> /* the trace's maximum wait has passed */
 			if
-			:: tell(i, KEEP, false)
-			:: tell(i, DROP, false)
+			:: report(i, KEEP, false)
+			:: report(i, DROP, false)
 			fi
 		   }
 		od;
-#ifdef ASK_ONCE
+#ifdef NO_RETRY
 		if
-		:: got == AGAIN -> false /* it waits for an answer that nobody sends */
+		:: got == RETRY -> false /* block forever */
 		:: else
 		fi
 #endif
@@ -130,42 +130,42 @@ inline ask(i, verdict, upgrade) {
 	od
 }
 
-/* heed makes an answer what the node tells. Of a forgotten trace it leaves what it told. */
-inline heed(i) {
+/* adopt makes the response the node's final verdict, unless the decision has expired. */
+inline adopt(i) {
 	if
-	:: got == DROP || got == KEEP -> tell(i, got, true)
+	:: got == DROP || got == KEEP -> report(i, got, true)
 	:: else
 	fi
 }
 
 proctype node(byte i) {
-	byte got, mine;
+	byte got, proposed;
 	if
-	:: mine = KEEP
-	:: mine = DROP
+	:: proposed = KEEP
+	:: proposed = DROP
 	fi;
-	ask(i, mine, false);
+	propose(i, proposed, false);
 #ifndef DROP_WINS
 	if
-	:: got == DROP && provisional[i] && told[i] == KEEP -> ask(i, KEEP, true) /* it is kept here already */
+	:: got == DROP && provisional[i] && reported[i] == KEEP -> propose(i, KEEP, true) /* reconcile a provisional keep */
 	:: else
 	fi;
 #endif
-	heed(i);
-	settled[i] = true;
+	adopt(i);
+	finished[i] = true;
 	if
-	:: told[i] == DROP && !provisional[i] -> /* a late span has an error */
-		ask(i, KEEP, true);
-		heed(i)
+	:: reported[i] == DROP && !provisional[i] -> /* a late span has an error */
+		propose(i, KEEP, true);
+		adopt(i)
 	:: true
 	fi;
-	/* Late spans: the decision is looked up at a voter that can prove that it is up to date. */
+	/* Late spans use a linearizable lookup. */
 	atomic {
 		got = decided;
 #ifdef READ_STALE
 		got = lagging;
 #endif
-		heed(i)
+		adopt(i)
 	}
 }
 
@@ -173,23 +173,23 @@ init {
 	atomic { run node(0); run node(1) }
 }
 
-/* Time goes on also when nothing happens: without it, spin would not see that something waits for ever. */
+/* idle keeps executions infinite, so that Spin detects starvation as a cycle. */
 active proctype idle() {
 end:	do
 	:: atomic { true -> true }
 	od
 }
 
-#define final(i) (told[i] != NONE && !provisional[i])
+#define final(i) (reported[i] != NONE && !provisional[i])
 
-/* Two nodes never tell different things for good: where they do, one has not yet heard that a drop became a keep. */
-ltl agreement { [] (final(0) && final(1) && told[0] != told[1] -> upgraded) }
+/* Final verdicts differ only while a node has not yet seen an upgrade. */
+ltl agreement { [] (final(0) && final(1) && reported[0] != reported[1] -> upgraded) }
 
-/* What was acknowledged is never undecided again, nor decided a second time, not even after it was forgotten. */
-ltl lasting { [] ((final(0) || final(1) -> decided != NONE) && decisions <= 1) }
+/* An acknowledged decision is never lost or made again, even after it expires. */
+ltl durability { [] ((final(0) || final(1) -> decided != NONE) && decisions <= 1) }
 
-/* A keep is never taken back. */
-ltl kept { [] (decided == KEEP -> [] (decided != DROP)) }
+/* A keep never becomes a drop. */
+ltl keep_is_final { [] (decided == KEEP -> [] (decided != DROP)) }
 
-/* Every node gets its answer. */
-ltl answered { <> (settled[0] && settled[1]) }
+/* Every node eventually receives a response. */
+ltl progress { <> (finished[0] && finished[1]) }

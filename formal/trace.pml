@@ -1,69 +1,69 @@
 /*
- * How the spans of one trace get from the log of ingestion to their end. Everything that moves a trace on is a process of its
- * own, so that events come in any order, fail and are tried again; what puts them in order is the state machine alone. A
- * crash may come at any time. README.md says what each part stands for in the code.
+ * Trace lifecycle from the ingestion WAL to storage. Each stage is a separate process, so events
+ * interleave, fail and are retried; only the state machine orders them. A crash can occur at any
+ * time. README.md maps the model to the code.
  */
 
-#define BATCHES   2 /* of spans of the trace, in the log of ingestion */
-#define FRAGMENTS 2 /* parts of the trace in hand: what comes after one is closed is in another */
+#define BATCHES   2 /* span batches of the trace in the WAL */
+#define FRAGMENTS 2 /* live fragments; spans that arrive after one closes start another */
 #define CRASHES   2
-#define FAILURES  2 /* of sampling and of the store, together */
+#define FAILURES  2 /* total sampling and storage failures */
 
-/* The states, and the events that lead into them. */
+/* States, named after the events that enter them. */
 #define CREATE    0
 #define SAMPLE    1
 #define PROPAGATE 2
 #define EXPORT    3
 #define TERMINATE 4
 
-/* may tells whether an event is possible: the transition function refuses all others. */
+/* allowed is the guard of the transition function. */
 #ifdef ANY_ORDER
-#define may(f, event) (state[f] < event)
+#define allowed(f, event) (state[f] < event)
 #else
-#define may(f, event) (state[f] == event - 1)
+#define allowed(f, event) (state[f] == event - 1)
 #endif
 
-/* On disk: the decision, how often the spans of a batch were accounted for, and which batches need not come again. */
+/* Durable state: the decision, how often each batch was counted, and the acknowledged batches. */
 byte decision;
-byte accounted[BATCHES];
-bool done[BATCHES];
+byte counted[BATCHES];
+bool acked[BATCHES];
 
-/* In memory. */
+/* Volatile state. */
 byte state[FRAGMENTS];
 bool closed[FRAGMENTS];
-byte heeded[FRAGMENTS]; /* the decision, as the fragment knows it */
-bool held[4]; /* by fragment and batch: its spans are in the fragment */
+byte known[FRAGMENTS]; /* the decision known to each fragment */
+bool held[4]; /* whether a fragment contains a batch */
 #define in(f, b) held[2 * (f) + b]
 #define filled(f) (in(f, 0) || in(f, 1))
 
 byte crashes, failures;
 
-inline forget(f) {
-	state[f] = CREATE; closed[f] = false; heeded[f] = 0; in(f, 0) = false; in(f, 1) = false
+inline reset(f) {
+	state[f] = CREATE; closed[f] = false; known[f] = 0; in(f, 0) = false; in(f, 1) = false
 }
 
-/* take puts a batch into the fragment that is open. A marker says that it is accounted for already. */
-inline take(b) {
+/* push adds a batch to the open fragment, unless a marker shows that it was already counted. */
+inline push(b) {
 	if
 #ifndef WITHOUT_MARKERS
-	:: accounted[b] > 0 -> done[b] = true
-	:: accounted[b] == 0 && !closed[0] -> in(0, b) = true
-	:: accounted[b] == 0 && closed[0] && !closed[1] -> in(1, b) = true
+	:: counted[b] > 0 -> acked[b] = true
+	:: counted[b] == 0 && !closed[0] -> in(0, b) = true
+	:: counted[b] == 0 && closed[0] && !closed[1] -> in(1, b) = true
 #else
 	:: !closed[0] -> in(0, b) = true
 	:: closed[0] && !closed[1] -> in(1, b) = true
 #endif
 	fi;
-#ifdef DONE_EARLY
-	done[b] = true
+#ifdef ACKNOWLEDGE_EARLY
+	acked[b] = true
 #endif
 }
 
-/* The pump pushes a batch until it is done, and again after a crash. */
-active proctype pump() {
+/* The dispatcher redelivers each batch until it is acknowledged. */
+active proctype dispatcher() {
 end:	do
-	:: atomic { !done[0] && !in(0, 0) && !in(1, 0) && !(closed[0] && closed[1]) -> take(0) }
-	:: atomic { !done[1] && !in(0, 1) && !in(1, 1) && !(closed[0] && closed[1]) -> take(1) }
+	:: atomic { !acked[0] && !in(0, 0) && !in(1, 0) && !(closed[0] && closed[1]) -> push(0) }
+	:: atomic { !acked[1] && !in(0, 1) && !in(1, 1) && !(closed[0] && closed[1]) -> push(1) }
 	od
 }
 
@@ -74,15 +74,15 @@ end:	do
 	od
 }
 
-/* fails lets an attempt come to nothing, a few times. */
+/* fails injects a bounded number of failures. */
 #define fails(f) atomic { failures < FAILURES -> failures++; giveup(f) }
-#ifdef TRY_ONCE
+#ifdef NO_RETRY
 #define giveup(f) state[f] = TERMINATE
 #else
 #define giveup(f) skip
 #endif
 
-inline ask(f) {
+inline decide(f) {
 	if
 	:: fails(f)
 	:: atomic {
@@ -91,7 +91,7 @@ inline ask(f) {
 		:: decision == 0 -> decision = 2 /* keep */
 		:: decision != 0
 		fi;
-		heeded[f] = decision;
+		known[f] = decision;
 		state[f] = SAMPLE
 	   }
 	fi
@@ -99,15 +99,15 @@ inline ask(f) {
 
 active proctype sampling() {
 end:	do
-	:: atomic { closed[0] && may(0, SAMPLE) -> ask(0) }
-	:: atomic { closed[1] && may(1, SAMPLE) -> ask(1) }
+	:: atomic { closed[0] && allowed(0, SAMPLE) -> decide(0) }
+	:: atomic { closed[1] && allowed(1, SAMPLE) -> decide(1) }
 	od
 }
 
-active proctype judge() {
+active proctype propagate() {
 end:	do
-	:: atomic { closed[0] && may(0, PROPAGATE) -> state[0] = PROPAGATE }
-	:: atomic { closed[1] && may(1, PROPAGATE) -> state[1] = PROPAGATE }
+	:: atomic { closed[0] && allowed(0, PROPAGATE) -> state[0] = PROPAGATE }
+	:: atomic { closed[1] && allowed(1, PROPAGATE) -> state[1] = PROPAGATE }
 	od
 }
 
@@ -115,9 +115,9 @@ inline commit(f) {
 	if
 	:: fails(f)
 	:: atomic {
-		assert(heeded[f] != 0 && heeded[f] == decision);
-		if :: in(f, 0) -> accounted[0]++ :: else fi;
-		if :: in(f, 1) -> accounted[1]++ :: else fi;
+		assert(known[f] != 0 && known[f] == decision);
+		if :: in(f, 0) -> counted[0]++ :: else fi;
+		if :: in(f, 1) -> counted[1]++ :: else fi;
 		state[f] = EXPORT
 	   }
 	fi
@@ -125,43 +125,43 @@ inline commit(f) {
 
 active proctype store() {
 end:	do
-	:: atomic { closed[0] && may(0, EXPORT) -> commit(0) }
-	:: atomic { closed[1] && may(1, EXPORT) -> commit(1) }
+	:: atomic { closed[0] && allowed(0, EXPORT) -> commit(0) }
+	:: atomic { closed[1] && allowed(1, EXPORT) -> commit(1) }
 	od
 }
 
 inline release(f) {
 	state[f] = TERMINATE;
-	if :: in(f, 0) -> done[0] = true :: else fi;
-	if :: in(f, 1) -> done[1] = true :: else fi;
-	forget(f)
+	if :: in(f, 0) -> acked[0] = true :: else fi;
+	if :: in(f, 1) -> acked[1] = true :: else fi;
+	reset(f)
 }
 
-active proctype accounts() {
+active proctype acknowledge() {
 end:	do
-	:: atomic { closed[0] && may(0, TERMINATE) -> release(0) }
-	:: atomic { closed[1] && may(1, TERMINATE) -> release(1) }
+	:: atomic { closed[0] && allowed(0, TERMINATE) -> release(0) }
+	:: atomic { closed[1] && allowed(1, TERMINATE) -> release(1) }
 	od
 }
 
 active proctype crash() {
 end:	do
-	:: atomic { crashes < CRASHES -> crashes++; forget(0); forget(1) }
+	:: atomic { crashes < CRASHES -> crashes++; reset(0); reset(1) }
 	od
 }
 
-/* Time goes on also when nothing happens: without it, spin would not see that something waits for ever. */
+/* idle keeps executions infinite, so that Spin detects starvation as a cycle. */
 active proctype idle() {
 end:	do
 	:: atomic { true -> true }
 	od
 }
 
-/* No span is accounted for twice. */
-ltl once { [] (accounted[0] <= 1 && accounted[1] <= 1) }
+/* No span is counted twice. */
+ltl at_most_once { [] (counted[0] <= 1 && counted[1] <= 1) }
 
-/* A batch that need not come again is accounted for. */
-ltl safe { [] ((done[0] -> accounted[0] > 0) && (done[1] -> accounted[1] > 0)) }
+/* Every acknowledged batch has been counted. */
+ltl no_loss { [] ((acked[0] -> counted[0] > 0) && (acked[1] -> counted[1] > 0)) }
 
-/* Every batch is done at last, and then no part of the trace is left. */
-ltl terminates { <> [] (done[0] && done[1] && !filled(0) && !filled(1)) }
+/* Eventually all batches are acknowledged and no live fragment remains. */
+ltl termination { <> [] (acked[0] && acked[1] && !filled(0) && !filled(1)) }
