@@ -17,6 +17,7 @@ import (
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/api"
+	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
 func halfPolicySet() *samplingv1.PolicySet {
@@ -211,6 +212,7 @@ func TestUnavailableWithoutLeader(t *testing.T) {
 }
 
 func TestRequestIsForwardedOnlyOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -221,4 +223,32 @@ func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 	defer cancel()
 	_, err = follower.client.Decide(ctx, facts(0, 1))
 	require.NoError(t, err)
+}
+
+func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	// Trial updates advance the epoch too, and are often applied in the same batch.
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	var trialEpochs sync.Map
+	wg.Go(func() {
+		for primary := v.node.Primary(); ctx.Err() == nil; {
+			in := &samplingv1.UpdateDocumentRequest{Name: document.Trial, Content: "{}", Etag: primary.Document(document.Trial).GetEtag()}
+			if result, err := primary.Change(in); err == nil {
+				trialEpochs.Store(result.Policies.GetEpoch(), true)
+			}
+		}
+	})
+	var epochs []uint64
+	for range 100 {
+		epochs = append(epochs, setPolicies(t, v.client, halfPolicySet()).GetEpoch())
+	}
+	cancel()
+	wg.Wait()
+	for _, epoch := range epochs {
+		_, found := trialEpochs.Load(epoch)
+		require.False(t, found, "the response has epoch %d of a later trial update", epoch)
+	}
 }

@@ -132,16 +132,16 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 	if err := validateChange(in); err != nil {
 		return none, err
 	}
-	response, err := s.primary.Change(in)
+	result, err := s.primary.Change(in)
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, call)
 	}
 	if err != nil {
 		return none, toStatus(err)
 	}
-	out, ok := response.(Out)
+	out, ok := result.Response.(Out)
 	if !ok {
-		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, response))
+		return none, toStatus(fmt.Errorf("request %T produced unexpected response %T", in, result.Response))
 	}
 	return out, nil
 }

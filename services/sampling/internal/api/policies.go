@@ -35,7 +35,7 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	if err := validatePolicySet(violations, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
-	err := s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+	committed, err := s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
 		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(),
 	})
 	if errors.Is(err, raftgroup.ErrNotLeader) {
@@ -44,7 +44,7 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(s.primary.FSM.Rules().Proto)}, nil
+	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(committed)}, nil
 }
 
 // UpdateTrial replaces the shadow policy set. An empty set ends the trial.
@@ -55,7 +55,7 @@ func (s *Server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequ
 	etag, err := s.primary.Document(document.Trial).GetEtag(), error(nil)
 	switch {
 	case len(in.GetPolicySet().GetPolicies()) > 0:
-		err = s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+		_, err = s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
 			Name: document.Trial, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
 		})
 	case etag != "":
@@ -72,18 +72,6 @@ func (s *Server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequ
 	return &samplingv1.UpdateTrialResponse{}, nil
 }
 
-// putPolicySet commits change with set as its content.
-func (s *Server) putPolicySet(set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (err error) {
-	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
-		return err
-	}
-	if err := validateChange(change); err != nil {
-		return err
-	}
-	_, err = s.primary.Change(change)
-	return err
-}
-
 // validatePolicySet returns the given violations together with those of set.
 func validatePolicySet(violations rpc.Violations, set *samplingv1.PolicySet) error {
 	for _, f := range policy.Validate(set) {
@@ -96,4 +84,17 @@ func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 	m = proto.CloneOf(m)
 	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Trial = 0, "", nil, nil, nil, nil
 	return m
+}
+
+// putPolicySet commits change with set as its content. It returns the policies as of that commit,
+// even if another change has followed.
+func (s *Server) putPolicySet(set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (_ *samplingv1.PolicySet, err error) {
+	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
+		return nil, err
+	}
+	if err := validateChange(change); err != nil {
+		return nil, err
+	}
+	result, err := s.primary.Change(change)
+	return result.Policies, err
 }

@@ -10,6 +10,8 @@ import (
 // ChangeResult is the result of applying a document or lease command.
 type ChangeResult struct {
 	Response proto.Message
+	// Policies is the active policy set immediately after the command. It must not be modified.
+	Policies *samplingv1.PolicySet
 	Err      error
 }
 
@@ -27,7 +29,7 @@ func (m *FSM) applyChange(term uint64, command []byte) ChangeResult {
 	defer m.mu.Unlock()
 	m.rules = r
 	m.notifyDocumentWatchers()
-	return ChangeResult{response, err}
+	return ChangeResult{response, r.Proto, err}
 }
 
 // notifyDocumentWatchers requires m.mu to be held.

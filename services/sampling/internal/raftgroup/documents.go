@@ -12,11 +12,11 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
-// Change commits a document or lease request and returns its response. Followers return
+// Change commits a document or lease request and returns its result. Followers return
 // ErrNotLeader.
-func (r *Replica) Change(request proto.Message) (proto.Message, error) {
+func (r *Replica) Change(request proto.Message) (fsm.ChangeResult, error) {
 	if !r.IsLeader() {
-		return nil, ErrNotLeader
+		return fsm.ChangeResult{}, ErrNotLeader
 	}
 	return applyChange(r.node.Load(), r.deps.Now(), request)
 }
@@ -32,7 +32,7 @@ func (r *Replica) PutDocument(name, etag, content string) (*samplingv1.Document,
 	if err != nil {
 		return nil, err
 	}
-	return got.(*samplingv1.UpdateDocumentResponse).GetDocument(), nil
+	return got.Response.(*samplingv1.UpdateDocumentResponse).GetDocument(), nil
 }
 
 // Document returns the locally applied version of a document, or nil if it does not exist.
@@ -49,18 +49,18 @@ func (r *Replica) Policies() *samplingv1.PolicySet { return r.FSM.Rules().Proto 
 
 // applyChange blocks until the request is applied locally. After an error it may still be
 // committed.
-func applyChange(node *raft.Raft, now time.Time, request proto.Message) (proto.Message, error) {
+func applyChange(node *raft.Raft, now time.Time, request proto.Message) (fsm.ChangeResult, error) {
 	command, err := document.Encode(now, request)
 	if err != nil {
-		return nil, err
+		return fsm.ChangeResult{}, err
 	}
 	f := node.Apply(command, enqueueTimeout)
 	if err := f.Error(); err != nil {
-		return nil, err
+		return fsm.ChangeResult{}, err
 	}
 	done, ok := f.Response().(fsm.ChangeResult)
 	if !ok {
-		return nil, fmt.Errorf("unexpected state machine response %T", f.Response())
+		return fsm.ChangeResult{}, fmt.Errorf("unexpected state machine response %T", f.Response())
 	}
-	return done.Response, done.Err
+	return done, done.Err
 }
