@@ -127,6 +127,7 @@ func TestAgentAppliesAndReportsConfig(t *testing.T) {
 }
 
 func TestListAgentsMergesAllVoters(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for i, v := range c.voters {
 		startCollector(t, v, "ws", byte(i+1))

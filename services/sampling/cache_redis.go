@@ -31,9 +31,10 @@ const (
 // cachedClient caches keep decisions in Redis.
 type cachedClient struct {
 	samplingv1.SamplingServiceClient
-	rdb *redis.Client
-	log *slog.Logger
-	now func() time.Time
+	rdb     *redis.Client
+	log     *slog.Logger
+	now     func() time.Time
+	timeout time.Duration
 	// pausedUntil is the Unix time in nanoseconds until which Redis is bypassed.
 	pausedUntil atomic.Int64
 }
@@ -44,7 +45,7 @@ type cachedClient struct {
 //
 // The client is safe for concurrent use. The caller retains ownership of rdb.
 func NewCachedClient(next samplingv1.SamplingServiceClient, rdb *redis.Client, log *slog.Logger) samplingv1.SamplingServiceClient {
-	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now}
+	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now, timeout: cacheTimeout}
 }
 
 // Decide calls the service and caches the decisions.
@@ -109,7 +110,7 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 		}
 		keys[i] = cachePrefix + trace.String()
 	}
-	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	values, err := c.rdb.MGet(ctx, keys...).Result()
 	if err != nil {
@@ -137,7 +138,7 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 	if len(final) == 0 || !c.usable() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	_, err := c.rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, d := range final {

@@ -24,9 +24,7 @@ func startRedis(t *testing.T, address string) (stop func()) {
 	host, port, err := net.SplitHostPort(address)
 	require.NoError(t, err)
 	server := exec.Command(testenv.Program(t, "redis-server"), "--bind", host, "--port", port, "--save", "", "--appendonly", "no", "--dir", t.TempDir())
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, server.Start())
 	stop = func() {
 		if server.ProcessState == nil {
 			_ = server.Process.Kill()
@@ -77,6 +75,7 @@ func newCacheFixture(t *testing.T, address string) *cacheFixture {
 	t.Cleanup(func() { require.NoError(t, rdb.Close()) })
 	c := &cacheFixture{live: &countingClient{SamplingServiceClient: startSingle(t, t.TempDir(), nil).client}}
 	c.cachedClient = NewCachedClient(c.live, rdb, slog.New(slog.DiscardHandler)).(*cachedClient)
+	c.rdb, c.timeout = rdb.WithTimeout(testTimeout), testTimeout // a busy machine must not look like an outage
 	begin := time.Now()
 	c.now = func() time.Time { return begin.Add(c.elapsed) }
 	return c
@@ -175,6 +174,7 @@ func TestUnresponsiveRedisPausesCache(t *testing.T) {
 	require.NoError(t, err)
 	defer listener.Close()
 	c := newCacheFixture(t, listener.Addr().String())
+	c.cachedClient = NewCachedClient(c.live, c.rdb, c.log).(*cachedClient) // use the production timeout
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err = c.Decide(ctx, facts(0, 1))

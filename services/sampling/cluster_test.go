@@ -100,6 +100,7 @@ func (c *testCluster) awaitConvergence(t *testing.T) {
 }
 
 func TestDecisionsSurviveLeaderCrash(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	first := c.leader(t)
 	setPolicies(t, c.voters[first].client, halfPolicySet())
@@ -136,6 +137,7 @@ func TestDecisionsSurviveLeaderCrash(t *testing.T) {
 }
 
 func TestLaggingVoterCatchesUpFromSnapshot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	lagging := (leader + 1) % len(c.voters)
@@ -161,6 +163,7 @@ func TestLaggingVoterCatchesUpFromSnapshot(t *testing.T) {
 }
 
 func TestFollowerForwardsWrites(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -183,6 +186,7 @@ func TestFollowerForwardsWrites(t *testing.T) {
 }
 
 func TestUndecidedLookupRequiresQuorum(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	last := c.voters[leader]
@@ -206,6 +210,7 @@ func TestUndecidedLookupRequiresQuorum(t *testing.T) {
 }
 
 func TestShutdownTransfersLeadership(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	first := c.leader(t)
 	term := c.voters[first].node.Primary().Raft().CurrentTerm()
@@ -229,6 +234,7 @@ func budgetPolicySet() *samplingv1.PolicySet {
 }
 
 func TestReportToFollowerUpdatesAllVoters(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]

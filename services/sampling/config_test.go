@@ -15,7 +15,7 @@ func TestDefaultConfigIsValid(t *testing.T) {
 
 func TestValidateListsAllErrors(t *testing.T) {
 	err := Config{
-		Raft: "here", RemoteGRPC: "5779", RemoteHTTP: "there", MaxDecisions: 0, RaftGroups: 3,
+		Raft: "no-port", RemoteGRPC: "5779", RemoteHTTP: "localhost", MaxDecisions: 0, RaftGroups: 3,
 		Voters:   map[string]string{"a": "a:0", "b": "b"},
 		Join:     []string{"c"},
 		VoterRPC: map[string]string{"a": "a", "x": "x:1"},
@@ -23,9 +23,9 @@ func TestValidateListsAllErrors(t *testing.T) {
 	require.Error(t, err)
 	require.Equal(t, []string{
 		`sampling.node must be 1 to 64 characters, got 0`,
-		`sampling.raft must be host:port, got "here"`,
+		`sampling.raft must be host:port, got "no-port"`,
 		`sampling.remote-grpc must be host:port or empty, got "5779"`,
-		`sampling.remote-http must be host:port or empty, got "there"`,
+		`sampling.remote-http must be host:port or empty, got "localhost"`,
 		`sampling.max-decisions must be between 1 and 1073741824, got 0`,
 		`sampling.retention must be between 1s and 87600h0m0s, got 0s`,
 		`sampling.raft-groups must be 1, 2, 4, 8 or 16, got 3`,
@@ -39,7 +39,8 @@ func TestValidateListsAllErrors(t *testing.T) {
 }
 
 func TestNewReportsRaftPortInUse(t *testing.T) {
-	c := newCluster(t)
-	_, err := New(c.configs[0], testDeps(t.TempDir()))
+	cfg := defaults()
+	cfg.Raft = startSingle(t, t.TempDir(), nil).node.Primary().Self().Raft
+	_, err := New(cfg, testDeps(t.TempDir()))
 	require.ErrorContains(t, err, "sampling.raft: ")
 }

@@ -147,6 +147,7 @@ func TestRejectsInvalidDocument(t *testing.T) {
 }
 
 func TestWatchDocumentsOnFollower(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
@@ -184,6 +185,7 @@ func TestWatchDocumentsOnFollower(t *testing.T) {
 }
 
 func TestLeaseSurvivesLeaderChange(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	other := c.voters[(leader+1)%len(c.voters)]

@@ -27,6 +27,7 @@ func retry[T any](t *testing.T, call func() (T, error)) T {
 }
 
 func TestDecisionsArePartitionedAcrossGroups(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, fourGroups)
 	leader := c.leader(t)
 	set := setPolicies(t, c.voters[leader].client, halfPolicySet())

@@ -146,12 +146,16 @@ func startSingle(t testing.TB, dir string, change func(*Config)) *voter {
 func (v *voter) awaitReady(t testing.TB) {
 	t.Helper()
 	require.Eventually(t, func() bool {
+		// Check Ready first: a replica elected after the loop would not be initialized yet.
+		if v.Ready() != nil {
+			return false
+		}
 		for _, r := range v.node.Replicas() {
 			if r.Raft() == nil || r.Raft().State() == raft.Leader && !r.IsLeader() {
 				return false
 			}
 		}
-		return v.Ready() == nil
+		return true
 	}, testTimeout, testTick)
 }
 

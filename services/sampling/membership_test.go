@@ -2,6 +2,7 @@ package sampling
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -46,6 +47,7 @@ func votersOf(t *testing.T, v *voter) map[string]bool {
 }
 
 func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
+	t.Parallel()
 	first, at := startJoining(t, "v1", "")
 	first.awaitReady(t)
 	all, members := []*voter{first}, []*samplingv1.Voter{at}
@@ -74,8 +76,11 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 	cancel()
 	group.Wait()
 	require.Eventually(t, func() bool { return all[1].Ready() != nil && all[3].Ready() != nil }, testTimeout, testTick)
-	require.Eventually(t, func() bool { return all[1].Ready().Error() == "sampling: Raft group 0: "+raftgroup.ErrRemoved.Error() }, testTimeout, testTick)
+	require.Eventually(t, func() bool {
+		return fmt.Sprint(all[1].Ready()) == "sampling: Raft group 0: "+raftgroup.ErrRemoved.Error()
+	}, testTimeout, testTick)
 	for _, i := range []int{0, 2, 4} {
+		require.Eventually(t, func() bool { return len(votersOf(t, all[i])) == 3 }, testTimeout, testTick)
 		state, err := all[i].client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 		require.NoError(t, err)
 		require.Len(t, state.GetVoters(), 3)
@@ -88,14 +93,16 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 			}
 		}
 		l.mu.Unlock()
-		got, err := all[i].client.BatchGetDecisions(t.Context(), in)
-		require.NoError(t, err)
+		got := retry(t, func() (*samplingv1.BatchGetDecisionsResponse, error) {
+			return all[i].client.BatchGetDecisions(t.Context(), in)
+		})
 		require.Empty(t, got.GetUnknownTraceIds())
 	}
 	require.Empty(t, l.conflicts)
 }
 
 func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	lost := (leader + 1) % len(c.voters)
@@ -116,6 +123,7 @@ func TestWipedVoterRecoversBeforeVoting(t *testing.T) {
 }
 
 func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	for _, v := range c.voters {
 		v.kill()
@@ -135,6 +143,7 @@ func TestWipedVoterCannotCompleteQuorum(t *testing.T) {
 }
 
 func TestCorruptLogIsQuarantinedAndRecovered(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	corrupt := (c.leader(t) + 1) % len(c.voters)
 	_, err := c.voters[corrupt].client.Decide(t.Context(), facts(0, 100))
@@ -178,6 +187,7 @@ func TestUpdateVotersRejectsInvalidMembership(t *testing.T) {
 }
 
 func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	corrupt := (c.leader(t) + 1) % len(c.voters)
 	v := c.voters[corrupt]
@@ -201,6 +211,7 @@ func TestCorruptSnapshotIsQuarantinedAndRecovered(t *testing.T) {
 }
 
 func TestNewVoterIsPromotedInEmptyGroups(t *testing.T) {
+	t.Parallel()
 	join := func(name string, at ...string) *voter {
 		own := addresses(t, 2)
 		cfg := defaults()

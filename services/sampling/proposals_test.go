@@ -76,6 +76,7 @@ func TestLateSpanFollowsDecision(t *testing.T) {
 }
 
 func TestBatchLookupOnEveryVoter(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	propose(t, c.voters[(c.leader(t)+1)%len(c.voters)].client, proposals(0, 2000, drop))
 	propose(t, c.voters[c.leader(t)].client, proposals(2000, 2000, keep))

@@ -68,7 +68,7 @@ func TestLeadershipRebalancesAfterRestart(t *testing.T) {
 	})
 }
 
-func TestUnhealthyVoterGetsNoLeadership(t *testing.T) {
+func TestIntegrationUnhealthyVoterGetsNoLeadership(t *testing.T) {
 	for name, fault := range map[string]func(*simMachine, bool){
 		"slow disk": func(m *simMachine, on bool) { m.slow.Store(on) },
 		"isolated":  func(m *simMachine, on bool) { m.cluster.isolate(m, on) },

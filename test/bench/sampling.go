@@ -68,7 +68,7 @@ func (e *election) weigh(ctx context.Context, c *voters) error {
 	for _, v := range c.all {
 		var decisions, bytes float64
 		if err := scrape(ctx, v.admin, map[string]*float64{
-			"triflow_sampling_decisions_remembered": &decisions, "triflow_sampling_decisions_memory_bytes": &bytes,
+			"triflow_sampling_decisions_retained": &decisions, "triflow_sampling_decisions_memory_bytes": &bytes,
 		}); err != nil {
 			return err
 		}

@@ -37,11 +37,11 @@ func (n *Node) Partition(traces []id.Trace, fn func(r *raftgroup.Replica, indexe
 // forEach calls fn concurrently for every replica and returns the first error in group order.
 func (n *Node) forEach(fn func(r *raftgroup.Replica) error) error {
 	errs := make([]error, len(n.replicas))
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, r := range n.replicas {
-		group.Go(func() { errs[i] = fn(r) })
+		wg.Go(func() { errs[i] = fn(r) })
 	}
-	group.Wait()
+	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
 			return err

@@ -35,7 +35,7 @@ func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign fun
 			continue
 		}
 		r.deps.Log.Info("leader process exited", "raft_group", r.Group, "leader", id)
-		for turns := (rank + r.Group) % len(list); sleep(ctx, time.Duration(turns)*campaignStagger); turns = len(list) {
+		for slots := (rank + r.Group) % len(list); sleep(ctx, time.Duration(slots)*campaignStagger); slots = len(list) {
 			if current, _ := node.LeaderWithID(); current != "" && current != leader {
 				break
 			}

@@ -141,12 +141,12 @@ func (r *Replica) Run(ctx context.Context) error {
 	r.offline.Store(nil)
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
-	var group sync.WaitGroup
-	group.Go(func() { r.watchLeadership(work, node) })
-	group.Go(func() { r.maintainMembership(work, node) })
-	group.Go(func() { r.watchLeader(work, node, campaign) })
+	var wg sync.WaitGroup
+	wg.Go(func() { r.watchLeadership(work, node) })
+	wg.Go(func() { r.maintainMembership(work, node) })
+	wg.Go(func() { r.watchLeader(work, node, campaign) })
 	for range committers {
-		group.Go(func() { r.runCommitter(work, node) })
+		wg.Go(func() { r.runCommitter(work, node) })
 	}
 	select {
 	case <-ctx.Done():
@@ -161,7 +161,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		return errors.Join(node.Shutdown().Error(), c.close())
 	})
 	stop()
-	group.Wait()
+	wg.Wait()
 	return errors.Join(c.guard.failure(), err)
 }
 

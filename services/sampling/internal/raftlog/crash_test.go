@@ -119,7 +119,7 @@ func editFile(t *testing.T, fs vfs.FS, name string) ([]byte, func([]byte)) {
 	}
 }
 
-func TestBitFlipIsRepairedOrDetected(t *testing.T) {
+func TestIntegrationBitFlipIsRepairedOrDetected(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs)
 	require.NoError(t, s.SetUint64([]byte("term"), 3))

@@ -87,7 +87,11 @@ func TestOpenTelemetrySamplerFollowsStrategy(t *testing.T) {
 	require.InDelta(t, 1000, sampled("cart", "list"), 200)
 	require.Equal(t, 4000, sampled("cart", "pay"))
 	require.Zero(t, sampled("cart", "other"))
-	require.InDelta(t, 5, sampled("limited", "x"), 1)
+	// The rate limiter starts with 5 tokens and refills in real time.
+	start := time.Now()
+	limited := sampled("limited", "x")
+	require.GreaterOrEqual(t, limited, 4)
+	require.LessOrEqual(t, limited, 6+int(5*time.Since(start).Seconds()))
 }
 
 func TestStrategyOverGRPC(t *testing.T) {
@@ -142,7 +146,7 @@ func TestHTTPRequestValidation(t *testing.T) {
 		{"GET", "/sampling?service=a", 200, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":1}}` + "\n"},
 		{"GET", "/?service=a", 200, `{"strategyType":"PROBABILISTIC","probabilisticSampling":{"samplingRate":1}}` + "\n"},
 		{"GET", "/sampling", 400, "exactly one service parameter is required, got 0\n"},
-		{"GET", "exactly one service parameter is required, got 2\n", 400, "service: 2 values, want 1\n"},
+		{"GET", "/sampling?service=a&service=b", 400, "exactly one service parameter is required, got 2\n"},
 		{"POST", "/sampling?service=a", 405, "method must be GET, got POST\n"},
 	} {
 		code, body := request(c.method, c.path)
