@@ -136,8 +136,13 @@ func awaitRecovery(ctx context.Context, clients []*client) (time.Duration, error
 	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	began := time.Now()
-	for _, c := range clients {
-		for want := c.done.Load() + recoveryCalls; c.done.Load() < want; {
+	// Fix all targets first, so that the waits overlap instead of adding up.
+	want := make([]int64, len(clients))
+	for i, c := range clients {
+		want[i] = c.done.Load() + recoveryCalls
+	}
+	for i, c := range clients {
+		for c.done.Load() < want[i] {
 			if wait(ctx, pollInterval) != nil {
 				return 0, fmt.Errorf("client %d did not recover within %v of the last fault: %w", c.number, recoveryTimeout, *c.latest.Load())
 			}
