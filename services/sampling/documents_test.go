@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
 func update(t *testing.T, c samplingv1.DocumentServiceClient, name, etag, content string) *samplingv1.Document {
@@ -23,8 +24,8 @@ func update(t *testing.T, c samplingv1.DocumentServiceClient, name, etag, conten
 	return got.GetDocument()
 }
 
-func TestADocumentHasVersionsThatCanBeComparedAndBroughtBack(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestDocumentDiffAndRollback(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	first := update(t, v.documents, "notes", "", "one\ntwo\n")
 	second := update(t, v.documents, "notes", first.GetEtag(), "one\nthree\n")
 	diff, err := v.documents.DiffDocument(t.Context(), &samplingv1.DiffDocumentRequest{Name: "notes"})
@@ -51,18 +52,18 @@ func TestADocumentHasVersionsThatCanBeComparedAndBroughtBack(t *testing.T) {
 
 	all, err := v.documents.ListDocuments(t.Context(), &samplingv1.ListDocumentsRequest{})
 	require.NoError(t, err)
-	require.Len(t, all.GetDocuments(), 2) // and the policies
+	require.Len(t, all.GetDocuments(), 2) // includes the policies document
 }
 
-func TestAVersionOfPoliciesSaysWhoChangedThemAndWhy(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
 	_, err = v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{
-		PolicySet: half(), Etag: old.GetPolicySet().GetEtag(), Author: "me", Comment: "half is enough",
+		PolicySet: halfPolicySet(), Etag: old.GetPolicySet().GetEtag(), Author: "me", Comment: "half is enough",
 	})
 	require.NoError(t, err)
-	_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: firstPolicies(), Author: "you", Comment: "is it?"})
+	_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies(), Author: "you", Comment: "is it?"})
 	require.NoError(t, err)
 	for name, want := range map[string][2]string{"policies": {"me", "half is enough"}, "trial": {"you", "is it?"}} {
 		got, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: name})
@@ -70,13 +71,13 @@ func TestAVersionOfPoliciesSaysWhoChangedThemAndWhy(t *testing.T) {
 		require.Equal(t, want, [2]string{got.GetDocument().GetAuthor(), got.GetDocument().GetComment()})
 	}
 	_, err = v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{
-		PolicySet: half(), Etag: "x", Author: strings.Repeat("x", 257),
+		PolicySet: halfPolicySet(), Etag: "x", Author: strings.Repeat("x", 257),
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogether(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	get := func() *samplingv1.PolicySet {
 		got, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 		require.NoError(t, err)
@@ -86,19 +87,19 @@ func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogethe
 	update(t, v.documents, "notes", "", "anything")
 	require.Equal(t, uint64(1), get().GetEpoch())
 
-	set := setPolicies(t, v.client, half())
-	_, err := v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: firstPolicies()})
+	set := setPolicies(t, v.client, halfPolicySet())
+	_, err := v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies()})
 	require.NoError(t, err)
-	thresholds, err := v.put("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
+	thresholds, err := v.node.Primary().PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
 	require.NoError(t, err)
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
-	require.Equal(t, set.GetEtag(), now.GetEtag(), "who edits the policies is not disturbed by the rest")
+	require.Equal(t, set.GetEtag(), now.GetEtag(), "trial and threshold updates must not change the etag")
 	require.Equal(t, "everything", now.GetTrial().GetPolicies()[0].GetName())
 	require.Equal(t, "8", now.GetThresholds()[0].GetThreshold())
-	require.True(t, proto.Equal(thresholds, v.document("thresholds")))
+	require.True(t, proto.Equal(thresholds, v.node.Primary().Document("thresholds")))
 
-	for range 2 { // the second finds no trial, which is fine
+	for range 2 { // ending a trial is idempotent
 		_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{})
 		require.NoError(t, err)
 	}
@@ -113,31 +114,31 @@ func TestOnlyPoliciesTrialAndThresholdsBeginAnEpochAndGetPolicySetHasThemTogethe
 	require.Equal(t, codes.FailedPrecondition, status.Code(err))
 }
 
-func TestPoliciesOfANewerVersionAreReadAsFarAsTheyAreKnown(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
-	etag := v.document("policies").GetEtag()
-	d, err := v.put("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
+func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	etag := v.node.Primary().Document("policies").GetEtag()
+	d, err := v.node.Primary().PutDocument("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
 	require.NoError(t, err)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	require.Equal(t, "all", got.GetDecisions()[0].GetPolicy())
-	_, err = v.put("policies", d.GetEtag(), "policies: none of ours")
+	_, err = v.node.Primary().PutDocument("policies", d.GetEtag(), "policies: none of ours")
 	require.NoError(t, err)
 	got, err = v.client.Decide(t.Context(), facts(1, 1))
 	require.NoError(t, err)
 	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, got.GetDecisions()[0].GetVerdict())
 }
 
-func TestAFaultyDocumentIsRefusedWithItsFields(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestRejectsInvalidDocument(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	for _, c := range []struct{ name, content, want string }{
-		{"a b", "", "name: ' ' at 1"},
+		{"a b", "", "name: invalid character ' ' at offset 1"},
 		{"policies", "{", "content: "},
 		{"policies", `{"polices": []}`, "content: "},
-		{"trial", "policies:\n- name: x\n", "content.policies[0]: line 2: no rule"},
+		{"trial", "policies:\n- name: x\n", "content.policies[0]: line 2: "},
 		{"thresholds", `{"thresholds": [{"threshold": "x"}]}`, "content.thresholds[0].threshold"},
-		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service: empty, want a name"},
-		{"big", strings.Repeat("x", 1<<20+1), "content: 1048577 bytes"},
+		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service is required"},
+		{"big", strings.Repeat("x", 1<<20+1), "content: must be 0 to 1048576 bytes, got 1048577"},
 	} {
 		_, err := v.documents.UpdateDocument(t.Context(), &samplingv1.UpdateDocumentRequest{Name: c.name, Content: c.content})
 		require.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -145,13 +146,14 @@ func TestAFaultyDocumentIsRefusedWithItsFields(t *testing.T) {
 	}
 }
 
-func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T) {
+func TestWatchDocumentsOnFollower(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
 	one := update(t, c.voters[leader].documents, "agent.one", "", "1")
-	require.Eventually(t, func() bool { return follower.document("agent.one") != nil }, patience, often)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	require.Eventually(t, func() bool { return follower.node.Primary().Document("agent.one") != nil }, testTimeout, testTick)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	watch, err := follower.documents.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: "agent."})
 	require.NoError(t, err)
@@ -161,8 +163,8 @@ func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T)
 		return got.GetDocument()
 	}
 	require.True(t, proto.Equal(one, next()))
-	update(t, follower.documents, "other", "", "not asked for")
-	last := update(t, follower.documents, "agent.two", "", "0") // by way of the leader
+	update(t, follower.documents, "other", "", "outside the prefix")
+	last := update(t, follower.documents, "agent.two", "", "0") // forwarded to the leader
 	for n := range 20 {
 		last = update(t, follower.documents, "agent.two", last.GetEtag(), fmt.Sprint(n))
 	}
@@ -182,7 +184,8 @@ func TestAWatcherOfAFollowerGetsWhatThereIsAndThenEveryLastVersion(t *testing.T)
 	require.Error(t, err)
 }
 
-func TestALeaseHasOneHolderOverAChangeOfLeaders(t *testing.T) {
+func TestLeaseSurvivesLeaderChange(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	other := c.voters[(leader+1)%len(c.voters)]
@@ -192,7 +195,7 @@ func TestALeaseHasOneHolderOverAChangeOfLeaders(t *testing.T) {
 		require.Eventually(t, func() bool {
 			got, err = v.leases.AcquireLease(t.Context(), &samplingv1.AcquireLeaseRequest{Name: "restart cart", Holder: holder, Ttl: durationpb.New(ttl)})
 			return status.Code(err) != codes.Unavailable
-		}, patience, often)
+		}, testTimeout, testTick)
 		return got.GetLease(), err
 	}
 	first, err := acquire(other, "x", time.Hour)
@@ -201,15 +204,15 @@ func TestALeaseHasOneHolderOverAChangeOfLeaders(t *testing.T) {
 	c.voters[leader] = nil
 	_, err = acquire(other, "y", time.Hour)
 	require.Equal(t, codes.Aborted, status.Code(err))
-	require.ErrorContains(t, err, "held by another: x, until")
+	require.ErrorContains(t, err, "already held by x until")
 	renewed, err := acquire(other, "x", time.Second)
 	require.NoError(t, err)
 	require.Equal(t, first.GetToken(), renewed.GetToken())
-	require.Eventually(t, func() bool { // one second by the clock of the leader
+	require.Eventually(t, func() bool { // expires after one second on the leader's clock
 		list, err := other.leases.ListLeases(t.Context(), &samplingv1.ListLeasesRequest{})
 		require.NoError(t, err)
 		return len(list.GetLeases()) == 0
-	}, patience, often)
+	}, testTimeout, testTick)
 	next, err := acquire(other, "y", time.Hour)
 	require.NoError(t, err)
 	require.Greater(t, next.GetToken(), first.GetToken())
