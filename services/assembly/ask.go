@@ -10,9 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/breaker"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // patience is how long a peer may take longer than this process to answer the same question, and deletePatience the same for deleting.

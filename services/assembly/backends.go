@@ -10,9 +10,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/export"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 // forwardName is the destination that the flags alone describe.

@@ -11,17 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
-
 	"google.golang.org/protobuf/types/known/durationpb"
-
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 const (

@@ -6,10 +6,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/skew"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // clockTraces is how many traces of those that close together are looked at for what they tell of clocks and of the quality of data. Few

@@ -13,11 +13,10 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"pgregory.net/rapid"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 // log is the durable log of a sender of batches: what is not done is pushed again after a crash of the receiver.

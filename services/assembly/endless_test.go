@@ -10,10 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
-	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
 // endless sends spans of one trace that has no end, so many a batch.

@@ -3,10 +3,9 @@ package assembly
 import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/occupancy"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // operationLoads tells how busy each operation was.

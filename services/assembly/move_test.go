@@ -8,10 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
-	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
 // elsewhere starts another service, with a store of its own and the same voter.

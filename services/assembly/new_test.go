@@ -10,10 +10,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
 
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 func TestAServiceOnARealDiskGoesOnWhereItEnded(t *testing.T) {

@@ -14,9 +14,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/breaker"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // Members are the processes of a service. Its method may be called by many goroutines.

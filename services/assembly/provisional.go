@@ -102,7 +102,7 @@ func together(waiting []Provisional) (all []*samplingv1.Proposals, err error) {
 		if err := proto.Unmarshal(w.Proposal, one); err != nil {
 			return nil, fmt.Errorf("read provisional decision on trace %s: %w", w.Trace, err)
 		}
-		of := alike{max(one.GetEpoch(), 1), one.GetKind()} // an earlier version could write 0
+		of := alike{one.GetEpoch(), one.GetKind()}
 		q := proposals[of]
 		if q == nil {
 			q = &samplingv1.Proposals{Epoch: of.epoch, Kind: of.kind}

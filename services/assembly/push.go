@@ -7,12 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/tree"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 

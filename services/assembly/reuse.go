@@ -10,10 +10,9 @@ import (
 	"slices"
 	"time"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/trace/tree"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 

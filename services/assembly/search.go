@@ -8,10 +8,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // openListed is how many open traces all pages of a search together list: each goes into the cursor with 8 bytes.

@@ -12,12 +12,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 // Register adds AssemblyService and StoreService to r, and PeerService if there are other processes.

@@ -5,9 +5,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/rpc"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 func (v *server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {

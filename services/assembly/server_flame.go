@@ -8,10 +8,9 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/flame"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 func (v *server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGraphRequest) (*assemblyv1.GetFlameGraphResponse, error) {

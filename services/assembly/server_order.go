@@ -6,14 +6,13 @@ import (
 	"iter"
 	"slices"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/order"
 	"github.com/triflow/triflow/pkg/trace/tree"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 func (v *server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecutionOrderRequest) (*assemblyv1.GetExecutionOrderResponse, error) {

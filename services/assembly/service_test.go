@@ -16,12 +16,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
-	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/id"
 )
 
 func (b *bench) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {

@@ -5,11 +5,10 @@ import (
 	"errors"
 	"time"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/groupby"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 

@@ -50,14 +50,12 @@ func (b *brief) read(start int64, value []byte) error {
 		b.groups = append(b.groups, briefGroup{r.text(), r.text(), r.flag()})
 	}
 	b.more = r.flag()
-	if version > 1 {
-		for n := r.uvarint(); n > 0 && !r.bad; n-- {
-			b.tenants = append(b.tenants, r.text())
-		}
-		b.outline = r.text()
+	for n := r.uvarint(); n > 0 && !r.bad; n-- {
+		b.tenants = append(b.tenants, r.text())
 	}
+	b.outline = r.text()
 	b.weight = max(b.weight, 1)
-	if r.bad || len(b.places) == 0 || version == 0 || version > rowVersion {
+	if r.bad || len(b.places) == 0 || version != rowVersion {
 		return errRow
 	}
 	return nil

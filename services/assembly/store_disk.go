@@ -87,9 +87,6 @@ func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans cannot be read", "error", d) },
 		}, end, loose)
 	}
-	if err == nil {
-		err = s.upgrade()
-	}
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}

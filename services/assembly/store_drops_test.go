@@ -1,11 +1,9 @@
 package assembly
 
 import (
-	"encoding/binary"
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
@@ -54,28 +52,6 @@ func TestTheDropsOfManyCommitsAreKnownForAnHourAndThenForgotten(t *testing.T) {
 		}))
 	}
 	require.NoError(t, s.Close())
-}
-
-func TestDropsOfTheLayoutBeforeAreTakenOver(t *testing.T) {
-	disk := vfs.NewMem()
-	db, err := pebble.Open("traces", &pebble.Options{FS: disk})
-	require.NoError(t, err)
-	for i := range 20 {
-		trace := traceOf(uint64(i + 1))
-		key := append(binary.BigEndian.AppendUint64([]byte{'d'}, hourOf(t0())-uint64(i%2)), trace[:]...)
-		require.NoError(t, db.Set(key, nil, pebble.Sync))
-	}
-	require.NoError(t, db.Close())
-	for range 2 {
-		s, err := openDisk(disk, "traces", diskOptions{})
-		require.NoError(t, err)
-		knowsDrops(t, s, 20, t0())
-		require.NoError(t, each(s.db, []byte{oldDropped}, func(key, _ []byte) error {
-			require.Fail(t, "left over", "%q", key)
-			return nil
-		}))
-		require.NoError(t, s.Close())
-	}
 }
 
 // BenchmarkDropped looks up traces among as many drops as an hour has at 2,800 a second.

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // pieces makes what the archive stores of fragments, in memory that is used again.
@@ -65,8 +64,6 @@ func (p *pieces) add(f *Fragment, earlier []Spans) error {
 // spansVersion is the first byte of a piece:
 //
 //	version, standing, number of arrivals, arrivals × (spans, time, tenant), spans as an OTLP request
-//
-// Version 1 had no tenants, and version 2 no standing.
 const spansVersion = 3
 
 // standing tells how a piece stands to the earlier ones of its trace.
@@ -100,18 +97,14 @@ func appendSpans(dst []byte, spans *Spans, to standing) []byte {
 
 // parseSpans reads what appendSpans writes. The request is part of b.
 func parseSpans(b []byte) (spans Spans, to standing, err error) {
-	if len(b) == 0 || b[0] == 0 || b[0] > spansVersion {
+	if len(b) == 0 || b[0] != spansVersion {
 		return Spans{}, 0, errors.New("stored spans have an unknown version")
 	}
 	r := reader{b: b[1:]}
-	if b[0] > 2 {
-		to = standing(r.flags())
-	}
+	to = standing(r.flags())
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
 		a := Arrival{Spans: r.uvarint(), Time: r.varint()}
-		if b[0] > 1 {
-			a.Tenant = string(r.text())
-		}
+		a.Tenant = string(r.text())
 		spans.Arrivals = append(spans.Arrivals, a)
 	}
 	if r.bad {
@@ -122,7 +115,9 @@ func parseSpans(b []byte) (spans Spans, to standing, err error) {
 }
 
 // isWhole tells that a piece has all spans of its trace up to then.
-func isWhole(b []byte) bool { return len(b) > 1 && b[0] > 2 && standing(b[1]) == startsAnew }
+func isWhole(b []byte) bool {
+	return len(b) > 1 && b[0] == spansVersion && standing(b[1]) == startsAnew
+}
 
 // readLoose gives the pieces that do not fill a block.
 func (s *diskStore) readLoose() (all []blockstore.Piece, err error) {

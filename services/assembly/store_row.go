@@ -19,8 +19,6 @@ var errRow = errors.New("row is damaged")
 // rowVersion is the first byte of a row on disk:
 //
 //	version, length of the summary, summary, groups × (service, operation, failed), more, tenants, outline
-//
-// Version 1 ended with more.
 const rowVersion = 2
 
 // appendRow writes a row.
@@ -44,7 +42,7 @@ func appendRow(dst []byte, r *Row) ([]byte, error) {
 
 // parseRow reads a row; it keeps nothing of b.
 func parseRow(b []byte) (*Row, error) {
-	if len(b) == 0 || b[0] == 0 || b[0] > rowVersion {
+	if len(b) == 0 || b[0] != rowVersion {
 		return nil, errRow
 	}
 	r := reader{b: b[1:]}
@@ -60,12 +58,10 @@ func parseRow(b []byte) (*Row, error) {
 		row.Groups = append(row.Groups, Group{Service: string(r.text()), Operation: string(r.text()), Failed: r.flag()})
 	}
 	row.More = r.flag()
-	if b[0] > 1 {
-		for n := r.uvarint(); n > 0 && !r.bad; n-- {
-			row.Tenants = append(row.Tenants, string(r.text()))
-		}
-		row.Outline = slices.Clone(r.text())
+	for n := r.uvarint(); n > 0 && !r.bad; n-- {
+		row.Tenants = append(row.Tenants, string(r.text()))
 	}
+	row.Outline = slices.Clone(r.text())
 	if r.bad {
 		return nil, errRow
 	}

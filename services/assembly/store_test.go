@@ -14,10 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
-	"github.com/triflow/triflow/pkg/id"
 )
 
 func TestTheDiskIsAStore(t *testing.T) {

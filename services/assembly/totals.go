@@ -11,9 +11,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-
 	"github.com/triflow/triflow/pkg/trace/tree"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 

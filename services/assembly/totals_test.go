@@ -13,9 +13,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 	"google.golang.org/grpc"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // WriteMetrics keeps metrics as anomaly does, if there is a store.

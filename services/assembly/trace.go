@@ -5,10 +5,9 @@ import (
 	"math"
 	"time"
 
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
