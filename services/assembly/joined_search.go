@@ -96,7 +96,7 @@ func mergePages(pages []Page, limit int) Page {
 	end := ""
 	for _, p := range pages {
 		for _, row := range p.Rows {
-			all = append(all, marked{placeOf(row.placed().Position), row})
+			all = append(all, marked{placeOf(row.position()), row})
 		}
 		if p.Cursor != "" && (end == "" || p.Cursor < end) {
 			end = p.Cursor
@@ -118,13 +118,13 @@ func mergePages(pages []Page, limit int) Page {
 
 // searchOpen gives the first undecided traces that a page may list, at most limit, and whether there may be more than were looked at. A trace that
 // lies at several processes stands where the latest of the parts that fit is, so that no page passes over it.
-func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open []placed, more bool, err error) {
+func (s *Service) searchOpen(ctx context.Context, q Query) (open []*Row, more bool, err error) {
 	var found []blockstore.Position
 	others, err := ask(ctx, s.peers, patience, func() error {
-		found, more = s.openHere(&q, from)
+		found, more = s.findOpen(&q)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchOpenResponse, error) {
-		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: q.request(), Cursor: []byte(from.cursor())})
+		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: q.request()})
 	})
 	if err != nil {
 		return nil, false, err
@@ -137,20 +137,18 @@ func (s *Service) searchOpen(ctx context.Context, q Query, from *listing) (open 
 		}
 		more = more || o.GetMore()
 	}
-	read := s.openRows
+	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
+	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return placeOf(at) <= q.Cursor })
 	if len(others) > 0 {
-		found = newestFirst(found)
-		read = func(found []blockstore.Position, limit int) ([]placed, error) {
-			return s.openWholes(ctx, &q, found, limit)
-		}
+		open, err = s.openWholes(ctx, &q, found, q.Limit+1)
+	} else {
+		open, err = s.openRows(found, q.Limit+1)
 	}
-	room := max(openListed-len(from.listed), 0)
-	open, err = read(found, min(room, q.Limit+1))
-	return open, more || len(found) > room && room <= q.Limit, err
+	return open, more, err
 }
 
 // openWholes is openRows for traces of which others have parts. What fits in part has to fit as a whole too.
-func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []placed, err error) {
+func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
@@ -170,7 +168,8 @@ func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.P
 			if fits, err := whole.fits(q); err != nil {
 				return nil, err
 			} else if fits {
-				rows = append(rows, placed{some[i], whole.row})
+				whole.row.at = some[i]
+				rows = append(rows, whole.row)
 			}
 		}
 	}
@@ -246,7 +245,7 @@ func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64
 			return nil, nil
 		}
 	}
-	all[0].row.at = part.placed().Position
+	all[0].row.at = part.position()
 	return all[0].row, nil
 }
 

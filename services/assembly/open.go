@@ -195,28 +195,12 @@ func newestFirst(found []blockstore.Position) []blockstore.Position {
 	})
 }
 
-// placed is a row with its place in a search.
-type placed struct {
-	blockstore.Position
-	row *Row
-}
-
-func (p placed) compare(o placed) int {
-	switch {
-	case p.Before(o.Position):
-		return -1
-	case o.Before(p.Position):
-		return 1
+// Position returns the sort key of the trace in search results.
+func (r *Row) position() blockstore.Position {
+	if r.at != (blockstore.Position{}) {
+		return r.at
 	}
-	return 0
-}
-
-func (r *Row) placed() placed {
-	at := r.at
-	if at == (blockstore.Position{}) {
-		at = blockstore.Position{Start: r.start().UnixNano(), ID: r.trace()}
-	}
-	return placed{at, r}
+	return blockstore.Position{Start: r.start().UnixNano(), ID: r.trace()}
 }
 
 // openAtOnce is how many open traces a search has in memory with their spans.
@@ -224,7 +208,7 @@ const openAtOnce = 20
 
 // openRows gives the rows of undecided traces, in their order, until there are so many. Those of which something is stored are found
 // there.
-func (s *Service) openRows(found []blockstore.Position, limit int) (rows []placed, err error) {
+func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
@@ -247,7 +231,8 @@ func (s *Service) openRows(found []blockstore.Position, limit int) (rows []place
 				return nil, err
 			}
 			s.noteClocks(r.row, nil, r.pic, s.deps.Now())
-			rows = append(rows, placed{places[i], r.row})
+			r.row.at = places[i]
+			rows = append(rows, r.row)
 		}
 	}
 	return rows[:min(len(rows), limit)], nil

@@ -327,11 +327,11 @@ func TestAPageEndsWhereAStoreHasStoppedLooking(t *testing.T) {
 	row := func(trace uint64) *Row {
 		return &Row{Summary: &assemblyv1.TraceSummary{TraceId: traceOf(trace).String(), StartTime: timestamppb.New(t0().Add(time.Duration(trace)))}}
 	}
-	one, other := Page{Rows: []*Row{row(9), row(7), row(3)}}, Page{Rows: []*Row{row(8)}, Cursor: placeOf(row(5).placed().Position)}
+	one, other := Page{Rows: []*Row{row(9), row(7), row(3)}}, Page{Rows: []*Row{row(8)}, Cursor: placeOf(row(5).position())}
 	for limit, want := range map[int]struct {
 		traces []uint64
 		cursor string
-	}{9: {[]uint64{9, 8, 7}, placeOf(row(5).placed().Position)}, 2: {[]uint64{9, 8}, placeOf(row(8).placed().Position)}} {
+	}{9: {[]uint64{9, 8, 7}, placeOf(row(5).position())}, 2: {[]uint64{9, 8}, placeOf(row(8).position())}} {
 		page := mergePages([]Page{one, other}, limit)
 		require.Equal(t, want.traces, tracesOf(page))
 		require.Equal(t, want.cursor, page.Cursor)

@@ -109,7 +109,7 @@ func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testin
 				open = nil
 			}
 		}
-		late := uint64(100)
+		late, moved := uint64(100), make(map[uint64]bool)
 		pages := b.follow(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
 			for range draw("changes", 2) {
 				switch change := draw("change", 2); {
@@ -118,7 +118,9 @@ func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testin
 					open = nil // what comes now amends them, and may move what was listed
 				case change == 1 && len(open) > 0: // a span that is earlier than those that came
 					late++
-					push(from("edge", span(rapid.SampledFrom(open).Draw(t, "trace"), late, 0, "early", serving, -draw("by", 5)*1000, 100)))
+					n := rapid.SampledFrom(open).Draw(t, "trace")
+					moved[n] = true
+					push(from("edge", span(n, late, 0, "early", serving, -draw("by", 5)*1000, 100)))
 				default:
 					late++
 					push(shopAt(late, draw("start", 5)*1000)...)
@@ -126,27 +128,31 @@ func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testin
 			}
 		})
 		found := listed(pages...)
+		require.Subset(t, found, want)
+		// Only a trace whose start time changed may be listed again.
+		found = slices.DeleteFunc(found, func(n uint64) bool { return moved[n] })
 		once := slices.Compact(slices.Sorted(slices.Values(found)))
 		require.Len(t, found, len(once), "listed twice: %v", found)
-		require.Subset(t, once, want)
 	})
 }
 
 func TestASearchTellsWhenItHasNotListedAllOpenTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
+	const traces = 501
 	var spans []*tracev1.Span
-	for n := range uint64(openListed + 1) {
+	for n := range uint64(traces) {
 		spans = append(spans, span(n+1, 1, 0, "GET /", serving, int(n), int(n)+1))
 	}
 	b.push(1, from("front", spans...))
 	pages := b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})
 	found := listed(pages...)
-	require.Len(t, found, openListed)
-	require.Equal(t, uint64(openListed+1), found[0])
-	require.True(t, pages[len(pages)-1].GetMoreOpen())
+	require.Len(t, found, traces)
+	require.Equal(t, uint64(traces), found[0])
+	require.False(t, pages[len(pages)-1].GetMoreOpen())
+	require.Len(t, pages[1].GetNextPageToken(), len(pages[0].GetNextPageToken()), "page tokens must not grow")
 	b.wait(3 * time.Second)
-	require.Len(t, listed(b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), openListed+1)
+	require.Len(t, listed(b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
 }
 
 func TestASearchLooksIntoTheOpenTracesThatCameLast(t *testing.T) {
@@ -169,7 +175,7 @@ func TestASearchLooksIntoTheOpenTracesThatCameLast(t *testing.T) {
 
 func TestACursorOfAnotherShapeIsRefused(t *testing.T) {
 	for _, cursor := range []string{"x", string(make([]byte, cursorPlace+7))} {
-		_, err := readListing(cursor)
-		require.ErrorContains(t, err, "want 24 and 8 for each open trace")
+		_, err := parseCursor(cursor)
+		require.ErrorContains(t, err, "must be 24 bytes")
 	}
 }

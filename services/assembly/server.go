@@ -43,11 +43,14 @@ func (v *server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesR
 	if err := faults.Err(); err != nil {
 		return nil, err
 	}
-	search := v.service.search
+	var found Page
+	var more bool
+	var err error
 	if req.GetSettledOnly() {
-		search = v.service.searchSettled
+		found, err = v.service.searchStored(ctx, q)
+	} else {
+		found, more, err = v.service.search(ctx, q)
 	}
-	found, more, err := search(ctx, q)
 	if err != nil {
 		return nil, failure(err)
 	}

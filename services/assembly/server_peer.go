@@ -148,12 +148,10 @@ func (v *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsReq
 
 func (v *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenRequest) (*assemblyv1.SearchOpenResponse, error) {
 	q, faults := query(req.GetTraces())
-	from, err := readListing(string(req.GetCursor()))
-	faults.Check("cursor", err)
 	if err := faults.Err(); err != nil {
 		return nil, err
 	}
-	found, more := v.service.openHere(&q, &from)
+	found, more := v.service.findOpen(&q)
 	resp := &assemblyv1.SearchOpenResponse{Node: v.service.peers.node, More: more}
 	for _, at := range found {
 		resp.Places = append(resp.Places, &assemblyv1.OpenPlace{TraceId: at.ID[:], Start: at.Start})

@@ -2,14 +2,12 @@ package assembly
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
@@ -71,13 +69,9 @@ func (q *Query) within() (blockstore.Query, error) {
 	if !q.Until.IsZero() {
 		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
 	}
-	if q.Cursor != "" {
-		if len(q.Cursor) != cursorPlace {
-			return in, fmt.Errorf("search: cursor has %d bytes, want %d", len(q.Cursor), cursorPlace)
-		}
-		in.After = &blockstore.Position{Start: int64(^binary.BigEndian.Uint64([]byte(q.Cursor))), ID: id.Trace([]byte(q.Cursor[8:]))}
-	}
-	return in, nil
+	after, err := parseCursor(q.Cursor)
+	in.After = after
+	return in, err
 }
 
 // looking is a search that goes on.
