@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Reasons for which spans are dropped.
+// Drop reasons reported in the ledger.
 const (
 	reasonSampledOut     = "sampled_out"
 	reasonLateSampledOut = "late_sampled_out"
@@ -17,45 +17,43 @@ const (
 	reasonTooLarge       = "trace_too_large"
 )
 
-// accounts say for every span of every batch what became of it, exactly and over crashes.
+// Ledger accounts for every span exactly once, across crashes. It is safe for concurrent use.
 //
-// A batch that was taken in is done when each of its groups (its spans of one trace) is accounted for. It waits in its
-// sender's queue until those before it are done too, and committed. A round of decisions is committed together with the
-// accounts: the totals, how far each sender's queue is done, and a marker for every group beyond that is accounted for.
-// After a crash the senders push again what was not done, and the groups with a marker are passed over. A batch that
-// cannot be read counts as one group, of no trace.
+// A batch is complete when each of its groups (its spans of one trace) has an outcome. It stays in
+// its sender's queue until all earlier batches are complete and committed. Each flush commits the
+// totals, the offset of each sender and a marker for every finished group beyond that offset. After
+// a crash, senders replay unacknowledged batches and groups with a marker are skipped. A malformed
+// batch counts as one group with a zero trace ID.
 //
-// Invariant, at every moment: received = kept + dropped + duplicates + pending, where received is what the batches
-// held when they came in, pending what the batches in the queues still wait for, and the rest what was committed.
+// At all times, received = kept + dropped + duplicates + pending.
 type accounts struct {
-	mu       sync.Mutex // guards all below, the queues and the counts of batches
+	mu       sync.Mutex // guards all fields, the sender queues and the batch counters
 	senders  map[string]*sender
 	totals   Totals
 	received uint64
-	lost     []*batch  // batches that could not be read
-	finished []*batch  // batches that are done with the next commit
-	moved    []*sender // their senders
+	lost     []*batch  // batches that failed to parse
+	finished []*batch  // batches completed by the next commit
+	moved    []*sender // senders of the finished batches
 }
 
-// sender is the account of one sender.
+// sender tracks the batches of one ingestion instance.
 type sender struct {
 	name     string
-	position uint64   // up to which every batch is accounted for, in a commit that may be under way
-	spans    uint64   // in these batches
-	queue    []*batch // beyond position, and those up to it that wait for their commit
-	// recovered has what was accounted for, before a crash, of batches beyond position, and is only read from once the
-	// batch has come again.
+	position uint64   // all batches up to here are accounted for; the commit may be in progress
+	spans    uint64   // spans in those batches
+	queue    []*batch // batches beyond position, and earlier ones awaiting their commit
+	// recovered holds the markers found at startup, by position, until the batch is replayed.
 	recovered map[uint64]*recovered
 	moved     bool
 }
 
-// recovered is what markers say of one batch.
+// Replay lists the groups of a batch that were committed before a crash.
 type recovered struct {
 	groups map[id.Trace]uint64
 	spans  uint64
 }
 
-// has tells whether the spans of a trace are accounted for. Nil has none.
+// Has reports whether the group of t is already committed. A nil Replay is empty.
 func (r *recovered) has(t id.Trace) bool {
 	if r == nil {
 		return false
@@ -64,23 +62,23 @@ func (r *recovered) has(t id.Trace) bool {
 	return ok
 }
 
-// batch is one push that is not done.
+// Batch is a pushed request that has not been acknowledged.
 type batch struct {
 	source
 	sender   *sender
 	position uint64
-	bytes    int64 // admitted for it
+	bytes    int64 // memory reserved for the batch
 
-	spans   uint64 // accounted for, also before a crash, or pending
-	pending uint64 // not accounted for
-	groups  int    // not accounted for, and one more while it is being taken in
-	// done is to be called when it is done, and so are others, of those who pushed it again; then it is released, and has no payload any
-	// more.
+	spans   uint64 // accounted for (including before a crash) or pending
+	pending uint64 // spans without an outcome
+	groups  int    // groups without an outcome, plus one between Begin and End
+	// done acknowledges the batch, and retries holds the callbacks of repeated pushes.
 	done     func()
 	others   []func()
 	released bool
 }
 
+// NewLedger restores a ledger from its last committed state.
 func newAccounts(rec Recovered) *accounts {
 	a := &accounts{senders: make(map[string]*sender), totals: rec.Totals}
 	for _, s := range rec.Senders {
@@ -102,7 +100,6 @@ func newAccounts(rec Recovered) *accounts {
 	return a
 }
 
-// sender gives the account of a name, made if need be.
 func (a *accounts) sender(name string) *sender {
 	s := a.senders[name]
 	if s == nil {
@@ -112,8 +109,9 @@ func (a *accounts) sender(name string) *sender {
 	return s
 }
 
-// begin takes a batch with the groups of in into its sender's queue, and gives what was accounted for of it before.
-// taken is false if the batch is done, when done is due at once, or in hand, when done will be called with that one's.
+// Begin enqueues b and returns the groups that were committed before a crash. accepted is false for
+// a repeated batch. In that case the caller must call done if ackNow is set; otherwise done is
+// called when the original batch is released.
 func (a *accounts) begin(name string, b *batch, in *intake, done func()) (r *recovered, taken, due bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -134,8 +132,8 @@ func (a *accounts) begin(name string, b *batch, in *intake, done func()) (r *rec
 	b.groups, b.pending = len(in.groups)+1, uint64(in.spans)
 	if r = s.recovered[b.position]; r != nil {
 		delete(s.recovered, b.position)
-		// The batch may differ from what came before the crash, as when the pipelines have changed. What is accounted for
-		// stays as it was, and of a trace with a marker nothing more is taken.
+		// A replayed batch may differ from the original, for example after a pipeline change.
+		// Committed counts stay unchanged, and traces with a marker are skipped entirely.
 		for _, g := range in.groups {
 			if r.has(in.trace(g)) {
 				b.groups--
@@ -149,21 +147,21 @@ func (a *accounts) begin(name string, b *batch, in *intake, done func()) (r *rec
 	return r, true, false
 }
 
-// end notes that all of a batch has been taken in.
+// End records that all groups of b have been buffered.
 func (a *accounts) end(b *batch) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.settle(b, 1, 0)
 }
 
-// lose notes that a batch could not be read. It takes the place of end.
+// EndMalformed replaces End for a batch that failed to parse.
 func (a *accounts) lose(b *batch) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lost = append(a.lost, b)
 }
 
-// settle accounts for groups of a batch. It is called under mu.
+// finishGroups accounts for groups of b. The caller holds mu.
 func (a *accounts) settle(b *batch, groups int, spans uint64) {
 	b.groups -= groups
 	b.pending -= spans
@@ -177,20 +175,20 @@ func (a *accounts) settle(b *batch, groups int, spans uint64) {
 	}
 }
 
-// outcome is what a round of decisions makes of one fragment of a trace.
+// Outcome is the result of applying a sampling decision to one fragment of a trace.
 type outcome struct {
 	parts []part
-	// kept spans, or dropped ones with their reason, and duplicates add up to the spans of the parts.
+	// Kept, Dropped and Duplicates add up to the spans of Parts.
 	kept, dropped, duplicates uint64
 	reason                    string
-	// conflicting are the duplicates that contradict what is stored.
+	// Conflicting counts duplicates that contradict a stored span.
 	conflicting uint64
-	// newKept and newDropped tell that the trace had not been kept or dropped before.
+	// NewKept and NewDropped are set for the first decision applied to a trace.
 	newKept, newDropped bool
 }
 
-// settleRound accounts for a round, fills the accounts into c, and gives the batches that are done once c is committed,
-// each with what is to be called then.
+// Apply records the outcomes of a flush round and adds totals, offsets and markers to c. It returns
+// the batches to release once c is committed.
 func (a *accounts) settleRound(c *Commit, traces []*trace, round []outcome) []*batch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -203,7 +201,7 @@ func (a *accounts) settleRound(c *Commit, traces []*trace, round []outcome) []*b
 	lost := a.lost
 	a.lost = nil
 	for _, b := range lost {
-		if b.pending > 0 { // else it has its marker from before a crash
+		if b.pending > 0 { // otherwise a marker was committed before a crash
 			a.totals.Dropped[reasonMalformed] += b.pending
 			c.Markers = append(c.Markers, Marker{Sender: b.sender.name, Position: b.position, Spans: b.pending})
 		}
@@ -219,7 +217,7 @@ func (a *accounts) settleRound(c *Commit, traces []*trace, round []outcome) []*b
 	c.Markers = slices.DeleteFunc(c.Markers, func(m Marker) bool { return m.Position <= a.senders[m.Sender].position })
 	for i := range round {
 		for _, p := range round[i].parts {
-			if b := p.batch; b.position > b.sender.position { // else the account of its sender says it
+			if b := p.batch; b.position > b.sender.position { // otherwise the sender's offset covers it
 				c.Markers = append(c.Markers, Marker{Sender: b.sender.name, Position: b.position, Trace: traces[i].id, Spans: p.spans})
 			}
 		}
@@ -242,8 +240,8 @@ func (a *accounts) count(o *outcome) {
 	t.TracesDropped += uint64(flag(o.newDropped))
 }
 
-// advance moves the position past the done batches at the front of the queue, and tells whether there were any. They stay
-// in the queue until they are released: before the commit, no sender may hear that they are done.
+// advance moves the position past complete batches and reports whether there were any. They stay
+// queued until released, so that a repeated push is not acknowledged before the commit.
 func (s *sender) advance() bool {
 	n := 0
 	for n < len(s.queue) && s.queue[n].groups == 0 {
@@ -251,7 +249,7 @@ func (s *sender) advance() bool {
 		s.spans += s.queue[n].spans
 		n++
 	}
-	// The sender has gone past these without pushing them again: it knew that they were done.
+	// The sender skipped these batches because it had seen their acknowledgements.
 	for position, r := range s.recovered {
 		if position <= s.position {
 			s.spans += r.spans
@@ -261,7 +259,7 @@ func (s *sender) advance() bool {
 	return n > 0
 }
 
-// release lets go of a batch that is done, and gives what is to be called.
+// Release drops the payload of a committed batch and returns its acknowledgement callbacks.
 func (a *accounts) release(b *batch) []func() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -271,29 +269,30 @@ func (a *accounts) release(b *batch) []func() {
 	return done
 }
 
-// trim takes the released batches up to position off the front of the queue.
+// trim removes released batches from the front of the queue.
 func (s *sender) trim() {
 	n := 0
 	for n < len(s.queue) && s.queue[n].released && s.queue[n].position <= s.position {
 		n++
 	}
 	clear(s.queue[:n])
-	s.queue = s.queue[n:] // not moved: a round releases many, one by one
+	s.queue = s.queue[n:] // reslice: copying on every release would be quadratic
 }
 
-// idle tells that there is nothing to commit.
+// Idle reports whether there is nothing to commit.
 func (a *accounts) idle() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.finished) == 0 && len(a.lost) == 0
 }
 
-// balance is a consistent reading of the accounts.
+// Balance is a consistent snapshot of the ledger.
 type balance struct {
 	Totals
 	received, pending uint64
 }
 
+// Balance returns the current counts.
 func (a *accounts) balance() balance {
 	a.mu.Lock()
 	defer a.mu.Unlock()

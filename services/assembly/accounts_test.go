@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestABatchThatIsPushedAgainWaitsForItsCommit(t *testing.T) {
+func TestRepeatedBatchWaitsForCommit(t *testing.T) {
 	b := newBench(t)
 	defer func() { b.close() }()
 	broken := &brokenStore{Store: b.store, down: true}
@@ -19,18 +19,18 @@ func TestABatchThatIsPushedAgainWaitsForItsCommit(t *testing.T) {
 	b.clock.advance(3 * time.Second)
 	require.ErrorIs(t, b.settle(context.Background()), errDisk)
 	again := b.push(1, shop(7)...)
-	require.False(t, *first || *again, "a crash would lose what its sender has let go of")
+	require.False(t, *first || *again, "acknowledged before the commit")
 	require.Equal(t, uint64(4), b.balanced().GetReceived())
 
 	broken.down = false
 	b.wait(time.Second)
 	require.True(t, *first && *again)
-	require.True(t, *b.push(1, shop(7)...), "at once")
+	require.True(t, *b.push(1, shop(7)...), "a committed batch is acknowledged immediately")
 	require.Equal(t, uint64(4), b.balanced().GetReceived())
 }
 
-// The pipelines before assembly may make something else of a request when they read it again.
-func TestABatchMayComeBackWithOtherContentAfterACrash(t *testing.T) {
+// Ingestion pipelines may transform a request differently on replay.
+func TestReplayedBatchMayDiffer(t *testing.T) {
 	open := func(trace uint64, spans int) *tracev1.ResourceSpans {
 		var all []*tracev1.Span
 		for n := range uint64(spans) {
@@ -42,7 +42,7 @@ func TestABatchMayComeBackWithOtherContentAfterACrash(t *testing.T) {
 		again   []*tracev1.ResourceSpans
 		pending uint64
 	}{
-		"as it was":                            {append(shop(1), open(2, 1)), 1},
+		"unchanged":                            {append(shop(1), open(2, 1)), 1},
 		"without the trace that was stored":    {[]*tracev1.ResourceSpans{open(2, 1)}, 1},
 		"with another trace in its place":      {[]*tracev1.ResourceSpans{open(2, 1), open(3, 2)}, 3},
 		"with fewer spans of the stored trace": {append(shop(1)[:1], open(2, 1)), 1},
@@ -72,9 +72,8 @@ func TestABatchMayComeBackWithOtherContentAfterACrash(t *testing.T) {
 	}
 }
 
-// TestTheLedgerBalancesWhateverComesBackAfterACrash draws the histories of TestTheLedgerIsExactOverCrashes, but after a crash
-// batches may come back with other spans, or broken, or whole again.
-func TestTheLedgerBalancesWhateverComesBackAfterACrash(t *testing.T) {
+// Like TestLedgerIsExactAcrossCrashes, but replayed batches may change or become malformed.
+func TestLedgerBalancesWhenReplaysDiffer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		w.fickle = true

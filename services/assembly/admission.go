@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// admission bounds the memory of the batches that are not done.
+// memoryLimiter bounds the memory held by unacknowledged batches.
 type admission struct {
 	limit int64
 
@@ -19,7 +19,8 @@ func newAdmission(limit int64) *admission {
 	return &admission{limit: limit, freed: make(chan struct{})}
 }
 
-// acquire takes n bytes, and waits for them until ctx ends. What is larger than the limit is let in alone.
+// acquire reserves n bytes, blocking until they are available or ctx is done. A request larger than
+// the limit is admitted when nothing else is reserved.
 func (a *admission) acquire(ctx context.Context, n int64) error {
 	a.mu.Lock()
 	for a.used > 0 && a.used+n > a.limit {
@@ -42,7 +43,6 @@ func (a *admission) acquire(ctx context.Context, n int64) error {
 	return nil
 }
 
-// release gives n bytes back.
 func (a *admission) release(n int64) {
 	if n == 0 {
 		return
@@ -54,15 +54,15 @@ func (a *admission) release(n int64) {
 	a.freed = make(chan struct{})
 }
 
-// pressure is how urgently memory is wanted.
+// pressure is the level of memory pressure.
 type pressure uint8
 
 const (
-	// relaxed: traces may wait as configured.
+	// pressureNone lets traces wait for their configured timeouts.
 	relaxed pressure = iota
-	// tight: beyond three quarters; quiet traces are decided, with or without a root.
+	// pressureHigh applies above 75% of the limit: idle traces close early, even without a root.
 	tight
-	// full: a push is waiting; every trace is decided.
+	// pressureFull applies while a push is blocked: all traces close.
 	full
 )
 

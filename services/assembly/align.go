@@ -5,7 +5,7 @@ import (
 	"github.com/triflow/triflow/pkg/trace/skew"
 )
 
-// clocks gives what the row of a trace tells of the clocks of its hosts.
+// Clocks returns the clock offsets recorded for the hosts of the trace.
 func (r *Row) clocks() clocks.Clocks {
 	all := make(clocks.Clocks)
 	for _, c := range r.Summary.GetClocks() {
@@ -14,12 +14,13 @@ func (r *Row) clocks() clocks.Clocks {
 	return all
 }
 
-// timed gives the spans of a picture with where they ran.
+// ClockTrace returns the spans with their hosts, for clock skew analysis.
 func (p *picture) timed() *clocks.Trace {
 	return &clocks.Trace{Spans: p.spans, Tree: p.tree, Host: func(i int32) []byte { return clocks.Host(p.view(i), p.entries[i].resource) }}
 }
 
-// align puts the spans of the tree on one clock, for who looks at how long what took. It gives the servers that were moved by a guess.
+// Align corrects the span tree for clock skew and returns the server spans whose offset was
+// guessed.
 func (p *picture) align(c clocks.Clocks) (guessed []int32) {
 	p.tree, guessed = c.Align(p.timed())
 	return guessed

@@ -14,21 +14,21 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// patience is how long a peer may take longer than this process to answer the same question, and deletePatience the same for deleting.
+// QueryTimeout and DeleteTimeout limit how long to wait for peers after the local call returns.
 const patience, deletePatience = time.Second, time.Minute
 
 var (
-	// errSlow ends a question to a peer that takes too long, and errHard one that took long here too.
-	errSlow, errHard = errors.New("it takes too long"), errors.New("it takes too long, as it does here")
-	// errSelf says that the peer is this process.
-	errSelf = errors.New("it is this process")
+	// errTimeout cancels a slow peer call. errExpensive replaces it if the local call was slow too.
+	errSlow, errHard = errors.New("peer timed out"), errors.New("peer timed out on an expensive query")
+	errSelf          = errors.New("peer is the local replica")
 )
 
-// answer is what a process says.
+// Response is a peer response that identifies its replica.
 type answer interface{ GetNode() string }
 
-// ask puts a question to all other processes while here answers it in this one, whose error is that of all. Who has not answered
-// within wait from then on, or has failed before, is missing: the answer to the call says so. A question may be put again.
+// Call runs local while calling remote on every peer, and returns one response per peer. An error
+// from local fails the call. Peers that fail, or do not respond within timeout after local returns,
+// are recorded in the Missing of ctx. remote must be idempotent.
 func ask[A answer](ctx context.Context, p *peers, wait time.Duration, here func() error,
 	question func(context.Context, assemblyv1.PeerServiceClient) (A, error),
 ) ([]A, error) {
@@ -43,7 +43,7 @@ func ask[A answer](ctx context.Context, p *peers, wait time.Duration, here func(
 	missing := missingIn(ctx)
 	var wg sync.WaitGroup
 	for i, o := range others {
-		if missing.isSilent(o.address) { // and need not be waited for again
+		if missing.isSilent(o.address) { // do not wait for it twice
 			errs[i] = errSlow
 			continue
 		}
@@ -58,7 +58,7 @@ func ask[A answer](ctx context.Context, p *peers, wait time.Duration, here func(
 	if err != nil {
 		cancel(err)
 	} else {
-		if end, has := ctx.Deadline(); has { // who asked should hear what there is
+		if end, has := ctx.Deadline(); has { // leave time to return a partial result
 			wait = min(wait, time.Until(end)/2)
 		}
 		defer time.AfterFunc(wait, func() { cancel(late) }).Stop()
@@ -83,7 +83,7 @@ func ask[A answer](ctx context.Context, p *peers, wait time.Duration, here func(
 	return given, nil
 }
 
-// consult puts a question to one process, once that is known not to be this one.
+// callPeer calls one peer after verifying that it is not the local replica.
 func consult[A answer](ctx context.Context, p *peers, o *peer, question func(context.Context, assemblyv1.PeerServiceClient) (A, error)) (a A, err error) {
 	permit, err := o.breaker.Allow(p.now())
 	if err != nil {
@@ -105,8 +105,8 @@ func consult[A answer](ctx context.Context, p *peers, o *peer, question func(con
 	return a, err
 }
 
-// outcomeOf tells what an error says of a peer: nothing if its answer is not wanted any more or the question is hard, and that it is there if it
-// refuses.
+// breakerOutcome classifies a call for the circuit breaker. Canceled and expensive queries are
+// ignored, and application errors show that the peer is healthy.
 func outcomeOf(ctx context.Context, err error) breaker.Outcome {
 	switch code := status.Code(err); {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSlow):

@@ -14,11 +14,10 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// forwardName is the destination that the flags alone describe.
+// defaultDestination names the destination configured by flags.
 const forwardName = "forward"
 
-// backends gives the destinations that get every kept trace: the one of Forward, and those of ForwardFile, which are written like those of
-// ingestion's routes.
+// destinations returns the destinations from URLs and ConfigFile.
 func (c *Config) backends() (all []export.Config, err error) {
 	if len(c.Forward) > 0 {
 		to := export.Config{Name: forwardName}
@@ -40,16 +39,16 @@ func (c *Config) backends() (all []export.Config, err error) {
 	}
 	text, err := os.ReadFile(c.ForwardFile)
 	if err != nil {
-		return nil, fmt.Errorf("read assembly.forward_file: %w", err)
+		return nil, fmt.Errorf("read assembly.forward-config-file: %w", err)
 	}
 	more, err := parseBackends(text)
 	if err != nil {
-		return nil, fmt.Errorf("assembly.forward_file: %s: %w", c.ForwardFile, err)
+		return nil, fmt.Errorf("assembly.forward-config-file: %s: %w", c.ForwardFile, err)
 	}
 	return append(all, more...), nil
 }
 
-// parseBackends reads destinations, and gives every fault at once.
+// parseDestinations parses a YAML file of destinations and returns all validation errors.
 func parseBackends(text []byte) ([]export.Config, error) {
 	var file struct {
 		Destinations []export.Config `yaml:"destinations"`
@@ -61,14 +60,14 @@ func parseBackends(text []byte) ([]export.Config, error) {
 	}
 	var faults []error
 	if len(file.Destinations) == 0 {
-		faults = append(faults, errors.New("destinations: none, want at least one"))
+		faults = append(faults, errors.New("destinations must not be empty"))
 	}
 	names := []string{forwardName}
 	for i := range file.Destinations {
 		to := &file.Destinations[i]
 		to.Signal = handoffv1.Signal_SIGNAL_TRACES
 		if slices.Contains(names, to.Name) {
-			faults = append(faults, fmt.Errorf("destinations[%d].name: %q, want one that nobody else has", i, to.Name))
+			faults = append(faults, fmt.Errorf("destinations[%d].name %q is already in use", i, to.Name))
 		}
 		names = append(names, to.Name)
 		if err := to.Validate(); err != nil {

@@ -26,11 +26,11 @@ const (
 	benchTraces = benchSpans / 8
 )
 
-// load is a request of 512 spans of about 470 B in traces of 8, whose trace ids can be changed where they lie.
+// loadGenerator produces requests of 512 spans of about 470 B, 8 per trace, by patching trace IDs.
 type load struct {
 	payload []byte
-	ids     []int // offsets of trace ids
-	trace   []int // number of the trace in the request, for each
+	ids     []int // offset of each span's trace ID
+	trace   []int // trace number of each span
 }
 
 func newLoad(tb testing.TB) *load {
@@ -68,7 +68,7 @@ func newLoad(tb testing.TB) *load {
 	return l
 }
 
-// next gives the request with trace ids that have not been used.
+// next returns a request with unused trace IDs.
 func (l *load) next(round int) []byte {
 	p := append([]byte(nil), l.payload...)
 	for i, at := range l.ids {
@@ -77,7 +77,7 @@ func (l *load) next(round int) []byte {
 	return p
 }
 
-// BenchmarkPush takes requests in; what settles them is not measured.
+// BenchmarkPush measures Push without flushing.
 func BenchmarkPush(b *testing.B) {
 	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
 	bench.voter.drop = func(id.Trace) bool { return true }
@@ -102,8 +102,8 @@ func BenchmarkPush(b *testing.B) {
 	bench.close()
 }
 
-// BenchmarkSettle closes, decides and commits requests that have been taken in; sampling costs next to nothing.
-func BenchmarkSettle(b *testing.B) {
+// BenchmarkFlush measures closing, deciding and committing, with a fake sampling service.
+func BenchmarkFlush(b *testing.B) {
 	for name, drop := range map[string]bool{"kept": false, "dropped": true} {
 		b.Run(name, func(b *testing.B) {
 			bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
@@ -131,8 +131,8 @@ func BenchmarkSettle(b *testing.B) {
 	}
 }
 
-// BenchmarkRouted is the way of spans from a routed batch to decided and stored, 10 % of the traces kept by policies on status,
-// latency, an attribute and a share. What sampling does is not in it. The CPU is that of the whole process.
+// BenchmarkRouted measures process CPU time from Push to commit, with four policies that keep 10%
+// of the traces. It excludes the sampling service.
 func BenchmarkRouted(b *testing.B) {
 	const batches = 64
 	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
@@ -144,7 +144,7 @@ func BenchmarkRouted(b *testing.B) {
 		{Name: "share", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.1}}},
 	}}
 	var spent time.Duration
-	best := time.Hour // of all rounds: on a machine that others use too, what the code itself takes
+	best := time.Hour // the fastest round is least affected by other load
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -173,15 +173,14 @@ func BenchmarkRouted(b *testing.B) {
 	bench.close()
 }
 
-// processTime is what the process has spent on cores.
+// processTime returns the CPU time of the process.
 func processTime(tb testing.TB) time.Duration {
 	var u syscall.Rusage
 	require.NoError(tb, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkHugeTrace is one trace of 100,000 spans, ten levels deep, from its last batch to decided and stored, and read. The CPU is that of
-// the whole process.
+// BenchmarkHugeTrace measures flushing and reading a trace of 100,000 spans.
 func BenchmarkHugeTrace(b *testing.B) {
 	const spans, batch = 100_000, 1000
 	took, spent := map[string]time.Duration{}, map[string]time.Duration{}
@@ -209,7 +208,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 		}
 		bench.clock.advance(3 * time.Second)
 		trace := traceOf(1)
-		timed("settle", func() error { return bench.settle(b.Context()) })
+		timed("flush", func() error { return bench.settle(b.Context()) })
 		timed("path", func() error {
 			_, err := bench.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
 			return err
@@ -218,7 +217,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 			_, err := bench.server.GetFlameGraph(b.Context(), &assemblyv1.GetFlameGraphRequest{TraceId: trace.String()})
 			return err
 		})
-		timed("whole", func() error {
+		timed("get", func() error {
 			r, err := bench.server.GetTrace(b.Context(), &assemblyv1.GetTraceRequest{TraceId: trace.String()})
 			require.Equal(b, uint32(spans), r.GetSummary().GetSpanCount())
 			return err
@@ -231,8 +230,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 	}
 }
 
-// BenchmarkOpenTraces is what open traces of 8 spans take beside the bytes of the spans, what they cost each collection of garbage, and how long a
-// search among them takes.
+// BenchmarkOpenTraces measures memory overhead, GC cost and search time with a million open traces.
 func BenchmarkOpenTraces(b *testing.B) {
 	const batches = 1_000_000 / benchTraces
 	for range b.N {

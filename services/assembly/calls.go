@@ -8,34 +8,33 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// maxPeers bounds what is learned of addresses.
+// maxAddresses bounds the address-to-service map. Further addresses are not learned.
 const maxPeers = 10_000
 
-// calls counts, for a trace that has closed, the calls between services and what its requests were. It is what
-// needs the trace as a whole; requests themselves are counted when their span comes.
+// callCounter derives service graph edges and self time from closed traces.
 //
-// A call is a client or producer span with a server or consumer span of another service below it; without a span of
-// the caller, the server's stands for it. A call without a span on the other side goes to a dependency that is
-// known by its attributes. An address behind which one service alone has answered before is that service: its span is
-// late.
+// A call is a client or producer span whose child is a server or consumer span of another service.
+// If the client span is missing, the server span is used instead. A call without a server span goes
+// to the dependency named by its attributes, unless exactly one service has been seen at that
+// address, in which case its span is assumed to be late.
 type calls struct {
 	book *red.Book
-	// peers gives the service that answered behind what peer says; empty if there were several.
+	// services maps an address key to the service seen there, or to "" if there were several.
 	peers map[string]string
-	key   []byte // what peer gave
-	// answered[i] tells that span i has its call counted.
+	key   []byte // buffer for addressKey
+	// matched marks the spans whose call has been counted.
 	answered []bool
-	// open are the calls of the latest picture that nothing answered, but for those of databases and brokers.
+	// unmatched holds the last trace's calls without a server span, except to databases and
+	// brokers.
 	open []openCall
 }
 
-// openCall is the call of a span to a service, or to an address.
+// UnmatchedCall is a client span without a server span. Server is a service name or an address.
 type openCall struct {
 	span   int32
 	server string
 }
 
-// count adds a picture to the book.
 func (c *calls) count(p *picture, now time.Time) {
 	p.work.Measure(p.tree)
 	for _, r := range p.work.Requests {
@@ -60,14 +59,15 @@ func (c *calls) count(p *picture, now time.Time) {
 	}
 }
 
-// slow notes span i of a node if it is slow.
+// recordSlow records span i if it lasted long enough to be a long poll.
 func (c *calls) slow(p *picture, i int32, of *red.Node) {
 	if e := &p.entries[i]; e.start != 0 && e.start < e.end && e.end-e.start >= red.Held {
 		c.book.Slow(of, red.Slow{Name: p.view(i).BytesOf(e.name), Kind: e.kind, Waits: p.waits(i)})
 	}
 }
 
-// answer counts the call from span up that span i received. A caller's span with several receivers is one call.
+// countMatched counts the call received by span i. A client span with several receivers counts
+// once.
 func (c *calls) answer(p *picture, up, i int32, now time.Time) {
 	client, server := p.service(up), p.service(i)
 	counted, e := c.answered[up], &p.entries[up]
@@ -88,7 +88,7 @@ func (c *calls) answer(p *picture, up, i int32, now time.Time) {
 	}
 }
 
-// learn notes who answered behind an address.
+// learn records the service seen at an address.
 func (c *calls) learn(at []byte, server string) {
 	if len(at) == 0 {
 		return
@@ -96,13 +96,13 @@ func (c *calls) learn(at []byte, server string) {
 	known, ok := c.peers[string(at)]
 	switch {
 	case ok && known != server && known != "":
-		c.peers[string(at)] = "" // a proxy, or an address that has moved on
+		c.peers[string(at)] = "" // a proxy or a reassigned address
 	case !ok && len(c.peers) < maxPeers:
 		c.peers[string(at)] = server
 	}
 }
 
-// unanswered counts the call of span i, which has no span on the other side, if it says whom it called.
+// countUnmatched counts a call without a server span if its attributes name the target.
 func (c *calls) unanswered(p *picture, i int32, now time.Time) {
 	e := &p.entries[i]
 	client := p.service(i)
@@ -125,8 +125,8 @@ func (c *calls) unanswered(p *picture, i int32, now time.Time) {
 	}
 }
 
-// peer tells whom span i called: an address, with its port if there is one, as one service calls it. It is empty if the span does
-// not say, and good until the next call.
+// addressKey returns the calling service, address and port of span i, or nil without an address.
+// The result is valid until the next call.
 func (c *calls) peer(p *picture, i int32) []byte {
 	key := append(append(c.key[:0], p.service(i)...), 0x1f)
 	from := len(key)
@@ -137,8 +137,8 @@ func (c *calls) peer(p *picture, i int32) []byte {
 	return c.key
 }
 
-// dependency names what span i called, by the semantic conventions of OpenTelemetry and their older names: a
-// database or broker as "system@where", anything else by its address. The name is empty if the span does not say.
+// dependency names the target of span i using current and deprecated semantic conventions:
+// "system@location" for a database or broker, otherwise the address. The name is empty if unknown.
 func (p *picture) dependency(i int32) (string, red.Kind) {
 	if system := p.attrText(i, "db.system.name", "db.system"); system != "" {
 		return within(system, p.attrText(i, "server.address", "net.peer.name", "db.namespace", "db.name")), red.Database
@@ -149,7 +149,7 @@ func (p *picture) dependency(i int32) (string, red.Kind) {
 	return p.attrText(i, addressKeys()...), red.External
 }
 
-// addressKeys are the attributes of a call that name the other side, best first.
+// addressAttrs returns the attributes that name the target of a call, in order of preference.
 func addressKeys() []string { return []string{"peer.service", "server.address", "net.peer.name"} }
 
 func within(system, where string) string {

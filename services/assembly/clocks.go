@@ -11,17 +11,18 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// clockTraces is how many traces of those that close together are looked at for what they tell of clocks and of the quality of data. Few
-// are enough, and traces close in no order that matters.
+// inspectSample is the number of traces per decision batch that feed the clock skew and data
+// quality statistics. Traces close in arbitrary order, so the first few are a fair sample.
 const clockTraces = 32
 
-// newClocks makes a book of some megabytes at most.
+// newSkewEstimator returns an estimator limited to a few megabytes.
 func newClocks() *skew.Book {
 	return skew.New(skew.Limits{Hosts: 1024, Pairs: 4096, Silence: 10 * time.Minute})
 }
 
-// noteClocks adds to the row of a trace how its clocks differ, and sets its start and duration right if they do for certain. What was
-// stored of clocks, if anything was, stays if that is more: it is nearer to the time.
+// SetClocks records the clock offsets of the trace and corrects its start and duration where the
+// skew is certain. The offsets in stored, which may be nil, win unless they cover fewer hosts,
+// because they were estimated closer to the time of the trace.
 func (s *Service) noteClocks(row, stored *Row, p *picture, now time.Time) {
 	row.Summary.Clocks = nil
 	for _, r := range clocks.Read(s.clocks, p.timed(), now) {
@@ -42,7 +43,7 @@ func (r *Row) summary() *assemblyv1.TraceSummary {
 	return r.Summary
 }
 
-// clockOffset writes an offset.
+// ClockOffset converts an offset to its protobuf form.
 func clockOffset(host string, o skew.Offset) *assemblyv1.ClockOffset {
 	m := &assemblyv1.ClockOffset{Host: host, Standing: assemblyv1.ClockStanding(o.Standing + 1)}
 	if o.Standing == skew.Known {

@@ -14,7 +14,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// skewed is shop, so many ms later, with the clock of the cart behind by a second. Its host has a name.
+// skewedTrace is ShopTraceAt with the clock of cart's host one second behind.
 func skewed(trace uint64, ms int) []*tracev1.ResourceSpans {
 	parts := shopAt(trace, ms)
 	parts[1].Resource.Attributes = append(parts[1].Resource.Attributes, text("host.name", "node-7"))
@@ -25,7 +25,7 @@ func skewed(trace uint64, ms int) []*tracev1.ResourceSpans {
 	return parts
 }
 
-func TestManyTracesAreReadOnOneClockEach(t *testing.T) {
+func TestVisitCorrectsClockSkew(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for n := range uint64(12) {
@@ -43,7 +43,7 @@ func TestManyTracesAreReadOnOneClockEach(t *testing.T) {
 	require.True(t, all)
 }
 
-func TestClocksAreLearnedFromManyTracesAndCorrectedInEach(t *testing.T) {
+func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	got := func(trace uint64) *assemblyv1.GetTraceResponse {
@@ -52,7 +52,7 @@ func TestClocksAreLearnedFromManyTracesAndCorrectedInEach(t *testing.T) {
 		return got
 	}
 	b.push(1, skewed(1, 0)...)
-	require.False(t, got(1).GetFindings()[0].GetExplainedByClocks(), "one call proves nothing")
+	require.False(t, got(1).GetFindings()[0].GetExplainedByClocks(), "one call is not enough for an estimate")
 	b.wait(3 * time.Second)
 	require.Empty(t, got(1).GetSummary().GetClocks())
 	for n := range uint64(8) {
@@ -69,7 +69,7 @@ func TestClocksAreLearnedFromManyTracesAndCorrectedInEach(t *testing.T) {
 		require.Equal(t, 100*time.Millisecond, g.GetSummary().GetDuration().AsDuration())
 		start := g.GetSummary().GetStartTime().AsTime().Add(20 * time.Millisecond)
 		require.WithinDuration(t, start, server.GetCorrectedStartTime().AsTime(), server.GetClockUncertainty().AsDuration())
-		require.InDelta(t, 10*time.Millisecond, server.GetClockUncertainty().AsDuration(), 1e6, "half of the time on the way")
+		require.InDelta(t, 10*time.Millisecond, server.GetClockUncertainty().AsDuration(), 1e6, "half of the network time")
 		require.Zero(t, noteOf(t, g, "1").GetClockUncertainty().AsDuration())
 		require.Equal(t, "3", g.GetFindings()[0].GetSpanId()[15:])
 		require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_STARTS_BEFORE_PARENT, g.GetFindings()[0].GetKind())
@@ -84,7 +84,7 @@ func TestClocksAreLearnedFromManyTracesAndCorrectedInEach(t *testing.T) {
 		require.NotEmpty(t, s.GetSpanId())
 		length += s.GetDuration().AsDuration()
 	}
-	require.Equal(t, 100*time.Millisecond, length, "on one clock nothing is missing")
+	require.Equal(t, 100*time.Millisecond, length, "the corrected path has no gaps")
 	b.push(20, skewed(20, 12_000)...)
 	check(got(20))
 	b.wait(3 * time.Second)
@@ -111,10 +111,10 @@ func TestClocksAreLearnedFromManyTracesAndCorrectedInEach(t *testing.T) {
 	check(got(9))
 	resp, err = list("")
 	require.NoError(t, err)
-	require.Empty(t, resp.GetClocks(), "they are learned again")
+	require.Empty(t, resp.GetClocks(), "estimates are not persisted")
 }
 
-func TestSpansOfTwoTracesAreInOrderByLinksAndMessages(t *testing.T) {
+func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	about := []*commonv1.KeyValue{text("messaging.system", "kafka"), text("messaging.message.id", "m1")}
@@ -130,13 +130,13 @@ func TestSpansOfTwoTracesAreInOrderByLinksAndMessages(t *testing.T) {
 		return resp.GetRelation()
 	}
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("1", 2, "5"))
-	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("3", 2, "5"), "it had no part in the message")
+	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("3", 2, "5"), "unrelated to the message")
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("3", 3, "6"))
 	_, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{TraceId: traceOf(1).String(), SpanId: "1", OtherTraceId: "1"})
 	require.ErrorContains(t, err, "other_trace_id")
 }
 
-func TestAnOrderOfSpansOnTwoHostsNeedsTheirClocks(t *testing.T) {
+func TestOrderAcrossHostsRequiresClockOffsets(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	publish := with(span(1, 2, 1, "publish", sending, 10, 11), text("messaging.system", "kafka"), text("messaging.message.id", "m1"))
@@ -150,7 +150,7 @@ func TestAnOrderOfSpansOnTwoHostsNeedsTheirClocks(t *testing.T) {
 		require.NoError(t, err)
 		return resp.GetRelation()
 	}
-	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("2", "3"), "it took the message")
+	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("2", "3"), "ordered by the message")
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_AFTER, relation("6", "1"))
-	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("5", "6"), "nothing is known of the clocks")
+	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("5", "6"), "clock offsets are unknown")
 }

@@ -15,7 +15,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// failingNode stores so many traces a second apart. Every third goes to node-3, where it is slow and fails.
+// failingNode stores traces one second apart. Every third runs on node-3, is slow and fails.
 func failingNode(b *bench, traces int) {
 	for n := range traces {
 		node, took := fmt.Sprint("node-", n%3+1), 20
@@ -34,7 +34,7 @@ func failingNode(b *bench, traces int) {
 	b.wait(3 * time.Second)
 }
 
-func TestTheSelectedTracesAreComparedWithTheOthersOfTheirTime(t *testing.T) {
+func TestCompareWithDefaultBaseline(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	failingNode(b, 90)
@@ -60,7 +60,7 @@ func TestTheSelectedTracesAreComparedWithTheOthersOfTheirTime(t *testing.T) {
 	require.Empty(t, resp.GetCalls())
 }
 
-func TestABaselineIsWhatIsAskedFor(t *testing.T) {
+func TestCompareWithExplicitBaseline(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	failingNode(b, 60)
@@ -82,7 +82,7 @@ func TestABaselineIsWhatIsAskedFor(t *testing.T) {
 		[]any{resp.GetSelected().GetTraces(), resp.GetBaseline().GetTraces(), resp.GetSelected().GetMore(), resp.GetBaseline().GetMore()})
 }
 
-func TestOthersAreSpreadOverTheTimeOfTheSelected(t *testing.T) {
+func TestBaselineIsStratifiedByTime(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	failingNode(b, 90)
@@ -91,14 +91,14 @@ func TestOthersAreSpreadOverTheTimeOfTheSelected(t *testing.T) {
 	require.NoError(t, err)
 	others, err := b.beside(context.Background(), Query{}, selected, 20)
 	require.NoError(t, err)
-	require.Len(t, others.traces, 19, "nothing came after the last that failed")
+	require.Len(t, others.traces, 19, "no trace follows the last failure")
 	require.True(t, others.more)
 	for i, o := range others.traces {
 		require.InDelta(t, 88-4.5*float64(i), o.start.Sub(t0()).Seconds(), 4)
 	}
 }
 
-func TestBottlenecksSetTheSlowAgainstTheRest(t *testing.T) {
+func TestBottlenecksCompareSlowTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	failingNode(b, 90)
@@ -110,7 +110,7 @@ func TestBottlenecksSetTheSlowAgainstTheRest(t *testing.T) {
 	require.Equal(t, "SELECT", first.GetOperation())
 	require.InDelta(t, 7./9, first.GetSlowShare(), 1e-9)
 	require.InDelta(t, 0.5, first.GetRestShare(), 1e-9)
-	require.InDelta(t, first.GetDifference(), first.GetLow(), 1e-6, "all are alike")
+	require.InDelta(t, first.GetDifference(), first.GetLow(), 1e-6, "zero variance")
 	require.Equal(t, []time.Duration{70 * time.Millisecond, 20 * time.Millisecond}, []time.Duration{first.GetSlowTime().AsDuration(), first.GetRestTime().AsDuration()})
 
 	named := func(least float64) (names []string) {
@@ -122,11 +122,11 @@ func TestBottlenecksSetTheSlowAgainstTheRest(t *testing.T) {
 		return names
 	}
 	require.Greater(t, len(named(0)), 1)
-	require.Equal(t, []string{"SELECT"}, named(0.7), "of the slow ones")
+	require.Equal(t, []string{"SELECT"}, named(0.7), "the share among slow traces qualifies")
 	require.Empty(t, named(0.9))
 }
 
-func TestTwoTracesAreComparedByTheirSpans(t *testing.T) {
+func TestCompareTwoTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, fanOut(1, 10)...)
@@ -145,7 +145,7 @@ func TestTwoTracesAreComparedByTheirSpans(t *testing.T) {
 		[]any{last.GetOperation(), last.GetKind(), last.GetDepth(), last.GetSpanId(), last.GetOtherSpanId()})
 }
 
-func TestFaultyComparisonsNameTheirFields(t *testing.T) {
+func TestCompareValidatesRequests(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	ctx := context.Background()
@@ -153,7 +153,7 @@ func TestFaultyComparisonsNameTheirFields(t *testing.T) {
 		Selected: &assemblyv1.SearchTracesRequest{Status: 9}, Baseline: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: -1,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	for _, field := range []string{"selected.status", "baseline.attribute[0]", "max_traces: -1, want 1 to 5000"} {
+	for _, field := range []string{"selected.status", "baseline.attribute[0]", "max_traces: must be between 1 and 5000, got -1"} {
 		require.ErrorContains(t, err, field)
 	}
 	for _, share := range []float64{-0.1, 1, math.NaN()} {

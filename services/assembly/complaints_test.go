@@ -18,10 +18,10 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// The tests of this file are named after what other samplers were found not to do.
+// These tests cover problems reported against other tail samplers.
 
-// opentelemetry-collector#10216, apm-server#8339: to change a percentage was to lose the traces that waited.
-func TestAChangeOfPoliciesLosesNoTraceThatWaitsAndEachIsJudgedOnce(t *testing.T) {
+// opentelemetry-collector#10216, apm-server#8339: changing a policy lost buffered traces.
+func TestPolicyChangeKeepsLiveTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(1)...)
@@ -44,9 +44,9 @@ func TestAChangeOfPoliciesLosesNoTraceThatWaitsAndEachIsJudgedOnce(t *testing.T)
 	require.Len(t, b.voter.proposals, 3)
 }
 
-// refinery#1555, #1258: who owned a trace was a local view, so joins and leaves gave halves of traces.
-func TestNodesThatHoldPartsOfATraceFollowOneDecision(t *testing.T) {
-	for _, failed := range []int{0, 1} { // the part with the error, which the policies keep
+// refinery#1555, #1258: membership changes produced partial traces.
+func TestSplitTraceFollowsOneDecision(t *testing.T) {
+	for _, failed := range []int{0, 1} { // index of the part with the error
 		first, second := newBench(t), newBench(t)
 		second.voter = first.voter
 		second.crash()
@@ -68,8 +68,8 @@ func TestNodesThatHoldPartsOfATraceFollowOneDecision(t *testing.T) {
 	}
 }
 
-// opentelemetry-collector-contrib#17280: nobody heard of errors that came after the decision, less still on another node.
-func TestAnErrorThatComesToAnotherNodeAfterTheDropIsTold(t *testing.T) {
+// opentelemetry-collector-contrib#17280: errors that arrived after the decision went unreported.
+func TestLateErrorOnOtherReplicaIsReported(t *testing.T) {
 	for decided, cause := range map[time.Duration]string{-time.Second: "late_error", time.Second: "earlier_decision"} {
 		b := newBench(t)
 		b.voter.decisions[traceOf(7)] = &samplingv1.Decision{
@@ -82,8 +82,9 @@ func TestAnErrorThatComesToAnotherNodeAfterTheDropIsTold(t *testing.T) {
 	}
 }
 
-// opentelemetry-collector-contrib#33568, #2636, #40248, opentelemetry-specification#2918: what a kept trace linked to was dropped.
-func TestLinkedTracesHaveOneVerdictAndStillCountRight(t *testing.T) {
+// opentelemetry-collector-contrib#33568, #2636, #40248, opentelemetry-specification#2918: traces
+// linked from a kept trace were dropped.
+func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 	const pairs = 600
 	b := newBench(t)
 	defer b.close()
@@ -122,14 +123,15 @@ func TestLinkedTracesHaveOneVerdictAndStillCountRight(t *testing.T) {
 		estimate += other.GetSummary().GetAdjustedCount()
 		require.InDelta(t, one.GetSummary().GetAdjustedCount(), other.GetSummary().GetAdjustedCount(), 1e-9)
 		state := threshold.ReadState([]byte(statesOf(other)[0]))
-		require.True(t, state.Random && state.Threshold.Keeps(state.Randomness), "who samples it again comes to the same")
+		require.True(t, state.Random && state.Threshold.Keeps(state.Randomness), "a downstream sampler must agree")
 	}
 	require.InDelta(t, pairs*(0.1+0.9*0.4), kept, 60)
 	require.InDelta(t, pairs, estimate, 150)
 }
 
-// opentelemetry-collector-contrib#29762, #32551, #44884, #48874: memory grew for days, a little with each trace.
-func TestNothingIsHeldOfTracesThatAreSettled(t *testing.T) {
+// opentelemetry-collector-contrib#29762, #32551, #44884, #48874: memory leaked with every trace.
+// The livetraces, checkpoint and decision packages test their own bounds.
+func TestFlushReleasesMemory(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.policies = &samplingv1.PolicySet{Epoch: 1}
@@ -159,9 +161,9 @@ func TestNothingIsHeldOfTracesThatAreSettled(t *testing.T) {
 	require.Zero(t, turns)
 }
 
-// opentelemetry-collector-contrib#23648, #25882, #27567, #38502: a gauge that only rose, drops that were counted too often. And
-// #48699: decisions came late, and nothing said so.
-func TestTheMetricsSayWhatBecameOfAKnownLoadAndHowLate(t *testing.T) {
+// opentelemetry-collector-contrib#23648, #25882, #27567, #38502, #48699: metrics were wrong or did
+// not show decision lag.
+func TestMetricsMatchKnownLoad(t *testing.T) {
 	b := newBench(t)
 	reader := sdkmetric.NewManualReader()
 	b.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
@@ -188,7 +190,7 @@ func TestTheMetricsSayWhatBecameOfAKnownLoadAndHowLate(t *testing.T) {
 	require.Equal(t, 8.0, after["ledger.spans kept"])
 }
 
-// shown gives the figures of the ledger by name and state, and the sum of the lag.
+// collectMetrics returns the ledger gauges by name and state, and the total lag.
 func shown(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
@@ -209,28 +211,28 @@ func shown(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 	return figures
 }
 
-// refinery#1533, contrib#14760: a trace that had to go for memory was forgotten, or decided without a trace of it.
-func TestATraceThatIsDecidedForItsSizeOrForMemorySaysSo(t *testing.T) {
+// refinery#1533, contrib#14760: traces were evicted silently under memory pressure.
+func TestEarlyDecisionStatesReason(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
 	defer b.close()
 	b.push(1, shop(1)...)
 	b.wait(time.Second)
-	require.Contains(t, b.voter.decisions[traceOf(1)].GetReason(), "; decided early, as it is so large")
+	require.Contains(t, b.voter.decisions[traceOf(1)].GetReason(), "; decided early: trace size limit reached")
 	b.push(2, from("big", with(span(2, 2, 1, "big", internal, 0, 10), text("blob", string(make([]byte, 900_000))))))
 	b.wait(time.Second)
-	require.Contains(t, b.voter.decisions[traceOf(2)].GetReason(), "; decided early, to free memory")
+	require.Contains(t, b.voter.decisions[traceOf(2)].GetReason(), "; decided early: memory pressure")
 	b.push(3, from("cart", span(3, 3, 1, "small", internal, 0, 10)))
 	b.wait(31 * time.Second)
 	require.NotContains(t, b.voter.decisions[traceOf(3)].GetReason(), "early")
 }
 
-// jaeger#1459, #961: times were changed so that children fit into their parents, which was wrong as often as right.
-func TestClocksThatDifferAreToldAndTimesStayAsTheyCame(t *testing.T) {
+// jaeger#1459, #961: skew adjustment modified timestamps, often incorrectly.
+func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	parts := []*tracev1.ResourceSpans{
 		from("front", span(1, 1, 0, "GET /", serving, 1000, 1100), span(1, 2, 1, "call", calling, 1010, 1090)),
-		from("cart", span(1, 3, 2, "get", serving, 400, 470)), // its clock is slow
+		from("cart", span(1, 3, 2, "get", serving, 400, 470)), // clock is behind
 	}
 	b.push(1, parts...)
 	b.wait(3 * time.Second)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Config says how traces are put together and kept.
+// Config configures trace assembly, storage and forwarding.
 type Config struct {
 	Quiet            time.Duration            `name:"quiet" default:"6s" help:"How long a trace with a root must be quiet before it is decided, 100ms to 1m."`
 	Deadline         time.Duration            `name:"deadline" default:"30s" help:"How long after its first span a trace is decided in any case, quiet to 50s."`
@@ -30,7 +30,7 @@ type Config struct {
 	MaxSpanSeries    int                      `name:"max-span-series" default:"20000" help:"Histograms of spans for Prometheus, by service, name, kind and status, 1 to 1000000; what comes beyond counts as other."`
 }
 
-// Validate gives every fault of c at once; nil without one.
+// Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
 	var faults []error
 	check := func(ok bool, field string, got any, want string) {

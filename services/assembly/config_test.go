@@ -8,13 +8,13 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
-func TestDefaultsAreValidAndEveryFaultIsReported(t *testing.T) {
+func TestConfigValidate(t *testing.T) {
 	c := settings.Defaults[Config]()
 	require.NoError(t, c.Validate())
 	c.Quiet, c.Step, c.MaxEdges = 0, 7e9, 0
 	err := c.Validate()
-	require.ErrorContains(t, err, "assembly.quiet: 0s, want 100ms to 1m")
-	require.ErrorContains(t, err, "assembly.step: 7s, want 1s to 1m, a divisor of 1m")
-	require.ErrorContains(t, err, "assembly.max_edges: 0, want at least 1")
+	require.ErrorContains(t, err, "assembly.trace-idle-timeout must be between 100ms and 1m, got 0s")
+	require.ErrorContains(t, err, "assembly.step must be at least 1s and a divisor of 1m, got 7s")
+	require.ErrorContains(t, err, "assembly.max-edges must be at least 1, got 0")
 	require.Error(t, Config{}.Validate())
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// maxAbsent is how many traces with a missing parent are watched at once, maxFaults how many places of faults are kept.
+// maxOrphanedTraces bounds the traces tracked while waiting for a missing parent.
 const maxAbsent, maxFaults = 10_000, 1000
 
-// watch finds faults of control flow in the traces that pass the settler. But for the board, only he uses it.
+// faultDetectors holds the state of control-flow fault detection.
 type watch struct {
 	board    *control.Board
 	examiner control.Examiner
@@ -32,12 +32,12 @@ type watch struct {
 func newWatch(cfg *Config) watch {
 	return watch{
 		board: control.NewBoard(maxFaults), absences: control.NewAbsences(cfg.LostAfter, maxAbsent),
-		// A span comes soon after its end, and its trace is closed at its deadline or when it is quiet.
+		// Spans arrive soon after they end, and a trace closes when idle or at its maximum wait.
 		seams: control.NewSeams(cfg.Deadline + 2*cfg.Quiet),
 	}
 }
 
-// scene is a picture as the detectors look at it.
+// ControlTrace adapts a TraceView to the detectors in package control.
 type scene struct {
 	*picture
 	trace id.Trace
@@ -52,7 +52,7 @@ func (s *scene) State(i int32) []byte                { return s.view(i).BytesOf(
 func (s *scene) Flags(i int32) uint32                { return uint32(s.entries[i].flags) }
 func (s *scene) Text(i int32, keys ...string) string { return s.attrText(i, keys...) }
 
-// Argument digests what a request asked for, and of work within a service all that is said of it.
+// Argument hashes the URL of a server span, or all attributes of any other span.
 func (s *scene) Argument(i int32) (digest uint64, known bool) {
 	kind := s.tree.Spans[i].Kind
 	var h xxhash.Digest
@@ -72,8 +72,7 @@ func (s *scene) Argument(i int32) (digest uint64, known bool) {
 	return h.Sum64(), known
 }
 
-// asked tells whether an attribute of a server span says what was asked for, by OpenTelemetry's conventions and their
-// older names.
+// isURLAttr reports whether key is a current or deprecated attribute for the request URL.
 func asked(key []byte) bool {
 	switch string(key) {
 	case "url.full", "url.path", "url.query", "http.url", "http.target":
@@ -82,7 +81,7 @@ func asked(key []byte) bool {
 	return false
 }
 
-// examine looks at the trace in the settler's picture, once its spans have come and its calls are counted.
+// examine runs the fault detectors on t, which must be loaded in the view.
 func (s *Service) examine(t *trace, now time.Time) {
 	w, p := &s.watch, &s.settler.pic
 	w.scene = scene{p, t.id}
@@ -106,7 +105,7 @@ func (s *Service) examine(t *trace, now time.Time) {
 		}, now)
 	}
 	for _, i := range p.tree.Roots {
-		// One with a link knows where it comes from, and began a trace of its own on purpose.
+		// A root with a link started a new trace deliberately.
 		if e := &p.entries[i]; tree.Kind(e.kind) == tree.Server && e.links == 0 && w.seams.Listens(e.start, e.end) {
 			w.seams.Comes(control.Request{
 				Trace: t.id, Span: e.id, Service: p.service(i), Operation: p.operation(i), Start: e.start, End: e.end,
@@ -116,7 +115,7 @@ func (s *Service) examine(t *trace, now time.Time) {
 	}
 }
 
-// heed looks at what was decided about a round of traces, and adds the faults that have changed to what is stored.
+// detectControlFaults checks the decisions of a round and adds changed faults to c.
 func (s *Service) heed(rulings []ruling, outcomes []outcome, c *Commit) {
 	for i, r := range rulings {
 		t, late := r.trace, !outcomes[i].newKept && !outcomes[i].newDropped
@@ -132,21 +131,21 @@ func (s *Service) heed(rulings []ruling, outcomes []outcome, c *Commit) {
 	}
 	var err error
 	if c.Faults, err = s.watch.board.Changes(); err != nil {
-		s.deps.Log.Error("control faults are not stored", "error", err)
+		s.deps.Log.Error("failed to encode control faults", "error", err)
 	}
 }
 
-// compare finds out whether somebody had decided otherwise about a trace.
+// detectConflict reports a fault if another decision on the trace contradicts the local one.
 func (s *Service) compare(r ruling, o *outcome, now time.Time) {
-	decided := r.decision.GetDecideTime() // unset if the proposal stands
+	decided := r.decision.GetDecideTime() // nil if the proposal won
 	before := r.trace.opened
 	if r.decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
-		before = r.trace.due // an error that came to another node may have settled it, while this one gathered
+		before = r.trace.due // another replica may have kept it early while it was open here
 	}
 	elsewhere := decided != nil && decided.AsTime().UnixNano() < before
 	q := control.Ruling{
 		Late: elsewhere || !o.newKept && !o.newDropped, Failed: r.trace.failed, Unsampled: r.trace.signs.Unsampled,
-		Upgraded: r.decision.GetUpgraded() && o.newKept, // and not for every part that joins it later
+		Upgraded: r.decision.GetUpgraded() && o.newKept, // report only the first fragment
 	}
 	q.Stands, q.Proposed = verdictOf(r.decision), verdictOf(r.proposed)
 	cause, detail := q.Conflict()
@@ -171,7 +170,7 @@ func verdictOf(d *samplingv1.Decision) control.Verdict {
 	return control.Undecided
 }
 
-// overdue reports the signals that must be taken for lost by now.
+// reportOverdue reports parents and propagated contexts that have not arrived in time.
 func (s *Service) overdue(now time.Time) {
 	for _, found := range [][]control.Fault{s.watch.absences.Lost(now), s.watch.seams.Broken(now)} {
 		for i := range found {
@@ -185,7 +184,8 @@ func (s *Service) blame(f *control.Fault, now time.Time) {
 	s.metrics.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
 }
 
-// advance moves the control flow of traces on. An event that is not possible is a fault of ours.
+// Advance applies control-flow events to closed traces. An invalid transition is a bug and is
+// logged.
 func (s *Service) advance(traces []*trace, events ...control.Event) {
 	var illegal error
 	s.waitingMu.Lock()
@@ -201,6 +201,6 @@ func (s *Service) advance(traces []*trace, events ...control.Event) {
 	s.waitingMu.Unlock()
 	if illegal != nil {
 		s.disorder.Add(1)
-		s.deps.Log.Error("control flow of a trace is out of order", "error", illegal)
+		s.deps.Log.Error("invalid control-flow transition", "error", illegal)
 	}
 }

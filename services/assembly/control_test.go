@@ -17,7 +17,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// faults lists what the API tells as "cause client→service operation ×count", the latest first.
+// listFaults formats the faults as "cause client→service operation ×count", newest first.
 func (b *bench) faults() []string {
 	resp, err := b.server.ListControlFaults(context.Background(), &assemblyv1.ListControlFaultsRequest{})
 	require.NoError(b.t, err)
@@ -34,23 +34,23 @@ func (b *bench) flow(trace uint64) (*assemblyv1.GetControlFlowResponse, error) {
 
 func shortSilence(c *Config) { c.LostAfter = time.Minute }
 
-func TestAParentThatNeverComesIsALostSignalOnceItsTraceIsSilent(t *testing.T) {
+func TestMissingParentIsReportedAfterTimeout(t *testing.T) {
 	b := newBench(t, shortSilence)
 	defer b.close()
 	for n := range uint64(3) {
-		b.push(n+1, shop(n + 1)[1]) // its caller's spans are missing
+		b.push(n+1, shop(n + 1)[1]) // without the caller's spans
 	}
 	b.wait(31 * time.Second)
-	require.Empty(t, b.faults(), "the request may still go on")
+	require.Empty(t, b.faults(), "the request may still be running")
 	b.wait(time.Minute)
 	require.Equal(t, []string{"parent_missing →cart cart.get ×3"}, b.faults())
 	b.push(9, from("x", span(99, 1, 0, "x", internal, 0, 1)))
 	b.wait(3 * time.Second)
 	b.crash()
-	require.Equal(t, []string{"parent_missing →cart cart.get ×3"}, b.faults(), "it is stored with what was committed since")
+	require.Equal(t, []string{"parent_missing →cart cart.get ×3"}, b.faults(), "the next commit persists the fault")
 }
 
-func TestALongRequestAndLateSpansAreNoLostSignal(t *testing.T) {
+func TestLateParentIsNotReported(t *testing.T) {
 	b := newBench(t, shortSilence)
 	defer b.close()
 	for trace := uint64(1); trace <= 2; trace++ {
@@ -63,14 +63,14 @@ func TestALongRequestAndLateSpansAreNoLostSignal(t *testing.T) {
 	}
 	b.wait(50 * time.Second)
 	for trace := uint64(1); trace <= 2; trace++ {
-		b.push(2*trace+10, shop(trace)[0])                                          // the parent at last
-		b.push(2*trace+11, from("cart", span(trace, 8, 4, "late", internal, 1, 2))) // its parent came before
+		b.push(2*trace+10, shop(trace)[0])                                          // the late parent
+		b.push(2*trace+11, from("cart", span(trace, 8, 4, "late", internal, 1, 2))) // its parent was already flushed
 	}
 	b.wait(5 * time.Minute)
 	require.Empty(t, b.faults())
 }
 
-func TestAContextThatGetsLostOnTheWayIsFoundAcrossTraces(t *testing.T) {
+func TestDroppedContextIsDetected(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for n := range uint64(80) {
@@ -85,7 +85,7 @@ func TestAContextThatGetsLostOnTheWayIsFoundAcrossTraces(t *testing.T) {
 	require.Contains(t, b.faults()[0], "context_dropped front→price GET /price")
 }
 
-func TestATraceThatWasBegunAnewOnPurposeIsNoLostContext(t *testing.T) {
+func TestLinkedRootIsNotDroppedContext(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for n := range uint64(80) {
@@ -101,12 +101,12 @@ func TestATraceThatWasBegunAnewOnPurposeIsNoLostContext(t *testing.T) {
 	require.Empty(t, b.faults())
 }
 
-func TestConflictsAboutATraceAreTold(t *testing.T) {
+func TestDecisionConflictsAreReported(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, unwanted(shop(1)...)...)
 	b.wait(3 * time.Second)
-	require.Empty(t, b.faults(), "that a trace is dropped at its end is no conflict")
+	require.Empty(t, b.faults(), "an ordinary drop is not a conflict")
 	b.push(2, from("cart", failing(span(1, 8, 3, "late", internal, 1, 2), "no stock")))
 	b.wait(31 * time.Second)
 	require.Equal(t, []string{"late_error →cart late ×1"}, b.faults())
@@ -137,7 +137,7 @@ func TestConflictsAboutATraceAreTold(t *testing.T) {
 	require.Equal(t, assemblyv1.ControlPattern_CONTROL_PATTERN_CONFLICT, got.GetAnomalies()[0].GetPattern())
 }
 
-func TestTheControlFlowOfATraceIsToldFromItsFirstSpanToItsEnd(t *testing.T) {
+func TestControlFlowTracksLifecycle(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	check := func(trace uint64, state assemblyv1.ControlState, moves int) *assemblyv1.GetControlFlowResponse {
@@ -171,26 +171,26 @@ func TestTheControlFlowOfATraceIsToldFromItsFirstSpanToItsEnd(t *testing.T) {
 	require.Equal(t, assemblyv1.FlowKind_FLOW_KIND_DISTRIBUTED, f.GetFlows()[1].GetKind())
 	require.NotNil(t, f.GetMoves()[4].GetTime())
 	f = check(2, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, 5)
-	require.Equal(t, "dropped: policy unwanted drops traces with unwanted in tracestate; it was complete", f.GetMoves()[1].GetDetail())
+	require.Regexp(t, `^dropped: policy unwanted .*tracestate.*; the trace was complete$`, f.GetMoves()[1].GetDetail())
 	require.Empty(t, f.GetFlows())
 	require.Zero(t, b.disorder.Load())
 }
 
-func TestATraceIsNotStoredBeforeItIsDecided(t *testing.T) {
+func TestExportTimeIsNotBeforeDecision(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(1)...)
 	b.wait(5 * time.Second)
 	r, err := b.read(traceOf(1))
 	require.NoError(t, err)
-	decided := timestamppb.New(r.row.Summary.GetSettleTime().AsTime().Add(time.Millisecond)) // the time of settling is when its round began
+	decided := timestamppb.New(r.row.Summary.GetSettleTime().AsTime().Add(time.Millisecond)) // the flush time is the start of the round
 	moves := controlFlow(control.StateTerminate, r, &samplingv1.Decision{DecideTime: decided}).GetMoves()
 	for _, m := range moves[control.EventSample:] {
 		require.Equal(t, decided.AsTime(), m.GetTime().AsTime(), m.GetEvent())
 	}
 }
 
-func TestAListOfFaultsThatCannotBeAskedForNamesTheField(t *testing.T) {
+func TestControlFlowValidatesRequests(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for field, req := range map[string]*assemblyv1.ListControlFaultsRequest{

@@ -11,46 +11,47 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// spanName tells a span from all others of its trace. A client and a server span may share an id, so that the kind is part
-// of it; and so is the service, for what does not tell kinds or draws ids that are not random.
+// SpanKey identifies a span within a trace. It includes the kind because Zipkin clients and servers
+// share a span ID, and the service because some senders omit kinds or use non-random IDs.
 type spanName struct {
 	id      id.Span
 	kind    uint8
 	service string
 }
 
-// same tells that two entries are copies of one span.
+// sameSpan reports whether two entries are copies of one span.
 func (t *trace) same(e, f *entry) bool {
 	return e.id == f.id && e.kind == f.kind && t.service(e) == t.service(f)
 }
 
 func (t *trace) service(e *entry) string { return t.parts[e.part].batch.services[e.resource] }
 
-// compare tells by its sign whether e says more than its copy f: it ended, or ended later, or started earlier.
+// Compare returns a positive number if e is more complete than its copy f: it has a later end or,
+// failing that, an earlier start.
 func (e *entry) compare(f *entry) int {
-	// A start of 0 is none, and wraps around to the latest of all.
+	// A missing start (0) wraps around and sorts last.
 	return cmp.Or(cmp.Compare(e.end, f.end), cmp.Compare(f.start-1, e.start-1))
 }
 
-// betters tells that e says more than its copy f. Where they say as much the bytes decide, so that it is the same copy that stays in
-// whatever order they come.
+// supersedes reports whether e replaces its copy f. Ties are broken by the encoded bytes, so the
+// result does not depend on arrival order.
 func (t *trace) betters(e, f *entry) bool {
 	return cmp.Or(e.compare(f), bytes.Compare(t.raw(e), t.raw(f))) > 0
 }
 
-// contradicts tells that two copies of a span that has ended do not say the same. One that has not ended is only earlier.
+// contradicts reports whether two finished copies of a span differ.
 func (t *trace) contradicts(e, f *entry) bool {
 	return e.end != 0 && f.end != 0 && !bytes.Equal(t.raw(e), t.raw(f))
 }
 
 func (t *trace) raw(e *entry) []byte { return t.parts[e.part].batch.view.BytesOf(e.raw) }
 
-// name of span i.
+// Key returns the identity of span i.
 func (p *picture) name(i int32) spanName {
 	return spanName{p.entries[i].id, p.entries[i].kind, p.service(i)}
 }
 
-// names gives where the span of each name is.
+// IndexByKey maps the key of each span to its index.
 func (p *picture) names() map[spanName]int32 {
 	all := make(map[spanName]int32, len(p.entries))
 	for i := range p.entries {
@@ -59,8 +60,8 @@ func (p *picture) names() map[spanName]int32 {
 	return all
 }
 
-// distinct gives each span once, by the copy that says most, and of equal ones by the first: a trace that is read while it moves on may
-// be seen in two places, and a stored span may have been renewed.
+// Deduplicate keeps the most complete copy of each span, or the first of equal copies. Copies occur
+// when a trace is read while it is closing, or when a stored span was superseded.
 func distinct(spans []Spans) ([]Spans, *picture, error) {
 	p, err := openPicture(spans)
 	if err != nil {
@@ -83,20 +84,21 @@ func distinct(spans []Spans) ([]Spans, *picture, error) {
 	return once, p, err
 }
 
-// merged is a stored trace with a late fragment.
+// mergeResult is a stored trace combined with a late fragment.
 type merged struct {
 	whole *picture
-	// fresh is what of the fragment is to be stored: spans that were not there, and copies that say more than the stored ones.
+	// fresh holds the spans to write: new ones and more complete copies of stored ones.
 	fresh []entry
-	// copies of stored spans, those of them that are fresh, and those that contradict what is stored.
+	// These count copies of stored spans, and those among them that replace or contradict one.
 	copies, renewed, conflicting int
 }
 
-// maxConflicts is how many copies may contradict a stored trace until none renews a span that has ended: each that does is stored.
+// maxConflicts bounds the storage used by conflicting copies. Beyond it, finished spans are no
+// longer replaced.
 const maxConflicts = 1000
 
-// merge gives the trace stored under key with a late fragment, which the settler's picture shows. As among the copies that came before it was
-// stored, the one that says most stays; of equal ones it is the stored one.
+// merge combines the trace stored under key with t, which must be loaded in the view. The most
+// complete copy of a span wins, and the stored copy wins ties.
 func (s *Service) merge(t *trace, key id.Trace) (m merged, err error) {
 	row, stored, err := s.store.Trace(key)
 	if err != nil {
@@ -132,7 +134,7 @@ func (s *Service) merge(t *trace, key id.Trace) (m merged, err error) {
 	return m, nil
 }
 
-// content gives the bytes of span i without its tracestate, which changes when it is stored.
+// Content returns the encoding of span i without its tracestate, which sampling rewrites.
 func (p *picture) content(i int32) []byte {
 	e := &p.entries[i]
 	return p.view(i).AppendStateless(nil, &otlp.Span{Raw: e.raw, State: e.state})

@@ -10,7 +10,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-func TestOfAStoredSpanAndALaterCopyTheOneThatSaysMostStays(t *testing.T) {
+func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 	unfinished := func() *tracev1.Span {
 		s := span(7, 2, 1, "work", internal, 10, 0)
 		s.EndTimeUnixNano = 0
@@ -25,10 +25,10 @@ func TestOfAStoredSpanAndALaterCopyTheOneThatSaysMostStays(t *testing.T) {
 	}{
 		"the finished copy of an unfinished span": {stored: unfinished(), late: lasting(50), renewed: true},
 		"an unfinished copy of a finished span":   {stored: lasting(50), late: unfinished()},
-		"the same again":                          {stored: noted("a"), late: noted("a")},
-		"another end, which is later":             {stored: lasting(50), late: lasting(60), renewed: true, conflicting: 1},
-		"another end, which is earlier":           {stored: lasting(50), late: lasting(40), conflicting: 1},
-		"another content":                         {stored: noted("a"), late: noted("b"), conflicting: 1},
+		"identical":                               {stored: noted("a"), late: noted("a")},
+		"later end":                               {stored: lasting(50), late: lasting(60), renewed: true, conflicting: 1},
+		"earlier end":                             {stored: lasting(50), late: lasting(40), conflicting: 1},
+		"different content":                       {stored: noted("a"), late: noted("b"), conflicting: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
@@ -79,7 +79,7 @@ func TestOfAStoredSpanAndALaterCopyTheOneThatSaysMostStays(t *testing.T) {
 	}
 }
 
-// requireIncomplete wants a search and the trace itself to give a reason.
+// requireIncomplete checks that search, trace and critical path all report the reason.
 func requireIncomplete(t *testing.T, b *bench, trace uint64, reason string) *assemblyv1.GetTraceResponse {
 	t.Helper()
 	got, err := b.trace(trace)
@@ -96,7 +96,7 @@ func requireIncomplete(t *testing.T, b *bench, trace uint64, reason string) *ass
 	return got
 }
 
-func TestATraceThatHadTooManySpansIsIncomplete(t *testing.T) {
+func TestTruncatedTraceIsIncomplete(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxTraceSpans = 1 })
 	defer b.close()
 	b.push(1, from("front", span(1, 1, 0, "a", serving, 0, 9), span(1, 2, 1, "b", internal, 0, 1), span(1, 3, 1, "b", internal, 0, 1)),
@@ -112,7 +112,7 @@ func TestATraceThatHadTooManySpansIsIncomplete(t *testing.T) {
 	require.Equal(t, 5.0/8, got.GetSummary().GetCompleteness())
 }
 
-func TestATraceOfWhichSomeStoredSpansAreDamagedIsIncomplete(t *testing.T) {
+func TestPartlyCorruptTraceIsIncomplete(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("front", span(7, 1, 0, "root", serving, 0, 100)))

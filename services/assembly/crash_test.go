@@ -19,11 +19,11 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// log is the durable log of a sender of batches: what is not done is pushed again after a crash of the receiver.
+// simSender models a sender's WAL, which replays unacknowledged batches after a receiver crash.
 type log struct {
 	name    string
 	batches []sent
-	pushed  int // batches that the running receiver has been given, or need not be given
+	pushed  int // batches pushed or skipped since the last restart
 }
 
 type sent struct {
@@ -31,23 +31,23 @@ type sent struct {
 	spans   []*tracev1.Span
 	broken  bool
 	done    bool
-	known   bool // the sender remembers, over a crash, that it is done
+	known   bool // the sender persisted the acknowledgement
 }
 
-// world is a service with senders, and what is true of the spans they sent.
+// simulation drives a service with random senders and faults.
 type world struct {
 	*bench
 	t    *rapid.T
 	logs []*log
 	full *brokenStore // of the running service
-	// fickle senders may push something else after a crash.
+	// mutateReplays lets senders change batches after a crash.
 	fickle bool
 }
 
-// Positions are rising with gaps, as the batches of other signals leave them.
+// walPosition leaves gaps between positions, as batches of other signals do.
 func position(i int) uint64 { return uint64(i+1) * 3 }
 
-// draw makes a random batch of a sender.
+// draw generates a batch.
 func (w *world) draw(l *log) (s sent) {
 	for range rapid.IntRange(1, 6).Draw(w.t, "spans") {
 		trace := rapid.Uint64Range(1, 8).Draw(w.t, "trace")
@@ -61,7 +61,7 @@ func (w *world) draw(l *log) (s sent) {
 	return s
 }
 
-// push gives the next batch of a log to the service, if it takes it.
+// push offers the sender's next batch.
 func (w *world) push(l *log) {
 	for l.pushed < len(l.batches) && l.batches[l.pushed].known {
 		l.pushed++
@@ -74,17 +74,17 @@ func (w *world) push(l *log) {
 	}
 }
 
-// repeat gives the service a batch that it was given before.
+// repeat pushes an earlier batch again.
 func (w *world) repeat(l *log) {
 	if l.pushed > 0 {
 		w.give(l, rapid.IntRange(0, l.pushed-1).Draw(w.t, "again"))
 	}
 }
 
-// give tells whether the service takes a batch.
+// tryPush reports whether the service accepted the batch.
 func (w *world) give(l *log, i int) bool {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // does not wait
+	cancel() // never block
 	err := w.Push(ctx, handoff.Batch{
 		Sender: l.name, Position: position(i), Items: len(l.batches[i].spans), Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Payload: l.batches[i].payload, Done: func() { l.batches[i].done = true },
@@ -95,7 +95,7 @@ func (w *world) give(l *log, i int) bool {
 	return err == nil
 }
 
-// pass lets time go by; sampling may be away, and the disk full.
+// advance moves the clock and flushes, tolerating injected faults.
 func (w *world) pass() {
 	w.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(w.t, "ms")) * time.Millisecond)
 	if err := w.settle(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
@@ -109,7 +109,7 @@ func (w *world) furnish() {
 	w.Service.store = w.full
 }
 
-// restart crashes the service; every sender begins anew with what it does not know to be done.
+// restart crashes the service and rewinds each sender to its persisted acknowledgements.
 func (w *world) restart() {
 	w.crash(rapid.IntRange(0, 100).Draw(w.t, "unsynced"))
 	w.furnish()
@@ -125,10 +125,9 @@ func (w *world) restart() {
 	}
 }
 
-// TestTheLedgerIsExactOverCrashes draws histories of batches with copies, late spans, crashes, repeated pushes and
-// times without sampling or room on the disk, and checks that the ledger balances at every moment, and at the end that every span is in
-// its kept trace once, or was dropped with it.
-func TestTheLedgerIsExactOverCrashes(t *testing.T) {
+// The histories mix duplicates, late spans, crashes, retries, sampling outages and disk errors. The
+// ledger must always balance, and each span must end up stored once or dropped with its trace.
+func TestLedgerIsExactAcrossCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		w.live()
@@ -145,7 +144,7 @@ func newWorld(t *rapid.T) *world {
 	return w
 }
 
-// live draws a history.
+// run executes a random history.
 func (w *world) live() {
 	one := func(do func(*log)) func(*rapid.T) {
 		return func(t *rapid.T) { do(rapid.SampledFrom(w.logs).Draw(t, "log")) }
@@ -163,7 +162,7 @@ func (w *world) live() {
 	})
 }
 
-// counted checks that pending spans are where the ledger says: in the shards and on the waiting list.
+// checkPending compares the ledger's pending count with the buffered spans.
 func (w *world) counted() {
 	n := uint64(0)
 	count := func(t *trace) {
@@ -187,7 +186,7 @@ func (w *world) counted() {
 	require.Equal(w.t, n, w.ledger().GetPending())
 }
 
-// drain pushes all that there is, and waits until it is settled.
+// drain pushes and flushes all remaining batches.
 func (w *world) drain() *assemblyv1.GetLedgerResponse {
 	w.voter.down, w.full.down = false, false
 	w.clock.advance(askPauseMax)
@@ -208,7 +207,7 @@ func (w *world) drain() *assemblyv1.GetLedgerResponse {
 	return ledger
 }
 
-// finish drains and compares with what was sent.
+// finish drains the senders and compares the store with their input.
 func (w *world) finish() {
 	defer w.close()
 	ledger := w.drain()
@@ -260,13 +259,13 @@ func droppedFor(l *assemblyv1.GetLedgerResponse, reason string) uint64 {
 	return 0
 }
 
-// reopened checks that a last crash changes nothing.
+// checkAfterCrash verifies that a final crash does not change the ledger.
 func (w *world) reopened(want string) {
 	w.crash()
 	require.Equal(w.t, want, w.balanced().String())
 }
 
-func TestASenderThatSkipsDoneBatchesDoesNotUpsetTheLedger(t *testing.T) {
+func TestLedgerToleratesSkippedBatches(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("cart", span(1, 2, 1, "open", serving, 0, 10)))
@@ -278,19 +277,19 @@ func TestASenderThatSkipsDoneBatchesDoesNotUpsetTheLedger(t *testing.T) {
 	b.push(3, shop(4)...)
 	b.wait(3 * time.Second)
 	require.Equal(t, uint64(8), b.balanced().GetKept())
-	require.Equal(t, uint64(8), b.balanced().GetReceived(), "what was not pushed again was never received")
+	require.Equal(t, uint64(8), b.balanced().GetReceived(), "a batch that is not replayed is not counted")
 	b.crash()
 	require.Equal(t, uint64(8), b.balanced().GetReceived())
 }
 
-func TestADeadlineCountsFromTheReceiptAlsoAfterACrash(t *testing.T) {
+func TestMaxWaitSurvivesCrash(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	received := b.clock.read()
 	push := func(trace uint64) {
 		require.NoError(t, b.Push(t.Context(), handoff.Batch{
 			Sender: "a", Position: trace, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: received, Done: func() {},
-			Payload: payload(t, from("cart", span(trace, 2, 1, "no root ever comes", serving, 0, 10))),
+			Payload: payload(t, from("cart", span(trace, 2, 1, "orphan", serving, 0, 10))),
 		}))
 	}
 	push(1)
@@ -305,12 +304,12 @@ func TestADeadlineCountsFromTheReceiptAlsoAfterACrash(t *testing.T) {
 	received = b.clock.read().Add(-time.Hour)
 	push(2)
 	b.wait(time.Second)
-	require.Equal(t, uint64(1), b.balanced().GetTracesOpen(), "its other spans may come right behind")
+	require.Equal(t, uint64(1), b.balanced().GetTracesOpen(), "an overdue trace waits for its other batches")
 	b.wait(2 * time.Second)
 	require.Equal(t, uint64(2), b.balanced().GetTracesKept())
 }
 
-func TestADisabledDiskStopsTheAccountsAndLosesNothing(t *testing.T) {
+func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	broken := &brokenStore{Store: b.store}
@@ -326,7 +325,7 @@ func TestADisabledDiskStopsTheAccountsAndLosesNothing(t *testing.T) {
 	require.Equal(t, uint64(4), b.balanced().GetKept())
 }
 
-// brokenStore refuses commits while it is down.
+// faultyStore fails commits while it is down, and records the largest commit.
 type brokenStore struct {
 	Store
 	down bool

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// earlyTraces is how many traces of a shard are kept early in a turn; others are decided when they close. When all fail, that spares
-	// sampling most of the second proposals.
+	// maxEarlyTraces bounds the early keeps per shard and flush, which limits the extra proposals
+	// when most traces fail. Other traces are decided when they close.
 	earlyTraces = 32
-	// earlySpans is how many spans such a trace may have: a push to the shard waits while they are looked at.
+	// maxEarlySpans bounds the size of a trace that is evaluated under the shard lock.
 	earlySpans = 256
 )
 
-// keepEarly has sampling agree to keep open traces, as soon as an error makes that certain. So another node that has spans of such a
-// trace, and a trace that is linked to it, follow the keep, though they may close first. Nothing else changes: its spans are gathered
-// until it closes, and it is judged and counted then, when what was agreed stands.
+// KeepEarly proposes to keep open traces as soon as an error makes that outcome certain, so that
+// other replicas and linked traces follow it even if they close first. The traces stay open and are
+// evaluated and counted as usual when they close.
 func (s *Service) keepEarly(ctx context.Context) error {
 	p, now := &s.settler.proposer, s.deps.Now()
 	q := &samplingv1.Proposals{Epoch: p.epoch}

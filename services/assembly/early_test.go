@@ -9,28 +9,29 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// opentelemetry-collector-contrib#43876, #36291: a trace that an error had settled waited for its end, and was lost elsewhere.
-func TestAnErrorKeepsATraceOnOtherNodesThatCloseTheirPartFirst(t *testing.T) {
+// opentelemetry-collector-contrib#43876, #36291: parts of an error trace were dropped on other
+// replicas while it was still open.
+func TestEarlyKeepAppliesToOtherReplicas(t *testing.T) {
 	first, second := newBench(t), newBench(t)
 	defer first.close()
 	defer second.close()
 	first.voter.policies = probabilistic(1, 0.001)
 	second.voter = first.voter
-	second.crash() // it begins with that one
+	second.crash() // restart with the shared sampler
 	first.push(1, shop(1)...)
-	first.wait(3 * time.Second) // it knows the policies
+	first.wait(3 * time.Second) // loads the policies
 	parts := shop(7)
 	failing(parts[1].GetScopeSpans()[0].GetSpans()[0], "deadlock")
 	first.push(2, parts[1])
 	first.wait(time.Second)
 	d := first.voter.decisions[traceOf(7)]
 	require.Equal(t, []any{samplingv1.Verdict_VERDICT_KEEP, "errors", "0"}, []any{d.GetVerdict(), d.GetPolicy(), d.GetThreshold()})
-	require.Zero(t, first.balanced().GetKept(), "its spans are still gathered")
+	require.Zero(t, first.balanced().GetKept(), "the trace is still open")
 
 	second.push(1, parts[0]) // with the root, without the error
 	second.wait(3 * time.Second)
 	require.Equal(t, uint64(2), second.balanced().GetKept())
-	first.push(3, parts[1]) // again, as after a lost answer
+	first.push(3, parts[1]) // a retry
 	first.wait(31 * time.Second)
 	require.Equal(t, uint64(2), first.balanced().GetKept())
 	got, err := first.trace(7)
@@ -40,8 +41,8 @@ func TestAnErrorKeepsATraceOnOtherNodesThatCloseTheirPartFirst(t *testing.T) {
 	require.Empty(t, first.faults())
 }
 
-func TestATraceIsNotKeptEarlyWhileAPolicyMayStillDropIt(t *testing.T) {
-	b := newBench(t) // whose policies drop what is unwanted
+func TestNoEarlyKeepWithDropPolicy(t *testing.T) {
+	b := newBench(t) // the default policies include a drop rule
 	defer b.close()
 	b.push(1, shop(1)...)
 	b.wait(3 * time.Second)

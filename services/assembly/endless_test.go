@@ -15,10 +15,10 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// endless sends spans of one trace that has no end, so many a batch.
+// endlessSender generates batches of one never-ending trace.
 type endless struct {
 	payload []byte
-	ids     []int // offsets of span ids
+	ids     []int // offsets of the span IDs
 	spans   uint64
 }
 
@@ -38,7 +38,7 @@ func newEndless(t *testing.T, batch int) *endless {
 	return e
 }
 
-// next is a batch of spans that were not there.
+// next returns a batch of new spans.
 func (e *endless) next() handoff.Batch {
 	p := bytes.Clone(e.payload)
 	for _, at := range e.ids {
@@ -50,22 +50,21 @@ func (e *endless) next() handoff.Batch {
 	}
 }
 
-// TestAnEndlessTraceDoesNotStarveTheOthers has another trace come each second, which must be taken in without a wait, and be decided when
-// it is quiet: neither before, for the memory that the endless one takes, nor after.
-func TestAnEndlessTraceDoesNotStarveTheOthers(t *testing.T) {
+// Other traces must be accepted without blocking and decided exactly at their idle timeout.
+func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 	for name, c := range map[string]struct {
-		batch  int // spans of the endless trace, four times a second
+		batch  int // spans per batch, at four batches per second
 		change func(*Config)
-		open   uint64 // of its spans, at least, in the end
+		open   uint64 // minimum pending spans at the end
 	}{
-		"with a million open spans":                                        {10_000, func(c *Config) { c.MaxTraceSpans, c.MaxTraceBytes = 10_000_000, 1<<30 }, 1_000_000},
-		"with more than memory can hold, so that it is decided many times": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
+		"one million open spans":  {10_000, func(c *Config) { c.MaxTraceSpans, c.MaxTraceBytes = 10_000_000, 1<<30 }, 1_000_000},
+		"beyond the memory limit": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, e := newBench(t, c.change), newEndless(t, c.batch)
 			defer b.close()
 			atOnce, cancel := context.WithCancel(t.Context())
-			cancel() // a push that had to wait would fail
+			cancel() // a blocking push fails
 			state := func(trace uint64) assemblyv1.TraceState {
 				got, err := b.trace(trace)
 				require.NoError(t, err)
@@ -79,9 +78,9 @@ func TestAnEndlessTraceDoesNotStarveTheOthers(t *testing.T) {
 					Sender: "others", Position: second, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(t, shop(second)...), Done: func() {},
 				}))
 				b.wait(time.Second)
-				require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, state(second), "not before its time")
+				require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, state(second), "decided too early")
 				if second > 2 {
-					require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, state(second-2), "3 s after it came")
+					require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, state(second-2), "decided too late")
 				}
 			}
 			require.GreaterOrEqual(t, b.balanced().GetPending(), c.open)

@@ -8,11 +8,11 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// shownMax is how many spans of a kept trace are offered as exemplars, from its root on.
+// maxExemplarSpans is the number of spans per trace, from the root, considered as exemplars.
 const shownMax = 64
 
-// showExemplars offers the spans and calls of the trace in the settler's picture, which is kept, as exemplars of what they were counted
-// in.
+// RecordExemplars offers the spans and calls of a kept trace as exemplars. Spans other than server
+// and consumer spans are numerous, so they are offered only if allKinds is set.
 func (s *Service) showExemplars(t *trace) {
 	p := &s.settler.pic
 	exemplar := func(i int32) red.Exemplar {
@@ -26,7 +26,7 @@ func (s *Service) showExemplars(t *trace) {
 	for _, i := range first {
 		e, up := &p.entries[i], p.tree.Parent[i]
 		receives := tree.Kind(e.kind).Receives()
-		if receives || t.glance != nil { // other spans are many; a sample of the traces has examples of them
+		if receives || t.glance != nil {
 			s.book.Show(p.service(i), p.view(i).BytesOf(e.name), e.kind, e.status, exemplar(i))
 		}
 		if !receives {

@@ -24,7 +24,7 @@ func (b *bench) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlame
 	return resp
 }
 
-// fanOut is a request of 100 ms that calls two services at once, and a third after them.
+// fanOut returns a 100 ms request with two concurrent calls followed by a third.
 func fanOut(trace uint64, length int) []*tracev1.ResourceSpans {
 	return []*tracev1.ResourceSpans{
 		from("front", span(trace, 1, 0, "GET", serving, 0, 100), span(trace, 2, 1, "a", calling, 10, 50), span(trace, 3, 1, "b", calling, 30, 70),
@@ -33,7 +33,7 @@ func fanOut(trace uint64, length int) []*tracev1.ResourceSpans {
 	}
 }
 
-func TestAFlameGraphOfOneTraceOrMany(t *testing.T) {
+func TestFlameGraph(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for n := range uint64(3) {
@@ -74,14 +74,14 @@ func TestAFlameGraphOfOneTraceOrMany(t *testing.T) {
 	require.NotEmpty(t, p.Sample)
 }
 
-func TestAFaultyRequestForAFlameGraphNamesItsFields(t *testing.T) {
+func TestFlameGraphValidatesRequest(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	_, err := b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Status: 9}, Base: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: 9999, Format: 17,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	for _, field := range []string{"traces.status", "base.attribute[0]", "max_traces: 9999, want 1 to 5000", "format: 17"} {
+	for _, field := range []string{"traces.status", "base.attribute[0]", "max_traces: must be between 1 and 5000, got 9999", "format: must be"} {
 		require.ErrorContains(t, err, field)
 	}
 	_, err = b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: traceOf(9).String()})
@@ -89,7 +89,7 @@ func TestAFaultyRequestForAFlameGraphNamesItsFields(t *testing.T) {
 	require.Empty(t, b.flame(&assemblyv1.GetFlameGraphRequest{Base: &assemblyv1.SearchTracesRequest{}}).GetFrames())
 }
 
-func TestTheOrderOfExecutionIsServed(t *testing.T) {
+func TestExecutionOrder(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	spans := fanOut(1, 10)
@@ -115,7 +115,7 @@ func TestTheOrderOfExecutionIsServed(t *testing.T) {
 		require.InDelta(t, s.GetMeanConcurrency(), s.GetUtilisation(), 1e-9, "one request each")
 		busy = append(busy, fmt.Sprintf("%s %d %v %.3f %.3f", s.GetService(), s.GetRequests(), s.GetP90().AsDuration(), s.GetRate(), s.GetUtilisation()))
 	}
-	require.Equal(t, []string{"front 1 100ms 7.692 0.769", "back 1 20ms 7.692 0.154", "mail 1 10ms 7.692 0.077"}, busy, "of 130 ms")
+	require.Equal(t, []string{"over 130 ms", "back 1 20ms 7.692 0.154", "mail 1 10ms 7.692 0.077"}, busy, "of 130 ms")
 	for _, c := range []struct {
 		span, other int
 		want        assemblyv1.SpanRelation
@@ -135,7 +135,7 @@ func TestTheOrderOfExecutionIsServed(t *testing.T) {
 	require.Equal(t, codes.NotFound, status.Code(err))
 }
 
-func TestEventsAreInTheOrderOfExecution(t *testing.T) {
+func TestExecutionOrderOfEvents(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	root := span(1, 1, 0, "GET", tracev1.Span_SPAN_KIND_SERVER, 0, 100)
@@ -160,19 +160,19 @@ func TestEventsAreInTheOrderOfExecution(t *testing.T) {
 		event, otherEvent *uint32
 		want              assemblyv1.SpanRelation
 	}{
-		{"before a call that its span made later", "1", "2", proto.Uint32(0), nil, before},
-		{"in no order with the start of a call that had begun", "1", "2", proto.Uint32(1), nil, concurrent},
-		{"not in order with what happened in that call meanwhile", "1", "2", proto.Uint32(1), proto.Uint32(0), concurrent},
-		{"after what happened in a call that had ended", "1", "2", proto.Uint32(2), proto.Uint32(0), after},
+		{"before a later child", "1", "2", proto.Uint32(0), nil, before},
+		{"concurrent with the start of a running child", "1", "2", proto.Uint32(1), nil, concurrent},
+		{"concurrent with an event of a running child", "1", "2", proto.Uint32(1), proto.Uint32(0), concurrent},
+		{"after an event of a finished child", "1", "2", proto.Uint32(2), proto.Uint32(0), after},
 		{"before a later call", "2", "3", proto.Uint32(0), nil, before},
-		{"in order with others of its span", "1", "1", proto.Uint32(2), proto.Uint32(0), after},
+		{"after an earlier event of the same span", "1", "1", proto.Uint32(2), proto.Uint32(0), after},
 	} {
 		got, err := ask(c.one, c.other, c.event, c.otherEvent)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, c.name)
 	}
 	_, err := ask("1", "2", proto.Uint32(4), nil)
-	require.ErrorContains(t, err, "event: 4, and span 0000000000000001 has 4, numbered from 0")
+	require.ErrorContains(t, err, "event: index 4 is out of range: span 0000000000000001 has 4 events")
 	_, err = ask("2", "1", nil, proto.Uint32(3))
-	require.ErrorContains(t, err, "other_event: 3, which has no time")
+	require.ErrorContains(t, err, "other_event: event 3 has no timestamp")
 }

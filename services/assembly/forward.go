@@ -21,49 +21,49 @@ import (
 )
 
 const (
-	// forwardSegment is the size of a file of what is to be forwarded, forwardRecord that of a record of several requests.
+	// segmentBytes is the WAL segment size. Small requests are combined up to recordBytes.
 	forwardSegment, forwardRecord = 16 << 20, 1 << 20
-	// forwardRequest is what servers of gRPC take by default; a larger request is split.
+	// maxRequestBytes is gRPC's default receive limit. Larger requests are split.
 	forwardRequest = 4 << 20
-	// forwardLog names the log to the backend's pump.
+	// senderName identifies the WAL to the dispatchers.
 	forwardLog = "assembly/kept"
 )
 
-// forwarder sends what is kept to other OTLP backends. It is written to a log of its own before it is committed, so that it gets there
-// also if a backend is down for a while, or this process ends; some of it may then get there twice. Each backend follows the log by a mark
-// of its own, so that one that is down holds up no other. One goroutine calls take.
+// Forwarder exports kept spans at least once. Spans are appended to a dedicated WAL before they are
+// committed, so they survive backend outages and restarts. Each destination has its own checkpoint
+// and cannot block the others. Append is not safe for concurrent use.
 type forwarder struct {
 	log     *wal.Log
 	ways    []way
 	metrics *metrics
 	limit   int64
 	logger  *slog.Logger
-	told    bool // that some spans cannot be forwarded
+	told    bool // a drop has been logged
 }
 
-// way leads to one of the backends.
+// destination is one OTLP backend with its WAL checkpoint.
 type way struct {
 	mark     *wal.Mark
 	exporter *export.Exporter
 	pump     *handoff.Pump
 }
 
-// record is what is written to the log at once: requests one after the other are a request.
+// record is a WAL record being built. Concatenated OTLP requests form a valid request.
 type record struct {
 	requests    [][]byte
 	spans, size int
-	// trace of the last request.
+	// trace identifies the last request in log messages.
 	trace id.Trace
 }
 
-// newForwarder makes one in dir, and none if there is nobody to send to.
+// New opens the WAL in dir. It returns nil if no destination is configured.
 func newForwarder(cfg *Config, deps *Deps, dir string, m *metrics) (_ *forwarder, err error) {
 	backends, err := cfg.backends()
 	if len(backends) == 0 || err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make folder of what is forwarded: %w", err)
+		return nil, fmt.Errorf("create forwarding directory: %w", err)
 	}
 	f := &forwarder{metrics: m, limit: cfg.ForwardBytes, logger: deps.Log}
 	if f.log, err = wal.Open(dir, wal.Options{SegmentBytes: forwardSegment, MaxBytes: cfg.ForwardBytes, Log: deps.Log}); err != nil {
@@ -82,7 +82,7 @@ func newForwarder(cfg *Config, deps *Deps, dir string, m *metrics) (_ *forwarder
 	return f, nil
 }
 
-// open makes the way to a backend. One that is new gets what is kept from now on.
+// open connects a destination to the WAL. A new destination starts at the end.
 func (f *forwarder) open(to export.Config, deps *Deps) (w way, err error) {
 	if w.exporter, err = export.New(to, export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv}); err != nil {
 		return w, err
@@ -96,8 +96,8 @@ func (f *forwarder) open(to export.Config, deps *Deps) (w way, err error) {
 	return w, err
 }
 
-// forget lets go of what is only kept for backends that are configured no more. The log's own mark, by which new ones begin, is always at
-// its end.
+// pruneCheckpoints removes the checkpoints of destinations that are no longer configured. The
+// default checkpoint, where new destinations start, is kept at the end of the WAL.
 func (f *forwarder) forget() error {
 	for _, m := range f.log.Marks()[1:] {
 		if !slices.ContainsFunc(f.ways, func(w way) bool { return w.mark.Stats().Name == m.Name }) {
@@ -109,14 +109,14 @@ func (f *forwarder) forget() error {
 	return f.log.Release(math.MaxUint64)
 }
 
-// run sends until ctx ends.
+// Run exports until ctx is done, then closes the WAL.
 func (f *forwarder) run(ctx context.Context) error {
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var exporters sync.WaitGroup
 	var pumps errgroup.Group
 	for _, w := range f.ways {
-		exporters.Go(func() { _ = w.exporter.Run(work) }) // it ends with work
+		exporters.Go(func() { _ = w.exporter.Run(work) }) // returns only when canceled
 		pumps.Go(func() error { return w.pump.Run(ctx) })
 	}
 	err := pumps.Wait()
@@ -125,8 +125,8 @@ func (f *forwarder) run(ctx context.Context) error {
 	return errors.Join(err, f.log.Close())
 }
 
-// take has the spans of fragments on disk, several fragments a record if they are small. Those that no record can hold are passed over,
-// as nothing else would be committed while they are tried again.
+// Append writes fragments to the WAL. Spans too large for a record are dropped, because retrying
+// them would block all commits.
 func (f *forwarder) take(ctx context.Context, fragments []Fragment) error {
 	var next record
 	for i := range fragments {
@@ -152,7 +152,7 @@ func (f *forwarder) take(ctx context.Context, fragments []Fragment) error {
 	return f.write(ctx, &next)
 }
 
-// split gives a request in parts that backends take, as far as single spans let it.
+// split divides a request into parts of at most maxRequestBytes, where span sizes allow.
 func split(whole otlp.Part) ([]otlp.Part, error) {
 	if len(whole.Bytes) <= forwardRequest {
 		return []otlp.Part{whole}, nil
@@ -161,7 +161,8 @@ func split(whole otlp.Part) ([]otlp.Part, error) {
 	if err := view.Scan(whole.Bytes, otlp.LevelFraming); err != nil {
 		return nil, err
 	}
-	// Each part repeats what is around its spans. It has room for as much of them, or a large resource would be written with every span.
+	// Each part repeats its resource and scope. Leave as much room for spans, or a large resource
+	// would be written once per span.
 	most := forwardRequest
 	for _, scope := range view.Scopes {
 		resource := &view.Resources[scope.Parent]
@@ -170,13 +171,13 @@ func split(whole otlp.Part) ([]otlp.Part, error) {
 	return otlp.Split(otlp.SignalTraces, whole.Bytes, otlp.Bounds{Bytes: most})
 }
 
-// write appends a record, if there is anything in it, and empties it.
+// write appends r, unless it is empty, and resets it.
 func (f *forwarder) write(ctx context.Context, r *record) error {
 	if len(r.requests) == 0 {
 		return nil
 	}
 	err := f.append(ctx, r.spans, r.requests)
-	if errors.Is(err, wal.ErrTooLarge) { // then it is one request
+	if errors.Is(err, wal.ErrTooLarge) { // only possible for a single request
 		f.passOver(ctx, r.trace, r.spans, err)
 		err = nil
 	}
@@ -187,16 +188,16 @@ func (f *forwarder) write(ctx context.Context, r *record) error {
 	return nil
 }
 
-// passOver counts spans that can never be forwarded. Only the first are logged, as one sender may have many.
+// drop counts spans that cannot be forwarded and logs the first occurrence.
 func (f *forwarder) passOver(ctx context.Context, trace id.Trace, spans int, err error) {
 	f.metrics.notForwarded.Add(ctx, int64(spans*len(f.ways)))
 	if !f.told {
 		f.told = true
-		f.logger.Warn("spans cannot be forwarded; more of them will only be counted", "trace_id", trace, "spans", spans, "error", err)
+		f.logger.Warn("cannot forward spans; further drops are counted but not logged", "trace_id", trace, "spans", spans, "error", err)
 	}
 }
 
-// append writes a record. If the log is full, the older half of what backends lack goes.
+// append writes a record. If the WAL is full, it discards the older half of the backlog.
 func (f *forwarder) append(ctx context.Context, spans int, parts [][]byte) error {
 	position, err := f.log.Append(ctx, spans, parts...)
 	if errors.Is(err, wal.ErrFull) {
@@ -208,8 +209,8 @@ func (f *forwarder) append(ctx context.Context, spans int, parts [][]byte) error
 	if err != nil {
 		return err
 	}
-	if err := f.log.Release(position); err != nil { // the record is there, and must not be written again
-		f.logger.Warn("log of what is forwarded keeps more than it needs", "error", err)
+	if err := f.log.Release(position); err != nil { // the record is durable, so the caller must not retry
+		f.logger.Warn("failed to advance forwarding WAL checkpoint", "error", err)
 	}
 	return nil
 }
@@ -226,7 +227,7 @@ func (f *forwarder) makeRoom(ctx context.Context) error {
 	return nil
 }
 
-// forwarded is the log as a pump reads it.
+// walSource adapts the WAL to handoff.Source.
 type forwarded struct {
 	*wal.Mark
 	log    *wal.Log
@@ -246,7 +247,7 @@ func (f *forwarded) Next(ctx context.Context, after uint64) (handoff.Entry, erro
 func (f *forwarded) Read(ctx context.Context, position uint64) ([]byte, error) {
 	e, err := f.entry(f.log.Reader(position).Next(ctx))
 	if err == nil && e.Position != position {
-		err = fmt.Errorf("read record %d again: it is gone", position)
+		err = fmt.Errorf("reread record %d: already released", position)
 	}
 	return e.Payload, err
 }

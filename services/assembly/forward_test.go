@@ -29,16 +29,16 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// backend takes traces as any OTLP server does.
+// fakeBackend is an OTLP trace server.
 type backend struct {
 	collectorv1.UnimplementedTraceServiceServer
 	mu    sync.Mutex // guards all
 	spans map[id.Trace]int
 	more  chan struct{}
-	token string // that came last
+	token string // from the last request
 }
 
-// newBackend serves one until the test ends.
+// newBackend serves a fakeBackend until the test ends.
 func newBackend(t *testing.T) (b *backend, at string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -63,13 +63,13 @@ func (b *backend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceR
 			}
 		}
 	}
-	if len(r.GetResourceSpans()) > 0 { // else it only looks whether somebody is there
+	if len(r.GetResourceSpans()) > 0 { // empty requests are health probes
 		b.more <- struct{}{}
 	}
 	return new(collectorv1.ExportTraceServiceResponse), nil
 }
 
-func TestKeptTracesGoToAnotherBackendAlsoIfItComesLater(t *testing.T) {
+func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 	at, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	cfg := settings.Defaults[Config]()
@@ -95,7 +95,7 @@ func TestKeptTracesGoToAnotherBackendAlsoIfItComesLater(t *testing.T) {
 	}
 	<-done
 	<-done
-	end() // nobody has answered yet
+	end() // the backend is not serving yet
 
 	b := &backend{spans: map[id.Trace]int{}, more: make(chan struct{}, 10)}
 	server := grpc.NewServer()
@@ -110,7 +110,7 @@ func TestKeptTracesGoToAnotherBackendAlsoIfItComesLater(t *testing.T) {
 	require.Equal(t, map[id.Trace]int{traceOf(1): 4}, b.spans)
 }
 
-func TestSeveralBackendsGetEveryKeptTraceEachWithItsOwnSecret(t *testing.T) {
+func TestForwardToMultipleDestinations(t *testing.T) {
 	first, firstAt := newBackend(t)
 	second, secondAt := newBackend(t)
 	dir := t.TempDir()
@@ -118,7 +118,7 @@ func TestSeveralBackendsGetEveryKeptTraceEachWithItsOwnSecret(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `destinations:
   - name: tempo
     endpoints: [{url: %q, secrets: {Authorization: {env: TEMPO_TOKEN, prefix: "Bearer "}}}]
-  - name: away
+  - name: offline
     endpoints: [{url: "grpc://127.0.0.1:9"}]
 `, secondAt), 0o600))
 	b := newBench(t)
@@ -144,7 +144,7 @@ func TestSeveralBackendsGetEveryKeptTraceEachWithItsOwnSecret(t *testing.T) {
 	}
 	require.Equal(t, []string{"", "Bearer s3cret"}, []string{first.token, second.token})
 
-	// Who is away goes on from where it was, also when another one is configured no more.
+	// An unreachable destination keeps its checkpoint when another one is removed.
 	cfg.Forward = nil
 	f, err = newForwarder(&cfg, &deps, dir, b.metrics)
 	require.NoError(t, err)
@@ -152,18 +152,18 @@ func TestSeveralBackendsGetEveryKeptTraceEachWithItsOwnSecret(t *testing.T) {
 	for _, m := range f.log.Marks() {
 		waiting[m.Name] = m.Records
 	}
-	require.Equal(t, map[string]uint64{"": 0, "tempo": 0, "away": 1}, waiting)
+	require.Equal(t, map[string]uint64{"": 0, "tempo": 0, "offline": 1}, waiting)
 	require.NoError(t, f.run(ctx))
 }
 
-func TestAFileOfBackendsThatIsWrongSaysWhere(t *testing.T) {
+func TestParseDestinationsErrors(t *testing.T) {
 	for text, want := range map[string][]string{
-		"": {"destinations: none, want at least one"},
+		"": {"destinations must not be empty"},
 		"destinations: [{name: a, endpoint: []}]": {"field endpoint not found"},
 		"destinations: [{name: a, endpoints: [{url: 'grpc://a'}]}, {name: a, endpoints: [{url: 'grpc://a:1', tls: {ca_file: ca.pem}}]}]": {
-			"destinations[0]: export: endpoints[0].url:", `destinations[1].name: "a", want one that nobody else has`, "destinations[1]: export: endpoints[0].tls: given for",
+			"destinations[0]: export: endpoints[0].url", `destinations[1].name "a" is already in use`, "destinations[1]: export: endpoints[0].tls",
 		},
-		"destinations: [{name: forward, endpoints: [{url: 'grpc://a:1'}]}]": {`destinations[0].name: "forward", want one that nobody else has`},
+		"destinations: [{name: forward, endpoints: [{url: 'grpc://a:1'}]}]": {`destinations[0].name "forward" is already in use`},
 	} {
 		_, err := parseBackends([]byte(text))
 		for _, w := range want {
@@ -172,7 +172,7 @@ func TestAFileOfBackendsThatIsWrongSaysWhere(t *testing.T) {
 	}
 }
 
-func TestABackendThatStaysAwayCostsTheOlderHalfOfWhatWaitsForIt(t *testing.T) {
+func TestFullBacklogDropsOlderHalf(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.Forward, cfg.ForwardBytes = []string{"grpc://127.0.0.1:9"}, 2*forwardSegment
 	reader := sdkmetric.NewManualReader()
@@ -182,19 +182,19 @@ func TestABackendThatStaysAwayCostsTheOlderHalfOfWhatWaitsForIt(t *testing.T) {
 	require.NoError(t, err)
 	f, err := newForwarder(&cfg, &Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler)}, t.TempDir(), m)
 	require.NoError(t, err)
-	const records = 50 // more than there is room for
+	const records = 50 // exceeds the limit
 	for range records {
 		require.NoError(t, f.take(t.Context(), []Fragment{{Spans: Spans{Request: make([]byte, forwardRecord), Arrivals: []Arrival{{Spans: 3}}}}}))
 	}
 	passed := passedOver(t, reader)
 	require.Positive(t, passed)
-	require.Equal(t, uint64(3*records), passed+f.ways[0].mark.Stats().Weight, "what waits and what was passed over is all there was")
+	require.Equal(t, uint64(3*records), passed+f.ways[0].mark.Stats().Weight, "every span is either queued or counted as dropped")
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	require.NoError(t, f.run(ctx))
 }
 
-func TestALargeTraceIsForwardedInPartsAndHoldsNothingUp(t *testing.T) {
+func TestLargeTraceIsSplit(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.Forward = []string{"grpc://127.0.0.1:9"}
 	b := newBench(t)
@@ -242,7 +242,7 @@ func TestALargeTraceIsForwardedInPartsAndHoldsNothingUp(t *testing.T) {
 	require.NoError(t, b.forwarder.run(ctx))
 }
 
-func TestALargeResourceIsNotForwardedWithEverySpan(t *testing.T) {
+func TestSplitDoesNotRepeatLargeResource(t *testing.T) {
 	var spans []*tracev1.Span
 	for n := range uint64(100) {
 		spans = append(spans, with(span(1, n+1, 0, "small", internal, 0, 10), text("blob", strings.Repeat("x", 20<<10))))
@@ -260,26 +260,26 @@ func TestALargeResourceIsNotForwardedWithEverySpan(t *testing.T) {
 	require.Less(t, size, 2*len(whole.Bytes))
 }
 
-// passedOver reads how many spans were not forwarded.
+// droppedSpans reads the counter of spans that were not forwarded.
 func passedOver(t *testing.T, reader sdkmetric.Reader) (spans uint64) {
 	var figures metricdata.ResourceMetrics
 	require.NoError(t, reader.Collect(t.Context(), &figures))
 	for _, m := range figures.ScopeMetrics[0].Metrics {
-		if m.Name == "triflow.assembly.forward.passed_over" {
+		if m.Name == "triflow.assembly.forward.dropped" {
 			spans = uint64(m.Data.(metricdata.Sum[int64]).DataPoints[0].Value)
 		}
 	}
 	return spans
 }
 
-func TestATraceWaitsAsLongAsTheSlowestOfItsServicesMay(t *testing.T) {
+func TestLongestServiceMaxWaitApplies(t *testing.T) {
 	b := newBench(t, func(c *Config) {
-		c.Deadlines = map[string]time.Duration{"batch": 45 * time.Second, "hasty": 5 * time.Second}
+		c.Deadlines = map[string]time.Duration{"batch": 45 * time.Second, "fast": 5 * time.Second}
 	})
 	defer b.close()
 	b.push(1, from("cart", span(1, 2, 1, "work", internal, 0, 10)))
 	b.push(2, from("cart", span(2, 2, 1, "work", internal, 0, 10)), from("batch", span(2, 3, 2, "work", internal, 0, 10)))
-	b.push(3, from("hasty", span(3, 2, 1, "work", internal, 0, 10)))
+	b.push(3, from("fast", span(3, 2, 1, "work", internal, 0, 10)))
 	for _, open := range []struct {
 		after  time.Duration
 		traces uint64

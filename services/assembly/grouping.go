@@ -10,24 +10,26 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Grouping says what is counted together.
+// Grouping defines the groups of an aggregation.
 type Grouping struct {
-	// Traces are counted, not spans.
+	// Traces selects counting traces instead of spans.
 	Traces bool
 	Keys   []GroupKey
-	// Step is the width of those of time.
+	// Step is the bucket width when grouping by time.
 	Step time.Duration
 }
 
-// GroupKey is one of the things that are the same in a group.
+// GroupKey is one dimension of a Grouping.
 type GroupKey struct {
 	Of keyOf
-	// Attribute is the key of one.
+	// Attribute is the attribute key for ByResource, BySpan and ByEvent.
 	Attribute string
 }
 
+// Field is a span property to group by.
 type keyOf uint8
 
+// Fields to group by.
 const (
 	byService keyOf = iota
 	byOperation
@@ -39,10 +41,10 @@ const (
 	byEvent
 )
 
-// keyNames are the texts of keys; those of attributes are prefixes.
+// fieldNames holds the API name of each field. Attribute fields are prefixes.
 var keyNames = []string{byService: "service", byOperation: "operation", byKind: "kind", byStatus: "status", byTime: "time", byResource: "resource.", bySpan: "span.", byEvent: "event."}
 
-// parseKey reads what is to be grouped by.
+// ParseGroupKey parses a key such as "service" or "span.http.route".
 func parseKey(text string) (GroupKey, error) {
 	for of, name := range keyNames {
 		rest, found := strings.CutPrefix(text, name)
@@ -50,15 +52,15 @@ func parseKey(text string) (GroupKey, error) {
 			return GroupKey{Of: keyOf(of), Attribute: rest}, nil
 		}
 	}
-	return GroupKey{}, fmt.Errorf("%q, want service, operation, kind, status, time, resource.KEY, span.KEY or event.KEY", text)
+	return GroupKey{}, fmt.Errorf("must be service, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
 }
 
-// attributes tells whether attributes are grouped by.
+// HasAttributes reports whether any key is an attribute.
 func (g *Grouping) attributes() bool {
 	return slices.ContainsFunc(g.Keys, func(k GroupKey) bool { return k.Of >= byResource })
 }
 
-// read fills in the attributes of a span that values does not have yet. They are part of the bytes of v, or of their own.
+// ReadAttributes fills the nil elements of values from a span. The values may alias v.
 func (g *Grouping) read(v *otlp.Traces, s *otlp.Span, values [][]byte) {
 	for i := range g.Keys {
 		if k := &g.Keys[i]; values[i] == nil && k.Of >= byResource {
@@ -84,7 +86,7 @@ func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
 	return otlp.Value{}, false
 }
 
-// textOf gives a value as text, a string without a copy.
+// valueText formats a value. Strings are not copied.
 func textOf(v otlp.Value) []byte {
 	if b, is := v.Chars(); is {
 		return b
@@ -92,7 +94,7 @@ func textOf(v otlp.Value) []byte {
 	return []byte(v.Text())
 }
 
-// serviceOf is the name of a resource's service, without a copy if it has one.
+// serviceName returns the service name of a resource without copying it.
 func serviceOf(v *otlp.Traces, resource int32) []byte {
 	if value, ok := v.ResourceAttr(resource, "service.name"); ok {
 		if b := textOf(value); len(b) > 0 {
@@ -102,18 +104,18 @@ func serviceOf(v *otlp.Traces, resource int32) []byte {
 	return []byte(otlp.UnknownService)
 }
 
-// maxValue is how much of a text counts.
+// maxGroupValueBytes is the length at which group values are truncated.
 const maxValue = 1000
 
 func short(text []byte) []byte { return text[:min(len(text), maxValue)] }
 
-// Names of OTLP's numbers in answers.
+// API names of the OTLP enums.
 var (
 	kindNames   = []string{"unspecified", "internal", "server", "client", "producer", "consumer"}
 	statusNames = []string{"unset", "ok", "error"}
 )
 
-// values gives the texts of the key of a group.
+// Values decodes a group key into one string per dimension.
 func (g *Grouping) texts(key string) []string {
 	texts := make([]string, len(g.Keys))
 	r := reader{b: []byte(key)}

@@ -36,10 +36,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// T0 is when tests begin.
+// BaseTime returns the origin of span timestamps.
 func t0() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// clock is moved by tests.
+// fakeClock advances only when the test moves it.
 type clock struct {
 	mu  sync.Mutex // guards now
 	now time.Time
@@ -57,7 +57,8 @@ func (c *clock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// voter is a sampling service whose first decision stands. What drop says was dropped before it was asked.
+// fakeSampler is a first-writer-wins sampling service. Traces that match drop are treated as
+// already dropped.
 type voter struct {
 	mu        sync.Mutex // guards all
 	policies  *samplingv1.PolicySet
@@ -66,13 +67,13 @@ type voter struct {
 	proposals []*samplingv1.Proposals
 	reports   []*samplingv1.ReportTrafficRequest
 	forgotten map[id.Trace]bool
-	part      float64 // of the budgets
+	part      float64 // this replica's share of the budgets
 	down      bool
-	// agrees lets every proposal stand, at no cost.
+	// acceptAll accepts proposals without recording them, for benchmarks.
 	agrees bool
 }
 
-// unwanted marks parts of a trace for the policy that drops.
+// unwanted marks a trace for the drop policy.
 func unwanted(parts ...*tracev1.ResourceSpans) []*tracev1.ResourceSpans {
 	parts[0].GetScopeSpans()[0].GetSpans()[0].TraceState = "unwanted=1"
 	return parts
@@ -166,12 +167,12 @@ func (v *voter) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficReq
 	return &samplingv1.ReportTrafficResponse{Epoch: v.policies.GetEpoch(), BudgetPart: v.part}, nil
 }
 
-// watcher is an anomaly service that remembers points.
+// fakeAnomaly records the points and metrics that it receives.
 type watcher struct {
 	mu     sync.Mutex // guards all
 	points []*anomalyv1.Point
 	down   bool
-	// store has the metrics, if it is there.
+	// store is optional.
 	store   *metricstore.Store
 	now     func() time.Time
 	refused int
@@ -187,7 +188,7 @@ func (w *watcher) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...
 	return &anomalyv1.ObserveResponse{Accepted: uint32(len(in.GetPoints()))}, nil
 }
 
-// bench is a service on a disk that can crash, with its surroundings.
+// harness runs a service on a crashable in-memory disk with fake dependencies.
 type bench struct {
 	t     require.TestingT
 	cfg   Config
@@ -195,14 +196,14 @@ type bench struct {
 	voter *voter
 	watch *watcher
 	disk  *vfs.MemFS
-	dir   string // on the disk of the machine, if what is done there is to be measured
+	dir   string // real directory, for benchmarks
 	meter metric.Meter
-	// segment and block are the sizes of those in the store; 0: the usual ones.
+	// Store sizes in bytes; 0 selects the defaults.
 	segment uint64
 	block   int
-	// tenant is whose the batches are.
+	// tenant labels pushed batches.
 	tenant string
-	// node is what it is called among members, which are reached by dial.
+	// These are set for members of a cluster.
 	node    string
 	members Members
 	dial    func(string) (grpc.ClientConnInterface, func() error, error)
@@ -218,7 +219,7 @@ func newBench(t require.TestingT, change ...func(*Config)) *bench {
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
 	}
-	b.cfg.Quiet, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the scripts of the tests are written in these times
+	b.cfg.Quiet, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the tests assume these values
 	for _, c := range change {
 		c(&b.cfg)
 	}
@@ -241,7 +242,7 @@ func (b *bench) start() {
 	b.server = &server{service: b.Service}
 }
 
-// crash loses what is in memory and what was not synced, but for so many percent of it, and starts again.
+// crash restarts the service, keeping only the given percentage of unsynced data (default 0).
 func (b *bench) crash(unsynced ...int) {
 	disk := b.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
 	require.NoError(b.t, b.store.Close())
@@ -251,7 +252,7 @@ func (b *bench) crash(unsynced ...int) {
 
 func (b *bench) close() { require.NoError(b.t, b.store.Close()) }
 
-// wait lets time pass and settles what is due.
+// wait advances the clock, flushing every second.
 func (b *bench) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		b.clock.advance(min(d, time.Second))
@@ -259,7 +260,7 @@ func (b *bench) wait(d time.Duration) {
 	}
 }
 
-// push takes a request in, as the batch at a position, and tells when it is done.
+// push pushes a batch and returns a flag that is set when it is acknowledged.
 func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	done := new(bool)
 	n := 0
@@ -275,13 +276,14 @@ func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	return done
 }
 
+// EncodeRequest marshals an OTLP export request.
 func payload(t require.TestingT, spans ...*tracev1.ResourceSpans) []byte {
 	p, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: spans})
 	require.NoError(t, err)
 	return p
 }
 
-// from puts spans under a service.
+// ServiceSpans wraps spans in a resource with the given service name.
 func from(service string, spans ...*tracev1.Span) *tracev1.ResourceSpans {
 	return &tracev1.ResourceSpans{
 		Resource:   &resourcev1.Resource{Attributes: []*commonv1.KeyValue{text("service.name", service)}},
@@ -289,17 +291,19 @@ func from(service string, spans ...*tracev1.Span) *tracev1.ResourceSpans {
 	}
 }
 
+// StringAttr returns a string attribute.
 func text(key, value string) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
 }
 
+// TraceID returns the ID of trace number n.
 func traceOf(n uint64) (t id.Trace) {
 	binary.BigEndian.PutUint64(t[8:], n)
 	t[0] = 1
 	return t
 }
 
-// span makes a span from small numbers; times are ms from t0.
+// NewSpan builds a span from numeric IDs. Times are in milliseconds after BaseTime.
 func span(trace, n, parent uint64, name string, kind tracev1.Span_SpanKind, from, to int) *tracev1.Span {
 	t := traceOf(trace)
 	s := &tracev1.Span{
@@ -313,16 +317,19 @@ func span(trace, n, parent uint64, name string, kind tracev1.Span_SpanKind, from
 	return s
 }
 
+// WithError sets an error status on s.
 func failing(s *tracev1.Span, message string) *tracev1.Span {
 	s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: message}
 	return s
 }
 
+// WithAttrs adds attributes to s.
 func with(s *tracev1.Span, attrs ...*commonv1.KeyValue) *tracev1.Span {
 	s.Attributes = append(s.Attributes, attrs...)
 	return s
 }
 
+// Short names for the span kinds.
 const (
 	internal = tracev1.Span_SPAN_KIND_INTERNAL
 	serving  = tracev1.Span_SPAN_KIND_SERVER
@@ -331,7 +338,7 @@ const (
 	taking   = tracev1.Span_SPAN_KIND_CONSUMER
 )
 
-// shop is a trace of three services and a database.
+// ShopTrace returns four spans: front calls cart, which queries a database.
 func shop(trace uint64) []*tracev1.ResourceSpans {
 	return []*tracev1.ResourceSpans{
 		from("front", span(trace, 1, 0, "GET /", serving, 0, 100), span(trace, 2, 1, "call cart", calling, 10, 80)),
@@ -340,7 +347,7 @@ func shop(trace uint64) []*tracev1.ResourceSpans {
 	}
 }
 
-// shopAt is shop, so many ms later.
+// ShopTraceAt returns ShopTrace shifted by ms milliseconds.
 func shopAt(trace uint64, ms int) []*tracev1.ResourceSpans {
 	parts := shop(trace)
 	for _, r := range parts {

@@ -6,20 +6,20 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// index finds the slots of a shard's open traces by their ids: a table with open addressing and linear probing, in which what
-// follows moves up when something is taken out (Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R). It
-// has no pointers, and touches a slot only when it is the right one. The zero value is ready.
+// traceIndex maps trace IDs to slots. It is a pointer-free hash table with linear probing and
+// backward-shift deletion (Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R). A
+// slot is read only when its hash matches. The zero value is ready to use.
 type index struct {
-	table []indexed // none, or a power of two of them
+	table []indexed // length is zero or a power of two
 	count int
 }
 
-// indexed is a slot + 1 with the hash of its trace; 0 in an empty place.
+// indexEntry holds a trace's hash and its slot number plus one. Slot 0 marks an empty entry.
 type indexed struct{ hash, slot uint32 }
 
 const leastIndex = 64
 
-// indexHash leaves out what is the same for all traces of a shard.
+// indexHash discards the bits that select the shard.
 func indexHash(t *id.Trace) uint32 { return hashTrace(t) / shardCount }
 
 func (x *index) find(s *slots, t *id.Trace) (slot uint32, ok bool) {
@@ -35,7 +35,7 @@ func (x *index) find(s *slots, t *id.Trace) (slot uint32, ok bool) {
 	return 0, false
 }
 
-// add notes the slot of a trace that is not there.
+// add inserts a trace, which must not be present.
 func (x *index) add(t *id.Trace, slot uint32) {
 	if x.count++; 3*len(x.table) < 4*x.count {
 		old := x.table
@@ -58,7 +58,7 @@ func (x *index) put(e indexed) {
 	x.table[at] = e
 }
 
-// remove takes out the slot of a trace that is there.
+// remove deletes a trace, which must be present.
 func (x *index) remove(t *id.Trace, slot uint32) {
 	x.count--
 	mask := uint32(len(x.table) - 1)
@@ -74,7 +74,7 @@ func (x *index) remove(t *id.Trace, slot uint32) {
 	x.table[hole] = indexed{}
 }
 
-// all yields the slots. The index must not change meanwhile.
+// all yields the occupied slots. The index must not change during iteration.
 func (x *index) all() iter.Seq[uint32] {
 	return func(yield func(uint32) bool) {
 		for _, e := range x.table {

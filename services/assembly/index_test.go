@@ -11,12 +11,12 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-func TestTheIndexFindsWhatAMapWould(t *testing.T) {
+func TestIndexMatchesMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s slots
 		var x index
 		want := make(map[id.Trace]uint32)
-		// Few ids, and so that they crowd a table of 64: what is behind a hole must be found.
+		// Force collisions at the end of the table to exercise deletion and wraparound.
 		draw := rapid.Custom(func(t *rapid.T) id.Trace {
 			for n := rapid.Uint16().Draw(t, "trace"); ; n++ {
 				key := id.Trace{byte(n), byte(n >> 8), 1}

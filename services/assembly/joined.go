@@ -17,10 +17,9 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// What is read of traces is read from all processes of the service. A trace is at one of them, most often. Where its spans lie at
-// several, since one was away or others came, they are put together here, and everything that is told of the trace comes from that.
-
-// readAll is read over all processes.
+// Trace reads a live or stored trace from all replicas. Its spans are usually on one replica, but
+// an outage or a membership change can split them. It returns tracestore.ErrNotFound if there are
+// none.
 func (s *Service) readAll(ctx context.Context, t id.Trace) (*reading, error) {
 	found, err := s.gather(ctx, []id.Trace{t}, s.read, false)
 	if err != nil {
@@ -29,22 +28,22 @@ func (s *Service) readAll(ctx context.Context, t id.Trace) (*reading, error) {
 	return found[0].reading, found[0].err
 }
 
-// found is a trace, or why there is none.
+// traceResult is a trace or the error from reading it.
 type found struct {
 	*reading
 	err error
 }
 
-// parts is what a peer has of some traces.
+// peerTraces holds one peer's parts of the requested traces.
 type parts struct {
 	node   string
 	traces []found
 }
 
-// GetNode implements answer.
+// GetNode implements fanout.Response.
 func (p *parts) GetNode() string { return p.node }
 
-// gather reads some traces, here by read.
+// gather reads traces from all replicas and merges their parts.
 func (s *Service) gather(ctx context.Context, traces []id.Trace, read func(id.Trace) (*reading, error), stored bool) ([]found, error) {
 	if len(traces) == 0 {
 		return nil, nil
@@ -71,7 +70,7 @@ func (s *Service) gather(ctx context.Context, traces []id.Trace, read func(id.Tr
 	return own, nil
 }
 
-// readStored gives what this process has stored of a trace.
+// StoredTrace reads a trace from the store, ignoring live spans.
 func (s *Service) readStored(t id.Trace) (*reading, error) {
 	row, spans, err := s.store.Trace(t)
 	if err != nil {
@@ -85,11 +84,11 @@ func (s *Service) readStored(t id.Trace) (*reading, error) {
 }
 
 const (
-	// readAhead and readAheadSpans bound what is read of others at once.
+	// readAhead and readAheadSpans bound the traces and spans fetched from peers at once.
 	readAhead, readAheadSpans = 200, 50_000
 )
 
-// reader gives the traces of a selection one after the other, as all processes have them stored.
+// prefetch returns a function that yields the next stored trace of a selection on each call.
 func (s *Service) reader(ctx context.Context, traces []chosen) func() (*reading, error) {
 	var ahead []found
 	return func() (*reading, error) {
@@ -111,7 +110,7 @@ func (s *Service) reader(ctx context.Context, traces []chosen) func() (*reading,
 	}
 }
 
-// partsOf asks a peer for traces, as often as it takes.
+// fetchTraces reads traces from a peer, repeating the call while responses are truncated.
 func partsOf(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.Trace, stored bool) (*parts, error) {
 	p, ids := new(parts), idsOf(traces)
 	for len(p.traces) < len(traces) {
@@ -120,7 +119,7 @@ func partsOf(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.Tr
 			return nil, err
 		}
 		if n := len(resp.GetParts()); n == 0 || n > len(traces)-len(p.traces) {
-			return nil, fmt.Errorf("%d parts of %d traces", n, len(traces)-len(p.traces))
+			return nil, fmt.Errorf("peer returned %d parts for %d traces", n, len(traces)-len(p.traces))
 		}
 		for _, part := range resp.GetParts() {
 			r, err := parsePart(part)
@@ -139,7 +138,7 @@ func idsOf(traces []id.Trace) [][]byte {
 	return ids
 }
 
-// join makes one trace of what several processes have of it. What is stored comes first, as in read.
+// joinParts combines the results of all replicas. Stored parts take precedence over live ones.
 func join(t id.Trace, all []found) (*reading, error) {
 	var some []*reading
 	var fault error
@@ -175,13 +174,13 @@ func join(t id.Trace, all []found) (*reading, error) {
 	return r, err
 }
 
-// settled tells that a trace is stored.
+// Stored reports whether the trace has been flushed.
 func (r *reading) settled() bool {
 	return r.row.Summary.GetPhase() != assemblyv1.TracePhase_TRACE_PHASE_OPEN
 }
 
-// unite lays the spans of several readings together, each once, and describes the whole anew. It does not matter in which order they are
-// given.
+// mergeParts deduplicates the spans of several parts and summarizes the result, independently of
+// the order of the parts.
 func unite(t id.Trace, some []*reading) (*reading, error) {
 	slices.SortFunc(some, func(a, b *reading) int {
 		return cmp.Or(a.row.start().Compare(b.row.start()), slices.CompareFunc(a.spans, b.spans, func(x, y Spans) int { return bytes.Compare(x.Request, y.Request) }))
@@ -219,7 +218,7 @@ func unite(t id.Trace, some []*reading) (*reading, error) {
 	return r, nil
 }
 
-// inherit takes over what the spans do not tell, from the row of a part.
+// Inherit copies the fields that cannot be derived from spans from the summary of a part.
 func (r *Row) inherit(part *Row) {
 	s, of := r.Summary, part.Summary
 	r.remark(of.GetLeftOutSpanCount(), of.GetConflictingCopies())

@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// aggregate is Store.Aggregate over all processes. A trace counts at each process that has spans of it.
+// Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
 func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *groupby.Table, err error) {
 	others, err := ask(ctx, s.peers, patience, func() (err error) {
 		table, err = s.store.Aggregate(ctx, q, by)
@@ -34,7 +34,7 @@ func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *g
 	return table, err
 }
 
-// request gives the contract's form of what to count.
+// aggregateRequest converts an aggregation to its protobuf form.
 func (g *Grouping) request(q *Query) *assemblyv1.AggregateTracesRequest {
 	req := &assemblyv1.AggregateTracesRequest{Traces: q.request(), Step: durationpb.New(g.Step)}
 	if g.Traces {
@@ -46,13 +46,13 @@ func (g *Grouping) request(q *Query) *assemblyv1.AggregateTracesRequest {
 	return req
 }
 
-// tallied is the table of a peer.
+// peerTable is the aggregation result of one peer.
 type tallied struct {
 	node string
 	*groupby.Table
 }
 
-// GetNode implements answer.
+// GetNode implements fanout.Response.
 func (t *tallied) GetNode() string { return t.node }
 
 func parseTable(resp *assemblyv1.TallyTracesResponse) (*tallied, error) {
@@ -77,12 +77,13 @@ func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
 	at := 0
 	for i, more := range m.GetBuckets() {
 		if at += int(more); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
-			return nil, errors.New("a group has buckets that there are not")
+			return nil, errors.New("invalid histogram bucket in aggregate group")
 		}
 	}
 	return g, nil
 }
 
+// EncodeGroup converts an aggregate group for a peer response.
 func tallyGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
 	m := &assemblyv1.TallyGroup{Key: []byte(key), Kept: g.Kept, Count: g.Count, Failed: g.Failed, Max: g.Max}
 	before := 0
@@ -92,7 +93,8 @@ func tallyGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
 	return m
 }
 
-// figures reads the books of all processes over a window, and the operations of one service, if it is named.
+// Stats returns the RED statistics of all replicas over a window, including the operations of
+// service if it is not empty.
 func (s *Service) figures(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
 	others, err := ask(ctx, s.peers, patience, func() error {
 		all = s.figuresHere(window, service)
@@ -110,20 +112,21 @@ func (s *Service) figures(ctx context.Context, window red.Span, service string) 
 	return all, err
 }
 
+// Stats returns the RED statistics over a window, including the operations of service.
 func (s *Service) figuresHere(window red.Span, service string) red.Reading {
 	s.bookMu.Lock()
 	defer s.bookMu.Unlock()
 	return s.book.Over(window, service)
 }
 
-// read is what a peer's book says.
+// peerStats holds the RED statistics of one peer.
 type read struct {
 	node    string
-	partial bool // a part of the step is missing
+	partial bool // the peer started during the step
 	red.Reading
 }
 
-// GetNode implements answer.
+// GetNode implements fanout.Response.
 func (r *read) GetNode() string { return r.node }
 
 func parseFigures(resp *assemblyv1.ReadFiguresResponse) (*read, error) {
@@ -148,11 +151,12 @@ func parseFigures(resp *assemblyv1.ReadFiguresResponse) (*read, error) {
 		r.Edges = append(r.Edges, red.EdgeFigures{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Figures: of(m)})
 	}
 	if !sound {
-		return nil, errors.New("figures have buckets that there are not")
+		return nil, errors.New("invalid histogram bucket in RED statistics")
 	}
 	return r, nil
 }
 
+// EncodeStats converts RED statistics for a peer response.
 func namedFigures(name string, f *red.Figures) *assemblyv1.NamedFigures {
 	m := &assemblyv1.NamedFigures{
 		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, Done: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
@@ -163,7 +167,7 @@ func namedFigures(name string, f *red.Figures) *assemblyv1.NamedFigures {
 	return m
 }
 
-// counts sums up the ledgers and the qualities of all processes.
+// Counts sums the ledgers and data quality counts of all replicas.
 func (s *Service) counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
 	ledger, quality := new(assemblyv1.GetLedgerResponse), new(assemblyv1.ListQualityResponse)
 	others, err := ask(ctx, s.peers, patience, func() error {
@@ -199,6 +203,7 @@ func addLedger(to, l *assemblyv1.GetLedgerResponse) {
 	to.Dropped = droppedCounts(dropped)
 }
 
+// DroppedCounts converts drop counts to their protobuf form, sorted by reason.
 func droppedCounts(dropped map[string]uint64) (all []*assemblyv1.DroppedCount) {
 	for _, reason := range slices.Sorted(maps.Keys(dropped)) {
 		all = append(all, &assemblyv1.DroppedCount{Reason: reason, Spans: dropped[reason]})
@@ -206,7 +211,7 @@ func droppedCounts(dropped map[string]uint64) (all []*assemblyv1.DroppedCount) {
 	return all
 }
 
-// addQualities gives each service once, by name.
+// sumQuality merges the counts of each service and sorts them by name.
 func addQualities(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality) {
 	slices.SortStableFunc(all, func(a, b *assemblyv1.TraceQuality) int { return strings.Compare(a.GetService(), b.GetService()) })
 	for _, q := range all {
@@ -222,7 +227,7 @@ func addQualities(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuali
 	return sums[:min(len(sums), maxQualities)]
 }
 
-// faults lists the faults of control flow that all processes found.
+// Faults returns one page of the control-flow faults of all replicas.
 func (s *Service) faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	if s.peers == nil {
 		return s.watch.board.List(q)
@@ -244,13 +249,14 @@ func (s *Service) faults(ctx context.Context, q control.Query) (page []*assembly
 	return control.Join(boards...).List(q)
 }
 
+// Faults returns all control-flow faults of this replica.
 func (s *Service) faultsHere() ([]*assemblyv1.ControlFault, error) {
 	all, _, err := s.watch.board.List(control.Query{Limit: maxFaults})
 	return all, err
 }
 
-// delete deletes what a tenant has in all processes, and tells in how many traces there was something, counted at each of them. The
-// error names those that did not answer; what is deleted by then stays so.
+// DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
+// peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
 func (s *Service) delete(ctx context.Context, tenant string) (traces uint64, err error) {
 	ctx, lacks := withMissing(ctx)
 	others, err := ask(ctx, s.peers, deletePatience, func() error {
@@ -264,7 +270,7 @@ func (s *Service) delete(ctx context.Context, tenant string) (traces uint64, err
 		traces += o.GetTraces()
 	}
 	if err == nil && lacks.any() {
-		err = fmt.Errorf("%w: %s; %d traces are deleted at the others, call again for the rest", errAway, lacks, traces)
+		err = fmt.Errorf("%w: %s; deleted %d traces on the other replicas, retry to delete the rest", errAway, lacks, traces)
 	}
 	return traces, err
 }

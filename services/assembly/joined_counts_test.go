@@ -14,8 +14,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// TestWhatSeveralProcessesCountedIsToldAsOfOne gives each trace to one of three processes, and all of them to a fourth.
-func TestWhatSeveralProcessesCountedIsToldAsOfOne(t *testing.T) {
+func TestClusterCountsMatchSingleReplica(t *testing.T) {
 	e := newEstate(t, 3)
 	defer e.close()
 	alone := e.single(t)
@@ -25,7 +24,7 @@ func TestWhatSeveralProcessesCountedIsToldAsOfOne(t *testing.T) {
 		if i%4 == 0 {
 			spans = unwanted(spans...)
 		}
-		if i%3 == 0 { // a service that is its own caller is a fault of control flow
+		if i%3 == 0 { // a parent cycle
 			spans[1].ScopeSpans[0].Spans[0].ParentSpanId = spans[1].ScopeSpans[0].Spans[1].SpanId
 		}
 		alone.push(i+1, spans...)
@@ -60,7 +59,7 @@ func TestWhatSeveralProcessesCountedIsToldAsOfOne(t *testing.T) {
 	}
 }
 
-func TestTheControlFlowIsToldByWhoeverIsAsked(t *testing.T) {
+func TestControlFlowOfRemoteTrace(t *testing.T) {
 	e := newEstate(t, 2)
 	defer e.close()
 	e.nodes[1].push(1, shop(1)...)
@@ -73,7 +72,7 @@ func TestTheControlFlowIsToldByWhoeverIsAsked(t *testing.T) {
 	e.nodes[1].voter.down = true
 	e.advance(3 * time.Second)
 	require.Error(t, e.nodes[1].settle(context.Background()))
-	e.nodes[1].waiting[0].state = control.StatePropagate // as it is while the disk does not take it
+	e.nodes[1].waiting[0].state = control.StatePropagate // as during a failing commit
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_PROPAGATE, told())
 	e.nodes[1].waiting[0].state = control.StateCreate
 	e.nodes[1].voter.down = false
@@ -81,10 +80,10 @@ func TestTheControlFlowIsToldByWhoeverIsAsked(t *testing.T) {
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, told())
 }
 
-// underWay is what was under way: how busy times overlap no process knows alone, and sums depend on their order in the last digit.
+// loadFields matches values that cannot be merged exactly across replicas.
 var underWay = regexp.MustCompile(` *(utilisation|(mean|peak)_concurrency):\S+`)
 
-// same requires that two processes answer a call alike.
+// requireSameResponse compares the responses of two replicas.
 func same[Q any, A fmt.Stringer](t *testing.T, one, other func(context.Context, Q) (A, error), q Q) {
 	t.Helper()
 	want, err := one(context.Background(), q)
@@ -94,7 +93,7 @@ func same[Q any, A fmt.Stringer](t *testing.T, one, other func(context.Context, 
 	require.Equal(t, underWay.ReplaceAllString(want.String(), ""), underWay.ReplaceAllString(got.String(), ""))
 }
 
-// faultTexts gives what does not depend on which trace came last.
+// faultTexts formats the fields that do not depend on arrival order.
 func faultTexts(page *assemblyv1.ListControlFaultsResponse) (all []string) {
 	for _, f := range page.GetFaults() {
 		all = append(all, fmt.Sprint(f.GetCause(), f.GetClient(), f.GetService(), f.GetOperation(), f.GetCount(), f.GetFirstTime(), f.GetLastTime(), len(f.GetTraceIds())))

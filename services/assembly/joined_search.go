@@ -15,8 +15,8 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// searchStored is Store.Search over all processes. A trace that lies at several is found if one of them has what is asked for and the whole
-// fits too. It is listed once, where the earliest of these parts is, so that pages stay stable.
+// SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
+// trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
 func (s *Service) searchStored(ctx context.Context, q Query) (Page, error) {
 	page, several, err := s.scan(ctx, q)
 	if err != nil || !several {
@@ -46,7 +46,8 @@ func (s *Service) searchStored(ctx context.Context, q Query) (Page, error) {
 	return page, nil
 }
 
-// scan gives the next rows of all processes, a trace once for each start that its parts have, and whether there are several processes.
+// scan returns the next page from all stores and reports whether any peer responded. A split trace
+// appears once per distinct start time.
 func (s *Service) scan(ctx context.Context, q Query) (page Page, several bool, err error) {
 	others, err := ask(ctx, s.peers, patience, func() (err error) {
 		page, err = s.store.Search(q)
@@ -76,17 +77,17 @@ func (s *Service) scan(ctx context.Context, q Query) (page Page, several bool, e
 	return mergePages(pages, q.Limit), true, nil
 }
 
-// rows are a page of a peer.
+// peerPage is the search result of one peer.
 type rows struct {
 	node string
 	Page
 }
 
-// GetNode implements answer.
+// GetNode implements fanout.Response.
 func (r *rows) GetNode() string { return r.node }
 
-// mergePages makes one page of those that several stores gave for the same query and cursor. A cursor is a place among all traces
-// that there could be, so that it is good for all stores; what is behind the first of them is not known from everywhere.
+// mergePages merges pages for the same query and cursor. The result ends at the first of their
+// cursors, because not every source has been searched beyond it.
 func mergePages(pages []Page, limit int) Page {
 	type marked struct {
 		at string
@@ -116,8 +117,8 @@ func mergePages(pages []Page, limit int) Page {
 	return page
 }
 
-// searchOpen gives the first undecided traces that a page may list, at most limit, and whether there may be more than were looked at. A trace that
-// lies at several processes stands where the latest of the parts that fit is, so that no page passes over it.
+// searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
+// truncated. A split trace is positioned at its latest matching part, so that no page skips it.
 func (s *Service) searchOpen(ctx context.Context, q Query) (open []*Row, more bool, err error) {
 	var found []blockstore.Position
 	others, err := ask(ctx, s.peers, patience, func() error {
@@ -147,7 +148,8 @@ func (s *Service) searchOpen(ctx context.Context, q Query) (open []*Row, more bo
 	return open, more, err
 }
 
-// openWholes is openRows for traces of which others have parts. What fits in part has to fit as a whole too.
+// mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
+// too.
 func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
@@ -163,7 +165,7 @@ func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.P
 		}
 		for i, whole := range wholes {
 			if whole.err != nil || whole.settled() {
-				continue // it was decided meanwhile, or what came of it cannot be read
+				continue // flushed concurrently, or unreadable
 			}
 			if fits, err := whole.fits(q); err != nil {
 				return nil, err
@@ -176,12 +178,13 @@ func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.P
 	return rows[:min(len(rows), limit)], nil
 }
 
+// ID returns the trace ID.
 func (r *Row) trace() id.Trace {
-	t, _ := id.ParseTrace(r.Summary.GetTraceId()) // it was made by String
+	t, _ := id.ParseTrace(r.Summary.GetTraceId()) // written by id.Trace.String
 	return t
 }
 
-// find gives when the stored parts of some traces start, by Unix ns.
+// StartTimes returns the start, in Unix nanoseconds, of every stored part of each trace.
 func (s *Service) find(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
 	starts = make([][]int64, len(traces))
 	others, err := ask(ctx, s.peers, patience, func() error {
@@ -199,7 +202,7 @@ func (s *Service) find(ctx context.Context, traces []id.Trace) (starts [][]int64
 	return starts, err
 }
 
-// findHere tells of each trace that is stored in this process when it starts.
+// StartTimes calls visit with the index and start of each trace that is stored locally.
 func (s *Service) findHere(traces []id.Trace, tell func(i int, start int64)) error {
 	for i, t := range traces {
 		row, err := s.store.Row(t)
@@ -214,18 +217,18 @@ func (s *Service) findHere(traces []id.Trace, tell func(i int, start int64)) err
 	return nil
 }
 
-// whole gives the row of a trace that lies at several processes, where q found one of its parts; nil if the trace does not fit, or is listed
-// with an earlier part.
+// mergedSummary returns the summary of a split trace of which part matched. It returns nil if the
+// merged trace does not match or is listed at an earlier part.
 func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64) (*Row, error) {
 	all, err := s.gather(ctx, []id.Trace{part.trace()}, s.readStored, true)
 	if err != nil {
 		return nil, err
 	}
 	if errors.Is(all[0].err, ErrNotFound) {
-		return nil, nil // deleted since
+		return nil, nil // deleted concurrently
 	}
 	if all[0].err != nil {
-		return part, nil // its spans are damaged
+		return part, nil // corrupt spans
 	}
 	if fits, err := all[0].fits(q); !fits || err != nil {
 		return nil, err
@@ -266,7 +269,7 @@ func (r *reading) fits(q *Query) (bool, error) {
 	return look.spansMatch(r.spans)
 }
 
-// request gives the contract's form of a query, without its cursor.
+// searchRequest converts a query, without its cursor, to its protobuf form.
 func (q *Query) request() *assemblyv1.SearchTracesRequest {
 	req := &assemblyv1.SearchTracesRequest{Service: q.Service, Operation: q.Operation, Status: q.Status, PageSize: int32(q.Limit)}
 	if q.MinDuration > 0 {

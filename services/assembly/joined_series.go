@@ -11,21 +11,22 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// handover is how long it takes at most until others have the share of a process that is gone.
+// rebalanceDelay is the longest time until other replicas take over a failed replica's traffic.
 const handover = time.Minute
 
-// step gives a finished step of all processes. Anomaly takes a point of a series once for each time, so one process passes on what all have
-// counted: the first by name of those that answer. ok is false in the others, and while a part of the requests is nowhere: after a
-// process began or went, all rates would seem to fall. One goroutine uses it.
+// Step returns a finished step summed over all replicas. The anomaly service accepts one point per
+// series and time, so only the reachable replica with the lowest name publishes. ok is false on the
+// others, and after a replica starts or fails, when missing traffic would look like a drop in
+// rates.
 func (s *Service) step(ctx context.Context, end time.Time) (step red.Step, ok bool, err error) {
-	step, _ = s.stepHere(end) // observe leaves out those that are not whole here
+	step, _ = s.stepHere(end) // the publisher skips locally incomplete steps
 	if s.peers == nil {
 		return step, true, nil
 	}
 	ctx, lacks := withMissing(ctx)
 	here := func() error { return nil }
 	others, err := ask(ctx, s.peers, patience, here, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
-		return c.FindTraces(ctx, new(assemblyv1.FindTracesRequest)) // who is there
+		return c.FindTraces(ctx, new(assemblyv1.FindTracesRequest)) // an empty request is a ping
 	})
 	if err != nil {
 		return step, false, err
@@ -54,7 +55,7 @@ func (s *Service) step(ctx context.Context, end time.Time) (step red.Step, ok bo
 	return step, ok && (!lacks.any() || now.Sub(f.since) >= handover), nil
 }
 
-// stepHere gives a step as this process counted it, and whether it did from its beginning on.
+// Step returns the statistics of a step and reports whether the recorder ran for all of it.
 func (s *Service) stepHere(end time.Time) (step red.Step, whole bool) {
 	s.bookMu.Lock()
 	defer s.bookMu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tick lets seconds pass in some processes, with all that happens in them.
+// tick advances the clock, flushing and publishing on the given replicas every second.
 func (e *estate) tick(seconds int, in ...*bench) {
 	for range seconds {
 		e.advance(time.Second)
@@ -19,7 +19,7 @@ func (e *estate) tick(seconds int, in ...*bench) {
 	}
 }
 
-// passedOn gives the rates of front that a process told of steps from some second on, by the second of their end.
+// publishedRates returns front's request rates by step end, in seconds, starting at from.
 func (b *bench) passedOn(from int) map[int]float64 {
 	rates := make(map[int]float64)
 	for _, p := range b.watch.points {
@@ -30,7 +30,7 @@ func (b *bench) passedOn(from int) map[int]float64 {
 	return rates
 }
 
-func TestAnomalyIsToldOnceWhatAllProcessesCounted(t *testing.T) {
+func TestOneReplicaPublishesMergedSteps(t *testing.T) {
 	e := newEstate(t, 3)
 	defer e.close()
 	alone := e.single(t)
@@ -56,8 +56,8 @@ func TestAnomalyIsToldOnceWhatAllProcessesCounted(t *testing.T) {
 	require.Empty(t, e.nodes[2].watch.points)
 }
 
-// TestAProcessThatGoesIsNoFallOfTheTraffic has a request a second in each of three processes.
-func TestAProcessThatGoesIsNoFallOfTheTraffic(t *testing.T) {
+// Each of three replicas receives one request per second.
+func TestReplicaFailureDoesNotLowerRates(t *testing.T) {
 	e := newEstate(t, 3)
 	defer e.close()
 	trace, second := uint64(0), 10
@@ -89,9 +89,9 @@ func TestAProcessThatGoesIsNoFallOfTheTraffic(t *testing.T) {
 	e.conns[first.node].set(true, false)
 	gone := second
 	pass(120, next, third)
-	require.NotEmpty(t, next.passedOn(0), "the next one takes over")
+	require.NotEmpty(t, next.passedOn(0), "the next replica takes over")
 	for at := range next.passedOn(0) {
-		require.Greater(t, at, gone+40, "by then others have what went to the first")
+		require.Greater(t, at, gone+40, "publishing pauses until traffic is rebalanced")
 	}
 	require.Empty(t, third.watch.points)
 }

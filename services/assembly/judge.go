@@ -15,11 +15,11 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// maxGrowth is how many times MaxTraceSpans a stored trace may grow to. Every late fragment costs a reading of the
-// whole, so that without a bound one endless trace would take all memory.
+// maxGrowth limits a stored trace to this multiple of MaxTraceSpans. Each late fragment reloads the
+// trace, so an endless trace would otherwise exhaust memory.
 const maxGrowth = 4
 
-// judge works out what a decision makes of a trace's spans, and adds what must be stored to c.
+// applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
 func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 	o := outcome{parts: r.trace.parts, duplicates: r.trace.duplicates}
 	if r.decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
@@ -27,7 +27,7 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 		if err != nil {
 			return o, err
 		}
-		if r.decision = known; known == nil { // so it is judged by the spans that came now, as if they were the first
+		if r.decision = known; known == nil { // treat these spans as a new trace
 			r.decision, r.proposed = r.proposed, nil
 		}
 	}
@@ -35,7 +35,7 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 		return o, s.keep(r, &o, c)
 	}
 	late := false
-	if r.proposed != nil { // else nobody had heard of it, so it was never dropped here
+	if r.proposed != nil { // a trace without an earlier decision cannot have been dropped
 		var err error
 		if late, err = s.store.Dropped(r.trace.id, c.Time); err != nil {
 			return o, err
@@ -52,8 +52,8 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 	return o, nil
 }
 
-// recall gives the decision on a trace by which the store has it or dropped it, when sampling cannot tell; nil if there is
-// none.
+// Recall reconstructs the decision on a trace from the store, for when the sampling service is
+// unavailable or has expired it. It returns nil for an unknown trace.
 func (s *Service) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
 	row, stored, err := s.store.Trace(t)
 	if errors.Is(err, ErrNotFound) {
@@ -70,7 +70,7 @@ func (s *Service) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error
 		return nil, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: row.Summary.GetPolicy(), AdjustedCount: row.Summary.GetAdjustedCount()}
-	for i := range whole.entries[:min(1, len(whole.entries))] { // all say the same
+	for i := range whole.entries[:min(1, len(whole.entries))] { // all spans carry the same threshold
 		if state := threshold.ReadState(whole.view(int32(i)).BytesOf(whole.entries[i].state)); state.Sampled {
 			d.Threshold = state.Threshold.String()
 		}
@@ -78,10 +78,11 @@ func (s *Service) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error
 	return d, nil
 }
 
-// keep adds the fragment to c that r makes: without the spans that are stored already, unless a copy says more.
+// keep adds a fragment to c, omitting spans that are already stored unless the copy is more
+// complete.
 func (s *Service) keep(r ruling, o *outcome, c *Commit) error {
 	t := r.trace
-	if s.settler.pic.laid != t { // it was, when it was looked at, unless others have been since
+	if s.settler.pic.laid != t { // may still be loaded from inspect
 		s.settler.pic.layTrace(t)
 	}
 	m := merged{whole: &s.settler.pic, fresh: t.entries}
@@ -117,7 +118,7 @@ func (s *Service) keep(r ruling, o *outcome, c *Commit) error {
 	says.Randomness, says.Random = t.randomness, t.follows
 	spans := write(&s.settler.out, s.settler.pic.sources, m.fresh, says)
 	if spans.Request = s.settler.hold(spans.Request); len(spans.Request) > heldBytes {
-		s.settler.out = otlp.Writer{} // it holds as much
+		s.settler.out = otlp.Writer{} // release its equally large buffer
 	}
 	row := summarise(key, m.whole, phase, r.decision)
 	row.Summary.Provisional = provisional

@@ -11,14 +11,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// A trace that is linked to another one, as that of a consumer is to the producer's, follows it: if the first was kept, so is the
-// second, and a share of the rest only as far as its own policies keep more. Who goes from one to the other finds both or
-// neither. What was decided about the first is not changed by the second, as its spans are gone by then.
-//
-// It costs no bias: threshold.Randomness.Follow says why. Budgets do not count what is kept for that reason alone.
-
-// lead gives the trace that t follows: that of the first link to another one. A trace that was sampled before, or has a randomness of
-// its own, follows nobody.
+// LinkTarget returns the first other trace that t links to. It returns false if t was sampled
+// upstream or carries explicit randomness, because it cannot follow another trace's decision then.
 func (t *trace) lead() (leader id.Trace, ok bool) {
 	if !t.linked {
 		return leader, false
@@ -44,7 +38,11 @@ func (t *trace) lead() (leader id.Trace, ok bool) {
 	return leader, ok
 }
 
-// leaders asks what was decided about the traces that others follow.
+// fetchLinked reads the decisions on the traces that the given ones link to.
+//
+// A linked trace, such as a consumer's, is kept if its target was kept, and otherwise only if its
+// own policies keep a larger share. The target's decision never changes. This adds no bias (see
+// threshold.Randomness.Follow). Traces kept only for their link do not count against budgets.
 func (p *proposer) leaders(ctx context.Context, traces []*trace) error {
 	clear(p.led)
 	ask := new(samplingv1.BatchGetDecisionsRequest)
@@ -73,17 +71,17 @@ func (p *proposer) leaders(ctx context.Context, traces []*trace) error {
 	return nil
 }
 
-// follow gives a trace the randomness by which it agrees with the one that it follows.
+// follow derives a randomness for t that agrees with the decision on its link target.
 func (p *proposer) follow(t *trace, s *policy.Trace) {
 	d := p.led[t.id]
 	th, err := threshold.Parse(d.GetThreshold())
-	if t.follows = err == nil; t.follows { // else no policy matched that one
+	if t.follows = err == nil; t.follows { // there is no threshold if no policy matched the target
 		s.Randomness = s.Randomness.Follow(th, d.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP)
 		t.randomness = s.Randomness
 	}
 }
 
-// heeded is an outcome once what was decided about the trace that t follows is taken for one more policy that matches.
+// applyLink treats the decision on the link target as one more matching policy.
 func (p *proposer) heeded(t *trace, o policy.Outcome) policy.Outcome {
 	dropped := !o.Matched && o.Policy != ""
 	if !t.follows || dropped {
@@ -91,7 +89,7 @@ func (p *proposer) heeded(t *trace, o policy.Outcome) policy.Outcome {
 	}
 	d := p.led[t.id]
 	if th, _ := threshold.Parse(d.GetThreshold()); !o.Matched || th < o.Threshold {
-		o = policy.Outcome{Matched: true, Threshold: th, Policy: d.GetPolicy(), Keep: th.Keeps(t.randomness), Reason: "as the trace that it is linked to"}
+		o = policy.Outcome{Matched: true, Threshold: th, Policy: d.GetPolicy(), Keep: th.Keeps(t.randomness), Reason: "follows the linked trace"}
 	}
 	return o
 }

@@ -8,7 +8,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// operationLoads tells how busy each operation was.
+// operationLoads returns the latency and concurrency of each operation.
 func (p *picture) operationLoads() (all []*assemblyv1.OperationLoad) {
 	stays := make([]occupancy.Stay[flame.Frame], 0, len(p.entries))
 	for i, s := range p.tree.Spans {
@@ -26,7 +26,7 @@ func (p *picture) operationLoads() (all []*assemblyv1.OperationLoad) {
 	return all
 }
 
-// serviceLoads tells how busy each service was with its requests.
+// serviceLoads returns the request latency and concurrency of each service.
 func (p *picture) serviceLoads() (all []*assemblyv1.ServiceLoad) {
 	p.work.Measure(p.tree)
 	var stays []occupancy.Stay[string]

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// metrics are the instruments of the service. The ledger is observed, so that it is the same here and in the API.
+// metrics holds the synchronous instruments. Ledger metrics are observed, so they match the API.
 type metrics struct {
 	repeated, askFailures, conflicts, pointsLost, expired, controlFaults, notForwarded metric.Int64Counter
 	lag                                                                                metric.Float64Histogram
@@ -23,30 +23,30 @@ func newMetrics(m metric.Meter, s *Service) (*metrics, error) {
 		return c
 	}
 	out := &metrics{
-		repeated:     counter("batches.repeated", "{batch}", "Batches that came again though they were done or are in hand."),
-		askFailures:  counter("decide.failures", "{call}", "Calls for decisions that failed; their traces wait."),
-		conflicts:    counter("decision.conflicts", "{trace}", "Late spans with an error of a trace that was decided against."),
-		pointsLost:   counter("series.lost", "{point}", "Points that anomaly never got."),
-		expired:      counter("store.expired", "{trace}", "Traces deleted for their age or for room."),
-		notForwarded: counter("forward.passed_over", "{span}", "Kept spans that other backends never got, since these were away for too long, or the spans too large for a message."),
+		repeated:     counter("batches.repeated", "{batch}", "Batches pushed again while pending or after being acknowledged."),
+		askFailures:  counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
+		conflicts:    counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
+		pointsLost:   counter("series.lost", "{point}", "Points dropped because the anomaly service was unavailable."),
+		expired:      counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
+		notForwarded: counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
 
-		controlFaults: counter("control.faults", "{fault}", "Faults of control flow that were found, by cause."),
+		controlFaults: counter("control.faults", "{fault}", "Control-flow faults detected, by cause."),
 	}
 	var err error
 	out.lag, err = m.Float64Histogram("triflow.assembly.decision.lag", metric.WithUnit("s"),
-		metric.WithDescription("How long after its time the first trace of each round was decided and stored."),
+		metric.WithDescription("Time from when the first trace of a flush round was due until it was committed."),
 		metric.WithExplicitBucketBoundaries(0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60))
 	faults = append(faults, err, observeLedger(m, s), observeLoad(m, s))
 	if err := errors.Join(faults...); err != nil {
-		return nil, fmt.Errorf("make instruments: %w", err)
+		return nil, fmt.Errorf("create instruments: %w", err)
 	}
 	return out, nil
 }
 
-// observeLedger shows the balance of the spans.
+// observeLedger exports the span and trace counts of the ledger.
 func observeLedger(m metric.Meter, s *Service) error {
 	spans, e1 := m.Int64ObservableGauge("triflow.assembly.ledger.spans", metric.WithUnit("{span}"),
-		metric.WithDescription("Spans over the life of the store: received = kept + dropped + duplicates + pending."))
+		metric.WithDescription("Spans since the store was created: received = kept + dropped + duplicates + pending."))
 	traces, e2 := m.Int64ObservableGauge("triflow.assembly.ledger.traces", metric.WithUnit("{trace}"),
 		metric.WithDescription("Traces kept, dropped and open."))
 	if err := errors.Join(e1, e2); err != nil {
@@ -72,18 +72,18 @@ func observeLedger(m metric.Meter, s *Service) error {
 	return err
 }
 
-// observeLoad shows how near the bounds are.
+// observeLimits exports memory use and the counters of discarded data.
 func observeLoad(m metric.Meter, s *Service) error {
 	used, e1 := m.Int64ObservableGauge("triflow.assembly.pending.size", metric.WithUnit("By"),
-		metric.WithDescription("Memory of the batches that are not done; at max-pending-bytes ingestion waits."))
+		metric.WithDescription("Memory held by unacknowledged batches. Pushes block at max-pending-bytes."))
 	overflow, e2 := m.Int64ObservableCounter("triflow.assembly.series.overflow", metric.WithUnit("{item}"),
-		metric.WithDescription("What was counted as other, beyond max-services, max-operations, max-edges or max-span-series."))
+		metric.WithDescription("Items aggregated as other because max-services, max-operations, max-edges or max-span-series was reached."))
 	outside, e3 := m.Int64ObservableCounter("triflow.assembly.series.out_of_range", metric.WithUnit("{span}"),
-		metric.WithDescription("Spans that ended more than an hour ago or in the future, and are in no series."))
+		metric.WithDescription("Spans excluded from span metrics because they ended over an hour ago or in the future."))
 	conflicting, e4 := m.Int64ObservableCounter("triflow.assembly.copies.conflicting", metric.WithUnit("{span}"),
-		metric.WithDescription("Copies of a span that contradict another one; the one that says most is kept."))
-	unlearned, e5 := m.Int64ObservableCounter("triflow.assembly.clocks.refused", metric.WithUnit("{call}"),
-		metric.WithDescription("Calls that told nothing of clocks, as there are too many hosts or pairs of them."))
+		metric.WithDescription("Duplicate spans that contradict another copy. The most complete copy is kept."))
+	unlearned, e5 := m.Int64ObservableCounter("triflow.assembly.clocks.rejected", metric.WithUnit("{call}"),
+		metric.WithDescription("Calls excluded from clock skew estimation by the limit on hosts or host pairs."))
 	if err := errors.Join(e1, e2, e3, e4, e5); err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// elsewhere starts another service, with a store of its own and the same voter.
+// newReplica starts a service with its own store and the same sampler.
 func (b *bench) elsewhere() *bench {
 	other := *b
 	other.disk, other.watch = vfs.NewCrashableMem(), new(watcher)
@@ -21,13 +21,12 @@ func (b *bench) elsewhere() *bench {
 	return &other
 }
 
-// kept is the log of an ingestion that outlives who it hands its batches to.
+// fakeWAL is an ingestion WAL that outlives its consumer.
 type kept struct {
 	batches []handoff.Batch
 	done    map[uint64]bool // by position
 }
 
-// write takes a request in.
 func (k *kept) write(t *testing.T, at time.Time, spans ...*tracev1.Span) {
 	position := uint64(len(k.batches) + 1)
 	k.batches = append(k.batches, handoff.Batch{
@@ -36,7 +35,7 @@ func (k *kept) write(t *testing.T, at time.Time, spans ...*tracev1.Span) {
 	})
 }
 
-// handOver gives all that is not done to a service that has none of it.
+// replay pushes all unacknowledged batches.
 func (k *kept) handOver(t *testing.T, to *bench) {
 	for _, b := range k.batches {
 		if !k.done[b.Position] {
@@ -45,9 +44,8 @@ func (k *kept) handOver(t *testing.T, to *bench) {
 	}
 }
 
-// TestOpenTracesMoveToAnotherNodeWithTheirDeadlines has a trace without a root, which waits for its deadline, and one that is decided
-// before the node dies.
-func TestOpenTracesMoveToAnotherNodeWithTheirDeadlines(t *testing.T) {
+// One trace has no root and is still open when its replica fails. The other is already decided.
+func TestFailoverPreservesMaxWait(t *testing.T) {
 	const open, decided = 1, 2
 	old := newBench(t)
 	begin, log := old.clock.read(), &kept{done: map[uint64]bool{}}
@@ -57,7 +55,7 @@ func TestOpenTracesMoveToAnotherNodeWithTheirDeadlines(t *testing.T) {
 	old.wait(old.cfg.Deadline - 10*time.Second)
 	require.Equal(t, map[uint64]bool{2: true}, log.done)
 	require.Equal(t, uint64(1), old.balanced().GetTracesOpen())
-	require.NoError(t, old.store.Close()) // it never comes back
+	require.NoError(t, old.store.Close()) // permanent failure
 
 	b := old.elsewhere()
 	defer b.close()
@@ -76,12 +74,12 @@ func TestOpenTracesMoveToAnotherNodeWithTheirDeadlines(t *testing.T) {
 		nameOf("cart", span(open, 2, 1, "", serving, 0, 0)): 1, nameOf("cart", span(open, 3, 2, "", internal, 0, 0)): 1,
 		nameOf("cart", span(open, 4, 2, "", internal, 0, 0)): 1,
 	}, spansOf(got))
-	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState(), "its root never came")
+	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState(), "the root is missing")
 	ledger := b.balanced()
 	require.Equal(t, []uint64{3, 1, 0}, []uint64{ledger.GetKept(), ledger.GetTracesKept(), ledger.GetDuplicates()})
 	asked := 0
 	for _, p := range b.voter.proposals {
 		asked += len(p.GetOutcomeIndexes())
 	}
-	require.Equal(t, 2, asked, "each trace is decided once, wherever it is")
+	require.Equal(t, 2, asked, "each trace is proposed once")
 }

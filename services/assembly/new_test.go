@@ -15,7 +15,7 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestAServiceOnARealDiskGoesOnWhereItEnded(t *testing.T) {
+func TestRestartOnRealDisk(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.Quiet = 100 * time.Millisecond
 	deps := Deps{
@@ -41,7 +41,7 @@ func TestAServiceOnARealDiskGoesOnWhereItEnded(t *testing.T) {
 	}
 }
 
-func TestAFaultyConfigurationIsRefused(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	_, err := New(Config{}, Deps{})
-	require.ErrorContains(t, err, "assembly.quiet")
+	require.ErrorContains(t, err, "assembly.trace-idle-timeout")
 }

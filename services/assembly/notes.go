@@ -15,7 +15,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// notes gives what is known of each span beside its bytes, in the order of the spans.
+// spanNotes returns the derived information for each span, in span order.
 func (r *reading) notes() []*assemblyv1.SpanNote {
 	p, known := r.pic, r.row.clocks()
 	timed := p.timed()
@@ -42,7 +42,7 @@ func (r *reading) notes() []*assemblyv1.SpanNote {
 	return all
 }
 
-// instant gives the time of Unix ns, nil for none.
+// timestampOrNil converts Unix nanoseconds to a timestamp, and 0 to nil.
 func instant(ns uint64) *timestamppb.Timestamp {
 	if ns == 0 {
 		return nil
@@ -64,7 +64,7 @@ func placeOfSpan(p tree.Place) assemblyv1.SpanPlace {
 	return assemblyv1.SpanPlace_SPAN_PLACE_UNSPECIFIED
 }
 
-// flags gives what is doubtful about the data of span i: first about its times, then what ingestion noted in it.
+// qualityFlags returns the timestamp problems of span i, then the flags set during ingestion.
 func (p *picture) flags(i int32) []string {
 	var flags []string
 	e := &p.entries[i]
@@ -83,7 +83,7 @@ func (p *picture) flags(i int32) []string {
 	return flags
 }
 
-// cycles gives the cycles by the ids of their spans.
+// cycles returns the span IDs of each parent cycle.
 func (r *reading) cycles() []*assemblyv1.Cycle {
 	var all []*assemblyv1.Cycle
 	for _, c := range r.pic.tree.Cycles {
@@ -92,7 +92,7 @@ func (r *reading) cycles() []*assemblyv1.Cycle {
 	return all
 }
 
-// ids of spans in hex.
+// spanIDs returns the hexadecimal IDs of the given spans.
 func (p *picture) ids(of []int32) []string {
 	var all []string
 	for _, i := range of {
@@ -101,7 +101,7 @@ func (p *picture) ids(of []int32) []string {
 	return all
 }
 
-// missing gives the ids of the parents that never came.
+// missingParents returns the IDs of parents that were not received.
 func (r *reading) missing() []string {
 	var all []string
 	for _, m := range r.pic.tree.Missing() {
@@ -110,7 +110,7 @@ func (r *reading) missing() []string {
 	return all
 }
 
-// anomalies gives the patterns of wrong control flow: cycles, lost signals, then what else the spans show.
+// controlAnomalies lists cycles, missing parents and other control-flow faults, in that order.
 func (r *reading) anomalies() []*assemblyv1.ControlAnomaly {
 	p := r.pic
 	var all []*assemblyv1.ControlAnomaly
@@ -118,7 +118,7 @@ func (r *reading) anomalies() []*assemblyv1.ControlAnomaly {
 		who := p.title(c[0])
 		detail := who + " is its own parent"
 		if len(c) > 1 {
-			detail = fmt.Sprintf("%s comes back to itself over %d spans", who, len(c))
+			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", who, len(c))
 		}
 		all = append(all, &assemblyv1.ControlAnomaly{
 			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: p.ids(c), Detail: detail,
@@ -139,7 +139,7 @@ func (r *reading) anomalies() []*assemblyv1.ControlAnomaly {
 	}
 	for _, f := range faults {
 		if f.Cause == control.ParentCycle {
-			continue // told above, each of them
+			continue // listed individually above
 		}
 		a := &assemblyv1.ControlAnomaly{Pattern: f.Cause.Pattern(), Detail: f.Detail}
 		for _, s := range f.Spans {

@@ -25,7 +25,7 @@ func noteOf(t require.TestingT, got *assemblyv1.GetTraceResponse, digit string) 
 	return got.GetSpanNotes()[at]
 }
 
-// impossible is a trace of a span that ends before it starts, one without end, one without times, and one with a mark.
+// invalidTimesTrace has spans with reversed times, no end, no times and an ingestion flag.
 func impossible() *tracev1.ResourceSpans {
 	endless, timeless := span(1, 3, 1, "endless", internal, 20, 0), span(1, 4, 1, "timeless", internal, 0, 0)
 	endless.EndTimeUnixNano, timeless.StartTimeUnixNano, timeless.EndTimeUnixNano = 0, 0, 0
@@ -35,7 +35,7 @@ func impossible() *tracev1.ResourceSpans {
 	return from("pay", span(1, 1, 0, "charge", serving, 0, 100), reversed, endless, timeless, marked)
 }
 
-func TestASpanWithImpossibleTimesIsFlaggedAndFiledUnderTheTimeThereIs(t *testing.T) {
+func TestInvalidTimestampsAreFlagged(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	received := b.clock.read()
@@ -63,7 +63,7 @@ func TestASpanWithImpossibleTimesIsFlaggedAndFiledUnderTheTimeThereIs(t *testing
 	check(stored)
 }
 
-func TestATraceWithoutAnyTimeStartsWhenItWasReceived(t *testing.T) {
+func TestUntimedTraceStartsAtReceiveTime(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	s := span(1, 1, 0, "timeless", serving, 0, 0)
@@ -72,11 +72,11 @@ func TestATraceWithoutAnyTimeStartsWhenItWasReceived(t *testing.T) {
 	b.push(1, from("pay", s))
 	b.wait(3 * time.Second)
 	got, err := b.trace(1)
-	require.NoError(t, err, "it is not as old as 1970, which would be deleted at once")
+	require.NoError(t, err, "a start in 1970 would expire immediately")
 	require.Equal(t, received, got.GetSummary().GetStartTime().AsTime())
 }
 
-func TestACopyThatSaysMoreTakesThePlaceOfTheOther(t *testing.T) {
+func TestFinishedCopyReplacesUnfinished(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	begun, ended := span(1, 1, 0, "GET", serving, 0, 0), span(1, 1, 0, "GET", serving, 0, 80)
@@ -95,7 +95,7 @@ func TestACopyThatSaysMoreTakesThePlaceOfTheOther(t *testing.T) {
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
 }
 
-func TestSpansOfTwoServicesAreTwoThoughTheirIDsAndKindsAreEqual(t *testing.T) {
+func TestSpanIdentityIncludesService(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("front", span(1, 1, 0, "a", 0, 0, 100)), from("back", span(1, 1, 0, "b", 0, 20, 80)))
@@ -106,7 +106,7 @@ func TestSpansOfTwoServicesAreTwoThoughTheirIDsAndKindsAreEqual(t *testing.T) {
 	require.Zero(t, b.balanced().GetDuplicates())
 }
 
-func TestSpansThatJoinLaterAmendTheTraceAndMakeItComplete(t *testing.T) {
+func TestLateSpansCompleteTrace(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	parts := shop(1)
@@ -129,7 +129,7 @@ func TestSpansThatJoinLaterAmendTheTraceAndMakeItComplete(t *testing.T) {
 	check(assemblyv1.TracePhase_TRACE_PHASE_AMENDED, assemblyv1.TraceState_TRACE_STATE_COMPLETE, 0, 1)
 }
 
-func TestATraceThatIsOneCycleMissesItsRoot(t *testing.T) {
+func TestCyclicTraceLacksRoot(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("a", span(1, 1, 3, "x", internal, 2, 3), span(1, 2, 1, "y", internal, 1, 9), span(1, 3, 2, "z", internal, 1, 9)))
@@ -143,17 +143,17 @@ func TestATraceThatIsOneCycleMissesItsRoot(t *testing.T) {
 	require.Equal(t, assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT, noteOf(t, got, "2").GetPlace())
 	require.Len(t, got.GetAnomalies(), 1)
 	require.Equal(t, want, got.GetAnomalies()[0].GetSpanIds())
-	require.Equal(t, "a y comes back to itself over 3 spans", got.GetAnomalies()[0].GetDetail())
+	require.Equal(t, "a y is part of a parent cycle of 3 spans", got.GetAnomalies()[0].GetDetail())
 }
 
-func TestATraceThatIsReadWhileItMovesOnShowsEachSpanOnce(t *testing.T) {
+func TestLiveReadDeduplicatesFragments(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.down = true
 	b.push(1, shop(1)...)
 	b.clock.advance(3 * time.Second)
 	require.ErrorIs(t, b.settle(context.Background()), errDown)
-	b.push(2, shop(1)...) // comes again, and opens the trace again
+	b.push(2, shop(1)...) // reopens the waiting trace
 	got, err := b.trace(1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSpanNotes(), 4)
@@ -168,7 +168,7 @@ type sentSpan struct {
 	span    *tracev1.Span
 }
 
-// drawSent draws the spans of a trace, and copies of some: of few ids and times, so that much is shared, missing and equal.
+// drawSent generates spans from small ranges, so that duplicates, ties and orphans are common.
 func drawSent(t *rapid.T) []sentSpan {
 	var all []sentSpan
 	for range rapid.IntRange(1, 20).Draw(t, "n") {
@@ -187,7 +187,8 @@ func drawSent(t *rapid.T) []sentSpan {
 	return all
 }
 
-// assemble pushes spans in batches as they come, and gives the trace as it is open, which must be as it is settled.
+// assemble pushes spans in random batches and checks that the trace reads the same before and after
+// the flush.
 func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 	b := newBench(t)
 	defer b.close()
@@ -214,8 +215,7 @@ func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 	return settled
 }
 
-// plainly gives what is told of a trace in texts that do not hang on the order of the answer's spans, nor on when they were
-// received and whether they are settled.
+// canonicalForm formats a trace independently of span order, receive times and flush state.
 func plainly(got *assemblyv1.GetTraceResponse) []string {
 	got = proto.CloneOf(got)
 	var spans []*tracev1.Span
@@ -237,7 +237,7 @@ func plainly(got *assemblyv1.GetTraceResponse) []string {
 		if spans[i].GetStartTimeUnixNano() == 0 && spans[i].GetEndTimeUnixNano() == 0 {
 			n.EventTime = nil
 		}
-		spans[i].TraceState = "" // with the threshold, once it is settled
+		spans[i].TraceState = "" // flushing adds the threshold
 		told[names[i]] += fmt.Sprint(" ", n, spans[i])
 	}
 	var lines []string
@@ -247,13 +247,13 @@ func plainly(got *assemblyv1.GetTraceResponse) []string {
 	s := got.GetSummary()
 	s.Phase, s.State, s.IncompleteReason, s.Policy, s.AdjustedCount, s.SettleTime, s.ConflictingCopies = 0, 0, "", "", 0, nil, 0
 	if s.GetStartTime().AsTime().After(t0().Add(time.Second)) {
-		s.StartTime = new(timestamppb.Timestamp) // when it was received
+		s.StartTime = new(timestamppb.Timestamp) // the receive time
 	}
 	return append(lines, fmt.Sprint(s), fmt.Sprint(got.GetFindings()), fmt.Sprint(got.GetCycles()), fmt.Sprint(got.GetMissingParentIds()),
 		fmt.Sprint(got.GetAnomalies()))
 }
 
-func TestATraceIsTheSameForEveryOrderInWhichItsSpansCome(t *testing.T) {
+func TestTraceIsIndependentOfArrivalOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sent := drawSent(t)
 		want := plainly(assemble(t, sent))

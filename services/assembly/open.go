@@ -11,29 +11,28 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// There is no index of open traces: it would cost each span something. A search goes through the slots for those that were opened last,
-// looks into these where they lie, and copies the few that it lists. It holds a shard for some microseconds at a time, so
-// that spans do not wait for it.
+// Live traces have no search index, which would add a cost to every span. A search scans the newest
+// traces in place and holds a shard lock for only microseconds at a time.
 
 const (
-	// openEffort is how many open traces a search looks into.
+	// MaxScannedTraces is the number of open traces, and of waiting traces, that a search scans.
 	openEffort = 10_000
-	// openGlance is how many slots, or spans of a trace, are looked at while their shard is held.
+	// scanBatch is the number of slots or spans scanned per lock acquisition.
 	openGlance = 1024
 )
 
-// opened is a slot with an open trace, by when that was opened.
+// slotRef refers to an open trace. The opening time detects reuse of the slot.
 type opened struct {
 	at          int64
 	shard, slot uint32
 }
 
-// latest are the open traces that were opened last.
+// newestTraces collects the most recently opened traces.
 type latest struct {
 	all []opened
-	// since is when the first of those was opened that still count.
+	// since is the opening time of the oldest trace retained.
 	since int64
-	// more tells that there are others.
+	// more is set once traces have been discarded.
 	more bool
 }
 
@@ -46,7 +45,7 @@ func (l *latest) add(o opened) {
 	}
 }
 
-// cut leaves the last openEffort.
+// truncate keeps the newest MaxScannedTraces.
 func (l *latest) cut() {
 	if len(l.all) > openEffort {
 		slices.SortFunc(l.all, func(a, b opened) int { return cmp.Compare(b.at, a.at) })
@@ -54,7 +53,7 @@ func (l *latest) cut() {
 	}
 }
 
-// latest gives the traces that are open, the last ones.
+// newest returns the most recently opened traces.
 func (s *Service) latest() (l latest) {
 	for n := range s.shards {
 		for from := uint32(0); s.shards[n].opened(from, uint32(n), &l); {
@@ -65,7 +64,7 @@ func (s *Service) latest() (l latest) {
 	return l
 }
 
-// opened adds the open traces of some slots, and tells whether there are further slots.
+// collect adds the traces in one batch of slots and reports whether more slots follow.
 func (s *shard) opened(from, number uint32, to *latest) (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,16 +77,15 @@ func (s *shard) opened(from, number uint32, to *latest) (more bool) {
 	return until < s.slots.count
 }
 
-// glimpse looks into open traces, one after the other.
+// liveTraceScanner matches live traces against a query, one at a time.
 type glimpse struct {
 	query *Query
 	seen  evidence
-	// at is where the trace begins, as far as it was looked at, and end its last time, in Unix ns.
-	at   blockstore.Position
-	end  uint64
-	next int // span to look at
-	room trace
-	// found are the traces that fit.
+	// The start and end of the spans scanned so far, in Unix nanoseconds.
+	at    blockstore.Position
+	end   uint64
+	next  int // index of the next span
+	room  trace
 	found []blockstore.Position
 }
 
@@ -95,7 +93,7 @@ func (g *glimpse) begin() {
 	g.seen, g.at, g.end, g.next = g.query.evidence(), blockstore.Position{Start: math.MaxInt64}, 0, 0
 }
 
-// look looks at some more spans of a trace, and tells whether there are others.
+// scan examines up to limit more spans and reports whether any remain.
 func (g *glimpse) look(t *trace, most int) (more bool) {
 	until := min(g.next+most, len(t.entries))
 	for ; g.next < until; g.next++ {
@@ -109,7 +107,7 @@ func (g *glimpse) look(t *trace, most int) (more bool) {
 	return until < len(t.entries)
 }
 
-// finish notes a trace that was looked at as a whole, if it fits.
+// finish records a fully scanned trace if it matches.
 func (g *glimpse) finish(t id.Trace, opened int64) {
 	g.at.ID = t
 	duration := int64(0)
@@ -127,7 +125,7 @@ func (g *glimpse) finish(t id.Trace, opened int64) {
 	}
 }
 
-// open looks into an open trace, unless it has closed.
+// scanOpen scans a trace unless it closes first.
 func (g *glimpse) open(s *shard, o opened) {
 	g.begin()
 	some := func() (more bool) {
@@ -146,8 +144,8 @@ func (g *glimpse) open(s *shard, o opened) {
 	}
 }
 
-// glimpseWaiting looks into traces that are closed and not decided, from the latest on, and tells whether there are more than it looked
-// at. Some may go meanwhile: then those before them are looked at twice, and none is missed.
+// scanWaiting scans closed traces, newest first, and reports whether it stopped early. A concurrent
+// flush can cause a trace to be scanned twice, but never skipped.
 func (s *Service) glimpseWaiting(g *glimpse) (more bool) {
 	some := func(until int) (from int) {
 		s.waitingMu.Lock()
@@ -170,8 +168,8 @@ func (s *Service) glimpseWaiting(g *glimpse) (more bool) {
 	return until > 0
 }
 
-// findOpen gives the undecided traces that fit a query, each once, the newest start first, and whether there were too many to look at
-// all.
+// Search returns the positions of the live traces that match q, unordered and possibly repeated,
+// and reports whether the scan was truncated. It ignores the limit and cursor of q.
 func (s *Service) findOpen(q *Query) (found []blockstore.Position, more bool) {
 	g := glimpse{query: q}
 	last := s.latest()
@@ -182,7 +180,7 @@ func (s *Service) findOpen(q *Query) (found []blockstore.Position, more bool) {
 	return newestFirst(g.found), more
 }
 
-// newestFirst sorts places by start, and leaves each trace once, with its latest.
+// newestFirst sorts positions in search order and keeps the first of each trace.
 func newestFirst(found []blockstore.Position) []blockstore.Position {
 	slices.SortFunc(found, func(a, b blockstore.Position) int {
 		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
@@ -203,11 +201,11 @@ func (r *Row) position() blockstore.Position {
 	return blockstore.Position{Start: r.start().UnixNano(), ID: r.trace()}
 }
 
-// openAtOnce is how many open traces a search has in memory with their spans.
+// liveCopyBatch is the number of live traces that a search copies at once.
 const openAtOnce = 20
 
-// openRows gives the rows of undecided traces, in their order, until there are so many. Those of which something is stored are found
-// there.
+// liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
+// because the store search finds them.
 func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
@@ -224,7 +222,7 @@ func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row,
 		}
 		for i, u := range s.copyUndecided(fresh...) {
 			if len(u.spans) == 0 {
-				continue // it was decided meanwhile
+				continue // flushed concurrently
 			}
 			r, err := readOpen(fresh[i], u.spans, u.state)
 			if err != nil {

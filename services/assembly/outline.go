@@ -7,24 +7,24 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// maxOutline is how many spans an outline may have; those of a larger trace are read from the archive.
+// maxOutlineSpans bounds an outline. Larger traces are aggregated from their stored spans.
 const maxOutline = 500
 
-// outlined is what traces are counted by most, of one span.
+// SpanOutline holds the span fields that most aggregations need.
 type outlined struct {
-	// group is an index into those of the row.
+	// Group is an index into TraceSummary.Groups.
 	group        uint64
 	kind, status uint8
-	// start in Unix ns; duration in ns.
+	// The start is in Unix nanoseconds and the duration in nanoseconds.
 	start    int64
 	duration uint64
 }
 
-// outline gives what is in short to say of each span, in the order in which they are stored:
+// outline encodes each span as
 //
-//	group, status × 8 + kind, start after that of the trace, duration
+//	group, status × 8 + kind, start relative to the trace, duration
 //
-// It is nil for a trace with too many of them.
+// It returns nil if the trace has too many spans.
 func (p *picture) outline(row *Row) (b []byte) {
 	if row.More || len(p.entries) > maxOutline {
 		return nil
@@ -41,7 +41,7 @@ func (p *picture) outline(row *Row) (b []byte) {
 	return b
 }
 
-// readOutlined reads what outline wrote of one span of a trace that starts then.
+// ReadOutline decodes one span of the outline of a trace that starts at begin.
 func readOutlined(r *reader, begin int64) (o outlined) {
 	o.group = r.uvarint()
 	marks := r.flags()
@@ -50,7 +50,7 @@ func readOutlined(r *reader, begin int64) (o outlined) {
 	return o
 }
 
-// known gives a number of OTLP, or 0 for one that is above the last that there is.
+// ValidEnum returns the OTLP enum value n, or 0 if it exceeds last.
 func known(n, last uint8) uint8 {
 	if n > last {
 		return 0
@@ -58,7 +58,7 @@ func known(n, last uint8) uint8 {
 	return n
 }
 
-// filed is the time that a span of a trace that begins then is filed under, in Unix ns: its start, or else its end.
+// EventTime returns the first nonzero of a span's start, its end and the trace's start.
 func filed(start, end uint64, begin int64) int64 {
 	if at := cmp.Or(start, end); at != 0 {
 		return int64(at)
@@ -66,7 +66,7 @@ func filed(start, end uint64, begin int64) int64 {
 	return begin
 }
 
-// lasted is the duration of a span, 0 where its times do not give one.
+// SpanDuration returns end - start, or 0 if the timestamps are missing or reversed.
 func lasted(start, end uint64) uint64 {
 	if start == 0 || end < start {
 		return 0

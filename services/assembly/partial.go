@@ -12,33 +12,33 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
-// missing are the addresses of the peers whose part an answer lacks. One goroutine uses it.
+// Missing lists the peers whose data is absent from a response. It is not safe for concurrent use.
 type missing struct {
 	addresses []string
-	silent    []string // of these who did not answer in this call, and is not asked again
+	silent    []string // peers that failed during this request and are not called again
 }
 
 type missingKey struct{}
 
-// errAway says that what is asked for cannot be done without some peers.
-var errAway = errors.New("some of the processes of assembly do not answer")
+// ErrUnreachable is returned by operations that require all replicas.
+var errAway = errors.New("assembly replicas are unreachable")
 
-// withMissing begins a call.
+// WithMissing returns a context that collects the missing peers of one request.
 func withMissing(ctx context.Context) (context.Context, *missing) {
 	m := new(missing)
 	return context.WithValue(ctx, missingKey{}, m), m
 }
 
-// missingIn gives those of the call that ctx is of; nil outside of one.
+// MissingFrom returns the Missing of ctx, or nil.
 func missingIn(ctx context.Context) *missing {
 	m, _ := ctx.Value(missingKey{}).(*missing)
 	return m
 }
 
-// String gives the addresses.
+// String returns the comma-separated addresses.
 func (m *missing) String() string { return strings.Join(m.addresses, ", ") }
 
-// any tells that a peer is missing.
+// Any reports whether a peer is missing.
 func (m *missing) any() bool { return m != nil && len(m.addresses) > 0 }
 
 func (m *missing) isSilent(address string) bool {
@@ -59,7 +59,7 @@ func (m *missing) fail(address string) {
 	}
 }
 
-// telling registers services whose answers tell by rpc.PartialHeader what they lack.
+// PartialRegistrar registers services whose responses list missing peers in rpc.PartialHeader.
 type telling struct{ grpc.ServiceRegistrar }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -71,7 +71,7 @@ func (t telling) RegisterService(service *grpc.ServiceDesc, impl any) {
 			call, lacks := withMissing(ctx)
 			answer, err := m.Handler(srv, call, decode, through)
 			for _, address := range lacks.addresses {
-				_ = grpc.SetHeader(ctx, metadata.Pairs(rpc.PartialHeader, address)) // it can only have been sent, which is done after this
+				_ = grpc.SetHeader(ctx, metadata.Pairs(rpc.PartialHeader, address)) // fails only once headers are sent
 			}
 			return answer, err
 		}

@@ -16,8 +16,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// TestWhatOnePeerHasIsMissedWithoutAnError asks the first of three processes while the third is dead or hangs. Waiting costs no time here.
-func TestWhatOnePeerHasIsMissedWithoutAnError(t *testing.T) {
+func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,15 +45,15 @@ func TestWhatOnePeerHasIsMissedWithoutAnError(t *testing.T) {
 					require.Equal(t, 2, search())
 					require.Equal(t, []string{e.addresses[2]}, lacks.Get(rpc.PartialHeader))
 				}
-				require.Equal(t, peerFailures, third.asked(), "then nobody waits for it")
+				require.Equal(t, peerFailures, third.asked(), "the circuit breaker opens")
 				_, err := client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: traceOf(2).String()})
 				require.NoError(t, err)
 				_, err = client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: traceOf(3).String()})
 				require.Equal(t, codes.Unavailable, status.Code(err))
-				require.ErrorContains(t, err, "may be at 10.0.0.3:7403, which does not answer")
+				require.ErrorContains(t, err, "may be on unreachable replica 10.0.0.3:7403")
 				_, err = store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
 				require.Equal(t, codes.Unavailable, status.Code(err))
-				require.ErrorContains(t, err, "do not answer: 10.0.0.3:7403; 2 traces are deleted at the others, call again for the rest")
+				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 2 traces on the other replicas, retry to delete the rest")
 
 				third.set(false, false)
 				e.advance(peerPause)
@@ -68,7 +67,7 @@ func TestWhatOnePeerHasIsMissedWithoutAnError(t *testing.T) {
 	}
 }
 
-func TestAProcessThatMeetsItselfAsksNobody(t *testing.T) {
+func TestReplicaDoesNotQueryItself(t *testing.T) {
 	e := newEstate(t, 1)
 	defer e.close()
 	for range 3 {
@@ -79,14 +78,14 @@ func TestAProcessThatMeetsItselfAsksNobody(t *testing.T) {
 	require.Empty(t, e.nodes[0].peers.others())
 }
 
-func TestMembersComeAndGo(t *testing.T) {
+func TestMembershipChanges(t *testing.T) {
 	e := newEstate(t, 3)
 	defer e.close()
 	for i, b := range e.nodes {
 		b.push(1, shop(uint64(i+1))...)
 	}
 	e.wait(3 * time.Second)
-	// The same process may be behind two addresses.
+	// One replica may have two addresses.
 	e.conns["[fd00::2]:7403"] = e.conns["10.0.0.2:7403"]
 	for _, c := range []struct {
 		members []string
@@ -113,17 +112,17 @@ func TestMembersComeAndGo(t *testing.T) {
 		}
 	}
 	e.advance(missedFor + 1)
-	require.Empty(t, e.nodes[0].peers.missed(), "they have gone for good")
+	require.Empty(t, e.nodes[0].peers.missed(), "departures expire")
 }
 
-func TestWhoCameInThePlaceOfAnotherIsAskedThoughThatOneIsMissed(t *testing.T) {
+func TestReplacementAtSameAddressIsQueried(t *testing.T) {
 	e := newEstate(t, 2)
 	defer e.close()
 	e.nodes[1].push(1, shopAt(1, 0)...)
 	e.wait(3 * time.Second)
 	e.nodes[0].peers.left["before"] = departure{e.addresses[1], e.read()}
 	ctx, lacks := withMissing(t.Context())
-	page, _, err := e.nodes[0].search(ctx, Query{Limit: 1}) // which asks for open traces first, then for stored ones
+	page, _, err := e.nodes[0].search(ctx, Query{Limit: 1}) // fans out for live and then stored traces
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1}, tracesOf(page))
 	require.Equal(t, e.addresses[1], lacks.String())

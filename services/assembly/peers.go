@@ -18,49 +18,50 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// Members are the processes of a service. Its method may be called by many goroutines.
+// Members discovers the replicas of the service. It must be safe for concurrent use.
 type Members interface {
-	// Addresses gives those known now, and a channel that is closed when there are others.
+	// Addresses returns the current addresses and a channel that is closed when they change.
 	Addresses() (addresses []string, changed <-chan struct{})
 }
 
 const (
-	// peerFailures in a row make a peer one that nobody waits for, and peerPause is until it is tried again.
+	// BreakerFailures consecutive failures open a peer's circuit breaker for BreakerTimeout.
 	peerFailures, peerPause = 2, 10 * time.Second
-	// missedFor is how long one that is no member any more is missed. Who finds members leaves out those that are ill.
+	// DepartureTTL is how long a former member is reported as missing. Discovery also removes
+	// replicas that are only unhealthy.
 	missedFor = time.Hour
 )
 
-// peers are the processes of the service, each with traces of its own. Nil is none but this one. Its methods may be called by many
-// goroutines.
+// Peers holds the connections to other replicas. It is safe for concurrent use. A nil Peers means
+// that there is a single replica.
 type peers struct {
 	members Members
 	dial    func(address string) (grpc.ClientConnInterface, func() error, error)
 	log     *slog.Logger
 	now     func() time.Time
-	// node is what this process calls itself, also after a restart.
+	// node is the name of the local replica and is stable across restarts.
 	node string
 
-	mu    sync.Mutex // guards what follows
-	known []*peer    // as members has them
+	mu    sync.Mutex // guards known and departed
+	known []*peer    // in the order of members
 	left  map[string]departure
 }
 
-// departure is where a node was last, and when it was seen to be no member any more.
+// departure records the last address of a former member and when it left.
 type departure struct {
 	address string
 	at      time.Time
 }
 
-// peer is a process behind an address, which may be this one.
+// peer is the replica at an address, possibly the local one.
 type peer struct {
 	address string
 	client  assemblyv1.PeerServiceClient
 	hangUp  func() error
 	breaker *breaker.Breaker
-	// node is what it called itself last; nil until it did.
+	// node is the name in the peer's last response, or nil.
 	node atomic.Pointer[string]
-	// asking is reported under the mutex of peers.
+	// status is guarded by Peers.mu.
 	asking duty
 }
 
@@ -72,7 +73,7 @@ func newPeers(deps *Deps) (*peers, error) {
 	return &peers{members: deps.Members, dial: deps.Dial, log: deps.Log, now: deps.Now, node: node, left: make(map[string]departure)}, err
 }
 
-// lastingName gives what the process was called when it had its folder first.
+// persistentName returns the node name saved in the data directory, saving deps.Node on first use.
 func lastingName(deps *Deps) (string, error) {
 	if deps.Dir == "" {
 		return deps.Node, nil
@@ -85,7 +86,7 @@ func lastingName(deps *Deps) (string, error) {
 	return deps.Node, os.WriteFile(path, []byte(deps.Node), 0o600)
 }
 
-// others gives each process once, without this one as soon as it has met itself.
+// others returns each remote replica once. The local one is included until it has been identified.
 func (p *peers) others() []*peer {
 	if p == nil {
 		return nil
@@ -110,7 +111,7 @@ func (p *peers) others() []*peer {
 	return others
 }
 
-// follow makes the known peers those at some addresses. Questions to one that has gone fail. It is called under mu.
+// update connects to new addresses and closes the connections to removed ones. The caller holds mu.
 func (p *peers) follow(addresses []string) {
 	was := p.known
 	p.known = nil
@@ -122,19 +123,19 @@ func (p *peers) follow(addresses []string) {
 		p.known = append(p.known, p.connect(address))
 	}
 	for _, o := range was {
-		_ = o.hangUp() // nothing is sent that could be lost
+		_ = o.hangUp() // no writes are pending
 		p.leave(o)
 	}
 }
 
-// leave notes that the node behind an address is there no more. It is called under mu.
+// markDeparted records that a replica left its address. The caller holds mu.
 func (p *peers) leave(o *peer) {
 	if node := o.node.Load(); node != nil && *node != p.node {
 		p.left[*node] = departure{o.address, p.now()}
 	}
 }
 
-// meet notes which node is behind an address.
+// identify records the name of the replica at an address.
 func (p *peers) meet(o *peer, node string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,7 +146,7 @@ func (p *peers) meet(o *peer, node string) {
 	delete(p.left, node)
 }
 
-// missed gives where the nodes were that have left lately. They have traces still, if they come back.
+// departedAddresses returns the addresses of replicas that left recently and may still hold traces.
 func (p *peers) missed() (addresses []string) {
 	if p == nil {
 		return nil
@@ -165,7 +166,7 @@ func (p *peers) missed() (addresses []string) {
 
 func (p *peers) connect(address string) *peer {
 	o := &peer{
-		address: address, asking: duty{name: "ask the assembly at " + address},
+		address: address, asking: duty{name: "query assembly replica " + address},
 		breaker: breaker.New(breaker.Settings{Failures: peerFailures, Wait: func(int) time.Duration { return peerPause }}),
 	}
 	conn, hangUp, err := p.dial(address)
@@ -176,7 +177,7 @@ func (p *peers) connect(address string) *peer {
 	return o
 }
 
-// unreachable is the connection to an address that is none.
+// failedConn is a connection whose calls all return the dial error.
 type unreachable struct{ err error }
 
 func (u unreachable) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
@@ -193,7 +194,7 @@ func (p *peers) report(ctx context.Context, o *peer, err error) {
 	o.asking.report(ctx, p.log, err)
 }
 
-// close ends the connections; nothing is asked afterwards.
+// Close closes all connections. No calls may follow.
 func (p *peers) close() error {
 	if p == nil {
 		return nil

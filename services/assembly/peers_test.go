@@ -25,13 +25,13 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// estate is some processes of assembly that know each other. Each has an address that is its node.
+// cluster is a set of connected replicas, each named after its address.
 type estate struct {
 	*clock
 	nodes []*bench
 	conns map[string]*link
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards addresses and changed
 	addresses []string
 	changed   chan struct{}
 }
@@ -43,7 +43,7 @@ func (e *estate) Addresses() ([]string, <-chan struct{}) {
 	return e.addresses, e.changed
 }
 
-// become changes the members.
+// setMembers changes the discovered addresses.
 func (e *estate) become(members []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -52,10 +52,10 @@ func (e *estate) become(members []string) {
 	e.changed = make(chan struct{})
 }
 
-// link leads to a process as long as it works.
+// faultyConn is a connection that can fail or hang.
 type link struct {
 	grpc.ClientConnInterface
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the fields below
 	dead, hangs bool
 	calls       int
 }
@@ -66,7 +66,7 @@ func (l *link) set(dead, hangs bool) {
 	l.dead, l.hangs, l.calls = dead, hangs, 0
 }
 
-// asked tells how many calls there were since set.
+// callCount returns the number of calls since set.
 func (l *link) asked() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +111,7 @@ func newEstate(t require.TestingT, nodes int, change ...func(*Config)) *estate {
 	return e
 }
 
-// begin starts a process, or starts it again.
+// start starts or restarts a replica.
 func (e *estate) begin(b *bench) {
 	b.start()
 	watch, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
@@ -124,7 +124,7 @@ func (e *estate) begin(b *bench) {
 	e.conns[b.node].ClientConnInterface = local.Conn()
 }
 
-// single gives a process that is alone, at the same time.
+// standalone returns a service outside the cluster that shares its clock.
 func (e *estate) single(t require.TestingT) *bench {
 	b := newBench(t)
 	b.close()
@@ -139,7 +139,7 @@ func (e *estate) close() {
 	}
 }
 
-// wait lets time pass everywhere.
+// wait advances the clock, flushing all replicas every second.
 func (e *estate) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		e.advance(min(d, time.Second))
@@ -149,7 +149,7 @@ func (e *estate) wait(d time.Duration) {
 	}
 }
 
-// spread is a store whose traces lie at several processes, read through the first.
+// clusterStore distributes commits over the replicas and reads through the first.
 type spread struct {
 	Store
 	*estate
@@ -200,16 +200,16 @@ func (s spread) Retain(before time.Time, maxBytes int64) (all int, err error) {
 	return all, err
 }
 
-// Close implements Store; the estate is closed at the end of the test.
+// Close does nothing; the test closes the cluster.
 func (s spread) Close() error { return nil }
 
-func TestTracesOfSeveralProcessesAreReadAsThoseOfOne(t *testing.T) {
+func TestClusterConformance(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, Store, func() Store){
-		"searches filter":                    searchesFilter,
-		"pages are stable while traces come": pagesAreStable,
-		"searches know kinds of values":      valuesAreOfAnyKind,
-		"aggregates are exact":               aggregatesAreExact,
-		"a tenant's spans go alone":          tenantsGoAlone,
+		"search filters":    searchesFilter,
+		"stable pagination": pagesAreStable,
+		"attribute types":   valuesAreOfAnyKind,
+		"aggregation":       aggregatesAreExact,
+		"tenant deletion":   tenantsGoAlone,
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := newEstate(t, 3)
@@ -220,7 +220,7 @@ func TestTracesOfSeveralProcessesAreReadAsThoseOfOne(t *testing.T) {
 	}
 }
 
-// strewn is an estate over which the spans of some traces lie anywhere, some at several processes, and a process that has got all of them.
+// scatteredCluster holds randomly distributed spans, and a reference service holds all of them.
 type strewn struct {
 	*estate
 	alone *bench
@@ -233,7 +233,7 @@ func strew(t *rapid.T, traces, spans int) strewn {
 	return s
 }
 
-// come brings some more traces; each time has a number.
+// pushRound generates and distributes the traces of a numbered round.
 func (s strewn) come(t *rapid.T, time, traces, spans int) {
 	var together []*tracev1.ResourceSpans
 	apart := make([][]*tracev1.ResourceSpans, len(s.nodes))
@@ -261,7 +261,7 @@ func (s strewn) come(t *rapid.T, time, traces, spans int) {
 	}
 }
 
-// settle waits until all is decided: a part without a root has to wait for its deadline.
+// flushAll waits long enough for parts without a root to be flushed.
 func (s strewn) settle() {
 	s.wait(40 * time.Second)
 	require.NoError(s.alone.t, s.alone.settle(context.Background()))
@@ -272,12 +272,12 @@ func (s strewn) close() {
 	s.alone.close()
 }
 
-// any gives one of the processes.
+// anyReplica draws a replica.
 func (s strewn) any(t *rapid.T) *bench {
 	return s.nodes[rapid.IntRange(0, len(s.nodes)-1).Draw(t, "asked")]
 }
 
-func TestATraceWhoseSpansLieAnywhereIsToldAsIfTheyWereTogether(t *testing.T) {
+func TestSplitTraceMatchesSingleReplica(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := strew(t, 1, 8)
 		defer s.close()
@@ -288,7 +288,7 @@ func TestATraceWhoseSpansLieAnywhereIsToldAsIfTheyWereTogether(t *testing.T) {
 	})
 }
 
-func TestASearchFindsWhatLiesAnywhere(t *testing.T) {
+func TestClusterSearchMatchesSingleReplica(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := strew(t, 4, 3)
 		defer s.close()
@@ -300,7 +300,8 @@ func TestASearchFindsWhatLiesAnywhere(t *testing.T) {
 			s.come(t, 2, 3, 3)
 			settled = false
 		}
-		// What one span has is found wherever that is, and what a trace must not have is looked for in all of it.
+		// Positive conditions may match on any replica; negative ones must hold for the merged
+		// trace.
 		q := rapid.SampledFrom([]Query{
 			{},
 			{Service: "cart"},
@@ -323,7 +324,7 @@ func TestASearchFindsWhatLiesAnywhere(t *testing.T) {
 	})
 }
 
-func TestAPageEndsWhereAStoreHasStoppedLooking(t *testing.T) {
+func TestMergedPageEndsAtFirstCursor(t *testing.T) {
 	row := func(trace uint64) *Row {
 		return &Row{Summary: &assemblyv1.TraceSummary{TraceId: traceOf(trace).String(), StartTime: timestamppb.New(t0().Add(time.Duration(trace)))}}
 	}
@@ -338,7 +339,7 @@ func TestAPageEndsWhereAStoreHasStoppedLooking(t *testing.T) {
 	}
 }
 
-// pages gives the traces of all pages of a search.
+// searchAllPages returns the trace numbers from all pages.
 func pages(t *rapid.T, b *bench, q Query) (all []uint64) {
 	for {
 		page, more, err := b.search(context.Background(), q)
@@ -352,14 +353,14 @@ func pages(t *rapid.T, b *bench, q Query) (all []uint64) {
 	}
 }
 
-// requireAlike compares what two processes tell of a trace.
+// requireSameTrace compares a trace and its critical path on two replicas.
 func requireAlike(t *rapid.T, a, b *server, trace string) {
 	ctx, req := context.Background(), &assemblyv1.GetTraceRequest{TraceId: trace}
 	got, err := a.GetTrace(ctx, req)
 	require.NoError(t, err)
 	want, err := b.GetTrace(ctx, req)
 	require.NoError(t, err)
-	want.Summary.SettleTime, got.Summary.SettleTime = nil, nil // that of the last part
+	want.Summary.SettleTime, got.Summary.SettleTime = nil, nil // depends on the last part flushed
 	require.Equal(t, want.GetSummary().String(), got.GetSummary().String())
 	require.ElementsMatch(t, spanTexts(want), spanTexts(got))
 	require.ElementsMatch(t, texts(want.GetFindings()), texts(got.GetFindings()))
@@ -370,7 +371,7 @@ func requireAlike(t *rapid.T, a, b *server, trace string) {
 	require.Equal(t, wantPath.String(), path.String())
 }
 
-// spanTexts gives each span with its service.
+// spanTexts formats each span with its resource.
 func spanTexts(resp *assemblyv1.GetTraceResponse) (all []string) {
 	for _, r := range resp.GetResourceSpans() {
 		for _, scope := range r.GetScopeSpans() {

@@ -14,23 +14,23 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// source is a scanned request that spans lie in. Its view has no spans of its own: entries say where they are.
+// Source is a scanned OTLP request. View.Spans is empty; entries locate the spans instead.
 type source struct {
 	view otlp.Traces
-	// services by resource.
+	// Services holds the service name of each resource.
 	services []string
-	// keys that stubs refer to.
+	// Keys holds the distinct attribute key filters of the spans.
 	keys []otlp.Keys
-	// received is when it came in, in Unix ns; 0: not known.
+	// Received is the ingestion time in Unix nanoseconds, or 0 if unknown.
 	received int64
-	// tenant that sent it; empty: not known.
+	// Tenant is empty if unknown.
 	tenant string
 }
 
-// entry is one span of a trace: what assembly looks at again and again, and where the rest is.
+// Entry holds the frequently used fields of a span and the location of its encoding.
 type entry struct {
 	id, parent id.Span
-	// start and end in Unix ns, as sent.
+	// Start and End are in Unix nanoseconds, as sent.
 	start, end uint64
 	raw        otlp.Range
 	name       otlp.Range
@@ -38,20 +38,21 @@ type entry struct {
 	keys       otlp.Keys
 	resource   int32
 	scope      int32
-	// part is the index of the source in the trace that the entry belongs to.
+	// Part is the index of the span's Source within its trace.
 	part   int32
 	kind   uint8
 	status uint8
-	// flags are the W3C trace flags and whether the parent is remote.
+	// Flags holds the W3C trace flags and the remote-parent bits.
 	flags uint16
-	// links are at most 255, and at most 1 where the span was read by its stub.
+	// Links is the number of links. It saturates at 255, or at 1 in small live traces.
 	links uint8
 }
 
-// entrySize is what a span is charged beside its bytes, for the bounds on memory: about what an entry takes. While its trace is small,
-// it takes less.
+// entrySize is the approximate memory per span in addition to its encoding. Spans of small traces
+// use less.
 const entrySize = 96
 
+// NewEntry returns the entry of a span in the source with the given index.
 func entryOf(s *otlp.Span, part int32) entry {
 	return entry{
 		id: s.ID, parent: s.Parent, start: s.Start, end: s.End, raw: s.Raw, name: s.Name, state: s.State, keys: s.Keys,
@@ -60,16 +61,18 @@ func entryOf(s *otlp.Span, part int32) entry {
 	}
 }
 
-// near tells that two entries have one resource.
+// sameResource reports whether two entries share a resource.
 func (e *entry) near(o *entry) bool { return e.part == o.part && e.resource == o.resource }
 
+// Failed reports whether the span has an error status.
 func (e *entry) failed() bool { return e.status == otlp.StatusError }
 
-// picture is a whole trace laid out to be looked at, in memory that is used again. It is not kept.
+// TraceView indexes the spans of one trace. Reset reuses its buffers, so callers must not retain
+// them. It is not safe for concurrent use.
 type picture struct {
 	sources []*source
 	entries []entry
-	// services of the trace, sorted; spans name them by index.
+	// Services is sorted and indexed by tree.Span.Service.
 	services []string
 	spans    []tree.Span
 	tree     *tree.Tree
@@ -78,18 +81,17 @@ type picture struct {
 	builder tree.Builder
 	own     []*source
 
-	// group of each span among those of its row.
+	// spanGroup holds each span's index into TraceSummary.Groups.
 	group []int32
-	// met are the groups in the order in which spans have them, numbers finds them, and place is where they go in the row.
+	// Reused by groups.
 	met     []met
 	numbers map[operation]int32
 	place   []int32
 
-	// laid is the trace that layTrace laid out last, if nothing else was since.
 	laid *trace
 }
 
-// operation is a span name of a service, by the number of that.
+// operationKey is a service index and a span name.
 type operation struct {
 	service int32
 	name    string
@@ -110,7 +112,7 @@ func (p *picture) layTrace(t *trace) {
 	p.laid = t
 }
 
-// lay fills the picture with the spans of the sources.
+// Reset indexes the given spans, replacing the previous contents.
 func (p *picture) lay(sources []*source, entries []entry) {
 	p.sources, p.entries, p.laid = sources, entries, nil
 	p.services, p.spans = p.services[:0], p.spans[:0]
@@ -136,34 +138,33 @@ func (p *picture) lay(sources []*source, entries []entry) {
 	p.tree = p.builder.Build(p.spans)
 }
 
-// view gives the bytes that span i lies in.
+// Request returns the OTLP request that contains span i.
 func (p *picture) view(i int32) *otlp.Traces { return &p.sources[p.entries[i].part].view }
 
-// service of span i.
+// Service returns the service name of span i.
 func (p *picture) service(i int32) string {
 	e := &p.entries[i]
 	return p.sources[e.part].services[e.resource]
 }
 
-// operation is the name of span i.
+// Operation returns the name of span i.
 func (p *picture) operation(i int32) string { return p.view(i).Text(p.entries[i].name) }
 
-// attr finds an attribute of span i.
 func (p *picture) attr(i int32, key string) (otlp.Value, bool) {
 	e := &p.entries[i]
-	if !e.keys.May(key) { // most often
+	if !e.keys.May(key) { // fast path
 		return otlp.Value{}, false
 	}
 	return p.view(i).SpanAttr(&otlp.Span{Raw: e.raw, Keys: e.keys}, key)
 }
 
-// attrText gives the first of the attributes that span i has as text; empty without any.
+// AttrText returns the first non-empty value of span i among keys, or "".
 func (p *picture) attrText(i int32, keys ...string) string {
-	var room [64]byte // for most there is one allocation
+	var room [64]byte // avoids a second allocation for short values
 	return string(p.appendAttr(room[:0], i, keys...))
 }
 
-// appendAttr appends what attrText gives.
+// AppendAttr appends the result of AttrText to dst.
 func (p *picture) appendAttr(dst []byte, i int32, keys ...string) []byte {
 	for _, key := range keys {
 		if v, ok := p.attr(i, key); ok {
@@ -175,7 +176,7 @@ func (p *picture) appendAttr(dst []byte, i int32, keys ...string) []byte {
 	return dst
 }
 
-// first gives the span that a list shows for the trace: its first root, else its first span.
+// First returns the first root, or the first span if there is no root.
 func (p *picture) first() (i int32, root bool) {
 	if len(p.tree.Roots) > 0 {
 		return p.tree.Roots[0], true
@@ -183,7 +184,7 @@ func (p *picture) first() (i int32, root bool) {
 	return p.tree.Order[0], false
 }
 
-// worked is how long spans worked on the critical path: without the gaps, in which a message waited.
+// CriticalPathTime returns the length of the critical path, excluding gaps such as queueing.
 func (p *picture) worked(trace id.Trace) time.Duration {
 	var ns uint64
 	for _, s := range critical.Find(p.tree, p.links(trace)).Segments {
@@ -194,7 +195,7 @@ func (p *picture) worked(trace id.Trace) time.Duration {
 	return length(ns)
 }
 
-// deepestFailure gives the span with an error that is furthest from its top, the first of several; tree.None without.
+// deepestFailure returns the first of the deepest error spans, or tree.None.
 func (p *picture) deepestFailure() int32 {
 	if !slices.ContainsFunc(p.entries, func(e entry) bool { return e.failed() }) {
 		return tree.None
@@ -216,14 +217,13 @@ func (p *picture) deepestFailure() int32 {
 	return best
 }
 
-// sampledBy is what a decision has spans say.
+// SamplingState returns the tracestate values for spans kept by d.
 func sampledBy(d *samplingv1.Decision) threshold.State {
 	t, err := threshold.Parse(d.GetThreshold())
 	return threshold.State{Threshold: t, Sampled: err == nil}
 }
 
-// openPicture scans stored fragments, or spans like them, into a picture of their own. Its entries are in the order in
-// which the spans are in the fragments.
+// ParseView scans encoded spans into a new view, preserving their order.
 func openPicture(fragments []Spans) (*picture, error) {
 	var sources []*source
 	count := 0
@@ -259,11 +259,11 @@ func openPicture(fragments []Spans) (*picture, error) {
 	return p, nil
 }
 
-// spanFrame is about what a span takes in a request beside its own bytes.
+// spanOverhead is the approximate framing per span in a request, in bytes.
 const spanFrame = 32
 
-// write gives the entries as a request made by w, those of one source, resource and scope together. If they were sampled their
-// tracestates say so.
+// Encode writes entries as one request, grouped by source, resource and scope, and adds the
+// sampling state, if any, to each tracestate. The result aliases the buffer of w.
 func write(w *otlp.Writer, sources []*source, entries []entry, sampled threshold.State) Spans {
 	order := make([]int32, len(entries))
 	for i := range order {

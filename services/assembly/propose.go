@@ -16,46 +16,45 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// longestReason is how many bytes of a reason sampling takes.
+// maxReasonBytes is the longest reason that the sampling service accepts.
 const longestReason = 256
 
-// proposer judges traces by the policies of an epoch and has sampling agree. One goroutine uses it.
+// proposer evaluates the policies of one epoch and proposes the outcomes to the sampling service.
 type proposer struct {
 	sampling decider
-	epoch    uint64 // of the policies; 0 before they were read
-	// outdated tells that there is another epoch by now.
+	epoch    uint64 // 0 until the policies are loaded
+	// outdated is set when the sampling service reports another epoch.
 	outdated bool
-	// upgrades tells that an error in a late span makes a dropped trace kept.
+	// upgrades is set if a late error span turns a drop into a keep.
 	upgrades bool
 	set      *policy.Set
 	memory   policy.Memory
-	trial    *trial // nil without one
+	trial    *trial // nil without a shadow policy set
 	report   report
-	// led gives the decisions on the traces that those judged now follow.
+	// linked maps each trace being evaluated to the decision on its link target.
 	led map[id.Trace]*samplingv1.Decision
 
-	span   otlp.Span // that a policy looks at
-	work   picture   // lays the one trace whose critical path is asked for
-	traces []policy.Trace
-	spans  []closed
-	// outcomes of the traces, and the decision that each different one comes to if it stands.
+	span      otlp.Span // reused by policySpans.At
+	work      picture   // reused by policySpans.CriticalPath
+	traces    []policy.Trace
+	spans     []closed
 	outcomes  []policy.Outcome
 	decisions map[finding]uint32
-	latest    finding // that was looked up, and its place: most traces are dropped for one reason
+	latest    finding // caches the last lookup: most traces are dropped for the same reason
 	latestAt  uint32
 	proposals samplingv1.Proposals
 	stand     []*samplingv1.Decision
-	// judged are the traces that all this is about. When sampling does not answer, the same ones come again, and count once.
+	// evaluated is the current batch. A retry reuses its outcomes, so that traces count only once.
 	judged []*trace
 }
 
-// finding is what is found of a trace that is judged.
+// evaluation is the result of evaluating one trace.
 type finding struct {
 	policy.Outcome
 	completeness samplingv1.Completeness
 }
 
-// closed shows a trace that is not laid out to the policies.
+// policySpans adapts a live trace to policy.Spans without building a tree.
 type closed struct {
 	*trace
 	owner *proposer
@@ -80,10 +79,10 @@ func (c *closed) Service(i int) string {
 	return c.parts[e.part].batch.services[e.resource]
 }
 
-// Root implements policy.Spans: the earliest span without a parent.
+// Root implements policy.Spans.
 func (c *closed) Root() int { return c.root }
 
-// rootOf finds it; -1 without one.
+// rootOf returns the index of the earliest span without a parent, or -1.
 func rootOf(t *trace) int {
 	root := -1
 	for i := range t.entries {
@@ -100,7 +99,7 @@ func (c *closed) CriticalPath() time.Duration {
 	return c.owner.work.worked(c.id)
 }
 
-// propose gives the rulings on some traces. They are judged here and agreed in sampling, where an earlier decision stands.
+// propose evaluates traces and submits the outcomes. An earlier decision overrides a proposal.
 func (p *proposer) propose(ctx context.Context, now time.Time, traces []*trace) ([]ruling, error) {
 	if p.epoch == 0 || p.outdated {
 		p.judged = nil
@@ -129,7 +128,7 @@ func (p *proposer) propose(ctx context.Context, now time.Time, traces []*trace) 
 	return rulings, nil
 }
 
-// rulings are those that were judged, as if what is proposed stood.
+// localResults pairs each trace with its proposed decision.
 func (p *proposer) rulings(traces []*trace) []ruling {
 	all := make([]ruling, len(traces))
 	for i, t := range traces {
@@ -138,11 +137,11 @@ func (p *proposer) rulings(traces []*trace) []ruling {
 	return all
 }
 
-// replace puts the decisions in place that stand instead of what was proposed.
+// applyEarlier replaces proposals with the earlier decisions that override them.
 func replace(rulings []ruling, earlier []*samplingv1.EarlierDecision) error {
 	for _, e := range earlier {
 		if int(e.GetIndex()) >= len(rulings) || e.GetDecision().GetVerdict() == samplingv1.Verdict_VERDICT_UNSPECIFIED {
-			return fmt.Errorf("decision %d is %v, want a verdict on one of %d traces", e.GetIndex(), e.GetDecision().GetVerdict(), len(rulings))
+			return fmt.Errorf("invalid earlier decision: index %d, verdict %v, %d traces proposed", e.GetIndex(), e.GetDecision().GetVerdict(), len(rulings))
 		}
 		r := &rulings[e.GetIndex()]
 		r.proposed, r.decision = r.decision, e.GetDecision()
@@ -150,7 +149,8 @@ func replace(rulings []ruling, earlier []*samplingv1.EarlierDecision) error {
 	return nil
 }
 
-// raise has no trace count for less than who sampled it upstream said. Who decided it may not have seen that.
+// raiseThresholds raises earlier decisions to the upstream sampling threshold, which the deciding
+// replica may not have seen.
 func (p *proposer) raise(rulings []ruling) {
 	for i := range rulings {
 		r, least := &rulings[i], p.traces[i].Incoming
@@ -164,7 +164,7 @@ func (p *proposer) raise(rulings []ruling) {
 	}
 }
 
-// upgrade asks to keep the dropped traces of which a late span has an error.
+// upgrade proposes to keep dropped traces that received a late error span.
 func (p *proposer) upgrade(ctx context.Context, rulings []ruling) error {
 	if !p.upgrades {
 		return nil
@@ -201,7 +201,7 @@ func (p *proposer) upgrade(ctx context.Context, rulings []ruling) error {
 	return nil
 }
 
-// judge fills the proposals.
+// evaluate runs the policies and fills p.proposals.
 func (p *proposer) judge(now time.Time, traces []*trace) {
 	if slices.Equal(p.judged, traces) && p.proposals.Epoch == p.epoch {
 		return
@@ -239,7 +239,7 @@ func (p *proposer) judge(now time.Time, traces []*trace) {
 	p.trial.see(now, p, traces)
 }
 
-// place gives the place of a finding among the outcomes proposed.
+// intern returns the index of an evaluation among the proposed outcomes, adding it if necessary.
 func (p *proposer) place(o finding) uint32 {
 	if len(p.stand) > 0 && o == p.latest {
 		return p.latestAt
@@ -264,14 +264,14 @@ func (p *proposer) place(o finding) uint32 {
 	return at
 }
 
-// read learns the policies in force.
+// loadPolicies fetches and compiles the active policy set.
 func (p *proposer) read(ctx context.Context) error {
 	resp, err := p.sampling.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
 	if err != nil {
 		return fmt.Errorf("read policies: %w", err)
 	}
 	m := resp.GetPolicySet()
-	p.set, _ = policy.Compile(m) // what this version does not know matches nothing
+	p.set, _ = policy.Compile(m) // unknown rules match nothing
 	p.epoch, p.upgrades = m.GetEpoch(), m.GetUpgradeLateErrors()
 	p.trial = p.trial.next(m.GetTrial())
 	return nil

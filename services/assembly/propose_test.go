@@ -20,7 +20,7 @@ func probabilistic(epoch uint64, ratio float64) *samplingv1.PolicySet {
 	}}
 }
 
-func TestAnErrorInALateSpanKeepsADroppedTraceOnlyIfThePoliciesSaySo(t *testing.T) {
+func TestLateErrorUpgradesDropIfEnabled(t *testing.T) {
 	for _, upgrades := range []bool{false, true} {
 		b := newBench(t)
 		b.voter.policies = probabilistic(1, 0.001)
@@ -46,7 +46,7 @@ func TestAnErrorInALateSpanKeepsADroppedTraceOnlyIfThePoliciesSaySo(t *testing.T
 	}
 }
 
-func TestADecisionTellsWhatWasMissingOfItsTrace(t *testing.T) {
+func TestDecisionRecordsCompleteness(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	root, child := span(1, 1, 0, "root", serving, 0, 9), span(1, 2, 1, "child", internal, 1, 2)
@@ -55,10 +55,10 @@ func TestADecisionTellsWhatWasMissingOfItsTrace(t *testing.T) {
 		spans []*tracev1.Span
 		want  string
 	}{
-		{[]*tracev1.Span{root, child}, "; it was complete"},
-		{[]*tracev1.Span{circle}, "; no root span had come"},
-		{[]*tracev1.Span{root, orphan}, "; the parents of some spans had not come"},
-		{[]*tracev1.Span{orphan}, "; neither its root nor all parents had come"},
+		{[]*tracev1.Span{root, child}, "; the trace was complete"},
+		{[]*tracev1.Span{circle}, "; the root span was missing"},
+		{[]*tracev1.Span{root, orphan}, "; some parent spans were missing"},
+		{[]*tracev1.Span{orphan}, "; the root and some parent spans were missing"},
 	} {
 		trace := traceOf(uint64(i + 1))
 		for _, s := range c.spans {
@@ -72,10 +72,10 @@ func TestADecisionTellsWhatWasMissingOfItsTrace(t *testing.T) {
 	}
 }
 
-func TestSpansOfAForgottenTraceFollowWhatIsStoredElseWhatTheyAre(t *testing.T) {
+func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	b.voter.policies = probabilistic(1, 0.24) // the count that goes with its threshold, c28f, does not lead back to it
+	b.voter.policies = probabilistic(1, 0.24) // threshold c28f cannot be recovered from its adjusted count
 	kept := shop(7)
 	for _, r := range kept {
 		r.ScopeSpans[0].Spans[0].TraceState = "ot=rv:f0000000000000"
@@ -99,10 +99,10 @@ func TestSpansOfAForgottenTraceFollowWhatIsStoredElseWhatTheyAre(t *testing.T) {
 	require.Error(t, err)
 	_, err = b.trace(9)
 	require.NoError(t, err)
-	require.Empty(t, b.voter.decisions, "what is forgotten is not decided anew")
+	require.Empty(t, b.voter.decisions, "an expired decision is not recreated")
 }
 
-func TestWhileSamplingIsAwayForLongThePoliciesReadLastDecideAndSamplingAgreesLater(t *testing.T) {
+func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.ProvisionalAfter = 10 * time.Second })
 	defer func() { b.close() }()
 	b.voter.policies = probabilistic(3, 0.001)
@@ -117,7 +117,7 @@ func TestWhileSamplingIsAwayForLongThePoliciesReadLastDecideAndSamplingAgreesLat
 		b.clock.advance(time.Second)
 		_ = b.settle(context.Background())
 	}
-	require.Equal(t, uint64(8), b.balanced().GetPending(), "it may come back soon")
+	require.Equal(t, uint64(8), b.balanced().GetPending(), "traces wait during a short outage")
 	for range 10 {
 		b.clock.advance(time.Second)
 		_ = b.settle(context.Background())
@@ -127,7 +127,7 @@ func TestWhileSamplingIsAwayForLongThePoliciesReadLastDecideAndSamplingAgreesLat
 	require.True(t, got.GetSummary().GetProvisional())
 	require.Equal(t, uint64(8), droppedFor(b.balanced(), reasonSampledOut))
 
-	b.crash() // what was decided alone is on disk
+	b.crash() // provisional decisions are durable
 	b.voter.down = false
 	b.voter.decisions[traceOf(7)] = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Policy: "some"}
 	b.wait(5 * time.Second)
@@ -141,7 +141,7 @@ func TestWhileSamplingIsAwayForLongThePoliciesReadLastDecideAndSamplingAgreesLat
 	require.Empty(t, left)
 }
 
-func TestSamplingIsToldWhatWasJudgedOnce(t *testing.T) {
+func TestTrafficIsReportedOnce(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.policies = &samplingv1.PolicySet{
@@ -175,7 +175,7 @@ func TestSamplingIsToldWhatWasJudgedOnce(t *testing.T) {
 	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, r.GetTrial()[0].GetTrialVerdict())
 }
 
-func TestATrialSpendsTheNodesPartOfABudget(t *testing.T) {
+func TestShadowSetUsesBudgetShare(t *testing.T) {
 	kept := map[float64]uint64{}
 	for _, part := range []float64{1, 0.25} {
 		b := newBench(t)
@@ -190,7 +190,7 @@ func TestATrialSpendsTheNodesPartOfABudget(t *testing.T) {
 				b.settleOnce(context.Background())
 			}
 		}
-		turn() // the part is told with the first report
+		turn() // the first report returns the share
 		for n := range uint64(1000) {
 			b.push(n+1, from("front", span(n+1, 1, 0, "GET /", serving, 0, 100)))
 		}
@@ -208,7 +208,7 @@ func TestATrialSpendsTheNodesPartOfABudget(t *testing.T) {
 	require.InDelta(t, kept[1], 4*kept[0.25], 4)
 }
 
-func TestNewPoliciesJudgeTheNextTraceThoughNoneCameMeanwhile(t *testing.T) {
+func TestIdleReplicaLearnsNewEpoch(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(1)...)

@@ -14,18 +14,19 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// agreeSize is how many decisions are read at once that sampling has yet to agree to.
+// reconcileBatch is the number of provisional decisions read at once.
 const agreeSize = 4096
 
-// Provisional is a decision that was taken while sampling was away. It stands in the store until sampling has agreed.
+// Provisional is a decision made while the sampling service was unavailable. It is stored until it
+// has been reconciled.
 type Provisional struct {
 	Trace id.Trace
-	// Proposal is the marshalled samplingv1.Proposals of this one trace.
+	// Proposal is an encoded samplingv1.Proposals for this trace.
 	Proposal []byte
 }
 
-// alone gives the rulings that the policies read last come to, if sampling has been away for long enough; none before. What
-// comes late follows what was decided here.
+// decideProvisionally applies the last known policies. It returns nil until the outage has lasted
+// for ProvisionalAfter. Late spans follow the locally stored decision.
 func (s *Service) alone(now time.Time, traces []*trace) ([]ruling, error) {
 	p := &s.settler.proposer
 	if p.set == nil || now.Sub(s.settler.away) < s.cfg.ProvisionalAfter {
@@ -49,7 +50,8 @@ func (s *Service) alone(now time.Time, traces []*trace) ([]ruling, error) {
 	return rulings, nil
 }
 
-// proposal marshals what is proposed for trace i alone. A keep wins over a drop that somebody else came to meanwhile.
+// encodeProposal encodes the proposal for trace i. A keep is proposed as an upgrade, so that it
+// wins over another replica's drop.
 func (p *proposer) proposal(i int) []byte {
 	q := &p.proposals
 	one := &samplingv1.Proposals{
@@ -59,11 +61,11 @@ func (p *proposer) proposal(i int) []byte {
 	if one.Outcomes[0].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 		one.Kind = samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE
 	}
-	b, _ := proto.Marshal(one) // its texts come out of a message
+	b, _ := proto.Marshal(one) // the strings come from a valid message
 	return b
 }
 
-// reconcile has sampling agree to all decisions that were taken without it, some at a time.
+// reconcile submits all stored provisional decisions in batches.
 func (s *Service) reconcile(ctx context.Context) error {
 	for s.settler.unagreed {
 		waiting, err := s.store.Provisional(agreeSize)
@@ -84,7 +86,7 @@ func (s *Service) reconcile(ctx context.Context) error {
 	return nil
 }
 
-// together makes one proposal of all decisions of an epoch and kind.
+// groupProposals combines decisions into one proposal per epoch and kind.
 func together(waiting []Provisional) (all []*samplingv1.Proposals, err error) {
 	type alike struct {
 		epoch uint64
@@ -122,7 +124,8 @@ func together(waiting []Provisional) (all []*samplingv1.Proposals, err error) {
 	return all, nil
 }
 
-// agree proposes what was done already. It reports what should have been done otherwise, and mends what can be.
+// submitProvisional proposes decisions that were already applied. It reports conflicts and updates
+// the thresholds of traces that another decision kept first.
 func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -134,7 +137,7 @@ func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 	for _, e := range resp.GetEarlier() {
 		at := e.GetIndex()
 		if int(at) >= len(q.GetOutcomeIndexes()) {
-			return fmt.Errorf("reconcile provisional decisions: decision %d of %d", at, len(q.GetOutcomeIndexes()))
+			return fmt.Errorf("reconcile provisional decisions: index %d out of range for %d proposals", at, len(q.GetOutcomeIndexes()))
 		}
 		r := control.Ruling{Provisional: true, Stands: verdictOf(e.GetDecision()), Proposed: control.Drop}
 		if q.GetOutcomes()[q.GetOutcomeIndexes()[at]].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
@@ -148,7 +151,7 @@ func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 			continue
 		}
 		f, err := s.amend(t, e.GetDecision())
-		if errors.Is(err, ErrNotFound) { // it was old enough to go
+		if errors.Is(err, ErrNotFound) { // deleted by retention
 			continue
 		}
 		if err != nil {
@@ -163,7 +166,7 @@ func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 	return s.store.Agree(s.deps.Now(), agreed, amended)
 }
 
-// amend gives a stored trace as kept by another decision, so that its spans say the same threshold everywhere.
+// amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
 func (s *Service) amend(t id.Trace, d *samplingv1.Decision) (Fragment, error) {
 	row, stored, err := s.store.Trace(t)
 	if err != nil {
@@ -173,7 +176,7 @@ func (s *Service) amend(t id.Trace, d *samplingv1.Decision) (Fragment, error) {
 	if err != nil {
 		return Fragment{}, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
-	if len(whole.entries) == 0 { // they are damaged
+	if len(whole.entries) == 0 { // corrupt spans
 		return Fragment{}, ErrNotFound
 	}
 	spans := write(&s.settler.out, whole.sources, whole.entries, sampledBy(d))

@@ -12,7 +12,7 @@ import (
 
 func briefly(c *Config) { c.ProvisionalAfter = 10 * time.Second }
 
-// endure lets time pass while sampling is away.
+// waitIgnoringErrors is wait for use during a sampling outage.
 func (b *bench) endure(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		b.clock.advance(time.Second)
@@ -20,7 +20,7 @@ func (b *bench) endure(d time.Duration) {
 	}
 }
 
-func TestAShortAbsenceAfterAQuietTimeIsNoLongOne(t *testing.T) {
+func TestIdleTimeDoesNotCountAsOutage(t *testing.T) {
 	b := newBench(t, briefly)
 	defer b.close()
 	b.push(1, shop(1)...)
@@ -33,11 +33,11 @@ func TestAShortAbsenceAfterAQuietTimeIsNoLongOne(t *testing.T) {
 	require.Zero(t, b.balanced().GetPending())
 }
 
-func TestLateSpansFollowWhatIsStoredWhileSamplingIsAway(t *testing.T) {
+func TestLateSpansFollowStoreDuringOutage(t *testing.T) {
 	b := newBench(t, briefly)
 	defer b.close()
 	b.voter.policies = probabilistic(1, 0.001)
-	failed := func(n uint64) { // and so kept
+	failed := func(n uint64) { // kept by the error policy
 		parts := shop(n)
 		failing(parts[1].ScopeSpans[0].Spans[0], "deadlock")
 		b.push(n, parts...)
@@ -73,14 +73,14 @@ func TestLateSpansFollowWhatIsStoredWhileSamplingIsAway(t *testing.T) {
 	require.Zero(t, b.balanced().GetPending())
 }
 
-func TestSamplingAgreesToManyDecisionsOfDifferentEpochsAtOnce(t *testing.T) {
+func TestReconcileBatchesAcrossEpochChange(t *testing.T) {
 	b := newBench(t, briefly)
 	defer b.close()
 	b.push(1, shop(1)...)
 	b.wait(3 * time.Second)
 	b.voter.policies = &samplingv1.PolicySet{Epoch: 2, Policies: b.voter.policies.GetPolicies()}
 	b.push(2, shop(2)...)
-	b.wait(3 * time.Second) // and so hears of the next epoch, whose policies it never gets to read
+	b.wait(3 * time.Second) // learns of epoch 2 without loading its policies
 	b.voter.down = true
 	for n := uint64(3); n < 9; n++ {
 		b.push(n, shop(n)...)
@@ -93,11 +93,11 @@ func TestSamplingAgreesToManyDecisionsOfDifferentEpochsAtOnce(t *testing.T) {
 	for n := uint64(3); n < 10; n++ {
 		require.Contains(t, b.voter.decisions, traceOf(n))
 	}
-	require.Len(t, b.voter.proposals, 2, "one for what was decided alone, one for the new trace")
+	require.Len(t, b.voter.proposals, 2, "one reconciliation and one new trace")
 	require.Zero(t, b.balanced().GetPending())
 }
 
-func TestSamplingAgreesWithoutAnotherTrace(t *testing.T) {
+func TestReconcileWithoutTraffic(t *testing.T) {
 	b := newBench(t, briefly)
 	defer b.close()
 	b.push(1, shop(1)...)
@@ -111,7 +111,7 @@ func TestSamplingAgreesWithoutAnotherTrace(t *testing.T) {
 	require.Contains(t, b.voter.decisions, traceOf(2))
 }
 
-func TestWhatWasKeptAloneTakesTheThresholdOfTheKeepThatStands(t *testing.T) {
+func TestReconcileAdoptsWinningThreshold(t *testing.T) {
 	b := newBench(t, briefly)
 	defer func() { b.close() }()
 	b.voter.policies = probabilistic(1, 0.25)

@@ -15,15 +15,15 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// ErrSignal says that a batch holds something other than spans; pushing it again does not help.
+// ErrSignal is returned for a batch that does not contain spans. It is permanent.
 var ErrSignal = errors.New("signal is not traces")
 
-// ErrStopped says that the service takes nothing any more; another one may.
+// ErrStopped is returned after shutdown. The batch can be retried on another replica.
 var ErrStopped = errors.New("assembly has stopped")
 
-// Push takes the spans of hb over; it implements handoff.Receiver. It waits while MaxPendingBytes are undecided, until
-// ctx ends. The payload is kept, not copied, until Done is called: when every span in it is stored, or dropped by a
-// decision and counted. Many goroutines may call it, one for each sender.
+// Push buffers the spans of hb. At the memory limit it blocks until space is freed or ctx is done.
+// The payload is retained without copying until hb.Done is called, once every span has been stored
+// or counted as dropped. Different senders may push concurrently.
 func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 	if hb.Signal != handoffv1.Signal_SIGNAL_TRACES {
 		return handoff.Final(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
@@ -50,10 +50,10 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 			hb.Done()
 		}
 	case broken != nil:
-		s.deps.Log.Error("batch is lost", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", broken)
+		s.deps.Log.Error("dropping malformed batch", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", broken)
 		s.accounts.lose(b)
 	default:
-		// Nobody else looks at b before its first group is in a shard.
+		// b is not shared until its first group is in a shard.
 		b.source = in.source(&s.names)
 		b.tenant = hb.Tenant
 		if !hb.ReceiveTime.IsZero() {
@@ -65,7 +65,7 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 	return nil
 }
 
-// insert puts the groups of a batch into their traces, but for those that are accounted for, and counts their spans.
+// insert adds the groups of b to their traces, skipping committed ones, and records span metrics.
 func (s *Service) insert(b *batch, in *intake, before *recovered) {
 	now := s.deps.Now()
 	in.fresh = in.fresh[:0]
@@ -98,7 +98,7 @@ func (s *Service) insert(b *batch, in *intake, before *recovered) {
 	}
 }
 
-// requestOf makes a request of a span's figures.
+// newRequest converts span fields to a RED observation.
 func requestOf(start, end uint64, kind, status uint8) red.Request {
 	r := red.Request{
 		End: end, Error: status == otlp.StatusError, Asynchronous: kind == otlp.KindConsumer || kind == otlp.KindProducer,
@@ -110,30 +110,30 @@ func requestOf(start, end uint64, kind, status uint8) red.Request {
 	return r
 }
 
-// intake is what a push needs, used again by later ones.
+// batchParser groups the spans of a request by trace. Parsers are pooled.
 type intake struct {
 	view   otlp.Traces
 	groups []group
-	next   []int32 // by span: the next one of its group, or -1
-	table  []int32 // group + 1, by hash of the trace id, open addressing
-	spans  int     // in groups
+	next   []int32 // per span: the next span of its group, or -1
+	table  []int32 // open-addressing table from trace ID to group index + 1
+	spans  int     // total over all groups
 	keys   []otlp.Keys
-	keyed  []int32    // by span: the place of its keys among them
-	met    [128]int32 // place + 1 of the keys of a hash that came last
+	keyed  []int32    // per span: index into keys
+	met    [128]int32 // by hash: index + 1 into keys
 	fresh  []int32
 	nodes  []*red.Node
 	names  []string
 
-	services []string // of the batch before, which may still refer to them: they do not change
+	services []string // shared with the previous batch; must not be modified
 }
 
-// group is the spans of a batch that belong to one trace. What cannot be read is one group of no trace, whose first is -1.
+// spanGroup is the list of one trace's spans in a batch. first is -1 for a malformed batch.
 type group struct {
 	first, last int32
 	spans       uint32
 }
 
-// trace gives the trace of a group, or the zero id.
+// traceID returns the trace of a group, or the zero ID for a malformed batch.
 func (in *intake) trace(g group) id.Trace {
 	if g.first < 0 {
 		return id.Trace{}
@@ -141,7 +141,7 @@ func (in *intake) trace(g group) id.Trace {
 	return in.view.Spans[g.first].Trace
 }
 
-// read scans a payload and groups its spans. Spans with a faulty id are no spans: ingestion has refused them.
+// parse scans and groups a payload. It skips spans with invalid IDs, which ingestion has rejected.
 func (in *intake) read(payload []byte) error {
 	in.groups, in.spans = in.groups[:0], 0
 	if err := in.view.Scan(payload, otlp.LevelFields); err != nil {
@@ -166,7 +166,7 @@ func (in *intake) read(payload []byte) error {
 	return nil
 }
 
-// note gives the place of what a span says of its attributes, which most often another of the batch has said.
+// internKeys returns the index of an attribute key filter. Most spans of a batch share a few.
 func (in *intake) note(k *otlp.Keys) int32 {
 	at := &in.met[k.Hash()%uint64(len(in.met))]
 	if *at == 0 || in.keys[*at-1] != *k {
@@ -176,7 +176,7 @@ func (in *intake) note(k *otlp.Keys) int32 {
 	return *at - 1
 }
 
-// join adds a span to the group of its trace.
+// addToGroup appends span i to the group of its trace.
 func (in *intake) join(i int32) {
 	t := &in.view.Spans[i].Trace
 	mask := uint32(len(in.table) - 1)
@@ -196,21 +196,21 @@ func (in *intake) join(i int32) {
 	in.table[at] = int32(len(in.groups))
 }
 
-// source gives the batch's own view of the payload.
+// source returns a view of the payload that remains valid when the parser is reused.
 func (in *intake) source(names *names) source {
 	s := source{view: otlp.Traces{Groups: in.view.Clone()}, keys: slices.Clone(in.keys)}
 	in.names = in.names[:0]
 	for r := range s.view.Resources {
 		in.names = append(in.names, names.of(&s.view, int32(r)))
 	}
-	if !slices.Equal(in.names, in.services) { // most batches are from the same services as the one before
+	if !slices.Equal(in.names, in.services) { // consecutive batches usually have the same services
 		in.services = slices.Clone(in.names)
 	}
 	s.services = in.services
 	return s
 }
 
-// names keeps one copy of each service name, up to maxNames.
+// nameInterner interns up to maxNames service names. Further names are allocated per batch.
 type names struct {
 	mu  sync.RWMutex // guards all
 	all map[string]string
@@ -218,7 +218,7 @@ type names struct {
 
 const maxNames = 10_000
 
-// of gives the service.name of a resource.
+// serviceName returns the service.name of a resource.
 func (n *names) of(v *otlp.Traces, resource int32) string {
 	if value, ok := v.ResourceAttr(resource, "service.name"); ok {
 		if b, ok := value.Bytes(); ok {

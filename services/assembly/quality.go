@@ -11,10 +11,10 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// maxQualities is how many services the quality of traces is counted for; those that come later are not.
+// MaxQualityServices bounds the services with data quality counts. Further services are ignored.
 const maxQualities = 1000
 
-// glance is what the spans of a trace say of their own quality.
+// TraceQuality describes the data quality of one trace.
 type glance struct {
 	services             []string
 	whole, contradictory bool
@@ -24,14 +24,14 @@ func (p *picture) glance(t *trace) *glance {
 	return &glance{services: slices.Clone(p.services), whole: missingSpans(p.tree) == 0, contradictory: t.conflicting > 0}
 }
 
-// qualities count by service how good the data of traces is. The zero value is ready; many goroutines may use it.
+// qualityCounter counts data quality by service. The zero value is ready for concurrent use.
 type qualities struct {
-	mu sync.Mutex // guards of
+	mu sync.Mutex // guards byService
 	of map[string]*assemblyv1.TraceQuality
 }
 
-// note counts those traces of a round that are in the sample. Spans that came after the decision are not whole, of course: what is
-// counted is that they were late.
+// record counts the sampled traces of a round. Late fragments count as inconsistent, not
+// incomplete.
 func (q *qualities) note(traces []*trace, outcomes []outcome) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -50,7 +50,7 @@ func (q *qualities) note(traces []*trace, outcomes []outcome) {
 	}
 }
 
-// service is called under mu; it gives nil beyond the bound.
+// service returns the counts of a service, or nil at the limit. The caller holds mu.
 func (q *qualities) service(name string) *assemblyv1.TraceQuality {
 	n := q.of[name]
 	if n == nil && len(q.of) < maxQualities {
@@ -71,7 +71,7 @@ func (v *server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityReque
 	return quality, nil
 }
 
-// list gives the counts by name.
+// list returns a copy of the counts, sorted by service.
 func (q *qualities) list() *assemblyv1.ListQualityResponse {
 	q.mu.Lock()
 	defer q.mu.Unlock()

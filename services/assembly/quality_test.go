@@ -9,7 +9,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-func TestTheQualityOfTracesIsCountedByService(t *testing.T) {
+func TestQualityIsCountedByService(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(1)...)

@@ -20,19 +20,19 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// reading is a trace as it is now.
+// Trace is a snapshot of a live or stored trace.
 type reading struct {
 	row   *Row
 	spans []Spans
-	pic   *picture // of spans, in their order
-	// state is how far the control flow is while nothing is stored.
+	pic   *picture // indexes Spans in order
+	// State is the control-flow state of a live trace.
 	state control.State
 }
 
-// read gives a trace, be it stored, closed or open. What is stored comes first: late spans of it show when they are
-// stored too. The error is ErrNotFound when there is nothing of it.
+// Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
+// they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
 func (s *Service) read(t id.Trace) (*reading, error) {
-	undecided := s.copyUndecided(t)[0] // before the store, so that it is not missed where it moves on
+	undecided := s.copyUndecided(t)[0] // read first, so that a concurrent flush cannot hide the trace
 	row, spans, err := s.store.Trace(t)
 	if errors.Is(err, ErrNotFound) && len(undecided.spans) > 0 {
 		return readOpen(t, undecided.spans, undecided.state)
@@ -41,7 +41,7 @@ func (s *Service) read(t id.Trace) (*reading, error) {
 		return nil, err
 	}
 	if len(spans) == 0 {
-		return nil, fmt.Errorf("read trace %s: its stored spans are damaged", t)
+		return nil, fmt.Errorf("read trace %s: stored spans are corrupt", t)
 	}
 	r := &reading{row: row, spans: spans}
 	r.pic, err = openPicture(spans)
@@ -56,10 +56,10 @@ func readOpen(t id.Trace, spans []Spans, state control.State) (*reading, error) 
 	return &reading{row: summarise(t, pic, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), spans: spans, pic: pic, state: state}, nil
 }
 
-// copied is how many spans of an open trace are copied while its shard is held.
+// copyBatch is the number of spans copied per acquisition of the shard lock.
 const copied = 4096
 
-// copyOpen gives the spans of a trace that is open. Of one that closes meanwhile there may be some.
+// copyOpen copies the spans of an open trace. The result is partial if the trace closes meanwhile.
 func (s *Service) copyOpen(t id.Trace) (all []Spans) {
 	shard := s.shardOf(&t)
 	some := func(from int) (more bool) {
@@ -82,14 +82,14 @@ func (s *Service) copyOpen(t id.Trace) (all []Spans) {
 	return all
 }
 
-// undecided is what there is of a trace that is not decided.
+// Snapshot is a copy of a live trace. It may contain duplicate spans.
 type undecided struct {
 	spans []Spans
 	state control.State
 }
 
-// copyUndecided gives what there is of traces that are not decided. They are looked for in the order in which a trace moves on, so that it
-// is not missed: open, then waiting.
+// Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
+// waiting list, so that a closing trace is not missed.
 func (s *Service) copyUndecided(traces ...id.Trace) []undecided {
 	all, at := make([]undecided, len(traces)), make(map[id.Trace]int, len(traces))
 	for i, t := range traces {
@@ -105,7 +105,7 @@ func (s *Service) copyUndecided(traces ...id.Trace) []undecided {
 	return all
 }
 
-// copy gives some of the spans of an open trace.
+// encode copies the spans in [from, until).
 func (t *trace) copy(from, until int) Spans {
 	var sources []*source
 	for _, p := range t.parts {
@@ -114,7 +114,7 @@ func (t *trace) copy(from, until int) Spans {
 	return write(new(otlp.Writer), sources, t.entries[from:until], threshold.State{})
 }
 
-// openTraces counts the traces that are not decided.
+// Len returns the number of open and waiting traces.
 func (s *Service) openTraces() int {
 	s.waitingMu.Lock()
 	n := len(s.waiting)
@@ -127,7 +127,7 @@ func (s *Service) openTraces() int {
 	return n
 }
 
-// resourceSpans decodes the spans of a reading. Requests one after the other are one request.
+// resourceSpans decodes the spans of a trace.
 func (r *reading) resourceSpans() ([]*tracev1.ResourceSpans, error) {
 	var all tracev1.TracesData
 	for _, s := range r.spans {
@@ -138,7 +138,7 @@ func (r *reading) resourceSpans() ([]*tracev1.ResourceSpans, error) {
 	return all.GetResourceSpans(), nil
 }
 
-// findings tells the faults of the trace's structure.
+// findings returns the structural problems of a trace.
 func (r *reading) findings() []*assemblyv1.Finding {
 	var all []*assemblyv1.Finding
 	known, timed := r.row.clocks(), r.pic.timed()
@@ -151,7 +151,6 @@ func (r *reading) findings() []*assemblyv1.Finding {
 	return all
 }
 
-// findingKinds gives the kinds of tree their names in the contract.
 var findingKinds = map[tree.FindingKind]assemblyv1.FindingKind{
 	tree.Orphan:             assemblyv1.FindingKind_FINDING_KIND_ORPHAN,
 	tree.SeveralRoots:       assemblyv1.FindingKind_FINDING_KIND_SEVERAL_ROOTS,
@@ -162,10 +161,9 @@ var findingKinds = map[tree.FindingKind]assemblyv1.FindingKind{
 	tree.NoStart:            assemblyv1.FindingKind_FINDING_KIND_MISSING_START,
 }
 
-// title says what span i is.
+// Title returns the service and name of span i, for messages.
 func (p *picture) title(i int32) string { return p.service(i) + " " + p.operation(i) }
 
-// criticalPath answers for a reading.
 func (r *reading) criticalPath() *assemblyv1.GetCriticalPathResponse {
 	guessed := r.pic.align(r.row.clocks())
 	path := critical.Find(r.pic.tree, r.pic.links(r.id()), guessed...)
@@ -195,7 +193,7 @@ func (r *reading) criticalPath() *assemblyv1.GetCriticalPathResponse {
 		doubts = append([]string{whatIsDamaged}, doubts...)
 	}
 	if r.row.Summary.GetState() == assemblyv1.TraceState_TRACE_STATE_OPEN {
-		doubts = append([]string{"spans may still come"}, doubts...)
+		doubts = append([]string{"more spans may arrive"}, doubts...)
 	}
 	if len(doubts) > 0 {
 		resp.Status, resp.Reason = assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, strings.Join(doubts, "; ")

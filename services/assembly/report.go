@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// reportEvery is how often sampling is told what was judged.
+	// ReportInterval is how often traffic is reported to the sampling service.
 	reportEvery = 5 * time.Second
-	// maxRoots bounds the operations that a report names; the traces of others are left out.
+	// maxRoots bounds the root operations in a report. Further operations are omitted.
 	maxRoots = 10_000
 )
 
-// report sums up for sampling what was judged. One goroutine uses it.
+// trafficReport accumulates the evaluated traffic for adaptive sampling.
 type report struct {
 	since    time.Time
 	sequence uint64
-	roots    map[string]*samplingv1.RootTraffic // by service, U+001F and operation
+	roots    map[string]*samplingv1.RootTraffic // keyed by service, U+001F and operation
 	key      []byte
-	// unanswered is sent again as it is, so that it counts once.
+	// unacked is resent unchanged, so that the receiver can deduplicate it.
 	unanswered *samplingv1.ReportTrafficRequest
 }
 
-// see counts the traces that p has just judged by their roots.
+// observe counts the traces that p just evaluated, by root operation.
 func (r *report) see(p *proposer) {
 	for i := range p.spans {
 		c := &p.spans[i]
@@ -51,7 +51,7 @@ func (r *report) see(p *proposer) {
 	}
 }
 
-// send tells sampling, if it is time.
+// send submits the report if it is due.
 func (r *report) send(ctx context.Context, now time.Time, node string, p *proposer) error {
 	if r.unanswered == nil {
 		period := now.Sub(r.since)
@@ -72,7 +72,7 @@ func (r *report) send(ctx context.Context, now time.Time, node string, p *propos
 	defer cancel()
 	resp, err := p.sampling.ReportTraffic(ctx, r.unanswered)
 	if code := status.Code(err); code == codes.InvalidArgument || code == codes.ResourceExhausted {
-		r.unanswered = nil // it will not be taken next time either
+		r.unanswered = nil // a retry would be rejected too
 	}
 	if err != nil {
 		return err

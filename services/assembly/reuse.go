@@ -16,36 +16,36 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// Two traces may come with one id: a generator with a bad seed, or an id made from a key that is used again. They are two
-// where for reuseGap nothing ran, each side has a root of its own, and neither a parent nor a link leads from one side to the other.
+// ReuseGap is the idle time that separates two traces sharing an ID, as produced by a badly seeded
+// generator or an ID derived from a key. Each side must also have its own root, with no parent or
+// link across the gap.
 //
-// What was also received so far apart is told apart: the later trace is stored under an id of its own, made from the one it
-// came with. Spans that come at one time though theirs are hours apart may have a wrong clock; they stay together, and are
-// reported. The decision on the id holds for all of them, and the own id has the same randomness, so that whoever samples by it
-// comes to the same.
+// If the spans were also received this far apart, the later trace is stored under a derived ID.
+// Otherwise a clock may be wrong, so the spans stay together and a fault is reported. The sampling
+// decision on the original ID applies to both traces.
 const reuseGap = time.Hour
 
-// maxReuses is how many traces are told apart by one id; who makes more of them means it.
+// MaxReuses bounds the traces distinguished per ID. Further reuse is assumed to be deliberate.
 const maxReuses = 8
 
-// successor gives the id of the trace that comes after t under the same one. The last 7 bytes are its randomness (W3C Trace
-// Context, level 2) and stay.
+// SuccessorID derives the ID of the next trace that reuses t. It preserves the last 7 bytes, the
+// randomness of W3C Trace Context level 2, so downstream samplers make the same decision.
 func successor(t id.Trace) id.Trace {
 	sum := sha256.Sum256(t[:])
 	copy(t[:9], sum[:])
 	return t
 }
 
-// parted gives the first root of the later of two traces that have one id, and one of the earlier; ok is false if all is one trace.
+// findReuse returns the first roots of two traces that share the ID, or false for a single trace.
 func (p *picture) parted(t id.Trace) (earlier, later int32, ok bool) {
 	if len(p.tree.Roots) < 2 {
 		return 0, 0, false
 	}
 	var end uint64
-	gaps := 0 // each costs a look at all spans
+	gaps := 0 // each gap costs a pass over all spans
 	for k, i := range p.tree.Order {
 		if !p.tree.Timed(i) || gaps == maxReuses {
-			break // all after one without time are so, too
+			break // spans without timestamps sort last
 		}
 		s := &p.tree.Spans[i]
 		if k > 0 && s.Start > end && s.Start-end > uint64(reuseGap) {
@@ -59,10 +59,11 @@ func (p *picture) parted(t id.Trace) (earlier, later int32, ok bool) {
 	return 0, 0, false
 }
 
-// unrelated tells that the first spans in order, so many, and the others are two traces, and gives the first root of each. The
-// same span ids may be on both sides: who draws a trace id again draws them again, too.
+// unrelated reports whether the first count spans and the rest are separate traces, and returns the
+// first root of each. A generator that repeats trace IDs also repeats span IDs, so an ID may occur
+// on both sides.
 func (p *picture) unrelated(t id.Trace, count int) (earlier, later int32, ok bool) {
-	// What is known of each side: a span that is there, or one that is only named.
+	// Per side: true for a span that is present, false for one that is only referenced.
 	sides := [2]map[id.Span]bool{make(map[id.Span]bool), make(map[id.Span]bool)}
 	roots := [2]int32{tree.None, tree.None}
 	for k, i := range p.tree.Order {
@@ -87,7 +88,7 @@ func (p *picture) unrelated(t id.Trace, count int) (earlier, later int32, ok boo
 	return roots[0], roots[1], roots[0] != tree.None && roots[1] != tree.None
 }
 
-// named yields the parent of span i, and what it links to in its trace.
+// references yields the parent of span i and its links within the trace.
 func (p *picture) named(t id.Trace, i int32) iter.Seq[id.Span] {
 	return func(yield func(id.Span) bool) {
 		if parent := p.entries[i].parent; !parent.IsZero() && !yield(parent) {
@@ -97,7 +98,7 @@ func (p *picture) named(t id.Trace, i int32) iter.Seq[id.Span] {
 	}
 }
 
-// reused gives the fault of a picture that holds two traces.
+// ReuseFault returns a fault if the view contains two traces that share the ID.
 func (p *picture) reused(t id.Trace) (f control.Fault, ok bool) {
 	earlier, later, ok := p.parted(t)
 	if !ok {
@@ -105,12 +106,13 @@ func (p *picture) reused(t id.Trace) (f control.Fault, ok bool) {
 	}
 	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{p.entries[earlier].id, p.entries[later].id}}
 	f.Client, f.Service, f.Operation = p.service(earlier), p.service(later), p.operation(later)
-	f.Detail = fmt.Sprintf("%s and %s have one trace id, though the second began %v after the first, and nothing connects them",
+	f.Detail = fmt.Sprintf("%s and %s share a trace ID but are unconnected and started %v apart",
 		p.title(earlier), p.title(later), length(p.tree.Spans[later].Start-p.tree.Spans[earlier].Start).Round(time.Second))
 	return f, true
 }
 
-// place finds under which id the spans of t are stored, or are to be. The error is ErrNotFound if nothing is stored there.
+// storageID returns the ID under which t is stored and the existing summary. For a new trace it
+// returns the ID with tracestore.ErrNotFound.
 func (s *Service) place(t *trace, now time.Time) (id.Trace, *Row, error) {
 	key := t.id
 	for range maxReuses {
@@ -134,13 +136,13 @@ func (s *Service) place(t *trace, now time.Time) (id.Trace, *Row, error) {
 	return key, row, err
 }
 
-// apart tells that t began long after all that is stored.
+// startsAfterGap reports whether t started more than model.ReuseGap after the stored trace ended.
 func apart(stored *Row, t *trace) bool {
 	end := stored.start().Add(stored.Summary.GetDuration().AsDuration())
 	return time.Unix(int64(t.startSeconds()), 0).Sub(end) > reuseGap
 }
 
-// collision finds out whether t, which began long after what is stored, is another trace.
+// collision reports whether t is a different trace from the one stored under key.
 func (s *Service) collision(t *trace, key id.Trace) (f control.Fault, two bool, err error) {
 	_, stored, err := s.store.Trace(key)
 	if err != nil {
@@ -151,7 +153,7 @@ func (s *Service) collision(t *trace, key id.Trace) (f control.Fault, two bool, 
 		return f, false, fmt.Errorf("read stored trace %s: %w", key, err)
 	}
 	if t.opened-int64(both.received()) <= int64(reuseGap) {
-		return f, false, nil // it may only have another clock
+		return f, false, nil // possibly just clock skew
 	}
 	all, sources := slices.Clone(both.entries), both.sources
 	for _, e := range t.entries {
@@ -163,7 +165,7 @@ func (s *Service) collision(t *trace, key id.Trace) (f control.Fault, two bool, 
 	return f, two, nil
 }
 
-// rename makes f one of a trace whose spans came with another id: in them, and in their links to each other.
+// rewriteID replaces the original trace ID with f.Trace in the spans and their links.
 func (f *Fragment) rename(from id.Trace) {
 	if f.Trace == from {
 		return
@@ -172,18 +174,18 @@ func (f *Fragment) rename(from id.Trace) {
 	f.Spans.Request = bytes.ReplaceAll(f.Spans.Request, from[:], f.Trace[:])
 }
 
-// reuse tells what other traces have to do with the id of r.
+// reuseAnomalies describes other traces that were sent with the same ID as r.
 func (s *Service) reuse(ctx context.Context, r *reading) []*assemblyv1.ControlAnomaly {
 	var all []*assemblyv1.ControlAnomaly
 	tell := func(detail string) {
 		all = append(all, &assemblyv1.ControlAnomaly{Pattern: control.ReusedID.Pattern(), Detail: detail})
 	}
 	if sent := r.row.Summary.GetReusedTraceId(); sent != "" {
-		tell("its spans came with the id " + sent + ", which an earlier trace had taken")
+		tell("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
 	}
 	next := successor(r.id())
 	if starts, err := s.find(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
-		tell(fmt.Sprintf("its id was used again, by a trace of %s that is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
+		tell(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
 	}
 	return all
 }

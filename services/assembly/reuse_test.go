@@ -16,19 +16,19 @@ import (
 
 const hour = 3_600_000 // ms
 
-// stored gives a trace by its id.
+// traceByID returns a trace that must exist.
 func (b *bench) stored(t id.Trace) *assemblyv1.GetTraceResponse {
 	got, err := b.server.GetTrace(b.t.(*testing.T).Context(), &assemblyv1.GetTraceRequest{TraceId: t.String()})
 	require.NoError(b.t, err)
 	return got
 }
 
-func TestATraceWithAnIDThatWasTakenHoursAgoIsStoredApart(t *testing.T) {
+func TestReusedIDIsStoredSeparately(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	first := traceOf(1)
 	second, third := successor(first), successor(successor(first))
-	for n, at := range []int{0, 2, 4} { // the generator gives the same ids again, those of spans too
+	for n, at := range []int{0, 2, 4} { // span IDs repeat too
 		b.push(uint64(n+1), shopAt(1, at*hour)...)
 		b.wait(3 * time.Second)
 		b.clock.advance(2 * time.Hour)
@@ -50,17 +50,17 @@ func TestATraceWithAnIDThatWasTakenHoursAgoIsStoredApart(t *testing.T) {
 	require.Equal(t, first.String(), b.stored(second).GetSummary().GetReusedTraceId())
 	require.Contains(t, b.stored(first).GetAnomalies()[0].GetDetail(), "stored as "+second.String())
 	require.Equal(t, []string{"reused_trace_id front→front GET / ×2"}, b.faults())
-	require.Equal(t, threshold.OfTrace(first), threshold.OfTrace(second), "who samples by it comes to the same")
+	require.Equal(t, threshold.OfTrace(first), threshold.OfTrace(second), "the derived ID keeps the randomness")
 	require.Equal(t, uint64(3), b.balanced().GetTracesKept())
 	b.crash()
 	require.Len(t, b.stored(third).GetSpanNotes(), 4)
 }
 
-func TestALongTraceIsOneThoughNothingRanForHours(t *testing.T) {
+func TestConnectedTraceSurvivesLongGap(t *testing.T) {
 	for name, change := range map[string]func(s *tracev1.Span){
-		"its root comes last": func(s *tracev1.Span) { s.SpanId = []byte{0, 0, 0, 0, 0, 0, 0, 77} },
-		"a parent leads back": func(s *tracev1.Span) { s.ParentSpanId = []byte{0, 0, 0, 0, 0, 0, 0, 1} },
-		"a link leads back": func(s *tracev1.Span) {
+		"root arrives last":     func(s *tracev1.Span) { s.SpanId = []byte{0, 0, 0, 0, 0, 0, 0, 77} },
+		"parent across the gap": func(s *tracev1.Span) { s.ParentSpanId = []byte{0, 0, 0, 0, 0, 0, 0, 1} },
+		"link across the gap": func(s *tracev1.Span) {
 			s.Links = []*tracev1.Span_Link{{TraceId: s.GetTraceId(), SpanId: []byte{0, 0, 0, 0, 0, 0, 0, 1}}}
 		},
 	} {
@@ -78,11 +78,11 @@ func TestALongTraceIsOneThoughNothingRanForHours(t *testing.T) {
 	}
 }
 
-func TestATraceOfManySilencesCostsNoMoreThanAnother(t *testing.T) {
+func TestReuseDetectionIsLinear(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	spans := []*tracev1.Span{span(1, 1, 0, "first", internal, 0, 1)}
-	for n := range uint64(20_000) { // quadratic, it would take minutes
+	for n := range uint64(20_000) { // a quadratic algorithm would take minutes
 		spans = append(spans, span(1, n+2, 1, "again", internal, 2*hour*int(n+1), 2*hour*int(n+1)+1))
 	}
 	spans = append(spans, span(1, 1<<20, 0, "last", internal, 2*hour*20_001, 2*hour*20_001+1))
@@ -91,18 +91,18 @@ func TestATraceOfManySilencesCostsNoMoreThanAnother(t *testing.T) {
 	require.Empty(t, b.faults())
 }
 
-func TestSpansThatComeTogetherStayTogetherAndAreReported(t *testing.T) {
+func TestReusedIDInOneBatchIsOnlyReported(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("front", span(1, 1, 0, "GET /", serving, 0, 10)), from("cart", span(1, 2, 0, "GET", serving, 2*hour, 2*hour+10)))
 	b.wait(3 * time.Second)
 	got := b.stored(traceOf(1))
 	require.Len(t, got.GetSpanNotes(), 2)
-	require.Contains(t, got.GetAnomalies()[0].GetDetail(), "front GET / and cart GET have one trace id, though the second began 2h0m0s after the first")
+	require.Contains(t, got.GetAnomalies()[0].GetDetail(), "front GET / and cart GET share a trace ID but are unconnected and started 2h0m0s apart")
 	require.Equal(t, []string{"reused_trace_id front→cart GET ×1"}, b.faults())
 }
 
-func TestCopiesThatContradictEachOtherAreCountedAndTheSameOneStays(t *testing.T) {
+func TestConflictingCopiesResolveDeterministically(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := newBench(t)
 		defer b.close()

@@ -13,14 +13,14 @@ import (
 
 func plenty(c *Config) { c.MaxPendingBytes = 1 << 30 }
 
-// linked is a span of a trace of its own that links to another one.
+// linkedRoot returns a root span that links to another trace.
 func linked(trace, to uint64) *tracev1.Span {
 	s, other := span(trace, 1, 0, "x", taking, 0, 1), traceOf(to)
 	s.Links = []*tracev1.Span_Link{{TraceId: other[:], SpanId: binary.BigEndian.AppendUint64(nil, 7)}}
 	return s
 }
 
-func TestARoundIsBoundedWhoeverItsTracesFollow(t *testing.T) {
+func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
 	b := newBench(t, plenty)
 	defer b.close()
 	b.voter.down = true
@@ -41,7 +41,7 @@ func TestARoundIsBoundedWhoeverItsTracesFollow(t *testing.T) {
 	require.NoError(t, b.commit(r))
 }
 
-func TestTheMemoryOfARoundIsBoundedHoweverLargeItsTraces(t *testing.T) {
+func TestRoundBytesAreBounded(t *testing.T) {
 	b := newBench(t, plenty)
 	defer b.close()
 	for n := range uint64(20) {
@@ -59,7 +59,7 @@ func TestTheMemoryOfARoundIsBoundedHoweverLargeItsTraces(t *testing.T) {
 	require.LessOrEqual(t, cap(b.store.(*diskStore).pieces.bytes), 2*heldBytes)
 }
 
-func TestWhoFollowsAnotherIsCountedThoughSamplingIsAway(t *testing.T) {
+func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.down = true

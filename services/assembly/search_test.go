@@ -17,7 +17,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// follow gives the pages of a search, doing something between them.
+// paginate returns all pages of a search and calls between after each but the last.
 func (b *bench) follow(q *assemblyv1.SearchTracesRequest, between func()) (pages []*assemblyv1.SearchTracesResponse) {
 	for {
 		page, err := b.server.SearchTraces(context.Background(), q)
@@ -30,7 +30,7 @@ func (b *bench) follow(q *assemblyv1.SearchTracesRequest, between func()) (pages
 	}
 }
 
-// listed gives the traces of some pages by their numbers.
+// listed returns the trace numbers on the pages.
 func listed(pages ...*assemblyv1.SearchTracesResponse) (numbers []uint64) {
 	for _, p := range pages {
 		for _, t := range p.GetTraces() {
@@ -41,7 +41,7 @@ func listed(pages ...*assemblyv1.SearchTracesResponse) (numbers []uint64) {
 	return numbers
 }
 
-func TestASearchListsOpenTracesAmongStoredOnes(t *testing.T) {
+func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, append(shopAt(1, 0), shopAt(2, 2000)...)...)
@@ -55,7 +55,7 @@ func TestASearchListsOpenTracesAmongStoredOnes(t *testing.T) {
 	require.False(t, found.GetMoreOpen())
 	whole, err := b.trace(4)
 	require.NoError(t, err)
-	require.Equal(t, whole.GetSummary().String(), found.GetTraces()[0].String(), "search and detail tell the same")
+	require.Equal(t, whole.GetSummary().String(), found.GetTraces()[0].String(), "search and GetTrace must agree")
 	short, err := b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: traceOf(4).String(), SummaryOnly: true})
 	require.NoError(t, err)
 	require.Equal(t, (&assemblyv1.GetTraceResponse{Summary: whole.GetSummary()}).String(), short.String())
@@ -69,18 +69,18 @@ func TestASearchListsOpenTracesAmongStoredOnes(t *testing.T) {
 		query *assemblyv1.SearchTracesRequest
 		want  []uint64
 	}{
-		"without open ones":           {&assemblyv1.SearchTracesRequest{SettledOnly: true}, []uint64{2, 1}},
-		"service":                     {&assemblyv1.SearchTracesRequest{Service: "front"}, []uint64{2, 3, 1}},
-		"operation":                   {&assemblyv1.SearchTracesRequest{Operation: "cart.add"}, []uint64{4}},
-		"operation of another":        {&assemblyv1.SearchTracesRequest{Service: "front", Operation: "cart.get"}, nil},
-		"error":                       {&assemblyv1.SearchTracesRequest{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}, []uint64{4}},
-		"no error":                    {&assemblyv1.SearchTracesRequest{Status: assemblyv1.StatusFilter_STATUS_FILTER_OK}, []uint64{2, 3, 1}},
-		"duration so far, at least":   {&assemblyv1.SearchTracesRequest{MinDuration: durationpb.New(500 * time.Millisecond)}, []uint64{4}},
-		"duration so far, at most":    {&assemblyv1.SearchTracesRequest{MaxDuration: durationpb.New(499 * time.Millisecond)}, []uint64{2, 3, 1}},
-		"attribute of a span":         {&assemblyv1.SearchTracesRequest{Attribute: []string{"user.id=ann"}}, []uint64{4}},
-		"attribute of a resource":     {&assemblyv1.SearchTracesRequest{Attribute: []string{"service.name=cart"}}, []uint64{4, 2, 3, 1}},
-		"two attributes, one missing": {&assemblyv1.SearchTracesRequest{Attribute: []string{"user.id=ann", "user.id=bob"}}, nil},
-		"time":                        {&assemblyv1.SearchTracesRequest{StartTime: at(1000), EndTime: at(3000)}, []uint64{2, 3}},
+		"stored only":                  {&assemblyv1.SearchTracesRequest{SettledOnly: true}, []uint64{2, 1}},
+		"service":                      {&assemblyv1.SearchTracesRequest{Service: "front"}, []uint64{2, 3, 1}},
+		"operation":                    {&assemblyv1.SearchTracesRequest{Operation: "cart.add"}, []uint64{4}},
+		"operation of another service": {&assemblyv1.SearchTracesRequest{Service: "front", Operation: "cart.get"}, nil},
+		"error":                        {&assemblyv1.SearchTracesRequest{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}, []uint64{4}},
+		"no error":                     {&assemblyv1.SearchTracesRequest{Status: assemblyv1.StatusFilter_STATUS_FILTER_OK}, []uint64{2, 3, 1}},
+		"duration so far, at least":    {&assemblyv1.SearchTracesRequest{MinDuration: durationpb.New(500 * time.Millisecond)}, []uint64{4}},
+		"duration so far, at most":     {&assemblyv1.SearchTracesRequest{MaxDuration: durationpb.New(499 * time.Millisecond)}, []uint64{2, 3, 1}},
+		"attribute of a span":          {&assemblyv1.SearchTracesRequest{Attribute: []string{"user.id=ann"}}, []uint64{4}},
+		"attribute of a resource":      {&assemblyv1.SearchTracesRequest{Attribute: []string{"service.name=cart"}}, []uint64{4, 2, 3, 1}},
+		"two attributes, one missing":  {&assemblyv1.SearchTracesRequest{Attribute: []string{"user.id=ann", "user.id=bob"}}, nil},
+		"time":                         {&assemblyv1.SearchTracesRequest{StartTime: at(1000), EndTime: at(3000)}, []uint64{2, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found, err := b.server.SearchTraces(t.Context(), c.query)
@@ -90,7 +90,7 @@ func TestASearchListsOpenTracesAmongStoredOnes(t *testing.T) {
 	}
 }
 
-func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testing.T) {
+func TestPaginationDuringFlushes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := newBench(t)
 		defer b.close()
@@ -115,8 +115,8 @@ func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testin
 				switch change := draw("change", 2); {
 				case change == 0:
 					b.wait(3 * time.Second)
-					open = nil // what comes now amends them, and may move what was listed
-				case change == 1 && len(open) > 0: // a span that is earlier than those that came
+					open = nil // later spans would amend stored traces
+				case change == 1 && len(open) > 0: // move the start of a live trace back
 					late++
 					n := rapid.SampledFrom(open).Draw(t, "trace")
 					moved[n] = true
@@ -136,7 +136,7 @@ func TestWhoFollowsTheCursorFindsEachTraceOnceWhateverSettlesMeanwhile(t *testin
 	})
 }
 
-func TestASearchTellsWhenItHasNotListedAllOpenTraces(t *testing.T) {
+func TestPaginationListsAllLiveTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	const traces = 501
@@ -155,7 +155,7 @@ func TestASearchTellsWhenItHasNotListedAllOpenTraces(t *testing.T) {
 	require.Len(t, listed(b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
 }
 
-func TestASearchLooksIntoTheOpenTracesThatCameLast(t *testing.T) {
+func TestSearchScansNewestLiveTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("front", span(1, 1, 0, "first", serving, 0, 1)))
@@ -173,7 +173,7 @@ func TestASearchLooksIntoTheOpenTracesThatCameLast(t *testing.T) {
 	}
 }
 
-func TestACursorOfAnotherShapeIsRefused(t *testing.T) {
+func TestParseCursorRejectsWrongLength(t *testing.T) {
 	for _, cursor := range []string{"x", string(make([]byte, cursorPlace+7))} {
 		_, err := parseCursor(cursor)
 		require.ErrorContains(t, err, "must be 24 bytes")

@@ -13,30 +13,30 @@ import (
 )
 
 const (
-	// maxReadTraces and maxReadSpans bound what is read to sum up traces, usualReadTraces is what is read if nothing is asked for.
+	// maxReadSpans bounds the spans read for one analysis.
 	maxReadTraces, maxReadSpans, usualReadTraces = 5000, 2_000_000, 500
-	// readPage is how many traces are searched for at a time.
+	// selectPageSize is the page size of internal searches.
 	readPage = 200
 )
 
-// chosen is a kept trace that is to be read.
+// Selected is a stored trace selected for analysis.
 type chosen struct {
 	id id.Trace
-	// weight is how many traces it stands for.
+	// Weight is the adjusted count.
 	weight   float64
 	start    time.Time
 	duration time.Duration
 	spans    int
 }
 
-// selection is traces, the newest first.
+// Selection is a list of traces, newest first.
 type selection struct {
 	traces []chosen
-	// more tells that there are others.
+	// More is set if further traces match.
 	more bool
 }
 
-// subquery checks a search that is a field of a request.
+// parseSubquery validates a search nested in the given request field.
 func subquery(faults *rpc.Violations, field string, req *assemblyv1.SearchTracesRequest) Query {
 	q, found := query(req)
 	for _, f := range found {
@@ -45,15 +45,15 @@ func subquery(faults *rpc.Violations, field string, req *assemblyv1.SearchTraces
 	return q
 }
 
-// readBound checks how many traces may be read.
+// parseMaxTraces validates max_traces and applies its default.
 func readBound(faults *rpc.Violations, n int32) int {
 	if n < 0 || n > maxReadTraces {
-		faults.Add("max_traces", fmt.Sprintf("%d, want 1 to %d", n, maxReadTraces))
+		faults.Add("max_traces", fmt.Sprintf("must be between 1 and %d, got %d", maxReadTraces, n))
 	}
 	return int(cmp.Or(n, usualReadTraces))
 }
 
-// choose gives the newest traces that match q, at most so many, without those that are left out.
+// Select returns up to limit of the newest stored traces that match q and are not excluded.
 func (s *Service) choose(ctx context.Context, q Query, most int, out map[id.Trace]bool) (c selection, err error) {
 	for q.Limit = readPage; ; {
 		if ctx.Err() != nil {
@@ -83,8 +83,8 @@ func (s *Service) choose(ctx context.Context, q Query, most int, out map[id.Trac
 	}
 }
 
-// visit reads traces one after the other, each on one clock, as far as there is room for their spans, and tells whether there was
-// for all.
+// Visit reads the traces in order and corrects each for clock skew. It stops at the span limit and
+// reports whether it read all of them.
 func (s *Service) visit(ctx context.Context, traces []chosen, see func(i int, p *picture)) (all bool, err error) {
 	spans, next := 0, s.reader(ctx, traces)
 	for i, t := range traces {
@@ -96,7 +96,7 @@ func (s *Service) visit(ctx context.Context, traces []chosen, see func(i int, p 
 		}
 		r, err := next()
 		if errors.Is(err, ErrNotFound) {
-			continue // deleted since
+			continue // deleted concurrently
 		}
 		if err != nil {
 			return false, err
@@ -108,14 +108,14 @@ func (s *Service) visit(ctx context.Context, traces []chosen, see func(i int, p 
 }
 
 const (
-	// stretches is into how many parts the time of a selection is divided to find others.
+	// baselineStrata is the number of time intervals from which a baseline is drawn.
 	stretches = 20
-	// margin is how far before and after a selection others may start, at least.
+	// baselineMargin is the minimum extension of the time range on both sides of a selection.
 	margin = time.Minute
 )
 
-// beside gives traces that match q and are not selected, and that started when the selected ones did: for each stretch of time
-// up to as many as for any other, the selected ones being spread evenly over them. So what differs is not the time of day.
+// SelectBaseline returns unselected traces that match q. It draws equally from intervals that hold
+// equal shares of the selection, so that the time of day does not confound a comparison.
 func (s *Service) beside(ctx context.Context, q Query, selected selection, most int) (c selection, err error) {
 	traces := selected.traces
 	n := min(stretches, len(traces), most)
@@ -144,7 +144,7 @@ func (s *Service) beside(ctx context.Context, q Query, selected selection, most 
 	return c, nil
 }
 
-// ids of the traces.
+// IDs returns the set of trace IDs.
 func (c selection) ids() map[id.Trace]bool {
 	ids := make(map[id.Trace]bool, len(c.traces))
 	for _, t := range c.traces {
@@ -153,7 +153,7 @@ func (c selection) ids() map[id.Trace]bool {
 	return ids
 }
 
-// byTurns puts two selections into one, so that each is as far as the other everywhere, and tells which are of the first.
+// interleave merges a and b proportionally and reports which elements came from a.
 func byTurns(a, b []chosen) (both []chosen, first []bool) {
 	for i, j := 0, 0; i < len(a) || j < len(b); {
 		if i*len(b) <= j*len(a) && i < len(a) || j == len(b) {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// observeSize is how many points go in one call, unsentMax how many wait for anomaly at most; the oldest go first.
+	// observeBatch is the number of points per call. Beyond maxUnsent, the oldest are dropped.
 	observeSize, unsentMax = 5000, 200_000
 	observeTimeout         = 5 * time.Second
 	seriesCheck            = 500 * time.Millisecond
@@ -27,17 +27,17 @@ type feed struct {
 	since time.Time
 }
 
-// observe passes on the steps that have ended by more than the grace, those of all processes together. After an error the points wait
-// for the next call.
+// PublishSteps sends the steps whose grace period has passed to the anomaly service. After an
+// error, unsent points are retried by the next call.
 func (s *Service) observe(ctx context.Context) error {
 	now := s.deps.Now()
 	f := &s.feed
 	if f.next.IsZero() {
-		// The step in which it starts is not whole: it would look like a fall in rate.
+		// Skip the first, partial step, which would look like a drop in rate.
 		f.next = now.Truncate(s.cfg.Step).Add(2 * s.cfg.Step)
 	}
 	if behind := now.Add(-red.Retention / 60); f.next.Before(behind) {
-		f.next = behind.Truncate(s.cfg.Step) // the clock has jumped
+		f.next = behind.Truncate(s.cfg.Step) // the clock jumped forward
 	}
 	for ; !f.next.Add(s.cfg.SeriesGrace).After(now); f.next = f.next.Add(s.cfg.Step) {
 		s.bookMu.Lock()
@@ -72,7 +72,7 @@ func (s *Service) send(ctx context.Context, points []*anomalyv1.Point) error {
 	return err
 }
 
-// points makes the series of a step: see anomaly.proto for what each means.
+// stepPoints converts a step to the series documented in anomaly.proto.
 func points(step red.Step) []*anomalyv1.Point {
 	out := plotter{time: timestamppb.New(step.End), seconds: step.Length.Seconds()}
 	requests := make(map[string]uint64)
@@ -89,7 +89,7 @@ func points(step red.Step) []*anomalyv1.Point {
 	return out.points
 }
 
-// plotter collects points of one time.
+// pointBuilder collects points with one timestamp.
 type plotter struct {
 	time    *timestamppb.Timestamp
 	seconds float64
@@ -114,14 +114,14 @@ func (p *plotter) edge(e *red.EdgeFigures, requests uint64) {
 	p.ratio("edge.fanout", labels, e.Requests, requests)
 }
 
-// ratio adds part/whole, unless there is nothing to divide by.
+// ratio adds part/total unless total is zero.
 func (p *plotter) ratio(name string, labels map[string]string, part, whole uint64) {
 	if whole > 0 {
 		p.add(name, labels, float64(part)/float64(whole), whole)
 	}
 }
 
-// quantile adds the 0.9-quantile in seconds, if there is one.
+// quantile adds the 90th percentile in seconds unless the sketch is empty.
 func (p *plotter) quantile(name string, labels map[string]string, s *red.Sketch) {
 	if ns, ok := s.Quantile(0.9); ok {
 		p.add(name, labels, ns/1e9, s.Count())

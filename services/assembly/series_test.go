@@ -11,7 +11,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// at gives the points of a time by series.
+// at returns the points with timestamp t, by series.
 func (w *watcher) at(t time.Time) map[string]*anomalyv1.Point {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -25,7 +25,7 @@ func (w *watcher) at(t time.Time) map[string]*anomalyv1.Point {
 	return all
 }
 
-// tick lets a second pass, with all that happens in it.
+// tick advances the clock by n seconds, flushing and publishing after each.
 func (b *bench) tick(n int) {
 	for range n {
 		b.wait(time.Second)
@@ -33,7 +33,7 @@ func (b *bench) tick(n int) {
 	}
 }
 
-func TestFinishedStepsArePassedOnAndSilenceIsAZero(t *testing.T) {
+func TestStepsArePublished(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.tick(10)
@@ -46,11 +46,11 @@ func TestFinishedStepsArePassedOnAndSilenceIsAZero(t *testing.T) {
 	require.InDelta(t, 0.4, step["service.request.rate front "].GetValue(), 1e-9)
 	require.InDelta(t, 0.5, step["service.error.ratio front "].GetValue(), 1e-9)
 	require.InEpsilon(t, 0.1, step["service.latency.p90 front "].GetValue(), 0.05)
-	require.InEpsilon(t, 0.03, step["service.self_time.p90 front "].GetValue()-0.02, 0.1, "30 ms before and after the call, 20 on the way")
+	require.InEpsilon(t, 0.03, step["service.self_time.p90 front "].GetValue()-0.02, 0.1, "30 ms outside the call and 20 ms in the network")
 	require.InDelta(t, 0.5, step["service.own_error.ratio front "].GetValue(), 1e-9)
 	require.InDelta(t, 1, step["service.root.ratio front "].GetValue(), 1e-9)
 	require.InDelta(t, 0, step["service.root.ratio cart "].GetValue(), 1e-9)
-	require.InEpsilon(t, 0.02, step["service.self_time.p90 cart "].GetValue(), 0.05, "the query is not its own work")
+	require.InEpsilon(t, 0.02, step["service.self_time.p90 cart "].GetValue(), 0.05, "the query is not self time")
 	require.InDelta(t, 0.4, step["edge.request.rate front cart"].GetValue(), 1e-9)
 	require.InDelta(t, 1, step["edge.fanout front cart"].GetValue(), 1e-9)
 	require.InEpsilon(t, 0.03, step["edge.latency.p90 cart postgresql@orders"].GetValue(), 0.05)
@@ -63,7 +63,7 @@ func TestFinishedStepsArePassedOnAndSilenceIsAZero(t *testing.T) {
 	require.Len(t, silent, 4, "rates of two services and two edges")
 }
 
-func TestCallsThatWaitByDesignAreNoLatencyOfTheirEdge(t *testing.T) {
+func TestLongPollsAreExcludedFromEdgeLatency(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.tick(10)
@@ -85,7 +85,7 @@ func TestCallsThatWaitByDesignAreNoLatencyOfTheirEdge(t *testing.T) {
 	}
 }
 
-func TestPointsWaitForAnomalyAndAreNotSentTwice(t *testing.T) {
+func TestPointsAreRetriedWithoutDuplicates(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.tick(10)
@@ -105,7 +105,7 @@ func TestPointsWaitForAnomalyAndAreNotSentTwice(t *testing.T) {
 	require.Contains(t, b.watch.at(t0().Add(25*time.Second)), "service.request.rate cart ")
 }
 
-func TestTheStepInWhichItStartsIsNotPassedOn(t *testing.T) {
+func TestFirstPartialStepIsSkipped(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.clock.advance(2 * time.Second)

@@ -19,7 +19,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Register adds AssemblyService and StoreService to r, and PeerService if there are other processes.
+// Register registers AssemblyService, StoreService and, if there are peers, PeerService.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	if s.peers != nil {
 		assemblyv1.RegisterPeerServiceServer(r, &peerServer{service: s})
@@ -35,7 +35,7 @@ type server struct {
 	service *Service
 }
 
-// lookTimeout bounds the question whether a trace that is not here was dropped.
+// decisionTimeout bounds the lookup of a sampling decision.
 const lookTimeout = 2 * time.Second
 
 func (v *server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesRequest) (*assemblyv1.SearchTracesResponse, error) {
@@ -61,7 +61,7 @@ func (v *server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesR
 	return resp, nil
 }
 
-// query checks a search, and tells all that is wrong with it at once.
+// parseQuery converts a search request and returns all field violations.
 func query(req *assemblyv1.SearchTracesRequest) (q Query, faults rpc.Violations) {
 	q = Query{
 		Service: req.GetService(), Operation: req.GetOperation(), Status: req.GetStatus(),
@@ -74,37 +74,37 @@ func query(req *assemblyv1.SearchTracesRequest) (q Query, faults rpc.Violations)
 	faults.Check("page_token", err)
 	q.From, q.Until = interval(&faults, req.GetStartTime(), req.GetEndTime())
 	if q.MinDuration < 0 {
-		faults.Add("min_duration", fmt.Sprintf("%v, want at least 0s", q.MinDuration))
+		faults.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))
 	}
 	if q.MaxDuration < 0 || q.MaxDuration > 0 && q.MaxDuration < q.MinDuration {
-		faults.Add("max_duration", fmt.Sprintf("%v, want at least min_duration", q.MaxDuration))
+		faults.Add("max_duration", fmt.Sprintf("must be at least min_duration, got %v", q.MaxDuration))
 	}
 	if _, ok := assemblyv1.StatusFilter_name[int32(q.Status)]; !ok {
-		faults.Add("status", fmt.Sprintf("%d, want OK or ERROR", q.Status))
+		faults.Add("status", fmt.Sprintf("must be OK or ERROR, got %d", q.Status))
 	}
 	if n := len(req.GetAttribute()); n > 10 {
-		faults.Add("attribute", fmt.Sprintf("%d of them, want at most 10", n))
+		faults.Add("attribute", fmt.Sprintf("must have at most 10 elements, got %d", n))
 	}
 	for i, a := range req.GetAttribute() {
 		key, value, ok := strings.Cut(a, "=")
 		if !ok || key == "" {
-			faults.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("%q, want key=value", a))
+			faults.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value, got %q", a))
 		}
 		q.Attributes = append(q.Attributes, Attribute{key, value})
 	}
 	return q, faults
 }
 
-// interval reads start_time and end_time, which may be unset.
+// parseInterval validates the optional start_time and end_time.
 func interval(faults *rpc.Violations, start, end *timestamppb.Timestamp) (from, until time.Time) {
 	from, until = bound(faults, "start_time", start), bound(faults, "end_time", end)
 	if !from.IsZero() && !until.IsZero() && !from.Before(until) {
-		faults.Add("end_time", fmt.Sprintf("%s, want after start_time", until.Format(time.RFC3339Nano)))
+		faults.Add("end_time", fmt.Sprintf("must be after start_time, got %s", until.Format(time.RFC3339Nano)))
 	}
 	return from, until
 }
 
-// bound reads a time that may be unset.
+// parseTime validates an optional timestamp.
 func bound(faults *rpc.Violations, field string, t *timestamppb.Timestamp) time.Time {
 	if t == nil {
 		return time.Time{}
@@ -142,7 +142,7 @@ func (v *server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCritica
 	return r.criticalPath(), nil
 }
 
-// read gives the trace of an id in hex.
+// readTrace reads a trace by its hexadecimal ID and returns gRPC errors.
 func (v *server) read(ctx context.Context, hex string) (*reading, error) {
 	t, err := id.ParseTrace(hex)
 	if err != nil {
@@ -162,7 +162,7 @@ func (v *server) read(ctx context.Context, hex string) (*reading, error) {
 	return r, nil
 }
 
-// decision asks sampling what was decided about a trace; nil for nothing that it remembers.
+// lookupDecision returns the sampling decision on a trace, or nil if none is retained.
 func (v *server) decision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
@@ -173,28 +173,28 @@ func (v *server) decision(ctx context.Context, t id.Trace) (*samplingv1.Decision
 	return resp.GetDecisions()[0], nil
 }
 
-// absent says why a trace is not here, by the answer of decision.
+// traceNotFound explains a missing trace from the result of lookupDecision.
 func absent(ctx context.Context, t id.Trace, d *samplingv1.Decision, err error) error {
 	switch lacks := missingIn(ctx); {
 	case lacks.any() && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP:
-		return rpc.Unavailable(time.Second, fmt.Sprintf("trace %s may be at %s, which does not answer", t, lacks))
+		return rpc.Unavailable(time.Second, fmt.Sprintf("trace %s may be on unreachable replica %s", t, lacks))
 	case err != nil:
-		return status.Errorf(codes.NotFound, "trace %s is not stored; whether it was dropped cannot be told now", t)
+		return status.Errorf(codes.NotFound, "trace %s is not stored and its sampling decision is unavailable", t)
 	case d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
 		return status.Errorf(codes.NotFound, "trace %s was dropped: %s", t, because(d))
 	case d.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP:
-		return status.Errorf(codes.NotFound, "trace %s was kept, and deleted since for its age, for room or with its tenant", t)
+		return status.Errorf(codes.NotFound, "trace %s was kept but later deleted by retention or tenant deletion", t)
 	}
 	return status.Errorf(codes.NotFound, "trace %s was never seen", t)
 }
 
-// because says why a trace was decided as it was, and what was missing of it then.
+// explainDecision returns the reason for a decision and the completeness of the trace at the time.
 func because(d *samplingv1.Decision) string {
 	return d.GetReason() + map[samplingv1.Completeness]string{
-		samplingv1.Completeness_COMPLETENESS_COMPLETE:          "; it was complete",
-		samplingv1.Completeness_COMPLETENESS_NO_ROOT:           "; no root span had come",
-		samplingv1.Completeness_COMPLETENESS_NO_PARENT:         "; the parents of some spans had not come",
-		samplingv1.Completeness_COMPLETENESS_NO_ROOT_NO_PARENT: "; neither its root nor all parents had come",
+		samplingv1.Completeness_COMPLETENESS_COMPLETE:          "; the trace was complete",
+		samplingv1.Completeness_COMPLETENESS_NO_ROOT:           "; the root span was missing",
+		samplingv1.Completeness_COMPLETENESS_NO_PARENT:         "; some parent spans were missing",
+		samplingv1.Completeness_COMPLETENESS_NO_ROOT_NO_PARENT: "; the root and some parent spans were missing",
 	}[d.GetCompleteness()]
 }
 
@@ -206,7 +206,7 @@ func (v *server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest) 
 	return ledger, nil
 }
 
-// failure is the answer to a fault that is not the caller's.
+// toStatus maps a server-side error to a gRPC status.
 func failure(err error) error {
 	if errors.Is(err, errClosed) {
 		return rpc.Unavailable(time.Second, "assembly is stopping")

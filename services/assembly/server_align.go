@@ -12,7 +12,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// maxAligned bounds the spans that are listed of two traces.
+// maxAligned bounds the rows in a comparison of two traces.
 const maxAligned = 1000
 
 func (v *server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTwoTracesRequest) (*assemblyv1.CompareTwoTracesResponse, error) {
@@ -48,7 +48,7 @@ func (v *server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTw
 	return resp, nil
 }
 
-// compared gives what is compared of a reading.
+// alignInput adapts a trace to package align.
 func (r *reading) compared() align.Trace {
 	return align.Trace{Tree: r.pic.tree, Links: r.pic.links(r.id()), Frame: r.pic.frame}
 }

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// maxBottlenecks bounds an answer.
+	// maxBottlenecks bounds the response.
 	maxBottlenecks = 200
-	// usualMinShare is from which share of the critical paths on an operation is a bottleneck if nothing is asked for.
+	// defaultMinShare is the share of critical path time that makes an operation a bottleneck.
 	usualMinShare = 0.05
 )
 
@@ -28,15 +28,15 @@ func (v *server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlene
 	q := subquery(&faults, "traces", req.GetTraces())
 	most := readBound(&faults, req.GetMaxTraces())
 	share := cmp.Or(req.GetSlowest(), 0.05)
-	if !(share > 0 && share < 1) { // which is so of what is no number
-		faults.Add("slowest", fmt.Sprintf("%v, want above 0 and below 1", share))
+	if !(share > 0 && share < 1) { // also rejects NaN
+		faults.Add("slowest", fmt.Sprintf("must be greater than 0 and less than 1, got %v", share))
 	}
 	least := usualMinShare
 	if req.MinShare != nil {
 		least = req.GetMinShare()
 	}
 	if !(least >= 0 && least <= 1) {
-		faults.Add("min_share", fmt.Sprintf("%v, want 0 to 1", least))
+		faults.Add("min_share", fmt.Sprintf("must be between 0 and 1, got %v", least))
 	}
 	if err := faults.Err(); err != nil {
 		return nil, err

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// falseDiscoveries is the share of differences that may be false.
+	// falseDiscoveryRate is the accepted share of spurious differences.
 	falseDiscoveries = 0.05
-	// maxDifferences bounds each list of a comparison, maxAlike that of facts that are always together.
+	// maxDifferences bounds each result list, and maxCorrelated each set of co-occurring facts.
 	maxDifferences, maxAlike = 100, 20
 )
 
@@ -62,7 +62,7 @@ func (v *server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 	return resp, nil
 }
 
-// others gives the query for what a selection is compared with if nothing else is asked for.
+// defaultBaseline returns the baseline query for a request that specifies none.
 func (q Query) others() Query {
 	rest := Query{Service: q.Service, Operation: q.Operation}
 	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && len(q.Attributes) == 0 {
@@ -71,13 +71,13 @@ func (q Query) others() Query {
 	return rest
 }
 
-// span gives span i, and the request that it lies in.
+// Span returns the request that contains span i and a reference for reading its attributes.
 func (p *picture) span(i int32) (*otlp.Traces, *otlp.Span) {
 	e := &p.entries[i]
 	return p.view(i), &otlp.Span{Raw: e.raw, Keys: e.keys, Resource: e.resource}
 }
 
-// tell puts a report into an answer.
+// fillComparison copies a report into the response.
 func tell(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 	resp.Compared = uint32(r.Compared)
 	resp.Partial = facts(r.Partial, maxDifferences)
@@ -114,7 +114,7 @@ func estimate(e contrast.Estimate) *assemblyv1.Difference {
 	return &assemblyv1.Difference{Value: e.Value, Low: e.Low, High: e.High, FalseDiscoveryRate: e.P}
 }
 
-// facts gives the first of some facts.
+// factsToProto converts up to limit facts.
 func facts(all []contrast.Fact, most int) (list []*assemblyv1.Fact) {
 	for _, f := range all[:min(len(all), most)] {
 		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: f.Service, Name: f.Name}
@@ -129,7 +129,6 @@ func facts(all []contrast.Fact, most int) (list []*assemblyv1.Fact) {
 	return list
 }
 
-// factKinds gives the kinds of contrast their names in the contract.
 var factKinds = map[contrast.Kind]assemblyv1.FactKind{
 	contrast.Service:           assemblyv1.FactKind_FACT_KIND_SERVICE,
 	contrast.Operation:         assemblyv1.FactKind_FACT_KIND_OPERATION,

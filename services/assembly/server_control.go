@@ -23,7 +23,7 @@ func (v *server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCont
 	faults.Check("page_token", err)
 	q.From, q.Until = interval(&faults, req.GetStartTime(), req.GetEndTime())
 	if _, ok := assemblyv1.ControlPattern_name[int32(q.Pattern)]; !ok {
-		faults.Add("pattern", fmt.Sprintf("%d, want LOST_SIGNAL, LOOP or CONFLICT", q.Pattern))
+		faults.Add("pattern", fmt.Sprintf("must be LOST_SIGNAL, LOOP or CONFLICT, got %d", q.Pattern))
 	}
 	if err := faults.Err(); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (v *server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlF
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, failure(err)
 	}
-	state := control.StateTerminate // what still comes follows the decision
+	state := control.StateTerminate // late spans follow the decision
 	if r != nil && !r.settled() {
 		state = r.state
 	}
@@ -61,7 +61,8 @@ func (v *server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlF
 	return controlFlow(state, r, d), nil
 }
 
-// controlFlow tells the control flow of a trace in a state. r is nil for a dropped one, d where no decision is known.
+// controlFlow describes the transitions up to state. r is nil for a dropped trace, and d is nil if
+// the decision is unknown.
 func controlFlow(state control.State, r *reading, d *samplingv1.Decision) *assemblyv1.GetControlFlowResponse {
 	resp := &assemblyv1.GetControlFlowResponse{State: assemblyv1.ControlState(state + 1)}
 	moves := [...]*assemblyv1.ControlMove{{}, {}, {}, {}, {}}
@@ -70,7 +71,7 @@ func controlFlow(state control.State, r *reading, d *samplingv1.Decision) *assem
 		decided = "dropped"
 	}
 	if r == nil {
-		moves[control.EventExport].Detail = "no span is stored"
+		moves[control.EventExport].Detail = "no spans stored"
 	} else {
 		s := r.row.Summary
 		spans, services := s.GetSpanCount(), len(s.GetServices())
@@ -79,7 +80,7 @@ func controlFlow(state control.State, r *reading, d *samplingv1.Decision) *assem
 		moves[control.EventExport].Detail = fmt.Sprintf("spans stored: %d", spans)
 		stored := s.GetSettleTime()
 		if judged := d.GetDecideTime(); judged.AsTime().After(stored.AsTime()) {
-			stored = judged // which sampling says by its own clock, and which came first
+			stored = judged // the decision precedes the flush, whatever the two clocks say
 		}
 		for _, e := range []control.Event{control.EventPropagate, control.EventExport, control.EventTerminate} {
 			moves[e].Time = stored

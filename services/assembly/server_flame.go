@@ -42,18 +42,18 @@ func (v *server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGrap
 	return resp, present(resp, profile, req.GetFormat())
 }
 
-// flameQueries checks a request, and tells all that is wrong with it at once.
+// parseFlameRequest validates a request and returns all field violations.
 func flameQueries(req *assemblyv1.GetFlameGraphRequest) (traces, base Query, most int, err error) {
 	var faults rpc.Violations
 	traces, base = subquery(&faults, "traces", req.GetTraces()), subquery(&faults, "base", req.GetBase())
 	most = readBound(&faults, req.GetMaxTraces())
 	if _, known := assemblyv1.FlameFormat_name[int32(req.GetFormat())]; !known {
-		faults.Add("format", fmt.Sprintf("%d, want FOLDED, PPROF, SPEEDSCOPE or SVG", req.GetFormat()))
+		faults.Add("format", fmt.Sprintf("must be FOLDED, PPROF, SPEEDSCOPE or SVG, got %d", req.GetFormat()))
 	}
 	return traces, base, most, faults.Err()
 }
 
-// burn adds the traces that match q, at most so many, and tells how many they were and whether there are more.
+// addToFlameGraph adds up to limit matching traces. It returns their number and whether more match.
 func (s *Service) burn(ctx context.Context, g *flame.Graph, q Query, most int) (traces uint32, more bool, err error) {
 	found, err := s.choose(ctx, q, most, nil)
 	if err != nil {
@@ -66,12 +66,12 @@ func (s *Service) burn(ctx context.Context, g *flame.Graph, q Query, most int) (
 	return traces, found.more || !all, err
 }
 
-// frame names span i.
+// Frame returns the service and operation of span i.
 func (p *picture) frame(i int32) flame.Frame {
 	return flame.Frame{Service: p.service(i), Operation: p.operation(i)}
 }
 
-// present puts a profile into the answer, as frames or as a file.
+// renderProfile writes a profile to the response as frames or as a file.
 func present(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, format assemblyv1.FlameFormat) error {
 	var write func(io.Writer) error
 	switch format {
@@ -104,5 +104,5 @@ func present(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, format ass
 	return nil
 }
 
-// span64 gives the duration of a number of nanoseconds that is not negative.
+// roundedDuration converts a non-negative number of nanoseconds.
 func span64(ns float64) *durationpb.Duration { return durationpb.New(length(uint64(ns + 0.5))) }

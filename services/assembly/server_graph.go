@@ -54,26 +54,25 @@ func (v *server) GetService(ctx context.Context, req *assemblyv1.GetServiceReque
 	return resp, nil
 }
 
-// window reads how far back to count.
+// parseWindow validates a lookback window, which defaults to one minute.
 func (s *Service) window(d *durationpb.Duration) (red.Span, error) {
 	length := time.Minute
 	if d != nil {
 		length = d.AsDuration()
 	}
 	if length < time.Second || length > red.Retention {
-		return red.Span{}, rpc.InvalidArgument("window", fmt.Sprintf("%v, want 1s to 1h", length))
+		return red.Span{}, rpc.InvalidArgument("window", fmt.Sprintf("must be between 1s and 1h, got %v", length))
 	}
 	return red.Last(length, s.deps.Now()), nil
 }
 
-// graph is the services and who calls whom.
 type graph struct {
 	services   []*assemblyv1.Service
 	edges      []*assemblyv1.Edge
-	operations []*assemblyv1.Operation // of one service
+	operations []*assemblyv1.Operation // of the requested service
 }
 
-// graph reads all nodes and edges over a window, and the operations of one service if it is named.
+// graph returns the service graph over a window, with the operations of service if it is not empty.
 func (s *Service) graph(ctx context.Context, window *durationpb.Duration, service string) (g graph, err error) {
 	span, err := s.window(window)
 	if err != nil {
@@ -123,6 +122,7 @@ func quantile(f *red.Figures, q float64) *durationpb.Duration {
 	return durationpb.New(time.Duration(ns))
 }
 
+// NodeKind converts a node kind to its protobuf form.
 func nodeKind(k red.Kind) assemblyv1.NodeKind {
 	switch k {
 	case red.Service:
@@ -135,7 +135,7 @@ func nodeKind(k red.Kind) assemblyv1.NodeKind {
 	return assemblyv1.NodeKind_NODE_KIND_EXTERNAL
 }
 
-// ledger reads the balance of the spans.
+// ledgerSnapshot returns the span and trace counts of this replica.
 func (s *Service) ledger() *assemblyv1.GetLedgerResponse {
 	b := s.accounts.balance()
 	resp := &assemblyv1.GetLedgerResponse{

@@ -32,7 +32,7 @@ func (v *server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecu
 	for _, f := range r.findings() {
 		detail := f.GetDetail()
 		if f.GetExplainedByClocks() {
-			detail += "; the clocks of the two hosts explain it"
+			detail += "; explained by clock skew between the hosts"
 		}
 		resp.Violations = append(resp.Violations, detail)
 	}
@@ -49,12 +49,12 @@ func (v *server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecu
 	return resp, err
 }
 
-// order of the spans of a picture, which are of these traces.
+// executionOrder returns the happens-before order of the spans, which belong to the given traces.
 func (p *picture) order(c clocks.Clocks, traces ...id.Trace) *order.Order {
 	return order.WithClocks(p.tree, p.links(traces...), c.Order(p.timed()))
 }
 
-// links are those between the spans of a picture, which are of these traces, and the messages from one to the other.
+// Links returns the span links and message edges among the spans, which belong to the given traces.
 func (p *picture) links(traces ...id.Trace) []order.Link {
 	links := order.Links(p.tree, func(i int32) iter.Seq[id.Span] {
 		return func(yield func(id.Span) bool) {
@@ -66,7 +66,7 @@ func (p *picture) links(traces ...id.Trace) []order.Link {
 	return append(links, order.Messages(p.tree, p.message)...)
 }
 
-// across tells how a span of r stands to one of another trace.
+// crossTraceRelation orders a span of r against a span of another trace.
 func (v *server) across(ctx context.Context, r *reading, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
 	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
 		return 0, rpc.InvalidArgument("other_trace_id", err.Error())
@@ -89,7 +89,7 @@ func (r *reading) id() id.Trace {
 	return t
 }
 
-// relation tells how the start or an event of one span stands to that of another.
+// spanRelation orders the start or an event of one span against that of another.
 func (p *picture) relation(o *order.Order, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
 	one, err := p.moment("span_id", req.GetSpanId(), "event", req.Event)
 	if err != nil {
@@ -107,7 +107,7 @@ func (p *picture) relation(o *order.Order, req *assemblyv1.GetExecutionOrderRequ
 	return assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, nil
 }
 
-// moment gives the event of a span that a field numbers, or the start of the span without one.
+// parseMoment resolves an event index of a span, or the span's start if event is nil.
 func (p *picture) moment(field, hex, eventField string, event *uint32) (order.Moment, error) {
 	i, err := p.find(field, hex)
 	if err != nil || event == nil {
@@ -119,14 +119,14 @@ func (p *picture) moment(field, hex, eventField string, event *uint32) (order.Mo
 			continue
 		}
 		if e.Time == 0 {
-			return order.Moment{}, rpc.InvalidArgument(eventField, fmt.Sprintf("%d, which has no time", *event))
+			return order.Moment{}, rpc.InvalidArgument(eventField, fmt.Sprintf("event %d has no timestamp", *event))
 		}
 		return order.Event(i, e.Time), nil
 	}
-	return order.Moment{}, rpc.InvalidArgument(eventField, fmt.Sprintf("%d, and span %s has %d, numbered from 0", *event, hex, n))
+	return order.Moment{}, rpc.InvalidArgument(eventField, fmt.Sprintf("index %d is out of range: span %s has %d events", *event, hex, n))
 }
 
-// find gives the first span with the id that a field has.
+// findSpan returns the first span with the ID given in a request field.
 func (p *picture) find(field, hex string) (int32, error) {
 	want, err := id.ParseSpan(hex)
 	if err != nil {
@@ -140,7 +140,7 @@ func (p *picture) find(field, hex string) (int32, error) {
 	return tree.None, rpc.NotFound("span", hex)
 }
 
-// linked yields the spans of the same trace that span i links to.
+// linked yields the targets of span i's links into trace.
 func (p *picture) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 	return func(yield func(id.Span) bool) {
 		if p.entries[i].links == 0 {
@@ -155,7 +155,7 @@ func (p *picture) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 	}
 }
 
-// message names what span i sent or took; empty if it does not say.
+// message identifies the message that span i sent or received, or returns "".
 func (p *picture) message(i int32) string {
 	return order.MessageOf(func(keys ...string) string { return p.attrText(i, keys...) })
 }

@@ -19,9 +19,9 @@ type peerServer struct {
 }
 
 const (
-	// maxAsked is how many traces a peer may ask for at once.
+	// maxPeerTraceIDs bounds the trace IDs in a peer request.
 	maxAsked = 1000
-	// maxPartBytes is from how many bytes on further traces have to be asked for again.
+	// maxPartBytes is the size at which a response is truncated. The caller requests the rest.
 	maxPartBytes = 32 << 20
 )
 
@@ -48,22 +48,22 @@ func (v *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesR
 	return resp, nil
 }
 
-// askedFor reads the ids of a request.
+// parseTraceIDs validates binary trace IDs.
 func askedFor(ids [][]byte) ([]id.Trace, error) {
 	if len(ids) > maxAsked {
-		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("%d of them, want at most %d", len(ids), maxAsked))
+		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", maxAsked, len(ids)))
 	}
 	traces := make([]id.Trace, len(ids))
 	for i, b := range ids {
 		if len(b) != len(traces[i]) {
-			return nil, rpc.InvalidArgument(fmt.Sprintf("trace_ids[%d]", i), fmt.Sprintf("%d bytes, want %d", len(b), len(traces[i])))
+			return nil, rpc.InvalidArgument(fmt.Sprintf("trace_ids[%d]", i), fmt.Sprintf("must be %d bytes, got %d", len(traces[i]), len(b)))
 		}
 		traces[i] = id.Trace(b)
 	}
 	return traces, nil
 }
 
-// partOf writes what was read of a trace, or why nothing could be.
+// EncodePart converts the result of a local read for a peer response.
 func partOf(r *reading, err error) (*assemblyv1.TracePart, error) {
 	part := new(assemblyv1.TracePart)
 	switch {
@@ -83,7 +83,7 @@ func partOf(r *reading, err error) (*assemblyv1.TracePart, error) {
 	return part, err
 }
 
-// parsePart reads what partOf wrote.
+// parsePart is the inverse of EncodePart.
 func parsePart(part *assemblyv1.TracePart) (*reading, error) {
 	if part.GetFault() != "" {
 		return nil, errors.New(part.GetFault())
@@ -136,7 +136,7 @@ func (v *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsReq
 	}
 	resp := &assemblyv1.SearchRowsResponse{Node: v.service.peers.node, Cursor: []byte(page.Cursor)}
 	for _, row := range page.Rows {
-		row.Outline = nil // which is for what is counted
+		row.Outline = nil // only needed for aggregation
 		b, err := appendRow(nil, row)
 		if err != nil {
 			return nil, failure(err)
@@ -207,7 +207,7 @@ func (v *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresR
 	return resp, nil
 }
 
-// redKind is the reverse of nodeKind.
+// parseNodeKind is the inverse of NodeKind.
 func redKind(k assemblyv1.NodeKind) red.Kind {
 	for _, of := range []red.Kind{red.Service, red.Database, red.Queue} {
 		if nodeKind(of) == k {
@@ -231,7 +231,7 @@ func (v *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) 
 
 func (v *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
 	if req.GetTenant() == "" {
-		return nil, rpc.InvalidArgument("tenant", "empty, want the name of one")
+		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
 	n, err := v.service.store.Delete(ctx, v.service.deps.Now(), req.GetTenant())
 	if err != nil {

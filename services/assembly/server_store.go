@@ -46,7 +46,7 @@ func (v *storeServer) AggregateTraces(ctx context.Context, req *assemblyv1.Aggre
 
 func (v *storeServer) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesRequest) (*assemblyv1.DeleteTracesResponse, error) {
 	if req.GetTenant() == "" {
-		return nil, rpc.InvalidArgument("tenant", "empty, want the name of one")
+		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
 	n, err := v.service.delete(ctx, req.GetTenant())
 	if err != nil {
@@ -55,7 +55,7 @@ func (v *storeServer) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTr
 	return &assemblyv1.DeleteTracesResponse{Traces: n}, nil
 }
 
-// grouping checks a request, and tells all that is wrong with it at once.
+// parseAggregation validates a request and returns all field violations.
 func grouping(req *assemblyv1.AggregateTracesRequest) (q Query, by Grouping, groups int, err error) {
 	q, found := query(req.GetTraces())
 	var faults rpc.Violations
@@ -66,22 +66,22 @@ func grouping(req *assemblyv1.AggregateTracesRequest) (q Query, by Grouping, gro
 	faults.Check("max_groups", err)
 	by = Grouping{Traces: req.GetUnit() == assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Step: time.Minute}
 	if _, known := assemblyv1.AggregateUnit_name[int32(req.GetUnit())]; !known {
-		faults.Add("unit", fmt.Sprintf("%d, want SPANS or TRACES", req.GetUnit()))
+		faults.Add("unit", fmt.Sprintf("must be SPANS or TRACES, got %d", req.GetUnit()))
 	}
 	if n := len(req.GetGroupBy()); n > 4 {
-		faults.Add("group_by", fmt.Sprintf("%d of them, want at most 4", n))
+		faults.Add("group_by", fmt.Sprintf("must have at most 4 elements, got %d", n))
 	}
 	for i, text := range req.GetGroupBy() {
 		k, err := parseKey(text)
 		if err == nil && by.Traces && k.Of == byKind {
-			err = fmt.Errorf("%q, which spans have and traces do not", text)
+			err = fmt.Errorf("%q applies to spans only", text)
 		}
 		faults.Check(fmt.Sprintf("group_by[%d]", i), err)
 		by.Keys = append(by.Keys, k)
 	}
 	if req.GetStep() != nil {
 		if by.Step = req.GetStep().AsDuration(); by.Step < time.Second || by.Step > 24*time.Hour {
-			faults.Add("step", fmt.Sprintf("%v, want 1s to 24h", by.Step))
+			faults.Add("step", fmt.Sprintf("must be between 1s and 24h, got %v", by.Step))
 		}
 	}
 	return q, by, groups, faults.Err()

@@ -13,7 +13,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-func TestKeptTracesAreCountedByWhatIsAskedFor(t *testing.T) {
+func TestAggregateTraces(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, append(shop(1), shop(2)...)...)
@@ -37,7 +37,7 @@ func TestKeptTracesAreCountedByWhatIsAskedFor(t *testing.T) {
 	require.Nil(t, whole.GetOther())
 }
 
-func TestAFaultyGroupingIsRefusedWithAllItsFaults(t *testing.T) {
+func TestAggregateValidatesRequest(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	_, err := (&storeServer{service: b.Service}).AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
@@ -45,14 +45,14 @@ func TestAFaultyGroupingIsRefusedWithAllItsFaults(t *testing.T) {
 		GroupBy: []string{"kind", "services", "span.", "time", "time"}, Step: durationpb.New(time.Millisecond), MaxGroups: 10_001,
 	})
 	for _, want := range []string{
-		`traces.attribute[0]: "odd", want key=value`, `group_by[0]: "kind", which spans have and traces do not`, `group_by[1]: "services", want service,`,
-		`group_by[2]: "span.", want service,`, "group_by: 5 of them, want at most 4", "step: 1ms, want 1s to 24h", "max_groups: 10001, want 1 to 10000",
+		`traces.attribute[0]: must be key=value, got "odd"`, `group_by[0]: "kind" applies to spans only`, "group_by[1]: must be service,",
+		"group_by[2]: must be service,", "group_by: must have at most 4 elements, got 5", "step: must be between 1s and 24h, got 1ms", "max_groups: ", "10001",
 	} {
 		require.ErrorContains(t, err, want)
 	}
 }
 
-func TestTheSpansOfATenantGoForGoodAndTheLedgerStays(t *testing.T) {
+func TestDeleteTenantKeepsLedger(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for i, tenant := range []string{"ann", "bob"} {
@@ -69,7 +69,7 @@ func TestTheSpansOfATenantGoForGoodAndTheLedgerStays(t *testing.T) {
 	require.Equal(t, uint64(1), resp.GetTraces())
 	for range 2 {
 		_, err = b.trace(1)
-		require.ErrorContains(t, err, "deleted since")
+		require.ErrorContains(t, err, "later deleted")
 		_, err = b.trace(2)
 		require.NoError(t, err)
 		require.Equal(t, before, b.balanced().String())

@@ -23,31 +23,32 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// Deps is what the service needs from outside. All fields but Members and Dial are required.
+// Deps holds the dependencies of the service. LookupEnv, Members and Dial are optional.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	// Now is the clock by which traces are quiet and steps end; the spans' own times are their senders'.
+	// Now is the clock for timeouts and metric steps. Span timestamps come from the senders.
 	Now func() time.Time
-	// Dir is a folder of the service's own; it exists.
+	// Dir is an existing directory owned by the service.
 	Dir string
-	// Rand gives numbers in [0, 1), to many goroutines at a time; it spreads retries of what is forwarded.
+	// Rand returns retry jitter in [0, 1). It must be safe for concurrent use.
 	Rand func() float64
-	// LookupEnv gives the variables that the file of backends names; without it none is set.
+	// LookupEnv resolves environment variables in the forwarding configuration.
 	LookupEnv func(name string) (value string, ok bool)
-	// Node names this life of the service to sampling, where no other one has it.
+	// Node uniquely identifies this run of the process to the sampling service.
 	Node string
-	// Instance names the process in its series, after a restart as before.
+	// Instance labels the exported series and is stable across restarts.
 	Instance string
 	Sampling decider
 	Anomaly  observer
 	Series   recorder
-	// Members are all processes of the service, and Dial connects to one of them; nil if there is only this one. Node is then not empty.
+	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
+	// single replica.
 	Members Members
 	Dial    func(address string) (conn grpc.ClientConnInterface, hangUp func() error, err error)
 }
 
-// decider decides traces; sampling does.
+// SamplingClient is the part of the sampling API that assembly uses.
 type decider interface {
 	Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error)
 	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
@@ -55,12 +56,12 @@ type decider interface {
 	ReportTraffic(ctx context.Context, in *samplingv1.ReportTrafficRequest, opts ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error)
 }
 
-// observer takes series; anomaly does.
+// AnomalyClient receives points for anomaly detection.
 type observer interface {
 	Observe(ctx context.Context, in *anomalyv1.ObserveRequest, opts ...grpc.CallOption) (*anomalyv1.ObserveResponse, error)
 }
 
-// recorder keeps series for PromQL; anomaly does.
+// SeriesClient stores metrics for PromQL queries.
 type recorder interface {
 	WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest, opts ...grpc.CallOption) (*anomalyv1.WriteMetricsResponse, error)
 }
@@ -116,7 +117,7 @@ type Service struct {
 	stopped atomic.Bool
 }
 
-// New opens the store in deps.Dir and takes the accounts up where they were committed. It starts no goroutine.
+// New opens the store in deps.Dir and restores the ledger. It starts no goroutines.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -135,7 +136,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-// build makes a service on a store.
+// newWithStore wires the components around an open store.
 func build(cfg Config, deps Deps, store Store) (*Service, error) {
 	rec, err := store.Recover()
 	if err != nil {
@@ -177,8 +178,8 @@ func build(cfg Config, deps Deps, store Store) (*Service, error) {
 	return s, nil
 }
 
-// Run closes, decides, stores and reports until ctx ends; then it commits what is decided and closes the store.
-// Traces that are open then are not lost: their batches are not done, and come again.
+// Run flushes traces and publishes metrics until ctx is done, then flushes once more and closes the
+// store. Traces that are still open are unacknowledged, so ingestion replays them.
 func (s *Service) Run(ctx context.Context) error {
 	s.running.Store(true)
 	defer s.running.Store(false)
@@ -194,7 +195,7 @@ func (s *Service) Run(ctx context.Context) error {
 	return errors.Join(err, forwarded(), s.peers.close(), s.store.Close())
 }
 
-// forward starts to send what is kept to others, if there are any, and gives what ends that.
+// startForwarder runs the forwarder, if any, and returns a function that stops it.
 func (s *Service) forward(ctx context.Context) (end func() error) {
 	if s.forwarder == nil {
 		return func() error { return nil }
@@ -208,7 +209,7 @@ func (s *Service) forward(ctx context.Context) (end func() error) {
 	}
 }
 
-// every calls act at once and then in steps, until ctx ends.
+// every calls fn immediately and then at each interval until ctx is done.
 func (s *Service) every(ctx context.Context, step time.Duration, act func(context.Context)) error {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
@@ -222,7 +223,8 @@ func (s *Service) every(ctx context.Context, step time.Duration, act func(contex
 	}
 }
 
-// settleOnce settles what is due, and from time to time makes room. Both write to the store, one after the other.
+// flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
+// share a goroutine.
 func (s *Service) settleOnce(ctx context.Context) {
 	err := s.settle(ctx)
 	s.settling.report(ctx, s.deps.Log, err)
@@ -240,7 +242,7 @@ func (s *Service) settleOnce(ctx context.Context) {
 	}
 	n, err := s.store.Retain(now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
 	if errors.Is(err, errMore) {
-		err = nil // it goes on at the next turn
+		err = nil // continue on the next tick
 	} else {
 		s.retained = now
 	}
@@ -253,33 +255,34 @@ func (s *Service) observeOnce(ctx context.Context) {
 	s.totalling.report(ctx, s.deps.Log, s.passTotals(ctx))
 }
 
-// duty is something done again and again. Its failure is logged when it begins and when it is over.
+// Task logs when a repeated operation starts failing and when it recovers. It is not safe for
+// concurrent use.
 type duty struct {
 	name    string
 	failing bool
 }
 
+// Report records the result of one attempt. Errors after ctx is done are ignored.
 func (d *duty) report(ctx context.Context, log *slog.Logger, err error) {
 	switch {
 	case err != nil && !d.failing && ctx.Err() == nil:
 		d.failing = true
-		log.Warn("failing, will be tried again", "duty", d.name, "error", err)
+		log.Warn("task failed, retrying", "task", d.name, "error", err)
 	case err == nil && d.failing:
 		d.failing = false
-		log.Info("works again", "duty", d.name)
+		log.Info("task recovered", "task", d.name)
 	}
 }
 
-// Ready is nil when the service runs and its store takes commits.
+// Ready returns nil if the service is running and the store accepts commits.
 func (s *Service) Ready() error {
 	if !s.running.Load() {
 		return errors.New("assembly is not running")
 	}
 	if fault := s.fault.Load(); fault != nil {
-		return fmt.Errorf("assembly cannot store: %w", *fault)
+		return fmt.Errorf("assembly cannot commit traces: %w", *fault)
 	}
 	return nil
 }
 
-// shardOf gives the shard of a trace.
 func (s *Service) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }

@@ -27,7 +27,7 @@ func (b *bench) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {
 	return b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: traceOf(n).String()})
 }
 
-// statesOf gives the tracestates of a trace, sorted.
+// traceStates returns the sorted tracestates of a trace.
 func statesOf(resp *assemblyv1.GetTraceResponse) (states []string) {
 	for _, r := range resp.GetResourceSpans() {
 		for _, s := range r.GetScopeSpans() {
@@ -40,7 +40,7 @@ func statesOf(resp *assemblyv1.GetTraceResponse) (states []string) {
 	return states
 }
 
-// spansOf counts the spans of each id, kind and service in an answer.
+// spansOf counts the spans of a response by identity.
 func spansOf(resp *assemblyv1.GetTraceResponse) map[string]int {
 	n := make(map[string]int)
 	for _, r := range resp.GetResourceSpans() {
@@ -53,12 +53,12 @@ func spansOf(resp *assemblyv1.GetTraceResponse) map[string]int {
 	return n
 }
 
-// nameOf tells a span from all others of its trace.
+// spanIdentity formats the service, ID and kind of a span.
 func nameOf(service string, s *tracev1.Span) string {
 	return fmt.Sprintf("%s %x %v", service, s.GetSpanId(), s.GetKind())
 }
 
-// balanced checks the ledger and gives it.
+// checkLedger verifies that the ledger balances and returns it.
 func (b *bench) balanced() *assemblyv1.GetLedgerResponse {
 	l := b.ledger()
 	dropped := uint64(0)
@@ -69,7 +69,7 @@ func (b *bench) balanced() *assemblyv1.GetLedgerResponse {
 	return l
 }
 
-func TestATraceIsKeptOnceItsRootIsThereAndItIsQuiet(t *testing.T) {
+func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	done := b.push(1, shop(7)...)
@@ -99,7 +99,7 @@ func TestATraceIsKeptOnceItsRootIsThereAndItIsQuiet(t *testing.T) {
 	require.Zero(t, used)
 }
 
-func TestWithoutARootATraceIsDecidedAtItsDeadline(t *testing.T) {
+func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("cart", span(1, 2, 1, "cart.get", serving, 0, 10)))
@@ -109,11 +109,11 @@ func TestWithoutARootATraceIsDecidedAtItsDeadline(t *testing.T) {
 	got, err := b.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState())
-	require.Equal(t, "no root span came; the parent of 1 span never came", got.GetSummary().GetIncompleteReason())
+	require.Equal(t, "the root span is missing; the parent of 1 span is missing", got.GetSummary().GetIncompleteReason())
 	require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_ORPHAN, got.GetFindings()[0].GetKind())
 }
 
-func TestADroppedTraceIsCountedAndSaidToBeDropped(t *testing.T) {
+func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.drop = func(id.Trace) bool { return true }
@@ -133,7 +133,7 @@ func TestADroppedTraceIsCountedAndSaidToBeDropped(t *testing.T) {
 	require.Equal(t, uint64(1), l.GetTracesDropped())
 }
 
-func TestLateSpansJoinTheirTraceAndCopiesAreCounted(t *testing.T) {
+func TestLateSpansJoinStoredTrace(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	parts := shop(7)
@@ -155,7 +155,7 @@ func TestLateSpansJoinTheirTraceAndCopiesAreCounted(t *testing.T) {
 	require.Len(t, found.GetTraces(), 1)
 }
 
-func TestASharedSpanIDIsTwoSpansAndARetryIsNone(t *testing.T) {
+func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	request := []*tracev1.ResourceSpans{
@@ -175,7 +175,7 @@ func TestASharedSpanIDIsTwoSpansAndARetryIsNone(t *testing.T) {
 	require.Equal(t, "front", svc.GetCallers()[0].GetClient())
 }
 
-func TestNothingIsLostWhileSamplingIsAway(t *testing.T) {
+func TestSamplingOutageLosesNothing(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.down = true
@@ -191,7 +191,7 @@ func TestNothingIsLostWhileSamplingIsAway(t *testing.T) {
 	require.Equal(t, uint64(4), b.balanced().GetKept())
 }
 
-func TestPushWaitsWhileMemoryIsFullAndTracesAreDecidedEarly(t *testing.T) {
+func TestMemoryLimitBlocksPush(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer b.close()
 	big := func(n uint64) handoff.Batch {
@@ -215,14 +215,14 @@ func TestPushWaitsWhileMemoryIsFullAndTracesAreDecidedEarly(t *testing.T) {
 		select {
 		case err := <-taken:
 			require.NoError(t, err)
-			require.Positive(t, b.balanced().GetKept(), "the first had to go")
+			require.Positive(t, b.balanced().GetKept(), "the first trace is flushed early")
 			return
 		default:
 		}
 	}
 }
 
-func TestATraceThatIsTooLargeIsDecidedEarly(t *testing.T) {
+func TestOversizedTraceIsDecidedEarly(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxTraceSpans = 3 })
 	defer b.close()
 	b.push(1, shop(7)...)
@@ -230,7 +230,7 @@ func TestATraceThatIsTooLargeIsDecidedEarly(t *testing.T) {
 	require.Equal(t, uint64(4), b.balanced().GetKept())
 }
 
-func TestAnEndlessTraceStopsToGrowAndIsCounted(t *testing.T) {
+func TestStoredTraceGrowthIsBounded(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxTraceSpans = 2 })
 	defer b.close()
 	for i := range uint64(10) {
@@ -242,7 +242,7 @@ func TestAnEndlessTraceStopsToGrowAndIsCounted(t *testing.T) {
 	require.Equal(t, uint64(10), droppedFor(l, reasonTooLarge))
 }
 
-func TestTracesAreJudgedHereByThePoliciesInForce(t *testing.T) {
+func TestActivePoliciesAreApplied(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
@@ -265,7 +265,7 @@ func TestTracesAreJudgedHereByThePoliciesInForce(t *testing.T) {
 	kept, err := b.trace(8)
 	require.NoError(t, err)
 	require.Equal(t, 2.0, kept.GetSummary().GetAdjustedCount())
-	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, statesOf(kept), "what is kept says what it stands for")
+	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, statesOf(kept), "kept spans carry the threshold")
 
 	b.voter.policies.Epoch, b.voter.policies.Policies = 5, b.voter.policies.Policies[1:]
 	b.push(4, shop(10)...)
@@ -275,7 +275,7 @@ func TestTracesAreJudgedHereByThePoliciesInForce(t *testing.T) {
 	require.Equal(t, uint64(5), b.voter.proposals[len(b.voter.proposals)-1].GetEpoch())
 }
 
-func TestTheGraphIsOfAllSpansAndKnowsDependencies(t *testing.T) {
+func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.voter.drop = func(id.Trace) bool { return true }
@@ -298,7 +298,7 @@ func TestTheGraphIsOfAllSpansAndKnowsDependencies(t *testing.T) {
 	require.InEpsilon(t, 70*time.Millisecond, g.GetEdges()[2].GetRed().GetP50().AsDuration(), 0.05)
 }
 
-func TestACallToAnAddressThatAnsweredBeforeGoesToThatService(t *testing.T) {
+func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	call := func(trace uint64) *tracev1.Span {
@@ -314,7 +314,7 @@ func TestACallToAnAddressThatAnsweredBeforeGoesToThatService(t *testing.T) {
 	require.Equal(t, uint64(2), g.GetEdges()[0].GetRed().GetRequests())
 }
 
-func TestBehindAProxyNoServiceIsGuessed(t *testing.T) {
+func TestProxyAddressIsNotResolved(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	call := func(trace, n uint64) *tracev1.Span {
@@ -331,7 +331,7 @@ func TestBehindAProxyNoServiceIsGuessed(t *testing.T) {
 	require.Equal(t, "proxy", g.GetEdges()[2].GetServer())
 }
 
-func TestTheCriticalPathIsServedWithItsShares(t *testing.T) {
+func TestCriticalPath(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(7)...)
@@ -346,7 +346,7 @@ func TestTheCriticalPathIsServedWithItsShares(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
-func TestImpossibleTimesDoNotReachFiguresOrDurations(t *testing.T) {
+func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	endless, timeless := span(1, 3, 1, "endless", internal, 20, 0), span(1, 4, 1, "timeless", serving, 0, 0)
@@ -364,7 +364,7 @@ func TestImpossibleTimesDoNotReachFiguresOrDurations(t *testing.T) {
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
 }
 
-func TestABatchThatCannotBeReadIsCountedAsLost(t *testing.T) {
+func TestMalformedBatchIsCounted(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	done := false
@@ -379,7 +379,7 @@ func TestABatchThatCannotBeReadIsCountedAsLost(t *testing.T) {
 	require.ErrorIs(t, err, ErrSignal)
 }
 
-func TestFiguresOfAWindowAreCheckedAndServed(t *testing.T) {
+func TestServiceStats(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	_, err := b.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(2 * time.Hour)})
@@ -396,7 +396,7 @@ func TestFiguresOfAWindowAreCheckedAndServed(t *testing.T) {
 	require.Equal(t, "GET /", svc.GetOperations()[0].GetName())
 }
 
-func TestManyMayPushAndReadWhileTracesAreSettled(t *testing.T) {
+func TestConcurrentPushReadAndFlush(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer b.close()
 	b.voter.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
@@ -435,7 +435,7 @@ func TestManyMayPushAndReadWhileTracesAreSettled(t *testing.T) {
 	require.Zero(t, b.balanced().GetPending())
 }
 
-func TestRunSettlesAndEndsCleanly(t *testing.T) {
+func TestRunFlushesAndStops(t *testing.T) {
 	b := newBench(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)

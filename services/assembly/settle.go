@@ -48,28 +48,28 @@ type settler struct {
 	stuck *round
 }
 
-// ruling is a trace with its decision.
+// DecidedTrace is a trace with its sampling decision.
 type ruling struct {
 	trace    *trace
 	decision *samplingv1.Decision
-	// proposed is what the policies made of these spans, if something earlier stands.
+	// Proposed is the local outcome if an earlier decision overrode it, and otherwise nil.
 	proposed *samplingv1.Decision
-	// provisional is the proposal that sampling has yet to agree to, if it was away.
+	// Provisional is the encoded proposal to reconcile later, or nil for a final decision.
 	provisional []byte
 }
 
-// round is what is committed at once.
+// round is a set of decided traces that are committed together.
 type round struct {
 	commit   Commit
 	rulings  []ruling
-	outcomes []outcome // of the rulings
+	outcomes []outcome // parallel to decided
 	done     []*batch
 	traces   []*trace
-	// forwarded tells that what is kept of it waits for other backends.
+	// forwarded is set once the kept spans are in the forwarder's WAL.
 	forwarded bool
 }
 
-// begin empties a round. What it held is settled.
+// reset clears a round and keeps its buffers.
 func (r *round) begin(now time.Time) {
 	c := &r.commit
 	clear(c.Fragments)
@@ -81,12 +81,13 @@ func (r *round) begin(now time.Time) {
 	}
 }
 
-// settle closes what is due, asks for decisions on all that wait, and commits them.
+// Flush closes due traces, decides all waiting traces and commits them. After an error, the
+// remaining traces wait for the next call.
 func (s *Service) settle(ctx context.Context) error {
 	s.settler.shard = 0
 	s.overdue(s.deps.Now())
 	err := s.settleDue(ctx)
-	for s.closeDue() { // also those that cannot be decided now
+	for s.closeDue() { // close due traces even if they cannot be decided now
 	}
 	s.lookAtAll()
 	if err == nil {
@@ -103,7 +104,7 @@ func (s *Service) settleDue(ctx context.Context) error {
 		s.settler.stuck = nil
 	}
 	if s.settler.unagreed {
-		_, _ = s.ask(ctx, nil) // what is refused is told by decide
+		_, _ = s.ask(ctx, nil) // decide reports any error
 	}
 	for {
 		r, more, err := s.decide(ctx)
@@ -116,9 +117,8 @@ func (s *Service) settleDue(ctx context.Context) error {
 	}
 }
 
-// closeDue takes traces that are due out of the shards, enough for a call to sampling, and makes them wait for their decision. It is
-// false when it has been to all shards in this turn and found none. So few are closed at a time because what a trace
-// holds is then still near when it is judged and stored.
+// closeDue closes about one decision batch of due traces. It returns false once all shards have
+// been visited. Small batches stay in the CPU cache while they are evaluated and stored.
 func (s *Service) closeDue() bool {
 	st, now := &s.settler, s.deps.Now()
 	closed := st.closed[:0]
@@ -138,8 +138,7 @@ func (s *Service) closeDue() bool {
 	return some
 }
 
-// look counts what is seen only of a whole trace, once. It is done to few traces at a time, right before they are judged and stored,
-// so that their spans are near for all of it.
+// inspect runs the analyses that need a complete trace, once per trace.
 func (s *Service) look(traces []*trace) {
 	now := s.deps.Now()
 	for i, t := range traces {
@@ -159,8 +158,8 @@ func (s *Service) look(traces []*trace) {
 	}
 }
 
-// lookAtAll looks at the traces that came in last and still wait. Before them stand those that were looked at, of which there are
-// many when sampling is away.
+// inspectRemaining inspects the uninspected tail of the waiting list. It searches backwards because
+// the list grows long during a sampling outage.
 func (s *Service) lookAtAll() {
 	s.waitingMu.Lock()
 	from := len(s.waiting)
@@ -172,8 +171,8 @@ func (s *Service) lookAtAll() {
 	s.look(fresh)
 }
 
-// decide makes a round of up to about roundSize waiting traces. more tells that others wait. After an error what came before it
-// holds.
+// decide builds a round and reports whether more traces are waiting. On error, the round holds the
+// traces decided so far.
 func (s *Service) decide(ctx context.Context) (r *round, more bool, err error) {
 	st := &s.settler
 	r = &st.next
@@ -188,7 +187,7 @@ func (s *Service) decide(ctx context.Context) (r *round, more bool, err error) {
 			break
 		}
 		if err := s.resolve(ctx, r, traces); err != nil {
-			s.look(st.choice.followers) // lookAtAll stops at those that were looked at
+			s.look(st.choice.followers) // inspectRemaining would not reach them
 			return r, false, err
 		}
 	}
@@ -201,10 +200,10 @@ func (s *Service) decide(ctx context.Context) (r *round, more bool, err error) {
 	return r, st.choice.more || st.full(), st.refused
 }
 
-// full tells that the round in hand is large enough.
+// roundFull reports whether the current round has reached a size limit.
 func (st *settler) full() bool { return len(st.choice.ids) >= roundSize || len(st.held) >= heldBytes }
 
-// resolve adds the rulings on some traces to a round.
+// decideBatch decides traces and adds them to the round.
 func (s *Service) resolve(ctx context.Context, r *round, traces []*trace) error {
 	if len(traces) == 0 {
 		return nil
@@ -219,19 +218,19 @@ func (s *Service) resolve(ctx context.Context, r *round, traces []*trace) error 
 	}
 	if err := s.rule(r, got); err != nil {
 		r.begin(r.commit.Time)
-		return err // nothing is accounted for; the traces are asked again
+		return err // the ledger is unchanged, so the traces are retried
 	}
 	return nil
 }
 
-// choice is what of the waiting traces goes into a round.
+// roundSelection tracks which waiting traces are in the current round.
 type choice struct {
-	reached int // in the waiting list
+	reached int // position in the waiting list
 	ids     map[id.Trace]struct{}
 	traces  []*trace
-	// followers are decided last: each follows another trace, which may be in the same round.
+	// followers link to another trace, possibly in the same round, and are decided last.
 	followers []*trace
-	more      bool // some have to wait for the next round
+	more      bool // some traces were deferred to the next round
 }
 
 func (c *choice) begin() {
@@ -244,8 +243,8 @@ func (c *choice) begin() {
 	c.reached, c.followers, c.more = 0, c.followers[:0], false
 }
 
-// pick gives the next waiting traces, oldest first, at most askSize and of about heldBytes, and one of an id in a round: a later
-// fragment has to see what became of the first.
+// nextBatch returns the next waiting traces, oldest first. A round includes each trace ID only
+// once, because a later fragment must see the committed result of the first.
 func (s *Service) pick() []*trace {
 	c := &s.settler.choice
 	c.traces = c.traces[:0]
@@ -269,8 +268,8 @@ func (s *Service) pick() []*trace {
 	return c.traces
 }
 
-// ask gives the rulings on some traces, which may be none, once sampling has agreed to what was decided without it: late
-// spans follow that. After a failure it leaves sampling alone for a while, and gives the same error.
+// propose reconciles provisional decisions, which late spans must follow, and then proposes traces.
+// After a failure it returns the same error until the backoff expires.
 func (s *Service) ask(ctx context.Context, traces []*trace) ([]ruling, error) {
 	st, now := &s.settler, s.deps.Now()
 	if now.Before(st.after) {
@@ -299,14 +298,14 @@ func (s *Service) ask(ctx context.Context, traces []*trace) ([]ruling, error) {
 	return rulings, nil
 }
 
-// hold copies b to where it stays until the next round.
+// retain copies b into a buffer that is valid until the next round.
 func (st *settler) hold(b []byte) []byte {
 	from := len(st.held)
 	st.held = append(st.held, b...)
 	return st.held[from:len(st.held):len(st.held)]
 }
 
-// rule adds rulings to a round.
+// addToRound applies decisions and records their outcomes.
 func (s *Service) rule(r *round, rulings []ruling) error {
 	for _, ruling := range rulings {
 		o, err := s.judge(ruling, &r.commit)
@@ -322,7 +321,7 @@ func (s *Service) rule(r *round, rulings []ruling) error {
 	return nil
 }
 
-// commit makes a round durable.
+// commit updates the ledger and makes a round durable.
 func (s *Service) commit(r *round) error {
 	r.done = s.accounts.settleRound(&r.commit, r.traces, r.outcomes)
 	s.advance(r.traces, control.EventSample, control.EventPropagate)
@@ -335,7 +334,7 @@ func (s *Service) commit(r *round) error {
 	return nil
 }
 
-// finish commits a round and lets go of what it held.
+// persist writes a round and releases its traces and batches. It can be retried.
 func (s *Service) finish(r *round) error {
 	if s.forwarder != nil && !r.forwarded {
 		if err := s.forwarder.take(context.Background(), r.commit.Fragments); err != nil {
@@ -360,7 +359,8 @@ func (s *Service) finish(r *round) error {
 	return nil
 }
 
-// forget takes settled traces off the waiting list and lets them be used again.
+// Release recycles committed traces and acknowledges completed batches. The caller must not use
+// either afterwards.
 func (s *Service) forget(traces []*trace) {
 	if len(traces) == 0 {
 		return

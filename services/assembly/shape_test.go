@@ -13,14 +13,14 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// path asks for a critical path.
+// criticalPath returns the critical path of trace number n.
 func (b *bench) path(n uint64) *assemblyv1.GetCriticalPathResponse {
 	p, err := b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: traceOf(n).String()})
 	require.NoError(b.t, err)
 	return p
 }
 
-func TestAMazeOfATraceIsServedWholeWithItsFaults(t *testing.T) {
+func TestMalformedTreeIsServedWithFindings(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, from("maze",
@@ -41,8 +41,7 @@ func TestAMazeOfATraceIsServedWholeWithItsFaults(t *testing.T) {
 	require.Equal(t, "the parent of 1 span never came; what links the 2 roots is not known; 3 spans are each other's ancestors", p.GetReason())
 }
 
-// TestNoTimesOrLinksUpsetAnAnswer sends spans with any times, kinds and parents, and reads all that is made of them.
-func TestNoTimesOrLinksUpsetAnAnswer(t *testing.T) {
+func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := newBench(t)
 		defer b.close()

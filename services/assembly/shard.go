@@ -9,19 +9,19 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// shard holds the open traces of a share of the ids.
+// shard holds the open traces for a subset of trace IDs.
 type shard struct {
-	mu    sync.Mutex // guards all below
-	index index      // of the open traces
+	mu    sync.Mutex // guards all fields
+	index index
 	slots slots
 	wheel wheel
-	due   []uint32 // slots, while they are closed
-	// failed are open traces whose first error came since they were last looked at, up to earlyTraces.
+	due   []uint32 // reused by close
+	// failed lists open traces that received their first error since the last DrainFailed.
 	failed []id.Trace
 }
 
-// take inserts a batch's spans of one trace, the group, and appends the indexes of those that are
-// to be counted to fresh: that were not there, or had no end.
+// insert adds a group to its trace. It appends to fresh the spans that metrics should count: new
+// spans and finished copies of unfinished ones.
 func (s *shard) take(b *batch, in *intake, g group, now int64, w *waits, fresh []int32) []int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,12 +49,12 @@ func (s *shard) take(b *batch, in *intake, g group, now int64, w *waits, fresh [
 	return fresh
 }
 
-// schedule makes the wheel look at a slot at a time, and not at the time that it was scheduled for before.
+// schedule sets the timer of a slot and invalidates its previous one.
 func (s *shard) schedule(slot uint32, at int64) {
 	s.wheel.add(at, turn{slot: slot, ticket: s.slots.ticket(slot)})
 }
 
-// close takes out the traces that are due.
+// close removes the traces that are due and appends them to dst.
 func (s *shard) close(now int64, w *waits, p pressure, into []*trace) []*trace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,9 +89,9 @@ func (s *shard) shut(due []uint32, now int64, w *waits, into []*trace) []*trace 
 			t := s.slots.end(slot)
 			switch t.due = w.due(&t.progress, relaxed); {
 			case t.due == 0:
-				t.due, t.early = now, "; decided early, as it is so large"
+				t.due, t.early = now, "; decided early: trace size limit reached"
 			case t.due > now:
-				t.due, t.early = now, "; decided early, to free memory"
+				t.due, t.early = now, "; decided early: memory pressure"
 			}
 			s.index.remove(&t.id, slot)
 			into = append(into, t)
@@ -100,7 +100,7 @@ func (s *shard) shut(due []uint32, now int64, w *waits, into []*trace) []*trace 
 	return into
 }
 
-// reuse takes a trace that nobody looks at any more.
+// recycle returns an unreferenced trace to the free list.
 func (s *shard) reuse(t *trace) {
 	t.reset()
 	s.mu.Lock()
@@ -116,8 +116,8 @@ type waits struct {
 	maxBytes        int64
 }
 
-// due is when a trace must be decided, in Unix ns. A deadline that has passed when the first batch comes again leaves time for the
-// others.
+// due returns the time at which a trace closes, in Unix nanoseconds. A replayed trace that is
+// already past its maximum wait gets one idle timeout for its other batches to arrive.
 func (w *waits) due(t *progress, p pressure) int64 {
 	at := max(t.opened+int64(cmp.Or(t.deadline, w.deadline)), t.came+int64(w.quiet))
 	switch {

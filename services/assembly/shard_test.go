@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-func TestIDsOfTwoEqualHalvesSpread(t *testing.T) {
+func TestHashSpreadsSymmetricIDs(t *testing.T) {
 	shards := make(map[uint32]int)
 	for n := range uint64(6400) {
 		var trace id.Trace
@@ -23,7 +23,7 @@ func TestIDsOfTwoEqualHalvesSpread(t *testing.T) {
 	}
 }
 
-func TestIDsThatAreCountedUpSpreadOverShardsAndTables(t *testing.T) {
+func TestHashSpreadsSequentialIDs(t *testing.T) {
 	const places, each = 64, 100
 	for shift := range 57 {
 		var shards, table [places]int
@@ -33,7 +33,7 @@ func TestIDsThatAreCountedUpSpreadOverShardsAndTables(t *testing.T) {
 			binary.BigEndian.PutUint64(trace[8:], n<<shift)
 			binary.BigEndian.PutUint64(span[:], n<<shift)
 			if n<<shift>>shift != n {
-				break // there are no more such ids
+				break // overflow
 			}
 			shards[hashTrace(&trace)%places]++
 			table[hashSpan(span)%places]++
@@ -45,8 +45,8 @@ func TestIDsThatAreCountedUpSpreadOverShardsAndTables(t *testing.T) {
 	}
 }
 
-// The wheel still has the time at which a trace was due before its root came, when its slot is free or another's.
-func TestATraceThatClosesEarlyIsNotLookedForWhenItWasDueBefore(t *testing.T) {
+// The timer set before the root arrived fires after the slot has been freed or reused.
+func TestStaleTimerIsIgnored(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	for n := range uint64(20) {

@@ -10,10 +10,10 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// slots keep the open traces of a shard. Those of few spans, which most are, have neither objects nor pointers of their own: a
-// collection of garbage has nothing to look at in them, however many there are. Of each span they have a stub, which says where
-// it is; the rest is read from there when the trace closes. A trace that is larger, came in many batches, or has a span that a
-// stub does not fit, is an object. The zero value is ready.
+// slotTable stores the open traces of a shard. Most traces are small and are stored without
+// pointers, so the garbage collector does not scan them: each span is a spanRef that is decoded
+// when the trace closes. A trace is promoted to a Trace object if it has too many spans or batches,
+// or a span that does not fit a spanRef. The zero value is ready to use.
 type slots struct {
 	pieces [][]slot
 	count  uint32
@@ -22,69 +22,70 @@ type slots struct {
 	shelves [len(shelfSizes)]shelf
 	batches batches
 	large   []*trace
-	emptied []uint32 // 1 + indexes in large without a trace
-	spare   []*trace // objects for use again
-	sum     uint32   // what fetch reads must be for something
+	emptied []uint32 // unused indexes into large, plus one
+	spare   []*trace // free list
+	sum     uint32   // keeps the loads in prefetch from being optimized away
 }
 
-// slot is a trace with few spans, or says where it is.
+// slot holds a small trace or refers to a promoted one.
 type slot struct {
 	id id.Trace
 	progress
-	ticket uint32 // the one entry of the wheel that counts; it goes on from trace to trace
-	large  uint32 // 1 + index in slots.large; 0: it is here
-	block  uint32 // of the stubs, on the shelf
+	ticket uint32 // identifies the valid timer; survives reuse of the slot
+	large  uint32 // index into slotTable.large plus one, or 0 for a small trace
+	block  uint32 // block of spanRefs within the slab
 	shelf  uint8
 	parts  uint8
-	batch  [slotParts]uint32 // numbers of the batches that it has parts of
-	counts [slotParts]uint16 // of spans in each part, duplicates included
+	batch  [slotParts]uint32 // batchTable handle of each part
+	counts [slotParts]uint16 // spans in each part, including duplicates
 }
 
-// progress is how far an open trace has come.
+// progress holds the state that determines when a trace closes.
 type progress struct {
-	// opened is when its first batch was received by ingestion, came and touched when its first and its latest came here, in Unix
-	// ns. They differ when batches come again, after a crash or from another node. A slot without a trace was opened at 0.
+	// In Unix nanoseconds: Opened is when ingestion received the first batch, or 0 in a free slot.
+	// firstPush and lastPush are local arrival times, which are later after a replay.
 	opened, came, touched int64
 	bytes                 int64
-	// deadline is the longest of its services that have one of their own; 0 without.
+	// maxWait is the longest per-service override that applies, or 0.
 	deadline time.Duration
-	spans    uint32 // without duplicates
-	rooted   bool   // a span without a parent has come
-	failed   bool   // a span with an error has come
-	linked   bool   // a span with a link has come
+	spans    uint32 // excluding duplicates
+	rooted   bool   // has a span without a parent
+	failed   bool   // has an error span
+	linked   bool   // has a span with a link
 }
 
-// see notes what a span that is new says.
+// observe updates the flags for a new span.
 func (p *progress) see(s *otlp.Span) {
 	p.rooted = p.rooted || s.Parent.IsZero()
 	p.failed = p.failed || s.Status == otlp.StatusError
 	p.linked = p.linked || s.Links > 0
 }
 
-// stub is an ordered span of an open trace: where it is in which part, and what its head does not say.
+// spanRef locates a span with canonical field order and caches the fields that are not in its
+// header.
 type stub struct {
-	at, size uint32 // size has the part in its lowest bits
+	at, size uint32 // the low bits of size hold the part
 	scope    uint16
-	keys     uint16 // index in source.keys
-	flags    uint16 // with the status and whether there are links above them
-	sign     uint16 // of the id, to tell spans apart without a look at them
+	keys     uint16 // index into Source.Keys
+	flags    uint16 // trace flags, then status, then a has-links bit
+	sign     uint16 // of the span ID; avoids decoding when checking for duplicates
 }
 
 const (
 	partBits  = 2
 	slotParts = 1 << partBits
-	// flagBits are those of the flags that OTLP has given a meaning.
+	// flagBits covers the span flags that OTLP defines.
 	flagBits, statusBits = 10, 2
 
 	slotsPiece = 256
-	// spares is how many objects are kept for use again, and spareEntries how large one may be.
+	// maxSpares bounds the free list, and maxSpareEntries the capacity of a trace on it.
 	spares       = 512
 	spareEntries = 256
 )
 
 func signOf(s id.Span) uint16 { return binary.BigEndian.Uint16(s[:]) ^ binary.BigEndian.Uint16(s[6:]) }
 
-// stubOf gives the stub of span i of an intake, if it fits.
+// newSpanRef returns the reference to span i, or false if a field does not fit.
 func stubOf(in *intake, i int32, part uint8) (stub, bool) {
 	s := &in.view.Spans[i]
 	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || in.keyed[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
@@ -94,7 +95,7 @@ func stubOf(in *intake, i int32, part uint8) (stub, bool) {
 	return stub{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(in.keyed[i]), flags, signOf(s.ID)}, true
 }
 
-// entry reads the span again.
+// entry decodes the span.
 func (s *stub) entry(parts []part) entry {
 	n := s.size & (slotParts - 1)
 	from := &parts[n].batch.source
@@ -108,7 +109,7 @@ func (s *stub) entry(parts []part) entry {
 
 func (s *slots) at(i uint32) *slot { return &s.pieces[i/slotsPiece][i%slotsPiece] }
 
-// begin gives a slot for a trace whose first batch was received at a time, 0 if that is not known.
+// alloc returns a slot for a new trace. received is the ingestion time, or 0 if unknown.
 func (s *slots) begin(key id.Trace, received, now int64) uint32 {
 	i := s.count
 	if n := len(s.free); n > 0 {
@@ -126,17 +127,17 @@ func (s *slots) begin(key id.Trace, received, now int64) uint32 {
 	return i
 }
 
-// ticket gives a new one; those before do not count any more.
+// nextGeneration invalidates the timers of a slot and returns its new generation.
 func (s *slots) ticket(i uint32) uint32 {
 	l := s.at(i)
 	l.ticket++
 	return l.ticket
 }
 
-// counts tells whether an entry of the wheel is the latest of its slot.
+// isCurrent reports whether a timer is the latest one of its slot.
 func (s *slots) counts(c turn) bool { return s.at(c.slot).ticket == c.ticket }
 
-// progress of the trace in a slot. It is good until that changes its place: by add, or end.
+// progress returns a pointer that is valid until the next add or remove.
 func (s *slots) progress(i uint32) *progress {
 	if l := s.at(i); l.large != 0 {
 		return &s.large[l.large-1].progress
@@ -144,8 +145,7 @@ func (s *slots) progress(i uint32) *progress {
 	return &s.at(i).progress
 }
 
-// add puts a batch's spans of a trace, the group, into its slot, and appends the indexes of those that are to be counted to
-// fresh: that were not there, or had no end.
+// add inserts a group into slot i. See shard.insert for fresh.
 func (s *slots) add(i uint32, b *batch, in *intake, g group, fresh []int32) []int32 {
 	l, at := s.at(i), g.first
 	small := l.large == 0 && l.parts < slotParts && l.spans+g.spans <= linear
@@ -171,7 +171,8 @@ func (s *slots) add(i uint32, b *batch, in *intake, g group, fresh []int32) []in
 	return fresh
 }
 
-// stow puts a span of the latest part on the shelf, if it is like most: its stub fits, and no other has its id.
+// addRef stores a span of the latest part. It returns false if the span does not fit a spanRef or
+// its ID is already present.
 func (s *slots) stow(l *slot, in *intake, i int32) bool {
 	span := &in.view.Spans[i]
 	stub, fits := stubOf(in, i, l.parts-1)
@@ -190,14 +191,14 @@ func (s *slots) stow(l *slot, in *intake, i int32) bool {
 		s.shelves[l.shelf].give(l.block)
 		l.shelf, l.block = to, block
 	}
-	_ = append(stubs, stub) // there is room in the block
+	_ = append(stubs, stub) // writes into the block's spare capacity
 	l.see(span)
 	l.spans++
 	l.bytes += int64(span.Raw.Len)
 	return true
 }
 
-// stubs of a trace that is no object.
+// refs returns the spans of a small trace.
 func (s *slots) stubs(l *slot) []stub {
 	return s.shelves[l.shelf].block(int(l.shelf), l.block)[:l.spans]
 }
@@ -208,7 +209,7 @@ func (s *slots) idOf(l *slot, of *stub) id.Span {
 	return span.ID
 }
 
-// object gives the trace in a slot as an object, and makes it one if it was not.
+// promote returns the Trace object of a slot, creating it if necessary.
 func (s *slots) object(l *slot) *trace {
 	if l.large != 0 {
 		return s.large[l.large-1]
@@ -224,7 +225,7 @@ func (s *slots) object(l *slot) *trace {
 	return t
 }
 
-// lift makes an object of a small trace, which then holds no memory of its slot any more.
+// detach converts a small trace to a Trace and frees its block and batch handles.
 func (s *slots) lift(l *slot) *trace {
 	var t *trace
 	if n := len(s.spare); n > 0 {
@@ -240,7 +241,7 @@ func (s *slots) lift(l *slot) *trace {
 	return t
 }
 
-// read fills an empty trace with a small one.
+// decode fills the empty t from a small trace.
 func (s *slots) read(l *slot, t *trace) {
 	t.id, t.progress = l.id, l.progress
 	for i, b := range l.batch[:l.parts] {
@@ -253,11 +254,11 @@ func (s *slots) read(l *slot, t *trace) {
 	}
 }
 
-// fetched is how many traces are fetched at a time: what is read of them fits into the cache of a core.
+// prefetchBatch is a number of traces whose span headers fit in a core's cache.
 const fetched = 64
 
-// fetch has the processor bring near what closing these traces reads. They have not been touched for seconds, and are far away in
-// memory: one after the other each span would be waited for, while these reads do not wait for each other.
+// prefetch loads the spans of closing traces into the CPU cache. They are cold after seconds of
+// waiting, and these independent loads overlap the misses that decoding would take one by one.
 func (s *slots) fetch(due []uint32) {
 	sum := uint32(0)
 	for _, at := range due {
@@ -279,7 +280,8 @@ func (s *slots) fetch(due []uint32) {
 	s.sum = sum
 }
 
-// look gives the trace of a slot, which may change with it. A small one is put into room.
+// peek returns the trace in a slot, decoding a small one into scratch. The result is valid until
+// the slot changes.
 func (s *slots) look(i uint32, room *trace) *trace {
 	l := s.at(i)
 	if l.large != 0 {
@@ -290,7 +292,7 @@ func (s *slots) look(i uint32, room *trace) *trace {
 	return room
 }
 
-// end frees a slot and gives its trace, which is the caller's.
+// remove frees a slot and transfers its trace to the caller.
 func (s *slots) end(i uint32) *trace {
 	l := s.at(i)
 	var t *trace
@@ -313,19 +315,19 @@ func (s *slots) reuse(t *trace) {
 	}
 }
 
-// shelfSizes are how many stubs the blocks of the shelves have.
+// slabSizes holds the number of spanRefs per block in each size class.
 var shelfSizes = [...]int{4, 8, linear}
 
-const shelfPiece = 1024 // blocks
+const shelfPiece = 1024 // blocks per allocation
 
-// shelf has blocks of stubs, all of one size.
+// slab allocates blocks of spanRefs of one size class.
 type shelf struct {
 	pieces [][]stub
 	count  uint32
 	free   []uint32
 }
 
-// take gives a block of shelf number n.
+// alloc returns a free block. n is the slab's size class.
 func (s *shelf) take(n int) uint32 {
 	if last := len(s.free) - 1; last >= 0 {
 		i := s.free[last]
@@ -341,22 +343,22 @@ func (s *shelf) take(n int) uint32 {
 
 func (s *shelf) give(i uint32) { s.free = append(s.free, i) }
 
-// block gives the room of one, empty.
+// block returns block i with length zero.
 func (s *shelf) block(n int, i uint32) []stub {
 	size := shelfSizes[n]
 	from := int(i%shelfPiece) * size
 	return s.pieces[i/shelfPiece][from : from : from+size]
 }
 
-// batches gives numbers to those that slots refer to.
+// batchTable assigns reference-counted handles to batches, which keeps slots free of pointers.
 type batches struct {
 	all  []*batch
 	uses []uint32
 	free []uint32
-	last uint32 // the number that was given last
+	last uint32 // most recent handle
 }
 
-// use gives the number of a batch, for one more part. A batch may have several.
+// acquire returns a handle for one more part. A batch may have several handles.
 func (b *batches) use(of *batch) uint32 {
 	if int(b.last) < len(b.all) && b.all[b.last] == of {
 		b.uses[b.last]++
@@ -372,7 +374,7 @@ func (b *batches) use(of *batch) uint32 {
 	return b.last
 }
 
-// leave ends one use.
+// release drops one reference.
 func (b *batches) leave(i uint32) {
 	if b.uses[i]--; b.uses[i] == 0 {
 		b.all[i] = nil

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// drawSpan gives a span of trace 1 of which there may be copies, and which may not be as encoders write most.
+// drawSpan generates a span of trace 1 that may be a duplicate or may not fit a spanRef.
 func drawSpan(t *rapid.T) *tracev1.Span {
 	s := span(1, rapid.Uint64Range(1, 40).Draw(t, "span"), rapid.Uint64Range(0, 3).Draw(t, "parent"), "name",
 		tracev1.Span_SpanKind(rapid.IntRange(0, 5).Draw(t, "kind")), rapid.IntRange(0, 2).Draw(t, "start"), rapid.IntRange(0, 9).Draw(t, "end"))
@@ -28,13 +28,13 @@ func drawSpan(t *rapid.T) *tracev1.Span {
 	return s
 }
 
-func TestSlotsGiveEveryTraceAsAnObjectWouldHaveItWhateverItsSize(t *testing.T) {
+func TestSlotsMatchTraceObjects(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s slots
 		var services names
 		services.all = map[string]string{}
 		in := new(intake)
-		there := make(map[uint32]*trace) // what must be in each slot
+		there := make(map[uint32]*trace) // by slot
 		check := func(got, want *trace) {
 			require.Equal(t, want.progress, got.progress)
 			require.True(t, slices.Equal(want.parts, got.parts))
@@ -80,6 +80,6 @@ func TestSlotsGiveEveryTraceAsAnObjectWouldHaveItWhateverItsSize(t *testing.T) {
 		for i := range there {
 			s.end(i)
 		}
-		require.Equal(t, -1, slices.IndexFunc(s.batches.all, func(b *batch) bool { return b != nil }), "a batch is held though nothing refers to it")
+		require.Equal(t, -1, slices.IndexFunc(s.batches.all, func(b *batch) bool { return b != nil }), "leaked batch handle")
 	})
 }

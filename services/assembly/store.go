@@ -12,97 +12,94 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// ErrNotFound says that the store holds no such trace.
+// ErrNotFound is returned for a trace that is not stored.
 var ErrNotFound = errors.New("not found")
 
-// Store keeps kept traces and the accounts that say what became of every span. Its methods may be called by many
-// goroutines.
+// Store persists kept traces together with the ledger. It is safe for concurrent use.
 type Store interface {
-	// Recover gives the accounts as they were last committed.
+	// Recover returns the last committed ledger state.
 	Recover() (Recovered, error)
-	// Commit makes all of c durable, or nothing of it; after an error it may be tried again.
+	// Commit writes c durably and atomically. It can be retried after an error.
 	Commit(c *Commit) error
-	// Row gives the row of a trace. The error is ErrNotFound without one.
+	// Summary returns the summary of a trace, or ErrNotFound.
 	Row(t id.Trace) (*Row, error)
-	// Trace gives the row of a trace and its spans, by fragment in the order in which they were stored, without those that are
-	// damaged: then the row says so. The error is ErrNotFound without one.
+	// Trace returns the summary and the fragments of a trace in commit order, or ErrNotFound.
+	// Corrupt fragments are omitted and flagged in the summary.
 	Trace(t id.Trace) (*Row, []Spans, error)
-	// Dropped tells whether a drop of the trace has been committed, looking back from now by at least an hour.
+	// Dropped reports whether the trace was dropped. Drops are retained for at least an hour.
 	Dropped(t id.Trace, now time.Time) (bool, error)
-	// Provisional gives some of the decisions that sampling has not agreed to, at most limit.
+	// Provisional returns up to limit unreconciled decisions.
 	Provisional(limit int) ([]Provisional, error)
-	// Agree notes that sampling has agreed to the decisions on these traces, and stores those that are amended by it.
+	// MarkReconciled removes the provisional decisions on traces and writes the amended fragments.
 	Agree(now time.Time, traces []id.Trace, amended []Fragment) error
-	// Search gives a page of rows, newest start first.
+	// Search returns one page of trace summaries, newest first.
 	Search(q Query) (Page, error)
-	// Aggregate counts the traces that match q, or their spans, by groups; Limit and Cursor do not count. Spans are those of the service
-	// and operation of q, if it has them. It uses all processors, one call after the other, until ctx ends.
+	// Aggregate groups the traces that match q, or their spans of the queried service and
+	// operation. It ignores Limit and Cursor. Calls use all CPUs and run one at a time.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
-	// Retain deletes the traces that started before the given time, and while there are more than maxBytes of spans on disk
-	// also those that were stored first, many at once. It tells how many traces went; a call has a limit, and the error is
-	// errMore when the next one is to go on soon.
+	// Retain deletes traces that started before the given time, then the oldest segments while the
+	// store exceeds maxBytes. It returns the number of traces deleted, with ErrMoreWork if it
+	// stopped at its per-call limit.
 	Retain(before time.Time, maxBytes int64) (int, error)
-	// Delete deletes all spans that a tenant has in the store when it is called, and tells in how many traces there were some. Those
-	// of others stay, and so do totals. After an error it may be called again, and goes on.
+	// Delete removes a tenant's existing spans and returns the number of affected traces. Other
+	// tenants' spans and the totals are unchanged. It can be retried after an error.
 	Delete(ctx context.Context, now time.Time, tenant string) (traces int, err error)
-	// Close ends the store; every later call is an error.
+	// Close closes the store. Later operations return ErrClosed.
 	Close() error
 }
 
-// Commit is what one round of decisions changes.
+// Commit holds the writes of one flush round.
 type Commit struct {
-	// Time of the round.
 	Time time.Time
-	// Fragments to store, at most one of a trace.
+	// Fragments has at most one element per trace.
 	Fragments []Fragment
-	// Remarks on stored traces that no fragment is of.
+	// Annotations update stored traces that have no fragment in this commit.
 	Remarks []Remark
-	// Dropped traces.
 	Dropped []id.Trace
-	// Provisional decisions among those on the fragments and the dropped traces.
+	// Provisional lists the decisions of this commit that need reconciling.
 	Provisional []Provisional
-	// Totals as they are after the round.
+	// Totals replaces the stored totals.
 	Totals Totals
-	// Senders that have moved on, as they are after the round.
+	// Senders holds the offsets that advanced.
 	Senders []Account
-	// Markers of what is accounted for beyond what its sender's account says.
+	// Markers record finished groups beyond their sender's offset.
 	Markers []Marker
-	// Faults of control flow that have changed.
+	// Faults holds the control-flow faults that changed.
 	Faults []control.Saved
 }
 
-// Fragment is what a round adds to a kept trace.
+// Fragment is a set of spans added to a kept trace.
 type Fragment struct {
 	Trace id.Trace
-	// Row describes the whole trace, earlier fragments included.
+	// Summary describes the entire trace, including earlier fragments.
 	Row *Row
-	// Spans of which none is in the trace yet, but for Renews, or all of them.
+	// Spans must be new to the trace unless one of the following flags is set.
 	Spans Spans
-	// Whole tells that the spans take the place of those that are stored.
+	// ReplacesAll is set if Spans replaces all stored spans.
 	Whole bool
-	// Renews tells that some of its spans are copies of stored ones, and take their place.
+	// ReplacesSome is set if Spans includes copies that supersede stored spans.
 	Renews bool
 }
 
-// Remark is what came for a stored trace without being stored.
+// Annotation counts spans that arrived for a stored trace but were not written.
 type Remark struct {
 	Trace id.Trace
-	// LeftOut spans were too many, and Conflicting ones contradict what is stored.
+	// Truncated spans exceeded the size limit, and Conflicting spans contradict stored ones.
 	LeftOut, Conflicting uint32
 }
 
-// Spans are some spans of one trace.
+// Spans is an encoded set of spans of one trace.
 type Spans struct {
-	// Request holds them as OTLP does.
+	// Request is an OTLP export request.
 	Request []byte
-	// Arrivals say when they were received, in the order of the request. Of spans beyond it is not known.
+	// Arrivals covers the spans in request order. It may cover only a prefix.
 	Arrivals []Arrival
 }
 
-// leastSpan is how many bytes a span has at least: its two ids.
+// minSpanBytes is the encoded size of a span with only its two IDs.
 const leastSpan = 28
 
-// count is how many spans there are, as far as their arrivals tell.
+// Count estimates the number of spans from the arrivals.
 func (s *Spans) count() int {
 	n := uint64(0)
 	for _, a := range s.Arrivals {
@@ -114,29 +111,29 @@ func (s *Spans) count() int {
 // Arrival is a run of spans that were received together.
 type Arrival struct {
 	Spans uint64
-	// Time in Unix ns; 0: not known.
+	// Time is in Unix nanoseconds, or 0 if unknown.
 	Time int64
-	// Tenant that sent them; empty: not known.
+	// Tenant is empty if unknown.
 	Tenant string
 }
 
-// Totals count spans and traces over the life of the store.
+// Totals counts spans and traces since the store was created.
 type Totals struct {
 	Kept, Duplicates          uint64
 	Dropped                   map[string]uint64
 	TracesKept, TracesDropped uint64
 }
 
-// Account is how far the batches of a sender are accounted for.
+// SenderOffset is the checkpoint of one sender.
 type Account struct {
 	Sender string
-	// Position up to which every batch is accounted for.
+	// Position is the last batch up to which all batches are accounted for.
 	Position uint64
-	// Spans in these batches.
+	// Spans is the number of spans in those batches.
 	Spans uint64
 }
 
-// Marker says that the spans of one trace in one batch are accounted for.
+// Marker records that the spans of one trace in one batch are accounted for.
 type Marker struct {
 	Sender   string
 	Position uint64
@@ -144,7 +141,7 @@ type Marker struct {
 	Spans    uint64
 }
 
-// Recovered is what Recover gives.
+// Recovered is the state restored at startup.
 type Recovered struct {
 	Totals  Totals
 	Senders []Account
@@ -152,57 +149,57 @@ type Recovered struct {
 	Faults  []control.Saved
 }
 
-// Row describes a kept trace, for lists and searches.
+// TraceSummary describes a trace for listing, searching and aggregation.
 type Row struct {
 	Summary *assemblyv1.TraceSummary
-	// Groups are the distinct pairs of service and span name in it, sorted, at most maxGroups.
+	// Groups holds up to MaxGroups distinct pairs of service and operation, sorted.
 	Groups []Group
-	// More tells that there are further groups.
+	// MoreGroups is set if Groups was truncated.
 	More bool
-	// Tenants that sent spans of it, sorted; none if that is not known.
+	// Tenants lists the known senders, sorted.
 	Tenants []string
-	// Outline is what picture.outline says, for what is counted.
+	// Outline holds an encoded SpanOutline per span, or is empty for a large trace.
 	Outline []byte
-	// Damaged tells that some of its spans cannot be read. It is found out where it is read, and not stored.
+	// Corrupt is set on read if some spans are unreadable. It is not stored.
 	Damaged bool
-	// at is where a search found it, if not at its own start.
+	// FoundAt overrides the search position if nonzero.
 	at blockstore.Position
 }
 
-// Group is the spans of one service with one name.
+// Group represents the spans that share a service and an operation.
 type Group struct {
 	Service, Operation string
-	// Failed tells that one of them has an error.
+	// Failed is set if any of the spans has an error.
 	Failed bool
 }
 
-// maxGroups bounds a row; a search looks into the spans of a trace with more.
+// MaxGroups bounds a summary. Searches read the spans of traces with more groups.
 const maxGroups = 1000
 
-// Query selects traces.
+// Query selects traces. Zero fields match any trace.
 type Query struct {
-	// Service and Operation of a span, and whether a span (of the service, if given) failed; zero values: any.
+	// Service and Operation must match the same span. Status applies to the spans of Service.
 	Service, Operation string
 	Status             assemblyv1.StatusFilter
-	// Bounds of the trace's duration, inclusive; 0: none.
+	// MinDuration and MaxDuration are inclusive.
 	MinDuration, MaxDuration time.Duration
-	// Attributes that a span, its resource or one of its events has.
+	// Attributes must each occur on a span, a resource or an event.
 	Attributes []Attribute
-	// Bounds of the trace's start, [From, Until); zero: none.
+	// The trace must start in [From, Until).
 	From, Until time.Time
-	// Rows at most.
+	// Limit is the page size.
 	Limit int
-	// Cursor of the page before.
+	// Cursor comes from the previous page.
 	Cursor string
 }
 
-// Attribute is a key and a value as text.
+// Attribute is a key with a value in text form.
 type Attribute struct{ Key, Value string }
 
-// Page is a part of a search's result.
+// Page is one page of search results.
 type Page struct {
 	Rows []*Row
-	// Cursor to go on from; empty at the end. A page may have a cursor and few or no rows: a call looks at a bounded
-	// number of traces.
+	// Cursor resumes the search and is empty at the end. Each call scans a bounded number of
+	// traces, so even an empty page may have a cursor.
 	Cursor string
 }

@@ -16,13 +16,12 @@ import (
 )
 
 const (
-	// maxTallied is how many groups are told apart.
 	maxTallied = 10_000
-	// rowParts is into how many parts rows are cut, so that those who count end at about the same time.
+	// summaryRanges is the number of key ranges that workers share, for load balancing.
 	rowParts = 32
 )
 
-// Aggregate implements Store. What outlines say is counted in the rows alone; else the spans are read, block by block.
+// Aggregate implements tracestore.Store. It reads only summaries unless attributes are involved.
 func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
 	db, done, err := s.use()
@@ -65,10 +64,10 @@ func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*group
 	return table, nil
 }
 
-// ranges cuts the rows that may be within the bounds of a query: part i is from key i up to key i+1.
+// ranges partitions the summary keys within the time range of q. Range i is [keys[i], keys[i+1]).
 func (s *diskStore) ranges(q *blockstore.Query) [][]byte {
 	first, end := []byte{prefixRow}, []byte{prefixRow + 1}
-	if q.MinStart > 0 { // what is before 1970 sorts as if it were late
+	if q.MinStart > 0 { // negative times wrap around in the key
 		first, end = rowKey(q.MaxStart, id.Trace{}), rowKey(q.MinStart-1, id.Trace{})
 	}
 	keys := [][]byte{first}
@@ -80,17 +79,17 @@ func (s *diskStore) ranges(q *blockstore.Query) [][]byte {
 	return append(keys, end)
 }
 
-// counting is a part of the work of Aggregate. One goroutine uses it.
+// aggregator is the state of one Aggregate worker.
 type counting struct {
 	looking
 	by    *Grouping
 	table *groupby.Table
-	// Used again.
+	// Reused buffers.
 	key    []byte
 	values [][]byte
 }
 
-// rowsIn counts the rows from a key up to another.
+// countRange aggregates the summaries in [from, to).
 func (c *counting) rowsIn(ctx context.Context, from, to []byte) (err error) {
 	it, err := c.rows.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -141,7 +140,7 @@ func (c *counting) countRow(key, value []byte) error {
 	return nil
 }
 
-// piece counts the trace that a piece is the newest of.
+// countChunk aggregates a trace if h is its newest chunk.
 func (c *counting) piece(h *blockstore.Hit) error {
 	fits, look, err := c.find(h)
 	if !fits || err != nil {
@@ -154,7 +153,7 @@ func (c *counting) piece(h *blockstore.Hit) error {
 	return c.count(spans, look)
 }
 
-// count counts a trace by its spans, if need be only once it is sure that they fit.
+// countSpans aggregates a trace from its spans, first matching them if checkSpans is set.
 func (c *counting) count(all []Spans, look bool) error {
 	if look {
 		if fits, err := c.spansMatch(all); !fits || err != nil {
@@ -198,7 +197,7 @@ func (c *counting) each(all []Spans, visit func(*otlp.Traces, *otlp.Span)) error
 	return nil
 }
 
-// addSpan counts a span, if it is of the service and operation that are asked for.
+// addSpan counts a span if it has the queried service and operation.
 func (c *counting) addSpan(service, operation []byte, o *outlined) {
 	if c.query.Service != "" && string(service) != c.query.Service || c.query.Operation != "" && string(operation) != c.query.Operation {
 		return
@@ -206,7 +205,7 @@ func (c *counting) addSpan(service, operation []byte, o *outlined) {
 	c.add(service, operation, o)
 }
 
-// addTrace counts the trace of the row.
+// addTrace counts the current summary.
 func (c *counting) addTrace() {
 	o := outlined{start: c.row.start, duration: uint64(c.row.duration)}
 	if c.row.errors > 0 {

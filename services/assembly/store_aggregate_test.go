@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// told is a span as the reference counts it.
+// refSpan is a span in the reference implementation.
 type told struct {
 	root                     bool
 	service, name, user, err string
@@ -22,7 +22,7 @@ type told struct {
 	from, to                 int
 }
 
-// text gives what a span is grouped by.
+// groupValue returns the span's value for a group key.
 func (s *told) text(key string) string {
 	switch key {
 	case "service", "resource.service.name":
@@ -41,7 +41,7 @@ func (s *told) text(key string) string {
 	return s.err // event.exception.message
 }
 
-// keptTrace is a stored trace as the reference counts it.
+// refTrace is a trace in the reference implementation.
 type keptTrace struct {
 	weight float64
 	spans  []told
@@ -59,7 +59,7 @@ func (k *keptTrace) has(what func(told) bool) bool { return slices.ContainsFunc(
 
 func (k *keptTrace) failed() bool { return k.has(func(s told) bool { return s.err != "" }) }
 
-// text gives what the trace is grouped by.
+// groupValue returns the trace's value for a group key.
 func (k *keptTrace) text(key string) string {
 	from, _ := k.bounds()
 	whole := told{service: k.spans[0].service, name: k.spans[0].name, from: from}
@@ -69,7 +69,7 @@ func (k *keptTrace) text(key string) string {
 	if key == "service" || key == "operation" || key == "status" || key == "time" {
 		return whole.text(key)
 	}
-	for _, s := range k.spans { // the root is the first
+	for _, s := range k.spans { // root first
 		if text := s.text(key); text != "" {
 			return text
 		}
@@ -90,7 +90,7 @@ var anyKept = rapid.Custom(func(t *rapid.T) keptTrace {
 	return k
 })
 
-// store puts a trace into s, in one fragment or two.
+// store commits the trace as one or two fragments.
 func (k *keptTrace) store(t *rapid.T, s Store, number uint64) {
 	var parts [][]byte
 	cut := rapid.IntRange(0, len(k.spans)-1).Draw(t, "cut")
@@ -119,12 +119,12 @@ func (k *keptTrace) store(t *rapid.T, s Store, number uint64) {
 	}
 }
 
-// counted gives the figures of a group as text.
+// formatGroup formats the statistics of a group.
 func counted(values []string, weight, failed float64, kept int, longest time.Duration) string {
 	return fmt.Sprintf("%s: %g %g %d %v", strings.Join(values, ","), weight, failed, kept, longest)
 }
 
-// aggregatesAreExact compares with a count over all that was stored, whatever it is grouped by and filtered for.
+// testAggregation compares random aggregations with the reference implementation.
 func aggregatesAreExact(t *testing.T, s Store, _ func() Store) {
 	defer s.Close()
 	number, all := uint64(1), []keptTrace(nil)
@@ -166,7 +166,7 @@ func aggregatesAreExact(t *testing.T, s Store, _ func() Store) {
 	})
 }
 
-// reference counts the slow way.
+// referenceAggregate aggregates by brute force.
 func reference(all []keptTrace, q *Query, by *Grouping, keys []string) (groups []string) {
 	type group struct {
 		values         []string

@@ -9,13 +9,13 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// brief is a stored row as it lies in Pebble: what it is searched and counted by, without a copy. It is used again.
+// summaryView is a reusable zero-copy view of a stored summary.
 type brief struct {
 	places   []blockstore.Place
 	start    int64 // Unix ns
 	duration int64 // ns
 	errors   uint64
-	// weight is how many traces it stands for.
+	// weight is the adjusted count.
 	weight          float64
 	root, operation []byte
 	services        [][]byte
@@ -24,10 +24,11 @@ type brief struct {
 	tenants         [][]byte
 	outline         []byte
 
-	names []byte // see own
+	names []byte // buffer for detach
 }
 
-// own copies the names of the root, so that they are good when the value is not any more. So are numbers and places.
+// detach copies the root's names. Afterwards they, the numbers and the locations outlive the Pebble
+// value.
 func (b *brief) own() {
 	n := len(b.root)
 	b.names = append(append(b.names[:0], b.root...), b.operation...)
@@ -39,7 +40,7 @@ type briefGroup struct {
 	failed             bool
 }
 
-// read looks at what appendStored wrote for a trace that starts then.
+// parse decodes a value written by appendRecord.
 func (b *brief) read(start int64, value []byte) error {
 	*b = brief{places: b.places[:0], services: b.services[:0], groups: b.groups[:0], tenants: b.tenants[:0], names: b.names, start: start}
 	r := reader{b: value}
@@ -61,7 +62,7 @@ func (b *brief) read(start int64, value []byte) error {
 	return nil
 }
 
-// Fields of TraceSummary and Duration as they are on the wire: the number × 8 + the type.
+// Protobuf tags of TraceSummary and Duration: field number × 8 + wire type.
 const (
 	wireVarint, wireFixed64, wireBytes = 0, 1, 2
 
@@ -70,7 +71,7 @@ const (
 	durationSeconds, durationNanos                 = 1<<3 | wireVarint, 2<<3 | wireVarint
 )
 
-// summary reads some fields of a TraceSummary.
+// parseProto decodes the searchable fields of an assemblyv1.TraceSummary.
 func (b *brief) summary(m []byte) (ok bool) {
 	r := reader{b: m}
 	for len(r.b) > 0 {
@@ -100,7 +101,7 @@ func (b *brief) summary(m []byte) (ok bool) {
 	return !r.bad
 }
 
-// field reads one of a protobuf message.
+// Field reads one protobuf field.
 func (r *reader) field() (tag, number uint64, text []byte) {
 	switch tag = r.uvarint(); tag & 7 {
 	case wireVarint:
@@ -119,7 +120,8 @@ func (r *reader) field() (tag, number uint64, text []byte) {
 	return tag, number, text
 }
 
-// matches tells whether a row fits all of a query but the attributes, and whether the spans must be looked at to be sure.
+// matches reports whether the summary may match q, and whether the spans must be read to confirm
+// it.
 func (b *brief) matches(q *Query) (fits, look bool) {
 	switch start := time.Unix(0, b.start); {
 	case b.duration < int64(q.MinDuration), q.MaxDuration > 0 && b.duration > int64(q.MaxDuration):

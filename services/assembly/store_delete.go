@@ -16,8 +16,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// Delete implements Store. Nobody finds spans without a row; the spans themselves go with their segment. It goes block by block, so
-// that commits come in between.
+// Delete implements tracestore.Store. It removes summaries, which makes the spans unreachable until
+// their segment is deleted. It works block by block so that commits can interleave.
 func (s *diskStore) Delete(ctx context.Context, now time.Time, tenant string) (traces int, err error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -41,7 +41,7 @@ func (s *diskStore) Delete(ctx context.Context, now time.Time, tenant string) (t
 	return traces, nil
 }
 
-// deleteIn deletes what the tenant has of the traces with spans in a block, and tells how many these are.
+// deleteInBlock deletes the tenant's spans from the traces in a block and counts those traces.
 func (s *diskStore) deleteIn(db *pebble.DB, now time.Time, tenant string, at blockstore.Place) (int, error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -51,7 +51,7 @@ func (s *diskStore) deleteIn(db *pebble.DB, now time.Time, tenant string, at blo
 	all := everything()
 	err := s.spans.Look(&all, at, func(h *blockstore.Hit) error {
 		found, err := storedAt(db, h.Start, h.ID)
-		if errors.Is(err, ErrNotFound) { // it starts earlier by now, or is gone
+		if errors.Is(err, ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookUp(db, h.ID)
 		}
 		_, again := seen[h.ID]
@@ -79,7 +79,7 @@ func (s *diskStore) deleteIn(db *pebble.DB, now time.Time, tenant string, at blo
 	return len(seen), err
 }
 
-// without gives what others than the tenant have of a trace, nil for nothing.
+// withoutTenant returns the spans of all other tenants, or nil if there are none.
 func (s *diskStore) without(tenant string, t id.Trace, found *stored) (*Fragment, error) {
 	if len(found.row.Tenants) == 1 {
 		return nil, nil

@@ -11,12 +11,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// tenantsGoAlone deletes tenants of a store while traces of others come, and of which some have spans too.
+// testTenantDeletion interleaves deletions with commits, including traces shared by tenants.
 func tenantsGoAlone(t *testing.T, s Store, again func() Store) {
 	number := uint64(0)
 	rapid.Check(t, func(t *rapid.T) {
 		spans := make(map[uint64]map[string][]string) // by trace and tenant
-		_, err := s.Retain(time.Unix(0, 0), 0)        // all that was there
+		_, err := s.Retain(time.Unix(0, 0), 0)        // empty the store
 		require.NoError(t, err)
 		t.Repeat(map[string]func(*rapid.T){
 			"store": func(t *rapid.T) {
@@ -42,7 +42,7 @@ func tenantsGoAlone(t *testing.T, s Store, again func() Store) {
 				spans[trace][tenant] = append(spans[trace][tenant], name)
 			},
 			"delete": func(t *rapid.T) {
-				tenant := rapid.SampledFrom([]string{"ann", "bob", "eve", "who"}).Draw(t, "tenant")
+				tenant := rapid.SampledFrom([]string{"ann", "bob", "eve", "unknown"}).Draw(t, "tenant")
 				want := 0
 				for _, trace := range spans {
 					if trace[tenant] != nil {

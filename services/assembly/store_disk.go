@@ -18,50 +18,49 @@ import (
 	"github.com/triflow/triflow/pkg/storage/pebblelog"
 )
 
-// errClosed says that the store was used after Close.
+// ErrClosed is returned after Close.
 var errClosed = errors.New("store is closed")
 
 const (
-	// cacheBytes is for blocks of Pebble that were read.
+	// cacheBytes is the size of Pebble's block cache.
 	cacheBytes = 64 << 20
-	// rowBlock is the size of a block of rows: what is counted or searched reads many neighbours.
+	// pebbleBlockBytes is large because searches and aggregations read adjacent summaries.
 	rowBlock = 32 << 10
 )
 
-// diskStore is the embedded body of Store. The spans are in an archive, which is written once and in order; rows and
-// accounts are in Pebble, which store_keys.go draws. A commit syncs the spans first, and then the batch that says how far
-// the archive goes. So after a crash the two agree. Spans that do not fill a block are in Pebble too until they do: then a commit is
-// one sync, and the archive has no small blocks.
+// Store implements tracestore.Store. Spans are in an append-only block store; summaries and the
+// ledger are in Pebble (see keys.go). A commit syncs the spans first and then the Pebble batch that
+// records the end of the block store, so the two agree after a crash. Chunks stay in Pebble until
+// they fill a block, which saves a sync and avoids small blocks.
 type diskStore struct {
-	closing sync.RWMutex // held for reading while the store is in use, so that Close waits
+	closing sync.RWMutex // read-locked by every operation so that Close waits
 	db      *pebble.DB   // nil once closed
 	spans   *blockstore.Archive
 
-	// moving is held by Commit from when a row changes until the archive has the piece that leads to it.
+	// publishMu is held from a summary update until the block store has indexed its chunk.
 	moving sync.RWMutex
 
 	drops drops
 
-	// counting has room for one call of Aggregate.
+	// aggregating is a semaphore that serializes Aggregate.
 	counting chan struct{}
 
-	writing sync.Mutex // guards what follows; held by all that changes rows
+	writing sync.Mutex // serializes writes and guards the fields below
 	totals  Totals
 	swept   sweep
 	pieces  pieces
-	loose   bool // Pebble has pieces that do not fill a block
+	loose   bool // Pebble holds chunks of a partial block
 }
 
-// diskOptions say how the store is laid out.
+// Options configures a Store. Zero sizes select the block store's defaults.
 type diskOptions struct {
-	// SegmentBytes is how much goes at once to make room, BlockBytes how much is compressed together; 0: what the archive takes for
-	// good.
+	// SegmentBytes is the unit of retention, and BlockBytes the unit of compression.
 	SegmentBytes uint64
 	BlockBytes   int
 	Log          *slog.Logger
 }
 
-// openDisk opens or makes the store in dir of fs.
+// Open opens or creates a store in dir.
 func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 	cache := pebble.NewCache(cacheBytes)
 	defer cache.Unref()
@@ -84,7 +83,7 @@ func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 	if err == nil {
 		s.spans, err = blockstore.Open(blockstore.Options{
 			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans cannot be read", "error", d) },
+			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans are corrupt", "error", d) },
 		}, end, loose)
 	}
 	if err != nil {
@@ -108,7 +107,7 @@ func (s *diskStore) Close() error {
 	return nil
 }
 
-// use gives the engine until done is called.
+// acquire keeps the database open until done is called.
 func (s *diskStore) use() (db *pebble.DB, done func(), err error) {
 	s.closing.RLock()
 	if s.db == nil {
@@ -130,7 +129,7 @@ func (s *diskStore) Commit(c *Commit) error {
 	return s.commit(db, c)
 }
 
-// commit does it under writing.
+// commit requires writeMu.
 func (s *diskStore) commit(db *pebble.DB, c *Commit) error {
 	w := writer{batch: db.NewBatch()}
 	defer w.batch.Close()
@@ -140,7 +139,7 @@ func (s *diskStore) commit(db *pebble.DB, c *Commit) error {
 	}
 	for i := range c.Remarks {
 		if err := s.putRemark(db, &w, &c.Remarks[i]); err != nil {
-			return fmt.Errorf("remark on trace %s: %w", c.Remarks[i].Trace, err)
+			return fmt.Errorf("annotate trace %s: %w", c.Remarks[i].Trace, err)
 		}
 	}
 	dropped := s.drops.put(&w, c.Time, c.Dropped)
@@ -170,9 +169,9 @@ func (s *diskStore) commit(db *pebble.DB, c *Commit) error {
 	return nil
 }
 
-// putFragments writes the spans of a commit to disk, and the rows that lead to them to w.
+// putFragments writes spans to the block store and their summaries to w.
 func (s *diskStore) putFragments(db *pebble.DB, w *writer, c *Commit) (*blockstore.Draft, error) {
-	// By start, so that a search has to read few blocks, and so that Pebble gets its keys in order.
+	// Sorting by start lets searches read fewer blocks and gives Pebble ordered keys.
 	fragments := slices.Clone(c.Fragments)
 	slices.SortFunc(fragments, func(a, b Fragment) int { return cmp.Compare(b.start(), a.start()) })
 	before := make([]*stored, len(fragments))
@@ -221,7 +220,7 @@ func (s *diskStore) putFragments(db *pebble.DB, w *writer, c *Commit) (*blocksto
 	return draft, nil
 }
 
-// putRemark notes a remark in the row of its trace, if that is still there.
+// putAnnotation updates the summary of a trace if it still exists.
 func (s *diskStore) putRemark(db *pebble.DB, w *writer, r *Remark) error {
 	found, err := s.lookUp(db, r.Trace)
 	if errors.Is(err, ErrNotFound) {
@@ -236,10 +235,10 @@ func (s *diskStore) putRemark(db *pebble.DB, w *writer, r *Remark) error {
 	return err
 }
 
-// start of the trace in Unix ns.
+// Start returns the start of the trace in Unix nanoseconds.
 func (f *Fragment) start() int64 { return f.Row.start().UnixNano() }
 
-// readTotals fills totals, and tells where the archive ends.
+// readTotals loads the totals and returns the committed end of the block store.
 func (s *diskStore) readTotals() (end blockstore.End, err error) {
 	s.totals.Dropped = make(map[string]uint64)
 	err = get(s.db, []byte{prefixTotals}, func(v []byte) error {
@@ -268,11 +267,11 @@ func appendTotals(dst []byte, t Totals, end blockstore.End) []byte {
 	return dst
 }
 
-// writer fills a batch and remembers the first error.
+// batchWriter wraps a Pebble batch and keeps the first error.
 type writer struct {
 	batch *pebble.Batch
 	err   error
-	value []byte // of a row, for use again
+	value []byte // reused buffer
 }
 
 func (w *writer) set(key, value []byte) {
@@ -281,7 +280,7 @@ func (w *writer) set(key, value []byte) {
 	}
 }
 
-// merge appends value to what is there.
+// merge appends to the existing value.
 func (w *writer) merge(key, value []byte) {
 	if w.err == nil {
 		w.err = w.batch.Merge(key, value, nil)

@@ -14,28 +14,28 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// drops remember, by their digests, the traces that were dropped in this hour and in the one before. A key for each trace
-// cost more than all else that is done about it. So a commit has one key for all of its drops, and when there are many such
-// keys, their digests go to buckets, to which Pebble appends when it merges.
+// dropSet holds hashes of the traces dropped in the current and previous hour. A key per trace
+// would dominate the cost of a drop, so each commit writes a single key. These rounds are
+// periodically moved into buckets with Pebble's append merge.
 type drops struct {
-	mu     sync.RWMutex // guards what follows; only who commits writes
-	rounds []dropRound  // that are in no bucket yet
+	mu     sync.RWMutex // guards all fields; only commits write them
+	rounds []dropRound  // not yet moved into buckets
 	next   uint64       // number of the next round
-	hour   uint64       // what was dropped in the hours before it has been forgotten
+	hour   uint64       // earlier hours have been deleted
 }
 
-// dropRound is what a commit dropped.
+// dropRound holds the drops of one commit.
 type dropRound struct {
 	hour    uint64
 	digests []uint64 // sorted
 }
 
 const (
-	// bucketBits are how many bits of a digest are its bucket. With 10 million drops a look-up takes 80 µs, nearly all of it in the levels
-	// of Pebble; with 16 bits it takes as long, and writing a quarter more.
+	// bucketBits is the digest prefix that selects a bucket. With 10 million drops, a lookup takes
+	// 80 µs, mostly in Pebble. 16 bits is no faster and makes writes 25% slower.
 	bucketBits  = 12
 	digestBytes = 8
-	// maxRounds is how many rounds a look-up may have to go through, maxDigests how many digests they may have.
+	// maxRounds and maxDigests bound the rounds held in memory.
 	maxRounds, maxDigests = 256, 1 << 18
 )
 
@@ -43,7 +43,7 @@ func digestOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
 
 func bucketOf(digest uint64) uint64 { return digest >> (64 - bucketBits) }
 
-// put writes what a commit drops to w. The function that it gives is to be called when that is durable.
+// put adds drops to w and returns a function to call once w is durable.
 func (d *drops) put(w *writer, now time.Time, traces []id.Trace) (done func()) {
 	rounds, next, hour := d.rounds, d.next, d.hour
 	this := dropRound{hour: hourOf(now)}
@@ -72,7 +72,7 @@ func (d *drops) put(w *writer, now time.Time, traces []id.Trace) (done func()) {
 	}
 }
 
-// crowded tells that it is time to fill buckets.
+// needsCompaction reports whether the rounds have reached a limit.
 func crowded(rounds []dropRound) bool {
 	digests := 0
 	for _, r := range rounds {
@@ -81,7 +81,7 @@ func crowded(rounds []dropRound) bool {
 	return len(rounds) >= maxRounds || digests >= maxDigests
 }
 
-// fillBuckets moves what is in rounds to buckets.
+// compactRounds moves the digests of rounds into buckets.
 func fillBuckets(w *writer, rounds []dropRound) {
 	hours := map[uint64][]uint64{}
 	for _, r := range rounds {
@@ -102,7 +102,7 @@ func fillBuckets(w *writer, rounds []dropRound) {
 	w.deleteRange([]byte{prefixDropRound}, []byte{prefixDropRound + 1})
 }
 
-// has tells whether a trace is in a round since an hour.
+// has reports whether a round of the given hour or later contains digest.
 func (d *drops) has(digest, since uint64) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -114,11 +114,11 @@ func (d *drops) has(digest, since uint64) bool {
 	return false
 }
 
-// read finds the rounds that are in no bucket.
+// load reads the uncompacted rounds.
 func (d *drops) read(db *pebble.DB) error {
 	return each(db, []byte{prefixDropRound}, func(key, value []byte) error {
 		if len(key) != 1+8+8 || len(value)%digestBytes != 0 {
-			return damaged(true, "round of drops")
+			return damaged(true, "drop round")
 		}
 		r := dropRound{hour: binary.BigEndian.Uint64(key[1:])}
 		for ; len(value) > 0; value = value[digestBytes:] {
@@ -136,7 +136,8 @@ func appendDigests(dst []byte, digests []uint64) []byte {
 	return dst
 }
 
-// Dropped implements Store. That another trace has the same digest happens once in 10⁹ look-ups with as many drops.
+// Dropped implements tracestore.Store. Hash collisions affect about one in 10⁹ lookups at 10⁹
+// drops.
 func (s *diskStore) Dropped(t id.Trace, now time.Time) (found bool, err error) {
 	db, done, err := s.use()
 	if err != nil {

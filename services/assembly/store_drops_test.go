@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// knowsDrops tells whether a store knows exactly the traces from 1 to n as dropped.
+// requireDropped checks that exactly traces 1 to n are recorded as dropped.
 func knowsDrops(t *testing.T, s Store, n int, now time.Time) {
 	t.Helper()
 	for i := 1; i <= n+100; i++ {
@@ -20,7 +20,7 @@ func knowsDrops(t *testing.T, s Store, n int, now time.Time) {
 	}
 }
 
-func TestTheDropsOfManyCommitsAreKnownForAnHourAndThenForgotten(t *testing.T) {
+func TestDropsAreCompactedAndExpire(t *testing.T) {
 	disk := vfs.NewMem()
 	open := func() *diskStore {
 		s, err := openDisk(disk, "traces", diskOptions{})
@@ -28,7 +28,7 @@ func TestTheDropsOfManyCommitsAreKnownForAnHourAndThenForgotten(t *testing.T) {
 		return s
 	}
 	s, n := open(), 0
-	for i := range 3*maxRounds + 5 { // so that buckets have been filled several times, and some rounds are in none
+	for i := range 3*maxRounds + 5 { // several compactions, plus uncompacted rounds
 		c := Commit{Time: t0()}
 		for range i % 5 {
 			n++
@@ -54,7 +54,7 @@ func TestTheDropsOfManyCommitsAreKnownForAnHourAndThenForgotten(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// BenchmarkDropped looks up traces among as many drops as an hour has at 2,800 a second.
+// BenchmarkDropped measures lookups among one hour of drops at 2,800 per second.
 func BenchmarkDropped(b *testing.B) {
 	s, err := openDisk(vfs.NewMem(), "traces", diskOptions{})
 	require.NoError(b, err)

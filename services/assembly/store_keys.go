@@ -8,19 +8,19 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// Keys in Pebble. Numbers are big-endian, so that keys sort by them; ^start sorts the newest first.
+// Pebble key layout. Numbers are big-endian, and ^start sorts the newest trace first.
 //
-//	"r" ^start trace                    → places of the trace's pieces in the archive, row
-//	"x" hour number                     → digests of the traces that a commit dropped in that hour, sorted
-//	"y" hour bucket                     → the same of many commits, in no order
-//	"p" trace                           → the proposal of a provisional decision
-//	"a" sender                          → position, spans
-//	"m" sender 0 position trace         → spans
-//	"c" slot                            → fault of control flow: number of its last report, ControlFault
-//	"b" index                           → piece of the archive that does not fill a block yet
-//	"l"                                 → totals, where the archive ends
+//	"r" ^start trace             → chunk locations, summary
+//	"x" hour number              → sorted digests of the traces dropped by one commit
+//	"y" hour bucket              → unsorted digests from many commits
+//	"p" trace                    → provisional proposal
+//	"a" sender                   → position, spans
+//	"m" sender 0 position trace  → spans
+//	"c" slot                     → last report number, ControlFault
+//	"b" index                    → unflushed chunk
+//	"l"                          → totals, end of the block store
 //
-// An id leads to its newest piece in the archive, whose start is that of the row.
+// The block store maps a trace ID to its newest chunk, whose start completes the summary key.
 const (
 	prefixRow         = 'r'
 	prefixDropRound   = 'x'
@@ -68,7 +68,7 @@ func markerPrefix(sender string, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(key, position)
 }
 
-// parseMarkerKey reads a marker's key from its end, where the lengths are known.
+// parseMarkerKey parses from the end, where the fields have fixed lengths.
 func parseMarkerKey(key []byte) (Marker, bool) {
 	var m Marker
 	n := len(key) - 16 - 8 - 1
@@ -81,7 +81,7 @@ func parseMarkerKey(key []byte) (Marker, bool) {
 	return m, true
 }
 
-// after is the first key behind every key that begins with prefix.
+// prefixEnd returns the smallest key greater than all keys with the prefix.
 func after(prefix []byte) []byte {
 	end := append([]byte{}, prefix...)
 	for i := len(end) - 1; i >= 0; i-- {
@@ -92,10 +92,10 @@ func after(prefix []byte) []byte {
 	return nil
 }
 
-// stored is what Pebble has of a trace.
+// traceRecord is the Pebble value of a trace.
 type stored struct {
 	row *Row
-	// places of its pieces, in the order in which they came.
+	// locations lists the chunks in commit order.
 	places []blockstore.Place
 }
 
@@ -108,7 +108,7 @@ func appendStored(dst []byte, s *stored) ([]byte, error) {
 	return appendRow(dst, s.row)
 }
 
-// parseStored reads what appendStored writes; it keeps nothing of b.
+// parseRecord is the inverse of appendRecord. The result does not alias b.
 func parseStored(b []byte) (*stored, error) {
 	r, s := reader{b: b}, new(stored)
 	s.places = r.places(nil)

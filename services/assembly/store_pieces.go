@@ -11,21 +11,21 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// pieces makes what the archive stores of fragments, in memory that is used again.
+// chunkBuilder converts fragments to block store chunks, reusing its buffers.
 type pieces struct {
 	all   []blockstore.Piece
 	bytes []byte
 	terms []uint64
 	view  otlp.Traces
 	text  []byte
-	// resources gives the terms of those met before, by their bytes: many traces come from few.
+	// resources caches the index terms of encoded resources, which many traces share.
 	resources map[string][]uint64
 }
 
-// mostResources is how many a pieces remembers, and largestResource of how many bytes at most.
+// Limits of the resource cache, which is cleared when full.
 const mostResources, largestResource = 1000, 4 << 10
 
-// reset forgets all pieces, and gives back the memory of many.
+// reset discards all chunks and frees oversized buffers.
 func (p *pieces) reset() {
 	clear(p.all)
 	p.all, p.bytes, p.terms = p.all[:0], p.bytes[:0], p.terms[:0]
@@ -34,7 +34,7 @@ func (p *pieces) reset() {
 	}
 }
 
-// add appends the piece of a fragment. It is found by what is in the whole trace: earlier has the spans stored before.
+// add appends the chunk of f. Its index terms also cover the earlier spans of the trace.
 func (p *pieces) add(f *Fragment, earlier []Spans) error {
 	from, terms := len(p.bytes), len(p.terms)
 	p.bytes = appendSpans(p.bytes, &f.Spans, standingOf(f, earlier))
@@ -61,19 +61,20 @@ func (p *pieces) add(f *Fragment, earlier []Spans) error {
 	return nil
 }
 
-// spansVersion is the first byte of a piece:
+// chunkVersion is the first byte of a chunk:
 //
-//	version, standing, number of arrivals, arrivals × (spans, time, tenant), spans as an OTLP request
+//	version, kind, arrival count, arrivals × (spans, time, tenant), OTLP request
 const spansVersion = 3
 
-// standing tells how a piece stands to the earlier ones of its trace.
+// ChunkKind is the relation of a chunk to the earlier chunks of its trace.
 type standing uint8
 
 const (
-	// startsAnew: it has all spans of the trace.
+	// ChunkComplete contains all spans of the trace.
 	startsAnew standing = iota
+	// ChunkAppend adds spans.
 	goesOn
-	// renewsSome: it goes on, and some of its spans take the place of earlier copies.
+	// ChunkReplace adds spans, some of which supersede earlier copies.
 	renewsSome
 )
 
@@ -87,6 +88,7 @@ func standingOf(f *Fragment, earlier []Spans) standing {
 	return startsAnew
 }
 
+// AppendChunk encodes spans for storage or for a peer.
 func appendSpans(dst []byte, spans *Spans, to standing) []byte {
 	dst = binary.AppendUvarint(append(dst, spansVersion, byte(to)), uint64(len(spans.Arrivals)))
 	for _, a := range spans.Arrivals {
@@ -95,7 +97,7 @@ func appendSpans(dst []byte, spans *Spans, to standing) []byte {
 	return append(dst, spans.Request...)
 }
 
-// parseSpans reads what appendSpans writes. The request is part of b.
+// ParseChunk is the inverse of AppendChunk. The returned request aliases b.
 func parseSpans(b []byte) (spans Spans, to standing, err error) {
 	if len(b) == 0 || b[0] != spansVersion {
 		return Spans{}, 0, errors.New("stored spans have an unknown version")
@@ -108,18 +110,18 @@ func parseSpans(b []byte) (spans Spans, to standing, err error) {
 		spans.Arrivals = append(spans.Arrivals, a)
 	}
 	if r.bad {
-		return Spans{}, 0, errors.New("arrivals of stored spans are damaged")
+		return Spans{}, 0, errors.New("stored spans have a corrupt header")
 	}
 	spans.Request = r.b
 	return spans, to, nil
 }
 
-// isWhole tells that a piece has all spans of its trace up to then.
+// IsCompleteChunk reports whether an encoded chunk is of kind ChunkComplete.
 func isWhole(b []byte) bool {
 	return len(b) > 1 && b[0] == spansVersion && standing(b[1]) == startsAnew
 }
 
-// readLoose gives the pieces that do not fill a block.
+// readUnflushed returns the chunks of the partial block.
 func (s *diskStore) readLoose() (all []blockstore.Piece, err error) {
 	err = each(s.db, []byte{prefixLoose}, func(_, value []byte) error {
 		p, err := blockstore.ParsePiece(value)
@@ -129,12 +131,12 @@ func (s *diskStore) readLoose() (all []blockstore.Piece, err error) {
 	return all, err
 }
 
-// What a term says of a trace.
+// Kinds of index terms.
 const (
 	termService uint64 = iota + 1
 	termOperation
 	termBoth
-	termFailed // in a service; in any if that is empty
+	termFailed // by service; the empty service means any
 	termAttribute
 	termTenant
 )
@@ -149,7 +151,7 @@ func (p *pieces) groups(groups []Group) {
 	}
 }
 
-// attributes adds those of the spans of a request, of their resources and events.
+// attributes indexes span, resource and event attributes.
 func (p *pieces) attributes(spans *Spans) error {
 	p.view.Spans = slices.Grow(p.view.Spans[:0], spans.count())
 	if err := p.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
@@ -175,7 +177,7 @@ func (p *pieces) attributes(spans *Spans) error {
 	return nil
 }
 
-// resource adds the attributes of one.
+// resource indexes the attributes of resource i.
 func (p *pieces) resource(i int32) {
 	bytes := p.view.BytesOf(p.view.Resources[i].Self)
 	if known, ok := p.resources[string(bytes)]; ok {
@@ -204,7 +206,7 @@ func (p *pieces) attribute(key []byte, v otlp.Value) {
 	p.terms = append(p.terms, blockstore.Term(termAttribute, key, text))
 }
 
-// terms that a trace has if it matches.
+// queryTerms returns the index terms that a matching trace must have.
 func (q *Query) terms() []uint64 {
 	service, operation := []byte(q.Service), []byte(q.Operation)
 	var all []uint64

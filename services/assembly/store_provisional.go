@@ -19,7 +19,7 @@ func (s *diskStore) Provisional(limit int) ([]Provisional, error) {
 	}
 	defer done()
 	var all []Provisional
-	enough := errors.New("enough")
+	enough := errors.New("stop iteration")
 	err = each(db, []byte{prefixProvisional}, func(key, value []byte) error {
 		all = append(all, Provisional{Trace: id.Trace(key[1:]), Proposal: append([]byte(nil), value...)})
 		if len(all) == limit {
@@ -33,7 +33,7 @@ func (s *diskStore) Provisional(limit int) ([]Provisional, error) {
 	return all, nil
 }
 
-// Agree implements Store.
+// MarkReconciled implements Store.
 func (s *diskStore) Agree(now time.Time, traces []id.Trace, amended []Fragment) error {
 	if len(traces) == 0 {
 		return nil
@@ -45,11 +45,11 @@ func (s *diskStore) Agree(now time.Time, traces []id.Trace, amended []Fragment) 
 	defer done()
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	amended = slices.DeleteFunc(amended, func(f Fragment) bool { // what was deleted since it was read stays deleted
+	amended = slices.DeleteFunc(amended, func(f Fragment) bool { // do not restore deleted traces
 		_, ok := s.spans.Find(f.Trace)
 		return !ok
 	})
-	if len(amended) > 0 { // after a crash behind this they are amended again
+	if len(amended) > 0 { // a crash after this commit only repeats the amendment
 		if err := s.commit(db, &Commit{Time: now, Fragments: amended, Totals: s.totals}); err != nil {
 			return err
 		}
@@ -63,12 +63,12 @@ func (s *diskStore) Agree(now time.Time, traces []id.Trace, amended []Fragment) 
 		}
 	}
 	if err := w.commit(pebble.Sync); err != nil {
-		return fmt.Errorf("note agreement on %d traces: %w", len(traces), err)
+		return fmt.Errorf("mark %d traces reconciled: %w", len(traces), err)
 	}
 	return nil
 }
 
-// agree takes the mark off the row of a trace, if it was kept and is still there.
+// clearProvisional clears the flag in the summary of a trace, if it is stored.
 func (s *diskStore) agree(db *pebble.DB, w *writer, t id.Trace) error {
 	found, err := s.lookUp(db, t)
 	if errors.Is(err, ErrNotFound) {

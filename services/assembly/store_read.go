@@ -24,7 +24,7 @@ func (s *diskStore) Recover() (Recovered, error) {
 	err = each(db, []byte{prefixAccount}, func(key, value []byte) error {
 		r := reader{b: value}
 		rec.Senders = append(rec.Senders, Account{Sender: string(key[1:]), Position: r.uvarint(), Spans: r.uvarint()})
-		return damaged(r.bad, "account")
+		return damaged(r.bad, "sender offset")
 	})
 	if err != nil {
 		return rec, err
@@ -51,12 +51,12 @@ func (s *diskStore) Recover() (Recovered, error) {
 
 func damaged(bad bool, what string) error {
 	if bad {
-		return fmt.Errorf("recover: a %s is damaged", what)
+		return fmt.Errorf("recover: corrupt %s", what)
 	}
 	return nil
 }
 
-// Row implements Store.
+// Summary implements Store.
 func (s *diskStore) Row(t id.Trace) (*Row, error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *diskStore) Trace(t id.Trace) (*Row, []Spans, error) {
 	return found.row, spans, err
 }
 
-// find gives what is stored of a trace, also while Commit moves its row. The error is ErrNotFound without one.
+// find returns the record of a trace, retrying if a concurrent commit is changing its key.
 func (s *diskStore) find(db *pebble.DB, t id.Trace) (*stored, error) {
 	found, err := s.lookUp(db, t)
 	if !errors.Is(err, ErrNotFound) {
@@ -102,7 +102,7 @@ func (s *diskStore) find(db *pebble.DB, t id.Trace) (*stored, error) {
 	return s.lookUp(db, t)
 }
 
-// lookUp gives what is stored of a trace while no row moves.
+// lookup returns the record of a trace. It can miss one whose key is being changed.
 func (s *diskStore) lookUp(r pebble.Reader, t id.Trace) (*stored, error) {
 	newest, ok := s.spans.Find(t)
 	if !ok {
@@ -111,19 +111,20 @@ func (s *diskStore) lookUp(r pebble.Reader, t id.Trace) (*stored, error) {
 	return storedAt(r, newest.Start, t)
 }
 
-// storedAt reads the row of a trace that starts then.
+// readRecord reads the record of a trace with a known start.
 func storedAt(r pebble.Reader, start int64, t id.Trace) (found *stored, err error) {
 	err = get(r, rowKey(start, t), func(v []byte) error {
 		found, err = parseStored(v)
 		return err
 	})
 	if err != nil && !errors.Is(err, ErrNotFound) {
-		err = fmt.Errorf("read row of trace %s: %w", t, err)
+		err = fmt.Errorf("read summary of trace %s: %w", t, err)
 	}
 	return found, err
 }
 
-// read gives the spans of a trace at some places, each once. What is damaged or just being deleted is left out; the archive reports it.
+// readChunks returns the deduplicated spans at the given locations. It skips chunks that are
+// corrupt or being deleted, which the block store reports.
 func (s *diskStore) read(places []blockstore.Place) (all []Spans, damaged bool, err error) {
 	renewed := false
 	for _, p := range places {
@@ -147,10 +148,10 @@ func (s *diskStore) read(places []blockstore.Place) (all []Spans, damaged bool, 
 	return all, damaged, err
 }
 
-// checkedPieces is how many pieces of a trace a search looks at. Who reads the trace looks at all.
+// maxCheckedChunks bounds the chunks per trace that a search verifies.
 const checkedPieces = 16
 
-// check notes in rows which traces have spans that cannot be read. Neighbours share blocks, so that few are read.
+// flagCorrupt marks the summaries of traces with unreadable chunks. Each block is checked once.
 func (s *diskStore) check(found []*stored) {
 	sound := make(map[blockstore.Place]bool)
 	for _, f := range found {
@@ -168,7 +169,7 @@ func (s *diskStore) check(found []*stored) {
 	}
 }
 
-// each visits every key with a prefix.
+// scanPrefix visits every key with the prefix.
 func each(db *pebble.DB, prefix []byte, visit func(key, value []byte) error) (err error) {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
 	if err != nil {
@@ -187,7 +188,7 @@ func each(db *pebble.DB, prefix []byte, visit func(key, value []byte) error) (er
 	return it.Error()
 }
 
-// get reads a value while it is there. The error is ErrNotFound without one.
+// get calls read with the value of key, which read must not retain, or returns ErrNotFound.
 func get(r pebble.Reader, key []byte, read func([]byte) error) error {
 	v, closer, err := r.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {

@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// A call of Retain deletes at most retainRows for their age, or looks at about retainPieces, which cost much more: nothing settles
-	// meanwhile.
+	// Retain blocks flushing, so each call expires or scans a limited number of items.
 	retainRows, retainPieces = 10_000, 3000
-	// ahead is how much later than it was stored a trace may start until its clock is taken to be wrong.
+	// maxClockAhead is how far a trace may start after its write time before its clock is
+	// distrusted.
 	ahead = time.Hour
 )
 
-// errMore says that Retain should be called again soon: it did what it told, and reached its limit.
-var errMore = errors.New("more is to go")
+// ErrMoreWork reports that Retain stopped at its limit and should be called again soon.
+var errMore = errors.New("retention has more traces to delete")
 
-// sweep is how far the rows that lead into a segment have been deleted.
+// sweep tracks the progress of deleting the summaries that refer to a segment.
 type sweep struct {
 	segment uint64
 	blocks  int
 }
 
-// Retain implements Store. The rows of old traces go at once, their spans when nothing in the segment is wanted any more.
-// For room whole segments go, with all that leads to them. The error is errMore if the limit came before the end.
+// Retain implements tracestore.Store. Expired summaries are deleted at once, and spans when their
+// entire segment has expired. The size limit deletes segments with all summaries that refer to
+// them.
 func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -52,7 +53,7 @@ func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
 		if s.swept.segment != oldest.Number {
 			s.swept = sweep{segment: oldest.Number}
 		}
-		last := s.swept.blocks >= oldest.Blocks // beyond if the segment could not be removed
+		last := s.swept.blocks >= oldest.Blocks // greater after a failed removal
 		var pieces, rows int
 		pieces, rows, err = s.unlist(db, s.swept, last)
 		looked, n = looked+pieces, n+rows
@@ -63,7 +64,7 @@ func (s *diskStore) Retain(before time.Time, maxBytes int64) (int, error) {
 	return n, fmt.Errorf("retain: %w", err)
 }
 
-// expire deletes the rows of traces that started before a time, from the oldest on.
+// expire deletes the summaries of traces that started before the given time, oldest first.
 func (s *diskStore) expire(db *pebble.DB, before int64) (n int, err error) {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: rowKey(before-1, id.Trace{}), UpperBound: []byte{prefixRow + 1}})
 	if err != nil {
@@ -80,20 +81,21 @@ func (s *diskStore) expire(db *pebble.DB, before int64) (n int, err error) {
 	if n == 0 {
 		return 0, it.Error()
 	}
-	// As a range, since every later call has to step over what was deleted one by one.
+	// Use a range deletion, because later calls would have to skip individual tombstones.
 	w.deleteRange(newest, []byte{prefixRow + 1})
 	return n, errors.Join(it.Error(), w.commit(pebble.Sync))
 }
 
-// unlist deletes the rows of all traces that have spans in a block, and tells how many pieces it looked at and how many rows went. With
-// the last block go the pieces that do not fill one; then all is synced, as no row may come back that leads to what is gone.
+// sweepBlock deletes the summaries of the traces in a block and returns the chunks scanned and
+// summaries deleted. For the last block it also deletes unflushed chunks and syncs, so that a crash
+// cannot restore a summary whose segment is gone.
 func (s *diskStore) unlist(db *pebble.DB, at sweep, last bool) (looked, rows int, err error) {
 	w := writer{batch: db.NewBatch()}
 	defer w.batch.Close()
 	pieces := s.spans.Pieces(at.segment, at.blocks)
 	for _, f := range pieces {
 		found, err := storedAt(db, f.Start, f.ID)
-		if errors.Is(err, ErrNotFound) { // it starts earlier by now, or is gone
+		if errors.Is(err, ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookUp(db, f.ID)
 		}
 		if errors.Is(err, ErrNotFound) || err == nil && found.places[0].Segment > at.segment {

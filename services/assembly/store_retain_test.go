@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hoard has n traces in the store, in blocks of the usual size.
+// fillStore restarts the harness with default block sizes and stores n traces.
 func hoard(b *bench, n uint64) *diskStore {
 	b.close()
 	b.disk, b.segment, b.block = vfs.NewMem(), 0, 0
@@ -29,8 +29,8 @@ func hoard(b *bench, n uint64) *diskStore {
 	return b.store.(*diskStore)
 }
 
-func TestRoomIsMadeAsFastAsTracesAreKept(t *testing.T) {
-	for name, after := range map[string]time.Duration{"for room": 0, "for age": 24 * time.Hour} {
+func TestRetentionKeepsUpWithWrites(t *testing.T) {
+	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
 			defer b.close()
@@ -46,7 +46,7 @@ func TestRoomIsMadeAsFastAsTracesAreKept(t *testing.T) {
 	}
 }
 
-func TestACallOfRetainIsShortAlsoIfAllRowsHaveGone(t *testing.T) {
+func TestRetainBoundsWorkPerCall(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	const traces = 20_000
@@ -63,10 +63,10 @@ func TestACallOfRetainIsShortAlsoIfAllRowsHaveGone(t *testing.T) {
 	}
 	require.Equal(t, traces, gone)
 	require.Zero(t, s.spans.Size())
-	require.Greater(t, sweeps, 1, "calls that only looked at pieces")
+	require.Greater(t, sweeps, 1, "calls that only scanned chunks")
 }
 
-// keepingFS removes no stored spans while it is stuck.
+// stuckFS fails to remove segments while stuck is set.
 type keepingFS struct {
 	vfs.FS
 	stuck bool
@@ -79,7 +79,7 @@ func (k *keepingFS) Remove(name string) error {
 	return k.FS.Remove(name)
 }
 
-func TestASegmentThatCouldNotBeRemovedGoesWithTheNextCall(t *testing.T) {
+func TestRetainRetriesFailedRemoval(t *testing.T) {
 	disk := &keepingFS{FS: vfs.NewMem(), stuck: true}
 	s, err := openDisk(disk, "traces", diskOptions{Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)

@@ -13,15 +13,15 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// errRow says that the bytes of a row are not what appendRow writes.
-var errRow = errors.New("row is damaged")
+// ErrCorruptSummary is returned for an invalid summary encoding.
+var errRow = errors.New("corrupt trace summary")
 
-// rowVersion is the first byte of a row on disk:
+// SummaryVersion is the first byte of an encoded summary:
 //
-//	version, length of the summary, summary, groups × (service, operation, failed), more, tenants, outline
+//	version, protobuf summary, groups × (service, operation, failed), more, tenants, outline
 const rowVersion = 2
 
-// appendRow writes a row.
+// AppendSummary encodes a summary for storage or for a peer.
 func appendRow(dst []byte, r *Row) ([]byte, error) {
 	summary, err := proto.Marshal(r.Summary)
 	if err != nil {
@@ -40,7 +40,7 @@ func appendRow(dst []byte, r *Row) ([]byte, error) {
 	return appendText(dst, r.Outline), nil
 }
 
-// parseRow reads a row; it keeps nothing of b.
+// ParseSummary is the inverse of AppendSummary. The result does not alias b.
 func parseRow(b []byte) (*Row, error) {
 	if len(b) == 0 || b[0] != rowVersion {
 		return nil, errRow
@@ -68,13 +68,15 @@ func parseRow(b []byte) (*Row, error) {
 	return row, nil
 }
 
-// start of the trace.
+// Start returns the start time of the trace.
 func (r *Row) start() time.Time { return r.Summary.GetStartTime().AsTime() }
 
+// AppendBytes appends b with a length prefix.
 func appendText(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
+// AppendBool appends one byte.
 func appendFlag(dst []byte, f bool) []byte {
 	if f {
 		return append(dst, 1)
@@ -82,14 +84,15 @@ func appendFlag(dst []byte, f bool) []byte {
 	return append(dst, 0)
 }
 
-// reader reads what the append functions write. After the first fault everything it gives is zero, and bad is set.
+// Reader consumes Buf. After the first error, Failed is set and all reads return zero values.
 type reader struct {
 	b   []byte
 	bad bool
 }
 
+// Uvarint reads an unsigned varint.
 func (r *reader) uvarint() uint64 {
-	if len(r.b) > 0 && r.b[0] < 0x80 { // most are small
+	if len(r.b) > 0 && r.b[0] < 0x80 { // fast path
 		v := r.b[0]
 		r.b = r.b[1:]
 		return uint64(v)
@@ -107,6 +110,7 @@ func (r *reader) longUvarint() uint64 {
 	return v
 }
 
+// Varint reads a signed varint.
 func (r *reader) varint() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
@@ -117,6 +121,7 @@ func (r *reader) varint() int64 {
 	return v
 }
 
+// Bytes reads length-prefixed bytes. The result aliases Buf.
 func (r *reader) text() []byte {
 	n := r.uvarint()
 	if n > uint64(len(r.b)) {
@@ -128,8 +133,10 @@ func (r *reader) text() []byte {
 	return t
 }
 
+// Bool reads a value written by AppendBool.
 func (r *reader) flag() bool { return r.flags() != 0 }
 
+// Byte reads one byte.
 func (r *reader) flags() uint8 {
 	if len(r.b) == 0 {
 		r.bad = true
@@ -140,7 +147,7 @@ func (r *reader) flags() uint8 {
 	return f
 }
 
-// places appends those of the pieces of a trace.
+// readLocations decodes chunk locations and appends them.
 func (r *reader) places(to []blockstore.Place) []blockstore.Place {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
 		to = append(to, blockstore.Place{Segment: r.uvarint(), Offset: r.uvarint(), Index: uint32(r.uvarint())})

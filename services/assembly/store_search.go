@@ -12,10 +12,10 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
-// searchEffort is how many traces, and blocks of them, a search looks at in one call.
+// maxSearchScan bounds the traces and blocks that one Search call examines.
 const searchEffort = 50_000
 
-// Search implements Store. It looks at the traces of the blocks that may have what is asked for, from the newest.
+// Search implements tracestore.Store. It scans candidate blocks, newest first.
 func (s *diskStore) Search(q Query) (page Page, err error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -49,14 +49,14 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 	return page, nil
 }
 
-// everything is a query without bounds.
+// unboundedQuery matches all chunks.
 func everything() blockstore.Query {
 	q := blockstore.All()
 	q.Effort = searchEffort
 	return q
 }
 
-// within gives what the archive has to look for.
+// blockQuery translates q for the block store.
 func (q *Query) within() (blockstore.Query, error) {
 	in := everything()
 	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), q.terms(), q.Limit
@@ -74,14 +74,14 @@ func (q *Query) within() (blockstore.Query, error) {
 	return in, err
 }
 
-// looking is a search that goes on.
+// searcher is the state of one search.
 type looking struct {
 	store *diskStore
 	rows  pebble.Reader
 	query *Query
-	// literals are the forms of each attribute's value, of which one is in the bytes of a trace that has it.
+	// literals holds the possible encodings of each attribute value. A match contains one of each.
 	literals [][][]byte
-	// Used again. row is that of the latest piece that was looked at.
+	// Reused for each chunk.
 	row  brief
 	view otlp.Traces
 }
@@ -96,7 +96,8 @@ func newLooking(s *diskStore, rows pebble.Reader, q *Query) looking {
 	return l
 }
 
-// lacks tells that a piece has all of a trace, and not all attributes. That takes a twentieth of what it takes to look at row and spans.
+// lacksLiteral reports whether a complete chunk lacks a queried value. This check is about 20 times
+// cheaper than reading the summary and scanning the spans.
 func (l *looking) lacks(h *blockstore.Hit) (bool, error) {
 	if len(l.literals) == 0 {
 		return false, nil
@@ -110,7 +111,7 @@ func (l *looking) lacks(h *blockstore.Hit) (bool, error) {
 	}), nil
 }
 
-// accept tells whether a piece is the newest of a trace that fits the query.
+// accept reports whether h is the newest chunk of a matching trace.
 func (l *looking) accept(h *blockstore.Hit) (bool, error) {
 	fits, look, err := l.find(h)
 	if !fits || !look {
@@ -123,8 +124,8 @@ func (l *looking) accept(h *blockstore.Hit) (bool, error) {
 	return l.spansMatch(spans)
 }
 
-// find reads the row of a piece, if that is the newest of its trace, and tells whether it fits, and whether its spans must be looked at
-// to be sure. Of the row only what own says is good afterwards.
+// matchSummary applies summaryView.matches if h is the newest chunk of its trace. Afterwards only
+// the detached fields of the summary are valid.
 func (l *looking) find(h *blockstore.Hit) (fits, look bool, err error) {
 	if lacks, err := l.lacks(h); lacks || err != nil {
 		return false, false, err
@@ -145,7 +146,7 @@ func (l *looking) find(h *blockstore.Hit) (fits, look bool, err error) {
 	return fits, look, err
 }
 
-// spans reads those of the trace that a piece was found to be the newest of.
+// spans reads the trace whose newest chunk is h.
 func (l *looking) spans(h *blockstore.Hit) ([]Spans, error) {
 	data, err := h.Data()
 	if err != nil {
@@ -162,7 +163,7 @@ func (l *looking) spans(h *blockstore.Hit) ([]Spans, error) {
 	return all, err
 }
 
-// spansMatch looks into the spans of a trace for what a row cannot tell.
+// spansMatch evaluates the conditions that the summary cannot decide.
 func (l *looking) spansMatch(all []Spans) (bool, error) {
 	v, seen := &l.view, l.query.evidence()
 	for _, spans := range all {
@@ -180,20 +181,22 @@ func (l *looking) spansMatch(all []Spans) (bool, error) {
 	return seen.fits(), nil
 }
 
-// evidence is what the spans of a trace that were looked at show of what a query asks for.
+// Matcher evaluates the span conditions of a query incrementally.
 type evidence struct {
 	query *Query
-	// served, named and failed tell that the service was there, and in it the operation and an error.
+	// The operation and the error count only in spans of the queried service.
 	served, named, failed bool
-	// missing are the attributes that none of them has.
+	// missing holds the attributes not seen yet.
 	missing []Attribute
 }
 
+// Matcher returns a matcher for one trace.
 func (q *Query) evidence() evidence {
 	return evidence{query: q, served: q.Service == "", named: q.Operation == "", missing: slices.Clone(q.Attributes)}
 }
 
-// add looks at a span of a service, which need not be given if none is asked for. Its name, status, keys and place must be known.
+// Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service may be empty
+// if the query has no service.
 func (e *evidence) add(v *otlp.Traces, s *otlp.Span, service string) {
 	if len(e.missing) > 0 {
 		e.missing = slices.DeleteFunc(e.missing, func(a Attribute) bool { return has(v, s, a) })
@@ -206,12 +209,12 @@ func (e *evidence) add(v *otlp.Traces, s *otlp.Span, service string) {
 	e.named = e.named || string(v.BytesOf(s.Name)) == e.query.Operation
 }
 
-// fits tells whether a trace with no other spans is asked for, but for its times.
+// Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
 func (e *evidence) fits() bool {
 	return e.served && e.named && len(e.missing) == 0 && statusFits(e.query.Status, e.failed)
 }
 
-// has tells that a span, its resource or one of its events has an attribute with that value.
+// hasAttribute reports whether the span, its resource or one of its events has the attribute.
 func has(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
 	if value, ok := v.SpanAttr(s, a.Key); ok && says(value, a.Value) {
 		return true
@@ -227,5 +230,5 @@ func has(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
 	return false
 }
 
-// says tells that a value has this text.
+// textEquals compares the text form of a value.
 func says(v otlp.Value, text string) bool { return string(textOf(v)) == text }

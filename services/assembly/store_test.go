@@ -19,8 +19,8 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-func TestTheDiskIsAStore(t *testing.T) {
-	for name, block := range map[string]int{"a few traces a block": 1000, "no block is full": 0} {
+func TestEmbeddedStoreConformance(t *testing.T) {
+	for name, block := range map[string]int{"small blocks": 1000, "unflushed chunks": 0} {
 		t.Run(name, func(t *testing.T) {
 			contract(t, func() (Store, func() Store) {
 				disk := vfs.NewMem()
@@ -35,19 +35,20 @@ func TestTheDiskIsAStore(t *testing.T) {
 	}
 }
 
-// contract is what every body of Store does. fresh makes an empty one, and a function that opens it again once closed.
+// runConformance tests a Store implementation. fresh returns an empty store and a function that
+// reopens it.
 func contract(t *testing.T, fresh func() (Store, func() Store)) {
 	for name, test := range map[string]func(*testing.T, Store, func() Store){
-		"accounts survive":                   accountsSurvive,
-		"a trace grows by fragments":         tracesGrow,
-		"drops are remembered for an hour":   dropsAreRemembered,
-		"searches filter":                    searchesFilter,
-		"pages are stable while traces come": pagesAreStable,
-		"what is old or too much goes":       oldTracesGo,
-		"searches know kinds of values":      valuesAreOfAnyKind,
-		"aggregates are exact":               aggregatesAreExact,
-		"a tenant's spans go alone":          tenantsGoAlone,
-		"a closed store gives errors":        closedStoresRefuse,
+		"ledger recovery":   accountsSurvive,
+		"fragments":         tracesGrow,
+		"drop expiry":       dropsAreRemembered,
+		"search filters":    searchesFilter,
+		"stable pagination": pagesAreStable,
+		"retention":         oldTracesGo,
+		"attribute types":   valuesAreOfAnyKind,
+		"aggregation":       aggregatesAreExact,
+		"tenant deletion":   tenantsGoAlone,
+		"closed store":      closedStoresRefuse,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, again := fresh()
@@ -56,7 +57,7 @@ func contract(t *testing.T, fresh func() (Store, func() Store)) {
 	}
 }
 
-// fragment makes one of spans that were built with span.
+// NewFragment wraps a request as a kept fragment whose summary also covers the earlier requests.
 func fragment(t require.TestingT, trace uint64, request []byte, whole ...[]byte) Fragment {
 	spans := []Spans{{Request: request, Arrivals: []Arrival{{1, t0().UnixNano(), "shop"}}}}
 	for _, w := range whole {
@@ -70,7 +71,7 @@ func fragment(t require.TestingT, trace uint64, request []byte, whole ...[]byte)
 	}
 }
 
-// put stores a trace of one span of a service, that starts and lasts so many ms.
+// PutTrace commits a single-span trace. Times are in milliseconds.
 func put(t require.TestingT, s Store, trace uint64, service, operation string, start, lasts int) {
 	spans := payload(t, from(service, with(span(trace, 1, 0, operation, serving, start, start+lasts), text("user", fmt.Sprint(trace)))))
 	require.NoError(t, s.Commit(&Commit{Time: t0(), Fragments: []Fragment{fragment(t, trace, spans)}}))
@@ -114,7 +115,7 @@ func tracesGrow(t *testing.T, s Store, again func() Store) {
 	for _, service := range []string{"front", "cart", ""} {
 		found, err := s.Search(Query{Service: service, Limit: 10})
 		require.NoError(t, err)
-		require.Len(t, found.Rows, 1, "listed once, where it now starts")
+		require.Len(t, found.Rows, 1, "listed once, at its new start")
 		require.True(t, proto.Equal(row.Summary, found.Rows[0].Summary))
 	}
 }
@@ -161,7 +162,7 @@ func searchesFilter(t *testing.T, s Store, _ func() Store) {
 		{"until, excluded", Query{Until: t0().Add(2 * time.Second)}, []uint64{2, 1}},
 		{"attribute of a span", Query{Attributes: []Attribute{{"user", "2"}}}, []uint64{2}},
 		{"attribute of a resource", Query{Attributes: []Attribute{{"service.name", "cart"}}}, []uint64{4, 3}},
-		{"attributes must all be there", Query{Attributes: []Attribute{{"service.name", "cart"}, {"user", "2"}}}, nil},
+		{"all attributes must match", Query{Attributes: []Attribute{{"service.name", "cart"}, {"user", "2"}}}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.q.Limit = 10
@@ -173,7 +174,7 @@ func searchesFilter(t *testing.T, s Store, _ func() Store) {
 	}
 }
 
-// valuesAreOfAnyKind finds each value by its text, also in what came first of a trace.
+// testAttributeTypes searches for each value type by its text form, including in earlier fragments.
 func valuesAreOfAnyKind(t *testing.T, s Store, _ func() Store) {
 	defer s.Close()
 	list := &commonv1.ArrayValue{Values: []*commonv1.AnyValue{text("", "a b").GetValue()}}
@@ -269,7 +270,7 @@ func closedStoresRefuse(t *testing.T, s Store, _ func() Store) {
 	require.Error(t, err)
 }
 
-// flipAll turns a bit around in every block of the stored spans, and keeps the rest of the store as it is.
+// corruptSpans flips a bit in every stored occurrence of the span name "GET /".
 func flipAll(t *testing.T, disk *vfs.MemFS, dir string) {
 	names, err := disk.List(dir)
 	require.NoError(t, err)
@@ -290,18 +291,18 @@ func flipAll(t *testing.T, disk *vfs.MemFS, dir string) {
 	}
 }
 
-func TestDamagedSpansAreToldAndStopNothing(t *testing.T) {
+func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	b.push(1, shop(7)...)
 	b.wait(3 * time.Second)
 	flipAll(t, b.disk, "traces/spans")
 	_, err := b.trace(7)
-	require.ErrorContains(t, err, "its stored spans are damaged")
+	require.ErrorContains(t, err, "stored spans are corrupt")
 	for _, q := range []Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
 		page, err := b.store.Search(q)
 		require.NoError(t, err)
-		require.Equal(t, []uint64{7}, tracesOf(page), "its row is whole")
+		require.Equal(t, []uint64{7}, tracesOf(page), "the summary is intact")
 	}
 	page, err := b.store.Search(Query{Limit: 5, Attributes: []Attribute{{"db.system.name", "postgresql"}}})
 	require.NoError(t, err)
@@ -319,7 +320,7 @@ func TestDamagedSpansAreToldAndStopNothing(t *testing.T) {
 	}
 }
 
-func TestRowsSurviveTheirEncodingAndNothingElseDoes(t *testing.T) {
+func TestSummaryRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		row := &Row{Summary: &assemblyv1.TraceSummary{TraceId: rapid.String().Draw(t, "id")}, More: rapid.Bool().Draw(t, "more")}
 		for range rapid.IntRange(0, 5).Draw(t, "groups") {
@@ -337,13 +338,13 @@ func TestRowsSurviveTheirEncodingAndNothingElseDoes(t *testing.T) {
 	})
 }
 
-func TestSpansSurviveTheirEncoding(t *testing.T) {
+func TestChunkRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := Spans{Request: rapid.SliceOf(rapid.Byte()).Draw(t, "request")}
 		for range rapid.IntRange(0, 4).Draw(t, "arrivals") {
 			spans.Arrivals = append(spans.Arrivals, Arrival{rapid.Uint64().Draw(t, "spans"), rapid.Int64().Draw(t, "time"), rapid.String().Draw(t, "tenant")})
 		}
-		to := standing(rapid.IntRange(0, 2).Draw(t, "standing"))
+		to := standing(rapid.IntRange(0, 2).Draw(t, "kind"))
 		got, stands, err := parseSpans(appendSpans(nil, &spans, to))
 		require.NoError(t, err)
 		require.Equal(t, to, stands)

@@ -28,17 +28,18 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// These variables of the environment say how many spans BenchmarkStored reads, 200 000 without, and in which folder they
-// are: it is filled if it has none, and stays.
+// Environment variables for BenchmarkStored: the number of spans (default 200,000) and a directory
+// that is filled on first use and kept.
 const storedSpans, storedDir = "STORED_SPANS", "STORED_DIR"
 
 const (
 	storedServices, storedOperations, storedUsers = 20, 8, 100_000
-	// storedRate is how many traces start in a second.
+	// storedRate is in traces per second.
 	storedRate = 1000
 )
 
-// mould is a trace of 8 spans in 4 services whose ids and values are put in where they lie.
+// traceTemplate is an encoded trace of 8 spans in 4 services with the offsets of its variable
+// fields.
 type mould struct {
 	fragment             Fragment
 	traces, spans, times []int
@@ -91,7 +92,7 @@ func newMould(tb testing.TB, rng *rand.Rand) *mould {
 	return m
 }
 
-// cast makes trace number n.
+// instantiate returns trace number n.
 func (m *mould) cast(rng *rand.Rand, n int) Fragment {
 	f := m.fragment
 	f.Trace = storedTrace(n)
@@ -138,7 +139,7 @@ func storedTrace(n int) (t id.Trace) {
 func storedUser(n int) string  { return fmt.Sprintf("U%07d", n) }
 func storedOrder(n int) string { return fmt.Sprintf("O%011d", n) }
 
-// fill stores so many traces, 1000 a commit.
+// fill stores traces in commits of 1,000.
 func fill(b *testing.B, s Store, traces int) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var moulds []*mould
@@ -155,11 +156,10 @@ func fill(b *testing.B, s Store, traces int) {
 		require.NoError(b, s.Commit(&c))
 		storing += time.Since(from)
 	}
-	b.Logf("storing took %d ns a span", storing.Nanoseconds()/int64(traces*8))
+	b.Logf("write: %d ns/span", storing.Nanoseconds()/int64(traces*8))
 }
 
-// BenchmarkStored reads a store on disk, by id and by what people search for. It tells the latencies that half, 95 and 99
-// of 100 calls keep to.
+// BenchmarkStored reports p50, p95 and p99 latencies of typical queries against a store on disk.
 func BenchmarkStored(b *testing.B) {
 	dir, traces := os.Getenv(storedDir), 200_000/8
 	if dir == "" {
@@ -187,7 +187,7 @@ func BenchmarkStored(b *testing.B) {
 			}
 			return err
 		}))
-		b.Logf("%d bytes on disk a span", size/int64(traces*8))
+		b.Logf("disk: %d B/span", size/int64(traces*8))
 		s = open()
 	}
 	defer s.Close()
@@ -237,7 +237,7 @@ func BenchmarkStored(b *testing.B) {
 			require.NoError(b, err)
 			return len(spans)
 		}},
-		{"by an id that is not there", func() int {
+		{"unknown id", func() int {
 			_, err := s.Row(storedTrace(traces + rng.IntN(traces)))
 			require.ErrorIs(b, err, ErrNotFound)
 			return 0
@@ -252,7 +252,7 @@ func BenchmarkStored(b *testing.B) {
 		{"service, slow", search(func() Query { return Query{Service: service(), MinDuration: 500 * time.Millisecond} })},
 		{"user", search(func() Query { return Query{Attributes: []Attribute{{"user.id", storedUser(rng.IntN(storedUsers))}}} })},
 		{"order", search(func() Query { return Query{Attributes: []Attribute{{"order.id", storedOrder(rng.IntN(traces))}}} })},
-		{"order that is not there", search(func() Query {
+		{"unknown order", search(func() Query {
 			return Query{Attributes: []Attribute{{"order.id", storedOrder(traces + rng.IntN(traces))}}}
 		})},
 		{"service, status code, address", search(func() Query {
@@ -277,7 +277,7 @@ func BenchmarkStored(b *testing.B) {
 	}
 }
 
-// processorTime is what the process has used: on a busy machine it says more than the clock.
+// cpuTime returns the CPU time of the process, which is more stable under load than wall time.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

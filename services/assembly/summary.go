@@ -18,7 +18,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// summarise makes the row of a trace in a phase; d is the decision on it, nil while it is open.
+// Summarize builds the summary of a trace. d is nil for a live trace.
 func summarise(t id.Trace, p *picture, phase assemblyv1.TracePhase, d *samplingv1.Decision) *Row {
 	first, _ := p.first()
 	missing := missingSpans(p.tree)
@@ -54,7 +54,7 @@ func summarise(t id.Trace, p *picture, phase assemblyv1.TracePhase, d *samplingv
 	return row
 }
 
-// remark notes spans that came and were left out, as the trace had too many, and copies that contradict others.
+// Annotate adds to the counts of truncated spans and conflicting copies.
 func (r *Row) remark(leftOut, conflicting uint32) {
 	s := r.Summary
 	s.LeftOutSpanCount += leftOut
@@ -65,19 +65,19 @@ func (r *Row) remark(leftOut, conflicting uint32) {
 	}
 }
 
-// damage notes that some of the stored spans cannot be read.
+// MarkCorrupt records that some stored spans are unreadable.
 func (r *Row) damage() {
 	r.Damaged = true
 	r.lacks(whatIsDamaged)
 }
 
-// Why a trace is incomplete though its structure may be whole.
+// Reasons why a structurally complete trace is incomplete.
 const (
-	whatWasTooMuch = "spans were left out, as it had too many"
-	whatIsDamaged  = "some of its stored spans cannot be read"
+	whatWasTooMuch = "the trace was truncated at the span limit"
+	whatIsDamaged  = "some stored spans are corrupt"
 )
 
-// lacks makes the trace an incomplete one for a reason, which is told once.
+// markIncomplete sets the state and adds reason unless it is already present.
 func (r *Row) lacks(reason string) {
 	s := r.Summary
 	s.State = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE
@@ -89,7 +89,7 @@ func (r *Row) lacks(reason string) {
 	}
 }
 
-// tenants gives those that are known to have sent spans, sorted.
+// tenants returns the known senders, sorted.
 func (p *picture) tenants() (all []string) {
 	for i := range p.entries {
 		t := p.sources[p.entries[i].part].tenant
@@ -100,13 +100,13 @@ func (p *picture) tenants() (all []string) {
 	return all
 }
 
-// failure says what went wrong in span i: its status message, else its name.
+// errorMessage returns the status message of span i, or its name if there is none.
 func (p *picture) failure(i int32) string {
 	v := p.view(i)
 	return cmp.Or(v.StatusMessage(&otlp.Span{Raw: p.entries[i].raw}), p.operation(i))
 }
 
-// start of the trace: its earliest time, or when its first span was received where no span has a time.
+// start returns the earliest span timestamp, or the receive time if there is none.
 func (p *picture) start() time.Time {
 	if p.tree.Start != 0 {
 		return unix(p.tree.Start)
@@ -114,7 +114,7 @@ func (p *picture) start() time.Time {
 	return time.Unix(0, int64(p.received()))
 }
 
-// received gives when the first span came in, in Unix ns; 0: not known.
+// Received returns when the first span was received, in Unix nanoseconds, or 0 if unknown.
 func (p *picture) received() uint64 {
 	first := int64(0)
 	for i := range p.entries {
@@ -125,19 +125,19 @@ func (p *picture) received() uint64 {
 	return uint64(first)
 }
 
-// missingSpans counts the spans that must exist and have not come, at least.
+// MissingSpans returns a lower bound on the number of spans not received.
 func missingSpans(t *tree.Tree) int {
 	if n := len(t.Missing()); n > 0 || len(t.Roots) > 0 {
 		return n
 	}
-	return 1 // the root; above, one of the missing parents may be it
+	return 1 // the root; in the case above it may be one of the missing parents
 }
 
-// completeness tells what is missing in a decided trace.
+// completeness returns the state of a decided trace and the reason if it is incomplete.
 func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 	var missing []string
 	if len(t.Roots) == 0 {
-		missing = append(missing, "no root span came")
+		missing = append(missing, "the root span is missing")
 	}
 	orphans := 0
 	for _, f := range t.Findings {
@@ -147,9 +147,9 @@ func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 	}
 	switch {
 	case orphans == 1:
-		missing = append(missing, "the parent of 1 span never came")
+		missing = append(missing, "the parent of 1 span is missing")
 	case orphans > 1:
-		missing = append(missing, fmt.Sprintf("the parents of %d spans never came", orphans))
+		missing = append(missing, fmt.Sprintf("the parents of %d spans are missing", orphans))
 	}
 	if len(missing) == 0 {
 		return assemblyv1.TraceState_TRACE_STATE_COMPLETE, ""
@@ -157,10 +157,10 @@ func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 	return assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, strings.Join(missing, "; ")
 }
 
-// groups gives the distinct pairs of service and operation, sorted, at most maxGroups, and whether there are more. It notes the group of
-// each span, if there are not.
+// groups returns up to MaxGroups sorted groups and reports whether there are more. If not, it also
+// fills spanGroup.
 func (p *picture) groups() (groups []Group, more bool) {
-	if clear(p.numbers); p.numbers == nil || len(p.met) > maxGroups { // a map that was large is slow to clear
+	if clear(p.numbers); p.numbers == nil || len(p.met) > maxGroups { // a large map is slow to clear
 		p.numbers = make(map[operation]int32)
 	}
 	p.met, p.group = p.met[:0], p.group[:0]
@@ -196,7 +196,7 @@ func (p *picture) groups() (groups []Group, more bool) {
 	return groups, false
 }
 
-// statusFits tells whether a trace in which something failed or not passes a filter.
+// statusMatches applies a status filter.
 func statusFits(f assemblyv1.StatusFilter, failed bool) bool {
 	switch f {
 	case assemblyv1.StatusFilter_STATUS_FILTER_ERROR:
@@ -207,6 +207,7 @@ func statusFits(f assemblyv1.StatusFilter, failed bool) bool {
 	return true
 }
 
+// BoolToInt returns 1 for true and 0 for false.
 func flag(b bool) int {
 	if b {
 		return 1
@@ -214,8 +215,8 @@ func flag(b bool) int {
 	return 0
 }
 
-// unix gives the time of Unix nanoseconds.
+// Time converts Unix nanoseconds.
 func unix(ns uint64) time.Time { return time.Unix(0, int64(ns)) }
 
-// length gives the duration of nanoseconds that may be anything.
+// Duration converts nanoseconds, saturating on overflow.
 func length(ns uint64) time.Duration { return time.Duration(min(ns, math.MaxInt64)) }

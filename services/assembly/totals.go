@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// totalsEvery is how often PromQL gets new points; after a failure it is tried again sooner.
+	// Totals are published every totalsInterval, or after TotalsRetry if that failed.
 	totalsEvery, totalsRetry = 15 * time.Second, 3 * time.Second
-	// totalsSize is how many points go in one call.
+	// totalsBatch is the number of points per call.
 	totalsSize = 2000
 )
 
-// passTotals sends the totals of spans and edges, if it is time. What could not be sent is in the next totals.
+// PublishTotals writes the span and service graph metrics if they are due. They are cumulative, so
+// the next write makes up for a failed one.
 func (s *Service) passTotals(ctx context.Context) error {
 	now := s.deps.Now()
 	if now.Before(s.nextTotals) {
@@ -41,7 +42,7 @@ func (s *Service) passTotals(ctx context.Context) error {
 		}
 	}
 	for _, service := range names {
-		s.bookMu.Lock() // for one service at a time, so that spans do not wait for long
+		s.bookMu.Lock() // lock per service to keep pushes responsive
 		spans := s.book.Totals(service)
 		own, operations := s.book.Loads(service, red.Last(time.Minute, now))
 		s.bookMu.Unlock()
@@ -68,7 +69,7 @@ func (s *Service) passTotals(ctx context.Context) error {
 	return nil
 }
 
-// record sends what is on a sheet, if that is enough points, and clears it.
+// write sends and resets the builder once it has at least minPoints.
 func (s *Service) record(ctx context.Context, of *sheet, enough int) error {
 	if of.points < enough {
 		return nil
@@ -84,15 +85,15 @@ func (s *Service) record(ctx context.Context, of *sheet, enough int) error {
 	return err
 }
 
-// sheet is OTLP metrics in the making, all of one time. Their names become those that Prometheus's users know from the
-// Collector's connectors spanmetrics and servicegraph, and from Tempo.
+// metricsBuilder builds OTLP metrics with one timestamp. Names follow Tempo and the Collector's
+// spanmetrics and servicegraph connectors.
 type sheet struct {
 	all     pmetric.Metrics
 	metrics pmetric.MetricSlice
 	byName  map[string]pmetric.Metric
 	now     pcommon.Timestamp
 	points  int
-	named   string // the latest operation that waits by design
+	named   string // last operation flagged as waiting by design
 }
 
 func (s *Service) newSheet(now time.Time) *sheet {
@@ -109,7 +110,7 @@ func (s *Service) newSheet(now time.Time) *sheet {
 	return out
 }
 
-// labels are names with values.
+// labels is a list of name-value pairs.
 type labels [][2]string
 
 func (l labels) put(to pcommon.Map) {
@@ -124,8 +125,8 @@ var (
 	connections  = [...]string{red.Direct: "", red.ToDatabase: "database", red.Messaging: "messaging_system", red.ToVirtualNode: "virtual_node"}
 )
 
-// span adds the series of spans: calls and durations, for requests also with classic buckets and under Tempo's names,
-// by which Grafana shows them beside a service graph.
+// span adds call counts and durations. Server and consumer spans also get classic histograms and
+// the Tempo names that Grafana's service graph view queries.
 func (s *sheet) span(service string, t *red.SpanTotals) {
 	request := tree.Kind(t.Kind).Receives()
 	of := labels{{"span.name", t.Name}, {"span.kind", "SPAN_KIND_" + spanKinds[t.Kind]}, {"status.code", "STATUS_CODE_" + spanStatuses[t.Status]}}
@@ -145,14 +146,14 @@ func (s *sheet) span(service string, t *red.SpanTotals) {
 	}
 }
 
-// load adds how busy a service or an operation was.
+// load adds the concurrency and utilization gauges.
 func (s *sheet) load(prefix string, l red.Load, of labels) {
 	s.gauge(prefix+".concurrency.mean", l.Mean, of)
 	s.gauge(prefix+".concurrency.peak", l.Peak, of)
 	s.gauge(prefix+".utilisation", l.Utilisation, of)
 }
 
-// edge adds the series of a service graph.
+// edge adds the service graph series of one edge.
 func (s *sheet) edge(t *red.EdgeTotals) {
 	of := labels{{"client", t.Client}, {"server", t.Server}, {"connection_type", connections[t.Connection]}}
 	s.count("traces_service_graph_request", t.Traffic.Client.Since, t.Traffic.Client.Count, of)
@@ -165,7 +166,7 @@ func (s *sheet) edge(t *red.EdgeTotals) {
 	}
 }
 
-// metric gives the metric of a name and type, made if need be.
+// metric returns the named metric, creating it if necessary.
 func (s *sheet) metric(name string, kind func(pmetric.Metric)) pmetric.Metric {
 	s.points++
 	m, known := s.byName[name]
@@ -214,7 +215,7 @@ func (s *sheet) duration(name, unit string, h *red.Histogram, of labels) {
 	exemplar(p.Exemplars(), h)
 }
 
-// exemplar adds that of a histogram, if it has one.
+// addExemplar copies the exemplar of h, if any.
 func exemplar(to pmetric.ExemplarSlice, h *red.Histogram) {
 	if shown := h.Exemplar; !shown.Trace.IsZero() {
 		e := to.AppendEmpty()
@@ -225,10 +226,10 @@ func exemplar(to pmetric.ExemplarSlice, h *red.Histogram) {
 	}
 }
 
-// The classic buckets end at powers of two seconds, as buckets of every exponential histogram do: 2 ms to 16 s.
+// Classic buckets end at powers of two from 2 ms to 16 s, which are exponential bucket bounds too.
 const lowestBound, highestBound = -9, 4
 
-// buckets adds the same histogram as a classic one.
+// buckets adds h as a classic histogram.
 func (s *sheet) buckets(name, unit string, h *red.Histogram, of labels) {
 	p := s.metric(name+" classic", func(m pmetric.Metric) {
 		m.SetName(name)

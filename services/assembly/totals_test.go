@@ -17,7 +17,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// WriteMetrics keeps metrics as anomaly does, if there is a store.
+// WriteMetrics writes to the store, if there is one.
 func (w *watcher) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest, _ ...grpc.CallOption) (*anomalyv1.WriteMetricsResponse, error) {
 	if w.down {
 		return nil, errDown
@@ -31,7 +31,7 @@ func (w *watcher) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRe
 	return &anomalyv1.WriteMetricsResponse{}, err
 }
 
-// ask evaluates PromQL now, and gives the series of the answer without the labels job and __name__, in order.
+// promQL evaluates an instant query and returns the sorted series without job and __name__.
 func (b *bench) ask(query string) []string {
 	q, err := b.watch.store.Instant(context.Background(), query, b.clock.read(), 0)
 	require.NoError(b.t, err)
@@ -64,8 +64,8 @@ func newAskedBench(t *testing.T) *bench {
 	return b
 }
 
-// The queries are those that Grafana sends for a service graph and the table beside it, with 1m for the range.
-func TestGrafanaFindsItsServiceGraph(t *testing.T) {
+// These are the queries of Grafana's service graph view, with a range of 1m.
+func TestGrafanaServiceGraphQueries(t *testing.T) {
 	b := newAskedBench(t)
 	for i := range 8 {
 		parts := shopAt(uint64(i+1), 10_000+i*15_000)
@@ -107,7 +107,7 @@ func TestGrafanaFindsItsServiceGraph(t *testing.T) {
 	}, b.ask("traces_span_metrics_calls_total"))
 }
 
-func TestTheFirstErrorsOfAnOperationAreInItsRate(t *testing.T) {
+func TestFirstErrorCountsInRate(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, shopAt(1, 10_000)...)
 	b.wait(15 * time.Second)
@@ -121,7 +121,7 @@ func TestTheFirstErrorsOfAnOperationAreInItsRate(t *testing.T) {
 		b.ask(`sum by (span_name) (increase(traces_span_metrics_calls_total{status_code="STATUS_CODE_ERROR"}[1m]))`))
 }
 
-func TestExemplarsLeadToKeptTraces(t *testing.T) {
+func TestExemplarsReferToKeptTraces(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, unwanted(shopAt(1, 10_000)...)...)
 	b.push(2, shopAt(2, 10_000)...)
@@ -132,28 +132,28 @@ func TestExemplarsLeadToKeptTraces(t *testing.T) {
 	require.NoError(t, err)
 	found, err := b.watch.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
-	require.Len(t, found, 4, "of each span")
+	require.Len(t, found, 4, "one per span")
 	expr, err = b.watch.store.Parse(`{__name__=~"traces_service_graph_request_(client|server)_seconds"}`)
 	require.NoError(t, err)
 	calls, err := b.watch.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
-	require.Len(t, calls, 4, "to the service and to the database, from both sides")
+	require.Len(t, calls, 4, "client and server side of two edges")
 	expr, err = b.watch.store.Parse(`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket[1m])))`)
 	require.NoError(t, err)
 	classic, err := b.watch.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
-	require.Len(t, classic, 2, "one in a bucket of each request")
+	require.Len(t, classic, 2, "one per server span")
 	for _, s := range slices.Concat(found, calls, classic) {
 		require.Equal(t, traceOf(2).String(), s.Exemplars[0].Labels.Get("trace_id"))
 	}
 }
 
-func TestTotalsThatCouldNotBePassedOnAreInTheNext(t *testing.T) {
+func TestTotalsAreRetried(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, shopAt(1, 10_000)...)
 	b.watch.down = true
 	require.ErrorIs(t, b.passTotals(t.Context()), errDown)
-	require.NoError(t, b.passTotals(t.Context()), "it is not time yet")
+	require.NoError(t, b.passTotals(t.Context()), "the retry is not due yet")
 	b.watch.down = false
 	b.push(2, shopAt(2, 10_000)...)
 	b.wait(totalsRetry)
@@ -161,7 +161,7 @@ func TestTotalsThatCouldNotBePassedOnAreInTheNext(t *testing.T) {
 	require.Equal(t, []string{`{} => 2`}, b.ask(`sum(traces_span_metrics_calls_total{span_name="GET /"})`))
 }
 
-func TestARequestThatSaysThatItWaitsDoesSoByDesign(t *testing.T) {
+func TestWaitsByDesignMetric(t *testing.T) {
 	for name, want := range map[string]bool{
 		"GET /v1/watch/pods": true, "StreamingPull": true, "/triflow.v1.Live/WatchDocuments": true, "long-poll": true, "SSE events": true,
 		"GET /upstream": false, "GET /": false, "watchmaker.list": false, "": false,
@@ -179,7 +179,7 @@ func TestARequestThatSaysThatItWaitsDoesSoByDesign(t *testing.T) {
 		b.ask("triflow_operation_waits_by_design"))
 }
 
-func TestPrometheusIsToldHowBusyServicesAndOperationsAre(t *testing.T) {
+func TestConcurrencyMetrics(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, from("cart", span(1, 1, 0, "GET /cart", serving, 0, 5000), span(2, 2, 0, "GET /cart", serving, 0, 5000), span(3, 3, 0, "POST /cart", serving, 0, 5000)))
 	b.wait(15 * time.Second)

@@ -11,52 +11,54 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// trace is what has come of a trace since it was opened. Traces are used again.
+// Trace holds the spans received since a trace was opened. Once closed, it belongs to the flushing
+// goroutine until Buffer.Release recycles it. Queries still read its spans, which must not change.
 type trace struct {
 	id id.Trace
 	progress
 	parts []part
-	// entries without duplicates.
+	// Entries holds the deduplicated spans.
 	entries    []entry
 	duplicates uint64
-	// conflicting are the duplicates that contradict what was there.
+	// Conflicting counts duplicates that contradict another copy.
 	conflicting uint64
-	// follows tells that its randomness is not that of its id, so that it has one verdict with the trace that it is linked to.
+	// Follows is set if Randomness was derived from the decision on a linked trace.
 	follows    bool
 	randomness threshold.Randomness
-	// due is when it had to be decided, in Unix ns, and early says why that was before its time; set once it is closed.
+	// Due is the closing time in Unix nanoseconds. EarlyReason is set if a limit forced it.
 	due   int64
 	early string
-	// seen tells that the settler has counted it as a whole.
+	// Inspected is set once the trace has been counted and checked for faults.
 	seen bool
-	// glance is nil for one that is not in the sample.
+	// Quality is nil unless the trace is in the data quality sample.
 	glance *glance
-	// settled tells that it is to go off the waiting list.
+	// released marks the trace for removal from the waiting list.
 	settled bool
-	// table finds entries by id when there are many: index + 1, by hash, open addressing.
+	// table is an open-addressing table from span ID to entry index + 1, used for large traces.
 	table []int32
-	// signs of faulty control flow, and how far the control flow is; set once it is closed, the latter under waitingMu.
+	// Signs is set by inspection. State is guarded by Buffer.waitingMu.
 	signs control.Signs
 	state control.State
 }
 
-// part is a batch that a trace has spans of.
+// Part is the share of a batch that belongs to one trace.
 type part struct {
 	batch *batch
-	// spans of the trace in the batch, duplicates included.
+	// Spans includes duplicates.
 	spans uint64
 }
 
-// reset empties a trace and keeps its memory.
+// reset clears a trace and keeps its buffers.
 func (t *trace) reset() {
 	clear(t.parts)
 	*t = trace{parts: t.parts[:0], entries: t.entries[:0], table: t.table[:0]}
 }
 
-// linear is how many entries are searched one by one; beyond, a table is kept.
+// maxLinearScan is the number of entries above which a hash table is used.
 const linear = 16
 
-// add takes a span of the latest part in. It tells whether the span has an end that no copy before it had.
+// add inserts a span of the latest part. It reports whether the span is new or the first finished
+// copy.
 func (t *trace) add(e entry) bool {
 	t.rooted = t.rooted || e.parent.IsZero()
 	t.failed = t.failed || e.failed()
@@ -82,7 +84,7 @@ func (t *trace) add(e entry) bool {
 	return ended
 }
 
-// completeness tells what is missing of a trace that was looked at.
+// Completeness classifies an inspected trace by its missing spans.
 func (t *trace) completeness() samplingv1.Completeness {
 	switch orphaned := len(t.signs.Orphans) > 0; {
 	case t.rooted && orphaned:
@@ -95,7 +97,7 @@ func (t *trace) completeness() samplingv1.Completeness {
 	return samplingv1.Completeness_COMPLETENESS_NO_ROOT
 }
 
-// startSeconds is the earliest start, in Unix seconds; when the trace came, if no span says one.
+// StartSeconds returns the earliest span start in Unix seconds, at most the opening time.
 func (t *trace) startSeconds() uint32 {
 	first := uint64(t.opened)
 	for i := range t.entries {
@@ -106,7 +108,7 @@ func (t *trace) startSeconds() uint32 {
 	return uint32(min(first/uint64(time.Second), math.MaxUint32))
 }
 
-// find gives the entry that e is a copy of, nil without one.
+// find returns the entry of which e is a copy, or nil.
 func (t *trace) find(e *entry) *entry {
 	if len(t.entries) <= linear {
 		for i := range t.entries {
@@ -124,7 +126,7 @@ func (t *trace) find(e *entry) *entry {
 	return nil
 }
 
-// index brings the table up to the latest entry.
+// indexLast adds the last entry to the table, growing it if necessary.
 func (t *trace) index() {
 	from := len(t.entries) - 1
 	if len(t.entries)*2 > len(t.table) {
@@ -146,10 +148,9 @@ func (t *trace) index() {
 	}
 }
 
-// seed makes hashes differ from process to process, as those of maps do, so that nobody can choose ids that collide.
+// seed is random per process, so that senders cannot choose colliding IDs.
 var seed = maphash.MakeSeed()
 
 func hashSpan(s id.Span) uint32 { return uint32(maphash.Bytes(seed, s[:])) }
 
-// hashTrace spreads traces over shards and tables.
 func hashTrace(t *id.Trace) uint32 { return uint32(maphash.Bytes(seed, t[:])) }

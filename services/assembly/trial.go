@@ -9,7 +9,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// trial judges by a policy set that decides nothing, and counts how it differs.
+// shadowSet evaluates a policy set without applying it and counts how its verdicts differ.
 type trial struct {
 	message *samplingv1.PolicySet
 	set     *policy.Set
@@ -17,13 +17,13 @@ type trial struct {
 	counts  map[pair]*samplingv1.TrialCount
 }
 
-// pair is what two sets said of a trace.
+// verdictPair holds the outcomes of the active and the shadow set for one trace.
 type pair struct {
 	keep, trialKeep     bool
 	policy, trialPolicy string
 }
 
-// next gives the trial of a set: t itself if it is the same as before, nil without one.
+// update returns the shadow set for m: t if it is unchanged, or nil if m is nil.
 func (t *trial) next(m *samplingv1.PolicySet) *trial {
 	if m == nil {
 		return nil
@@ -35,12 +35,12 @@ func (t *trial) next(m *samplingv1.PolicySet) *trial {
 	return &trial{message: m, set: set, counts: make(map[pair]*samplingv1.TrialCount)}
 }
 
-// see judges what p has just judged.
+// observe evaluates the traces that p just evaluated.
 func (t *trial) see(now time.Time, p *proposer, traces []*trace) {
 	if t == nil {
 		return
 	}
-	t.memory.Share = p.memory.Share // else all nodes together would keep a budget each
+	t.memory.Share = p.memory.Share // otherwise every replica would spend the entire budget
 	for i, o := range t.set.Judge(&t.memory, now, p.traces) {
 		was := &p.outcomes[i]
 		key := pair{was.Keep, o.Keep, was.Policy, o.Policy}
@@ -56,7 +56,7 @@ func (t *trial) see(now time.Time, p *proposer, traces []*trace) {
 	}
 }
 
-// take gives what was counted since the last call.
+// drain returns and resets the counts.
 func (t *trial) take() []*samplingv1.TrialCount {
 	if t == nil {
 		return nil

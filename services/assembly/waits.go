@@ -6,16 +6,14 @@ import (
 	"unicode"
 )
 
-// waits tells that span i, a request or a call, which lasted a second or more, did so by design: it waited for something to happen, as a
-// long poll, a stream or a subscription does. The span has to say so:
+// waitsByDesign reports whether the slow span i is a long poll, stream or subscription, based on
 //
-//   - by an attribute: a connection that was switched to another protocol (HTTP status 101), a WebSocket, a GraphQL
-//     subscription, an answer of type text/event-stream, or receiving from a queue;
-//   - or by a word of its name: "watch", "subscribe", "poll", "stream" and their like, as in "GET /v1/watch/pods" or
-//     "StreamingPull".
+//   - its attributes: HTTP status 101, WebSocket, GraphQL subscription, a text/event-stream
+//     response or a queue receive; or
+//   - a word in its name, as in "GET /v1/watch/pods" or "StreamingPull".
 //
-// Duration alone is no sign, since what hangs lasts as long. An operation waits by design when most of its slow requests do
-// (see red.Book.Slow), so that one name that misleads does not hide a fault for the others.
+// Duration alone cannot distinguish these from a hung request. Package red flags an operation only
+// if most of its slow requests qualify, so one misleading span does not hide a fault.
 func (p *picture) waits(i int32) bool {
 	return p.attrText(i, "http.response.status_code", "http.status_code") == "101" ||
 		p.attrText(i, "network.protocol.name", "net.protocol.name") == "websocket" ||
@@ -25,7 +23,7 @@ func (p *picture) waits(i int32) bool {
 		saysItWaits(p.operation(i))
 }
 
-// saysItWaits looks for a word for waiting in a name, whose words are split at what is no letter and before capitals.
+// nameImpliesWaiting looks for keywords in a name split at non-letters and camel-case boundaries.
 func saysItWaits(name string) bool {
 	var b strings.Builder
 	lower := false

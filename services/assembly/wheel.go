@@ -3,26 +3,25 @@ package assembly
 import "time"
 
 const (
-	// wheelTick is how exactly a wheel keeps time.
-	wheelTick = 50 * time.Millisecond
-	wheelSize = 1024
-	// maxDeadline is how far ahead a wheel looks.
+	// Tick is the resolution of trace timeouts.
+	wheelTick   = 50 * time.Millisecond
+	wheelSize   = 1024
 	maxDeadline = wheelTick * (wheelSize - 1)
 )
 
-// turn is an appointment with the trace in a slot. It counts if the slot still has the ticket.
+// timer is a timeout for a slot. It is stale once the slot's generation changes.
 type turn struct{ slot, ticket uint32 }
 
-// wheel is a timing wheel of one turn: adding and advancing cost the same however many wait (Varghese and Lauck,
-// "Hashed and Hierarchical Timing Wheels", SOSP 1987, scheme 4). What lies beyond the wheel comes early, and is for the
-// caller to add again. The zero value is ready.
+// timingWheel is a single-level timing wheel with constant-time operations (Varghese and Lauck,
+// "Hashed and Hierarchical Timing Wheels", SOSP 1987, scheme 4). Timers beyond its horizon fire
+// early and must be added again. The zero value is ready to use.
 type wheel struct {
 	slots [wheelSize][]turn
-	at    int64 // tick up to which all has come
+	at    int64 // last tick processed
 	due   []turn
 }
 
-// add makes t come at a time, or at the next advance if that is past.
+// add schedules t. A time in the past fires on the next tick.
 func (w *wheel) add(at int64, t turn) {
 	tick := (at + int64(wheelTick) - 1) / int64(wheelTick)
 	tick = min(max(tick, w.at+1), w.at+wheelSize-1)
@@ -30,7 +29,7 @@ func (w *wheel) add(at int64, t turn) {
 	w.slots[i] = append(w.slots[i], t)
 }
 
-// advance gives what has come since the last call; it is valid until the next.
+// advance returns the timers that have fired. The result is valid until the next call.
 func (w *wheel) advance(now int64) []turn {
 	w.due = w.due[:0]
 	to := now / int64(wheelTick)

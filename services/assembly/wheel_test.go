@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-func TestAWheelNeverComesLateAndComesOnce(t *testing.T) {
+func TestWheelFiresOnceAndOnTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w wheel
 		start := t0().UnixNano()
@@ -37,7 +37,7 @@ func TestAWheelNeverComesLateAndComesOnce(t *testing.T) {
 	})
 }
 
-func TestATraceFindsCopiesHoweverManySpansItHas(t *testing.T) {
+func TestTraceDetectsDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tr := trace{parts: []part{{batch: &batch{source: source{services: []string{"a", "b"}}}}}}
 		seen := make(map[[10]byte]bool)
