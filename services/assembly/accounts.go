@@ -109,10 +109,16 @@ func (a *accounts) sender(name string) *sender {
 	return s
 }
 
+// Groups describes the spans of a batch by trace.
+type Groups interface {
+	Size() (groups, spans int)
+	Group(i int) (t id.Trace, spans int)
+}
+
 // Begin enqueues b and returns the groups that were committed before a crash. accepted is false for
 // a repeated batch. In that case the caller must call done if ackNow is set; otherwise done is
 // called when the original batch is released.
-func (a *accounts) begin(name string, b *batch, in *intake, done func()) (r *recovered, taken, due bool) {
+func (a *accounts) begin(name string, b *batch, in Groups, done func()) (r *recovered, taken, due bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.sender(name)
@@ -129,15 +135,16 @@ func (a *accounts) begin(name string, b *batch, in *intake, done func()) (r *rec
 	}
 	s.queue = slices.Insert(s.queue, at, b)
 	b.sender, b.done = s, done
-	b.groups, b.pending = len(in.groups)+1, uint64(in.spans)
+	groups, spans := in.Size()
+	b.groups, b.pending = groups+1, uint64(spans)
 	if r = s.recovered[b.position]; r != nil {
 		delete(s.recovered, b.position)
 		// A replayed batch may differ from the original, for example after a pipeline change.
 		// Committed counts stay unchanged, and traces with a marker are skipped entirely.
-		for _, g := range in.groups {
-			if r.has(in.trace(g)) {
+		for i := range groups {
+			if t, spans := in.Group(i); r.has(t) {
 				b.groups--
-				b.pending -= uint64(g.spans)
+				b.pending -= uint64(spans)
 			}
 		}
 		b.spans = r.spans
@@ -177,6 +184,7 @@ func (a *accounts) settle(b *batch, groups int, spans uint64) {
 
 // Outcome is the result of applying a sampling decision to one fragment of a trace.
 type outcome struct {
+	trace id.Trace
 	parts []part
 	// Kept, Dropped and Duplicates add up to the spans of Parts.
 	kept, dropped, duplicates uint64
@@ -189,7 +197,7 @@ type outcome struct {
 
 // Apply records the outcomes of a flush round and adds totals, offsets and markers to c. It returns
 // the batches to release once c is committed.
-func (a *accounts) settleRound(c *Commit, traces []*trace, round []outcome) []*batch {
+func (a *accounts) settleRound(c *Commit, round []outcome) []*batch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for i := range round {
@@ -218,7 +226,7 @@ func (a *accounts) settleRound(c *Commit, traces []*trace, round []outcome) []*b
 	for i := range round {
 		for _, p := range round[i].parts {
 			if b := p.batch; b.position > b.sender.position { // otherwise the sender's offset covers it
-				c.Markers = append(c.Markers, Marker{Sender: b.sender.name, Position: b.position, Trace: traces[i].id, Spans: p.spans})
+				c.Markers = append(c.Markers, Marker{Sender: b.sender.name, Position: b.position, Trace: round[i].trace, Spans: p.spans})
 			}
 		}
 	}
@@ -290,6 +298,8 @@ func (a *accounts) idle() bool {
 type balance struct {
 	Totals
 	received, pending uint64
+	// Malformed is the part of Pending that the next commit drops as unparsable.
+	malformed uint64
 }
 
 // Balance returns the current counts.
@@ -298,6 +308,9 @@ func (a *accounts) balance() balance {
 	defer a.mu.Unlock()
 	b := balance{Totals: a.totals, received: a.received}
 	b.Dropped = maps.Clone(a.totals.Dropped)
+	for _, q := range a.lost {
+		b.malformed += q.pending
+	}
 	for _, s := range a.senders {
 		for _, q := range s.queue {
 			b.pending += q.pending
@@ -305,3 +318,6 @@ func (a *accounts) balance() balance {
 	}
 	return b
 }
+
+// Late reports whether an earlier fragment of the trace was already decided.
+func (o *outcome) late() bool { return !o.newKept && !o.newDropped }

@@ -13,16 +13,15 @@ import (
 func TestRepeatedBatchWaitsForCommit(t *testing.T) {
 	b := newBench(t)
 	defer func() { b.close() }()
-	broken := &brokenStore{Store: b.store, down: true}
-	b.Service.store = broken
+	b.faulty.down = true
 	first := b.push(1, shop(7)...)
 	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.settle(context.Background()), errDisk)
+	require.ErrorIs(t, b.flusher.settle(context.Background()), errDisk)
 	again := b.push(1, shop(7)...)
 	require.False(t, *first || *again, "acknowledged before the commit")
 	require.Equal(t, uint64(4), b.balanced().GetReceived())
 
-	broken.down = false
+	b.faulty.down = false
 	b.wait(time.Second)
 	require.True(t, *first && *again)
 	require.True(t, *b.push(1, shop(7)...), "a committed batch is acknowledged immediately")

@@ -18,13 +18,13 @@ import (
 const forwardName = "forward"
 
 // destinations returns the destinations from URLs and ConfigFile.
-func (c *Config) backends() (all []export.Config, err error) {
-	if len(c.Forward) > 0 {
+func (c *forwardConfig) backends() (all []export.Config, err error) {
+	if len(c.URLs) > 0 {
 		to := export.Config{Name: forwardName}
-		for i, url := range c.Forward {
+		for i, url := range c.URLs {
 			e := export.Endpoint{URL: url, Priority: i}
-			if c.ForwardToken != "" {
-				e.Secrets = map[string]export.Secret{"Authorization": {File: c.ForwardToken, Prefix: "Bearer "}}
+			if c.TokenFile != "" {
+				e.Secrets = map[string]export.Secret{"Authorization": {File: c.TokenFile, Prefix: "Bearer "}}
 			}
 			to.Endpoints = append(to.Endpoints, e)
 		}
@@ -34,16 +34,16 @@ func (c *Config) backends() (all []export.Config, err error) {
 		}
 		all = append(all, to)
 	}
-	if c.ForwardFile == "" {
+	if c.ConfigFile == "" {
 		return all, nil
 	}
-	text, err := os.ReadFile(c.ForwardFile)
+	text, err := os.ReadFile(c.ConfigFile)
 	if err != nil {
 		return nil, fmt.Errorf("read assembly.forward-config-file: %w", err)
 	}
 	more, err := parseBackends(text)
 	if err != nil {
-		return nil, fmt.Errorf("assembly.forward-config-file: %s: %w", c.ForwardFile, err)
+		return nil, fmt.Errorf("assembly.forward-config-file: %s: %w", c.ConfigFile, err)
 	}
 	return append(all, more...), nil
 }
@@ -75,4 +75,12 @@ func parseBackends(text []byte) ([]export.Config, error) {
 		}
 	}
 	return file.Destinations, errors.Join(faults...)
+}
+
+// Config lists the destinations and bounds the backlog.
+type forwardConfig struct {
+	URLs       []string // failover endpoints of one destination, in order of priority
+	TokenFile  string   // bearer token for URLs
+	ConfigFile string   // YAML file with further destinations
+	MaxBytes   int64
 }

@@ -91,7 +91,7 @@ func BenchmarkPush(b *testing.B) {
 		}
 		if i%64 == 63 {
 			bench.clock.advance(3 * time.Second)
-			require.NoError(b, bench.settle(context.Background()))
+			require.NoError(b, bench.flusher.settle(context.Background()))
 			clear(bench.voter.decisions)
 			bench.voter.proposals = nil
 		}
@@ -123,7 +123,7 @@ func BenchmarkFlush(b *testing.B) {
 				clear(bench.voter.decisions)
 				bench.voter.proposals = nil
 				b.StartTimer()
-				require.NoError(b, bench.settle(context.Background()))
+				require.NoError(b, bench.flusher.settle(context.Background()))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans/16, "ns/span")
 			bench.close()
@@ -162,7 +162,7 @@ func BenchmarkRouted(b *testing.B) {
 			require.NoError(b, bench.Push(context.Background(), all[j]))
 		}
 		bench.clock.advance(3 * time.Second)
-		require.NoError(b, bench.settle(context.Background()))
+		require.NoError(b, bench.flusher.settle(context.Background()))
 		b.StopTimer()
 		took := processTime(b) - before
 		spent, best = spent+took, min(best, took)
@@ -208,7 +208,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 		}
 		bench.clock.advance(3 * time.Second)
 		trace := traceOf(1)
-		timed("flush", func() error { return bench.settle(b.Context()) })
+		timed("flush", func() error { return bench.flusher.settle(b.Context()) })
 		timed("path", func() error {
 			_, err := bench.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
 			return err

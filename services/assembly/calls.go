@@ -41,7 +41,7 @@ func (c *calls) count(p *picture, now time.Time) {
 		s := &p.tree.Spans[r.Root]
 		if red.InRange(s.End, now) {
 			root := p.tree.Parent[r.Root] == tree.None && s.Parent.IsZero()
-			node := c.book.Node(p.service(r.Root), red.Service)
+			node := c.book.Node(p.Service(r.Root), red.Service)
 			c.book.Work(node, red.Work{End: s.End, Self: r.Self, OwnError: r.OwnError, Root: root})
 			c.slow(p, r.Root, node)
 		}
@@ -62,14 +62,14 @@ func (c *calls) count(p *picture, now time.Time) {
 // recordSlow records span i if it lasted long enough to be a long poll.
 func (c *calls) slow(p *picture, i int32, of *red.Node) {
 	if e := &p.entries[i]; e.start != 0 && e.start < e.end && e.end-e.start >= red.Held {
-		c.book.Slow(of, red.Slow{Name: p.view(i).BytesOf(e.name), Kind: e.kind, Waits: p.waits(i)})
+		c.book.Slow(of, red.Slow{Name: p.view(i).BytesOf(e.name), Kind: e.kind, Waits: waitsByDesign(p, i)})
 	}
 }
 
 // countMatched counts the call received by span i. A client span with several receivers counts
 // once.
 func (c *calls) answer(p *picture, up, i int32, now time.Time) {
-	client, server := p.service(up), p.service(i)
+	client, server := p.Service(up), p.Service(i)
 	counted, e := c.answered[up], &p.entries[up]
 	c.answered[up] = true
 	if client == server || counted && p.tree.Spans[up].Kind.Sends() {
@@ -105,8 +105,8 @@ func (c *calls) learn(at []byte, server string) {
 // countUnmatched counts a call without a server span if its attributes name the target.
 func (c *calls) unanswered(p *picture, i int32, now time.Time) {
 	e := &p.entries[i]
-	client := p.service(i)
-	server, kind := p.dependency(i)
+	client := p.Service(i)
+	server, kind := dependency(p, i)
 	if kind == red.External {
 		if name := c.peers[string(c.peer(p, i))]; name != "" {
 			server, kind = name, red.Service
@@ -128,7 +128,7 @@ func (c *calls) unanswered(p *picture, i int32, now time.Time) {
 // addressKey returns the calling service, address and port of span i, or nil without an address.
 // The result is valid until the next call.
 func (c *calls) peer(p *picture, i int32) []byte {
-	key := append(append(c.key[:0], p.service(i)...), 0x1f)
+	key := append(append(c.key[:0], p.Service(i)...), 0x1f)
 	from := len(key)
 	if key = p.appendAttr(key, i, addressKeys()...); len(key) == from {
 		return nil
@@ -139,7 +139,7 @@ func (c *calls) peer(p *picture, i int32) []byte {
 
 // dependency names the target of span i using current and deprecated semantic conventions:
 // "system@location" for a database or broker, otherwise the address. The name is empty if unknown.
-func (p *picture) dependency(i int32) (string, red.Kind) {
+func dependency(p *picture, i int32) (string, red.Kind) {
 	if system := p.attrText(i, "db.system.name", "db.system"); system != "" {
 		return within(system, p.attrText(i, "server.address", "net.peer.name", "db.namespace", "db.name")), red.Database
 	}

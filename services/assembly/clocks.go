@@ -23,24 +23,22 @@ func newClocks() *skew.Book {
 // SetClocks records the clock offsets of the trace and corrects its start and duration where the
 // skew is certain. The offsets in stored, which may be nil, win unless they cover fewer hosts,
 // because they were estimated closer to the time of the trace.
-func (s *Service) noteClocks(row, stored *Row, p *picture, now time.Time) {
+func (row *Row) noteClocks(estimator *skew.Book, stored *Row, p *picture, now time.Time) {
 	row.Summary.Clocks = nil
-	for _, r := range clocks.Read(s.clocks, p.timed(), now) {
+	for _, r := range clocks.Read(estimator, p.timed(), now) {
 		row.Summary.Clocks = append(row.Summary.Clocks, clockOffset(r.Host, r.Offset))
 	}
-	if before := stored.summary().GetClocks(); len(before) >= len(row.Summary.GetClocks()) {
-		row.Summary.Clocks = before
+	if stored != nil && len(stored.Summary.GetClocks()) >= len(row.Summary.GetClocks()) {
+		row.Summary.Clocks = stored.Summary.GetClocks()
 	}
+	row.correctTimes(p)
+}
+
+// CorrectTimes adjusts the start and duration for the recorded clock offsets.
+func (row *Row) correctTimes(p *picture) {
 	if t, _ := row.clocks().Align(p.timed()); t != p.tree {
 		row.Summary.StartTime, row.Summary.Duration = timestamppb.New(unix(t.Start)), durationpb.New(length(t.End-t.Start))
 	}
-}
-
-func (r *Row) summary() *assemblyv1.TraceSummary {
-	if r == nil {
-		return nil
-	}
-	return r.Summary
 }
 
 // ClockOffset converts an offset to its protobuf form.

@@ -33,10 +33,10 @@ func TestVisitCorrectsClockSkew(t *testing.T) {
 		b.wait(time.Second)
 	}
 	b.wait(3 * time.Second)
-	found, err := b.choose(t.Context(), Query{From: t0().Add(6 * time.Second)}, 100, nil)
+	found, err := b.querier.choose(t.Context(), Query{From: t0().Add(6 * time.Second)}, 100, nil)
 	require.NoError(t, err)
 	require.NotEmpty(t, found.traces)
-	all, err := b.visit(t.Context(), found.traces, func(_ int, p *picture) {
+	all, err := b.querier.visit(t.Context(), found.traces, func(_ int, p *picture) {
 		require.Equal(t, 100*time.Millisecond, time.Duration(p.tree.End-p.tree.Start))
 	})
 	require.NoError(t, err)

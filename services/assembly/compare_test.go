@@ -87,9 +87,9 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 	defer b.close()
 	failingNode(b, 90)
 	q := Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
-	selected, err := b.choose(context.Background(), q, 500, nil)
+	selected, err := b.querier.choose(context.Background(), q, 500, nil)
 	require.NoError(t, err)
-	others, err := b.beside(context.Background(), Query{}, selected, 20)
+	others, err := b.querier.beside(context.Background(), Query{}, selected, 20)
 	require.NoError(t, err)
 	require.Len(t, others.traces, 19, "no trace follows the last failure")
 	require.True(t, others.more)

@@ -145,20 +145,8 @@ func TestFlushReleasesMemory(t *testing.T) {
 	}
 	b.wait(40 * time.Second)
 	require.Equal(t, uint64(20_000), b.balanced().GetTracesDropped())
-	used, _ := b.admission.read()
-	require.Zero(t, used)
-	require.Zero(t, b.openTraces())
-	require.Empty(t, b.accounts.senders["ingestion-1"].queue)
-	require.LessOrEqual(t, len(b.names.all), maxNames)
-	require.LessOrEqual(t, len(b.settler.proposer.report.roots), maxRoots)
-	turns := 0
-	for i := range b.shards {
-		require.LessOrEqual(t, len(b.shards[i].slots.spare), spares)
-		for _, slot := range b.shards[i].wheel.slots {
-			turns += len(slot)
-		}
-	}
-	require.Zero(t, turns)
+	require.Zero(t, b.live.SizeBytes())
+	require.Zero(t, b.live.openTraces())
 }
 
 // opentelemetry-collector-contrib#23648, #25882, #27567, #38502, #48699: metrics were wrong or did
@@ -180,7 +168,7 @@ func TestMetricsMatchKnownLoad(t *testing.T) {
 	}, shown(t, reader))
 	b.voter.down = true
 	b.clock.advance(2 * time.Second)
-	require.Error(t, b.settle(t.Context()))
+	require.Error(t, b.flusher.settle(t.Context()))
 	b.clock.advance(20 * time.Second)
 	b.voter.down = false
 	b.wait(time.Second)

@@ -8,26 +8,26 @@ import (
 
 // Config configures trace assembly, storage and forwarding.
 type Config struct {
-	Quiet            time.Duration            `name:"quiet" default:"6s" help:"How long a trace with a root must be quiet before it is decided, 100ms to 1m."`
-	Deadline         time.Duration            `name:"deadline" default:"30s" help:"How long after its first span a trace is decided in any case, quiet to 50s."`
-	MaxTraceSpans    int                      `name:"max-trace-spans" default:"100000" help:"Spans with which a trace is decided early, 1 to 10000000; what comes later follows the decision."`
-	MaxTraceBytes    int64                    `name:"max-trace-bytes" default:"67108864" help:"Bytes with which a trace is decided early, at least 4096."`
-	MaxPendingBytes  int64                    `name:"max-pending-bytes" default:"268435456" help:"Memory for spans that are not decided, at least 1048576 bytes; beyond, ingestion has to wait."`
-	ProvisionalAfter time.Duration            `name:"provisional-after" default:"1m" help:"How long sampling may be away until traces are decided by the policies read last, 1s to 24h. Sampling agrees when it is back."`
-	LostAfter        time.Duration            `name:"lost-after" default:"5m" help:"How long a trace must be silent until a parent that never came is a lost control signal, 1s to 1h."`
-	Retention        time.Duration            `name:"retention" default:"72h" help:"How long kept traces are stored, at least 1m."`
-	MaxStoreBytes    int64                    `name:"max-store-bytes" default:"21474836480" help:"Compressed bytes of kept traces, at least 1048576; beyond, the oldest go."`
-	Step             time.Duration            `name:"step" default:"5s" help:"Width of the steps in which requests are counted and passed to anomaly, 1s to 1m, a divisor of 1m."`
-	SeriesGrace      time.Duration            `name:"series-grace" default:"10s" help:"How long after the end of a step its series are passed on, 0s to 1m: late spans and undecided traces count until then."`
-	MaxServices      int                      `name:"max-services" default:"1000" help:"Services and dependencies counted, at least 1; what comes beyond counts as other."`
-	MaxOperations    int                      `name:"max-operations" default:"500" help:"Operations counted of a service, 1 to 500; what comes beyond counts as other."`
-	MaxEdges         int                      `name:"max-edges" default:"10000" help:"Edges counted, at least 1; what comes beyond counts as other."`
-	Deadlines        map[string]time.Duration `name:"deadlines" help:"Deadlines of traces with a span of a service that takes longer, or need not be waited for so long; the longest counts. Quiet to 50s each." placeholder:"SERVICE=DURATION;…"`
-	Forward          []string                 `name:"forward" help:"OTLP backends that get every kept trace too, as grpc://, grpcs://, http:// or https:// with host and port. The first that works gets them." placeholder:"URL,…"`
-	ForwardToken     string                   `name:"forward-token" type:"path" help:"File with the bearer token for these backends; none by default." placeholder:"FILE"`
-	ForwardFile      string                   `name:"forward-file" type:"path" help:"File with more OTLP backends that get every kept trace too, in YAML: destinations as in the file of ingestion-routes, with headers, secrets and certificates. Each gets all." placeholder:"FILE"`
-	ForwardBytes     int64                    `name:"forward-bytes" default:"1073741824" help:"Bytes on disk that wait for these backends, at least 64 MiB; beyond, the older half is left out."`
-	MaxSpanSeries    int                      `name:"max-span-series" default:"20000" help:"Histograms of spans for Prometheus, by service, name, kind and status, 1 to 1000000; what comes beyond counts as other."`
+	Quiet            time.Duration            `name:"trace-idle-timeout" default:"6s" help:"Time without new spans after which a trace with a root span is decided (100ms to 1m)."`
+	Deadline         time.Duration            `name:"trace-max-wait" default:"30s" help:"Maximum time from the first span of a trace to its decision (trace-idle-timeout to 50s)."`
+	MaxTraceSpans    int                      `name:"max-trace-spans" default:"100000" help:"Span count at which a trace is decided early (1 to 10000000). Later spans follow the decision."`
+	MaxTraceBytes    int64                    `name:"max-trace-bytes" default:"67108864" help:"Size at which a trace is decided early (at least 4096)."`
+	MaxPendingBytes  int64                    `name:"max-pending-bytes" default:"268435456" help:"Memory limit for undecided spans (at least 1 MiB). Ingestion is backpressured at the limit."`
+	ProvisionalAfter time.Duration            `name:"provisional-after" default:"1m" help:"Duration of a sampling service outage after which the last known policies decide provisionally (1s to 24h)."`
+	LostAfter        time.Duration            `name:"orphan-timeout" default:"5m" help:"Time without new spans after which a missing parent is reported as a control-flow fault (1s to 1h)."`
+	Retention        time.Duration            `name:"retention" default:"72h" help:"Retention period for kept traces (at least 1m)."`
+	MaxStoreBytes    int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces (at least 1 MiB). The oldest are deleted first."`
+	Step             time.Duration            `name:"step" default:"5s" help:"Resolution of the span metrics sent to anomaly detection (at least 1s and a divisor of 1m)."`
+	SeriesGrace      time.Duration            `name:"series-grace" default:"10s" help:"Time to wait for late spans before publishing a metric step (0s to 1m)."`
+	MaxServices      int                      `name:"max-services" default:"1000" help:"Maximum services and dependencies in span metrics. The rest are aggregated as other."`
+	MaxOperations    int                      `name:"max-operations" default:"500" help:"Maximum operations per service in span metrics (1 to 500). The rest are aggregated as other."`
+	MaxEdges         int                      `name:"max-edges" default:"10000" help:"Maximum service graph edges. The rest are aggregated as other."`
+	Deadlines        map[string]time.Duration `name:"service-max-wait" help:"Per-service overrides of trace-max-wait. The longest override among a trace's services applies." placeholder:"SERVICE=DURATION;…"`
+	Forward          []string                 `name:"forward" help:"OTLP endpoints to forward kept traces to, in failover order (grpc://, grpcs://, http:// or https:// with host and port)." placeholder:"URL,…"`
+	ForwardToken     string                   `name:"forward-token-file" type:"path" help:"File containing the bearer token for the forwarding endpoints." placeholder:"FILE"`
+	ForwardFile      string                   `name:"forward-config-file" type:"path" help:"YAML file of additional OTLP destinations, in the format of ingestion-routes. Each receives all kept traces." placeholder:"FILE"`
+	ForwardBytes     int64                    `name:"forward-max-bytes" default:"1073741824" help:"Maximum forwarding backlog on disk (at least 64 MiB). The older half is dropped when it is full."`
+	MaxSpanSeries    int                      `name:"max-span-series" default:"20000" help:"Maximum span histograms by service, name, kind and status (1 to 1000000). The rest are aggregated as other."`
 }
 
 // Validate returns all configuration errors, joined.
@@ -35,27 +35,27 @@ func (c Config) Validate() error {
 	var faults []error
 	check := func(ok bool, field string, got any, want string) {
 		if !ok {
-			faults = append(faults, fmt.Errorf("assembly.%s: %v, want %s", field, got, want))
+			faults = append(faults, fmt.Errorf("assembly.%s must be %s, got %v", field, want, got))
 		}
 	}
-	check(c.Quiet >= 100*time.Millisecond && c.Quiet <= time.Minute, "quiet", c.Quiet, "100ms to 1m")
-	check(c.Deadline >= c.Quiet && c.Deadline <= 50*time.Second, "deadline", c.Deadline, "assembly.quiet to 50s")
-	check(c.MaxTraceSpans >= 1 && c.MaxTraceSpans <= 10_000_000, "max_trace_spans", c.MaxTraceSpans, "1 to 10000000")
-	check(c.MaxTraceBytes >= 4096, "max_trace_bytes", c.MaxTraceBytes, "at least 4096")
-	check(c.MaxPendingBytes >= 1<<20, "max_pending_bytes", c.MaxPendingBytes, "at least 1048576")
-	check(c.LostAfter >= time.Second && c.LostAfter <= time.Hour, "lost_after", c.LostAfter, "1s to 1h")
-	check(c.ProvisionalAfter >= time.Second && c.ProvisionalAfter <= 24*time.Hour, "provisional_after", c.ProvisionalAfter, "1s to 24h")
+	check(c.Quiet >= 100*time.Millisecond && c.Quiet <= time.Minute, "trace-idle-timeout", c.Quiet, "between 100ms and 1m")
+	check(c.Deadline >= c.Quiet && c.Deadline <= 50*time.Second, "trace-max-wait", c.Deadline, fmt.Sprintf("between %v and 50s", c.Quiet))
+	check(c.MaxTraceSpans >= 1 && c.MaxTraceSpans <= 10_000_000, "max-trace-spans", c.MaxTraceSpans, "between 1 and 10000000")
+	check(c.MaxTraceBytes >= 4096, "max-trace-bytes", c.MaxTraceBytes, "at least 4096")
+	check(c.MaxPendingBytes >= 1<<20, "max-pending-bytes", c.MaxPendingBytes, "at least 1048576")
+	check(c.LostAfter >= time.Second && c.LostAfter <= time.Hour, "orphan-timeout", c.LostAfter, "between 1s and 1h")
+	check(c.ProvisionalAfter >= time.Second && c.ProvisionalAfter <= 24*time.Hour, "provisional-after", c.ProvisionalAfter, "between 1s and 24h")
 	check(c.Retention >= time.Minute, "retention", c.Retention, "at least 1m")
-	check(c.MaxStoreBytes >= 1<<20, "max_store_bytes", c.MaxStoreBytes, "at least 1048576")
-	check(c.Step >= time.Second && c.Step <= time.Minute && time.Minute%c.Step == 0, "step", c.Step, "1s to 1m, a divisor of 1m")
-	check(c.SeriesGrace >= 0 && c.SeriesGrace <= time.Minute, "series_grace", c.SeriesGrace, "0s to 1m")
-	check(c.MaxServices >= 1, "max_services", c.MaxServices, "at least 1")
-	check(c.MaxOperations >= 1 && c.MaxOperations <= 500, "max_operations", c.MaxOperations, "1 to 500")
-	check(c.MaxEdges >= 1, "max_edges", c.MaxEdges, "at least 1")
+	check(c.MaxStoreBytes >= 1<<20, "max-store-bytes", c.MaxStoreBytes, "at least 1048576")
+	check(c.Step >= time.Second && c.Step <= time.Minute && time.Minute%c.Step == 0, "step", c.Step, "at least 1s and a divisor of 1m")
+	check(c.SeriesGrace >= 0 && c.SeriesGrace <= time.Minute, "series-grace", c.SeriesGrace, "between 0s and 1m")
+	check(c.MaxServices >= 1, "max-services", c.MaxServices, "at least 1")
+	check(c.MaxOperations >= 1 && c.MaxOperations <= 500, "max-operations", c.MaxOperations, "between 1 and 500")
+	check(c.MaxEdges >= 1, "max-edges", c.MaxEdges, "at least 1")
 	for service, d := range c.Deadlines {
-		check(d >= c.Quiet && d <= 50*time.Second, "deadlines["+service+"]", d, "assembly.quiet to 50s")
+		check(d >= c.Quiet && d <= 50*time.Second, "service-max-wait["+service+"]", d, fmt.Sprintf("between %v and 50s", c.Quiet))
 	}
-	check(c.ForwardBytes >= 64<<20, "forward_bytes", c.ForwardBytes, "at least 67108864")
-	check(c.MaxSpanSeries >= 1 && c.MaxSpanSeries <= 1_000_000, "max_span_series", c.MaxSpanSeries, "1 to 1000000")
+	check(c.ForwardBytes >= 64<<20, "forward-max-bytes", c.ForwardBytes, "at least 67108864")
+	check(c.MaxSpanSeries >= 1 && c.MaxSpanSeries <= 1_000_000, "max-span-series", c.MaxSpanSeries, "between 1 and 1000000")
 	return errors.Join(faults...)
 }

@@ -1,14 +1,11 @@
 package assembly
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -18,22 +15,21 @@ import (
 )
 
 // maxOrphanedTraces bounds the traces tracked while waiting for a missing parent.
-const maxAbsent, maxFaults = 10_000, 1000
+const maxAbsent = 10_000
 
 // faultDetectors holds the state of control-flow fault detection.
 type watch struct {
-	board    *control.Board
 	examiner control.Examiner
 	absences *control.Absences
 	seams    *control.Seams
 	scene    scene
 }
 
-func newWatch(cfg *Config) watch {
+func newWatch(cfg *flushConfig) watch {
 	return watch{
-		board: control.NewBoard(maxFaults), absences: control.NewAbsences(cfg.LostAfter, maxAbsent),
+		absences: control.NewAbsences(cfg.OrphanTimeout, maxAbsent),
 		// Spans arrive soon after they end, and a trace closes when idle or at its maximum wait.
-		seams: control.NewSeams(cfg.Deadline + 2*cfg.Quiet),
+		seams: control.NewSeams(cfg.TraceMaxWait + 2*cfg.TraceIdleTimeout),
 	}
 }
 
@@ -43,18 +39,27 @@ type scene struct {
 	trace id.Trace
 }
 
-func (s *scene) ID() id.Trace           { return s.trace }
-func (s *scene) Tree() *tree.Tree       { return s.tree }
-func (s *scene) Service(i int32) string { return s.service(i) }
-func (s *scene) Name(i int32) []byte    { return s.view(i).BytesOf(s.entries[i].name) }
+// ID implements control.Trace.
+func (s *scene) ID() id.Trace { return s.trace }
 
-func (s *scene) State(i int32) []byte                { return s.view(i).BytesOf(s.entries[i].state) }
-func (s *scene) Flags(i int32) uint32                { return uint32(s.entries[i].flags) }
+// Tree implements control.Trace.
+func (s *scene) Tree() *tree.Tree { return s.picture.tree }
+
+// Name implements control.Trace.
+func (s *scene) Name(i int32) []byte { return s.view(i).BytesOf(s.entries[i].name) }
+
+// State implements control.Trace.
+func (s *scene) State(i int32) []byte { return s.view(i).BytesOf(s.entries[i].state) }
+
+// Flags implements control.Trace.
+func (s *scene) Flags(i int32) uint32 { return uint32(s.entries[i].flags) }
+
+// Text implements control.Trace.
 func (s *scene) Text(i int32, keys ...string) string { return s.attrText(i, keys...) }
 
 // Argument hashes the URL of a server span, or all attributes of any other span.
 func (s *scene) Argument(i int32) (digest uint64, known bool) {
-	kind := s.tree.Spans[i].Kind
+	kind := s.picture.tree.Spans[i].Kind
 	var h xxhash.Digest
 	h.Reset()
 	for key, value := range s.view(i).SpanAttrs(&otlp.Span{Raw: s.entries[i].raw}) {
@@ -82,25 +87,25 @@ func asked(key []byte) bool {
 }
 
 // examine runs the fault detectors on t, which must be loaded in the view.
-func (s *Service) examine(t *trace, now time.Time) {
-	w, p := &s.watch, &s.settler.pic
+func (s *Flusher) examine(t *trace, unmatched []openCall, now time.Time) {
+	w, p := &s.watch, &s.pic
 	w.scene = scene{p, t.id}
 	t.signs = w.examiner.Look(&w.scene)
 	for i := range t.signs.Faults {
-		s.blame(&t.signs.Faults[i], now)
+		s.cfg.ReportFault(&t.signs.Faults[i], now)
 	}
 	t.signs.Faults = nil
 	if f, ok := p.reused(t.id); ok {
-		s.blame(&f, now)
+		s.cfg.ReportFault(&f, now)
 	}
 	s.conflicting.Add(t.conflicting)
-	for _, c := range s.settler.calls.open {
+	for _, c := range unmatched {
 		e := &p.entries[c.span]
 		if !w.seams.Looks(c.server, e.start, e.end, now) {
 			continue
 		}
 		w.seams.Waits(c.server, control.Call{
-			Trace: t.id, Span: e.id, Client: p.service(c.span), Start: e.start, End: e.end,
+			Trace: t.id, Span: e.id, Client: p.Service(c.span), Start: e.start, End: e.end,
 			URL: p.attrText(c.span, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
@@ -108,7 +113,7 @@ func (s *Service) examine(t *trace, now time.Time) {
 		// A root with a link started a new trace deliberately.
 		if e := &p.entries[i]; tree.Kind(e.kind) == tree.Server && e.links == 0 && w.seams.Listens(e.start, e.end) {
 			w.seams.Comes(control.Request{
-				Trace: t.id, Span: e.id, Service: p.service(i), Operation: p.operation(i), Start: e.start, End: e.end,
+				Trace: t.id, Span: e.id, Service: p.Service(i), Operation: p.operation(i), Start: e.start, End: e.end,
 				Address: p.attrText(i, "server.address", "net.host.name"), Path: p.attrText(i, "url.path", "http.target"),
 			})
 		}
@@ -116,9 +121,9 @@ func (s *Service) examine(t *trace, now time.Time) {
 }
 
 // detectControlFaults checks the decisions of a round and adds changed faults to c.
-func (s *Service) heed(rulings []ruling, outcomes []outcome, c *Commit) {
+func (s *Flusher) heed(rulings []ruling, outcomes []outcome, c *Commit) {
 	for i, r := range rulings {
-		t, late := r.trace, !outcomes[i].newKept && !outcomes[i].newDropped
+		t, late := r.trace, outcomes[i].late()
 		if !late {
 			s.watch.absences.Watch(t.id, t.signs.Orphans, c.Time)
 		} else if s.watch.absences.Watched(t.id) {
@@ -130,13 +135,13 @@ func (s *Service) heed(rulings []ruling, outcomes []outcome, c *Commit) {
 		s.compare(r, &outcomes[i], c.Time)
 	}
 	var err error
-	if c.Faults, err = s.watch.board.Changes(); err != nil {
-		s.deps.Log.Error("failed to encode control faults", "error", err)
+	if c.Faults, err = s.cfg.Faults.Changes(); err != nil {
+		s.cfg.Log.Error("failed to encode control faults", "error", err)
 	}
 }
 
 // detectConflict reports a fault if another decision on the trace contradicts the local one.
-func (s *Service) compare(r ruling, o *outcome, now time.Time) {
+func (s *Flusher) compare(r ruling, o *outcome, now time.Time) {
 	decided := r.decision.GetDecideTime() // nil if the proposal won
 	before := r.trace.opened
 	if r.decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
@@ -144,7 +149,7 @@ func (s *Service) compare(r ruling, o *outcome, now time.Time) {
 	}
 	elsewhere := decided != nil && decided.AsTime().UnixNano() < before
 	q := control.Ruling{
-		Late: elsewhere || !o.newKept && !o.newDropped, Failed: r.trace.failed, Unsampled: r.trace.signs.Unsampled,
+		Late: elsewhere || o.late(), Failed: r.trace.failed, Unsampled: r.trace.signs.Unsampled,
 		Upgraded: r.decision.GetUpgraded() && o.newKept, // report only the first fragment
 	}
 	q.Stands, q.Proposed = verdictOf(r.decision), verdictOf(r.proposed)
@@ -152,14 +157,15 @@ func (s *Service) compare(r ruling, o *outcome, now time.Time) {
 	if cause == "" {
 		return
 	}
-	s.settler.pic.layTrace(r.trace)
-	p := &s.settler.pic
+	s.load(r.trace)
+	p := &s.pic
 	at, _ := p.first()
-	f := control.Fault{Cause: cause, Trace: r.trace.id, Place: control.Place{Service: p.service(at), Operation: p.operation(at)}}
+	f := control.Fault{Cause: cause, Trace: r.trace.id, Place: control.Place{Service: p.Service(at), Operation: p.operation(at)}}
 	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
-	s.blame(&f, now)
+	s.cfg.ReportFault(&f, now)
 }
 
+// ControlVerdict converts a decision, which may be nil, for conflict detection.
 func verdictOf(d *samplingv1.Decision) control.Verdict {
 	switch d.GetVerdict() {
 	case samplingv1.Verdict_VERDICT_KEEP:
@@ -171,22 +177,17 @@ func verdictOf(d *samplingv1.Decision) control.Verdict {
 }
 
 // reportOverdue reports parents and propagated contexts that have not arrived in time.
-func (s *Service) overdue(now time.Time) {
+func (s *Flusher) overdue(now time.Time) {
 	for _, found := range [][]control.Fault{s.watch.absences.Lost(now), s.watch.seams.Broken(now)} {
 		for i := range found {
-			s.blame(&found[i], now)
+			s.cfg.ReportFault(&found[i], now)
 		}
 	}
 }
 
-func (s *Service) blame(f *control.Fault, now time.Time) {
-	s.watch.board.Add(f, now)
-	s.metrics.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
-}
-
 // Advance applies control-flow events to closed traces. An invalid transition is a bug and is
 // logged.
-func (s *Service) advance(traces []*trace, events ...control.Event) {
+func (s *Buffer) advance(traces []*trace, events ...control.Event) {
 	var illegal error
 	s.waitingMu.Lock()
 	for _, t := range traces {
@@ -200,7 +201,6 @@ func (s *Service) advance(traces []*trace, events ...control.Event) {
 	}
 	s.waitingMu.Unlock()
 	if illegal != nil {
-		s.disorder.Add(1)
 		s.deps.Log.Error("invalid control-flow transition", "error", illegal)
 	}
 }

@@ -1,8 +1,10 @@
 package assembly
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"testing"
 	"time"
 
@@ -79,7 +81,7 @@ func TestDroppedContextIsDetected(t *testing.T) {
 		b.push(2*n+1, from("front", span(2*n+1, 1, 0, "GET /", serving, at, at+60), call))
 		b.push(2*n+2, from("price", with(span(2*n+2, 7, 0, "GET /price", serving, at+10, at+40), text("url.path", "/price"))))
 		b.clock.advance(2 * time.Second)
-		require.NoError(t, b.settle(context.Background()))
+		require.NoError(t, b.flusher.settle(context.Background()))
 	}
 	require.Len(t, b.faults(), 1)
 	require.Contains(t, b.faults()[0], "context_dropped front→price GET /price")
@@ -96,7 +98,7 @@ func TestLinkedRootIsNotDroppedContext(t *testing.T) {
 		root.Links = []*tracev1.Span_Link{{TraceId: call.GetTraceId(), SpanId: call.GetSpanId()}}
 		b.push(2*n+2, from("price", root))
 		b.clock.advance(2 * time.Second)
-		require.NoError(t, b.settle(context.Background()))
+		require.NoError(t, b.flusher.settle(context.Background()))
 	}
 	require.Empty(t, b.faults())
 }
@@ -140,6 +142,9 @@ func TestDecisionConflictsAreReported(t *testing.T) {
 func TestControlFlowTracksLifecycle(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
+	var logged bytes.Buffer
+	b.log = slog.New(slog.NewTextHandler(&logged, nil))
+	b.crash()
 	check := func(trace uint64, state assemblyv1.ControlState, moves int) *assemblyv1.GetControlFlowResponse {
 		f, err := b.flow(trace)
 		require.NoError(t, err)
@@ -161,7 +166,7 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 
 	b.voter.down = true
 	b.clock.advance(3 * time.Second)
-	require.Error(t, b.settle(context.Background()))
+	require.Error(t, b.flusher.settle(context.Background()))
 	check(1, assemblyv1.ControlState_CONTROL_STATE_CREATE, 1)
 	b.voter.down = false
 	b.wait(5 * time.Second)
@@ -173,16 +178,15 @@ func TestControlFlowTracksLifecycle(t *testing.T) {
 	f = check(2, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, 5)
 	require.Regexp(t, `^dropped: policy unwanted .*tracestate.*; the trace was complete$`, f.GetMoves()[1].GetDetail())
 	require.Empty(t, f.GetFlows())
-	require.Zero(t, b.disorder.Load())
+	require.NotContains(t, logged.String(), "level=ERROR")
 }
 
 func TestExportTimeIsNotBeforeDecision(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	b.push(1, shop(1)...)
-	b.wait(5 * time.Second)
-	r, err := b.read(traceOf(1))
+	f := fragment(t, 1, payload(t, shop(1)...))
+	f.Row.Summary.SettleTime = timestamppb.New(t0())
+	view, err := openPicture([]Spans{f.Spans})
 	require.NoError(t, err)
+	r := &reading{row: f.Row, pic: view}
 	decided := timestamppb.New(r.row.Summary.GetSettleTime().AsTime().Add(time.Millisecond)) // the flush time is the start of the round
 	moves := controlFlow(control.StateTerminate, r, &samplingv1.Decision{DecideTime: decided}).GetMoves()
 	for _, m := range moves[control.EventSample:] {

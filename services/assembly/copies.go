@@ -48,7 +48,7 @@ func (t *trace) raw(e *entry) []byte { return t.parts[e.part].batch.view.BytesOf
 
 // Key returns the identity of span i.
 func (p *picture) name(i int32) spanName {
-	return spanName{p.entries[i].id, p.entries[i].kind, p.service(i)}
+	return spanName{p.entries[i].id, p.entries[i].kind, p.Service(i)}
 }
 
 // IndexByKey maps the key of each span to its index.
@@ -99,15 +99,15 @@ const maxConflicts = 1000
 
 // merge combines the trace stored under key with t, which must be loaded in the view. The most
 // complete copy of a span wins, and the stored copy wins ties.
-func (s *Service) merge(t *trace, key id.Trace) (m merged, err error) {
-	row, stored, err := s.store.Trace(key)
+func (s *Flusher) merge(t *trace, key id.Trace) (m merged, err error) {
+	row, stored, err := s.cfg.Store.Trace(key)
 	if err != nil {
 		return m, err
 	}
 	if m.whole, err = openPicture(stored); err != nil {
 		return m, fmt.Errorf("read stored trace %s: %w", key, err)
 	}
-	late, there := &s.settler.pic, m.whole.names()
+	late, there := &s.pic, m.whole.names()
 	all, sources := slices.Clone(m.whole.entries), m.whole.sources
 	for i, e := range t.entries {
 		at, copied := there[late.name(int32(i))]

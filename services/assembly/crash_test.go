@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
 // simSender models a sender's WAL, which replays unacknowledged batches after a receiver crash.
@@ -39,7 +39,6 @@ type world struct {
 	*bench
 	t    *rapid.T
 	logs []*log
-	full *brokenStore // of the running service
 	// mutateReplays lets senders change batches after a crash.
 	fickle bool
 }
@@ -98,21 +97,14 @@ func (w *world) give(l *log, i int) bool {
 // advance moves the clock and flushes, tolerating injected faults.
 func (w *world) pass() {
 	w.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(w.t, "ms")) * time.Millisecond)
-	if err := w.settle(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
+	if err := w.flusher.settle(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
 		require.NoError(w.t, err)
 	}
-}
-
-// furnish gives the running service a store whose disk can be full.
-func (w *world) furnish() {
-	w.full = &brokenStore{Store: w.store}
-	w.Service.store = w.full
 }
 
 // restart crashes the service and rewinds each sender to its persisted acknowledgements.
 func (w *world) restart() {
 	w.crash(rapid.IntRange(0, 100).Draw(w.t, "unsynced"))
-	w.furnish()
 	for _, l := range w.logs {
 		l.pushed = 0
 		for i := range l.batches {
@@ -138,7 +130,6 @@ func TestLedgerIsExactAcrossCrashes(t *testing.T) {
 func newWorld(t *rapid.T) *world {
 	w := &world{t: t, logs: []*log{{name: "a"}, {name: "b"}}}
 	w.bench = newBench(t, func(c *Config) { c.MaxTraceSpans = 5 })
-	w.furnish()
 	w.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
 	w.voter.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
 	return w
@@ -156,7 +147,7 @@ func (w *world) live() {
 		"again":  one(w.repeat),
 		"pass":   func(*rapid.T) { w.pass() },
 		"crash":  func(*rapid.T) { w.restart() },
-		"full":   func(*rapid.T) { w.full.down = !w.full.down },
+		"full":   func(*rapid.T) { w.faulty.down = !w.faulty.down },
 		"outage": func(*rapid.T) { w.voter.down = !w.voter.down },
 		"":       func(*rapid.T) { w.balanced(); w.counted() },
 	})
@@ -164,31 +155,21 @@ func (w *world) live() {
 
 // checkPending compares the ledger's pending count with the buffered spans.
 func (w *world) counted() {
-	n := uint64(0)
-	count := func(t *trace) {
+	n := w.Service.live.OpenSpans() + w.accounts.balance().malformed
+	for _, t := range w.Service.live.Waiting() {
+		if t.state != control.StateCreate {
+			continue // accounted for, but its commit failed
+		}
 		for _, p := range t.parts {
 			n += p.spans
 		}
-	}
-	for i := range w.shards {
-		for at := range w.shards[i].index.all() {
-			count(w.shards[i].slots.look(at, new(trace)))
-		}
-	}
-	for _, t := range w.waiting {
-		if w.settler.stuck == nil || !slices.Contains(w.settler.stuck.traces, t) {
-			count(t)
-		}
-	}
-	for _, b := range w.accounts.lost {
-		n += b.pending
 	}
 	require.Equal(w.t, n, w.ledger().GetPending())
 }
 
 // drain pushes and flushes all remaining batches.
 func (w *world) drain() *assemblyv1.GetLedgerResponse {
-	w.voter.down, w.full.down = false, false
+	w.voter.down, w.faulty.down = false, false
 	w.clock.advance(askPauseMax)
 	for _, l := range w.logs {
 		for l.pushed < len(l.batches) {
@@ -312,14 +293,12 @@ func TestMaxWaitSurvivesCrash(t *testing.T) {
 func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	broken := &brokenStore{Store: b.store}
-	b.Service.store = broken
 	done := b.push(1, shop(7)...)
-	broken.down = true
+	b.faulty.down = true
 	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.settle(context.Background()), errDisk)
+	require.ErrorIs(t, b.flusher.settle(context.Background()), errDisk)
 	require.False(t, *done)
-	broken.down = false
+	b.faulty.down = false
 	b.wait(time.Second)
 	require.True(t, *done)
 	require.Equal(t, uint64(4), b.balanced().GetKept())
@@ -328,7 +307,8 @@ func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
 // faultyStore fails commits while it is down, and records the largest commit.
 type brokenStore struct {
 	Store
-	down bool
+	down                bool
+	maxTraces, maxBytes int
 }
 
 var errDisk = errors.New("disk is full")
@@ -337,5 +317,10 @@ func (s *brokenStore) Commit(c *Commit) error {
 	if s.down {
 		return errDisk
 	}
+	size := 0
+	for _, f := range c.Fragments {
+		size += len(f.Spans.Request)
+	}
+	s.maxTraces, s.maxBytes = max(s.maxTraces, len(c.Fragments)), max(s.maxBytes, size)
 	return s.Store.Commit(c)
 }

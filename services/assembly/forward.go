@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 
+	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
@@ -35,7 +35,7 @@ const (
 type forwarder struct {
 	log     *wal.Log
 	ways    []way
-	metrics *metrics
+	dropped metric.Int64Counter
 	limit   int64
 	logger  *slog.Logger
 	told    bool // a drop has been logged
@@ -57,7 +57,7 @@ type record struct {
 }
 
 // New opens the WAL in dir. It returns nil if no destination is configured.
-func newForwarder(cfg *Config, deps *Deps, dir string, m *metrics) (_ *forwarder, err error) {
+func newForwarder(cfg forwardConfig, deps export.Deps, dir string, dropped metric.Int64Counter) (_ *forwarder, err error) {
 	backends, err := cfg.backends()
 	if len(backends) == 0 || err != nil {
 		return nil, err
@@ -65,8 +65,8 @@ func newForwarder(cfg *Config, deps *Deps, dir string, m *metrics) (_ *forwarder
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create forwarding directory: %w", err)
 	}
-	f := &forwarder{metrics: m, limit: cfg.ForwardBytes, logger: deps.Log}
-	if f.log, err = wal.Open(dir, wal.Options{SegmentBytes: forwardSegment, MaxBytes: cfg.ForwardBytes, Log: deps.Log}); err != nil {
+	f := &forwarder{dropped: dropped, limit: cfg.MaxBytes, logger: deps.Log}
+	if f.log, err = wal.Open(dir, wal.Options{SegmentBytes: forwardSegment, MaxBytes: cfg.MaxBytes, Log: deps.Log}); err != nil {
 		return nil, err
 	}
 	for _, to := range backends {
@@ -83,8 +83,8 @@ func newForwarder(cfg *Config, deps *Deps, dir string, m *metrics) (_ *forwarder
 }
 
 // open connects a destination to the WAL. A new destination starts at the end.
-func (f *forwarder) open(to export.Config, deps *Deps) (w way, err error) {
-	if w.exporter, err = export.New(to, export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv}); err != nil {
+func (f *forwarder) open(to export.Config, deps export.Deps) (w way, err error) {
+	if w.exporter, err = export.New(to, deps); err != nil {
 		return w, err
 	}
 	if w.mark, err = f.log.Mark(to.Name); err != nil {
@@ -190,7 +190,7 @@ func (f *forwarder) write(ctx context.Context, r *record) error {
 
 // drop counts spans that cannot be forwarded and logs the first occurrence.
 func (f *forwarder) passOver(ctx context.Context, trace id.Trace, spans int, err error) {
-	f.metrics.notForwarded.Add(ctx, int64(spans*len(f.ways)))
+	f.dropped.Add(ctx, int64(spans*len(f.ways)))
 	if !f.told {
 		f.told = true
 		f.logger.Warn("cannot forward spans; further drops are counted but not logged", "trace_id", trace, "spans", spans, "error", err)
@@ -222,7 +222,7 @@ func (f *forwarder) makeRoom(ctx context.Context) error {
 		if err := w.mark.Release(upTo); err != nil {
 			return err
 		}
-		f.metrics.notForwarded.Add(ctx, int64(w.mark.Stats().ReleasedTotal-before))
+		f.dropped.Add(ctx, int64(w.mark.Stats().ReleasedTotal-before))
 	}
 	return nil
 }
@@ -259,5 +259,5 @@ func (f *forwarded) entry(r wal.Record, err error) (handoff.Entry, error) {
 	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data}, err
 }
 
-// forwardDir is where it is within the folder of the service.
-func forwardDir(dir string) string { return filepath.Join(dir, "forward") }
+// Total returns the number of spans appended since the WAL was created.
+func (f *forwarder) Total() uint64 { return f.log.Stats().Total }

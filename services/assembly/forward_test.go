@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -23,16 +24,18 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/wal"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 // fakeBackend is an OTLP trace server.
 type backend struct {
 	collectorv1.UnimplementedTraceServiceServer
-	mu    sync.Mutex // guards all
+	mu    sync.Mutex // guards all fields
 	spans map[id.Trace]int
 	more  chan struct{}
 	token string // from the last request
@@ -70,6 +73,7 @@ func (b *backend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceR
 }
 
 func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
+	t.Parallel()
 	at, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	cfg := settings.Defaults[Config]()
@@ -111,6 +115,7 @@ func TestForwardingSurvivesOutageAndRestart(t *testing.T) {
 }
 
 func TestForwardToMultipleDestinations(t *testing.T) {
+	t.Parallel()
 	first, firstAt := newBackend(t)
 	second, secondAt := newBackend(t)
 	dir := t.TempDir()
@@ -121,15 +126,12 @@ func TestForwardToMultipleDestinations(t *testing.T) {
   - name: offline
     endpoints: [{url: "grpc://127.0.0.1:9"}]
 `, secondAt), 0o600))
-	b := newBench(t)
-	defer b.close()
-	cfg := settings.Defaults[Config]()
-	cfg.Forward, cfg.ForwardFile = []string{firstAt}, file
-	deps := Deps{
+	cfg := forwardConfig{URLs: []string{firstAt}, ConfigFile: file, MaxBytes: 1 << 30}
+	deps := export.Deps{
 		Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler),
 		LookupEnv: func(name string) (string, bool) { return "s3cret", name == "TEMPO_TOKEN" },
 	}
-	f, err := newForwarder(&cfg, &deps, dir, b.metrics)
+	f, err := newForwarder(cfg, deps, dir, noop.Int64Counter{})
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
@@ -145,15 +147,18 @@ func TestForwardToMultipleDestinations(t *testing.T) {
 	require.Equal(t, []string{"", "Bearer s3cret"}, []string{first.token, second.token})
 
 	// An unreachable destination keeps its checkpoint when another one is removed.
-	cfg.Forward = nil
-	f, err = newForwarder(&cfg, &deps, dir, b.metrics)
+	cfg.URLs = nil
+	f, err = newForwarder(cfg, deps, dir, noop.Int64Counter{})
+	require.NoError(t, err)
+	require.NoError(t, f.run(ctx))
+	backlog, err := wal.Open(dir, wal.Options{SegmentBytes: 16 << 20, MaxBytes: cfg.MaxBytes, Log: deps.Log})
 	require.NoError(t, err)
 	waiting := make(map[string]uint64)
-	for _, m := range f.log.Marks() {
+	for _, m := range backlog.Marks() {
 		waiting[m.Name] = m.Records
 	}
 	require.Equal(t, map[string]uint64{"": 0, "tempo": 0, "offline": 1}, waiting)
-	require.NoError(t, f.run(ctx))
+	require.NoError(t, backlog.Close())
 }
 
 func TestParseDestinationsErrors(t *testing.T) {
@@ -173,15 +178,7 @@ func TestParseDestinationsErrors(t *testing.T) {
 }
 
 func TestFullBacklogDropsOlderHalf(t *testing.T) {
-	cfg := settings.Defaults[Config]()
-	cfg.Forward, cfg.ForwardBytes = []string{"grpc://127.0.0.1:9"}, 2*forwardSegment
-	reader := sdkmetric.NewManualReader()
-	b := newBench(t)
-	defer b.close()
-	m, err := newMetrics(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"), b.Service)
-	require.NoError(t, err)
-	f, err := newForwarder(&cfg, &Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.DiscardHandler)}, t.TempDir(), m)
-	require.NoError(t, err)
+	f, reader := newOfflineForwarder(t, 2*forwardSegment, io.Discard)
 	const records = 50 // exceeds the limit
 	for range records {
 		require.NoError(t, f.take(t.Context(), []Fragment{{Spans: Spans{Request: make([]byte, forwardRecord), Arrivals: []Arrival{{Spans: 3}}}}}))
@@ -195,17 +192,11 @@ func TestFullBacklogDropsOlderHalf(t *testing.T) {
 }
 
 func TestLargeTraceIsSplit(t *testing.T) {
-	cfg := settings.Defaults[Config]()
-	cfg.Forward = []string{"grpc://127.0.0.1:9"}
-	b := newBench(t)
-	defer b.close()
-	reader := sdkmetric.NewManualReader()
-	m, err := newMetrics(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"), b.Service)
-	require.NoError(t, err)
-	var told bytes.Buffer
-	deps := Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.NewTextHandler(&told, nil))}
-	b.forwarder, err = newForwarder(&cfg, &deps, t.TempDir(), m)
-	require.NoError(t, err)
+	var logged bytes.Buffer
+	f, reader := newOfflineForwarder(t, 1<<30, &logged)
+	kept := func(trace, spans uint64, parts ...*tracev1.ResourceSpans) Fragment {
+		return Fragment{Trace: traceOf(trace), Spans: Spans{Request: payload(t, parts...), Arrivals: []Arrival{{Spans: spans}}}}
+	}
 	blob := func(trace, n uint64, size int) *tracev1.Span {
 		return with(span(trace, n, n-1, "big", internal, 0, 10), text("blob", strings.Repeat("x", size)))
 	}
@@ -213,15 +204,15 @@ func TestLargeTraceIsSplit(t *testing.T) {
 	for n := range uint64(17) {
 		large = append(large, blob(1, n+1, 1<<20))
 	}
-	b.push(1, from("cart", large...))
-	b.push(2, from("cart", blob(2, 1, 1), blob(2, 2, forwardSegment), blob(2, 3, 1)))
-	b.push(3, from("cart", blob(3, 1, forwardSegment)))
-	b.push(4, shop(4)...)
-	b.wait(9 * time.Second)
-	require.Equal(t, uint64(17+3+1+4), b.balanced().GetKept())
+	require.NoError(t, f.take(t.Context(), []Fragment{
+		kept(1, 17, from("cart", large...)),
+		kept(2, 3, from("cart", blob(2, 1, 1), blob(2, 2, forwardSegment), blob(2, 3, 1))),
+		kept(3, 1, from("cart", blob(3, 1, forwardSegment))),
+		kept(4, 4, shop(4)...),
+	}), "oversized spans must not block the commit")
 
 	spans := make(map[id.Trace]int)
-	from := b.forwarder.log.Reader(1)
+	from := f.log.Reader(1)
 	for total := 0; total < 17+2+4; {
 		r, err := from.Next(t.Context())
 		require.NoError(t, err)
@@ -236,10 +227,10 @@ func TestLargeTraceIsSplit(t *testing.T) {
 	}
 	require.Equal(t, map[id.Trace]int{traceOf(1): 17, traceOf(2): 2, traceOf(4): 4}, spans)
 	require.Equal(t, uint64(2), passedOver(t, reader))
-	require.Equal(t, 1, strings.Count(told.String(), "level=WARN"), told.String())
+	require.Equal(t, 1, strings.Count(logged.String(), "level=WARN"), logged.String())
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	require.NoError(t, b.forwarder.run(ctx))
+	require.NoError(t, f.run(ctx))
 }
 
 func TestSplitDoesNotRepeatLargeResource(t *testing.T) {
@@ -287,4 +278,15 @@ func TestLongestServiceMaxWaitApplies(t *testing.T) {
 		b.wait(open.after)
 		require.Equal(t, open.traces, b.balanced().GetTracesOpen(), "after another %v", open.after)
 	}
+}
+
+// newOfflineForwarder returns a forwarder whose only destination is unreachable.
+func newOfflineForwarder(t *testing.T, maxBytes int64, logs io.Writer) (*forwarder, sdkmetric.Reader) {
+	reader := sdkmetric.NewManualReader()
+	dropped, err := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test").Int64Counter("triflow.assembly.forward.dropped")
+	require.NoError(t, err)
+	deps := export.Deps{Now: time.Now, Rand: func() float64 { return 0 }, Log: slog.New(slog.NewTextHandler(logs, nil))}
+	f, err := newForwarder(forwardConfig{URLs: []string{"grpc://127.0.0.1:9"}, MaxBytes: maxBytes}, deps, t.TempDir(), dropped)
+	require.NoError(t, err)
+	return f, reader
 }

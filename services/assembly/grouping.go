@@ -134,3 +134,9 @@ func (g *Grouping) texts(key string) []string {
 	}
 	return texts
 }
+
+// String is the inverse of ParseGroupKey.
+func (k *GroupKey) String() string { return keyNames[k.Of] + k.Attribute }
+
+// MaxAggregateGroups bounds the groups of an aggregation. The rest are counted as other.
+const maxTallied = 10_000

@@ -60,7 +60,7 @@ func (c *clock) advance(d time.Duration) {
 // fakeSampler is a first-writer-wins sampling service. Traces that match drop are treated as
 // already dropped.
 type voter struct {
-	mu        sync.Mutex // guards all
+	mu        sync.Mutex // guards all fields
 	policies  *samplingv1.PolicySet
 	drop      func(id.Trace) bool
 	decisions map[id.Trace]*samplingv1.Decision
@@ -169,7 +169,7 @@ func (v *voter) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficReq
 
 // fakeAnomaly records the points and metrics that it receives.
 type watcher struct {
-	mu     sync.Mutex // guards all
+	mu     sync.Mutex // guards all fields
 	points []*anomalyv1.Point
 	down   bool
 	// store is optional.
@@ -198,7 +198,7 @@ type bench struct {
 	disk  *vfs.MemFS
 	dir   string // real directory, for benchmarks
 	meter metric.Meter
-	// Store sizes in bytes; 0 selects the defaults.
+	// The store sizes in bytes; 0 selects the defaults.
 	segment uint64
 	block   int
 	// tenant labels pushed batches.
@@ -208,13 +208,16 @@ type bench struct {
 	members Members
 	dial    func(string) (grpc.ClientConnInterface, func() error, error)
 	*Service
-	server *server
+	querier *Querier
+	engine  *diskStore
+	faulty  *brokenStore // wraps engine
+	log     *slog.Logger
 }
 
 func newBench(t require.TestingT, change ...func(*Config)) *bench {
 	b := &bench{
 		t: t, cfg: settings.Defaults[Config](), clock: &clock{now: t0().Add(10 * time.Second)}, voter: newVoter(),
-		watch: new(watcher), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{},
+		watch: new(watcher), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{}, log: slog.New(slog.DiscardHandler),
 	}
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
@@ -232,14 +235,15 @@ func (b *bench) start() {
 	if b.dir != "" {
 		fs = vfs.Default
 	}
-	store, err := openDisk(fs, filepath.Join(b.dir, "traces"), diskOptions{SegmentBytes: b.segment, BlockBytes: b.block, Log: slog.New(slog.DiscardHandler)})
+	store, err := openDisk(fs, filepath.Join(b.dir, "traces"), diskOptions{SegmentBytes: b.segment, BlockBytes: b.block, Log: b.log})
 	require.NoError(b.t, err)
+	b.engine, b.faulty = store, &brokenStore{Store: store}
 	b.Service, err = build(b.cfg, Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: b.meter, Now: b.clock.read, Sampling: b.voter, Anomaly: b.watch, Series: b.watch,
+		Log: b.log, Meter: b.meter, Now: b.clock.read, Sampling: b.voter, Anomaly: b.watch, Series: b.watch,
 		Node: b.node, Members: b.members, Dial: b.dial,
-	}, store)
+	}, b.faulty)
 	require.NoError(b.t, err)
-	b.server = &server{service: b.Service}
+	b.querier = newQuerier(b.local, b.peers)
 }
 
 // crash restarts the service, keeping only the given percentage of unsynced data (default 0).
@@ -256,7 +260,7 @@ func (b *bench) close() { require.NoError(b.t, b.store.Close()) }
 func (b *bench) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		b.clock.advance(min(d, time.Second))
-		require.NoError(b.t, b.settle(context.Background()))
+		require.NoError(b.t, b.flusher.settle(context.Background()))
 	}
 }
 

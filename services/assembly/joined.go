@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -20,12 +17,16 @@ import (
 // Trace reads a live or stored trace from all replicas. Its spans are usually on one replica, but
 // an outage or a membership change can split them. It returns tracestore.ErrNotFound if there are
 // none.
-func (s *Service) readAll(ctx context.Context, t id.Trace) (*reading, error) {
-	found, err := s.gather(ctx, []id.Trace{t}, s.read, false)
+func (s *Querier) readAll(ctx context.Context, t id.Trace) (*reading, error) {
+	found, err := s.gather(ctx, []id.Trace{t}, liveAndStored)
 	if err != nil {
 		return nil, err
 	}
-	return found[0].reading, found[0].err
+	r, err := found[0].reading, found[0].err
+	if err == nil && !r.settled() {
+		r.row.noteClocks(s.local.Clocks, nil, r.pic, s.local.Now())
+	}
+	return r, err
 }
 
 // traceResult is a trace or the error from reading it.
@@ -44,9 +45,13 @@ type parts struct {
 func (p *parts) GetNode() string { return p.node }
 
 // gather reads traces from all replicas and merges their parts.
-func (s *Service) gather(ctx context.Context, traces []id.Trace, read func(id.Trace) (*reading, error), stored bool) ([]found, error) {
+func (s *Querier) gather(ctx context.Context, traces []id.Trace, scope readScope) ([]found, error) {
 	if len(traces) == 0 {
 		return nil, nil
+	}
+	read := s.local.read
+	if scope == storedOnly {
+		read = s.local.readStored
 	}
 	own := make([]found, len(traces))
 	others, err := ask(ctx, s.peers, patience, func() error {
@@ -55,7 +60,7 @@ func (s *Service) gather(ctx context.Context, traces []id.Trace, read func(id.Tr
 		}
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*parts, error) {
-		return partsOf(ctx, c, traces, stored)
+		return partsOf(ctx, c, traces, scope)
 	})
 	if err != nil || len(others) == 0 {
 		return own, err
@@ -71,8 +76,8 @@ func (s *Service) gather(ctx context.Context, traces []id.Trace, read func(id.Tr
 }
 
 // StoredTrace reads a trace from the store, ignoring live spans.
-func (s *Service) readStored(t id.Trace) (*reading, error) {
-	row, spans, err := s.store.Trace(t)
+func (s *Local) readStored(t id.Trace) (*reading, error) {
+	row, spans, err := s.Store.Trace(t)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +94,7 @@ const (
 )
 
 // prefetch returns a function that yields the next stored trace of a selection on each call.
-func (s *Service) reader(ctx context.Context, traces []chosen) func() (*reading, error) {
+func (s *Querier) reader(ctx context.Context, traces []chosen) func() (*reading, error) {
 	var ahead []found
 	return func() (*reading, error) {
 		if len(ahead) == 0 {
@@ -99,7 +104,7 @@ func (s *Service) reader(ctx context.Context, traces []chosen) func() (*reading,
 				ids, spans = append(ids, traces[n].id), spans+traces[n].spans
 			}
 			var err error
-			if ahead, err = s.gather(ctx, ids, s.readStored, true); err != nil {
+			if ahead, err = s.gather(ctx, ids, storedOnly); err != nil {
 				return nil, err
 			}
 			traces = traces[n:]
@@ -111,10 +116,10 @@ func (s *Service) reader(ctx context.Context, traces []chosen) func() (*reading,
 }
 
 // fetchTraces reads traces from a peer, repeating the call while responses are truncated.
-func partsOf(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.Trace, stored bool) (*parts, error) {
+func partsOf(ctx context.Context, c assemblyv1.PeerServiceClient, traces []id.Trace, scope readScope) (*parts, error) {
 	p, ids := new(parts), idsOf(traces)
 	for len(p.traces) < len(traces) {
-		resp, err := c.ReadTraces(ctx, &assemblyv1.ReadTracesRequest{TraceIds: ids[len(p.traces):], Stored: stored})
+		resp, err := c.ReadTraces(ctx, &assemblyv1.ReadTracesRequest{TraceIds: ids[len(p.traces):], Stored: scope == storedOnly})
 		if err != nil {
 			return nil, err
 		}
@@ -212,9 +217,7 @@ func unite(t id.Trace, some []*reading) (*reading, error) {
 	for _, of := range some {
 		r.row.inherit(of.row)
 	}
-	if t, _ := r.row.clocks().Align(p.timed()); t != p.tree {
-		r.row.Summary.StartTime, r.row.Summary.Duration = timestamppb.New(unix(t.Start)), durationpb.New(length(t.End-t.Start))
-	}
+	r.row.correctTimes(p)
 	return r, nil
 }
 

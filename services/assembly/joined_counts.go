@@ -17,12 +17,12 @@ import (
 )
 
 // Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
-func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *groupby.Table, err error) {
+func (s *Querier) aggregate(ctx context.Context, q Query, by Grouping) (table *groupby.Table, err error) {
 	others, err := ask(ctx, s.peers, patience, func() (err error) {
-		table, err = s.store.Aggregate(ctx, q, by)
+		table, err = s.local.Store.Aggregate(ctx, q, by)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*tallied, error) {
-		resp, err := c.TallyTraces(ctx, &assemblyv1.TallyTracesRequest{Traces: by.request(&q)})
+		resp, err := c.TallyTraces(ctx, &assemblyv1.TallyTracesRequest{Traces: aggregateRequest(&by, &q)})
 		if err != nil {
 			return nil, err
 		}
@@ -35,13 +35,13 @@ func (s *Service) aggregate(ctx context.Context, q Query, by Grouping) (table *g
 }
 
 // aggregateRequest converts an aggregation to its protobuf form.
-func (g *Grouping) request(q *Query) *assemblyv1.AggregateTracesRequest {
-	req := &assemblyv1.AggregateTracesRequest{Traces: q.request(), Step: durationpb.New(g.Step)}
+func aggregateRequest(g *Grouping, q *Query) *assemblyv1.AggregateTracesRequest {
+	req := &assemblyv1.AggregateTracesRequest{Traces: searchRequest(q), Step: durationpb.New(g.Step)}
 	if g.Traces {
 		req.Unit = assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES
 	}
 	for _, k := range g.Keys {
-		req.GroupBy = append(req.GroupBy, keyNames[k.Of]+k.Attribute)
+		req.GroupBy = append(req.GroupBy, k.String())
 	}
 	return req
 }
@@ -95,9 +95,9 @@ func tallyGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
 
 // Stats returns the RED statistics of all replicas over a window, including the operations of
 // service if it is not empty.
-func (s *Service) figures(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
+func (s *Querier) figures(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
 	others, err := ask(ctx, s.peers, patience, func() error {
-		all = s.figuresHere(window, service)
+		all = s.local.SpanMetrics.figuresHere(window, service)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*read, error) {
 		resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{Window: durationpb.New(window.Length()), Service: service})
@@ -113,7 +113,7 @@ func (s *Service) figures(ctx context.Context, window red.Span, service string) 
 }
 
 // Stats returns the RED statistics over a window, including the operations of service.
-func (s *Service) figuresHere(window red.Span, service string) red.Reading {
+func (s *Recorder) figuresHere(window red.Span, service string) red.Reading {
 	s.bookMu.Lock()
 	defer s.bookMu.Unlock()
 	return s.book.Over(window, service)
@@ -168,10 +168,10 @@ func namedFigures(name string, f *red.Figures) *assemblyv1.NamedFigures {
 }
 
 // Counts sums the ledgers and data quality counts of all replicas.
-func (s *Service) counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
+func (s *Querier) counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
 	ledger, quality := new(assemblyv1.GetLedgerResponse), new(assemblyv1.ListQualityResponse)
 	others, err := ask(ctx, s.peers, patience, func() error {
-		ledger, quality = s.ledger(), s.quality.list()
+		ledger, quality = s.local.Ledger(), s.local.Quality()
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadCountsResponse, error) {
 		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
@@ -228,13 +228,13 @@ func addQualities(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuali
 }
 
 // Faults returns one page of the control-flow faults of all replicas.
-func (s *Service) faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
+func (s *Querier) faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	if s.peers == nil {
-		return s.watch.board.List(q)
+		return s.local.FaultRegistry.List(q)
 	}
 	var boards [][]*assemblyv1.ControlFault
 	others, err := ask(ctx, s.peers, patience, func() error {
-		here, err := s.faultsHere()
+		here, err := s.local.faultsHere()
 		boards = append(boards, here)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadFaultsResponse, error) {
@@ -250,17 +250,17 @@ func (s *Service) faults(ctx context.Context, q control.Query) (page []*assembly
 }
 
 // Faults returns all control-flow faults of this replica.
-func (s *Service) faultsHere() ([]*assemblyv1.ControlFault, error) {
-	all, _, err := s.watch.board.List(control.Query{Limit: maxFaults})
+func (s *Local) faultsHere() ([]*assemblyv1.ControlFault, error) {
+	all, _, err := s.FaultRegistry.List(control.Query{Limit: maxFaults})
 	return all, err
 }
 
 // DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
 // peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
-func (s *Service) delete(ctx context.Context, tenant string) (traces uint64, err error) {
+func (s *Querier) delete(ctx context.Context, tenant string) (traces uint64, err error) {
 	ctx, lacks := withMissing(ctx)
 	others, err := ask(ctx, s.peers, deletePatience, func() error {
-		n, err := s.store.Delete(ctx, s.deps.Now(), tenant)
+		n, err := s.local.Store.Delete(ctx, s.local.Now(), tenant)
 		traces = uint64(n)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteSpansResponse, error) {

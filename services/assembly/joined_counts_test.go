@@ -32,7 +32,7 @@ func TestClusterCountsMatchSingleReplica(t *testing.T) {
 	}
 	for range 40 {
 		e.wait(time.Second)
-		require.NoError(t, alone.settle(context.Background()))
+		require.NoError(t, alone.flusher.settle(context.Background()))
 	}
 	ctx := context.Background()
 	for _, b := range e.nodes {
@@ -71,10 +71,10 @@ func TestControlFlowOfRemoteTrace(t *testing.T) {
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_CREATE, told())
 	e.nodes[1].voter.down = true
 	e.advance(3 * time.Second)
-	require.Error(t, e.nodes[1].settle(context.Background()))
-	e.nodes[1].waiting[0].state = control.StatePropagate // as during a failing commit
+	require.Error(t, e.nodes[1].flusher.settle(context.Background()))
+	e.nodes[1].live.Waiting()[0].state = control.StatePropagate // as during a failing commit
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_PROPAGATE, told())
-	e.nodes[1].waiting[0].state = control.StateCreate
+	e.nodes[1].live.Waiting()[0].state = control.StateCreate
 	e.nodes[1].voter.down = false
 	e.wait(3 * time.Second)
 	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, told())

@@ -17,7 +17,7 @@ import (
 
 // SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
 // trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
-func (s *Service) searchStored(ctx context.Context, q Query) (Page, error) {
+func (s *Querier) searchStored(ctx context.Context, q Query) (Page, error) {
 	page, several, err := s.scan(ctx, q)
 	if err != nil || !several {
 		return page, err
@@ -48,12 +48,12 @@ func (s *Service) searchStored(ctx context.Context, q Query) (Page, error) {
 
 // scan returns the next page from all stores and reports whether any peer responded. A split trace
 // appears once per distinct start time.
-func (s *Service) scan(ctx context.Context, q Query) (page Page, several bool, err error) {
+func (s *Querier) scan(ctx context.Context, q Query) (page Page, several bool, err error) {
 	others, err := ask(ctx, s.peers, patience, func() (err error) {
-		page, err = s.store.Search(q)
+		page, err = s.local.Store.Search(q)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*rows, error) {
-		resp, err := c.SearchRows(ctx, &assemblyv1.SearchRowsRequest{Traces: q.request(), Cursor: []byte(q.Cursor)})
+		resp, err := c.SearchRows(ctx, &assemblyv1.SearchRowsRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
 		if err != nil {
 			return nil, err
 		}
@@ -119,13 +119,13 @@ func mergePages(pages []Page, limit int) Page {
 
 // searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
 // truncated. A split trace is positioned at its latest matching part, so that no page skips it.
-func (s *Service) searchOpen(ctx context.Context, q Query) (open []*Row, more bool, err error) {
+func (s *Querier) searchOpen(ctx context.Context, q Query) (open []*Row, more bool, err error) {
 	var found []blockstore.Position
 	others, err := ask(ctx, s.peers, patience, func() error {
-		found, more = s.findOpen(&q)
+		found, more = s.local.Live.findOpen(&q)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchOpenResponse, error) {
-		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: q.request()})
+		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: searchRequest(&q)})
 	})
 	if err != nil {
 		return nil, false, err
@@ -143,14 +143,14 @@ func (s *Service) searchOpen(ctx context.Context, q Query) (open []*Row, more bo
 	if len(others) > 0 {
 		open, err = s.openWholes(ctx, &q, found, q.Limit+1)
 	} else {
-		open, err = s.openRows(found, q.Limit+1)
+		open, err = s.local.openRows(found, q.Limit+1)
 	}
 	return open, more, err
 }
 
 // mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
 // too.
-func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []*Row, err error) {
+func (s *Querier) openWholes(ctx context.Context, q *Query, found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
@@ -159,7 +159,7 @@ func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.P
 		for i, at := range some {
 			traces[i] = at.ID
 		}
-		wholes, err := s.gather(ctx, traces, s.read, false)
+		wholes, err := s.gather(ctx, traces, liveAndStored)
 		if err != nil {
 			return nil, err
 		}
@@ -167,9 +167,7 @@ func (s *Service) openWholes(ctx context.Context, q *Query, found []blockstore.P
 			if whole.err != nil || whole.settled() {
 				continue // flushed concurrently, or unreadable
 			}
-			if fits, err := whole.fits(q); err != nil {
-				return nil, err
-			} else if fits {
+			if whole.fits(q) {
 				whole.row.at = some[i]
 				rows = append(rows, whole.row)
 			}
@@ -185,10 +183,10 @@ func (r *Row) trace() id.Trace {
 }
 
 // StartTimes returns the start, in Unix nanoseconds, of every stored part of each trace.
-func (s *Service) find(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
+func (s *Querier) find(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
 	starts = make([][]int64, len(traces))
 	others, err := ask(ctx, s.peers, patience, func() error {
-		return s.findHere(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
+		return s.local.findHere(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
 		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: idsOf(traces)})
 	})
@@ -203,9 +201,9 @@ func (s *Service) find(ctx context.Context, traces []id.Trace) (starts [][]int64
 }
 
 // StartTimes calls visit with the index and start of each trace that is stored locally.
-func (s *Service) findHere(traces []id.Trace, tell func(i int, start int64)) error {
+func (s *Local) findHere(traces []id.Trace, tell func(i int, start int64)) error {
 	for i, t := range traces {
-		row, err := s.store.Row(t)
+		row, err := s.Store.Row(t)
 		if errors.Is(err, ErrNotFound) {
 			continue
 		}
@@ -219,8 +217,8 @@ func (s *Service) findHere(traces []id.Trace, tell func(i int, start int64)) err
 
 // mergedSummary returns the summary of a split trace of which part matched. It returns nil if the
 // merged trace does not match or is listed at an earlier part.
-func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64) (*Row, error) {
-	all, err := s.gather(ctx, []id.Trace{part.trace()}, s.readStored, true)
+func (s *Querier) whole(ctx context.Context, q *Query, part *Row, starts []int64) (*Row, error) {
+	all, err := s.gather(ctx, []id.Trace{part.trace()}, storedOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -230,8 +228,8 @@ func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64
 	if all[0].err != nil {
 		return part, nil // corrupt spans
 	}
-	if fits, err := all[0].fits(q); !fits || err != nil {
-		return nil, err
+	if !all[0].fits(q) {
+		return nil, nil
 	}
 	for _, start := range starts {
 		at := time.Unix(0, start)
@@ -252,25 +250,17 @@ func (s *Service) whole(ctx context.Context, q *Query, part *Row, starts []int64
 	return all[0].row, nil
 }
 
-// fits tells whether a trace that was put together matches q.
-func (r *reading) fits(q *Query) (bool, error) {
-	look := looking{query: q}
-	stored, err := appendStored(nil, &stored{row: r.row, places: make([]blockstore.Place, 1)})
-	if err == nil {
-		err = look.row.read(r.row.start().UnixNano(), stored)
+// matches evaluates q against a merged trace.
+func (r *reading) fits(q *Query) bool {
+	m := q.evidence()
+	for i := range int32(len(r.pic.entries)) {
+		m.addEntry(r.pic.view(i), &r.pic.entries[i], r.pic.Service(i))
 	}
-	if err != nil {
-		return false, err
-	}
-	fits, unsure := look.row.matches(q)
-	if !fits || !unsure {
-		return fits, nil
-	}
-	return look.spansMatch(r.spans)
+	return m.fits() && q.matchesTimes(r.row.start().UnixNano(), r.row.Summary.GetDuration().AsDuration())
 }
 
 // searchRequest converts a query, without its cursor, to its protobuf form.
-func (q *Query) request() *assemblyv1.SearchTracesRequest {
+func searchRequest(q *Query) *assemblyv1.SearchTracesRequest {
 	req := &assemblyv1.SearchTracesRequest{Service: q.Service, Operation: q.Operation, Status: q.Status, PageSize: int32(q.Limit)}
 	if q.MinDuration > 0 {
 		req.MinDuration = durationpb.New(q.MinDuration)

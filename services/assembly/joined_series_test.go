@@ -13,8 +13,8 @@ func (e *estate) tick(seconds int, in ...*bench) {
 	for range seconds {
 		e.advance(time.Second)
 		for _, b := range in {
-			require.NoError(b.t, b.settle(context.Background()))
-			require.NoError(b.t, b.observe(context.Background()))
+			require.NoError(b.t, b.flusher.settle(context.Background()))
+			require.NoError(b.t, b.publisher.observe(context.Background()))
 		}
 	}
 }

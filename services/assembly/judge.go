@@ -20,10 +20,10 @@ import (
 const maxGrowth = 4
 
 // applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
-func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
-	o := outcome{parts: r.trace.parts, duplicates: r.trace.duplicates}
+func (s *Flusher) judge(r ruling, c *Commit) (outcome, error) {
+	o := outcome{trace: r.trace.id, parts: r.trace.parts, duplicates: r.trace.duplicates}
 	if r.decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
-		known, err := s.recall(r.trace.id, c.Time)
+		known, err := s.cfg.Decider.recall(r.trace.id, c.Time)
 		if err != nil {
 			return o, err
 		}
@@ -37,7 +37,7 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 	late := false
 	if r.proposed != nil { // a trace without an earlier decision cannot have been dropped
 		var err error
-		if late, err = s.store.Dropped(r.trace.id, c.Time); err != nil {
+		if late, err = s.cfg.Store.Dropped(r.trace.id, c.Time); err != nil {
 			return o, err
 		}
 	}
@@ -45,7 +45,7 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 	if late {
 		o.reason = reasonLateSampledOut
 		if r.trace.failed {
-			s.metrics.conflicts.Add(context.Background(), 1)
+			s.cfg.LateErrors.Add(context.Background(), 1)
 		}
 	}
 	c.Dropped = append(c.Dropped, r.trace.id)
@@ -54,10 +54,10 @@ func (s *Service) judge(r ruling, c *Commit) (outcome, error) {
 
 // Recall reconstructs the decision on a trace from the store, for when the sampling service is
 // unavailable or has expired it. It returns nil for an unknown trace.
-func (s *Service) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
-	row, stored, err := s.store.Trace(t)
+func (s *Decider) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
+	row, stored, err := s.cfg.Store.Trace(t)
 	if errors.Is(err, ErrNotFound) {
-		if dropped, err := s.store.Dropped(t, now); err != nil || !dropped {
+		if dropped, err := s.cfg.Store.Dropped(t, now); err != nil || !dropped {
 			return nil, err
 		}
 		return &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP}, nil
@@ -80,12 +80,12 @@ func (s *Service) recall(t id.Trace, now time.Time) (*samplingv1.Decision, error
 
 // keep adds a fragment to c, omitting spans that are already stored unless the copy is more
 // complete.
-func (s *Service) keep(r ruling, o *outcome, c *Commit) error {
+func (s *Flusher) keep(r ruling, o *outcome, c *Commit) error {
 	t := r.trace
-	if s.settler.pic.laid != t { // may still be loaded from inspect
-		s.settler.pic.layTrace(t)
+	if s.loaded != t { // may still be loaded from inspect
+		s.load(t)
 	}
-	m := merged{whole: &s.settler.pic, fresh: t.entries}
+	m := merged{whole: &s.pic, fresh: t.entries}
 	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.provisional != nil
 	key, stored, err := s.place(t, c.Time)
 	switch {
@@ -113,23 +113,23 @@ func (s *Service) keep(r ruling, o *outcome, c *Commit) error {
 		}
 		return nil
 	}
-	s.showExemplars(t)
+	s.cfg.SpanMetrics.showExemplars(t.id, &s.pic, t.glance != nil)
 	says := sampledBy(r.decision)
 	says.Randomness, says.Random = t.randomness, t.follows
-	spans := write(&s.settler.out, s.settler.pic.sources, m.fresh, says)
-	if spans.Request = s.settler.hold(spans.Request); len(spans.Request) > heldBytes {
-		s.settler.out = otlp.Writer{} // release its equally large buffer
+	spans := write(&s.out, s.pic.sources, m.fresh, says)
+	if spans.Request = s.hold(spans.Request); len(spans.Request) > heldBytes {
+		s.out = otlp.Writer{} // release its equally large buffer
 	}
 	row := summarise(key, m.whole, phase, r.decision)
 	row.Summary.Provisional = provisional
-	s.noteClocks(row, stored, m.whole, c.Time)
+	row.noteClocks(s.cfg.Clocks, stored, m.whole, c.Time)
 	row.Summary.SettleTime = timestamppb.New(c.Time)
 	if stored != nil {
 		row.remark(stored.Summary.GetLeftOutSpanCount(), stored.Summary.GetConflictingCopies())
 	}
 	row.remark(0, conflicting)
 	f := Fragment{Trace: key, Row: row, Spans: spans, Renews: m.renewed > 0}
-	f.rename(t.id)
+	rewriteID(&f, t.id)
 	c.Fragments = append(c.Fragments, f)
 	return nil
 }

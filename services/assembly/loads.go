@@ -9,7 +9,7 @@ import (
 )
 
 // operationLoads returns the latency and concurrency of each operation.
-func (p *picture) operationLoads() (all []*assemblyv1.OperationLoad) {
+func operationLoads(p *picture) (all []*assemblyv1.OperationLoad) {
 	stays := make([]occupancy.Stay[flame.Frame], 0, len(p.entries))
 	for i, s := range p.tree.Spans {
 		if p.tree.Timed(int32(i)) {
@@ -27,12 +27,12 @@ func (p *picture) operationLoads() (all []*assemblyv1.OperationLoad) {
 }
 
 // serviceLoads returns the request latency and concurrency of each service.
-func (p *picture) serviceLoads() (all []*assemblyv1.ServiceLoad) {
+func serviceLoads(p *picture) (all []*assemblyv1.ServiceLoad) {
 	p.work.Measure(p.tree)
 	var stays []occupancy.Stay[string]
 	for _, r := range p.work.Requests {
 		if s := &p.tree.Spans[r.Root]; p.tree.Timed(r.Root) {
-			stays = append(stays, occupancy.Stay[string]{Key: p.service(r.Root), Start: s.Start, End: s.End})
+			stays = append(stays, occupancy.Stay[string]{Key: p.Service(r.Root), Start: s.Start, End: s.End})
 		}
 	}
 	for _, l := range occupancy.Within(p.tree.Start, p.tree.End, stays) {

@@ -15,7 +15,7 @@ type metrics struct {
 	lag                                                                                metric.Float64Histogram
 }
 
-func newMetrics(m metric.Meter, s *Service) (*metrics, error) {
+func newMetrics(m metric.Meter) (*metrics, error) {
 	var faults []error
 	counter := func(name, unit, help string) metric.Int64Counter {
 		c, err := m.Int64Counter("triflow.assembly."+name, metric.WithUnit(unit), metric.WithDescription(help))
@@ -36,7 +36,7 @@ func newMetrics(m metric.Meter, s *Service) (*metrics, error) {
 	out.lag, err = m.Float64Histogram("triflow.assembly.decision.lag", metric.WithUnit("s"),
 		metric.WithDescription("Time from when the first trace of a flush round was due until it was committed."),
 		metric.WithExplicitBucketBoundaries(0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60))
-	faults = append(faults, err, observeLedger(m, s), observeLoad(m, s))
+	faults = append(faults, err)
 	if err := errors.Join(faults...); err != nil {
 		return nil, fmt.Errorf("create instruments: %w", err)
 	}
@@ -66,7 +66,7 @@ func observeLedger(m metric.Meter, s *Service) error {
 		}
 		put(traces, b.TracesKept, "kept")
 		put(traces, b.TracesDropped, "dropped")
-		put(traces, uint64(s.openTraces()), "open")
+		put(traces, uint64(s.live.openTraces()), "open")
 		return nil
 	}, spans, traces)
 	return err
@@ -88,14 +88,12 @@ func observeLoad(m metric.Meter, s *Service) error {
 		return err
 	}
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		bytes, _ := s.admission.read()
-		o.ObserveInt64(conflicting, int64(s.conflicting.Load()))
-		o.ObserveInt64(unlearned, int64(s.clocks.Refused()))
-		o.ObserveInt64(used, bytes)
-		s.bookMu.Lock()
-		defer s.bookMu.Unlock()
-		o.ObserveInt64(overflow, int64(s.book.Overflow()))
-		o.ObserveInt64(outside, int64(s.outOfRange.Load()))
+		overflowed, outOfRange := s.spanMetrics.Discarded()
+		o.ObserveInt64(conflicting, int64(s.flusher.ConflictingCopies()))
+		o.ObserveInt64(unlearned, int64(s.local.Clocks.Refused()))
+		o.ObserveInt64(used, s.live.SizeBytes())
+		o.ObserveInt64(overflow, int64(overflowed))
+		o.ObserveInt64(outside, int64(outOfRange))
 		return nil
 	}, used, overflow, outside, conflicting, unlearned)
 	return err

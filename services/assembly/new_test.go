@@ -19,7 +19,7 @@ func TestRestartOnRealDisk(t *testing.T) {
 	cfg := settings.Defaults[Config]()
 	cfg.Quiet = 100 * time.Millisecond
 	deps := Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: t.TempDir(), Sampling: newVoter(), Anomaly: new(watcher),
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: t.TempDir(), Sampling: newVoter(), Anomaly: new(watcher), Series: new(watcher),
 	}
 	for position := range uint64(2) {
 		s, err := New(cfg, deps)

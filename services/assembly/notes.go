@@ -16,7 +16,7 @@ import (
 )
 
 // spanNotes returns the derived information for each span, in span order.
-func (r *reading) notes() []*assemblyv1.SpanNote {
+func spanNotes(r *reading) []*assemblyv1.SpanNote {
 	p, known := r.pic, r.row.clocks()
 	timed := p.timed()
 	all := make([]*assemblyv1.SpanNote, len(p.entries))
@@ -24,9 +24,9 @@ func (r *reading) notes() []*assemblyv1.SpanNote {
 		at := int32(i)
 		e, received := &p.entries[i], p.sources[p.entries[i].part].received
 		n := &assemblyv1.SpanNote{
-			SpanId: e.id.String(), Service: p.service(at), Place: placeOfSpan(place),
+			SpanId: e.id.String(), Service: p.Service(at), Place: placeOfSpan(place),
 			EventTime: instant(cmp.Or(e.start, e.end, uint64(received))), ReceiveTime: instant(uint64(received)),
-			Duration: durationpb.New(length(p.tree.Duration(at))), QualityFlags: p.flags(at),
+			Duration: durationpb.New(length(p.tree.Duration(at))), QualityFlags: qualityFlags(p, at),
 			Host: timed.Name(at),
 		}
 		if o := known[n.Host]; o.Standing == skew.Known && e.start != 0 {
@@ -65,7 +65,7 @@ func placeOfSpan(p tree.Place) assemblyv1.SpanPlace {
 }
 
 // qualityFlags returns the timestamp problems of span i, then the flags set during ingestion.
-func (p *picture) flags(i int32) []string {
+func qualityFlags(p *picture, i int32) []string {
 	var flags []string
 	e := &p.entries[i]
 	if e.start == 0 {
@@ -84,16 +84,16 @@ func (p *picture) flags(i int32) []string {
 }
 
 // cycles returns the span IDs of each parent cycle.
-func (r *reading) cycles() []*assemblyv1.Cycle {
+func cycles(r *reading) []*assemblyv1.Cycle {
 	var all []*assemblyv1.Cycle
 	for _, c := range r.pic.tree.Cycles {
-		all = append(all, &assemblyv1.Cycle{SpanIds: r.pic.ids(c)})
+		all = append(all, &assemblyv1.Cycle{SpanIds: spanIDs(r.pic, c)})
 	}
 	return all
 }
 
 // spanIDs returns the hexadecimal IDs of the given spans.
-func (p *picture) ids(of []int32) []string {
+func spanIDs(p *picture, of []int32) []string {
 	var all []string
 	for _, i := range of {
 		all = append(all, p.entries[i].id.String())
@@ -102,7 +102,7 @@ func (p *picture) ids(of []int32) []string {
 }
 
 // missingParents returns the IDs of parents that were not received.
-func (r *reading) missing() []string {
+func missingParents(r *reading) []string {
 	var all []string
 	for _, m := range r.pic.tree.Missing() {
 		all = append(all, m.String())
@@ -111,7 +111,7 @@ func (r *reading) missing() []string {
 }
 
 // controlAnomalies lists cycles, missing parents and other control-flow faults, in that order.
-func (r *reading) anomalies() []*assemblyv1.ControlAnomaly {
+func controlAnomalies(r *reading) []*assemblyv1.ControlAnomaly {
 	p := r.pic
 	var all []*assemblyv1.ControlAnomaly
 	for _, c := range p.tree.Cycles {
@@ -121,18 +121,18 @@ func (r *reading) anomalies() []*assemblyv1.ControlAnomaly {
 			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", who, len(c))
 		}
 		all = append(all, &assemblyv1.ControlAnomaly{
-			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: p.ids(c), Detail: detail,
+			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: spanIDs(p, c), Detail: detail,
 		})
 	}
 	for _, f := range p.tree.Findings {
 		if f.Kind == tree.Orphan {
 			all = append(all, &assemblyv1.ControlAnomaly{
-				Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL, SpanIds: p.ids([]int32{f.Span}),
+				Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL, SpanIds: spanIDs(p, []int32{f.Span}),
 				Detail: p.tree.Explain(f, p.title),
 			})
 		}
 	}
-	t := r.id()
+	t := r.row.trace()
 	faults := new(control.Examiner).Look(&scene{p, t}).Faults
 	if f, ok := p.reused(t); ok {
 		faults = append(faults, f)

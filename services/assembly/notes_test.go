@@ -152,7 +152,7 @@ func TestLiveReadDeduplicatesFragments(t *testing.T) {
 	b.voter.down = true
 	b.push(1, shop(1)...)
 	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.settle(context.Background()), errDown)
+	require.ErrorIs(t, b.flusher.settle(context.Background()), errDown)
 	b.push(2, shop(1)...) // reopens the waiting trace
 	got, err := b.trace(1)
 	require.NoError(t, err)

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
@@ -54,7 +54,7 @@ func (l *latest) cut() {
 }
 
 // newest returns the most recently opened traces.
-func (s *Service) latest() (l latest) {
+func (s *Buffer) latest() (l latest) {
 	for n := range s.shards {
 		for from := uint32(0); s.shards[n].opened(from, uint32(n), &l); {
 			from += openGlance
@@ -98,7 +98,7 @@ func (g *glimpse) look(t *trace, most int) (more bool) {
 	until := min(g.next+most, len(t.entries))
 	for ; g.next < until; g.next++ {
 		e := &t.entries[g.next]
-		g.seen.add(&t.parts[e.part].batch.view, &otlp.Span{Raw: e.raw, Name: e.name, Keys: e.keys, Resource: e.resource, Status: e.status}, t.service(e))
+		g.seen.addEntry(&t.parts[e.part].batch.view, e, t.service(e))
 		if at := cmp.Or(e.start, e.end); at != 0 {
 			g.at.Start = min(g.at.Start, int64(at))
 		}
@@ -116,11 +116,7 @@ func (g *glimpse) finish(t id.Trace, opened int64) {
 	} else {
 		duration = int64(g.end) - g.at.Start
 	}
-	q := g.query
-	switch {
-	case !g.seen.fits(), duration < int64(q.MinDuration), q.MaxDuration > 0 && duration > int64(q.MaxDuration):
-	case !q.From.IsZero() && g.at.Start < blockstore.UnixNano(q.From), !q.Until.IsZero() && g.at.Start >= blockstore.UnixNano(q.Until):
-	default:
+	if g.seen.fits() && g.query.matchesTimes(g.at.Start, time.Duration(duration)) {
 		g.found = append(g.found, g.at)
 	}
 }
@@ -146,7 +142,7 @@ func (g *glimpse) open(s *shard, o opened) {
 
 // scanWaiting scans closed traces, newest first, and reports whether it stopped early. A concurrent
 // flush can cause a trace to be scanned twice, but never skipped.
-func (s *Service) glimpseWaiting(g *glimpse) (more bool) {
+func (s *Buffer) glimpseWaiting(g *glimpse) (more bool) {
 	some := func(until int) (from int) {
 		s.waitingMu.Lock()
 		defer s.waitingMu.Unlock()
@@ -170,14 +166,14 @@ func (s *Service) glimpseWaiting(g *glimpse) (more bool) {
 
 // Search returns the positions of the live traces that match q, unordered and possibly repeated,
 // and reports whether the scan was truncated. It ignores the limit and cursor of q.
-func (s *Service) findOpen(q *Query) (found []blockstore.Position, more bool) {
+func (s *Buffer) findOpen(q *Query) (found []blockstore.Position, more bool) {
 	g := glimpse{query: q}
 	last := s.latest()
 	for _, o := range last.all {
 		g.open(&s.shards[o.shard], o)
 	}
 	more = s.glimpseWaiting(&g) || last.more
-	return newestFirst(g.found), more
+	return g.found, more
 }
 
 // newestFirst sorts positions in search order and keeps the first of each trace.
@@ -206,7 +202,7 @@ const openAtOnce = 20
 
 // liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
 // because the store search finds them.
-func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row, err error) {
+func (s *Local) openRows(found []blockstore.Position, limit int) (rows []*Row, err error) {
 	for some := range slices.Chunk(found, openAtOnce) {
 		if len(rows) >= limit {
 			break
@@ -214,13 +210,13 @@ func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row,
 		var fresh []id.Trace
 		var places []blockstore.Position
 		for _, at := range some {
-			if _, err := s.store.Row(at.ID); errors.Is(err, ErrNotFound) {
+			if _, err := s.Store.Row(at.ID); errors.Is(err, ErrNotFound) {
 				fresh, places = append(fresh, at.ID), append(places, at)
 			} else if err != nil {
 				return nil, err
 			}
 		}
-		for i, u := range s.copyUndecided(fresh...) {
+		for i, u := range s.Live.copyUndecided(fresh...) {
 			if len(u.spans) == 0 {
 				continue // flushed concurrently
 			}
@@ -228,7 +224,7 @@ func (s *Service) openRows(found []blockstore.Position, limit int) (rows []*Row,
 			if err != nil {
 				return nil, err
 			}
-			s.noteClocks(r.row, nil, r.pic, s.deps.Now())
+			r.row.noteClocks(s.Clocks, nil, r.pic, s.Now())
 			r.row.at = places[i]
 			rows = append(rows, r.row)
 		}

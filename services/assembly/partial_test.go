@@ -71,11 +71,10 @@ func TestReplicaDoesNotQueryItself(t *testing.T) {
 	e := newEstate(t, 1)
 	defer e.close()
 	for range 3 {
-		_, err := e.nodes[0].searchStored(context.Background(), Query{Limit: 1})
+		_, err := e.nodes[0].querier.searchStored(context.Background(), Query{Limit: 1})
 		require.NoError(t, err)
 	}
 	require.Equal(t, 1, e.conns[e.addresses[0]].asked())
-	require.Empty(t, e.nodes[0].peers.others())
 }
 
 func TestMembershipChanges(t *testing.T) {
@@ -102,17 +101,20 @@ func TestMembershipChanges(t *testing.T) {
 		e.become(c.members)
 		for range 2 {
 			ctx, lacks := withMissing(context.Background())
-			page, err := e.nodes[0].searchStored(ctx, Query{Limit: 9})
+			page, err := e.nodes[0].querier.searchStored(ctx, Query{Limit: 9})
 			require.NoError(t, err)
 			require.ElementsMatch(t, c.want, tracesOf(page))
 			require.Equal(t, c.left, lacks.addresses)
-			ledger, _, err := e.nodes[0].counts(context.Background())
+			ledger, _, err := e.nodes[0].querier.counts(context.Background())
 			require.NoError(t, err)
 			require.Equal(t, uint64(4*len(c.want)), ledger.GetKept())
 		}
 	}
 	e.advance(missedFor + 1)
-	require.Empty(t, e.nodes[0].peers.missed(), "departures expire")
+	ctx, lacks := withMissing(t.Context())
+	_, _, err := e.nodes[0].querier.counts(ctx)
+	require.NoError(t, err)
+	require.Empty(t, lacks.addresses, "departures expire")
 }
 
 func TestReplacementAtSameAddressIsQueried(t *testing.T) {
@@ -120,9 +122,13 @@ func TestReplacementAtSameAddressIsQueried(t *testing.T) {
 	defer e.close()
 	e.nodes[1].push(1, shopAt(1, 0)...)
 	e.wait(3 * time.Second)
-	e.nodes[0].peers.left["before"] = departure{e.addresses[1], e.read()}
+	_, _, err := e.nodes[0].querier.counts(t.Context()) // learns the original name
+	require.NoError(t, err)
+	e.nodes[1].close()
+	e.nodes[1].node, e.conns["replacement"] = "replacement", e.conns[e.addresses[1]]
+	e.begin(e.nodes[1])
 	ctx, lacks := withMissing(t.Context())
-	page, _, err := e.nodes[0].search(ctx, Query{Limit: 1}) // fans out for live and then stored traces
+	page, _, err := e.nodes[0].querier.search(ctx, Query{Limit: 1}) // fans out for live and then stored traces
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1}, tracesOf(page))
 	require.Equal(t, e.addresses[1], lacks.String())

@@ -65,7 +65,18 @@ type peer struct {
 	asking duty
 }
 
-func newPeers(deps *Deps) (*peers, error) {
+// Deps holds the dependencies of Peers.
+type peerDeps struct {
+	Members Members
+	Dial    func(address string) (conn grpc.ClientConnInterface, closeConn func() error, err error)
+	Node    string // name of the local replica, unless one is saved in Dir
+	Dir     string
+	Log     *slog.Logger
+	Now     func() time.Time
+}
+
+// New returns nil if deps.Members is nil. Connections are opened on first use.
+func newPeers(deps peerDeps) (*peers, error) {
 	if deps.Members == nil {
 		return nil, nil
 	}
@@ -73,8 +84,11 @@ func newPeers(deps *Deps) (*peers, error) {
 	return &peers{members: deps.Members, dial: deps.Dial, log: deps.Log, now: deps.Now, node: node, left: make(map[string]departure)}, err
 }
 
+// Node returns the name of the local replica.
+func (p *peers) Node() string { return p.node }
+
 // persistentName returns the node name saved in the data directory, saving deps.Node on first use.
-func lastingName(deps *Deps) (string, error) {
+func lastingName(deps peerDeps) (string, error) {
 	if deps.Dir == "" {
 		return deps.Node, nil
 	}

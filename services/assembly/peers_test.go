@@ -144,7 +144,7 @@ func (e *estate) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		e.advance(min(d, time.Second))
 		for _, b := range e.nodes {
-			require.NoError(b.t, b.settle(context.Background()))
+			require.NoError(b.t, b.flusher.settle(context.Background()))
 		}
 	}
 }
@@ -166,32 +166,32 @@ func (s spread) Commit(c *Commit) error {
 	return nil
 }
 
-// Trace implements Store.
+// Trace implements tracestore.Store.
 func (s spread) Trace(t id.Trace) (*Row, []Spans, error) {
-	found, err := s.nodes[0].gather(context.Background(), []id.Trace{t}, s.nodes[0].readStored, true)
-	if err != nil || found[0].err != nil {
-		return nil, nil, errors.Join(err, found[0].err)
+	found, err := s.nodes[0].querier.readAll(context.Background(), t)
+	if err != nil {
+		return nil, nil, err
 	}
-	return found[0].row, found[0].spans, nil
+	return found.row, found.spans, nil
 }
 
-// Search implements Store.
+// Search implements tracestore.Store.
 func (s spread) Search(q Query) (Page, error) {
-	return s.nodes[0].searchStored(context.Background(), q)
+	return s.nodes[0].querier.searchStored(context.Background(), q)
 }
 
-// Aggregate implements Store.
+// Aggregate implements tracestore.Store.
 func (s spread) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
-	return s.nodes[0].aggregate(ctx, q, by)
+	return s.nodes[0].querier.aggregate(ctx, q, by)
 }
 
-// Delete implements Store.
+// Delete implements tracestore.Store.
 func (s spread) Delete(ctx context.Context, _ time.Time, tenant string) (int, error) {
-	n, err := s.nodes[0].delete(ctx, tenant)
+	n, err := s.nodes[0].querier.delete(ctx, tenant)
 	return int(n), err
 }
 
-// Retain implements Store.
+// Retain implements tracestore.Store.
 func (s spread) Retain(before time.Time, maxBytes int64) (all int, err error) {
 	for _, b := range s.nodes {
 		n, failed := b.store.Retain(before, maxBytes)
@@ -264,7 +264,7 @@ func (s strewn) come(t *rapid.T, time, traces, spans int) {
 // flushAll waits long enough for parts without a root to be flushed.
 func (s strewn) settle() {
 	s.wait(40 * time.Second)
-	require.NoError(s.alone.t, s.alone.settle(context.Background()))
+	require.NoError(s.alone.t, s.alone.flusher.settle(context.Background()))
 }
 
 func (s strewn) close() {
@@ -342,7 +342,7 @@ func TestMergedPageEndsAtFirstCursor(t *testing.T) {
 // searchAllPages returns the trace numbers from all pages.
 func pages(t *rapid.T, b *bench, q Query) (all []uint64) {
 	for {
-		page, more, err := b.search(context.Background(), q)
+		page, more, err := b.querier.search(context.Background(), q)
 		require.NoError(t, err)
 		require.False(t, more)
 		require.LessOrEqual(t, len(page.Rows), q.Limit)

@@ -79,7 +79,6 @@ type picture struct {
 	work     tree.Workload
 
 	builder tree.Builder
-	own     []*source
 
 	// spanGroup holds each span's index into TraceSummary.Groups.
 	group []int32
@@ -87,8 +86,6 @@ type picture struct {
 	met     []met
 	numbers map[operation]int32
 	place   []int32
-
-	laid *trace
 }
 
 // operationKey is a service index and a span name.
@@ -102,25 +99,15 @@ type met struct {
 	number int32
 }
 
-// layTrace fills the picture with a trace that is not stored, which has closed.
-func (p *picture) layTrace(t *trace) {
-	p.own = p.own[:0]
-	for _, part := range t.parts {
-		p.own = append(p.own, &part.batch.source)
-	}
-	p.lay(p.own, t.entries)
-	p.laid = t
-}
-
 // Reset indexes the given spans, replacing the previous contents.
 func (p *picture) lay(sources []*source, entries []entry) {
-	p.sources, p.entries, p.laid = sources, entries, nil
+	p.sources, p.entries = sources, entries
 	p.services, p.spans = p.services[:0], p.spans[:0]
 	for i := range entries {
 		if i > 0 && entries[i].near(&entries[i-1]) {
 			continue
 		}
-		name := p.service(int32(i))
+		name := p.Service(int32(i))
 		if at, found := slices.BinarySearch(p.services, name); !found {
 			p.services = slices.Insert(p.services, at, name)
 		}
@@ -129,7 +116,7 @@ func (p *picture) lay(sources []*source, entries []entry) {
 	for i := range entries {
 		e := &entries[i]
 		if i == 0 || !e.near(&entries[i-1]) {
-			number, _ = slices.BinarySearch(p.services, p.service(int32(i)))
+			number, _ = slices.BinarySearch(p.services, p.Service(int32(i)))
 		}
 		p.spans = append(p.spans, tree.Span{
 			ID: e.id, Parent: e.parent, Start: e.start, End: e.end, Service: int32(number), Kind: tree.Kind(e.kind), Error: e.failed(),
@@ -142,7 +129,7 @@ func (p *picture) lay(sources []*source, entries []entry) {
 func (p *picture) view(i int32) *otlp.Traces { return &p.sources[p.entries[i].part].view }
 
 // Service returns the service name of span i.
-func (p *picture) service(i int32) string {
+func (p *picture) Service(i int32) string {
 	e := &p.entries[i]
 	return p.sources[e.part].services[e.resource]
 }

@@ -95,7 +95,7 @@ func rootOf(t *trace) int {
 
 // CriticalPath implements policy.Spans.
 func (c *closed) CriticalPath() time.Duration {
-	c.owner.work.layTrace(c.trace)
+	c.load(&c.owner.work)
 	return c.owner.work.worked(c.id)
 }
 

@@ -115,12 +115,12 @@ func TestProvisionalDecisionsAreReconciled(t *testing.T) {
 	b.push(3, shop(8)...)
 	for range 5 {
 		b.clock.advance(time.Second)
-		_ = b.settle(context.Background())
+		_ = b.flusher.settle(context.Background())
 	}
 	require.Equal(t, uint64(8), b.balanced().GetPending(), "traces wait during a short outage")
 	for range 10 {
 		b.clock.advance(time.Second)
-		_ = b.settle(context.Background())
+		_ = b.flusher.settle(context.Background())
 	}
 	got, err := b.trace(7)
 	require.NoError(t, err)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
@@ -27,9 +27,9 @@ type Provisional struct {
 
 // decideProvisionally applies the last known policies. It returns nil until the outage has lasted
 // for ProvisionalAfter. Late spans follow the locally stored decision.
-func (s *Service) alone(now time.Time, traces []*trace) ([]ruling, error) {
-	p := &s.settler.proposer
-	if p.set == nil || now.Sub(s.settler.away) < s.cfg.ProvisionalAfter {
+func (s *Decider) alone(now time.Time, traces []*trace) ([]ruling, error) {
+	p := &s.proposer
+	if p.set == nil || now.Sub(s.outageStart) < s.cfg.ProvisionalAfter {
 		return nil, nil
 	}
 	p.judge(now, traces)
@@ -45,6 +45,7 @@ func (s *Service) alone(now time.Time, traces []*trace) ([]ruling, error) {
 			continue
 		}
 		r.provisional = p.proposal(i)
+		s.unreconciled = true
 	}
 	p.judged = nil
 	return rulings, nil
@@ -66,13 +67,13 @@ func (p *proposer) proposal(i int) []byte {
 }
 
 // reconcile submits all stored provisional decisions in batches.
-func (s *Service) reconcile(ctx context.Context) error {
-	for s.settler.unagreed {
-		waiting, err := s.store.Provisional(agreeSize)
+func (s *Decider) reconcile(ctx context.Context) error {
+	for s.unreconciled {
+		waiting, err := s.cfg.Store.Provisional(agreeSize)
 		if err != nil {
 			return err
 		}
-		s.settler.unagreed = len(waiting) > 0
+		s.unreconciled = len(waiting) > 0
 		all, err := together(waiting)
 		if err != nil {
 			return err
@@ -126,10 +127,10 @@ func together(waiting []Provisional) (all []*samplingv1.Proposals, err error) {
 
 // submitProvisional proposes decisions that were already applied. It reports conflicts and updates
 // the thresholds of traces that another decision kept first.
-func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (s *Decider) agree(ctx context.Context, q *samplingv1.Proposals) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	resp, err := s.deps.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
+	resp, err := s.cfg.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
 	if err != nil {
 		return fmt.Errorf("reconcile %d provisional decisions: %w", len(q.GetOutcomeIndexes()), err)
 	}
@@ -145,7 +146,7 @@ func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 		}
 		t := id.Trace(q.GetTraceIds()[16*at:])
 		if cause, detail := r.Conflict(); cause != "" {
-			s.blame(&control.Fault{Cause: cause, Trace: t, Detail: detail}, s.deps.Now())
+			s.cfg.ReportFault(&control.Fault{Cause: cause, Trace: t, Detail: detail}, s.cfg.Now())
 		}
 		if r.Proposed != control.Keep || r.Stands != control.Keep {
 			continue
@@ -163,12 +164,12 @@ func (s *Service) agree(ctx context.Context, q *samplingv1.Proposals) error {
 	for i := range agreed {
 		copy(agreed[i][:], q.GetTraceIds()[16*i:])
 	}
-	return s.store.Agree(s.deps.Now(), agreed, amended)
+	return s.cfg.Store.Agree(s.cfg.Now(), agreed, amended)
 }
 
 // amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
-func (s *Service) amend(t id.Trace, d *samplingv1.Decision) (Fragment, error) {
-	row, stored, err := s.store.Trace(t)
+func (s *Decider) amend(t id.Trace, d *samplingv1.Decision) (Fragment, error) {
+	row, stored, err := s.cfg.Store.Trace(t)
 	if err != nil {
 		return Fragment{}, err
 	}
@@ -179,8 +180,7 @@ func (s *Service) amend(t id.Trace, d *samplingv1.Decision) (Fragment, error) {
 	if len(whole.entries) == 0 { // corrupt spans
 		return Fragment{}, ErrNotFound
 	}
-	spans := write(&s.settler.out, whole.sources, whole.entries, sampledBy(d))
-	spans.Request = slices.Clone(spans.Request)
+	spans := write(new(otlp.Writer), whole.sources, whole.entries, sampledBy(d))
 	row.Summary.Policy, row.Summary.AdjustedCount, row.Summary.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
 	return Fragment{Trace: t, Row: row, Spans: spans, Whole: true}, nil
 }

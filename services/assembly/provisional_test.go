@@ -16,7 +16,7 @@ func briefly(c *Config) { c.ProvisionalAfter = 10 * time.Second }
 func (b *bench) endure(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		b.clock.advance(time.Second)
-		_ = b.settle(context.Background())
+		_ = b.flusher.settle(context.Background())
 	}
 }
 

@@ -10,8 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/trace/tree"
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
@@ -24,13 +22,7 @@ var ErrStopped = errors.New("assembly has stopped")
 // Push buffers the spans of hb. At the memory limit it blocks until space is freed or ctx is done.
 // The payload is retained without copying until hb.Done is called, once every span has been stored
 // or counted as dropped. Different senders may push concurrently.
-func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
-	if hb.Signal != handoffv1.Signal_SIGNAL_TRACES {
-		return handoff.Final(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
-	}
-	if s.stopped.Load() {
-		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, ErrStopped)
-	}
+func (s *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	b := &batch{position: hb.Position, bytes: int64(len(hb.Payload) + hb.Items*entrySize)}
 	if err := s.admission.acquire(ctx, b.bytes); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
@@ -41,17 +33,17 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 	if broken != nil {
 		in.groups, in.spans = append(in.groups, group{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
-	before, taken, due := s.accounts.begin(hb.Sender, b, in, hb.Done)
+	before, taken, due := s.deps.Ledger.begin(hb.Sender, b, in, hb.Done)
 	switch {
 	case !taken:
 		s.admission.release(b.bytes)
-		s.metrics.repeated.Add(ctx, 1)
+		s.deps.Repeated.Add(ctx, 1)
 		if due {
 			hb.Done()
 		}
 	case broken != nil:
 		s.deps.Log.Error("dropping malformed batch", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", broken)
-		s.accounts.lose(b)
+		s.deps.Ledger.lose(b)
 	default:
 		// b is not shared until its first group is in a shard.
 		b.source = in.source(&s.names)
@@ -60,13 +52,13 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 			b.received = hb.ReceiveTime.UnixNano()
 		}
 		s.insert(b, in, before)
-		s.accounts.end(b)
+		s.deps.Ledger.end(b)
 	}
 	return nil
 }
 
 // insert adds the groups of b to their traces, skipping committed ones, and records span metrics.
-func (s *Service) insert(b *batch, in *intake, before *recovered) {
+func (s *Buffer) insert(b *batch, in *intake, before *recovered) {
 	now := s.deps.Now()
 	in.fresh = in.fresh[:0]
 	for _, g := range in.groups {
@@ -76,26 +68,7 @@ func (s *Service) insert(b *batch, in *intake, before *recovered) {
 		t := &in.view.Spans[g.first].Trace
 		in.fresh = s.shardOf(t).take(b, in, g, now.UnixNano(), &s.waits, in.fresh)
 	}
-	s.bookMu.Lock()
-	defer s.bookMu.Unlock()
-	in.nodes = in.nodes[:0]
-	for _, name := range b.services {
-		in.nodes = append(in.nodes, s.book.Node(name, red.Service))
-	}
-	for _, i := range in.fresh {
-		sp := &in.view.Spans[i]
-		node := in.nodes[sp.Resource]
-		if !red.InRange(sp.End, now) {
-			s.outOfRange.Add(1)
-			continue
-		}
-		node.See(sp.End)
-		if r := requestOf(sp.Start, sp.End, sp.Kind, sp.Status); tree.Kind(sp.Kind).Receives() {
-			s.book.Request(node, in.view.BytesOf(sp.Name), r)
-		} else {
-			s.book.Inner(node, in.view.BytesOf(sp.Name), r)
-		}
-	}
+	s.deps.Spans.RecordSpans(&in.view, b.services, in.fresh, now)
 }
 
 // newRequest converts span fields to a RED observation.
@@ -121,7 +94,6 @@ type intake struct {
 	keyed  []int32    // per span: index into keys
 	met    [128]int32 // by hash: index + 1 into keys
 	fresh  []int32
-	nodes  []*red.Node
 	names  []string
 
 	services []string // shared with the previous batch; must not be modified
@@ -237,4 +209,12 @@ func (n *names) of(v *otlp.Traces, resource int32) string {
 		n.all[name] = name
 	}
 	return name
+}
+
+// Size implements checkpoint.Groups.
+func (in *intake) Size() (groups, spans int) { return len(in.groups), in.spans }
+
+// Group implements checkpoint.Groups.
+func (in *intake) Group(i int) (t id.Trace, spans int) {
+	return in.trace(in.groups[i]), int(in.groups[i].spans)
 }

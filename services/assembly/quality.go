@@ -20,10 +20,6 @@ type glance struct {
 	whole, contradictory bool
 }
 
-func (p *picture) glance(t *trace) *glance {
-	return &glance{services: slices.Clone(p.services), whole: missingSpans(p.tree) == 0, contradictory: t.conflicting > 0}
-}
-
 // qualityCounter counts data quality by service. The zero value is ready for concurrent use.
 type qualities struct {
 	mu sync.Mutex // guards byService
@@ -39,7 +35,7 @@ func (q *qualities) note(traces []*trace, outcomes []outcome) {
 		if t.glance == nil {
 			continue
 		}
-		late := !outcomes[i].newKept && !outcomes[i].newDropped
+		late := outcomes[i].late()
 		for _, name := range t.glance.services {
 			if n := q.service(name); n != nil {
 				n.Traces += uint64(flag(!late))
@@ -64,7 +60,7 @@ func (q *qualities) service(name string) *assemblyv1.TraceQuality {
 }
 
 func (v *server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityRequest) (*assemblyv1.ListQualityResponse, error) {
-	_, quality, err := v.service.counts(ctx)
+	_, quality, err := v.querier.counts(ctx)
 	if err != nil {
 		return nil, failure(err)
 	}

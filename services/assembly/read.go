@@ -31,9 +31,9 @@ type reading struct {
 
 // Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
 // they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
-func (s *Service) read(t id.Trace) (*reading, error) {
-	undecided := s.copyUndecided(t)[0] // read first, so that a concurrent flush cannot hide the trace
-	row, spans, err := s.store.Trace(t)
+func (s *Local) read(t id.Trace) (*reading, error) {
+	undecided := s.Live.copyUndecided(t)[0] // read first, so that a concurrent flush cannot hide the trace
+	row, spans, err := s.Store.Trace(t)
 	if errors.Is(err, ErrNotFound) && len(undecided.spans) > 0 {
 		return readOpen(t, undecided.spans, undecided.state)
 	}
@@ -60,7 +60,7 @@ func readOpen(t id.Trace, spans []Spans, state control.State) (*reading, error) 
 const copied = 4096
 
 // copyOpen copies the spans of an open trace. The result is partial if the trace closes meanwhile.
-func (s *Service) copyOpen(t id.Trace) (all []Spans) {
+func (s *Buffer) copyOpen(t id.Trace) (all []Spans) {
 	shard := s.shardOf(&t)
 	some := func(from int) (more bool) {
 		shard.mu.Lock()
@@ -90,7 +90,7 @@ type undecided struct {
 
 // Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
 // waiting list, so that a closing trace is not missed.
-func (s *Service) copyUndecided(traces ...id.Trace) []undecided {
+func (s *Buffer) copyUndecided(traces ...id.Trace) []undecided {
 	all, at := make([]undecided, len(traces)), make(map[id.Trace]int, len(traces))
 	for i, t := range traces {
 		all[i].spans, at[t] = s.copyOpen(t), i
@@ -115,7 +115,7 @@ func (t *trace) copy(from, until int) Spans {
 }
 
 // Len returns the number of open and waiting traces.
-func (s *Service) openTraces() int {
+func (s *Buffer) openTraces() int {
 	s.waitingMu.Lock()
 	n := len(s.waiting)
 	s.waitingMu.Unlock()
@@ -128,7 +128,7 @@ func (s *Service) openTraces() int {
 }
 
 // resourceSpans decodes the spans of a trace.
-func (r *reading) resourceSpans() ([]*tracev1.ResourceSpans, error) {
+func resourceSpans(r *reading) ([]*tracev1.ResourceSpans, error) {
 	var all tracev1.TracesData
 	for _, s := range r.spans {
 		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(s.Request, &all); err != nil {
@@ -139,7 +139,7 @@ func (r *reading) resourceSpans() ([]*tracev1.ResourceSpans, error) {
 }
 
 // findings returns the structural problems of a trace.
-func (r *reading) findings() []*assemblyv1.Finding {
+func findings(r *reading) []*assemblyv1.Finding {
 	var all []*assemblyv1.Finding
 	known, timed := r.row.clocks(), r.pic.timed()
 	for _, f := range r.pic.tree.Findings {
@@ -162,11 +162,11 @@ var findingKinds = map[tree.FindingKind]assemblyv1.FindingKind{
 }
 
 // Title returns the service and name of span i, for messages.
-func (p *picture) title(i int32) string { return p.service(i) + " " + p.operation(i) }
+func (p *picture) title(i int32) string { return p.Service(i) + " " + p.operation(i) }
 
-func (r *reading) criticalPath() *assemblyv1.GetCriticalPathResponse {
+func criticalPath(r *reading) *assemblyv1.GetCriticalPathResponse {
 	guessed := r.pic.align(r.row.clocks())
-	path := critical.Find(r.pic.tree, r.pic.links(r.id()), guessed...)
+	path := critical.Find(r.pic.tree, r.pic.links(r.row.trace()), guessed...)
 	resp := &assemblyv1.GetCriticalPathResponse{Status: assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE}
 	for _, s := range path.Segments {
 		seg := &assemblyv1.Segment{
@@ -174,12 +174,12 @@ func (r *reading) criticalPath() *assemblyv1.GetCriticalPathResponse {
 		}
 		if s.Span != tree.None {
 			seg.SpanId = r.pic.entries[s.Span].id.String()
-			seg.Service, seg.Operation = r.pic.service(s.Span), r.pic.operation(s.Span)
+			seg.Service, seg.Operation = r.pic.Service(s.Span), r.pic.operation(s.Span)
 		}
 		resp.Segments = append(resp.Segments, seg)
 	}
 	type group struct{ service, operation string }
-	of := func(i int32) group { return group{r.pic.service(i), r.pic.operation(i)} }
+	of := func(i int32) group { return group{r.pic.Service(i), r.pic.operation(i)} }
 	for _, s := range critical.Shares(path, of) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
 			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Of,

@@ -68,7 +68,7 @@ func (r *report) send(ctx context.Context, now time.Time, node string, p *propos
 		clear(r.roots)
 		r.since, r.unanswered = now, m
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	resp, err := p.sampling.ReportTraffic(ctx, r.unanswered)
 	if code := status.Code(err); code == codes.InvalidArgument || code == codes.ResourceExhausted {

@@ -105,7 +105,7 @@ func (p *picture) reused(t id.Trace) (f control.Fault, ok bool) {
 		return f, false
 	}
 	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{p.entries[earlier].id, p.entries[later].id}}
-	f.Client, f.Service, f.Operation = p.service(earlier), p.service(later), p.operation(later)
+	f.Client, f.Service, f.Operation = p.Service(earlier), p.Service(later), p.operation(later)
 	f.Detail = fmt.Sprintf("%s and %s share a trace ID but are unconnected and started %v apart",
 		p.title(earlier), p.title(later), length(p.tree.Spans[later].Start-p.tree.Spans[earlier].Start).Round(time.Second))
 	return f, true
@@ -113,26 +113,26 @@ func (p *picture) reused(t id.Trace) (f control.Fault, ok bool) {
 
 // storageID returns the ID under which t is stored and the existing summary. For a new trace it
 // returns the ID with tracestore.ErrNotFound.
-func (s *Service) place(t *trace, now time.Time) (id.Trace, *Row, error) {
+func (s *Flusher) place(t *trace, now time.Time) (id.Trace, *Row, error) {
 	key := t.id
 	for range maxReuses {
-		row, err := s.store.Row(key)
+		row, err := s.cfg.Store.Row(key)
 		if err != nil || !apart(row, t) {
 			return key, row, err
 		}
 		next := successor(key)
-		if _, err := s.store.Row(next); errors.Is(err, ErrNotFound) {
+		if _, err := s.cfg.Store.Row(next); errors.Is(err, ErrNotFound) {
 			f, two, err := s.collision(t, key)
 			if err != nil || !two {
 				return key, row, err
 			}
 			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next)
-			s.blame(&f, now)
+			s.cfg.ReportFault(&f, now)
 			return next, nil, ErrNotFound
 		}
 		key = next
 	}
-	row, err := s.store.Row(key)
+	row, err := s.cfg.Store.Row(key)
 	return key, row, err
 }
 
@@ -143,8 +143,8 @@ func apart(stored *Row, t *trace) bool {
 }
 
 // collision reports whether t is a different trace from the one stored under key.
-func (s *Service) collision(t *trace, key id.Trace) (f control.Fault, two bool, err error) {
-	_, stored, err := s.store.Trace(key)
+func (s *Flusher) collision(t *trace, key id.Trace) (f control.Fault, two bool, err error) {
+	_, stored, err := s.cfg.Store.Trace(key)
 	if err != nil {
 		return f, false, err
 	}
@@ -160,13 +160,13 @@ func (s *Service) collision(t *trace, key id.Trace) (f control.Fault, two bool, 
 		e.part += int32(len(sources))
 		all = append(all, e)
 	}
-	both.lay(slices.Concat(sources, s.settler.pic.sources), all)
+	both.lay(slices.Concat(sources, s.pic.sources), all)
 	f, two = both.reused(key)
 	return f, two, nil
 }
 
 // rewriteID replaces the original trace ID with f.Trace in the spans and their links.
-func (f *Fragment) rename(from id.Trace) {
+func rewriteID(f *Fragment, from id.Trace) {
 	if f.Trace == from {
 		return
 	}
@@ -175,7 +175,7 @@ func (f *Fragment) rename(from id.Trace) {
 }
 
 // reuseAnomalies describes other traces that were sent with the same ID as r.
-func (s *Service) reuse(ctx context.Context, r *reading) []*assemblyv1.ControlAnomaly {
+func (s *server) reuse(ctx context.Context, r *reading) []*assemblyv1.ControlAnomaly {
 	var all []*assemblyv1.ControlAnomaly
 	tell := func(detail string) {
 		all = append(all, &assemblyv1.ControlAnomaly{Pattern: control.ReusedID.Pattern(), Detail: detail})
@@ -183,8 +183,8 @@ func (s *Service) reuse(ctx context.Context, r *reading) []*assemblyv1.ControlAn
 	if sent := r.row.Summary.GetReusedTraceId(); sent != "" {
 		tell("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
 	}
-	next := successor(r.id())
-	if starts, err := s.find(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
+	next := successor(r.row.trace())
+	if starts, err := s.querier.find(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
 		tell(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
 	}
 	return all

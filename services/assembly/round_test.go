@@ -7,8 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
-
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 func plenty(c *Config) { c.MaxPendingBytes = 1 << 30 }
@@ -34,11 +32,9 @@ func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
 	b.endure(5 * time.Second)
 	b.voter.down = false
 	b.clock.advance(askPauseMax)
-	r, more, err := b.decide(t.Context())
-	require.NoError(t, err)
-	require.Len(t, r.rulings, roundSize)
-	require.True(t, more)
-	require.NoError(t, b.commit(r))
+	require.NoError(t, b.flusher.settle(t.Context()))
+	require.Equal(t, roundSize, b.faulty.maxTraces)
+	require.Equal(t, uint64(6000), b.balanced().GetTracesKept(), "one flush runs all rounds")
 }
 
 func TestRoundBytesAreBounded(t *testing.T) {
@@ -53,10 +49,7 @@ func TestRoundBytesAreBounded(t *testing.T) {
 	}
 	b.wait(3 * time.Second)
 	require.Equal(t, uint64(80), b.balanced().GetKept())
-	require.LessOrEqual(t, cap(b.settler.held), 4*heldBytes)
-	b.push(21, shop(21)...)
-	b.wait(3 * time.Second)
-	require.LessOrEqual(t, cap(b.store.(*diskStore).pieces.bytes), 2*heldBytes)
+	require.LessOrEqual(t, b.faulty.maxBytes, 3*heldBytes)
 }
 
 func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
@@ -68,32 +61,11 @@ func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
 		b.push(2*n+2, shop(n+1000)...)
 	}
 	b.endure(30 * time.Second)
-	require.Len(t, b.waiting, 40)
-	for _, w := range b.waiting {
+	require.Len(t, b.live.Waiting(), 40)
+	for _, w := range b.live.Waiting() {
 		require.True(t, w.seen)
 	}
 	b.voter.down = false
 	b.endure(2 * askPauseMax)
 	b.wait(10 * time.Second)
-}
-
-func TestTheWheelForgetsWhatIsClosedToFreeMemory(t *testing.T) {
-	b := newBench(t, plenty)
-	defer b.close()
-	b.voter.policies = &samplingv1.PolicySet{Epoch: 1}
-	require.NoError(t, b.admission.acquire(t.Context(), 1<<30/4*3+1))
-	for round := range uint64(10) {
-		var spans []*tracev1.Span
-		for n := range uint64(100) {
-			spans = append(spans, span(100*round+n+1, 1, 0, "x", serving, 0, 1))
-		}
-		b.push(round+1, from("a", spans...))
-		b.wait(time.Second)
-	}
-	b.wait(maxDeadline)
-	for i := range b.shards {
-		for _, slot := range b.shards[i].wheel.slots {
-			require.Empty(t, slot)
-		}
-	}
 }

@@ -35,7 +35,7 @@ func parseCursor(cursor string) (*blockstore.Position, error) {
 // ID, and reports whether some live traces were not scanned. Live traces are searched first so that
 // a concurrent flush cannot hide a trace. A trace whose start moves back between two pages, as when
 // an earlier span arrives, may be listed again.
-func (s *Service) search(ctx context.Context, q Query) (Page, bool, error) {
+func (s *Querier) search(ctx context.Context, q Query) (Page, bool, error) {
 	live, more, err := s.searchOpen(ctx, q)
 	if err != nil {
 		return Page{}, false, err

@@ -14,7 +14,7 @@ import (
 
 const (
 	// maxReadSpans bounds the spans read for one analysis.
-	maxReadTraces, maxReadSpans, usualReadTraces = 5000, 2_000_000, 500
+	maxReadSpans = 2_000_000
 	// selectPageSize is the page size of internal searches.
 	readPage = 200
 )
@@ -54,7 +54,7 @@ func readBound(faults *rpc.Violations, n int32) int {
 }
 
 // Select returns up to limit of the newest stored traces that match q and are not excluded.
-func (s *Service) choose(ctx context.Context, q Query, most int, out map[id.Trace]bool) (c selection, err error) {
+func (s *Querier) choose(ctx context.Context, q Query, most int, out map[id.Trace]bool) (c selection, err error) {
 	for q.Limit = readPage; ; {
 		if ctx.Err() != nil {
 			return c, ctx.Err()
@@ -85,7 +85,7 @@ func (s *Service) choose(ctx context.Context, q Query, most int, out map[id.Trac
 
 // Visit reads the traces in order and corrects each for clock skew. It stops at the span limit and
 // reports whether it read all of them.
-func (s *Service) visit(ctx context.Context, traces []chosen, see func(i int, p *picture)) (all bool, err error) {
+func (s *Querier) visit(ctx context.Context, traces []chosen, see func(i int, p *picture)) (all bool, err error) {
 	spans, next := 0, s.reader(ctx, traces)
 	for i, t := range traces {
 		if ctx.Err() != nil {
@@ -116,7 +116,7 @@ const (
 
 // SelectBaseline returns unselected traces that match q. It draws equally from intervals that hold
 // equal shares of the selection, so that the time of day does not confound a comparison.
-func (s *Service) beside(ctx context.Context, q Query, selected selection, most int) (c selection, err error) {
+func (s *Querier) beside(ctx context.Context, q Query, selected selection, most int) (c selection, err error) {
 	traces := selected.traces
 	n := min(stretches, len(traces), most)
 	if n == 0 {
@@ -164,3 +164,6 @@ func byTurns(a, b []chosen) (both []chosen, first []bool) {
 	}
 	return both, first
 }
+
+// The limit and default of max_traces.
+const maxReadTraces, usualReadTraces = 5000, 500

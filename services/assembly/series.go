@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -15,60 +16,67 @@ const (
 	// observeBatch is the number of points per call. Beyond maxUnsent, the oldest are dropped.
 	observeSize, unsentMax = 5000, 200_000
 	observeTimeout         = 5 * time.Second
-	seriesCheck            = 500 * time.Millisecond
 )
 
-// feed passes the figures of finished steps on to anomaly. One goroutine uses it.
-type feed struct {
-	next   time.Time // end of the step to pass on next
-	unsent []*anomalyv1.Point
-	// lacks are the processes that are missing, since then.
-	lacks []string
-	since time.Time
+// Publisher sends the metrics of a Recorder to the anomaly service. Set the exported fields before
+// use. It is not safe for concurrent use.
+type Publisher struct {
+	Recorder *Recorder
+	// ReadStep returns the step that ends at end, or false if this replica should not publish it.
+	ReadStep   func(ctx context.Context, end time.Time) (red.Step, bool, error)
+	Grace      time.Duration // delay between the end of a step and its publication
+	Instance   string        // value of service.instance.id
+	Anomaly    observer
+	Series     recorder
+	Now        func() time.Time
+	PointsLost metric.Int64Counter
+
+	nextStep   time.Time // end of the next step to publish
+	unsent     []*anomalyv1.Point
+	nextTotals time.Time
 }
 
 // PublishSteps sends the steps whose grace period has passed to the anomaly service. After an
 // error, unsent points are retried by the next call.
-func (s *Service) observe(ctx context.Context) error {
-	now := s.deps.Now()
-	f := &s.feed
-	if f.next.IsZero() {
+func (s *Publisher) observe(ctx context.Context) error {
+	now := s.Now()
+	if s.nextStep.IsZero() {
 		// Skip the first, partial step, which would look like a drop in rate.
-		f.next = now.Truncate(s.cfg.Step).Add(2 * s.cfg.Step)
+		s.nextStep = now.Truncate(s.Recorder.step).Add(2 * s.Recorder.step)
 	}
-	if behind := now.Add(-red.Retention / 60); f.next.Before(behind) {
-		f.next = behind.Truncate(s.cfg.Step) // the clock jumped forward
+	if behind := now.Add(-red.Retention / 60); s.nextStep.Before(behind) {
+		s.nextStep = behind.Truncate(s.Recorder.step) // the clock jumped forward
 	}
-	for ; !f.next.Add(s.cfg.SeriesGrace).After(now); f.next = f.next.Add(s.cfg.Step) {
-		s.bookMu.Lock()
-		s.book.Forget(now)
-		s.bookMu.Unlock()
-		step, ok, err := s.step(ctx, f.next)
+	for ; !s.nextStep.Add(s.Grace).After(now); s.nextStep = s.nextStep.Add(s.Recorder.step) {
+		s.Recorder.bookMu.Lock()
+		s.Recorder.book.Forget(now)
+		s.Recorder.bookMu.Unlock()
+		step, ok, err := s.ReadStep(ctx, s.nextStep)
 		if err != nil {
 			return err
 		}
 		if ok {
-			f.unsent = append(f.unsent, points(step)...)
+			s.unsent = append(s.unsent, points(step)...)
 		}
 	}
-	if over := len(f.unsent) - unsentMax; over > 0 {
-		s.metrics.pointsLost.Add(ctx, int64(over))
-		f.unsent = slices.Delete(f.unsent, 0, over)
+	if over := len(s.unsent) - unsentMax; over > 0 {
+		s.PointsLost.Add(ctx, int64(over))
+		s.unsent = slices.Delete(s.unsent, 0, over)
 	}
-	for len(f.unsent) > 0 {
-		n := min(len(f.unsent), observeSize)
-		if err := s.send(ctx, f.unsent[:n]); err != nil {
+	for len(s.unsent) > 0 {
+		n := min(len(s.unsent), observeSize)
+		if err := s.send(ctx, s.unsent[:n]); err != nil {
 			return err
 		}
-		f.unsent = slices.Delete(f.unsent, 0, n)
+		s.unsent = slices.Delete(s.unsent, 0, n)
 	}
 	return nil
 }
 
-func (s *Service) send(ctx context.Context, points []*anomalyv1.Point) error {
+func (s *Publisher) send(ctx context.Context, points []*anomalyv1.Point) error {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	_, err := s.deps.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points})
+	_, err := s.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points})
 	return err
 }
 

@@ -29,7 +29,7 @@ func (w *watcher) at(t time.Time) map[string]*anomalyv1.Point {
 func (b *bench) tick(n int) {
 	for range n {
 		b.wait(time.Second)
-		require.NoError(b.t, b.observe(context.Background()))
+		require.NoError(b.t, b.publisher.observe(context.Background()))
 	}
 }
 
@@ -92,7 +92,7 @@ func TestPointsAreRetriedWithoutDuplicates(t *testing.T) {
 	b.push(1, shopAt(1, 20_000)...)
 	b.watch.down = true
 	b.wait(15 * time.Second)
-	require.ErrorIs(t, b.observe(context.Background()), errDown)
+	require.ErrorIs(t, b.publisher.observe(context.Background()), errDown)
 	require.Empty(t, b.watch.points)
 	b.watch.down = false
 	b.tick(2)

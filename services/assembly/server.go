@@ -22,17 +22,30 @@ import (
 // Register registers AssemblyService, StoreService and, if there are peers, PeerService.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	if s.peers != nil {
-		assemblyv1.RegisterPeerServiceServer(r, &peerServer{service: s})
+		assemblyv1.RegisterPeerServiceServer(r, NewPeerServer(s.peers.Node(), s.local))
 		r = telling{r}
 	}
-	assemblyv1.RegisterAssemblyServiceServer(r, &server{service: s})
-	assemblyv1.RegisterStoreServiceServer(r, &storeServer{service: s})
+	assemblyv1.RegisterAssemblyServiceServer(r, s.server)
+	assemblyv1.RegisterStoreServiceServer(r, s.server)
 }
 
-// server maps the contract to the service.
+// Server implements AssemblyService and StoreService over all replicas.
 type server struct {
 	assemblyv1.UnimplementedAssemblyServiceServer
-	service *Service
+	assemblyv1.UnimplementedStoreServiceServer
+	querier  *Querier
+	sampling DecisionReader
+	now      func() time.Time
+}
+
+// DecisionReader looks up sampling decisions to explain why a trace is missing.
+type DecisionReader interface {
+	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
+}
+
+// NewServer returns a Server.
+func NewServer(querier *Querier, sampling DecisionReader, now func() time.Time) *server {
+	return &server{querier: querier, sampling: sampling, now: now}
 }
 
 // decisionTimeout bounds the lookup of a sampling decision.
@@ -47,9 +60,9 @@ func (v *server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesR
 	var more bool
 	var err error
 	if req.GetSettledOnly() {
-		found, err = v.service.searchStored(ctx, q)
+		found, err = v.querier.searchStored(ctx, q)
 	} else {
-		found, more, err = v.service.search(ctx, q)
+		found, more, err = v.querier.search(ctx, q)
 	}
 	if err != nil {
 		return nil, failure(err)
@@ -124,13 +137,13 @@ func (v *server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest) 
 	if req.GetSummaryOnly() {
 		return &assemblyv1.GetTraceResponse{Summary: r.row.Summary}, nil
 	}
-	spans, err := r.resourceSpans()
+	spans, err := resourceSpans(r)
 	if err != nil {
 		return nil, failure(err)
 	}
 	return &assemblyv1.GetTraceResponse{
-		Summary: r.row.Summary, ResourceSpans: spans, Findings: r.findings(),
-		SpanNotes: r.notes(), Cycles: r.cycles(), MissingParentIds: r.missing(), Anomalies: append(r.anomalies(), v.service.reuse(ctx, r)...),
+		Summary: r.row.Summary, ResourceSpans: spans, Findings: findings(r),
+		SpanNotes: spanNotes(r), Cycles: cycles(r), MissingParentIds: missingParents(r), Anomalies: append(controlAnomalies(r), v.reuse(ctx, r)...),
 	}, nil
 }
 
@@ -139,7 +152,7 @@ func (v *server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCritica
 	if err != nil {
 		return nil, err
 	}
-	return r.criticalPath(), nil
+	return criticalPath(r), nil
 }
 
 // readTrace reads a trace by its hexadecimal ID and returns gRPC errors.
@@ -148,16 +161,13 @@ func (v *server) read(ctx context.Context, hex string) (*reading, error) {
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
-	r, err := v.service.readAll(ctx, t)
+	r, err := v.querier.readAll(ctx, t)
 	if errors.Is(err, ErrNotFound) {
 		d, err := v.decision(ctx, t)
 		return nil, absent(ctx, t, d, err)
 	}
 	if err != nil {
 		return nil, failure(err)
-	}
-	if r.row.Summary.GetPhase() == assemblyv1.TracePhase_TRACE_PHASE_OPEN {
-		v.service.noteClocks(r.row, nil, r.pic, v.service.deps.Now())
 	}
 	return r, nil
 }
@@ -166,7 +176,7 @@ func (v *server) read(ctx context.Context, hex string) (*reading, error) {
 func (v *server) decision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	resp, err := v.service.deps.Sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
+	resp, err := v.sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
 	if err != nil || len(resp.GetDecisions()) == 0 {
 		return nil, err
 	}
@@ -199,7 +209,7 @@ func because(d *samplingv1.Decision) string {
 }
 
 func (v *server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest) (*assemblyv1.GetLedgerResponse, error) {
-	ledger, _, err := v.service.counts(ctx)
+	ledger, _, err := v.querier.counts(ctx)
 	if err != nil {
 		return nil, failure(err)
 	}

@@ -29,7 +29,7 @@ func (v *server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTw
 	}
 	one.pic.align(one.row.clocks())
 	other.pic.align(other.row.clocks())
-	c := align.Compare(one.compared(), other.compared())
+	c := align.Compare(alignInput(one), alignInput(other))
 	nodes := c.Widest(maxAligned)
 	resp := &assemblyv1.CompareTwoTracesResponse{
 		Duration: took(one.pic.tree.End - one.pic.tree.Start), OtherDuration: took(other.pic.tree.End - other.pic.tree.Start),
@@ -49,6 +49,6 @@ func (v *server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTw
 }
 
 // alignInput adapts a trace to package align.
-func (r *reading) compared() align.Trace {
-	return align.Trace{Tree: r.pic.tree, Links: r.pic.links(r.id()), Frame: r.pic.frame}
+func alignInput(r *reading) align.Trace {
+	return align.Trace{Tree: r.pic.tree, Links: r.pic.links(r.row.trace()), Frame: r.pic.frame}
 }

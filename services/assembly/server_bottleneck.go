@@ -41,7 +41,7 @@ func (v *server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlene
 	if err := faults.Err(); err != nil {
 		return nil, err
 	}
-	found, err := v.service.choose(ctx, q, most, nil)
+	found, err := v.querier.choose(ctx, q, most, nil)
 	if err != nil {
 		return nil, failure(err)
 	}
@@ -52,7 +52,7 @@ func (v *server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlene
 	slow := bottleneck.Slowest(durations, share)
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.more}, Slow: new(assemblyv1.TraceSet)}
 	var tally bottleneck.Tally[flame.Frame]
-	all, err := v.service.visit(ctx, found.traces, func(i int, p *picture) {
+	all, err := v.querier.visit(ctx, found.traces, func(i int, p *picture) {
 		t := found.traces[i]
 		tally.Add(critical.Find(p.tree, p.links(t.id)), t.weight, slow[i], func(span int32) flame.Frame {
 			if span == tree.None {

@@ -10,7 +10,7 @@ import (
 )
 
 func (v *server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
-	reference, all := v.service.clocks.Clocks(req.GetReference(), v.service.deps.Now())
+	reference, all := v.querier.ClockOffsets(req.GetReference())
 	if reference != req.GetReference() && req.GetReference() != "" {
 		return nil, rpc.NotFound("host", req.GetReference())
 	}

@@ -24,15 +24,15 @@ func (v *server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 		return nil, err
 	}
 	if req.GetBaseline() == nil {
-		base = q.others()
+		base = defaultBaseline(q)
 	}
-	selected, err := v.service.choose(ctx, q, most, nil)
+	selected, err := v.querier.choose(ctx, q, most, nil)
 	if err != nil {
 		return nil, failure(err)
 	}
-	find := func() (selection, error) { return v.service.beside(ctx, base, selected, most) }
+	find := func() (selection, error) { return v.querier.beside(ctx, base, selected, most) }
 	if !base.From.IsZero() || !base.Until.IsZero() {
-		find = func() (selection, error) { return v.service.choose(ctx, base, most, selected.ids()) }
+		find = func() (selection, error) { return v.querier.choose(ctx, base, most, selected.ids()) }
 	}
 	baseline, err := find()
 	if err != nil {
@@ -43,7 +43,7 @@ func (v *server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 	}
 	both, isSelected := byTurns(selected.traces, baseline.traces)
 	found := contrast.New()
-	all, err := v.service.visit(ctx, both, func(i int, p *picture) {
+	all, err := v.querier.visit(ctx, both, func(i int, p *picture) {
 		set, of := contrast.Baseline, resp.GetBaseline()
 		if isSelected[i] {
 			set, of = contrast.Selected, resp.GetSelected()
@@ -63,7 +63,7 @@ func (v *server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 }
 
 // defaultBaseline returns the baseline query for a request that specifies none.
-func (q Query) others() Query {
+func defaultBaseline(q Query) Query {
 	rest := Query{Service: q.Service, Operation: q.Operation}
 	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && len(q.Attributes) == 0 {
 		return Query{}

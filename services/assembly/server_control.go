@@ -28,7 +28,7 @@ func (v *server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCont
 	if err := faults.Err(); err != nil {
 		return nil, err
 	}
-	found, next, err := v.service.faults(ctx, q)
+	found, next, err := v.querier.faults(ctx, q)
 	if errors.Is(err, control.ErrCursor) {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
@@ -43,7 +43,7 @@ func (v *server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlF
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
-	r, err := v.service.readAll(ctx, t)
+	r, err := v.querier.readAll(ctx, t)
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, failure(err)
 	}

@@ -28,13 +28,13 @@ func (v *server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGrap
 		r.pic.align(r.row.clocks())
 		graph.Add(r.pic.tree, 1, r.pic.frame)
 		resp.Traces = 1
-	} else if resp.Traces, resp.More, err = v.service.burn(ctx, graph, traces, most); err != nil {
+	} else if resp.Traces, resp.More, err = v.burn(ctx, graph, traces, most); err != nil {
 		return nil, failure(err)
 	}
 	profile := graph.Profile()
 	if req.GetBase() != nil {
 		var more bool
-		if resp.BaseTraces, more, err = v.service.burn(ctx, was, base, most); err != nil {
+		if resp.BaseTraces, more, err = v.burn(ctx, was, base, most); err != nil {
 			return nil, failure(err)
 		}
 		profile, resp.More = graph.Against(was), resp.GetMore() || more
@@ -54,12 +54,12 @@ func flameQueries(req *assemblyv1.GetFlameGraphRequest) (traces, base Query, mos
 }
 
 // addToFlameGraph adds up to limit matching traces. It returns their number and whether more match.
-func (s *Service) burn(ctx context.Context, g *flame.Graph, q Query, most int) (traces uint32, more bool, err error) {
-	found, err := s.choose(ctx, q, most, nil)
+func (s *server) burn(ctx context.Context, g *flame.Graph, q Query, most int) (traces uint32, more bool, err error) {
+	found, err := s.querier.choose(ctx, q, most, nil)
 	if err != nil {
 		return 0, false, err
 	}
-	all, err := s.visit(ctx, found.traces, func(i int, p *picture) {
+	all, err := s.querier.visit(ctx, found.traces, func(i int, p *picture) {
 		g.Add(p.tree, found.traces[i].weight, p.frame)
 		traces++
 	})
@@ -68,7 +68,7 @@ func (s *Service) burn(ctx context.Context, g *flame.Graph, q Query, most int) (
 
 // Frame returns the service and operation of span i.
 func (p *picture) frame(i int32) flame.Frame {
-	return flame.Frame{Service: p.service(i), Operation: p.operation(i)}
+	return flame.Frame{Service: p.Service(i), Operation: p.operation(i)}
 }
 
 // renderProfile writes a profile to the response as frames or as a file.

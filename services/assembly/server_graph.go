@@ -14,7 +14,7 @@ import (
 )
 
 func (v *server) ListServices(ctx context.Context, req *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
-	g, err := v.service.graph(ctx, req.GetWindow(), "")
+	g, err := v.graph(ctx, req.GetWindow(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func (v *server) ListServices(ctx context.Context, req *assemblyv1.ListServicesR
 }
 
 func (v *server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {
-	g, err := v.service.graph(ctx, req.GetWindow(), "")
+	g, err := v.graph(ctx, req.GetWindow(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (v *server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) 
 }
 
 func (v *server) GetService(ctx context.Context, req *assemblyv1.GetServiceRequest) (*assemblyv1.GetServiceResponse, error) {
-	g, err := v.service.graph(ctx, req.GetWindow(), req.GetService())
+	g, err := v.graph(ctx, req.GetWindow(), req.GetService())
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (v *server) GetService(ctx context.Context, req *assemblyv1.GetServiceReque
 }
 
 // parseWindow validates a lookback window, which defaults to one minute.
-func (s *Service) window(d *durationpb.Duration) (red.Span, error) {
+func parseWindow(d *durationpb.Duration, now time.Time) (red.Span, error) {
 	length := time.Minute
 	if d != nil {
 		length = d.AsDuration()
@@ -63,7 +63,7 @@ func (s *Service) window(d *durationpb.Duration) (red.Span, error) {
 	if length < time.Second || length > red.Retention {
 		return red.Span{}, rpc.InvalidArgument("window", fmt.Sprintf("must be between 1s and 1h, got %v", length))
 	}
-	return red.Last(length, s.deps.Now()), nil
+	return red.Last(length, now), nil
 }
 
 type graph struct {
@@ -73,12 +73,12 @@ type graph struct {
 }
 
 // graph returns the service graph over a window, with the operations of service if it is not empty.
-func (s *Service) graph(ctx context.Context, window *durationpb.Duration, service string) (g graph, err error) {
-	span, err := s.window(window)
+func (s *server) graph(ctx context.Context, window *durationpb.Duration, service string) (g graph, err error) {
+	span, err := parseWindow(window, s.now())
 	if err != nil {
 		return g, err
 	}
-	r, err := s.figures(ctx, span, service)
+	r, err := s.querier.figures(ctx, span, service)
 	if err != nil {
 		return g, failure(err)
 	}
@@ -140,10 +140,10 @@ func (s *Service) ledger() *assemblyv1.GetLedgerResponse {
 	b := s.accounts.balance()
 	resp := &assemblyv1.GetLedgerResponse{
 		Received: b.received, Kept: b.Kept, Duplicates: b.Duplicates, Pending: b.pending,
-		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.openTraces()), ConflictingCopies: s.conflicting.Load(),
+		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.live.openTraces()), ConflictingCopies: s.flusher.ConflictingCopies(),
 	}
 	if s.forwarder != nil {
-		resp.Forwarded = s.forwarder.log.Stats().Total
+		resp.Forwarded = s.forwarder.Total()
 	}
 	resp.Dropped = droppedCounts(b.Dropped)
 	return resp

@@ -21,15 +21,15 @@ func (v *server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecu
 		return nil, err
 	}
 	p := r.pic
-	o := p.order(r.row.clocks(), r.id())
+	o := executionOrder(p, r.row.clocks(), r.row.trace())
 	resp := new(assemblyv1.GetExecutionOrderResponse)
 	for _, s := range o.Sections() {
 		resp.Sections = append(resp.Sections, &assemblyv1.Section{
-			ParentSpanId: p.entries[s.Parent].id.String(), SpanIds: p.ids(s.Spans),
+			ParentSpanId: p.entries[s.Parent].id.String(), SpanIds: spanIDs(p, s.Spans),
 			Shape: assemblyv1.SectionShape(s.Shape), Distributed: s.Distributed,
 		})
 	}
-	for _, f := range r.findings() {
+	for _, f := range findings(r) {
 		detail := f.GetDetail()
 		if f.GetExplainedByClocks() {
 			detail += "; explained by clock skew between the hosts"
@@ -41,16 +41,16 @@ func (v *server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecu
 		if req.GetOtherTraceId() != "" {
 			resp.Relation, err = v.across(ctx, r, req)
 		} else {
-			resp.Relation, err = p.relation(o, req)
+			resp.Relation, err = spanRelation(p, o, req)
 		}
 	}
 	p.align(r.row.clocks())
-	resp.Operations, resp.Services = p.operationLoads(), p.serviceLoads()
+	resp.Operations, resp.Services = operationLoads(p), serviceLoads(p)
 	return resp, err
 }
 
 // executionOrder returns the happens-before order of the spans, which belong to the given traces.
-func (p *picture) order(c clocks.Clocks, traces ...id.Trace) *order.Order {
+func executionOrder(p *picture, c clocks.Clocks, traces ...id.Trace) *order.Order {
 	return order.WithClocks(p.tree, p.links(traces...), c.Order(p.timed()))
 }
 
@@ -79,23 +79,17 @@ func (v *server) across(ctx context.Context, r *reading, req *assemblyv1.GetExec
 	if err != nil {
 		return 0, failure(err)
 	}
-	o := both.order(r.row.clocks().Join(other.row.clocks()), r.id(), other.id())
-	return both.relation(o, req)
-}
-
-// id of the trace.
-func (r *reading) id() id.Trace {
-	t, _ := id.ParseTrace(r.row.Summary.GetTraceId()) // it was made by String
-	return t
+	o := executionOrder(both, r.row.clocks().Join(other.row.clocks()), r.row.trace(), other.row.trace())
+	return spanRelation(both, o, req)
 }
 
 // spanRelation orders the start or an event of one span against that of another.
-func (p *picture) relation(o *order.Order, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
-	one, err := p.moment("span_id", req.GetSpanId(), "event", req.Event)
+func spanRelation(p *picture, o *order.Order, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
+	one, err := parseMoment(p, "span_id", req.GetSpanId(), "event", req.Event)
 	if err != nil {
 		return 0, err
 	}
-	other, err := p.moment("other_span_id", req.GetOtherSpanId(), "other_event", req.OtherEvent)
+	other, err := parseMoment(p, "other_span_id", req.GetOtherSpanId(), "other_event", req.OtherEvent)
 	switch {
 	case err != nil:
 		return 0, err
@@ -108,8 +102,8 @@ func (p *picture) relation(o *order.Order, req *assemblyv1.GetExecutionOrderRequ
 }
 
 // parseMoment resolves an event index of a span, or the span's start if event is nil.
-func (p *picture) moment(field, hex, eventField string, event *uint32) (order.Moment, error) {
-	i, err := p.find(field, hex)
+func parseMoment(p *picture, field, hex, eventField string, event *uint32) (order.Moment, error) {
+	i, err := findSpan(p, field, hex)
 	if err != nil || event == nil {
 		return order.Start(i), err
 	}
@@ -127,7 +121,7 @@ func (p *picture) moment(field, hex, eventField string, event *uint32) (order.Mo
 }
 
 // findSpan returns the first span with the ID given in a request field.
-func (p *picture) find(field, hex string) (int32, error) {
+func findSpan(p *picture, field, hex string) (int32, error) {
 	want, err := id.ParseSpan(hex)
 	if err != nil {
 		return tree.None, rpc.InvalidArgument(field, err.Error())

@@ -12,10 +12,16 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-// peerServer answers other processes of the service from what this one has alone.
+// peerServer implements PeerService from local data only.
 type peerServer struct {
 	assemblyv1.UnimplementedPeerServiceServer
-	service *Service
+	node  string
+	local *Local
+}
+
+// NewPeerServer returns the PeerService of the replica named node.
+func NewPeerServer(node string, local *Local) assemblyv1.PeerServiceServer {
+	return &peerServer{node: node, local: local}
 }
 
 const (
@@ -30,11 +36,11 @@ func (v *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesR
 	if err != nil {
 		return nil, err
 	}
-	read := v.service.read
+	read := v.local.read
 	if req.GetStored() {
-		read = v.service.readStored
+		read = v.local.readStored
 	}
-	resp := &assemblyv1.ReadTracesResponse{Node: v.service.peers.node}
+	resp := &assemblyv1.ReadTracesResponse{Node: v.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
 		part, err := partOf(read(traces[len(resp.Parts)]))
 		if err != nil {
@@ -114,8 +120,8 @@ func (v *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesReq
 	if err != nil {
 		return nil, err
 	}
-	resp := &assemblyv1.FindTracesResponse{Node: v.service.peers.node}
-	err = v.service.findHere(traces, func(i int, start int64) {
+	resp := &assemblyv1.FindTracesResponse{Node: v.node}
+	err = v.local.findHere(traces, func(i int, start int64) {
 		resp.Places = append(resp.Places, &assemblyv1.TracePlace{Index: uint32(i), Start: start})
 	})
 	if err != nil {
@@ -130,11 +136,11 @@ func (v *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsReq
 		return nil, err
 	}
 	q.Cursor = string(req.GetCursor())
-	page, err := v.service.store.Search(q)
+	page, err := v.local.Store.Search(q)
 	if err != nil {
 		return nil, failure(err)
 	}
-	resp := &assemblyv1.SearchRowsResponse{Node: v.service.peers.node, Cursor: []byte(page.Cursor)}
+	resp := &assemblyv1.SearchRowsResponse{Node: v.node, Cursor: []byte(page.Cursor)}
 	for _, row := range page.Rows {
 		row.Outline = nil // only needed for aggregation
 		b, err := appendRow(nil, row)
@@ -151,8 +157,8 @@ func (v *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenReq
 	if err := faults.Err(); err != nil {
 		return nil, err
 	}
-	found, more := v.service.findOpen(&q)
-	resp := &assemblyv1.SearchOpenResponse{Node: v.service.peers.node, More: more}
+	found, more := v.local.Live.findOpen(&q)
+	resp := &assemblyv1.SearchOpenResponse{Node: v.node, More: more}
 	for _, at := range found {
 		resp.Places = append(resp.Places, &assemblyv1.OpenPlace{TraceId: at.ID[:], Start: at.Start})
 	}
@@ -164,12 +170,12 @@ func (v *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTrace
 	if err != nil {
 		return nil, err
 	}
-	table, err := v.service.store.Aggregate(ctx, q, by)
+	table, err := v.local.Store.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, failure(err)
 	}
 	rows, other := table.Top(maxTallied)
-	resp := &assemblyv1.TallyTracesResponse{Node: v.service.peers.node, Other: tallyGroup("", &other)}
+	resp := &assemblyv1.TallyTracesResponse{Node: v.node, Other: tallyGroup("", &other)}
 	for _, r := range rows {
 		resp.Groups = append(resp.Groups, tallyGroup(r.Key, r.Group))
 	}
@@ -177,17 +183,17 @@ func (v *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTrace
 }
 
 func (v *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
-	resp := &assemblyv1.ReadFiguresResponse{Node: v.service.peers.node}
+	resp := &assemblyv1.ReadFiguresResponse{Node: v.node}
 	var r red.Reading
 	if end := req.GetStepEnd(); end != nil {
-		step, whole := v.service.stepHere(end.AsTime())
+		step, whole := v.local.SpanMetrics.stepHere(end.AsTime())
 		r, resp.Partial = step.Reading, !whole
 	} else {
-		window, err := v.service.window(req.GetWindow())
+		window, err := parseWindow(req.GetWindow(), v.local.Now())
 		if err != nil {
 			return nil, err
 		}
-		r = v.service.figuresHere(window, req.GetService())
+		r = v.local.SpanMetrics.figuresHere(window, req.GetService())
 	}
 	for i := range r.Nodes {
 		m := namedFigures(r.Nodes[i].Name, &r.Nodes[i].Figures)
@@ -218,24 +224,24 @@ func redKind(k assemblyv1.NodeKind) red.Kind {
 }
 
 func (v *peerServer) ReadCounts(context.Context, *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
-	return &assemblyv1.ReadCountsResponse{Node: v.service.peers.node, Ledger: v.service.ledger(), Quality: v.service.quality.list()}, nil
+	return &assemblyv1.ReadCountsResponse{Node: v.node, Ledger: v.local.Ledger(), Quality: v.local.Quality()}, nil
 }
 
 func (v *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
-	all, err := v.service.faultsHere()
+	all, err := v.local.faultsHere()
 	if err != nil {
 		return nil, failure(err)
 	}
-	return &assemblyv1.ReadFaultsResponse{Node: v.service.peers.node, Faults: all}, nil
+	return &assemblyv1.ReadFaultsResponse{Node: v.node, Faults: all}, nil
 }
 
 func (v *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
 	if req.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := v.service.store.Delete(ctx, v.service.deps.Now(), req.GetTenant())
+	n, err := v.local.Store.Delete(ctx, v.local.Now(), req.GetTenant())
 	if err != nil {
 		return nil, failure(err)
 	}
-	return &assemblyv1.DeleteSpansResponse{Node: v.service.peers.node, Traces: uint64(n)}, nil
+	return &assemblyv1.DeleteSpansResponse{Node: v.node, Traces: uint64(n)}, nil
 }

@@ -15,18 +15,12 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// storeServer maps the contract of the store to it.
-type storeServer struct {
-	assemblyv1.UnimplementedStoreServiceServer
-	service *Service
-}
-
-func (v *storeServer) AggregateTraces(ctx context.Context, req *assemblyv1.AggregateTracesRequest) (*assemblyv1.AggregateTracesResponse, error) {
+func (v *server) AggregateTraces(ctx context.Context, req *assemblyv1.AggregateTracesRequest) (*assemblyv1.AggregateTracesResponse, error) {
 	q, by, groups, err := grouping(req)
 	if err != nil {
 		return nil, err
 	}
-	table, err := v.service.aggregate(ctx, q, by)
+	table, err := v.querier.aggregate(ctx, q, by)
 	if err != nil {
 		return nil, failure(err)
 	}
@@ -44,11 +38,11 @@ func (v *storeServer) AggregateTraces(ctx context.Context, req *assemblyv1.Aggre
 	return resp, nil
 }
 
-func (v *storeServer) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesRequest) (*assemblyv1.DeleteTracesResponse, error) {
+func (v *server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesRequest) (*assemblyv1.DeleteTracesResponse, error) {
 	if req.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := v.service.delete(ctx, req.GetTenant())
+	n, err := v.querier.delete(ctx, req.GetTenant())
 	if err != nil {
 		return nil, failure(err)
 	}
@@ -57,11 +51,8 @@ func (v *storeServer) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTr
 
 // parseAggregation validates a request and returns all field violations.
 func grouping(req *assemblyv1.AggregateTracesRequest) (q Query, by Grouping, groups int, err error) {
-	q, found := query(req.GetTraces())
 	var faults rpc.Violations
-	for _, f := range found {
-		faults.Add("traces."+f.GetField(), f.GetDescription())
-	}
+	q = subquery(&faults, "traces", req.GetTraces())
 	groups, err = pagination.Size(req.GetMaxGroups(), 100, maxTallied)
 	faults.Check("max_groups", err)
 	by = Grouping{Traces: req.GetUnit() == assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Step: time.Minute}

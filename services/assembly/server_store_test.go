@@ -18,7 +18,7 @@ func TestAggregateTraces(t *testing.T) {
 	defer b.close()
 	b.push(1, append(shop(1), shop(2)...)...)
 	b.wait(3 * time.Second)
-	server := &storeServer{service: b.Service}
+	server := b.server
 	resp, err := server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{GroupBy: []string{"time", "service", "kind"}, MaxGroups: 2})
 	require.NoError(t, err)
 	require.Len(t, resp.GetGroups(), 2)
@@ -40,7 +40,7 @@ func TestAggregateTraces(t *testing.T) {
 func TestAggregateValidatesRequest(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	_, err := (&storeServer{service: b.Service}).AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
+	_, err := b.server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Attribute: []string{"odd"}}, Unit: assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES,
 		GroupBy: []string{"kind", "services", "span.", "time", "time"}, Step: durationpb.New(time.Millisecond), MaxGroups: 10_001,
 	})
@@ -61,7 +61,7 @@ func TestDeleteTenantKeepsLedger(t *testing.T) {
 	}
 	b.wait(3 * time.Second)
 	before := b.balanced().String()
-	server := &storeServer{service: b.Service}
+	server := b.server
 	_, err := server.DeleteTraces(context.Background(), new(assemblyv1.DeleteTracesRequest))
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	resp, err := server.DeleteTraces(context.Background(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})

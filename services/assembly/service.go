@@ -6,20 +6,24 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
@@ -67,54 +71,35 @@ type recorder interface {
 }
 
 const (
-	shardCount  = 16
+	seriesCheck = 500 * time.Millisecond
 	retainEvery = time.Second
 	drainTime   = 3 * time.Second
 )
 
-// Service puts traces together. Its methods may be called by many goroutines; Run once.
+// Service is the assembly service. It is safe for concurrent use; Run must be called once.
 type Service struct {
 	cfg     Config
 	deps    Deps
-	store   Store
 	metrics *metrics
 
-	admission *admission
-	accounts  *accounts
-	waits     waits
-	shards    [shardCount]shard
-	intakes   sync.Pool // of *intake
-	names     names
-
-	waitingMu sync.Mutex // guards waiting
-	waiting   []*trace   // closed, not yet decided or committed; oldest first
-
-	bookMu      sync.Mutex // guards book, and what settler.calls holds
-	book        *red.Book
-	outOfRange  atomic.Uint64 // spans that are in no series, for their time
-	conflicting atomic.Uint64 // copies of spans that contradict others
-	disorder    atomic.Uint64 // rounds with a trace whose control flow was out of order; always 0
-
-	settler  settler
-	watch    watch
-	clocks   *skew.Book
-	quality  qualities
-	retained time.Time // when room was last made
-	feed     feed
-	// nextTotals is when PromQL gets new figures since the start. One goroutine uses it.
-	nextTotals time.Time
-	// forwarder is nil if nobody else gets what is kept.
-	forwarder *forwarder
-	// began is when it was made: before, it counted nothing.
-	began time.Time
-	// peers are the other processes of the service; nil if there are none.
-	peers *peers
+	store       Store
+	accounts    *accounts
+	live        *Buffer
+	decider     *Decider
+	flusher     *Flusher
+	spanMetrics *Recorder
+	publisher   *Publisher
+	forwarder   *forwarder // nil without destinations
+	peers       *peers     // nil for a single replica
+	local       *Local
+	server      *server
 
 	settling, reporting, retaining, observing, totalling duty
 
-	fault   atomic.Pointer[error] // why the store does not take commits; nil when it does
-	running atomic.Bool
-	stopped atomic.Bool
+	retained time.Time             // when retention last finished
+	fault    atomic.Pointer[error] // nil while commits succeed
+	running  atomic.Bool
+	stopped  atomic.Bool
 }
 
 // New opens the store in deps.Dir and restores the ledger. It starts no goroutines.
@@ -130,9 +115,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	if s.forwarder, err = newForwarder(&s.cfg, &s.deps, forwardDir(deps.Dir), s.metrics); err != nil {
-		return nil, errors.Join(err, store.Close())
-	}
 	return s, nil
 }
 
@@ -140,42 +122,100 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func build(cfg Config, deps Deps, store Store) (*Service, error) {
 	rec, err := store.Recover()
 	if err != nil {
-		return nil, fmt.Errorf("recover accounts: %w", err)
+		return nil, fmt.Errorf("recover ledger: %w", err)
+	}
+	registry, estimator := control.NewBoard(maxFaults), newClocks()
+	if err := registry.Restore(rec.Faults); err != nil {
+		return nil, err
 	}
 	s := &Service{
-		cfg: cfg, deps: deps, store: store, began: deps.Now(),
-		admission: newAdmission(cfg.MaxPendingBytes),
-		accounts:  newAccounts(rec),
-		waits:     waits{quiet: cfg.Quiet, deadline: cfg.Deadline, services: cfg.Deadlines, maxSpans: cfg.MaxTraceSpans, maxBytes: cfg.MaxTraceBytes},
-		book: red.New(red.Limits{
-			Step: cfg.Step, Services: cfg.MaxServices, Operations: cfg.MaxOperations, Edges: cfg.MaxEdges, Series: cfg.MaxSpanSeries,
-		}),
+		cfg: cfg, deps: deps, store: store, accounts: newAccounts(rec),
+		settling:  duty{name: "flush traces"},
+		reporting: duty{name: "report traffic"},
+		retaining: duty{name: "apply retention"},
+		observing: duty{name: "publish metric steps"},
+		totalling: duty{name: "publish span metrics"},
 	}
-	s.settling.name, s.reporting.name, s.retaining.name, s.observing.name = "decide and store traces", "report traffic to sampling", "delete old traces", "pass series on"
-	s.totalling.name = "pass totals on"
-	s.book.Read(deps.Now())
-	s.intakes.New = func() any { return new(intake) }
-	s.names.all = make(map[string]string)
-	if s.peers, err = newPeers(&s.deps); err != nil {
-		return nil, fmt.Errorf("name this process: %w", err)
-	}
-	if s.peers != nil {
-		s.deps.Instance = s.peers.node // two on one machine are two
-	}
-	s.settler.proposer = proposer{
-		sampling: deps.Sampling, decisions: make(map[finding]uint32), led: make(map[id.Trace]*samplingv1.Decision),
-		report: report{since: deps.Now(), roots: make(map[string]*samplingv1.RootTraffic)},
-	}
-	s.settler.unagreed = true
-	s.settler.calls = calls{book: s.book, peers: make(map[string]string)}
-	s.watch, s.clocks = newWatch(&cfg), newClocks()
-	if err := s.watch.board.Restore(rec.Faults); err != nil {
+	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err
 	}
-	if s.metrics, err = newMetrics(deps.Meter, s); err != nil {
+	s.peers, err = newPeers(peerDeps{
+		Members: deps.Members, Dial: deps.Dial, Node: deps.Node, Dir: deps.Dir, Log: deps.Log, Now: deps.Now,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("load replica name: %w", err)
+	}
+	s.forwarder, err = newForwarder(
+		forwardConfig{URLs: cfg.Forward, TokenFile: cfg.ForwardToken, ConfigFile: cfg.ForwardFile, MaxBytes: cfg.ForwardBytes},
+		export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv},
+		filepath.Join(deps.Dir, "forward"), s.metrics.notForwarded,
+	)
+	if err != nil {
 		return nil, err
+	}
+	s.wireSpanMetrics()
+	s.wireWritePath(registry, estimator)
+	s.local = &Local{
+		Live: s.live, Store: store, SpanMetrics: s.spanMetrics, FaultRegistry: registry, Clocks: estimator,
+		Ledger: s.ledger, Quality: s.flusher.Quality, Now: deps.Now,
+	}
+	s.server = NewServer(newQuerier(s.local, s.peers), deps.Sampling, deps.Now)
+	// Register the callbacks last, because a scrape can run them immediately.
+	if err := errors.Join(observeLedger(deps.Meter, s), observeLoad(deps.Meter, s)); err != nil {
+		return nil, fmt.Errorf("create instruments: %w", err)
 	}
 	return s, nil
+}
+
+func (s *Service) wireSpanMetrics() {
+	cfg, deps := &s.cfg, &s.deps
+	s.spanMetrics = NewRecorder(red.Limits{
+		Step: cfg.Step, Services: cfg.MaxServices, Operations: cfg.MaxOperations,
+		Edges: cfg.MaxEdges, Series: cfg.MaxSpanSeries,
+	}, deps.Now())
+	merger := &StepMerger{Recorder: s.spanMetrics, Peers: s.peers, Now: deps.Now}
+	s.publisher = &Publisher{
+		Recorder: s.spanMetrics, ReadStep: merger.step, Grace: cfg.SeriesGrace, Instance: deps.Instance,
+		Anomaly: deps.Anomaly, Series: deps.Series, Now: deps.Now, PointsLost: s.metrics.pointsLost,
+	}
+	if s.peers != nil {
+		s.publisher.Instance = s.peers.Node() // distinguishes replicas on one host
+	}
+}
+
+func (s *Service) wireWritePath(registry *control.Board, estimator *skew.Book) {
+	cfg, deps, m := &s.cfg, &s.deps, s.metrics
+	reportFault := func(f *control.Fault, now time.Time) {
+		registry.Add(f, now)
+		m.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
+	}
+	s.live = newBuffer(waits{
+		quiet: cfg.Quiet, deadline: cfg.Deadline, services: cfg.Deadlines,
+		maxSpans: cfg.MaxTraceSpans, maxBytes: cfg.MaxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
+	}, bufferDeps{Ledger: s.accounts, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated})
+	s.decider = newDecider(deciderConfig{
+		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
+		Now: deps.Now, ReportFault: reportFault, Failures: m.askFailures,
+	})
+	s.flusher = newFlusher(flushConfig{
+		TraceIdleTimeout: cfg.Quiet, TraceMaxWait: cfg.Deadline,
+		OrphanTimeout: cfg.LostAfter, MaxTraceSpans: cfg.MaxTraceSpans,
+		Live: s.live, Decider: s.decider, Ledger: s.accounts, Store: s.store, Forwarder: s.forwarder,
+		SpanMetrics: s.spanMetrics, Clocks: estimator, Faults: registry, ReportFault: reportFault,
+		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.conflicts,
+	})
+}
+
+// Push implements handoff.Consumer. It blocks while MaxPendingBytes are buffered, and retains the
+// payload until it calls hb.Done, once every span has been stored or counted as dropped.
+func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
+	if hb.Signal != handoffv1.Signal_SIGNAL_TRACES {
+		return handoff.Final(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
+	}
+	if s.stopped.Load() {
+		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, ErrStopped)
+	}
+	return s.live.Push(ctx, hb)
 }
 
 // Run flushes traces and publishes metrics until ctx is done, then flushes once more and closes the
@@ -185,8 +225,8 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.running.Store(false)
 	forwarded := s.forward(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.every(run, wheelTick, s.settleOnce) })
-	g.Go(func() error { return s.every(run, seriesCheck, s.observeOnce) })
+	g.Go(func() error { return every(run, wheelTick, s.settleOnce) })
+	g.Go(func() error { return every(run, seriesCheck, s.observeOnce) })
 	err := g.Wait()
 	s.stopped.Store(true)
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
@@ -210,7 +250,7 @@ func (s *Service) forward(ctx context.Context) (end func() error) {
 }
 
 // every calls fn immediately and then at each interval until ctx is done.
-func (s *Service) every(ctx context.Context, step time.Duration, act func(context.Context)) error {
+func every(ctx context.Context, step time.Duration, act func(context.Context)) error {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
 	for {
@@ -226,16 +266,16 @@ func (s *Service) every(ctx context.Context, step time.Duration, act func(contex
 // flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
 // share a goroutine.
 func (s *Service) settleOnce(ctx context.Context) {
-	err := s.settle(ctx)
+	err := s.flusher.settle(ctx)
 	s.settling.report(ctx, s.deps.Log, err)
-	if s.settler.stuck == nil {
+	if !s.flusher.Stalled() {
 		s.fault.Store(nil)
 	} else if err != nil {
 		s.fault.Store(&err)
 	}
 	now := s.deps.Now()
-	if s.settler.refused == nil {
-		s.reporting.report(ctx, s.deps.Log, s.settler.proposer.report.send(ctx, now, s.deps.Node, &s.settler.proposer))
+	if s.decider.Err() == nil {
+		s.reporting.report(ctx, s.deps.Log, s.decider.ReportTraffic(ctx))
 	}
 	if now.Before(s.retained.Add(retainEvery)) {
 		return
@@ -251,8 +291,8 @@ func (s *Service) settleOnce(ctx context.Context) {
 }
 
 func (s *Service) observeOnce(ctx context.Context) {
-	s.observing.report(ctx, s.deps.Log, s.observe(ctx))
-	s.totalling.report(ctx, s.deps.Log, s.passTotals(ctx))
+	s.observing.report(ctx, s.deps.Log, s.publisher.observe(ctx))
+	s.totalling.report(ctx, s.deps.Log, s.publisher.passTotals(ctx))
 }
 
 // Task logs when a repeated operation starts failing and when it recovers. It is not safe for
@@ -285,4 +325,4 @@ func (s *Service) Ready() error {
 	return nil
 }
 
-func (s *Service) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }
+func (s *Buffer) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }

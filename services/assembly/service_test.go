@@ -95,8 +95,7 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(1), l.GetTracesKept())
 	require.Zero(t, l.GetTracesOpen())
-	used, _ := b.admission.read()
-	require.Zero(t, used)
+	require.Zero(t, b.live.SizeBytes())
 }
 
 func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
@@ -181,7 +180,7 @@ func TestSamplingOutageLosesNothing(t *testing.T) {
 	b.voter.down = true
 	b.push(1, shop(7)...)
 	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.settle(context.Background()), errDown)
+	require.ErrorIs(t, b.flusher.settle(context.Background()), errDown)
 	require.Equal(t, uint64(4), b.balanced().GetPending())
 	got, err := b.trace(7)
 	require.NoError(t, err)
@@ -209,7 +208,7 @@ func TestMemoryLimitBlocksPush(t *testing.T) {
 	taken := make(chan error)
 	go func() { taken <- b.Push(context.Background(), big(2)) }()
 	for {
-		if err := b.settle(context.Background()); err != nil {
+		if err := b.flusher.settle(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		select {
@@ -410,8 +409,8 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 			default:
 			}
 			b.clock.advance(time.Second)
-			assert.NoError(t, b.settle(context.Background()))
-			assert.NoError(t, b.observe(context.Background()))
+			assert.NoError(t, b.flusher.settle(context.Background()))
+			assert.NoError(t, b.publisher.observe(context.Background()))
 		}
 	})
 	for sender := range 3 {

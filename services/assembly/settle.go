@@ -4,48 +4,88 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/clocks"
+	"github.com/triflow/triflow/pkg/trace/skew"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
 const (
-	// askSize is how many traces are decided in one call, roundSize how many are committed at once.
-	askSize, roundSize = 512, 4096
-	// heldBytes is how many bytes of kept spans make a round, and how much memory for them stays for the next one.
+	// decideBatchSize is the number of traces per call to the sampling service.
+	askSize = 512
+	// MaxRoundTraces is the number of traces at which a round is committed.
+	roundSize = 4096
+	// MaxRoundBytes is the size of kept spans at which a round is committed. It also bounds the
+	// buffers kept between rounds.
 	heldBytes = 16 << 20
-	// askTimeout bounds a call to sampling; after a failure it is left alone for askPause, doubled up to askPauseMax.
-	askTimeout, askPause, askPauseMax = 5 * time.Second, 100 * time.Millisecond, 2 * time.Second
 )
 
-// settler closes, decides and commits traces. One goroutine uses it, but for waiting.
-type settler struct {
-	pic      picture
-	calls    calls
-	out      otlp.Writer
-	held     []byte // of the spans of a round, until it is committed
-	closed   []*trace
-	proposer proposer
-	next     round // the memory of the latest
-	choice   choice
-	shard    int // up to which shards were looked at in this turn
+// Config holds the settings and dependencies of a Flusher.
+type flushConfig struct {
+	// These settings correspond to those of assembly.Config.
+	TraceIdleTimeout, TraceMaxWait, OrphanTimeout time.Duration
+	MaxTraceSpans                                 int
 
-	after time.Time
-	pause time.Duration
-	// away is since when sampling has refused.
-	away time.Time
-	// unagreed tells that the store has provisional decisions.
-	unagreed bool
-	// refused is the error of the last call to sampling.
-	refused error
+	Live        *Buffer
+	Decider     *Decider
+	Ledger      *accounts
+	Store       Store
+	Forwarder   *forwarder // optional
+	SpanMetrics *Recorder
+	Clocks      *skew.Book
+	Faults      *control.Board // changes are committed with each round
+	ReportFault func(*control.Fault, time.Time)
 
-	// stuck is a round whose commit failed; it is tried again before anything else.
+	Now        func() time.Time
+	Log        *slog.Logger
+	Lag        metric.Float64Histogram // seconds from due to committed
+	LateErrors metric.Int64Counter     // dropped traces with a late error span
+}
+
+// Flusher moves traces from the live buffer to the store. Only Quality and ConflictingCopies are
+// safe for concurrent use.
+type Flusher struct {
+	cfg         flushConfig
+	watch       watch
+	quality     qualities
+	conflicting atomic.Uint64
+
+	pic    picture
+	loaded *trace // the trace in view
+	out    otlp.Writer
+	held   []byte // encoded spans of the current round
+	next   round
+	choice choice
+	shard  int // next shard to close in this flush
+	// uncommitted is a round whose commit failed. It is retried before any other work.
 	stuck *round
+}
+
+// New returns a Flusher.
+func newFlusher(cfg flushConfig) *Flusher { return &Flusher{cfg: cfg, watch: newWatch(&cfg)} }
+
+// Stalled reports whether the last commit failed and has yet to be retried successfully.
+func (s *Flusher) Stalled() bool { return s.stuck != nil }
+
+// Quality returns the data quality counts, sorted by service.
+func (s *Flusher) Quality() *assemblyv1.ListQualityResponse { return s.quality.list() }
+
+// ConflictingCopies returns the number of duplicate spans that contradicted another copy.
+func (s *Flusher) ConflictingCopies() uint64 { return s.conflicting.Load() }
+
+func (s *Flusher) load(t *trace) {
+	t.load(&s.pic)
+	s.loaded = t
 }
 
 // DecidedTrace is a trace with its sampling decision.
@@ -83,32 +123,30 @@ func (r *round) begin(now time.Time) {
 
 // Flush closes due traces, decides all waiting traces and commits them. After an error, the
 // remaining traces wait for the next call.
-func (s *Service) settle(ctx context.Context) error {
-	s.settler.shard = 0
-	s.overdue(s.deps.Now())
+func (s *Flusher) settle(ctx context.Context) error {
+	s.shard = 0
+	s.overdue(s.cfg.Now())
 	err := s.settleDue(ctx)
 	for s.closeDue() { // close due traces even if they cannot be decided now
 	}
 	s.lookAtAll()
 	if err == nil {
-		err = s.keepEarly(ctx)
+		err = s.cfg.Decider.keepEarly(ctx, s.cfg.Live)
 	}
 	return err
 }
 
-func (s *Service) settleDue(ctx context.Context) error {
-	if s.settler.stuck != nil {
-		if err := s.finish(s.settler.stuck); err != nil {
+func (s *Flusher) settleDue(ctx context.Context) error {
+	if s.stuck != nil {
+		if err := s.finish(s.stuck); err != nil {
 			return err
 		}
-		s.settler.stuck = nil
+		s.stuck = nil
 	}
-	if s.settler.unagreed {
-		_, _ = s.ask(ctx, nil) // decide reports any error
-	}
+	s.cfg.Decider.Reconcile(ctx)
 	for {
 		r, more, err := s.decide(ctx)
-		if len(r.rulings) == 0 && s.accounts.idle() {
+		if len(r.rulings) == 0 && s.cfg.Ledger.idle() {
 			return err
 		}
 		if failed := s.commit(r); failed != nil || err != nil || !more {
@@ -119,102 +157,82 @@ func (s *Service) settleDue(ctx context.Context) error {
 
 // closeDue closes about one decision batch of due traces. It returns false once all shards have
 // been visited. Small batches stay in the CPU cache while they are evaluated and stored.
-func (s *Service) closeDue() bool {
-	st, now := &s.settler, s.deps.Now()
-	closed := st.closed[:0]
-	_, p := s.admission.read()
-	for ; st.shard < len(s.shards) && len(closed) < askSize; st.shard++ {
-		// Under waitingMu, so that a reader who looks into the shard first finds a trace in one place or the other.
-		from := len(closed)
-		s.waitingMu.Lock()
-		closed = s.shards[st.shard].close(now.UnixNano(), &s.waits, p, closed)
-		s.waiting = append(s.waiting, closed[from:]...)
-		s.waitingMu.Unlock()
-	}
-	s.advance(closed, control.EventCreateSpan)
-	some := len(closed) > 0
-	clear(closed)
-	st.closed = closed
-	return some
+func (s *Flusher) closeDue() bool {
+	closed, next := s.cfg.Live.CloseDue(s.shard, askSize)
+	s.shard = next
+	return closed > 0
 }
 
 // inspect runs the analyses that need a complete trace, once per trace.
-func (s *Service) look(traces []*trace) {
-	now := s.deps.Now()
+func (s *Flusher) look(traces []*trace) {
+	now := s.cfg.Now()
 	for i, t := range traces {
 		if t.seen {
 			continue
 		}
 		t.seen = true
-		s.settler.pic.layTrace(t)
-		s.bookMu.Lock()
-		s.settler.calls.count(&s.settler.pic, now)
-		s.bookMu.Unlock()
-		s.examine(t, now)
+		s.load(t)
+		s.examine(t, s.cfg.SpanMetrics.RecordTrace(&s.pic, now), now)
 		if i < clockTraces {
-			clocks.Learn(s.clocks, s.settler.pic.timed(), now)
-			t.glance = s.settler.pic.glance(t)
+			clocks.Learn(s.cfg.Clocks, s.pic.timed(), now)
+			t.glance = &glance{
+				services: slices.Clone(s.pic.services), whole: missingSpans(s.pic.tree) == 0, contradictory: t.conflicting > 0,
+			}
 		}
 	}
 }
 
 // inspectRemaining inspects the uninspected tail of the waiting list. It searches backwards because
 // the list grows long during a sampling outage.
-func (s *Service) lookAtAll() {
-	s.waitingMu.Lock()
-	from := len(s.waiting)
-	for from > 0 && !s.waiting[from-1].seen {
+func (s *Flusher) lookAtAll() {
+	waiting := s.cfg.Live.Waiting()
+	from := len(waiting)
+	for from > 0 && !waiting[from-1].seen {
 		from--
 	}
-	fresh := slices.Clone(s.waiting[from:])
-	s.waitingMu.Unlock()
-	s.look(fresh)
+	s.look(waiting[from:])
 }
 
 // decide builds a round and reports whether more traces are waiting. On error, the round holds the
 // traces decided so far.
-func (s *Service) decide(ctx context.Context) (r *round, more bool, err error) {
-	st := &s.settler
-	r = &st.next
-	r.begin(s.deps.Now())
-	if st.held = st.held[:0]; cap(st.held) > heldBytes {
-		st.held = nil
+func (s *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
+	r = &s.next
+	r.begin(s.cfg.Now())
+	if s.held = s.held[:0]; cap(s.held) > heldBytes {
+		s.held = nil
 	}
-	st.choice.begin()
-	for !st.full() {
+	s.choice.begin()
+	for !s.full() {
 		traces := s.pick()
 		if len(traces) == 0 && !s.closeDue() {
 			break
 		}
 		if err := s.resolve(ctx, r, traces); err != nil {
-			s.look(st.choice.followers) // inspectRemaining would not reach them
+			s.look(s.choice.followers) // inspectRemaining would not reach them
 			return r, false, err
 		}
 	}
-	for traces := range slices.Chunk(st.choice.followers, askSize) {
+	for traces := range slices.Chunk(s.choice.followers, askSize) {
 		if err := s.resolve(ctx, r, traces); err != nil {
-			s.look(st.choice.followers)
+			s.look(s.choice.followers)
 			return r, false, err
 		}
 	}
-	return r, st.choice.more || st.full(), st.refused
+	return r, s.choice.more || s.full(), s.cfg.Decider.Err()
 }
 
 // roundFull reports whether the current round has reached a size limit.
-func (st *settler) full() bool { return len(st.choice.ids) >= roundSize || len(st.held) >= heldBytes }
+func (s *Flusher) full() bool { return len(s.choice.ids) >= roundSize || len(s.held) >= heldBytes }
 
 // decideBatch decides traces and adds them to the round.
-func (s *Service) resolve(ctx context.Context, r *round, traces []*trace) error {
+func (s *Flusher) resolve(ctx context.Context, r *round, traces []*trace) error {
 	if len(traces) == 0 {
 		return nil
 	}
 	s.look(traces)
-	got, err := s.ask(ctx, traces)
+	got, err := s.cfg.Decider.Decide(ctx, traces)
 	if err != nil {
-		var failed error
-		if got, failed = s.alone(s.deps.Now(), traces); got == nil {
-			return errors.Join(err, failed)
-		}
+		return err
 	}
 	if err := s.rule(r, got); err != nil {
 		r.begin(r.commit.Time)
@@ -245,14 +263,12 @@ func (c *choice) begin() {
 
 // nextBatch returns the next waiting traces, oldest first. A round includes each trace ID only
 // once, because a later fragment must see the committed result of the first.
-func (s *Service) pick() []*trace {
-	c := &s.settler.choice
+func (s *Flusher) pick() []*trace {
+	c := &s.choice
 	c.traces = c.traces[:0]
-	s.waitingMu.Lock()
-	defer s.waitingMu.Unlock()
-	bytes := int64(0)
-	for ; c.reached < len(s.waiting) && len(c.traces) < askSize && len(c.ids) < roundSize && bytes < heldBytes; c.reached++ {
-		t := s.waiting[c.reached]
+	waiting, bytes := s.cfg.Live.Waiting(), int64(0)
+	for ; c.reached < len(waiting) && len(c.traces) < askSize && len(c.ids) < roundSize && bytes < heldBytes; c.reached++ {
+		t := waiting[c.reached]
 		if _, ok := c.ids[t.id]; ok {
 			c.more = true
 			continue
@@ -270,43 +286,43 @@ func (s *Service) pick() []*trace {
 
 // propose reconciles provisional decisions, which late spans must follow, and then proposes traces.
 // After a failure it returns the same error until the backoff expires.
-func (s *Service) ask(ctx context.Context, traces []*trace) ([]ruling, error) {
-	st, now := &s.settler, s.deps.Now()
-	if now.Before(st.after) {
-		return nil, st.refused
+func (s *Decider) ask(ctx context.Context, traces []*trace) ([]ruling, error) {
+	now := s.cfg.Now()
+	if now.Before(s.retryAt) {
+		return nil, s.lastErr
 	}
 	var rulings []ruling
 	err := s.reconcile(ctx)
 	if err == nil && len(traces) > 0 {
-		bounded, cancel := context.WithTimeout(ctx, askTimeout)
+		bounded, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if rulings, err = st.proposer.propose(bounded, now, traces); err != nil {
+		if rulings, err = s.proposer.propose(bounded, now, traces); err != nil {
 			err = fmt.Errorf("decide %d traces: %w", len(traces), err)
 		}
 	}
 	if err != nil {
-		if st.refused == nil {
-			st.away = now
+		if s.lastErr == nil {
+			s.outageStart = now
 		}
-		st.pause = min(max(2*st.pause, askPause), askPauseMax)
-		st.after = s.deps.Now().Add(st.pause)
-		s.metrics.askFailures.Add(ctx, 1)
-		st.refused = err
+		s.backoff = min(max(2*s.backoff, askPause), askPauseMax)
+		s.retryAt = s.cfg.Now().Add(s.backoff)
+		s.cfg.Failures.Add(ctx, 1)
+		s.lastErr = err
 		return nil, err
 	}
-	st.pause, st.refused = 0, nil
+	s.backoff, s.lastErr = 0, nil
 	return rulings, nil
 }
 
 // retain copies b into a buffer that is valid until the next round.
-func (st *settler) hold(b []byte) []byte {
-	from := len(st.held)
-	st.held = append(st.held, b...)
-	return st.held[from:len(st.held):len(st.held)]
+func (s *Flusher) hold(b []byte) []byte {
+	from := len(s.held)
+	s.held = append(s.held, b...)
+	return s.held[from:len(s.held):len(s.held)]
 }
 
 // addToRound applies decisions and records their outcomes.
-func (s *Service) rule(r *round, rulings []ruling) error {
+func (s *Flusher) rule(r *round, rulings []ruling) error {
 	for _, ruling := range rulings {
 		o, err := s.judge(ruling, &r.commit)
 		if err != nil {
@@ -314,7 +330,6 @@ func (s *Service) rule(r *round, rulings []ruling) error {
 		}
 		if ruling.provisional != nil {
 			r.commit.Provisional = append(r.commit.Provisional, Provisional{ruling.trace.id, ruling.provisional})
-			s.settler.unagreed = true
 		}
 		r.rulings, r.traces, r.outcomes = append(r.rulings, ruling), append(r.traces, ruling.trace), append(r.outcomes, o)
 	}
@@ -322,49 +337,40 @@ func (s *Service) rule(r *round, rulings []ruling) error {
 }
 
 // commit updates the ledger and makes a round durable.
-func (s *Service) commit(r *round) error {
-	r.done = s.accounts.settleRound(&r.commit, r.traces, r.outcomes)
-	s.advance(r.traces, control.EventSample, control.EventPropagate)
+func (s *Flusher) commit(r *round) error {
+	r.done = s.cfg.Ledger.settleRound(&r.commit, r.outcomes)
+	s.cfg.Live.advance(r.traces, control.EventSample, control.EventPropagate)
 	s.heed(r.rulings, r.outcomes, &r.commit)
 	s.quality.note(r.traces, r.outcomes)
 	if err := s.finish(r); err != nil {
-		s.settler.stuck = r
+		s.stuck = r
 		return err
 	}
 	return nil
 }
 
 // persist writes a round and releases its traces and batches. It can be retried.
-func (s *Service) finish(r *round) error {
-	if s.forwarder != nil && !r.forwarded {
-		if err := s.forwarder.take(context.Background(), r.commit.Fragments); err != nil {
+func (s *Flusher) finish(r *round) error {
+	if s.cfg.Forwarder != nil && !r.forwarded {
+		if err := s.cfg.Forwarder.take(context.Background(), r.commit.Fragments); err != nil {
 			return err
 		}
 		r.forwarded = true
 	}
-	if err := s.store.Commit(&r.commit); err != nil {
+	if err := s.cfg.Store.Commit(&r.commit); err != nil {
 		return err
 	}
 	if len(r.traces) > 0 {
-		s.metrics.lag.Record(context.Background(), time.Duration(s.deps.Now().UnixNano()-r.traces[0].due).Seconds())
+		s.cfg.Lag.Record(context.Background(), time.Duration(s.cfg.Now().UnixNano()-r.traces[0].due).Seconds())
 	}
-	s.advance(r.traces, control.EventExport, control.EventTerminate)
-	s.forget(r.traces)
-	for _, b := range r.done {
-		for _, done := range s.accounts.release(b) {
-			done()
-		}
-		s.admission.release(b.bytes)
-	}
+	s.cfg.Live.advance(r.traces, control.EventExport, control.EventTerminate)
+	s.cfg.Live.forget(r.traces, r.done)
 	return nil
 }
 
 // Release recycles committed traces and acknowledges completed batches. The caller must not use
 // either afterwards.
-func (s *Service) forget(traces []*trace) {
-	if len(traces) == 0 {
-		return
-	}
+func (s *Buffer) forget(traces []*trace, batches []*batch) {
 	s.waitingMu.Lock()
 	for _, t := range traces {
 		t.settled = true
@@ -373,5 +379,11 @@ func (s *Service) forget(traces []*trace) {
 	s.waitingMu.Unlock()
 	for _, t := range traces {
 		s.shardOf(&t.id).reuse(t)
+	}
+	for _, b := range batches {
+		for _, done := range s.deps.Ledger.release(b) {
+			done()
+		}
+		s.admission.release(b.bytes)
 	}
 }

@@ -108,12 +108,13 @@ func (s *shard) reuse(t *trace) {
 	s.slots.reuse(t)
 }
 
-// waits says how long traces stay open.
+// Limits determines when traces close. The fields correspond to those of assembly.Config.
 type waits struct {
 	quiet, deadline time.Duration
-	services        map[string]time.Duration // deadlines of their own
+	services        map[string]time.Duration
 	maxSpans        int
 	maxBytes        int64
+	MaxPendingBytes int64
 }
 
 // due returns the time at which a trace closes, in Unix nanoseconds. A replayed trace that is

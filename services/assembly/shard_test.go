@@ -53,8 +53,8 @@ func TestStaleTimerIsIgnored(t *testing.T) {
 		b.push(2*n+1, from("a", span(n+1, 2, 1, "child", serving, 1, 2)))
 		b.push(2*n+2, from("a", span(n+1, 1, 0, "root", serving, 0, 3)))
 		b.wait(3 * time.Second)
-		require.Zero(t, b.openTraces())
+		require.Zero(t, b.live.openTraces())
 	}
-	b.wait(maxDeadline)
+	b.wait(time.Minute)
 	require.Equal(t, uint64(20), b.balanced().GetTracesKept())
 }

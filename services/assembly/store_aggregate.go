@@ -15,11 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/storage/groupby"
 )
 
-const (
-	maxTallied = 10_000
-	// summaryRanges is the number of key ranges that workers share, for load balancing.
-	rowParts = 32
-)
+// summaryRanges is the number of key ranges that workers share, for load balancing.
+const rowParts = 32
 
 // Aggregate implements tracestore.Store. It reads only summaries unless attributes are involved.
 func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error) {
@@ -35,7 +32,7 @@ func (s *diskStore) Aggregate(ctx context.Context, q Query, by Grouping) (*group
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	within, err := q.within()
+	within, err := blockQuery(&q)
 	if err != nil {
 		return nil, err
 	}

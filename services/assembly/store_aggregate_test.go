@@ -30,7 +30,7 @@ func (s *told) text(key string) string {
 	case "operation":
 		return s.name
 	case "kind":
-		return kindNames[s.kind]
+		return strings.ToLower(strings.TrimPrefix(s.kind.String(), "SPAN_KIND_"))
 	case "status":
 		return map[bool]string{true: "error", false: "unset"}[s.err != ""]
 	case "time":

@@ -44,7 +44,7 @@ type briefGroup struct {
 func (b *brief) read(start int64, value []byte) error {
 	*b = brief{places: b.places[:0], services: b.services[:0], groups: b.groups[:0], tenants: b.tenants[:0], names: b.names, start: start}
 	r := reader{b: value}
-	b.places = r.places(b.places)
+	b.places = readLocations(&r, b.places)
 	version := r.flags()
 	r.bad = !b.summary(r.text()) || r.bad
 	for n := min(r.uvarint(), maxGroups); n > 0 && !r.bad; n-- {
@@ -64,8 +64,6 @@ func (b *brief) read(start int64, value []byte) error {
 
 // Protobuf tags of TraceSummary and Duration: field number × 8 + wire type.
 const (
-	wireVarint, wireFixed64, wireBytes = 0, 1, 2
-
 	summaryRoot, summaryOperation, summaryDuration = 2<<3 | wireBytes, 3<<3 | wireBytes, 5<<3 | wireBytes
 	summaryErrors, summaryServices, summaryWeight  = 7<<3 | wireVarint, 8<<3 | wireBytes, 13<<3 | wireFixed64
 	durationSeconds, durationNanos                 = 1<<3 | wireVarint, 2<<3 | wireVarint
@@ -123,12 +121,7 @@ func (r *reader) field() (tag, number uint64, text []byte) {
 // matches reports whether the summary may match q, and whether the spans must be read to confirm
 // it.
 func (b *brief) matches(q *Query) (fits, look bool) {
-	switch start := time.Unix(0, b.start); {
-	case b.duration < int64(q.MinDuration), q.MaxDuration > 0 && b.duration > int64(q.MaxDuration):
-		return false, false
-	case !q.From.IsZero() && start.Before(q.From), !q.Until.IsZero() && !start.Before(q.Until):
-		return false, false
-	case q.Service != "" && !contains(b.services, q.Service):
+	if !q.matchesTimes(b.start, time.Duration(b.duration)) || q.Service != "" && !contains(b.services, q.Service) {
 		return false, false
 	}
 	named, failed := q.Operation == "", false
@@ -163,3 +156,6 @@ func contains(texts [][]byte, text string) bool {
 	}
 	return false
 }
+
+// Protobuf wire types.
+const wireVarint, wireFixed64, wireBytes = 0, 1, 2

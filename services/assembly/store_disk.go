@@ -92,7 +92,7 @@ func openDisk(fs vfs.FS, dir string, o diskOptions) (*diskStore, error) {
 	return s, nil
 }
 
-// Close implements Store.
+// Close implements tracestore.Store.
 func (s *diskStore) Close() error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
@@ -117,7 +117,7 @@ func (s *diskStore) use() (db *pebble.DB, done func(), err error) {
 	return s.db, s.closing.RUnlock, nil
 }
 
-// Commit implements Store.
+// Commit implements tracestore.Store.
 func (s *diskStore) Commit(c *Commit) error {
 	db, done, err := s.use()
 	if err != nil {
@@ -305,3 +305,6 @@ func (w *writer) commit(o *pebble.WriteOptions) error {
 	}
 	return w.err
 }
+
+// SizeBytes returns the size of the stored spans.
+func (s *diskStore) SizeBytes() uint64 { return s.spans.Size() }

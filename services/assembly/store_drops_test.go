@@ -59,7 +59,7 @@ func BenchmarkDropped(b *testing.B) {
 	s, err := openDisk(vfs.NewMem(), "traces", diskOptions{})
 	require.NoError(b, err)
 	const drops = 10_000_000
-	c := Commit{Time: t0(), Dropped: make([]id.Trace, roundSize)}
+	c := Commit{Time: t0(), Dropped: make([]id.Trace, 4096)}
 	for n := uint64(0); n < drops; {
 		for i := range c.Dropped {
 			n++

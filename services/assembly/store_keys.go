@@ -111,7 +111,7 @@ func appendStored(dst []byte, s *stored) ([]byte, error) {
 // parseRecord is the inverse of appendRecord. The result does not alias b.
 func parseStored(b []byte) (*stored, error) {
 	r, s := reader{b: b}, new(stored)
-	s.places = r.places(nil)
+	s.places = readLocations(&r, nil)
 	if r.bad || len(s.places) == 0 {
 		return nil, errRow
 	}

@@ -25,11 +25,14 @@ type pieces struct {
 // Limits of the resource cache, which is cleared when full.
 const mostResources, largestResource = 1000, 4 << 10
 
+// maxIdleBytes is the largest buffer kept between commits.
+const maxIdleBytes = 32 << 20
+
 // reset discards all chunks and frees oversized buffers.
 func (p *pieces) reset() {
 	clear(p.all)
 	p.all, p.bytes, p.terms = p.all[:0], p.bytes[:0], p.terms[:0]
-	if cap(p.bytes) > 2*heldBytes {
+	if cap(p.bytes) > maxIdleBytes {
 		p.bytes, p.terms, p.view.Spans = nil, nil, nil
 	}
 }
@@ -207,7 +210,7 @@ func (p *pieces) attribute(key []byte, v otlp.Value) {
 }
 
 // queryTerms returns the index terms that a matching trace must have.
-func (q *Query) terms() []uint64 {
+func queryTerms(q *Query) []uint64 {
 	service, operation := []byte(q.Service), []byte(q.Operation)
 	var all []uint64
 	switch {

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// Provisional implements Store.
+// Provisional implements tracestore.Store.
 func (s *diskStore) Provisional(limit int) ([]Provisional, error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -33,7 +33,7 @@ func (s *diskStore) Provisional(limit int) ([]Provisional, error) {
 	return all, nil
 }
 
-// MarkReconciled implements Store.
+// MarkReconciled implements tracestore.Store.
 func (s *diskStore) Agree(now time.Time, traces []id.Trace, amended []Fragment) error {
 	if len(traces) == 0 {
 		return nil

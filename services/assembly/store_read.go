@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 )
 
-// Recover implements Store.
+// Recover implements tracestore.Store.
 func (s *diskStore) Recover() (Recovered, error) {
 	rec := Recovered{Totals: s.totals}
 	db, done, err := s.use()
@@ -56,7 +56,7 @@ func damaged(bad bool, what string) error {
 	return nil
 }
 
-// Summary implements Store.
+// Summary implements tracestore.Store.
 func (s *diskStore) Row(t id.Trace) (*Row, error) {
 	db, done, err := s.use()
 	if err != nil {
@@ -70,7 +70,7 @@ func (s *diskStore) Row(t id.Trace) (*Row, error) {
 	return found.row, nil
 }
 
-// Trace implements Store.
+// Trace implements tracestore.Store.
 func (s *diskStore) Trace(t id.Trace) (*Row, []Spans, error) {
 	db, done, err := s.use()
 	if err != nil {

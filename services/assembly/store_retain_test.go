@@ -3,6 +3,7 @@ package assembly
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"strings"
 	"testing"
@@ -26,7 +27,7 @@ func hoard(b *bench, n uint64) *diskStore {
 			c.Fragments = c.Fragments[:0]
 		}
 	}
-	return b.store.(*diskStore)
+	return b.engine
 }
 
 func TestRetentionKeepsUpWithWrites(t *testing.T) {
@@ -35,13 +36,13 @@ func TestRetentionKeepsUpWithWrites(t *testing.T) {
 			b := newBench(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
 			defer b.close()
 			s := hoard(b, 30_000)
-			require.Greater(t, s.spans.Size(), uint64(1<<20))
+			require.Greater(t, s.SizeBytes(), uint64(1<<20))
 			b.clock.advance(after)
 			for range retainEvery / wheelTick {
 				b.settleOnce(context.Background())
 				b.clock.advance(wheelTick)
 			}
-			require.LessOrEqual(t, s.spans.Size(), uint64(1<<20), "after a second")
+			require.LessOrEqual(t, s.SizeBytes(), uint64(1<<20), "after a second")
 		})
 	}
 }
@@ -62,7 +63,7 @@ func TestRetainBoundsWorkPerCall(t *testing.T) {
 		}
 	}
 	require.Equal(t, traces, gone)
-	require.Zero(t, s.spans.Size())
+	require.Zero(t, s.SizeBytes())
 	require.Greater(t, sweeps, 1, "calls that only scanned chunks")
 }
 
@@ -74,7 +75,7 @@ type keepingFS struct {
 
 func (k *keepingFS) Remove(name string) error {
 	if k.stuck && strings.Contains(name, "spans") {
-		return errDisk
+		return fs.ErrPermission
 	}
 	return k.FS.Remove(name)
 }
@@ -86,9 +87,9 @@ func TestRetainRetriesFailedRemoval(t *testing.T) {
 	defer s.Close()
 	put(t, s, 1, "front", "GET", 0, 10)
 	_, err = s.Retain(t0(), 0)
-	require.ErrorIs(t, err, errDisk)
+	require.ErrorIs(t, err, fs.ErrPermission)
 	disk.stuck = false
 	_, err = s.Retain(t0(), 0)
 	require.NoError(t, err)
-	require.Zero(t, s.spans.Size())
+	require.Zero(t, s.SizeBytes())
 }

@@ -148,7 +148,7 @@ func (r *reader) flags() uint8 {
 }
 
 // readLocations decodes chunk locations and appends them.
-func (r *reader) places(to []blockstore.Place) []blockstore.Place {
+func readLocations(r *reader, to []blockstore.Place) []blockstore.Place {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
 		to = append(to, blockstore.Place{Segment: r.uvarint(), Offset: r.uvarint(), Index: uint32(r.uvarint())})
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -22,7 +23,7 @@ func (s *diskStore) Search(q Query) (page Page, err error) {
 		return Page{}, err
 	}
 	defer done()
-	within, err := q.within()
+	within, err := blockQuery(&q)
 	if err != nil {
 		return Page{}, err
 	}
@@ -57,9 +58,9 @@ func everything() blockstore.Query {
 }
 
 // blockQuery translates q for the block store.
-func (q *Query) within() (blockstore.Query, error) {
+func blockQuery(q *Query) (blockstore.Query, error) {
 	in := everything()
-	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), q.terms(), q.Limit
+	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), queryTerms(q), q.Limit
 	if q.MaxDuration > 0 {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
@@ -232,3 +233,15 @@ func has(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
 
 // textEquals compares the text form of a value.
 func says(v otlp.Value, text string) bool { return string(textOf(v)) == text }
+
+// AddEntry is Add for an indexed span.
+func (m *evidence) addEntry(v *otlp.Traces, e *entry, service string) {
+	m.add(v, &otlp.Span{Raw: e.raw, Name: e.name, Keys: e.keys, Resource: e.resource, Status: e.status}, service)
+}
+
+// MatchesTimes reports whether a start in Unix nanoseconds and a duration are within the bounds.
+func (q *Query) matchesTimes(start int64, duration time.Duration) bool {
+	at := time.Unix(0, start)
+	return duration >= q.MinDuration && (q.MaxDuration <= 0 || duration <= q.MaxDuration) &&
+		(q.From.IsZero() || !at.Before(q.From)) && (q.Until.IsZero() || at.Before(q.Until))
+}

@@ -199,6 +199,7 @@ func valuesAreOfAnyKind(t *testing.T, s Store, _ func() Store) {
 	}
 }
 
+// TraceNumbers returns the low 16 bits of the trace IDs on a page.
 func tracesOf(p Page) []uint64 {
 	var ns []uint64
 	for _, r := range p.Rows {

@@ -24,7 +24,7 @@ func summarise(t id.Trace, p *picture, phase assemblyv1.TracePhase, d *samplingv
 	missing := missingSpans(p.tree)
 	s := &assemblyv1.TraceSummary{
 		TraceId:       t.String(),
-		RootService:   p.service(first),
+		RootService:   p.Service(first),
 		RootOperation: p.operation(first),
 		StartTime:     timestamppb.New(p.start()),
 		Duration:      durationpb.New(length(p.tree.End - p.tree.Start)),
@@ -42,7 +42,7 @@ func summarise(t id.Trace, p *picture, phase assemblyv1.TracePhase, d *samplingv
 		}
 	}
 	if i := p.deepestFailure(); i != tree.None {
-		s.Error = p.service(i) + ": " + p.failure(i)
+		s.Error = p.Service(i) + ": " + p.failure(i)
 	}
 	if d != nil {
 		s.Policy, s.AdjustedCount = d.GetPolicy(), d.GetAdjustedCount()

@@ -25,15 +25,15 @@ const (
 
 // PublishTotals writes the span and service graph metrics if they are due. They are cumulative, so
 // the next write makes up for a failed one.
-func (s *Service) passTotals(ctx context.Context) error {
-	now := s.deps.Now()
+func (s *Publisher) passTotals(ctx context.Context) error {
+	now := s.Now()
 	if now.Before(s.nextTotals) {
 		return nil
 	}
 	s.nextTotals = now.Add(totalsRetry)
-	s.bookMu.Lock()
-	names, edges := s.book.Names(), s.book.EdgeTotals()
-	s.bookMu.Unlock()
+	s.Recorder.bookMu.Lock()
+	names, edges := s.Recorder.book.Names(), s.Recorder.book.EdgeTotals()
+	s.Recorder.bookMu.Unlock()
 	sheet := s.newSheet(now)
 	for i := range edges {
 		sheet.edge(&edges[i])
@@ -42,10 +42,10 @@ func (s *Service) passTotals(ctx context.Context) error {
 		}
 	}
 	for _, service := range names {
-		s.bookMu.Lock() // lock per service to keep pushes responsive
-		spans := s.book.Totals(service)
-		own, operations := s.book.Loads(service, red.Last(time.Minute, now))
-		s.bookMu.Unlock()
+		s.Recorder.bookMu.Lock() // lock per service to keep pushes responsive
+		spans := s.Recorder.book.Totals(service)
+		own, operations := s.Recorder.book.Loads(service, red.Last(time.Minute, now))
+		s.Recorder.bookMu.Unlock()
 		if len(operations) > 0 {
 			sheet.load("triflow.service", own, labels{{"service.name", service}})
 		}
@@ -62,15 +62,15 @@ func (s *Service) passTotals(ctx context.Context) error {
 	if err := s.record(ctx, sheet, 1); err != nil {
 		return err
 	}
-	s.bookMu.Lock()
-	s.book.Read(now)
-	s.bookMu.Unlock()
+	s.Recorder.bookMu.Lock()
+	s.Recorder.book.Read(now)
+	s.Recorder.bookMu.Unlock()
 	s.nextTotals = now.Add(totalsEvery)
 	return nil
 }
 
 // write sends and resets the builder once it has at least minPoints.
-func (s *Service) record(ctx context.Context, of *sheet, enough int) error {
+func (s *Publisher) record(ctx context.Context, of *sheet, enough int) error {
 	if of.points < enough {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (s *Service) record(ctx context.Context, of *sheet, enough int) error {
 	*of = *s.newSheet(of.now.AsTime())
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	_, err = s.deps.Series.WriteMetrics(ctx, &anomalyv1.WriteMetricsRequest{Metrics: payload})
+	_, err = s.Series.WriteMetrics(ctx, &anomalyv1.WriteMetricsRequest{Metrics: payload})
 	return err
 }
 
@@ -96,15 +96,15 @@ type sheet struct {
 	named   string // last operation flagged as waiting by design
 }
 
-func (s *Service) newSheet(now time.Time) *sheet {
+func (s *Publisher) newSheet(now time.Time) *sheet {
 	out := &sheet{
 		all: pmetric.NewMetrics(), byName: make(map[string]pmetric.Metric),
 		now: pcommon.NewTimestampFromTime(now),
 	}
 	of := out.all.ResourceMetrics().AppendEmpty()
 	of.Resource().Attributes().PutStr("service.name", "triflow")
-	if s.deps.Instance != "" {
-		of.Resource().Attributes().PutStr("service.instance.id", s.deps.Instance)
+	if s.Instance != "" {
+		of.Resource().Attributes().PutStr("service.instance.id", s.Instance)
 	}
 	out.metrics = of.ScopeMetrics().AppendEmpty().Metrics()
 	return out

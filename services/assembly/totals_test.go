@@ -75,7 +75,7 @@ func TestGrafanaServiceGraphQueries(t *testing.T) {
 		}
 		b.push(uint64(i+1), parts...)
 		b.wait(15 * time.Second)
-		require.NoError(t, b.passTotals(t.Context()))
+		require.NoError(t, b.publisher.passTotals(t.Context()))
 	}
 	require.Equal(t, []string{`{client="cart", server="postgresql@orders"} => 4`, `{client="front", server="cart"} => 4`},
 		b.ask(`sum by (client, server) (increase(traces_service_graph_request_total[1m]))`))
@@ -111,12 +111,12 @@ func TestFirstErrorCountsInRate(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, shopAt(1, 10_000)...)
 	b.wait(15 * time.Second)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	parts := shopAt(2, 25_000)
 	failing(parts[0].ScopeSpans[0].Spans[0], "late")
 	b.push(2, parts...)
 	b.wait(15 * time.Second)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	require.Equal(t, []string{`{span_name="GET /"} => 1`},
 		b.ask(`sum by (span_name) (increase(traces_span_metrics_calls_total{status_code="STATUS_CODE_ERROR"}[1m]))`))
 }
@@ -127,7 +127,7 @@ func TestExemplarsReferToKeptTraces(t *testing.T) {
 	b.push(2, shopAt(2, 10_000)...)
 	b.push(3, unwanted(shopAt(3, 10_000)...)...)
 	b.wait(5 * time.Second)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	expr, err := b.watch.store.Parse(`traces_span_metrics_duration_seconds`)
 	require.NoError(t, err)
 	found, err := b.watch.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
@@ -152,29 +152,32 @@ func TestTotalsAreRetried(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, shopAt(1, 10_000)...)
 	b.watch.down = true
-	require.ErrorIs(t, b.passTotals(t.Context()), errDown)
-	require.NoError(t, b.passTotals(t.Context()), "the retry is not due yet")
+	require.ErrorIs(t, b.publisher.passTotals(t.Context()), errDown)
+	require.NoError(t, b.publisher.passTotals(t.Context()), "the retry is not due yet")
 	b.watch.down = false
 	b.push(2, shopAt(2, 10_000)...)
 	b.wait(totalsRetry)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	require.Equal(t, []string{`{} => 2`}, b.ask(`sum(traces_span_metrics_calls_total{span_name="GET /"})`))
 }
 
-func TestWaitsByDesignMetric(t *testing.T) {
+func TestNameImpliesWaiting(t *testing.T) {
 	for name, want := range map[string]bool{
 		"GET /v1/watch/pods": true, "StreamingPull": true, "/triflow.v1.Live/WatchDocuments": true, "long-poll": true, "SSE events": true,
 		"GET /upstream": false, "GET /": false, "watchmaker.list": false, "": false,
 	} {
 		require.Equal(t, want, saysItWaits(name), name)
 	}
+}
+
+func TestWaitsByDesignMetric(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1,
 		from("cart", span(1, 1, 0, "GET /slow", serving, 10_000, 12_000)),
 		from("chat", with(span(1, 2, 0, "GET /chat", serving, 10_000, 12_000), text("network.protocol.name", "websocket"))),
 		from("feed", span(1, 3, 0, "feed.Subscribe", serving, 10_000, 12_000)))
 	b.wait(5 * time.Second)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	require.Equal(t, []string{`{service_name="chat", span_name="GET /chat"} => 1`, `{service_name="feed", span_name="feed.Subscribe"} => 1`},
 		b.ask("triflow_operation_waits_by_design"))
 }
@@ -183,7 +186,7 @@ func TestConcurrencyMetrics(t *testing.T) {
 	b := newAskedBench(t)
 	b.push(1, from("cart", span(1, 1, 0, "GET /cart", serving, 0, 5000), span(2, 2, 0, "GET /cart", serving, 0, 5000), span(3, 3, 0, "POST /cart", serving, 0, 5000)))
 	b.wait(15 * time.Second)
-	require.NoError(t, b.passTotals(t.Context()))
+	require.NoError(t, b.publisher.passTotals(t.Context()))
 	require.Equal(t, []string{`{service_name="cart"} => 0.25`}, b.ask("triflow_service_concurrency_mean"), "15 s of 60")
 	require.Equal(t, []string{`{service_name="cart"} => 3`}, b.ask("triflow_service_concurrency_peak"))
 	require.Equal(t, []string{`{service_name="cart", span_name="GET /cart"} => 2`, `{service_name="cart", span_name="POST /cart"} => 1`},

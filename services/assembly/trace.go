@@ -154,3 +154,12 @@ var seed = maphash.MakeSeed()
 func hashSpan(s id.Span) uint32 { return uint32(maphash.Bytes(seed, s[:])) }
 
 func hashTrace(t *id.Trace) uint32 { return uint32(maphash.Bytes(seed, t[:])) }
+
+// Load resets p to the spans of a closed trace.
+func (t *trace) load(p *picture) {
+	sources := p.sources[:0]
+	for _, part := range t.parts {
+		sources = append(sources, &part.batch.source)
+	}
+	p.lay(sources, t.entries)
+}

@@ -14,7 +14,7 @@ import (
 //
 // Duration alone cannot distinguish these from a hung request. Package red flags an operation only
 // if most of its slow requests qualify, so one misleading span does not hide a fault.
-func (p *picture) waits(i int32) bool {
+func waitsByDesign(p *picture, i int32) bool {
 	return p.attrText(i, "http.response.status_code", "http.status_code") == "101" ||
 		p.attrText(i, "network.protocol.name", "net.protocol.name") == "websocket" ||
 		p.attrText(i, "graphql.operation.type") == "subscription" ||

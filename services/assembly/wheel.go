@@ -4,9 +4,8 @@ import "time"
 
 const (
 	// Tick is the resolution of trace timeouts.
-	wheelTick   = 50 * time.Millisecond
-	wheelSize   = 1024
-	maxDeadline = wheelTick * (wheelSize - 1)
+	wheelTick = 50 * time.Millisecond
+	wheelSize = 1024
 )
 
 // timer is a timeout for a slot. It is stale once the slot's generation changes.

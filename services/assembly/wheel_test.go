@@ -50,3 +50,5 @@ func TestTraceDetectsDuplicates(t *testing.T) {
 		require.Len(t, tr.entries, len(seen))
 	})
 }
+
+const maxDeadline = wheelTick * (wheelSize - 1)
