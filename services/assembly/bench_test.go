@@ -19,6 +19,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 const (
@@ -27,36 +28,36 @@ const (
 )
 
 // loadGenerator produces requests of 512 spans of about 470 B, 8 per trace, by patching trace IDs.
-type load struct {
+type loadGenerator struct {
 	payload []byte
 	ids     []int // offset of each span's trace ID
 	trace   []int // trace number of each span
 }
 
-func newLoad(tb testing.TB) *load {
+func newLoadGenerator(tb testing.TB) *loadGenerator {
 	services := []string{"front", "cart", "stock", "pay"}
 	spans := make(map[string][]*tracev1.Span)
 	for t := range benchTraces {
 		for i := range 8 {
-			kind, service := calling, services[i/2]
+			kind, service := KindClient, services[i/2]
 			if i%2 == 0 {
-				kind = serving
+				kind = KindServer
 			}
-			s := span(uint64(t+1), uint64(t*8+i+1), uint64(t*8+i), fmt.Sprintf("operation %d of the service", i), kind, i, 100-i)
+			s := NewSpan(uint64(t+1), uint64(t*8+i+1), uint64(t*8+i), fmt.Sprintf("operation %d of the service", i), kind, i, 100-i)
 			if i == 0 {
 				s.ParentSpanId = nil
 			}
 			for a := range 10 {
-				s.Attributes = append(s.Attributes, text(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, t)))
+				s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, t)))
 			}
 			spans[service] = append(spans[service], s)
 		}
 	}
 	var all []*tracev1.ResourceSpans
 	for _, service := range services {
-		all = append(all, from(service, spans[service]...))
+		all = append(all, ServiceSpans(service, spans[service]...))
 	}
-	l := &load{payload: payload(tb, all...)}
+	l := &loadGenerator{payload: EncodeRequest(tb, all...)}
 	var v otlp.Traces
 	require.NoError(tb, v.Scan(l.payload, otlp.LevelFraming))
 	for i := range v.Spans {
@@ -69,7 +70,7 @@ func newLoad(tb testing.TB) *load {
 }
 
 // next returns a request with unused trace IDs.
-func (l *load) next(round int) []byte {
+func (l *loadGenerator) next(round int) []byte {
 	p := append([]byte(nil), l.payload...)
 	for i, at := range l.ids {
 		binary.BigEndian.PutUint64(p[at+8:], uint64(round*benchTraces+l.trace[i]+1)*0x9e3779b97f4a7c15)
@@ -79,8 +80,8 @@ func (l *load) next(round int) []byte {
 
 // BenchmarkPush measures Push without flushing.
 func BenchmarkPush(b *testing.B) {
-	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-	bench.voter.drop = func(id.Trace) bool { return true }
+	bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	bench.sampler.drop = func(id.Trace) bool { return true }
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -91,9 +92,9 @@ func BenchmarkPush(b *testing.B) {
 		}
 		if i%64 == 63 {
 			bench.clock.advance(3 * time.Second)
-			require.NoError(b, bench.flusher.settle(context.Background()))
-			clear(bench.voter.decisions)
-			bench.voter.proposals = nil
+			require.NoError(b, bench.flusher.Flush(context.Background()))
+			clear(bench.sampler.decisions)
+			bench.sampler.proposals = nil
 		}
 		b.StartTimer()
 		require.NoError(b, bench.Push(context.Background(), batch))
@@ -106,8 +107,8 @@ func BenchmarkPush(b *testing.B) {
 func BenchmarkFlush(b *testing.B) {
 	for name, drop := range map[string]bool{"kept": false, "dropped": true} {
 		b.Run(name, func(b *testing.B) {
-			bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-			bench.voter.drop = func(id.Trace) bool { return drop }
+			bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+			bench.sampler.drop = func(id.Trace) bool { return drop }
 			b.ReportAllocs()
 			b.ResetTimer()
 			for i := range b.N {
@@ -120,10 +121,10 @@ func BenchmarkFlush(b *testing.B) {
 					}))
 				}
 				bench.clock.advance(3 * time.Second)
-				clear(bench.voter.decisions)
-				bench.voter.proposals = nil
+				clear(bench.sampler.decisions)
+				bench.sampler.proposals = nil
 				b.StartTimer()
-				require.NoError(b, bench.flusher.settle(context.Background()))
+				require.NoError(b, bench.flusher.Flush(context.Background()))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans/16, "ns/span")
 			bench.close()
@@ -135,9 +136,9 @@ func BenchmarkFlush(b *testing.B) {
 // of the traces. It excludes the sampling service.
 func BenchmarkRouted(b *testing.B) {
 	const batches = 64
-	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-	bench.voter.agrees = true
-	bench.voter.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
+	bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	bench.sampler.acceptAll = true
+	bench.sampler.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
 		{Name: "slow", Rule: &samplingv1.Policy_Latency{Latency: &samplingv1.LatencyRule{Min: durationpb.New(5 * time.Second)}}},
 		{Name: "marked", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "customer.tier", Values: []string{"gold"}}}},
@@ -162,7 +163,7 @@ func BenchmarkRouted(b *testing.B) {
 			require.NoError(b, bench.Push(context.Background(), all[j]))
 		}
 		bench.clock.advance(3 * time.Second)
-		require.NoError(b, bench.flusher.settle(context.Background()))
+		require.NoError(b, bench.flusher.Flush(context.Background()))
 		b.StopTimer()
 		took := processTime(b) - before
 		spent, best = spent+took, min(best, took)
@@ -191,24 +192,24 @@ func BenchmarkHugeTrace(b *testing.B) {
 		spent[name] += processTime(b) - before
 	}
 	for range b.N {
-		bench := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
+		bench := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
 		for n := range spans / batch {
 			var all []*tracev1.Span
 			for i := range batch {
 				at := n*batch + i + 1
-				s := span(1, uint64(at), uint64(at/10), fmt.Sprintf("step %d", at%50), internal, at/100, 1000+at/100)
+				s := NewSpan(1, uint64(at), uint64(at/10), fmt.Sprintf("step %d", at%50), KindInternal, at/100, 1000+at/100)
 				for a := range 5 {
-					s.Attributes = append(s.Attributes, text(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, at)))
+					s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, at)))
 				}
 				all = append(all, s)
 			}
 			require.NoError(b, bench.Push(b.Context(), handoff.Batch{
-				Sender: "a", Position: uint64(n + 1), Items: batch, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(b, from("batch", all...)), Done: func() {},
+				Sender: "a", Position: uint64(n + 1), Items: batch, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(b, ServiceSpans("batch", all...)), Done: func() {},
 			}))
 		}
 		bench.clock.advance(3 * time.Second)
-		trace := traceOf(1)
-		timed("flush", func() error { return bench.flusher.settle(b.Context()) })
+		trace := TraceID(1)
+		timed("flush", func() error { return bench.flusher.Flush(b.Context()) })
 		timed("path", func() error {
 			_, err := bench.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
 			return err
@@ -234,7 +235,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 func BenchmarkOpenTraces(b *testing.B) {
 	const batches = 1_000_000 / benchTraces
 	for range b.N {
-		bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoad(b)
+		bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoadGenerator(b)
 		var before, after runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&before)

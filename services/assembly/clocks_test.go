@@ -12,12 +12,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // skewedTrace is ShopTraceAt with the clock of cart's host one second behind.
-func skewed(trace uint64, ms int) []*tracev1.ResourceSpans {
-	parts := shopAt(trace, ms)
-	parts[1].Resource.Attributes = append(parts[1].Resource.Attributes, text("host.name", "node-7"))
+func skewedTrace(trace uint64, ms int) []*tracev1.ResourceSpans {
+	parts := ShopTraceAt(trace, ms)
+	parts[1].Resource.Attributes = append(parts[1].Resource.Attributes, StringAttr("host.name", "node-7"))
 	for _, s := range parts[1].GetScopeSpans()[0].GetSpans() {
 		s.StartTimeUnixNano -= 1e9
 		s.EndTimeUnixNano -= 1e9
@@ -26,37 +29,37 @@ func skewed(trace uint64, ms int) []*tracev1.ResourceSpans {
 }
 
 func TestVisitCorrectsClockSkew(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	for n := range uint64(12) {
-		b.push(n+1, skewed(n+1, 1000*int(n))...)
+		b.push(n+1, skewedTrace(n+1, 1000*int(n))...)
 		b.wait(time.Second)
 	}
 	b.wait(3 * time.Second)
-	found, err := b.querier.choose(t.Context(), Query{From: t0().Add(6 * time.Second)}, 100, nil)
+	found, err := b.querier.Select(t.Context(), tracestore.Query{From: BaseTime().Add(6 * time.Second)}, 100, nil)
 	require.NoError(t, err)
-	require.NotEmpty(t, found.traces)
-	all, err := b.querier.visit(t.Context(), found.traces, func(_ int, p *picture) {
-		require.Equal(t, 100*time.Millisecond, time.Duration(p.tree.End-p.tree.Start))
+	require.NotEmpty(t, found.Traces)
+	all, err := b.querier.Visit(t.Context(), found.Traces, func(_ int, p *model.TraceView) {
+		require.Equal(t, 100*time.Millisecond, time.Duration(p.Tree.End-p.Tree.Start))
 	})
 	require.NoError(t, err)
 	require.True(t, all)
 }
 
 func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	got := func(trace uint64) *assemblyv1.GetTraceResponse {
 		got, err := b.trace(trace)
 		require.NoError(t, err)
 		return got
 	}
-	b.push(1, skewed(1, 0)...)
+	b.push(1, skewedTrace(1, 0)...)
 	require.False(t, got(1).GetFindings()[0].GetExplainedByClocks(), "one call is not enough for an estimate")
 	b.wait(3 * time.Second)
 	require.Empty(t, got(1).GetSummary().GetClocks())
 	for n := range uint64(8) {
-		b.push(n+2, skewed(n+2, 1000*int(n+1))...)
+		b.push(n+2, skewedTrace(n+2, 1000*int(n+1))...)
 		b.wait(time.Second)
 	}
 	b.wait(3 * time.Second)
@@ -76,7 +79,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		require.True(t, g.GetFindings()[0].GetExplainedByClocks())
 	}
 	check(got(9))
-	path, err := b.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: traceOf(9).String()})
+	path, err := b.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(9).String()})
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE, path.GetStatus(), path.GetReason())
 	var length time.Duration
@@ -85,7 +88,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		length += s.GetDuration().AsDuration()
 	}
 	require.Equal(t, 100*time.Millisecond, length, "the corrected path has no gaps")
-	b.push(20, skewed(20, 12_000)...)
+	b.push(20, skewedTrace(20, 12_000)...)
 	check(got(20))
 	b.wait(3 * time.Second)
 
@@ -115,16 +118,16 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 }
 
 func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	about := []*commonv1.KeyValue{text("messaging.system", "kafka"), text("messaging.message.id", "m1")}
-	b.push(1, from("front", span(1, 1, 0, "GET /", serving, 0, 90), with(span(1, 2, 1, "publish", sending, 10, 11), about...), span(1, 3, 1, "then", internal, 20, 30)))
-	linked := span(3, 6, 0, "audit", internal, 500, 510)
-	linked.Links = []*tracev1.Span_Link{{TraceId: span(1, 1, 0, "", 0, 0, 0).GetTraceId(), SpanId: span(1, 3, 0, "", 0, 0, 0).GetSpanId()}}
-	b.push(2, from("mail", with(span(2, 4, 0, "take", taking, 200, 210), about...), span(2, 5, 4, "render", internal, 201, 205)), from("audit", linked))
+	about := []*commonv1.KeyValue{StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1")}
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 90), WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), about...), NewSpan(1, 3, 1, "then", KindInternal, 20, 30)))
+	linked := NewSpan(3, 6, 0, "audit", KindInternal, 500, 510)
+	linked.Links = []*tracev1.Span_Link{{TraceId: NewSpan(1, 1, 0, "", 0, 0, 0).GetTraceId(), SpanId: NewSpan(1, 3, 0, "", 0, 0, 0).GetSpanId()}}
+	b.push(2, ServiceSpans("mail", WithAttrs(NewSpan(2, 4, 0, "take", KindConsumer, 200, 210), about...), NewSpan(2, 5, 4, "render", KindInternal, 201, 205)), ServiceSpans("audit", linked))
 	relation := func(x string, trace uint64, y string) assemblyv1.SpanRelation {
 		resp, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
-			TraceId: traceOf(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y, OtherTraceId: traceOf(trace).String(),
+			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y, OtherTraceId: TraceID(trace).String(),
 		})
 		require.NoError(t, err)
 		return resp.GetRelation()
@@ -132,20 +135,20 @@ func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("1", 2, "5"))
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("3", 2, "5"), "unrelated to the message")
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("3", 3, "6"))
-	_, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{TraceId: traceOf(1).String(), SpanId: "1", OtherTraceId: "1"})
+	_, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: "1", OtherTraceId: "1"})
 	require.ErrorContains(t, err, "other_trace_id")
 }
 
 func TestOrderAcrossHostsRequiresClockOffsets(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	publish := with(span(1, 2, 1, "publish", sending, 10, 11), text("messaging.system", "kafka"), text("messaging.message.id", "m1"))
-	take := with(span(1, 3, 0, "take", taking, 200, 210), text("messaging.system", "kafka"), text("messaging.message.id", "m1"))
-	b.push(1, from("front", span(1, 1, 0, "GET /", serving, 0, 300), publish), from("mail", take),
-		from("price", span(1, 4, 1, "first", internal, 20, 30)), from("price", span(1, 5, 1, "then", internal, 40, 50)), from("tax", span(1, 6, 1, "other", internal, 60, 70)))
+	publish := WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
+	take := WithAttrs(NewSpan(1, 3, 0, "take", KindConsumer, 200, 210), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 300), publish), ServiceSpans("mail", take),
+		ServiceSpans("price", NewSpan(1, 4, 1, "first", KindInternal, 20, 30)), ServiceSpans("price", NewSpan(1, 5, 1, "then", KindInternal, 40, 50)), ServiceSpans("tax", NewSpan(1, 6, 1, "other", KindInternal, 60, 70)))
 	relation := func(x, y string) assemblyv1.SpanRelation {
 		resp, err := b.server.GetExecutionOrder(context.Background(), &assemblyv1.GetExecutionOrderRequest{
-			TraceId: traceOf(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y,
+			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y,
 		})
 		require.NoError(t, err)
 		return resp.GetRelation()

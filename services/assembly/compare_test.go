@@ -13,29 +13,31 @@ import (
 	"google.golang.org/grpc/status"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // failingNode stores traces one second apart. Every third runs on node-3, is slow and fails.
-func failingNode(b *bench, traces int) {
+func failingNode(b *harness, traces int) {
 	for n := range traces {
 		node, took := fmt.Sprint("node-", n%3+1), 20
 		if n%3 == 2 {
 			took = 70
 		}
 		at := 1000 * n
-		query := span(uint64(n+1), 2, 1, "SELECT", calling, at+10, at+10+took)
+		query := NewSpan(uint64(n+1), 2, 1, "SELECT", KindClient, at+10, at+10+took)
 		if n%3 == 2 {
-			query = failing(query, "no disk")
+			query = WithError(query, "no disk")
 		}
-		db := from("db", with(query, text("query.id", fmt.Sprint(n))))
-		db.Resource.Attributes = append(db.Resource.Attributes, text("host.name", node))
-		b.push(uint64(n+1), from("front", span(uint64(n+1), 1, 0, "GET", serving, at, at+20+took)), db)
+		db := ServiceSpans("db", WithAttrs(query, StringAttr("query.id", fmt.Sprint(n))))
+		db.Resource.Attributes = append(db.Resource.Attributes, StringAttr("host.name", node))
+		b.push(uint64(n+1), ServiceSpans("front", NewSpan(uint64(n+1), 1, 0, "GET", KindServer, at, at+20+took)), db)
 	}
 	b.wait(3 * time.Second)
 }
 
 func TestCompareWithDefaultBaseline(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	failingNode(b, 90)
 	resp, err := b.server.CompareTraces(context.Background(), &assemblyv1.CompareTracesRequest{
@@ -61,7 +63,7 @@ func TestCompareWithDefaultBaseline(t *testing.T) {
 }
 
 func TestCompareWithExplicitBaseline(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	failingNode(b, 60)
 	compare := func(req *assemblyv1.CompareTracesRequest) *assemblyv1.CompareTracesResponse {
@@ -83,23 +85,23 @@ func TestCompareWithExplicitBaseline(t *testing.T) {
 }
 
 func TestBaselineIsStratifiedByTime(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	failingNode(b, 90)
-	q := Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
-	selected, err := b.querier.choose(context.Background(), q, 500, nil)
+	q := tracestore.Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
+	selected, err := b.querier.Select(context.Background(), q, 500, nil)
 	require.NoError(t, err)
-	others, err := b.querier.beside(context.Background(), Query{}, selected, 20)
+	others, err := b.querier.SelectBaseline(context.Background(), tracestore.Query{}, selected, 20)
 	require.NoError(t, err)
-	require.Len(t, others.traces, 19, "no trace follows the last failure")
-	require.True(t, others.more)
-	for i, o := range others.traces {
-		require.InDelta(t, 88-4.5*float64(i), o.start.Sub(t0()).Seconds(), 4)
+	require.Len(t, others.Traces, 19, "no trace follows the last failure")
+	require.True(t, others.More)
+	for i, o := range others.Traces {
+		require.InDelta(t, 88-4.5*float64(i), o.Start.Sub(BaseTime()).Seconds(), 4)
 	}
 }
 
 func TestBottlenecksCompareSlowTraces(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	failingNode(b, 90)
 	resp, err := b.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3})
@@ -127,12 +129,12 @@ func TestBottlenecksCompareSlowTraces(t *testing.T) {
 }
 
 func TestCompareTwoTraces(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	b.push(1, fanOut(1, 10)...)
 	b.push(2, fanOut(2, 60)...)
 	b.wait(3 * time.Second)
-	resp, err := b.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: traceOf(2).String()})
+	resp, err := b.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.NoError(t, err)
 	require.Equal(t, []time.Duration{100 * time.Millisecond, 140 * time.Millisecond}, []time.Duration{resp.GetDuration().AsDuration(), resp.GetOtherDuration().AsDuration()})
 	sum := resp.GetOtherGap().AsDuration() - resp.GetGap().AsDuration()
@@ -146,7 +148,7 @@ func TestCompareTwoTraces(t *testing.T) {
 }
 
 func TestCompareValidatesRequests(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	ctx := context.Background()
 	_, err := b.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
@@ -164,9 +166,9 @@ func TestCompareValidatesRequests(t *testing.T) {
 		_, err = b.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
 		require.ErrorContains(t, err, "min_share: ")
 	}
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: "7"})
+	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: "7"})
 	require.ErrorContains(t, err, "other_trace_id")
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: traceOf(2).String()})
+	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	resp, err := b.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
 	require.NoError(t, err)

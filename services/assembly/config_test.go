@@ -11,7 +11,7 @@ import (
 func TestConfigValidate(t *testing.T) {
 	c := settings.Defaults[Config]()
 	require.NoError(t, c.Validate())
-	c.Quiet, c.Step, c.MaxEdges = 0, 7e9, 0
+	c.TraceIdleTimeout, c.Step, c.MaxEdges = 0, 7e9, 0
 	err := c.Validate()
 	require.ErrorContains(t, err, "assembly.trace-idle-timeout must be between 100ms and 1m, got 0s")
 	require.ErrorContains(t, err, "assembly.step must be at least 1s and a divisor of 1m, got 7s")

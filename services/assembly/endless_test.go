@@ -13,10 +13,11 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 // endlessSender generates batches of one never-ending trace.
-type endless struct {
+type endlessSender struct {
 	payload []byte
 	ids     []int // offsets of the span IDs
 	spans   uint64
@@ -24,12 +25,12 @@ type endless struct {
 
 const endlessTrace = 1 << 40
 
-func newEndless(t *testing.T, batch int) *endless {
+func newEndlessSender(t *testing.T, batch int) *endlessSender {
 	var spans []*tracev1.Span
 	for n := range batch {
-		spans = append(spans, span(endlessTrace, 1<<60+uint64(n), 1, "tick", internal, 0, 1))
+		spans = append(spans, NewSpan(endlessTrace, 1<<60+uint64(n), 1, "tick", KindInternal, 0, 1))
 	}
-	e := &endless{payload: payload(t, from("clock", spans...))}
+	e := &endlessSender{payload: EncodeRequest(t, ServiceSpans("clock", spans...))}
 	at := 0
 	for _, s := range spans {
 		at += bytes.Index(e.payload[at:], s.GetSpanId())
@@ -39,7 +40,7 @@ func newEndless(t *testing.T, batch int) *endless {
 }
 
 // next returns a batch of new spans.
-func (e *endless) next() handoff.Batch {
+func (e *endlessSender) next() handoff.Batch {
 	p := bytes.Clone(e.payload)
 	for _, at := range e.ids {
 		e.spans++
@@ -61,7 +62,7 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 		"beyond the memory limit": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, e := newBench(t, c.change), newEndless(t, c.batch)
+			b, e := newHarness(t, c.change), newEndlessSender(t, c.batch)
 			defer b.close()
 			atOnce, cancel := context.WithCancel(t.Context())
 			cancel() // a blocking push fails
@@ -75,7 +76,7 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 					require.NoError(t, b.Push(atOnce, e.next()))
 				}
 				require.NoError(t, b.Push(atOnce, handoff.Batch{
-					Sender: "others", Position: second, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(t, shop(second)...), Done: func() {},
+					Sender: "others", Position: second, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ShopTrace(second)...), Done: func() {},
 				}))
 				b.wait(time.Second)
 				require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, state(second), "decided too early")
@@ -83,7 +84,7 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 					require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, state(second-2), "decided too late")
 				}
 			}
-			require.GreaterOrEqual(t, b.balanced().GetPending(), c.open)
+			require.GreaterOrEqual(t, b.checkLedger().GetPending(), c.open)
 		})
 	}
 }

@@ -16,9 +16,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
-func (b *bench) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlameGraphResponse {
+func (b *harness) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlameGraphResponse {
 	resp, err := b.server.GetFlameGraph(context.Background(), req)
 	require.NoError(b.t, err)
 	return resp
@@ -27,14 +28,14 @@ func (b *bench) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlame
 // fanOut returns a 100 ms request with two concurrent calls followed by a third.
 func fanOut(trace uint64, length int) []*tracev1.ResourceSpans {
 	return []*tracev1.ResourceSpans{
-		from("front", span(trace, 1, 0, "GET", serving, 0, 100), span(trace, 2, 1, "a", calling, 10, 50), span(trace, 3, 1, "b", calling, 30, 70),
-			span(trace, 4, 1, "c", calling, 80, 80+length)),
-		from("back", span(trace, 5, 2, "a", serving, 20, 40)),
+		ServiceSpans("front", NewSpan(trace, 1, 0, "GET", KindServer, 0, 100), NewSpan(trace, 2, 1, "a", KindClient, 10, 50), NewSpan(trace, 3, 1, "b", KindClient, 30, 70),
+			NewSpan(trace, 4, 1, "c", KindClient, 80, 80+length)),
+		ServiceSpans("back", NewSpan(trace, 5, 2, "a", KindServer, 20, 40)),
 	}
 }
 
 func TestFlameGraph(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	for n := range uint64(3) {
 		b.push(n+1, fanOut(n+1, 10)...)
@@ -42,7 +43,7 @@ func TestFlameGraph(t *testing.T) {
 	b.push(4, fanOut(4, 15)...)
 	b.wait(3 * time.Second)
 
-	one := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: traceOf(1).String()})
+	one := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String()})
 	require.Equal(t, "GET", one.GetFrames()[0].GetOperation())
 	require.Equal(t, 100*time.Millisecond, one.GetFrames()[0].GetTotal().AsDuration())
 	require.Equal(t, 30*time.Millisecond, one.GetFrames()[0].GetSelf().AsDuration(), "before, between and after the calls")
@@ -52,7 +53,7 @@ func TestFlameGraph(t *testing.T) {
 	some := b.flame(&assemblyv1.GetFlameGraphRequest{MaxTraces: 2})
 	require.Equal(t, []any{uint32(2), true}, []any{some.GetTraces(), some.GetMore()})
 
-	against := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: traceOf(4).String(), Base: &assemblyv1.SearchTracesRequest{}})
+	against := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(4).String(), Base: &assemblyv1.SearchTracesRequest{}})
 	last := against.GetFrames()[len(against.GetFrames())-1]
 	require.Equal(t, "c", last.GetOperation())
 	require.Equal(t, 15*time.Millisecond, last.GetSelf().AsDuration())
@@ -63,7 +64,7 @@ func TestFlameGraph(t *testing.T) {
 		assemblyv1.FlameFormat_FLAME_FORMAT_SVG:        "<svg ",
 		assemblyv1.FlameFormat_FLAME_FORMAT_SPEEDSCOPE: `{"$schema":`,
 	} {
-		file := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: traceOf(1).String(), Format: format})
+		file := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String(), Format: format})
 		require.True(t, strings.HasPrefix(string(file.GetFile()), begins), string(file.GetFile()))
 		require.NotEmpty(t, file.GetMediaType())
 		require.Empty(t, file.GetFrames())
@@ -75,7 +76,7 @@ func TestFlameGraph(t *testing.T) {
 }
 
 func TestFlameGraphValidatesRequest(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	_, err := b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Status: 9}, Base: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: 9999, Format: 17,
@@ -84,22 +85,22 @@ func TestFlameGraphValidatesRequest(t *testing.T) {
 	for _, field := range []string{"traces.status", "base.attribute[0]", "max_traces: must be between 1 and 5000, got 9999", "format: must be"} {
 		require.ErrorContains(t, err, field)
 	}
-	_, err = b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: traceOf(9).String()})
+	_, err = b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: TraceID(9).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.Empty(t, b.flame(&assemblyv1.GetFlameGraphRequest{Base: &assemblyv1.SearchTracesRequest{}}).GetFrames())
 }
 
 func TestExecutionOrder(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	spans := fanOut(1, 10)
-	consumer := span(1, 6, 0xdead, "mail", tracev1.Span_SPAN_KIND_CONSUMER, 120, 130)
+	consumer := NewSpan(1, 6, 0xdead, "mail", tracev1.Span_SPAN_KIND_CONSUMER, 120, 130)
 	consumer.Links = []*tracev1.Span_Link{{TraceId: spans[0].GetScopeSpans()[0].GetSpans()[0].GetTraceId(), SpanId: spans[0].GetScopeSpans()[0].GetSpans()[3].GetSpanId()}}
-	b.push(1, append(spans, from("mail", consumer))...)
+	b.push(1, append(spans, ServiceSpans("mail", consumer))...)
 	b.wait(3 * time.Second)
 	ask := func(span, other string) (*assemblyv1.GetExecutionOrderResponse, error) {
 		return b.server.GetExecutionOrder(context.Background(),
-			&assemblyv1.GetExecutionOrderRequest{TraceId: traceOf(1).String(), SpanId: span, OtherSpanId: other})
+			&assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: span, OtherSpanId: other})
 	}
 	name := func(n int) string { return fmt.Sprintf("%016x", n) }
 	resp, err := ask("", "")
@@ -136,20 +137,20 @@ func TestExecutionOrder(t *testing.T) {
 }
 
 func TestExecutionOrderOfEvents(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	root := span(1, 1, 0, "GET", tracev1.Span_SPAN_KIND_SERVER, 0, 100)
+	root := NewSpan(1, 1, 0, "GET", tracev1.Span_SPAN_KIND_SERVER, 0, 100)
 	at := func(ms uint64) *tracev1.Span_Event {
 		return &tracev1.Span_Event{TimeUnixNano: root.GetStartTimeUnixNano() + ms*1e6}
 	}
 	root.Events = []*tracev1.Span_Event{at(5), at(15), at(50), {}}
-	child := span(1, 2, 1, "ask", tracev1.Span_SPAN_KIND_CLIENT, 10, 30)
+	child := NewSpan(1, 2, 1, "ask", tracev1.Span_SPAN_KIND_CLIENT, 10, 30)
 	child.Events = []*tracev1.Span_Event{at(20)}
-	b.push(1, from("shop", root, child, span(1, 3, 1, "then", tracev1.Span_SPAN_KIND_INTERNAL, 40, 60)))
+	b.push(1, ServiceSpans("shop", root, child, NewSpan(1, 3, 1, "then", tracev1.Span_SPAN_KIND_INTERNAL, 40, 60)))
 	b.wait(3 * time.Second)
 	ask := func(one, other string, event, otherEvent *uint32) (assemblyv1.SpanRelation, error) {
 		resp, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
-			TraceId: traceOf(1).String(), SpanId: "000000000000000" + one, OtherSpanId: "000000000000000" + other, Event: event, OtherEvent: otherEvent,
+			TraceId: TraceID(1).String(), SpanId: "000000000000000" + one, OtherSpanId: "000000000000000" + other, Event: event, OtherEvent: otherEvent,
 		})
 		return resp.GetRelation(), err
 	}

@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -15,9 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
-	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
-	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
-	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
@@ -32,26 +28,27 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// BaseTime returns the origin of span timestamps.
-func t0() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
-
 // fakeClock advances only when the test moves it.
-type clock struct {
+type fakeClock struct {
 	mu  sync.Mutex // guards now
 	now time.Time
 }
 
-func (c *clock) read() time.Time {
+func (c *fakeClock) read() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-func (c *clock) advance(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
@@ -59,18 +56,18 @@ func (c *clock) advance(d time.Duration) {
 
 // fakeSampler is a first-writer-wins sampling service. Traces that match drop are treated as
 // already dropped.
-type voter struct {
-	mu        sync.Mutex // guards all fields
-	policies  *samplingv1.PolicySet
-	drop      func(id.Trace) bool
-	decisions map[id.Trace]*samplingv1.Decision
-	proposals []*samplingv1.Proposals
-	reports   []*samplingv1.ReportTrafficRequest
-	forgotten map[id.Trace]bool
-	part      float64 // this replica's share of the budgets
-	down      bool
+type fakeSampler struct {
+	mu          sync.Mutex // guards all fields
+	policies    *samplingv1.PolicySet
+	drop        func(id.Trace) bool
+	decisions   map[id.Trace]*samplingv1.Decision
+	proposals   []*samplingv1.Proposals
+	reports     []*samplingv1.ReportTrafficRequest
+	expired     map[id.Trace]bool
+	budgetShare float64 // this replica's share of the budgets
+	down        bool
 	// acceptAll accepts proposals without recording them, for benchmarks.
-	agrees bool
+	acceptAll bool
 }
 
 // unwanted marks a trace for the drop policy.
@@ -79,10 +76,10 @@ func unwanted(parts ...*tracev1.ResourceSpans) []*tracev1.ResourceSpans {
 	return parts
 }
 
-func newVoter() *voter {
-	return &voter{
+func newFakeSampler() *fakeSampler {
+	return &fakeSampler{
 		drop:      func(id.Trace) bool { return false },
-		decisions: make(map[id.Trace]*samplingv1.Decision), forgotten: make(map[id.Trace]bool),
+		decisions: make(map[id.Trace]*samplingv1.Decision), expired: make(map[id.Trace]bool),
 		policies: &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
 			{Name: "all", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}},
 			{
@@ -95,13 +92,13 @@ func newVoter() *voter {
 
 var errDown = errors.New("no leader")
 
-func (v *voter) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
+func (v *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.down {
 		return nil, errDown
 	}
-	if v.agrees {
+	if v.acceptAll {
 		return &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, nil
 	}
 	resp, q := &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
@@ -115,7 +112,7 @@ func (v *voter) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grp
 		if was == nil && v.drop(t) {
 			was = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Reason: "no policy matched"}
 		}
-		if was == nil && v.forgotten[t] {
+		if was == nil && v.expired[t] {
 			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}})
 			continue
 		}
@@ -133,7 +130,7 @@ func (v *voter) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grp
 	return resp, nil
 }
 
-func (v *voter) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
+func (v *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	resp := new(samplingv1.BatchGetDecisionsResponse)
@@ -148,7 +145,7 @@ func (v *voter) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDeci
 	return resp, nil
 }
 
-func (v *voter) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
+func (v *fakeSampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.down {
@@ -157,28 +154,28 @@ func (v *voter) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, .
 	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(v.policies)}, nil
 }
 
-func (v *voter) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
+func (v *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.down {
 		return nil, errDown
 	}
 	v.reports = append(v.reports, proto.CloneOf(in))
-	return &samplingv1.ReportTrafficResponse{Epoch: v.policies.GetEpoch(), BudgetPart: v.part}, nil
+	return &samplingv1.ReportTrafficResponse{Epoch: v.policies.GetEpoch(), BudgetPart: v.budgetShare}, nil
 }
 
 // fakeAnomaly records the points and metrics that it receives.
-type watcher struct {
+type fakeAnomaly struct {
 	mu     sync.Mutex // guards all fields
 	points []*anomalyv1.Point
 	down   bool
 	// store is optional.
-	store   *metricstore.Store
-	now     func() time.Time
-	refused int
+	store    *metricstore.Store
+	now      func() time.Time
+	rejected int
 }
 
-func (w *watcher) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
+func (w *fakeAnomaly) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.down {
@@ -189,15 +186,15 @@ func (w *watcher) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...
 }
 
 // harness runs a service on a crashable in-memory disk with fake dependencies.
-type bench struct {
-	t     require.TestingT
-	cfg   Config
-	clock *clock
-	voter *voter
-	watch *watcher
-	disk  *vfs.MemFS
-	dir   string // real directory, for benchmarks
-	meter metric.Meter
+type harness struct {
+	t       require.TestingT
+	cfg     Config
+	clock   *fakeClock
+	sampler *fakeSampler
+	anomaly *fakeAnomaly
+	disk    *vfs.MemFS
+	dir     string // real directory, for benchmarks
+	meter   metric.Meter
 	// The store sizes in bytes; 0 selects the defaults.
 	segment uint64
 	block   int
@@ -205,24 +202,24 @@ type bench struct {
 	tenant string
 	// These are set for members of a cluster.
 	node    string
-	members Members
+	members fanout.Members
 	dial    func(string) (grpc.ClientConnInterface, func() error, error)
 	*Service
-	querier *Querier
-	engine  *diskStore
-	faulty  *brokenStore // wraps engine
+	querier *query.Querier
+	engine  *embedded.Store
+	faulty  *faultyStore // wraps engine
 	log     *slog.Logger
 }
 
-func newBench(t require.TestingT, change ...func(*Config)) *bench {
-	b := &bench{
-		t: t, cfg: settings.Defaults[Config](), clock: &clock{now: t0().Add(10 * time.Second)}, voter: newVoter(),
-		watch: new(watcher), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{}, log: slog.New(slog.DiscardHandler),
+func newHarness(t require.TestingT, change ...func(*Config)) *harness {
+	b := &harness{
+		t: t, cfg: settings.Defaults[Config](), clock: &fakeClock{now: BaseTime().Add(10 * time.Second)}, sampler: newFakeSampler(),
+		anomaly: new(fakeAnomaly), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{}, log: slog.New(slog.DiscardHandler),
 	}
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
 	}
-	b.cfg.Quiet, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the tests assume these values
+	b.cfg.TraceIdleTimeout, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the tests assume these values
 	for _, c := range change {
 		c(&b.cfg)
 	}
@@ -230,42 +227,42 @@ func newBench(t require.TestingT, change ...func(*Config)) *bench {
 	return b
 }
 
-func (b *bench) start() {
+func (b *harness) start() {
 	fs := vfs.FS(b.disk)
 	if b.dir != "" {
 		fs = vfs.Default
 	}
-	store, err := openDisk(fs, filepath.Join(b.dir, "traces"), diskOptions{SegmentBytes: b.segment, BlockBytes: b.block, Log: b.log})
+	store, err := embedded.Open(fs, filepath.Join(b.dir, "traces"), embedded.Options{SegmentBytes: b.segment, BlockBytes: b.block, Log: b.log})
 	require.NoError(b.t, err)
-	b.engine, b.faulty = store, &brokenStore{Store: store}
-	b.Service, err = build(b.cfg, Deps{
-		Log: b.log, Meter: b.meter, Now: b.clock.read, Sampling: b.voter, Anomaly: b.watch, Series: b.watch,
+	b.engine, b.faulty = store, &faultyStore{Store: store}
+	b.Service, err = newWithStore(b.cfg, Deps{
+		Log: b.log, Meter: b.meter, Now: b.clock.read, Sampling: b.sampler, Anomaly: b.anomaly, Series: b.anomaly,
 		Node: b.node, Members: b.members, Dial: b.dial,
 	}, b.faulty)
 	require.NoError(b.t, err)
-	b.querier = newQuerier(b.local, b.peers)
+	b.querier = query.New(b.local, b.peers)
 }
 
 // crash restarts the service, keeping only the given percentage of unsynced data (default 0).
-func (b *bench) crash(unsynced ...int) {
+func (b *harness) crash(unsynced ...int) {
 	disk := b.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
 	require.NoError(b.t, b.store.Close())
 	b.disk = disk
 	b.start()
 }
 
-func (b *bench) close() { require.NoError(b.t, b.store.Close()) }
+func (b *harness) close() { require.NoError(b.t, b.store.Close()) }
 
 // wait advances the clock, flushing every second.
-func (b *bench) wait(d time.Duration) {
+func (b *harness) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		b.clock.advance(min(d, time.Second))
-		require.NoError(b.t, b.flusher.settle(context.Background()))
+		require.NoError(b.t, b.flusher.Flush(context.Background()))
 	}
 }
 
 // push pushes a batch and returns a flag that is set when it is acknowledged.
-func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
+func (b *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	done := new(bool)
 	n := 0
 	for _, r := range spans {
@@ -275,90 +272,7 @@ func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	}
 	require.NoError(b.t, b.Push(context.Background(), handoff.Batch{
 		Sender: "ingestion-1", Position: position, Items: n, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: b.clock.read(), Tenant: b.tenant,
-		Payload: payload(b.t, spans...), Done: func() { *done = true },
+		Payload: EncodeRequest(b.t, spans...), Done: func() { *done = true },
 	}))
 	return done
-}
-
-// EncodeRequest marshals an OTLP export request.
-func payload(t require.TestingT, spans ...*tracev1.ResourceSpans) []byte {
-	p, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: spans})
-	require.NoError(t, err)
-	return p
-}
-
-// ServiceSpans wraps spans in a resource with the given service name.
-func from(service string, spans ...*tracev1.Span) *tracev1.ResourceSpans {
-	return &tracev1.ResourceSpans{
-		Resource:   &resourcev1.Resource{Attributes: []*commonv1.KeyValue{text("service.name", service)}},
-		ScopeSpans: []*tracev1.ScopeSpans{{Spans: spans}},
-	}
-}
-
-// StringAttr returns a string attribute.
-func text(key, value string) *commonv1.KeyValue {
-	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
-}
-
-// TraceID returns the ID of trace number n.
-func traceOf(n uint64) (t id.Trace) {
-	binary.BigEndian.PutUint64(t[8:], n)
-	t[0] = 1
-	return t
-}
-
-// NewSpan builds a span from numeric IDs. Times are in milliseconds after BaseTime.
-func span(trace, n, parent uint64, name string, kind tracev1.Span_SpanKind, from, to int) *tracev1.Span {
-	t := traceOf(trace)
-	s := &tracev1.Span{
-		TraceId: t[:], SpanId: binary.BigEndian.AppendUint64(nil, n), Name: name, Kind: kind,
-		StartTimeUnixNano: uint64(t0().Add(time.Duration(from) * time.Millisecond).UnixNano()),
-		EndTimeUnixNano:   uint64(t0().Add(time.Duration(to) * time.Millisecond).UnixNano()),
-	}
-	if parent != 0 {
-		s.ParentSpanId = binary.BigEndian.AppendUint64(nil, parent)
-	}
-	return s
-}
-
-// WithError sets an error status on s.
-func failing(s *tracev1.Span, message string) *tracev1.Span {
-	s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: message}
-	return s
-}
-
-// WithAttrs adds attributes to s.
-func with(s *tracev1.Span, attrs ...*commonv1.KeyValue) *tracev1.Span {
-	s.Attributes = append(s.Attributes, attrs...)
-	return s
-}
-
-// Short names for the span kinds.
-const (
-	internal = tracev1.Span_SPAN_KIND_INTERNAL
-	serving  = tracev1.Span_SPAN_KIND_SERVER
-	calling  = tracev1.Span_SPAN_KIND_CLIENT
-	sending  = tracev1.Span_SPAN_KIND_PRODUCER
-	taking   = tracev1.Span_SPAN_KIND_CONSUMER
-)
-
-// ShopTrace returns four spans: front calls cart, which queries a database.
-func shop(trace uint64) []*tracev1.ResourceSpans {
-	return []*tracev1.ResourceSpans{
-		from("front", span(trace, 1, 0, "GET /", serving, 0, 100), span(trace, 2, 1, "call cart", calling, 10, 80)),
-		from("cart", span(trace, 3, 2, "cart.get", serving, 20, 70),
-			with(span(trace, 4, 3, "SELECT", calling, 30, 60), text("db.system.name", "postgresql"), text("server.address", "orders"))),
-	}
-}
-
-// ShopTraceAt returns ShopTrace shifted by ms milliseconds.
-func shopAt(trace uint64, ms int) []*tracev1.ResourceSpans {
-	parts := shop(trace)
-	for _, r := range parts {
-		for _, s := range r.GetScopeSpans()[0].GetSpans() {
-			s.StartTimeUnixNano += uint64(ms) * 1e6
-			s.EndTimeUnixNano += uint64(ms) * 1e6
-		}
-	}
-	return parts
 }

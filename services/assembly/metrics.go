@@ -11,8 +11,8 @@ import (
 
 // metrics holds the synchronous instruments. Ledger metrics are observed, so they match the API.
 type metrics struct {
-	repeated, askFailures, conflicts, pointsLost, expired, controlFaults, notForwarded metric.Int64Counter
-	lag                                                                                metric.Float64Histogram
+	repeated, decideFailures, lateErrors, pointsLost, expired, controlFaults, forwardDropped metric.Int64Counter
+	lag                                                                                      metric.Float64Histogram
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
@@ -23,12 +23,12 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return c
 	}
 	out := &metrics{
-		repeated:     counter("batches.repeated", "{batch}", "Batches pushed again while pending or after being acknowledged."),
-		askFailures:  counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
-		conflicts:    counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
-		pointsLost:   counter("series.lost", "{point}", "Points dropped because the anomaly service was unavailable."),
-		expired:      counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
-		notForwarded: counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
+		repeated:       counter("batches.repeated", "{batch}", "Batches pushed again while pending or after being acknowledged."),
+		decideFailures: counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
+		lateErrors:     counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
+		pointsLost:     counter("series.lost", "{point}", "Points dropped because the anomaly service was unavailable."),
+		expired:        counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
+		forwardDropped: counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
 
 		controlFaults: counter("control.faults", "{fault}", "Control-flow faults detected, by cause."),
 	}
@@ -53,27 +53,27 @@ func observeLedger(m metric.Meter, s *Service) error {
 		return err
 	}
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		b := s.accounts.balance()
+		b := s.ledger.Balance()
 		put := func(of metric.Int64Observable, n uint64, state string, more ...attribute.KeyValue) {
 			o.ObserveInt64(of, int64(n), metric.WithAttributes(append(more, attribute.String("state", state))...))
 		}
-		put(spans, b.received, "received")
+		put(spans, b.Received, "received")
 		put(spans, b.Kept, "kept")
 		put(spans, b.Duplicates, "duplicate")
-		put(spans, b.pending, "pending")
+		put(spans, b.Pending, "pending")
 		for reason, n := range b.Dropped {
 			put(spans, n, "dropped", attribute.String("reason", reason))
 		}
 		put(traces, b.TracesKept, "kept")
 		put(traces, b.TracesDropped, "dropped")
-		put(traces, uint64(s.live.openTraces()), "open")
+		put(traces, uint64(s.live.Len()), "open")
 		return nil
 	}, spans, traces)
 	return err
 }
 
 // observeLimits exports memory use and the counters of discarded data.
-func observeLoad(m metric.Meter, s *Service) error {
+func observeLimits(m metric.Meter, s *Service) error {
 	used, e1 := m.Int64ObservableGauge("triflow.assembly.pending.size", metric.WithUnit("By"),
 		metric.WithDescription("Memory held by unacknowledged batches. Pushes block at max-pending-bytes."))
 	overflow, e2 := m.Int64ObservableCounter("triflow.assembly.series.overflow", metric.WithUnit("{item}"),

@@ -7,17 +7,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 func TestQualityIsCountedByService(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, shop(1)...)
-	b.push(2, from("cart", span(2, 3, 2, "cart.get", serving, 20, 70)))
-	twice := from("stock", span(3, 1, 0, "stock.get", serving, 20, 70), span(3, 1, 0, "stock.get", serving, 20, 80))
+	b.push(1, ShopTrace(1)...)
+	b.push(2, ServiceSpans("cart", NewSpan(2, 3, 2, "cart.get", KindServer, 20, 70)))
+	twice := ServiceSpans("stock", NewSpan(3, 1, 0, "stock.get", KindServer, 20, 70), NewSpan(3, 1, 0, "stock.get", KindServer, 20, 80))
 	b.push(3, twice)
 	b.wait(40 * time.Second)
-	b.push(4, from("cart", span(1, 9, 3, "late", internal, 20, 30)))
+	b.push(4, ServiceSpans("cart", NewSpan(1, 9, 3, "late", KindInternal, 20, 30)))
 	b.wait(40 * time.Second)
 
 	got, err := b.server.ListQuality(t.Context(), nil)

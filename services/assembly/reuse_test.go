@@ -12,48 +12,50 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 const hour = 3_600_000 // ms
 
 // traceByID returns a trace that must exist.
-func (b *bench) stored(t id.Trace) *assemblyv1.GetTraceResponse {
+func (b *harness) traceByID(t id.Trace) *assemblyv1.GetTraceResponse {
 	got, err := b.server.GetTrace(b.t.(*testing.T).Context(), &assemblyv1.GetTraceRequest{TraceId: t.String()})
 	require.NoError(b.t, err)
 	return got
 }
 
 func TestReusedIDIsStoredSeparately(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	first := traceOf(1)
-	second, third := successor(first), successor(successor(first))
+	first := TraceID(1)
+	second, third := model.SuccessorID(first), model.SuccessorID(model.SuccessorID(first))
 	for n, at := range []int{0, 2, 4} { // span IDs repeat too
-		b.push(uint64(n+1), shopAt(1, at*hour)...)
+		b.push(uint64(n+1), ShopTraceAt(1, at*hour)...)
 		b.wait(3 * time.Second)
 		b.clock.advance(2 * time.Hour)
 	}
-	for n, late := range []*tracev1.Span{span(1, 9, 3, "of the first", internal, 50, 60), span(1, 9, 3, "of the second", internal, 2*hour+30, 2*hour+40)} {
-		b.push(uint64(n+9), from("cart", late))
+	for n, late := range []*tracev1.Span{NewSpan(1, 9, 3, "of the first", KindInternal, 50, 60), NewSpan(1, 9, 3, "of the second", KindInternal, 2*hour+30, 2*hour+40)} {
+		b.push(uint64(n+9), ServiceSpans("cart", late))
 		b.wait(31 * time.Second)
 	}
 
 	for k, trace := range []id.Trace{first, second, third} {
-		got := b.stored(trace)
+		got := b.traceByID(trace)
 		require.Len(t, got.GetSpanNotes(), []int{5, 5, 4}[k])
-		require.Equal(t, t0().Add(2*time.Duration(k)*time.Hour), got.GetSummary().GetStartTime().AsTime())
+		require.Equal(t, BaseTime().Add(2*time.Duration(k)*time.Hour), got.GetSummary().GetStartTime().AsTime())
 		require.LessOrEqual(t, got.GetSummary().GetDuration().AsDuration(), 100*time.Millisecond)
 		require.Equal(t, trace[:], got.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetTraceId())
 		require.NotEmpty(t, got.GetAnomalies())
 		require.Equal(t, assemblyv1.ControlPattern_CONTROL_PATTERN_CONFLICT, got.GetAnomalies()[0].GetPattern())
 	}
-	require.Equal(t, first.String(), b.stored(second).GetSummary().GetReusedTraceId())
-	require.Contains(t, b.stored(first).GetAnomalies()[0].GetDetail(), "stored as "+second.String())
-	require.Equal(t, []string{"reused_trace_id front→front GET / ×2"}, b.faults())
+	require.Equal(t, first.String(), b.traceByID(second).GetSummary().GetReusedTraceId())
+	require.Contains(t, b.traceByID(first).GetAnomalies()[0].GetDetail(), "stored as "+second.String())
+	require.Equal(t, []string{"reused_trace_id front→front GET / ×2"}, b.listFaults())
 	require.Equal(t, threshold.OfTrace(first), threshold.OfTrace(second), "the derived ID keeps the randomness")
-	require.Equal(t, uint64(3), b.balanced().GetTracesKept())
+	require.Equal(t, uint64(3), b.checkLedger().GetTracesKept())
 	b.crash()
-	require.Len(t, b.stored(third).GetSpanNotes(), 4)
+	require.Len(t, b.traceByID(third).GetSpanNotes(), 4)
 }
 
 func TestConnectedTraceSurvivesLongGap(t *testing.T) {
@@ -64,60 +66,60 @@ func TestConnectedTraceSurvivesLongGap(t *testing.T) {
 			s.Links = []*tracev1.Span_Link{{TraceId: s.GetTraceId(), SpanId: []byte{0, 0, 0, 0, 0, 0, 0, 1}}}
 		},
 	} {
-		b := newBench(t)
-		b.push(1, from("job", span(1, 1, 0, "begin", internal, 0, 10), span(1, 2, 77, "step", internal, 20, 30)))
+		b := newHarness(t)
+		b.push(1, ServiceSpans("job", NewSpan(1, 1, 0, "begin", KindInternal, 0, 10), NewSpan(1, 2, 77, "step", KindInternal, 20, 30)))
 		b.wait(3 * time.Second)
 		b.clock.advance(3 * time.Hour)
-		next := span(1, 50, 0, "go on", internal, 3*hour, 3*hour+10)
+		next := NewSpan(1, 50, 0, "go on", KindInternal, 3*hour, 3*hour+10)
 		change(next)
-		b.push(2, from("job", next))
+		b.push(2, ServiceSpans("job", next))
 		b.wait(31 * time.Second)
-		require.Len(t, b.stored(traceOf(1)).GetSpanNotes(), 3, name)
-		require.Empty(t, b.stored(traceOf(1)).GetSummary().GetReusedTraceId(), name)
+		require.Len(t, b.traceByID(TraceID(1)).GetSpanNotes(), 3, name)
+		require.Empty(t, b.traceByID(TraceID(1)).GetSummary().GetReusedTraceId(), name)
 		b.close()
 	}
 }
 
 func TestReuseDetectionIsLinear(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	spans := []*tracev1.Span{span(1, 1, 0, "first", internal, 0, 1)}
+	spans := []*tracev1.Span{NewSpan(1, 1, 0, "first", KindInternal, 0, 1)}
 	for n := range uint64(20_000) { // a quadratic algorithm would take minutes
-		spans = append(spans, span(1, n+2, 1, "again", internal, 2*hour*int(n+1), 2*hour*int(n+1)+1))
+		spans = append(spans, NewSpan(1, n+2, 1, "again", KindInternal, 2*hour*int(n+1), 2*hour*int(n+1)+1))
 	}
-	spans = append(spans, span(1, 1<<20, 0, "last", internal, 2*hour*20_001, 2*hour*20_001+1))
-	b.push(1, from("job", spans...))
+	spans = append(spans, NewSpan(1, 1<<20, 0, "last", KindInternal, 2*hour*20_001, 2*hour*20_001+1))
+	b.push(1, ServiceSpans("job", spans...))
 	b.wait(3 * time.Second)
-	require.Empty(t, b.faults())
+	require.Empty(t, b.listFaults())
 }
 
 func TestReusedIDInOneBatchIsOnlyReported(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, from("front", span(1, 1, 0, "GET /", serving, 0, 10)), from("cart", span(1, 2, 0, "GET", serving, 2*hour, 2*hour+10)))
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 10)), ServiceSpans("cart", NewSpan(1, 2, 0, "GET", KindServer, 2*hour, 2*hour+10)))
 	b.wait(3 * time.Second)
-	got := b.stored(traceOf(1))
+	got := b.traceByID(TraceID(1))
 	require.Len(t, got.GetSpanNotes(), 2)
 	require.Contains(t, got.GetAnomalies()[0].GetDetail(), "front GET / and cart GET share a trace ID but are unconnected and started 2h0m0s apart")
-	require.Equal(t, []string{"reused_trace_id front→cart GET ×1"}, b.faults())
+	require.Equal(t, []string{"reused_trace_id front→cart GET ×1"}, b.listFaults())
 }
 
 func TestConflictingCopiesResolveDeterministically(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := newBench(t)
+		b := newHarness(t)
 		defer b.close()
-		one, two := span(1, 1, 0, "GET", serving, 0, 80), span(1, 1, 0, "GET", serving, 0, 80)
+		one, two := NewSpan(1, 1, 0, "GET", KindServer, 0, 80), NewSpan(1, 1, 0, "GET", KindServer, 0, 80)
 		two.Name = "PUT"
 		begun := proto.CloneOf(one)
 		begun.EndTimeUnixNano = 0
 		for n, k := range rapid.Permutation([]int{0, 1, 2, 3}).Draw(t, "order") {
-			b.push(uint64(n+1), from("front", []*tracev1.Span{one, one, two, begun}[k]))
+			b.push(uint64(n+1), ServiceSpans("front", []*tracev1.Span{one, one, two, begun}[k]))
 		}
 		b.wait(3 * time.Second)
 		got, err := b.trace(1)
 		require.NoError(t, err)
 		require.Equal(t, "PUT", got.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetName())
-		l := b.balanced()
+		l := b.checkLedger()
 		require.Equal(t, uint64(3), l.GetDuplicates())
 		require.GreaterOrEqual(t, l.GetConflictingCopies(), uint64(1))
 		require.LessOrEqual(t, l.GetConflictingCopies(), uint64(2))

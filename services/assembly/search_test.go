@@ -15,10 +15,12 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 // paginate returns all pages of a search and calls between after each but the last.
-func (b *bench) follow(q *assemblyv1.SearchTracesRequest, between func()) (pages []*assemblyv1.SearchTracesResponse) {
+func (b *harness) paginate(q *assemblyv1.SearchTracesRequest, between func()) (pages []*assemblyv1.SearchTracesResponse) {
 	for {
 		page, err := b.server.SearchTraces(context.Background(), q)
 		require.NoError(b.t, err)
@@ -42,12 +44,12 @@ func listed(pages ...*assemblyv1.SearchTracesResponse) (numbers []uint64) {
 }
 
 func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, append(shopAt(1, 0), shopAt(2, 2000)...)...)
+	b.push(1, append(ShopTraceAt(1, 0), ShopTraceAt(2, 2000)...)...)
 	b.wait(3 * time.Second)
-	b.push(2, shopAt(3, 1000)...)
-	b.push(3, from("cart", with(failing(span(4, 2, 1, "cart.add", serving, 3000, 3500), "full"), text("user.id", "ann"))))
+	b.push(2, ShopTraceAt(3, 1000)...)
+	b.push(3, ServiceSpans("cart", WithAttrs(WithError(NewSpan(4, 2, 1, "cart.add", KindServer, 3000, 3500), "full"), StringAttr("user.id", "ann"))))
 
 	found, err := b.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{})
 	require.NoError(t, err)
@@ -56,14 +58,14 @@ func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 	whole, err := b.trace(4)
 	require.NoError(t, err)
 	require.Equal(t, whole.GetSummary().String(), found.GetTraces()[0].String(), "search and GetTrace must agree")
-	short, err := b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: traceOf(4).String(), SummaryOnly: true})
+	short, err := b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(4).String(), SummaryOnly: true})
 	require.NoError(t, err)
 	require.Equal(t, (&assemblyv1.GetTraceResponse{Summary: whole.GetSummary()}).String(), short.String())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, found.GetTraces()[0].GetState())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, found.GetTraces()[1].GetState())
 
 	at := func(ms int) *timestamppb.Timestamp {
-		return timestamppb.New(t0().Add(time.Duration(ms) * time.Millisecond))
+		return timestamppb.New(BaseTime().Add(time.Duration(ms) * time.Millisecond))
 	}
 	for name, c := range map[string]struct {
 		query *assemblyv1.SearchTracesRequest
@@ -92,7 +94,7 @@ func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 
 func TestPaginationDuringFlushes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := newBench(t)
+		b := newHarness(t)
 		defer b.close()
 		position := uint64(0)
 		push := func(parts ...*tracev1.ResourceSpans) {
@@ -102,7 +104,7 @@ func TestPaginationDuringFlushes(t *testing.T) {
 		draw := func(name string, to int) int { return rapid.IntRange(0, to).Draw(t, name) }
 		var want, open []uint64
 		for n := range uint64(draw("traces", 12)) {
-			push(shopAt(n+1, draw("start", 5)*1000)...)
+			push(ShopTraceAt(n+1, draw("start", 5)*1000)...)
 			want, open = append(want, n+1), append(open, n+1)
 			if draw("settle", 3) == 0 {
 				b.wait(3 * time.Second)
@@ -110,7 +112,7 @@ func TestPaginationDuringFlushes(t *testing.T) {
 			}
 		}
 		late, moved := uint64(100), make(map[uint64]bool)
-		pages := b.follow(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
+		pages := b.paginate(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
 			for range draw("changes", 2) {
 				switch change := draw("change", 2); {
 				case change == 0:
@@ -120,10 +122,10 @@ func TestPaginationDuringFlushes(t *testing.T) {
 					late++
 					n := rapid.SampledFrom(open).Draw(t, "trace")
 					moved[n] = true
-					push(from("edge", span(n, late, 0, "early", serving, -draw("by", 5)*1000, 100)))
+					push(ServiceSpans("edge", NewSpan(n, late, 0, "early", KindServer, -draw("by", 5)*1000, 100)))
 				default:
 					late++
-					push(shopAt(late, draw("start", 5)*1000)...)
+					push(ShopTraceAt(late, draw("start", 5)*1000)...)
 				}
 			}
 		})
@@ -137,45 +139,38 @@ func TestPaginationDuringFlushes(t *testing.T) {
 }
 
 func TestPaginationListsAllLiveTraces(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	const traces = 501
 	var spans []*tracev1.Span
 	for n := range uint64(traces) {
-		spans = append(spans, span(n+1, 1, 0, "GET /", serving, int(n), int(n)+1))
+		spans = append(spans, NewSpan(n+1, 1, 0, "GET /", KindServer, int(n), int(n)+1))
 	}
-	b.push(1, from("front", spans...))
-	pages := b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})
+	b.push(1, ServiceSpans("front", spans...))
+	pages := b.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})
 	found := listed(pages...)
 	require.Len(t, found, traces)
 	require.Equal(t, uint64(traces), found[0])
 	require.False(t, pages[len(pages)-1].GetMoreOpen())
 	require.Len(t, pages[1].GetNextPageToken(), len(pages[0].GetNextPageToken()), "page tokens must not grow")
 	b.wait(3 * time.Second)
-	require.Len(t, listed(b.follow(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
+	require.Len(t, listed(b.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
 }
 
 func TestSearchScansNewestLiveTraces(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, from("front", span(1, 1, 0, "first", serving, 0, 1)))
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "first", KindServer, 0, 1)))
 	b.clock.advance(time.Second)
 	var spans []*tracev1.Span
-	for n := range uint64(openEffort) {
-		spans = append(spans, span(n+2, 1, 0, "GET /", serving, int(n), int(n)+1))
+	for n := range uint64(livetraces.MaxScannedTraces) {
+		spans = append(spans, NewSpan(n+2, 1, 0, "GET /", KindServer, int(n), int(n)+1))
 	}
-	b.push(2, from("front", spans...))
+	b.push(2, ServiceSpans("front", spans...))
 	for operation, want := range map[string]int{"first": 0, "GET /": 20} {
 		page, err := b.server.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Operation: operation})
 		require.NoError(t, err)
 		require.Len(t, page.GetTraces(), want)
 		require.True(t, page.GetMoreOpen())
-	}
-}
-
-func TestParseCursorRejectsWrongLength(t *testing.T) {
-	for _, cursor := range []string{"x", string(make([]byte, cursorPlace+7))} {
-		_, err := parseCursor(cursor)
-		require.ErrorContains(t, err, "must be 24 bytes")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"testing"
@@ -11,24 +12,30 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func (b *bench) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {
-	return b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: traceOf(n).String()})
+func (b *harness) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {
+	return b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(n).String()})
 }
 
 // traceStates returns the sorted tracestates of a trace.
-func statesOf(resp *assemblyv1.GetTraceResponse) (states []string) {
+func traceStates(resp *assemblyv1.GetTraceResponse) (states []string) {
 	for _, r := range resp.GetResourceSpans() {
 		for _, s := range r.GetScopeSpans() {
 			for _, sp := range s.GetSpans() {
@@ -46,7 +53,7 @@ func spansOf(resp *assemblyv1.GetTraceResponse) map[string]int {
 	for _, r := range resp.GetResourceSpans() {
 		for _, s := range r.GetScopeSpans() {
 			for _, sp := range s.GetSpans() {
-				n[nameOf(r.GetResource().GetAttributes()[0].GetValue().GetStringValue(), sp)]++
+				n[spanIdentity(r.GetResource().GetAttributes()[0].GetValue().GetStringValue(), sp)]++
 			}
 		}
 	}
@@ -54,13 +61,13 @@ func spansOf(resp *assemblyv1.GetTraceResponse) map[string]int {
 }
 
 // spanIdentity formats the service, ID and kind of a span.
-func nameOf(service string, s *tracev1.Span) string {
+func spanIdentity(service string, s *tracev1.Span) string {
 	return fmt.Sprintf("%s %x %v", service, s.GetSpanId(), s.GetKind())
 }
 
 // checkLedger verifies that the ledger balances and returns it.
-func (b *bench) balanced() *assemblyv1.GetLedgerResponse {
-	l := b.ledger()
+func (b *harness) checkLedger() *assemblyv1.GetLedgerResponse {
+	l := b.ledgerSnapshot()
 	dropped := uint64(0)
 	for _, d := range l.GetDropped() {
 		dropped += d.GetSpans()
@@ -70,13 +77,13 @@ func (b *bench) balanced() *assemblyv1.GetLedgerResponse {
 }
 
 func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	done := b.push(1, shop(7)...)
+	done := b.push(1, ShopTrace(7)...)
 	got, err := b.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, got.GetSummary().GetState())
-	require.Equal(t, uint64(4), b.balanced().GetPending())
+	require.Equal(t, uint64(4), b.checkLedger().GetPending())
 	require.False(t, *done)
 
 	b.wait(3 * time.Second)
@@ -91,7 +98,7 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, s.GetDuration().AsDuration())
 	require.Equal(t, []string{"cart", "front"}, s.GetServices())
 	require.Equal(t, "all", s.GetPolicy())
-	l := b.balanced()
+	l := b.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(1), l.GetTracesKept())
 	require.Zero(t, l.GetTracesOpen())
@@ -99,11 +106,11 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 }
 
 func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, from("cart", span(1, 2, 1, "cart.get", serving, 0, 10)))
+	b.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "cart.get", KindServer, 0, 10)))
 	b.wait(29 * time.Second)
-	require.Zero(t, b.balanced().GetKept())
+	require.Zero(t, b.checkLedger().GetKept())
 	b.wait(2 * time.Second)
 	got, err := b.trace(1)
 	require.NoError(t, err)
@@ -113,29 +120,29 @@ func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
 }
 
 func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.voter.drop = func(id.Trace) bool { return true }
-	b.push(1, shop(7)...)
+	b.sampler.drop = func(id.Trace) bool { return true }
+	b.push(1, ShopTrace(7)...)
 	b.wait(3 * time.Second)
 	_, err := b.trace(7)
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.ErrorContains(t, err, "was dropped: no policy matched")
 	_, err = b.trace(8)
 	require.ErrorContains(t, err, "was never seen")
-	require.Equal(t, uint64(4), b.balanced().GetDropped()[0].GetSpans())
+	require.Equal(t, uint64(4), b.checkLedger().GetDropped()[0].GetSpans())
 
-	b.push(2, from("cart", span(7, 9, 3, "late", internal, 20, 30)))
+	b.push(2, ServiceSpans("cart", NewSpan(7, 9, 3, "late", KindInternal, 20, 30)))
 	b.wait(31 * time.Second)
-	l := b.balanced()
+	l := b.checkLedger()
 	require.Equal(t, []string{"late_sampled_out", "sampled_out"}, []string{l.GetDropped()[0].GetReason(), l.GetDropped()[1].GetReason()})
 	require.Equal(t, uint64(1), l.GetTracesDropped())
 }
 
 func TestLateSpansJoinStoredTrace(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	parts := shop(7)
+	parts := ShopTrace(7)
 	b.push(1, parts[0])
 	b.wait(3 * time.Second)
 	b.push(2, parts...)
@@ -145,7 +152,7 @@ func TestLateSpansJoinStoredTrace(t *testing.T) {
 	require.Len(t, spansOf(got), 4)
 	require.Equal(t, uint32(4), got.GetSummary().GetSpanCount())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
-	l := b.balanced()
+	l := b.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(2), l.GetDuplicates())
 	require.Equal(t, uint64(1), l.GetTracesKept())
@@ -155,11 +162,11 @@ func TestLateSpansJoinStoredTrace(t *testing.T) {
 }
 
 func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	request := []*tracev1.ResourceSpans{
-		from("front", span(1, 1, 0, "call", calling, 0, 100)),
-		from("back", span(1, 1, 0, "handle", serving, 20, 80), span(1, 2, 1, "query", calling, 30, 60)),
+		ServiceSpans("front", NewSpan(1, 1, 0, "call", KindClient, 0, 100)),
+		ServiceSpans("back", NewSpan(1, 1, 0, "handle", KindServer, 20, 80), NewSpan(1, 2, 1, "query", KindClient, 30, 60)),
 	}
 	b.push(1, request...)
 	b.push(2, request...)
@@ -167,7 +174,7 @@ func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
 	got, err := b.trace(1)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 3)
-	require.Equal(t, uint64(3), b.balanced().GetDuplicates())
+	require.Equal(t, uint64(3), b.checkLedger().GetDuplicates())
 	svc, err := b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "back"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
@@ -175,46 +182,46 @@ func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
 }
 
 func TestSamplingOutageLosesNothing(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.voter.down = true
-	b.push(1, shop(7)...)
+	b.sampler.down = true
+	b.push(1, ShopTrace(7)...)
 	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.flusher.settle(context.Background()), errDown)
-	require.Equal(t, uint64(4), b.balanced().GetPending())
+	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDown)
+	require.Equal(t, uint64(4), b.checkLedger().GetPending())
 	got, err := b.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, got.GetSummary().GetState())
-	b.voter.down = false
+	b.sampler.down = false
 	b.wait(5 * time.Second)
-	require.Equal(t, uint64(4), b.balanced().GetKept())
+	require.Equal(t, uint64(4), b.checkLedger().GetKept())
 }
 
 func TestMemoryLimitBlocksPush(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
+	b := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer b.close()
 	big := func(n uint64) handoff.Batch {
-		s := with(span(n, 2, 1, "big", internal, 0, 10), text("blob", string(make([]byte, 900_000))))
+		s := WithAttrs(NewSpan(n, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))
 		return handoff.Batch{
-			Sender: "a", Position: n, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(t, from("x", s)), Done: func() {},
+			Sender: "a", Position: n, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ServiceSpans("x", s)), Done: func() {},
 		}
 	}
 	require.NoError(t, b.Push(context.Background(), big(1)))
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	require.ErrorIs(t, b.Push(ctx, big(2)), context.Canceled)
-	require.Equal(t, uint64(1), b.balanced().GetReceived())
+	require.Equal(t, uint64(1), b.checkLedger().GetReceived())
 
 	taken := make(chan error)
 	go func() { taken <- b.Push(context.Background(), big(2)) }()
 	for {
-		if err := b.flusher.settle(context.Background()); err != nil {
+		if err := b.flusher.Flush(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		select {
 		case err := <-taken:
 			require.NoError(t, err)
-			require.Positive(t, b.balanced().GetKept(), "the first trace is flushed early")
+			require.Positive(t, b.checkLedger().GetKept(), "the first trace is flushed early")
 			return
 		default:
 		}
@@ -222,64 +229,64 @@ func TestMemoryLimitBlocksPush(t *testing.T) {
 }
 
 func TestOversizedTraceIsDecidedEarly(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.MaxTraceSpans = 3 })
+	b := newHarness(t, func(c *Config) { c.MaxTraceSpans = 3 })
 	defer b.close()
-	b.push(1, shop(7)...)
+	b.push(1, ShopTrace(7)...)
 	b.wait(time.Second)
-	require.Equal(t, uint64(4), b.balanced().GetKept())
+	require.Equal(t, uint64(4), b.checkLedger().GetKept())
 }
 
 func TestStoredTraceGrowthIsBounded(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.MaxTraceSpans = 2 })
+	b := newHarness(t, func(c *Config) { c.MaxTraceSpans = 2 })
 	defer b.close()
 	for i := range uint64(10) {
-		b.push(i+1, from("front", span(1, 2*i+1, 0, "a", serving, 0, 1), span(1, 2*i+2, 1, "b", internal, 0, 1)))
+		b.push(i+1, ServiceSpans("front", NewSpan(1, 2*i+1, 0, "a", KindServer, 0, 1), NewSpan(1, 2*i+2, 1, "b", KindInternal, 0, 1)))
 		b.wait(time.Second)
 	}
-	l := b.balanced()
+	l := b.checkLedger()
 	require.Equal(t, uint64(10), l.GetKept())
-	require.Equal(t, uint64(10), droppedFor(l, reasonTooLarge))
+	require.Equal(t, uint64(10), droppedFor(l, checkpoint.ReasonTooLarge))
 }
 
 func TestActivePoliciesAreApplied(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.voter.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
+	b.sampler.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
 		{Name: "gold", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "tenant", Values: []string{"gold"}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
 	}}
-	gold, half := shop(7), shop(8)
-	gold[0].Resource.Attributes = append(gold[0].Resource.Attributes, text("tenant", "gold"))
+	gold, half := ShopTrace(7), ShopTrace(8)
+	gold[0].Resource.Attributes = append(gold[0].Resource.Attributes, StringAttr("tenant", "gold"))
 	half[0].ScopeSpans[0].Spans[0].TraceState = "vendor=x,ot=rv:f123456789abcd"
 	b.push(1, gold...)
 	b.push(2, half...)
-	b.push(3, shop(9)...)
+	b.push(3, ShopTrace(9)...)
 	b.wait(3 * time.Second)
-	require.Equal(t, "gold", b.voter.decisions[traceOf(7)].GetPolicy())
-	require.Equal(t, "8", b.voter.decisions[traceOf(8)].GetThreshold())
-	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, b.voter.decisions[traceOf(9)].GetVerdict())
-	require.Equal(t, uint64(4), b.voter.proposals[0].GetEpoch())
-	require.Equal(t, uint32(t0().Unix()), b.voter.proposals[0].GetStartSeconds()[0])
+	require.Equal(t, "gold", b.sampler.decisions[TraceID(7)].GetPolicy())
+	require.Equal(t, "8", b.sampler.decisions[TraceID(8)].GetThreshold())
+	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, b.sampler.decisions[TraceID(9)].GetVerdict())
+	require.Equal(t, uint64(4), b.sampler.proposals[0].GetEpoch())
+	require.Equal(t, uint32(BaseTime().Unix()), b.sampler.proposals[0].GetStartSeconds()[0])
 
 	kept, err := b.trace(8)
 	require.NoError(t, err)
 	require.Equal(t, 2.0, kept.GetSummary().GetAdjustedCount())
-	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, statesOf(kept), "kept spans carry the threshold")
+	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, traceStates(kept), "kept spans carry the threshold")
 
-	b.voter.policies.Epoch, b.voter.policies.Policies = 5, b.voter.policies.Policies[1:]
-	b.push(4, shop(10)...)
+	b.sampler.policies.Epoch, b.sampler.policies.Policies = 5, b.sampler.policies.Policies[1:]
+	b.push(4, ShopTrace(10)...)
 	b.wait(3 * time.Second)
 	b.push(5, gold...)
 	b.wait(3 * time.Second)
-	require.Equal(t, uint64(5), b.voter.proposals[len(b.voter.proposals)-1].GetEpoch())
+	require.Equal(t, uint64(5), b.sampler.proposals[len(b.sampler.proposals)-1].GetEpoch())
 }
 
 func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.voter.drop = func(id.Trace) bool { return true }
-	b.push(1, shop(1)...)
-	b.push(2, from("cart", span(1, 5, 3, "send", sending, 30, 31)), from("mail", span(1, 6, 5, "take", taking, 40, 45)))
+	b.sampler.drop = func(id.Trace) bool { return true }
+	b.push(1, ShopTrace(1)...)
+	b.push(2, ServiceSpans("cart", NewSpan(1, 5, 3, "send", KindProducer, 30, 31)), ServiceSpans("mail", NewSpan(1, 6, 5, "take", KindConsumer, 40, 45)))
 	b.wait(3 * time.Second)
 	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
 	require.NoError(t, err)
@@ -298,14 +305,14 @@ func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 }
 
 func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	call := func(trace uint64) *tracev1.Span {
-		return with(span(trace, 2, 1, "call", calling, 10, 80), text("server.address", "10.0.0.7"))
+		return WithAttrs(NewSpan(trace, 2, 1, "call", KindClient, 10, 80), StringAttr("server.address", "10.0.0.7"))
 	}
-	b.push(1, from("front", span(1, 1, 0, "GET", serving, 0, 100), call(1)), from("cart", span(1, 3, 2, "get", serving, 20, 70)))
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1)), ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 20, 70)))
 	b.wait(3 * time.Second)
-	b.push(2, from("front", span(2, 1, 0, "GET", serving, 0, 100), call(2)))
+	b.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2)))
 	b.wait(3 * time.Second)
 	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 	require.NoError(t, err)
@@ -314,15 +321,15 @@ func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
 }
 
 func TestProxyAddressIsNotResolved(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	call := func(trace, n uint64) *tracev1.Span {
-		return with(span(trace, n, 1, "call", calling, 10, 80), text("server.address", "proxy"), text("server.port", "80"))
+		return WithAttrs(NewSpan(trace, n, 1, "call", KindClient, 10, 80), StringAttr("server.address", "proxy"), StringAttr("server.port", "80"))
 	}
-	b.push(1, from("front", span(1, 1, 0, "GET", serving, 0, 100), call(1, 2), call(1, 3)),
-		from("cart", span(1, 4, 2, "get", serving, 20, 70)), from("pay", span(1, 5, 3, "get", serving, 20, 70)))
+	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1, 2), call(1, 3)),
+		ServiceSpans("cart", NewSpan(1, 4, 2, "get", KindServer, 20, 70)), ServiceSpans("pay", NewSpan(1, 5, 3, "get", KindServer, 20, 70)))
 	b.wait(3 * time.Second)
-	b.push(2, from("front", span(2, 1, 0, "GET", serving, 0, 100), call(2, 2)))
+	b.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2, 2)))
 	b.wait(3 * time.Second)
 	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 	require.NoError(t, err)
@@ -331,11 +338,11 @@ func TestProxyAddressIsNotResolved(t *testing.T) {
 }
 
 func TestCriticalPath(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	b.push(1, shop(7)...)
+	b.push(1, ShopTrace(7)...)
 	b.wait(3 * time.Second)
-	p, err := b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: traceOf(7).String()})
+	p, err := b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(7).String()})
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE, p.GetStatus(), p.GetReason())
 	require.Len(t, p.GetSegments(), 7)
@@ -346,13 +353,13 @@ func TestCriticalPath(t *testing.T) {
 }
 
 func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
-	endless, timeless := span(1, 3, 1, "endless", internal, 20, 0), span(1, 4, 1, "timeless", serving, 0, 0)
+	endless, timeless := NewSpan(1, 3, 1, "endless", KindInternal, 20, 0), NewSpan(1, 4, 1, "timeless", KindServer, 0, 0)
 	endless.EndTimeUnixNano, timeless.StartTimeUnixNano, timeless.EndTimeUnixNano = 0, 0, 0
-	reversed := span(1, 2, 1, "reversed", internal, 50, 50)
+	reversed := NewSpan(1, 2, 1, "reversed", KindInternal, 50, 50)
 	reversed.EndTimeUnixNano--
-	b.push(1, from("pay", span(1, 1, 0, "pay", serving, 0, 100), reversed, endless, timeless))
+	b.push(1, ServiceSpans("pay", NewSpan(1, 1, 0, "pay", KindServer, 0, 100), reversed, endless, timeless))
 	b.wait(3 * time.Second)
 	got, err := b.trace(1)
 	require.NoError(t, err)
@@ -364,28 +371,28 @@ func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
 }
 
 func TestMalformedBatchIsCounted(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	done := false
 	require.NoError(t, b.Push(context.Background(), handoff.Batch{
 		Sender: "a", Position: 1, Items: 3, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: []byte{0x0a, 0xff}, Done: func() { done = true },
 	}))
-	b.balanced()
+	b.checkLedger()
 	b.wait(time.Second)
 	require.True(t, done)
-	require.Equal(t, "malformed", b.balanced().GetDropped()[0].GetReason())
+	require.Equal(t, "malformed", b.checkLedger().GetDropped()[0].GetReason())
 	err := b.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS})
 	require.ErrorIs(t, err, ErrSignal)
 }
 
 func TestServiceStats(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	defer b.close()
 	_, err := b.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(2 * time.Hour)})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	_, err = b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "none"})
 	require.Equal(t, codes.NotFound, status.Code(err))
-	b.push(1, shop(7)...)
+	b.push(1, ShopTrace(7)...)
 	list, err := b.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{})
 	require.NoError(t, err)
 	require.Len(t, list.GetServices(), 2)
@@ -396,9 +403,9 @@ func TestServiceStats(t *testing.T) {
 }
 
 func TestConcurrentPushReadAndFlush(t *testing.T) {
-	b := newBench(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
+	b := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
 	defer b.close()
-	b.voter.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
+	b.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
 	var work, settling sync.WaitGroup
 	end := make(chan struct{})
 	settling.Go(func() {
@@ -409,8 +416,8 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 			default:
 			}
 			b.clock.advance(time.Second)
-			assert.NoError(t, b.flusher.settle(context.Background()))
-			assert.NoError(t, b.publisher.observe(context.Background()))
+			assert.NoError(t, b.flusher.Flush(context.Background()))
+			assert.NoError(t, b.publisher.PublishSteps(context.Background()))
 		}
 	})
 	for sender := range 3 {
@@ -418,9 +425,9 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 			for i := range uint64(60) {
 				assert.NoError(t, b.Push(context.Background(), handoff.Batch{
 					Sender: fmt.Sprint(sender), Position: i + 1, Items: 8, Signal: handoffv1.Signal_SIGNAL_TRACES, Done: func() {},
-					Payload: payload(t, append(shop(i), shop(i+1)...)...),
+					Payload: EncodeRequest(t, append(ShopTrace(i), ShopTrace(i+1)...)...),
 				}))
-				b.balanced()
+				b.checkLedger()
 				_, _ = b.trace(i)
 			}
 		})
@@ -429,19 +436,19 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 	close(end)
 	settling.Wait()
 	b.wait(time.Minute)
-	require.Equal(t, uint64(3*60*8), b.balanced().GetReceived())
-	require.Equal(t, uint64(30*4), b.balanced().GetKept(), "30 of 61 traces, each span once")
-	require.Zero(t, b.balanced().GetPending())
+	require.Equal(t, uint64(3*60*8), b.checkLedger().GetReceived())
+	require.Equal(t, uint64(30*4), b.checkLedger().GetKept(), "30 of 61 traces, each span once")
+	require.Zero(t, b.checkLedger().GetPending())
 }
 
 func TestRunFlushesAndStops(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- b.Run(ctx) }()
 	done := make(chan struct{})
 	require.NoError(t, b.Push(ctx, handoff.Batch{
-		Sender: "a", Position: 1, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(t, shop(1)...), Done: func() { close(done) },
+		Sender: "a", Position: 1, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ShopTrace(1)...), Done: func() { close(done) },
 	}))
 	b.clock.advance(3 * time.Second)
 	<-done
@@ -451,5 +458,67 @@ func TestRunFlushesAndStops(t *testing.T) {
 	require.ErrorIs(t, b.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_TRACES}), ErrStopped)
 	_, err := b.trace(1)
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	require.False(t, errors.Is(err, ErrNotFound))
+	require.False(t, errors.Is(err, tracestore.ErrNotFound))
+}
+
+func TestRestartOnRealDisk(t *testing.T) {
+	cfg := settings.Defaults[Config]()
+	cfg.TraceIdleTimeout = 100 * time.Millisecond
+	deps := Deps{
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: t.TempDir(), Sampling: newFakeSampler(), Anomaly: new(fakeAnomaly), Series: new(fakeAnomaly),
+	}
+	for position := range uint64(2) {
+		s, err := New(cfg, deps)
+		require.NoError(t, err)
+		s.Register(grpc.NewServer())
+		require.Error(t, s.Ready())
+		ctx, cancel := context.WithCancel(context.Background())
+		ended, done := make(chan error), make(chan struct{})
+		go func() { ended <- s.Run(ctx) }()
+		require.NoError(t, s.Push(ctx, handoff.Batch{
+			Sender: "a", Position: position + 1, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES,
+			Payload: EncodeRequest(t, ShopTrace(position)...), Done: func() { close(done) },
+		}))
+		<-done
+		require.Equal(t, 4*(position+1), s.ledgerSnapshot().GetKept())
+		require.NoError(t, s.Ready())
+		cancel()
+		require.NoError(t, <-ended)
+	}
+}
+
+func TestNewRejectsInvalidConfig(t *testing.T) {
+	_, err := New(Config{}, Deps{})
+	require.ErrorContains(t, err, "assembly.trace-idle-timeout")
+}
+
+// The timer set before the root arrived fires after the slot has been freed or reused.
+func TestStaleTimerIsIgnored(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	for n := range uint64(20) {
+		b.push(2*n+1, ServiceSpans("a", NewSpan(n+1, 2, 1, "child", KindServer, 1, 2)))
+		b.push(2*n+2, ServiceSpans("a", NewSpan(n+1, 1, 0, "root", KindServer, 0, 3)))
+		b.wait(3 * time.Second)
+		require.Zero(t, b.live.Len())
+	}
+	b.wait(time.Minute)
+	require.Equal(t, uint64(20), b.checkLedger().GetTracesKept())
+}
+
+func TestLongestServiceMaxWaitApplies(t *testing.T) {
+	b := newHarness(t, func(c *Config) {
+		c.ServiceMaxWait = map[string]time.Duration{"batch": 45 * time.Second, "fast": 5 * time.Second}
+	})
+	defer b.close()
+	b.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "work", KindInternal, 0, 10)))
+	b.push(2, ServiceSpans("cart", NewSpan(2, 2, 1, "work", KindInternal, 0, 10)), ServiceSpans("batch", NewSpan(2, 3, 2, "work", KindInternal, 0, 10)))
+	b.push(3, ServiceSpans("fast", NewSpan(3, 2, 1, "work", KindInternal, 0, 10)))
+	for _, open := range []struct {
+		after  time.Duration
+		traces uint64
+	}{{4 * time.Second, 3}, {2 * time.Second, 2}, {26 * time.Second, 1}, {12 * time.Second, 1}, {3 * time.Second, 0}} {
+		b.wait(open.after)
+		require.Equal(t, open.traces, b.checkLedger().GetTracesOpen(), "after another %v", open.after)
+	}
 }

@@ -1,0 +1,138 @@
+package assembly
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
+	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := newCluster(t, 3)
+				defer e.close()
+				for i, b := range e.nodes {
+					b.tenant = "ann"
+					b.push(1, ShopTrace(uint64(i+1))...)
+				}
+				e.wait(3 * time.Second)
+				asks := e.conns[e.addresses[0]].ClientConnInterface
+				client, store, third := assemblyv1.NewAssemblyServiceClient(asks), assemblyv1.NewStoreServiceClient(asks), e.conns[e.addresses[2]]
+
+				var lacks metadata.MD
+				search := func() int {
+					lacks = nil
+					resp, err := client.SearchTraces(t.Context(), new(assemblyv1.SearchTracesRequest), grpc.Header(&lacks))
+					require.NoError(t, err)
+					return len(resp.GetTraces())
+				}
+				require.Equal(t, 3, search())
+				require.Empty(t, lacks.Get(rpc.PartialHeader))
+
+				third.set(!hangs, hangs)
+				for range 5 {
+					require.Equal(t, 2, search())
+					require.Equal(t, []string{e.addresses[2]}, lacks.Get(rpc.PartialHeader))
+				}
+				require.Equal(t, fanout.BreakerFailures, third.callCount(), "the circuit breaker opens")
+				_, err := client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(2).String()})
+				require.NoError(t, err)
+				_, err = client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(3).String()})
+				require.Equal(t, codes.Unavailable, status.Code(err))
+				require.ErrorContains(t, err, "may be on unreachable replica 10.0.0.3:7403")
+				_, err = store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
+				require.Equal(t, codes.Unavailable, status.Code(err))
+				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 2 traces on the other replicas, retry to delete the rest")
+
+				third.set(false, false)
+				e.advance(fanout.BreakerTimeout)
+				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
+				require.NoError(t, err)
+				require.Equal(t, uint64(1), gone.GetTraces())
+				require.Zero(t, search())
+				require.Empty(t, lacks.Get(rpc.PartialHeader))
+			})
+		})
+	}
+}
+
+func TestReplicaDoesNotQueryItself(t *testing.T) {
+	e := newCluster(t, 1)
+	defer e.close()
+	for range 3 {
+		_, err := e.nodes[0].querier.SearchStored(context.Background(), tracestore.Query{Limit: 1})
+		require.NoError(t, err)
+	}
+	require.Equal(t, 1, e.conns[e.addresses[0]].callCount())
+}
+
+func TestMembershipChanges(t *testing.T) {
+	e := newCluster(t, 3)
+	defer e.close()
+	for i, b := range e.nodes {
+		b.push(1, ShopTrace(uint64(i+1))...)
+	}
+	e.wait(3 * time.Second)
+	// One replica may have two addresses.
+	e.conns["[fd00::2]:7403"] = e.conns["10.0.0.2:7403"]
+	for _, c := range []struct {
+		members []string
+		want    []uint64
+		left    []string
+	}{
+		{[]string{"10.0.0.1:7403"}, []uint64{1}, nil},
+		{[]string{"10.0.0.1:7403", "10.0.0.2:7403", "[fd00::2]:7403"}, []uint64{1, 2}, nil},
+		{[]string{"10.0.0.2:7403", "10.0.0.3:7403"}, []uint64{1, 2, 3}, nil},
+		{[]string{"10.0.0.3:7403"}, []uint64{1, 3}, []string{"10.0.0.2:7403"}},
+		{[]string{"[fd00::2]:7403"}, []uint64{1, 2}, []string{"10.0.0.3:7403"}},
+		{nil, []uint64{1}, []string{"10.0.0.3:7403", "[fd00::2]:7403"}},
+	} {
+		e.setMembers(c.members)
+		for range 2 {
+			ctx, lacks := fanout.WithMissing(context.Background())
+			page, err := e.nodes[0].querier.SearchStored(ctx, tracestore.Query{Limit: 9})
+			require.NoError(t, err)
+			require.ElementsMatch(t, c.want, TraceNumbers(page))
+			require.Equal(t, c.left, lacks.Addresses)
+			ledger, _, err := e.nodes[0].querier.Counts(context.Background())
+			require.NoError(t, err)
+			require.Equal(t, uint64(4*len(c.want)), ledger.GetKept())
+		}
+	}
+	e.advance(fanout.DepartureTTL + 1)
+	ctx, lacks := fanout.WithMissing(t.Context())
+	_, _, err := e.nodes[0].querier.Counts(ctx)
+	require.NoError(t, err)
+	require.Empty(t, lacks.Addresses, "departures expire")
+}
+
+func TestReplacementAtSameAddressIsQueried(t *testing.T) {
+	e := newCluster(t, 2)
+	defer e.close()
+	e.nodes[1].push(1, ShopTraceAt(1, 0)...)
+	e.wait(3 * time.Second)
+	_, _, err := e.nodes[0].querier.Counts(t.Context()) // learns the original name
+	require.NoError(t, err)
+	e.nodes[1].close()
+	e.nodes[1].node, e.conns["replacement"] = "replacement", e.conns[e.addresses[1]]
+	e.start(e.nodes[1])
+	ctx, lacks := fanout.WithMissing(t.Context())
+	page, _, err := e.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 1}) // fans out for live and then stored traces
+	require.NoError(t, err)
+	require.Equal(t, []uint64{1}, TraceNumbers(page))
+	require.Equal(t, e.addresses[1], lacks.String())
+}

@@ -1,0 +1,379 @@
+package assembly
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/groupby"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/api"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// cluster is a set of connected replicas, each named after its address.
+type cluster struct {
+	*fakeClock
+	nodes []*harness
+	conns map[string]*faultyConn
+
+	mu        sync.Mutex // guards addresses and changed
+	addresses []string
+	changed   chan struct{}
+}
+
+// Addresses implements Members.
+func (e *cluster) Addresses() ([]string, <-chan struct{}) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.addresses, e.changed
+}
+
+// setMembers changes the discovered addresses.
+func (e *cluster) setMembers(members []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.addresses = members
+	close(e.changed)
+	e.changed = make(chan struct{})
+}
+
+// faultyConn is a connection that can fail or hang.
+type faultyConn struct {
+	grpc.ClientConnInterface
+	mu          sync.Mutex // guards the fields below
+	dead, hangs bool
+	calls       int
+}
+
+func (l *faultyConn) set(dead, hangs bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dead, l.hangs, l.calls = dead, hangs, 0
+}
+
+// callCount returns the number of calls since set.
+func (l *faultyConn) callCount() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.calls
+}
+
+// Invoke implements grpc.ClientConnInterface.
+func (l *faultyConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	l.mu.Lock()
+	l.calls++
+	dead, hangs := l.dead, l.hangs
+	l.mu.Unlock()
+	switch {
+	case dead:
+		return status.Error(codes.Unavailable, "connection refused")
+	case hangs:
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return l.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+}
+
+func newCluster(t require.TestingT, nodes int, change ...func(*Config)) *cluster {
+	e := &cluster{fakeClock: &fakeClock{now: BaseTime().Add(10 * time.Second)}, conns: make(map[string]*faultyConn), changed: make(chan struct{})}
+	for i := range nodes {
+		e.addresses = append(e.addresses, fmt.Sprintf("10.0.0.%d:7403", i+1))
+	}
+	for _, address := range e.addresses {
+		b := newHarness(t, func(c *Config) {
+			for _, f := range change {
+				f(c)
+			}
+		})
+		b.close()
+		b.clock, b.node, b.members = e.fakeClock, address, e
+		b.dial = func(to string) (grpc.ClientConnInterface, func() error, error) {
+			return e.conns[to], func() error { return nil }, nil
+		}
+		e.nodes = append(e.nodes, b)
+		e.start(b)
+	}
+	return e
+}
+
+// start starts or restarts a replica.
+func (e *cluster) start(b *harness) {
+	b.start()
+	watch, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
+	require.NoError(b.t, err)
+	local := rpc.NewLocal(watch, time.Minute)
+	b.Register(local)
+	if e.conns[b.node] == nil {
+		e.conns[b.node] = new(faultyConn)
+	}
+	e.conns[b.node].ClientConnInterface = local.Conn()
+}
+
+// standalone returns a service outside the cluster that shares its clock.
+func (e *cluster) standalone(t require.TestingT) *harness {
+	b := newHarness(t)
+	b.close()
+	b.clock = e.fakeClock
+	b.start()
+	return b
+}
+
+func (e *cluster) close() {
+	for _, b := range e.nodes {
+		b.close()
+	}
+}
+
+// wait advances the clock, flushing all replicas every second.
+func (e *cluster) wait(d time.Duration) {
+	for ; d > 0; d -= time.Second {
+		e.advance(min(d, time.Second))
+		for _, b := range e.nodes {
+			require.NoError(b.t, b.flusher.Flush(context.Background()))
+		}
+	}
+}
+
+// clusterStore distributes commits over the replicas and reads through the first.
+type clusterStore struct {
+	tracestore.Store
+	*cluster
+}
+
+func (s clusterStore) Commit(c *tracestore.Commit) error {
+	for i, b := range s.nodes {
+		own := *c
+		own.Fragments = slices.DeleteFunc(slices.Clone(c.Fragments), func(f tracestore.Fragment) bool { return int(f.Trace[15])%len(s.nodes) != i })
+		if err := b.store.Commit(&own); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Trace implements tracestore.Store.
+func (s clusterStore) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
+	found, err := s.nodes[0].querier.Trace(context.Background(), t)
+	if err != nil {
+		return nil, nil, err
+	}
+	return found.Summary, found.Spans, nil
+}
+
+// Search implements tracestore.Store.
+func (s clusterStore) Search(q tracestore.Query) (tracestore.Page, error) {
+	return s.nodes[0].querier.SearchStored(context.Background(), q)
+}
+
+// Aggregate implements tracestore.Store.
+func (s clusterStore) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
+	return s.nodes[0].querier.Aggregate(ctx, q, by)
+}
+
+// Delete implements tracestore.Store.
+func (s clusterStore) Delete(ctx context.Context, _ time.Time, tenant string) (int, error) {
+	n, err := s.nodes[0].querier.DeleteTenant(ctx, tenant)
+	return int(n), err
+}
+
+// Retain implements tracestore.Store.
+func (s clusterStore) Retain(before time.Time, maxBytes int64) (all int, err error) {
+	for _, b := range s.nodes {
+		n, failed := b.store.Retain(before, maxBytes)
+		all, err = all+n, errors.Join(err, failed)
+	}
+	return all, err
+}
+
+// Close does nothing; the test closes the cluster.
+func (s clusterStore) Close() error { return nil }
+
+func TestClusterConformance(t *testing.T) {
+	for name, test := range map[string]func(*testing.T, tracestore.Store, func() tracestore.Store){
+		"search filters":    testSearchFilters,
+		"stable pagination": testStablePagination,
+		"attribute types":   testAttributeTypes,
+		"aggregation":       testAggregation,
+		"tenant deletion":   testTenantDeletion,
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newCluster(t, 3)
+			defer e.close()
+			s := clusterStore{cluster: e}
+			test(t, s, func() tracestore.Store { return s })
+		})
+	}
+}
+
+// scatteredCluster holds randomly distributed spans, and a reference service holds all of them.
+type scatteredCluster struct {
+	*cluster
+	reference *harness
+}
+
+func newScatteredCluster(t *rapid.T, traces, spans int) scatteredCluster {
+	s := scatteredCluster{cluster: newCluster(t, rapid.IntRange(1, 4).Draw(t, "processes"))}
+	s.reference = s.standalone(t)
+	s.pushRound(t, 1, traces, spans)
+	return s
+}
+
+// pushRound generates and distributes the traces of a numbered round.
+func (s scatteredCluster) pushRound(t *rapid.T, time, traces, spans int) {
+	var together []*tracev1.ResourceSpans
+	apart := make([][]*tracev1.ResourceSpans, len(s.nodes))
+	for trace := range traces {
+		for i := range rapid.IntRange(1, spans).Draw(t, "spans") {
+			start, parent := rapid.IntRange(0, 50).Draw(t, "from"), rapid.IntRange(0, i).Draw(t, "parent")
+			name := rapid.SampledFrom([]string{"get", "put"}).Draw(t, "name")
+			sp := NewSpan(uint64(10*time+trace), uint64(i+1), uint64(parent), name, KindServer, start, start+rapid.IntRange(0, 50).Draw(t, "lasts"))
+			if rapid.IntRange(0, 3).Draw(t, "fails") == 0 {
+				WithError(sp, "no")
+			}
+			WithAttrs(sp, StringAttr("user", rapid.SampledFrom([]string{"ann", "bob"}).Draw(t, "user")))
+			r := ServiceSpans(rapid.SampledFrom([]string{"front", "cart"}).Draw(t, "service"), sp)
+			together = append(together, r)
+			for _, at := range rapid.SliceOfNDistinct(rapid.IntRange(0, len(s.nodes)-1), 1, -1, rapid.ID).Draw(t, "places") {
+				apart[at] = append(apart[at], r)
+			}
+		}
+	}
+	s.reference.push(uint64(time), together...)
+	for i, spans := range apart {
+		if len(spans) > 0 {
+			s.nodes[i].push(uint64(time), spans...)
+		}
+	}
+}
+
+// flushAll waits long enough for parts without a root to be flushed.
+func (s scatteredCluster) flushAll() {
+	s.wait(40 * time.Second)
+	require.NoError(s.reference.t, s.reference.flusher.Flush(context.Background()))
+}
+
+func (s scatteredCluster) close() {
+	s.cluster.close()
+	s.reference.close()
+}
+
+// anyReplica draws a replica.
+func (s scatteredCluster) anyReplica(t *rapid.T) *harness {
+	return s.nodes[rapid.IntRange(0, len(s.nodes)-1).Draw(t, "asked")]
+}
+
+func TestSplitTraceMatchesSingleReplica(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := newScatteredCluster(t, 1, 8)
+		defer s.close()
+		if rapid.Bool().Draw(t, "settled") {
+			s.flushAll()
+		}
+		requireSameTrace(t, s.anyReplica(t).server, s.reference.server, TraceID(10).String())
+	})
+}
+
+func TestClusterSearchMatchesSingleReplica(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := newScatteredCluster(t, 4, 3)
+		defer s.close()
+		settled := rapid.Bool().Draw(t, "settled")
+		if settled {
+			s.flushAll()
+		}
+		if rapid.Bool().Draw(t, "others are open") {
+			s.pushRound(t, 2, 3, 3)
+			settled = false
+		}
+		// Positive conditions may match on any replica; negative ones must hold for the merged
+		// trace.
+		q := rapid.SampledFrom([]tracestore.Query{
+			{},
+			{Service: "cart"},
+			{Operation: "put"},
+			{Service: "front", Operation: "get"},
+			{Attributes: []tracestore.Attribute{{Key: "user", Value: "ann"}}},
+			{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR},
+			{Status: assemblyv1.StatusFilter_STATUS_FILTER_OK},
+			{MaxDuration: 40 * time.Millisecond},
+			{From: BaseTime().Add(20 * time.Millisecond)},
+		}).Draw(t, "query")
+		q.Limit = rapid.IntRange(1, 7).Draw(t, "limit")
+		got, want := searchAllPages(t, s.anyReplica(t), q), searchAllPages(t, s.reference, q)
+		require.ElementsMatch(t, want, got)
+		if settled && q.Service+q.Operation == "" && q.Attributes == nil && q.Status != assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
+			require.Equal(t, want, got, "the newest start comes first")
+		}
+		all, some := searchAllPages(t, s.reference, tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond}), searchAllPages(t, s.anyReplica(t), tracestore.Query{Limit: 9, Service: "cart", MinDuration: 50 * time.Millisecond})
+		require.Subset(t, all, some)
+	})
+}
+
+// searchAllPages returns the trace numbers from all pages.
+func searchAllPages(t *rapid.T, b *harness, q tracestore.Query) (all []uint64) {
+	for {
+		page, more, err := b.querier.Search(context.Background(), q)
+		require.NoError(t, err)
+		require.False(t, more)
+		require.LessOrEqual(t, len(page.Traces), q.Limit)
+		all = append(all, TraceNumbers(page)...)
+		if q.Cursor = page.Cursor; q.Cursor == "" {
+			return all
+		}
+	}
+}
+
+// requireSameTrace compares a trace and its critical path on two replicas.
+func requireSameTrace(t *rapid.T, a, b *api.Server, trace string) {
+	ctx, req := context.Background(), &assemblyv1.GetTraceRequest{TraceId: trace}
+	got, err := a.GetTrace(ctx, req)
+	require.NoError(t, err)
+	want, err := b.GetTrace(ctx, req)
+	require.NoError(t, err)
+	want.Summary.SettleTime, got.Summary.SettleTime = nil, nil // depends on the last part flushed
+	require.Equal(t, want.GetSummary().String(), got.GetSummary().String())
+	require.ElementsMatch(t, spanTexts(want), spanTexts(got))
+	require.ElementsMatch(t, texts(want.GetFindings()), texts(got.GetFindings()))
+	path, err := a.GetCriticalPath(ctx, &assemblyv1.GetCriticalPathRequest{TraceId: trace})
+	require.NoError(t, err)
+	wantPath, err := b.GetCriticalPath(ctx, &assemblyv1.GetCriticalPathRequest{TraceId: trace})
+	require.NoError(t, err)
+	require.Equal(t, wantPath.String(), path.String())
+}
+
+// spanTexts formats each span with its resource.
+func spanTexts(resp *assemblyv1.GetTraceResponse) (all []string) {
+	for _, r := range resp.GetResourceSpans() {
+		for _, scope := range r.GetScopeSpans() {
+			for _, s := range scope.GetSpans() {
+				all = append(all, r.GetResource().String()+s.String())
+			}
+		}
+	}
+	return all
+}
+
+func texts[M fmt.Stringer](all []M) (texts []string) {
+	for _, m := range all {
+		texts = append(texts, m.String())
+	}
+	return texts
+}

@@ -1,0 +1,79 @@
+package assembly
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// corruptSpans flips a bit in every stored occurrence of the span name "GET /".
+func corruptSpans(t *testing.T, disk *vfs.MemFS, dir string) {
+	names, err := disk.List(dir)
+	require.NoError(t, err)
+	for _, name := range names {
+		f, err := disk.OpenReadWrite(disk.PathJoin(dir, name), vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		info, err := f.Stat()
+		require.NoError(t, err)
+		b := make([]byte, info.Size())
+		_, err = f.ReadAt(b, 0)
+		require.NoError(t, err)
+		for at := bytes.Index(b, []byte("GET /")); at >= 0; at = bytes.Index(b, []byte("GET /")) {
+			b[at] ^= 1
+		}
+		_, err = f.WriteAt(b, 0)
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+	}
+}
+
+func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	b.push(1, ShopTrace(7)...)
+	b.wait(3 * time.Second)
+	corruptSpans(t, b.disk, "traces/spans")
+	_, err := b.trace(7)
+	require.ErrorContains(t, err, "stored spans are corrupt")
+	for _, q := range []tracestore.Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
+		page, err := b.store.Search(q)
+		require.NoError(t, err)
+		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")
+	}
+	page, err := b.store.Search(tracestore.Query{Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
+	require.NoError(t, err)
+	require.Empty(t, page.Traces)
+
+	b.push(2, ServiceSpans("late", NewSpan(7, 9, 1, "late", KindServer, 10, 20)))
+	done := b.push(3, ShopTrace(8)...)
+	b.wait(40 * time.Second)
+	require.True(t, *done)
+	b.crash()
+	for trace, spans := range map[uint64]int{7: 1, 8: 4} {
+		got, err := b.trace(trace)
+		require.NoError(t, err)
+		require.Len(t, spansOf(got), spans)
+	}
+}
+
+func TestPartlyCorruptTraceIsIncomplete(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	b.push(1, ServiceSpans("front", NewSpan(7, 1, 0, "root", KindServer, 0, 100)))
+	b.wait(3 * time.Second)
+	b.push(2, ServiceSpans("front", NewSpan(7, 2, 1, "GET /", KindClient, 10, 90)))
+	b.wait(31 * time.Second)
+	got, err := b.trace(7)
+	require.NoError(t, err)
+	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
+	corruptSpans(t, b.disk, "traces/spans")
+	require.Len(t, spansOf(requireIncomplete(t, b, 7, model.ReasonCorrupt)), 1)
+}

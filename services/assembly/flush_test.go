@@ -1,0 +1,75 @@
+package assembly
+
+import (
+	"encoding/binary"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/flush"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+)
+
+func largeMemoryLimit(c *Config) { c.MaxPendingBytes = 1 << 30 }
+
+// linkedRoot returns a root span that links to another trace.
+func linkedRoot(trace, to uint64) *tracev1.Span {
+	s, other := NewSpan(trace, 1, 0, "x", KindConsumer, 0, 1), TraceID(to)
+	s.Links = []*tracev1.Span_Link{{TraceId: other[:], SpanId: binary.BigEndian.AppendUint64(nil, 7)}}
+	return s
+}
+
+func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
+	b := newHarness(t, largeMemoryLimit)
+	defer b.close()
+	b.sampler.down = true
+	for batch := range uint64(6) {
+		var spans []*tracev1.Span
+		for n := range uint64(1000) {
+			spans = append(spans, linkedRoot(batch*1000+n+1, 1<<40+n))
+		}
+		b.push(batch+1, ServiceSpans("a", spans...))
+	}
+	b.waitIgnoringErrors(5 * time.Second)
+	b.sampler.down = false
+	b.clock.advance(decision.MaxBackoff)
+	require.NoError(t, b.flusher.Flush(t.Context()))
+	require.Equal(t, flush.MaxRoundTraces, b.faulty.maxTraces)
+	require.Equal(t, uint64(6000), b.checkLedger().GetTracesKept(), "one flush runs all rounds")
+}
+
+func TestRoundBytesAreBounded(t *testing.T) {
+	b := newHarness(t, largeMemoryLimit)
+	defer b.close()
+	for n := range uint64(20) {
+		var spans []*tracev1.Span
+		for i := range uint64(4) {
+			spans = append(spans, WithAttrs(NewSpan(n+1, i+1, i, "large", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 1<<20)))))
+		}
+		b.push(n+1, ServiceSpans("cart", spans...))
+	}
+	b.wait(3 * time.Second)
+	require.Equal(t, uint64(80), b.checkLedger().GetKept())
+	require.LessOrEqual(t, b.faulty.maxBytes, 3*flush.MaxRoundBytes)
+}
+
+func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	b.sampler.down = true
+	for n := range uint64(20) {
+		b.push(2*n+1, ServiceSpans("a", linkedRoot(n+1, 99)))
+		b.push(2*n+2, ShopTrace(n+1000)...)
+	}
+	b.waitIgnoringErrors(30 * time.Second)
+	require.Len(t, b.live.Waiting(), 40)
+	for _, w := range b.live.Waiting() {
+		require.True(t, w.Inspected)
+	}
+	b.sampler.down = false
+	b.waitIgnoringErrors(2 * decision.MaxBackoff)
+	b.wait(10 * time.Second)
+}

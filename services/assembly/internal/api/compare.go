@@ -1,0 +1,195 @@
+package api
+
+import (
+	"context"
+
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/trace/align"
+	"github.com/triflow/triflow/pkg/trace/contrast"
+	"github.com/triflow/triflow/pkg/trace/tree"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+const (
+	// falseDiscoveryRate is the accepted share of spurious differences.
+	falseDiscoveryRate = 0.05
+	// maxDifferences bounds each result list, and maxCorrelated each set of co-occurring facts.
+	maxDifferences, maxCorrelated = 100, 20
+)
+
+func (v *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTracesRequest) (*assemblyv1.CompareTracesResponse, error) {
+	var faults rpc.Violations
+	q, base := parseSubquery(&faults, "selected", req.GetSelected()), parseSubquery(&faults, "baseline", req.GetBaseline())
+	most := parseMaxTraces(&faults, req.GetMaxTraces())
+	if err := faults.Err(); err != nil {
+		return nil, err
+	}
+	if req.GetBaseline() == nil {
+		base = defaultBaseline(q)
+	}
+	selected, err := v.querier.Select(ctx, q, most, nil)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	find := func() (query.Selection, error) { return v.querier.SelectBaseline(ctx, base, selected, most) }
+	if !base.From.IsZero() || !base.Until.IsZero() {
+		find = func() (query.Selection, error) { return v.querier.Select(ctx, base, most, selected.IDs()) }
+	}
+	baseline, err := find()
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &assemblyv1.CompareTracesResponse{
+		Selected: &assemblyv1.TraceSet{More: selected.More}, Baseline: &assemblyv1.TraceSet{More: baseline.More},
+	}
+	both, isSelected := interleave(selected.Traces, baseline.Traces)
+	found := contrast.New()
+	all, err := v.querier.Visit(ctx, both, func(i int, p *model.TraceView) {
+		set, of := contrast.Baseline, resp.GetBaseline()
+		if isSelected[i] {
+			set, of = contrast.Selected, resp.GetSelected()
+		}
+		found.Add(set, contrast.Trace{Tree: p.Tree, Weight: both[i].Weight, Frame: p.Frame, Span: p.Span})
+		of.Traces++
+		of.AdjustedCount += both[i].Weight
+	})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	if !all {
+		resp.Selected.More, resp.Baseline.More = true, true
+	}
+	fillComparison(resp, found.Report(falseDiscoveryRate))
+	return resp, nil
+}
+
+// defaultBaseline returns the baseline query for a request that specifies none.
+func defaultBaseline(q tracestore.Query) tracestore.Query {
+	rest := tracestore.Query{Service: q.Service, Operation: q.Operation}
+	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && len(q.Attributes) == 0 {
+		return tracestore.Query{}
+	}
+	return rest
+}
+
+// fillComparison copies a report into the response.
+func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
+	resp.Compared = uint32(r.Compared)
+	resp.Partial = factsToProto(r.Partial, maxDifferences)
+	if resp.GetSelected().GetTraces() > 0 && resp.GetBaseline().GetTraces() > 0 {
+		resp.Duration = timeShift(r.Duration)
+	}
+	for _, f := range r.Findings[:min(len(r.Findings), maxDifferences)] {
+		resp.Facts = append(resp.Facts, &assemblyv1.FactDifference{
+			Facts: factsToProto(f.Facts, maxCorrelated), Instead: factsToProto(f.Instead, maxCorrelated),
+			Selected: f.Selected, Baseline: f.Baseline, Difference: estimate(f.Difference), OtherValues: uint32(f.Others),
+		})
+	}
+	for _, s := range r.Shifts {
+		switch {
+		case s.Calls && len(resp.GetCalls()) < maxDifferences:
+			resp.Calls = append(resp.Calls, &assemblyv1.CallShift{
+				Service: s.Frame.Service, Operation: s.Frame.Operation, Selected: s.Selected, Baseline: s.Baseline, Difference: estimate(s.Difference),
+			})
+		case !s.Calls && len(resp.GetTimes()) < maxDifferences:
+			resp.Times = append(resp.Times, timeShift(s))
+		}
+	}
+	resp.More = len(r.Findings)+len(r.Shifts) > len(resp.GetFacts())+len(resp.GetTimes())+len(resp.GetCalls())
+}
+
+func timeShift(s contrast.Shift) *assemblyv1.TimeShift {
+	return &assemblyv1.TimeShift{
+		Service: s.Frame.Service, Operation: s.Frame.Operation, Selected: roundedDuration(s.Selected), Baseline: roundedDuration(s.Baseline),
+		Difference: estimate(s.Difference),
+	}
+}
+
+func estimate(e contrast.Estimate) *assemblyv1.Difference {
+	return &assemblyv1.Difference{Value: e.Value, Low: e.Low, High: e.High, FalseDiscoveryRate: e.P}
+}
+
+// factsToProto converts up to limit facts.
+func factsToProto(all []contrast.Fact, most int) (list []*assemblyv1.Fact) {
+	for _, f := range all[:min(len(all), most)] {
+		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: f.Service, Name: f.Name}
+		if f.Valued {
+			fact.Value = &f.Value
+		}
+		for _, c := range f.Above {
+			fact.Callers = append(fact.Callers, &assemblyv1.Caller{Service: c.Service, Operation: c.Operation})
+		}
+		list = append(list, fact)
+	}
+	return list
+}
+
+var factKinds = map[contrast.Kind]assemblyv1.FactKind{
+	contrast.Service:           assemblyv1.FactKind_FACT_KIND_SERVICE,
+	contrast.Operation:         assemblyv1.FactKind_FACT_KIND_OPERATION,
+	contrast.Failure:           assemblyv1.FactKind_FACT_KIND_FAILURE,
+	contrast.ResourceAttribute: assemblyv1.FactKind_FACT_KIND_RESOURCE_ATTRIBUTE,
+	contrast.SpanAttribute:     assemblyv1.FactKind_FACT_KIND_SPAN_ATTRIBUTE,
+	contrast.EventAttribute:    assemblyv1.FactKind_FACT_KIND_EVENT_ATTRIBUTE,
+	contrast.Event:             assemblyv1.FactKind_FACT_KIND_EVENT,
+	contrast.Path:              assemblyv1.FactKind_FACT_KIND_PATH,
+}
+
+// interleave merges a and b proportionally and reports which elements came from a.
+func interleave(a, b []query.Selected) (both []query.Selected, first []bool) {
+	for i, j := 0, 0; i < len(a) || j < len(b); {
+		if i*len(b) <= j*len(a) && i < len(a) || j == len(b) {
+			both, first, i = append(both, a[i]), append(first, true), i+1
+		} else {
+			both, first, j = append(both, b[j]), append(first, false), j+1
+		}
+	}
+	return both, first
+}
+
+// maxAligned bounds the rows in a comparison of two traces.
+const maxAligned = 1000
+
+func (v *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTwoTracesRequest) (*assemblyv1.CompareTwoTracesResponse, error) {
+	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
+		return nil, rpc.InvalidArgument("other_trace_id", err.Error())
+	}
+	one, err := v.readTrace(ctx, req.GetTraceId())
+	if err != nil {
+		return nil, err
+	}
+	other, err := v.readTrace(ctx, req.GetOtherTraceId())
+	if err != nil {
+		return nil, err
+	}
+	one.View.Align(one.Summary.Clocks())
+	other.View.Align(other.Summary.Clocks())
+	c := align.Compare(alignInput(one), alignInput(other))
+	nodes := c.Widest(maxAligned)
+	resp := &assemblyv1.CompareTwoTracesResponse{
+		Duration: durationProto(one.View.Tree.End - one.View.Tree.Start), OtherDuration: durationProto(other.View.Tree.End - other.View.Tree.Start),
+		Gap: durationProto(c.Gaps[0]), OtherGap: durationProto(c.Gaps[1]), More: len(nodes) < len(c.Nodes),
+	}
+	for _, n := range nodes {
+		s := &assemblyv1.AlignedSpans{
+			Service: n.Service, Operation: n.Operation, Kind: tracev1.Span_SpanKind(n.Kind), Depth: uint32(n.Depth),
+			Count: uint32(n.Spans[0]), OtherCount: uint32(n.Spans[1]), PathTime: durationProto(n.Path[0]), OtherPathTime: durationProto(n.Path[1]), Moved: n.Moved,
+		}
+		if n.Pair[0] != tree.None {
+			s.SpanId, s.OtherSpanId = one.View.Entries[n.Pair[0]].ID.String(), other.View.Entries[n.Pair[1]].ID.String()
+		}
+		resp.Spans = append(resp.Spans, s)
+	}
+	return resp, nil
+}
+
+// alignInput adapts a trace to package align.
+func alignInput(r *query.Trace) align.Trace {
+	return align.Trace{Tree: r.View.Tree, Links: r.View.Links(r.Summary.ID()), Frame: r.View.Frame}
+}

@@ -1,0 +1,107 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/trace/flame"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+func (v *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGraphRequest) (*assemblyv1.GetFlameGraphResponse, error) {
+	traces, base, most, err := parseFlameRequest(req)
+	if err != nil {
+		return nil, err
+	}
+	resp := new(assemblyv1.GetFlameGraphResponse)
+	graph, was := new(flame.Graph), new(flame.Graph)
+	if req.GetTraceId() != "" {
+		r, err := v.readTrace(ctx, req.GetTraceId())
+		if err != nil {
+			return nil, err
+		}
+		r.View.Align(r.Summary.Clocks())
+		graph.Add(r.View.Tree, 1, r.View.Frame)
+		resp.Traces = 1
+	} else if resp.Traces, resp.More, err = v.addToFlameGraph(ctx, graph, traces, most); err != nil {
+		return nil, toStatus(err)
+	}
+	profile := graph.Profile()
+	if req.GetBase() != nil {
+		var more bool
+		if resp.BaseTraces, more, err = v.addToFlameGraph(ctx, was, base, most); err != nil {
+			return nil, toStatus(err)
+		}
+		profile, resp.More = graph.Against(was), resp.GetMore() || more
+	}
+	return resp, renderProfile(resp, profile, req.GetFormat())
+}
+
+// parseFlameRequest validates a request and returns all field violations.
+func parseFlameRequest(req *assemblyv1.GetFlameGraphRequest) (traces, base tracestore.Query, most int, err error) {
+	var faults rpc.Violations
+	traces, base = parseSubquery(&faults, "traces", req.GetTraces()), parseSubquery(&faults, "base", req.GetBase())
+	most = parseMaxTraces(&faults, req.GetMaxTraces())
+	if _, known := assemblyv1.FlameFormat_name[int32(req.GetFormat())]; !known {
+		faults.Add("format", fmt.Sprintf("must be FOLDED, PPROF, SPEEDSCOPE or SVG, got %d", req.GetFormat()))
+	}
+	return traces, base, most, faults.Err()
+}
+
+// addToFlameGraph adds up to limit matching traces. It returns their number and whether more match.
+func (s *Server) addToFlameGraph(ctx context.Context, g *flame.Graph, q tracestore.Query, most int) (traces uint32, more bool, err error) {
+	found, err := s.querier.Select(ctx, q, most, nil)
+	if err != nil {
+		return 0, false, err
+	}
+	all, err := s.querier.Visit(ctx, found.Traces, func(i int, p *model.TraceView) {
+		g.Add(p.Tree, found.Traces[i].Weight, p.Frame)
+		traces++
+	})
+	return traces, found.More || !all, err
+}
+
+// renderProfile writes a profile to the response as frames or as a file.
+func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, format assemblyv1.FlameFormat) error {
+	var write func(io.Writer) error
+	switch format {
+	case assemblyv1.FlameFormat_FLAME_FORMAT_FOLDED:
+		write, resp.MediaType = p.Folded, "text/plain; charset=utf-8"
+	case assemblyv1.FlameFormat_FLAME_FORMAT_PPROF:
+		write, resp.MediaType = p.PProf, "application/octet-stream"
+	case assemblyv1.FlameFormat_FLAME_FORMAT_SPEEDSCOPE:
+		write, resp.MediaType = p.Speedscope, "application/json"
+	case assemblyv1.FlameFormat_FLAME_FORMAT_SVG:
+		write, resp.MediaType = p.SVG, "image/svg+xml"
+	default:
+		for _, n := range p.Nodes {
+			f := &assemblyv1.FlameFrame{
+				Service: n.Service, Operation: n.Operation, Depth: uint32(n.Depth),
+				Self: roundedDuration(n.Self), Total: roundedDuration(n.Total), Spans: n.Spans,
+			}
+			if p.Compared {
+				f.BaseSelf, f.BaseTotal = roundedDuration(n.Was), roundedDuration(n.WasTotal)
+			}
+			resp.Frames = append(resp.Frames, f)
+		}
+		return nil
+	}
+	var file bytes.Buffer
+	if err := write(&file); err != nil {
+		return toStatus(err)
+	}
+	resp.File = file.Bytes()
+	return nil
+}
+
+// roundedDuration converts a non-negative number of nanoseconds.
+func roundedDuration(ns float64) *durationpb.Duration {
+	return durationpb.New(model.Duration(uint64(ns + 0.5)))
+}

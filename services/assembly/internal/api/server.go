@@ -1,0 +1,191 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Server implements AssemblyService and StoreService over all replicas.
+type Server struct {
+	assemblyv1.UnimplementedAssemblyServiceServer
+	assemblyv1.UnimplementedStoreServiceServer
+	querier  *query.Querier
+	sampling DecisionReader
+	now      func() time.Time
+}
+
+// DecisionReader looks up sampling decisions to explain why a trace is missing.
+type DecisionReader interface {
+	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
+}
+
+// NewServer returns a Server.
+func NewServer(querier *query.Querier, sampling DecisionReader, now func() time.Time) *Server {
+	return &Server{querier: querier, sampling: sampling, now: now}
+}
+
+// decisionTimeout bounds the lookup of a sampling decision.
+const decisionTimeout = 2 * time.Second
+
+func (v *Server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesRequest) (*assemblyv1.SearchTracesResponse, error) {
+	q, faults := parseQuery(req)
+	if err := faults.Err(); err != nil {
+		return nil, err
+	}
+	var found tracestore.Page
+	var more bool
+	var err error
+	if req.GetSettledOnly() {
+		found, err = v.querier.SearchStored(ctx, q)
+	} else {
+		found, more, err = v.querier.Search(ctx, q)
+	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &assemblyv1.SearchTracesResponse{NextPageToken: pagination.Encode(req, found.Cursor), MoreOpen: more}
+	for _, row := range found.Traces {
+		resp.Traces = append(resp.Traces, row.Proto)
+	}
+	return resp, nil
+}
+
+func (v *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest) (*assemblyv1.GetTraceResponse, error) {
+	r, err := v.readTrace(ctx, req.GetTraceId())
+	if err != nil {
+		return nil, err
+	}
+	if req.GetSummaryOnly() {
+		return &assemblyv1.GetTraceResponse{Summary: r.Summary.Proto}, nil
+	}
+	spans, err := resourceSpans(r)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &assemblyv1.GetTraceResponse{
+		Summary: r.Summary.Proto, ResourceSpans: spans, Findings: findings(r),
+		SpanNotes: spanNotes(r), Cycles: cycles(r), MissingParentIds: missingParents(r), Anomalies: append(controlAnomalies(r), v.reuseAnomalies(ctx, r)...),
+	}, nil
+}
+
+func (v *Server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCriticalPathRequest) (*assemblyv1.GetCriticalPathResponse, error) {
+	r, err := v.readTrace(ctx, req.GetTraceId())
+	if err != nil {
+		return nil, err
+	}
+	return criticalPath(r), nil
+}
+
+// readTrace reads a trace by its hexadecimal ID and returns gRPC errors.
+func (v *Server) readTrace(ctx context.Context, hex string) (*query.Trace, error) {
+	t, err := id.ParseTrace(hex)
+	if err != nil {
+		return nil, rpc.InvalidArgument("trace_id", err.Error())
+	}
+	r, err := v.querier.Trace(ctx, t)
+	if errors.Is(err, tracestore.ErrNotFound) {
+		d, err := v.lookupDecision(ctx, t)
+		return nil, traceNotFound(ctx, t, d, err)
+	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return r, nil
+}
+
+// lookupDecision returns the sampling decision on a trace, or nil if none is retained.
+func (v *Server) lookupDecision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
+	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
+	defer cancel()
+	resp, err := v.sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
+	if err != nil || len(resp.GetDecisions()) == 0 {
+		return nil, err
+	}
+	return resp.GetDecisions()[0], nil
+}
+
+// traceNotFound explains a missing trace from the result of lookupDecision.
+func traceNotFound(ctx context.Context, t id.Trace, d *samplingv1.Decision, err error) error {
+	switch lacks := fanout.MissingFrom(ctx); {
+	case lacks.Any() && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP:
+		return rpc.Unavailable(time.Second, fmt.Sprintf("trace %s may be on unreachable replica %s", t, lacks))
+	case err != nil:
+		return status.Errorf(codes.NotFound, "trace %s is not stored and its sampling decision is unavailable", t)
+	case d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
+		return status.Errorf(codes.NotFound, "trace %s was dropped: %s", t, explainDecision(d))
+	case d.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP:
+		return status.Errorf(codes.NotFound, "trace %s was kept but later deleted by retention or tenant deletion", t)
+	}
+	return status.Errorf(codes.NotFound, "trace %s was never seen", t)
+}
+
+// explainDecision returns the reason for a decision and the completeness of the trace at the time.
+func explainDecision(d *samplingv1.Decision) string {
+	return d.GetReason() + map[samplingv1.Completeness]string{
+		samplingv1.Completeness_COMPLETENESS_COMPLETE:          "; the trace was complete",
+		samplingv1.Completeness_COMPLETENESS_NO_ROOT:           "; the root span was missing",
+		samplingv1.Completeness_COMPLETENESS_NO_PARENT:         "; some parent spans were missing",
+		samplingv1.Completeness_COMPLETENESS_NO_ROOT_NO_PARENT: "; the root and some parent spans were missing",
+	}[d.GetCompleteness()]
+}
+
+func (v *Server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest) (*assemblyv1.GetLedgerResponse, error) {
+	ledger, _, err := v.querier.Counts(ctx)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return ledger, nil
+}
+
+// toStatus maps a server-side error to a gRPC status.
+func toStatus(err error) error {
+	if errors.Is(err, tracestore.ErrClosed) {
+		return rpc.Unavailable(time.Second, "assembly is stopping")
+	}
+	if errors.Is(err, fanout.ErrUnreachable) {
+		return rpc.Unavailable(time.Second, err.Error())
+	}
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		return status.FromContextError(err).Err()
+	}
+	return status.Error(codes.Internal, err.Error())
+}
+
+func (v *Server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityRequest) (*assemblyv1.ListQualityResponse, error) {
+	_, quality, err := v.querier.Counts(ctx)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return quality, nil
+}
+
+func (v *Server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
+	reference, all := v.querier.ClockOffsets(req.GetReference())
+	if reference != req.GetReference() && req.GetReference() != "" {
+		return nil, rpc.NotFound("host", req.GetReference())
+	}
+	resp := &assemblyv1.ListClockOffsetsResponse{Reference: reference}
+	for _, c := range all {
+		m := model.ClockOffset(c.Host, c.Offset)
+		m.Calls, m.LastSeenTime = c.Calls, timestamppb.New(c.Seen)
+		resp.Clocks = append(resp.Clocks, m)
+	}
+	return resp, nil
+}

@@ -1,0 +1,247 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/critical"
+	"github.com/triflow/triflow/pkg/trace/skew"
+	"github.com/triflow/triflow/pkg/trace/tree"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+)
+
+// resourceSpans decodes the spans of a trace.
+func resourceSpans(r *query.Trace) ([]*tracev1.ResourceSpans, error) {
+	var all tracev1.TracesData
+	for _, s := range r.Spans {
+		if err := (proto.UnmarshalOptions{Merge: true}).Unmarshal(s.Request, &all); err != nil {
+			return nil, fmt.Errorf("decode trace %s: %w", r.Summary.Proto.GetTraceId(), err)
+		}
+	}
+	return all.GetResourceSpans(), nil
+}
+
+// findings returns the structural problems of a trace.
+func findings(r *query.Trace) []*assemblyv1.Finding {
+	var all []*assemblyv1.Finding
+	known, timed := r.Summary.Clocks(), r.View.ClockTrace()
+	for _, f := range r.View.Tree.Findings {
+		all = append(all, &assemblyv1.Finding{
+			Kind: findingKinds[f.Kind], SpanId: r.View.Entries[f.Span].ID.String(), Detail: r.View.Tree.Explain(f, r.View.Title),
+			ExplainedByClocks: f.Kind == tree.StartsBeforeParent && known.Explain(timed, f.Span),
+		})
+	}
+	return all
+}
+
+var findingKinds = map[tree.FindingKind]assemblyv1.FindingKind{
+	tree.Orphan:             assemblyv1.FindingKind_FINDING_KIND_ORPHAN,
+	tree.SeveralRoots:       assemblyv1.FindingKind_FINDING_KIND_SEVERAL_ROOTS,
+	tree.Cycle:              assemblyv1.FindingKind_FINDING_KIND_CYCLE,
+	tree.StartsBeforeParent: assemblyv1.FindingKind_FINDING_KIND_STARTS_BEFORE_PARENT,
+	tree.NegativeDuration:   assemblyv1.FindingKind_FINDING_KIND_NEGATIVE_DURATION,
+	tree.NoEnd:              assemblyv1.FindingKind_FINDING_KIND_MISSING_END,
+	tree.NoStart:            assemblyv1.FindingKind_FINDING_KIND_MISSING_START,
+}
+
+func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
+	guessed := r.View.Align(r.Summary.Clocks())
+	path := critical.Find(r.View.Tree, r.View.Links(r.Summary.ID()), guessed...)
+	resp := &assemblyv1.GetCriticalPathResponse{Status: assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE}
+	for _, s := range path.Segments {
+		seg := &assemblyv1.Segment{
+			StartTime: timestamppb.New(model.Time(s.Start)), Duration: durationpb.New(model.Duration(s.End - s.Start)), Doubt: s.Doubt.String(),
+		}
+		if s.Span != tree.None {
+			seg.SpanId = r.View.Entries[s.Span].ID.String()
+			seg.Service, seg.Operation = r.View.Service(s.Span), r.View.Operation(s.Span)
+		}
+		resp.Segments = append(resp.Segments, seg)
+	}
+	type group struct{ service, operation string }
+	of := func(i int32) group { return group{r.View.Service(i), r.View.Operation(i)} }
+	for _, s := range critical.Shares(path, of) {
+		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
+			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Of,
+		})
+	}
+	doubts := path.Doubts(r.View.Tree)
+	if r.Summary.Proto.GetLeftOutSpanCount() > 0 {
+		doubts = append([]string{model.ReasonTruncated}, doubts...)
+	}
+	if r.Summary.Corrupt {
+		doubts = append([]string{model.ReasonCorrupt}, doubts...)
+	}
+	if r.Summary.Proto.GetState() == assemblyv1.TraceState_TRACE_STATE_OPEN {
+		doubts = append([]string{"more spans may arrive"}, doubts...)
+	}
+	if len(doubts) > 0 {
+		resp.Status, resp.Reason = assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, strings.Join(doubts, "; ")
+	}
+	return resp
+}
+
+// spanNotes returns the derived information for each span, in span order.
+func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
+	p, known := r.View, r.Summary.Clocks()
+	timed := p.ClockTrace()
+	all := make([]*assemblyv1.SpanNote, len(p.Entries))
+	for i, place := range p.Tree.Places() {
+		at := int32(i)
+		e, received := &p.Entries[i], p.Sources[p.Entries[i].Part].Received
+		n := &assemblyv1.SpanNote{
+			SpanId: e.ID.String(), Service: p.Service(at), Place: spanPlace(place),
+			EventTime: timestampOrNil(cmp.Or(e.Start, e.End, uint64(received))), ReceiveTime: timestampOrNil(uint64(received)),
+			Duration: durationpb.New(model.Duration(p.Tree.Duration(at))), QualityFlags: qualityFlags(p, at),
+			Host: timed.Name(at),
+		}
+		if o := known[n.Host]; o.Standing == skew.Known && e.Start != 0 {
+			ahead, unsure := o.Middle()
+			n.CorrectedStartTime, n.ClockUncertainty = timestamppb.New(model.Time(e.Start).Add(-ahead)), durationpb.New(unsure)
+		}
+		if up := p.Tree.Parent[i]; up != tree.None {
+			parent := uint32(up)
+			n.Parent = &parent
+		}
+		all[i] = n
+	}
+	return all
+}
+
+// timestampOrNil converts Unix nanoseconds to a timestamp, and 0 to nil.
+func timestampOrNil(ns uint64) *timestamppb.Timestamp {
+	if ns == 0 {
+		return nil
+	}
+	return timestamppb.New(model.Time(ns))
+}
+
+func spanPlace(p tree.Place) assemblyv1.SpanPlace {
+	switch p {
+	case tree.Child:
+		return assemblyv1.SpanPlace_SPAN_PLACE_CHILD
+	case tree.Root:
+		return assemblyv1.SpanPlace_SPAN_PLACE_ROOT
+	case tree.Lost:
+		return assemblyv1.SpanPlace_SPAN_PLACE_ORPHAN
+	case tree.Cut:
+		return assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT
+	}
+	return assemblyv1.SpanPlace_SPAN_PLACE_UNSPECIFIED
+}
+
+// qualityFlags returns the timestamp problems of span i, then the flags set during ingestion.
+func qualityFlags(p *model.TraceView, i int32) []string {
+	var flags []string
+	e := &p.Entries[i]
+	if e.Start == 0 {
+		flags = append(flags, "missing_start")
+	}
+	switch {
+	case e.End == 0:
+		flags = append(flags, "missing_end")
+	case e.End < e.Start:
+		flags = append(flags, "end_before_start")
+	}
+	if noted := p.AttrText(i, otlp.QualityKey); noted != "" {
+		flags = append(flags, strings.Split(noted, ",")...)
+	}
+	return flags
+}
+
+// cycles returns the span IDs of each parent cycle.
+func cycles(r *query.Trace) []*assemblyv1.Cycle {
+	var all []*assemblyv1.Cycle
+	for _, c := range r.View.Tree.Cycles {
+		all = append(all, &assemblyv1.Cycle{SpanIds: spanIDs(r.View, c)})
+	}
+	return all
+}
+
+// spanIDs returns the hexadecimal IDs of the given spans.
+func spanIDs(p *model.TraceView, of []int32) []string {
+	var all []string
+	for _, i := range of {
+		all = append(all, p.Entries[i].ID.String())
+	}
+	return all
+}
+
+// missingParents returns the IDs of parents that were not received.
+func missingParents(r *query.Trace) []string {
+	var all []string
+	for _, m := range r.View.Tree.Missing() {
+		all = append(all, m.String())
+	}
+	return all
+}
+
+// controlAnomalies lists cycles, missing parents and other control-flow faults, in that order.
+func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
+	p := r.View
+	var all []*assemblyv1.ControlAnomaly
+	for _, c := range p.Tree.Cycles {
+		who := p.Title(c[0])
+		detail := who + " is its own parent"
+		if len(c) > 1 {
+			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", who, len(c))
+		}
+		all = append(all, &assemblyv1.ControlAnomaly{
+			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: spanIDs(p, c), Detail: detail,
+		})
+	}
+	for _, f := range p.Tree.Findings {
+		if f.Kind == tree.Orphan {
+			all = append(all, &assemblyv1.ControlAnomaly{
+				Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL, SpanIds: spanIDs(p, []int32{f.Span}),
+				Detail: p.Tree.Explain(f, p.Title),
+			})
+		}
+	}
+	t := r.Summary.ID()
+	faults := new(control.Examiner).Look(&model.ControlTrace{TraceView: p, TraceID: t}).Faults
+	if f, ok := p.ReuseFault(t); ok {
+		faults = append(faults, f)
+	}
+	for _, f := range faults {
+		if f.Cause == control.ParentCycle {
+			continue // listed individually above
+		}
+		a := &assemblyv1.ControlAnomaly{Pattern: f.Cause.Pattern(), Detail: f.Detail}
+		for _, s := range f.Spans {
+			a.SpanIds = append(a.SpanIds, s.String())
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// reuseAnomalies describes other traces that were sent with the same ID as r.
+func (s *Server) reuseAnomalies(ctx context.Context, r *query.Trace) []*assemblyv1.ControlAnomaly {
+	var all []*assemblyv1.ControlAnomaly
+	tell := func(detail string) {
+		all = append(all, &assemblyv1.ControlAnomaly{Pattern: control.ReusedID.Pattern(), Detail: detail})
+	}
+	if sent := r.Summary.Proto.GetReusedTraceId(); sent != "" {
+		tell("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
+	}
+	next := model.SuccessorID(r.Summary.ID())
+	if starts, err := s.querier.StartTimes(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
+		tell(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
+	}
+	return all
+}

@@ -1,0 +1,173 @@
+package decision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// SamplingClient is the part of the sampling API that assembly uses.
+type SamplingClient interface {
+	Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error)
+	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
+	GetPolicySet(ctx context.Context, in *samplingv1.GetPolicySetRequest, opts ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error)
+	ReportTraffic(ctx context.Context, in *samplingv1.ReportTrafficRequest, opts ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error)
+}
+
+// DecidedTrace is a trace with its sampling decision.
+type DecidedTrace struct {
+	Trace    *livetraces.Trace
+	Decision *samplingv1.Decision
+	// Proposed is the local outcome if an earlier decision overrode it, and otherwise nil.
+	Proposed *samplingv1.Decision
+	// Provisional is the encoded proposal to reconcile later, or nil for a final decision.
+	Provisional []byte
+}
+
+const (
+	callTimeout = 5 * time.Second
+	// Calls to the sampling service back off exponentially between minBackoff and MaxBackoff.
+	minBackoff, MaxBackoff = 100 * time.Millisecond, 2 * time.Second
+)
+
+// Config holds the settings and dependencies of a Decider.
+type Config struct {
+	Node             string // identifies this process in traffic reports
+	ProvisionalAfter time.Duration
+	Sampling         SamplingClient
+	Store            tracestore.Store
+	Now              func() time.Time
+	ReportFault      func(*control.Fault, time.Time)
+	Failures         metric.Int64Counter // failed decision calls
+}
+
+// Decider obtains sampling decisions for closed traces. It is not safe for concurrent use.
+type Decider struct {
+	cfg          Config
+	proposer     proposer
+	unreconciled bool // the store may hold provisional decisions
+
+	lastErr     error
+	outageStart time.Time
+	retryAt     time.Time
+	backoff     time.Duration
+}
+
+// New returns a Decider. It loads the policies on first use.
+func New(cfg Config) *Decider {
+	return &Decider{cfg: cfg, unreconciled: true, proposer: proposer{
+		sampling:     cfg.Sampling,
+		outcomeIndex: make(map[evaluation]uint32),
+		linked:       make(map[id.Trace]*samplingv1.Decision),
+		report:       trafficReport{since: cfg.Now(), roots: make(map[string]*samplingv1.RootTraffic)},
+	}}
+}
+
+// Decide returns one decision per trace. If the sampling service fails, it returns an error until
+// the outage has lasted for ProvisionalAfter, and then provisional decisions, which the caller must
+// commit to the store.
+func (s *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	decided, err := s.propose(ctx, traces)
+	if err == nil {
+		return decided, nil
+	}
+	decided, localErr := s.decideProvisionally(s.cfg.Now(), traces)
+	if decided == nil {
+		return nil, errors.Join(err, localErr)
+	}
+	return decided, nil
+}
+
+// Reconcile submits any stored provisional decisions. Err reports a failure.
+func (s *Decider) Reconcile(ctx context.Context) {
+	if s.unreconciled {
+		_, _ = s.propose(ctx, nil)
+	}
+}
+
+// Err returns the error of the last decision call, or nil if it succeeded.
+func (s *Decider) Err() error { return s.lastErr }
+
+// ReportTraffic sends the traffic report if it is due.
+func (s *Decider) ReportTraffic(ctx context.Context) error {
+	return s.proposer.report.send(ctx, s.cfg.Now(), s.cfg.Node, &s.proposer)
+}
+
+// propose reconciles provisional decisions, which late spans must follow, and then proposes traces.
+// After a failure it returns the same error until the backoff expires.
+func (s *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	now := s.cfg.Now()
+	if now.Before(s.retryAt) {
+		return nil, s.lastErr
+	}
+	var rulings []DecidedTrace
+	err := s.reconcile(ctx)
+	if err == nil && len(traces) > 0 {
+		bounded, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		if rulings, err = s.proposer.propose(bounded, now, traces); err != nil {
+			err = fmt.Errorf("decide %d traces: %w", len(traces), err)
+		}
+	}
+	if err != nil {
+		if s.lastErr == nil {
+			s.outageStart = now
+		}
+		s.backoff = min(max(2*s.backoff, minBackoff), MaxBackoff)
+		s.retryAt = s.cfg.Now().Add(s.backoff)
+		s.cfg.Failures.Add(ctx, 1)
+		s.lastErr = err
+		return nil, err
+	}
+	s.backoff, s.lastErr = 0, nil
+	return rulings, nil
+}
+
+// Recall reconstructs the decision on a trace from the store, for when the sampling service is
+// unavailable or has expired it. It returns nil for an unknown trace.
+func (s *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
+	row, stored, err := s.cfg.Store.Trace(t)
+	if errors.Is(err, tracestore.ErrNotFound) {
+		if dropped, err := s.cfg.Store.Dropped(t, now); err != nil || !dropped {
+			return nil, err
+		}
+		return &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	whole, err := model.ParseView(stored)
+	if err != nil {
+		return nil, fmt.Errorf("read stored trace %s: %w", t, err)
+	}
+	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: row.Proto.GetPolicy(), AdjustedCount: row.Proto.GetAdjustedCount()}
+	for i := range whole.Entries[:min(1, len(whole.Entries))] { // all spans carry the same threshold
+		if state := threshold.ReadState(whole.Request(int32(i)).BytesOf(whole.Entries[i].State)); state.Sampled {
+			d.Threshold = state.Threshold.String()
+		}
+	}
+	return d, nil
+}
+
+// ControlVerdict converts a decision, which may be nil, for conflict detection.
+func ControlVerdict(d *samplingv1.Decision) control.Verdict {
+	switch d.GetVerdict() {
+	case samplingv1.Verdict_VERDICT_KEEP:
+		return control.Keep
+	case samplingv1.Verdict_VERDICT_DROP:
+		return control.Drop
+	}
+	return control.Undecided
+}

@@ -1,0 +1,280 @@
+package decision
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// maxReasonBytes is the longest reason that the sampling service accepts.
+const maxReasonBytes = 256
+
+// proposer evaluates the policies of one epoch and proposes the outcomes to the sampling service.
+type proposer struct {
+	sampling SamplingClient
+	epoch    uint64 // 0 until the policies are loaded
+	// outdated is set when the sampling service reports another epoch.
+	outdated bool
+	// upgrades is set if a late error span turns a drop into a keep.
+	upgrades bool
+	set      *policy.Set
+	memory   policy.Memory
+	shadow   *shadowSet // nil without a shadow policy set
+	report   trafficReport
+	// linked maps each trace being evaluated to the decision on its link target.
+	linked map[id.Trace]*samplingv1.Decision
+
+	span         otlp.Span       // reused by policySpans.At
+	view         model.TraceView // reused by policySpans.CriticalPath
+	traces       []policy.Trace
+	spans        []policySpans
+	outcomes     []policy.Outcome
+	outcomeIndex map[evaluation]uint32
+	last         evaluation // caches the last lookup: most traces are dropped for the same reason
+	lastIndex    uint32
+	proposals    samplingv1.Proposals
+	decisions    []*samplingv1.Decision
+	// evaluated is the current batch. A retry reuses its outcomes, so that traces count only once.
+	evaluated []*livetraces.Trace
+}
+
+// evaluation is the result of evaluating one trace.
+type evaluation struct {
+	policy.Outcome
+	completeness samplingv1.Completeness
+}
+
+// policySpans adapts a live trace to policy.Spans without building a tree.
+type policySpans struct {
+	*livetraces.Trace
+	owner *proposer
+	root  int
+}
+
+// Len implements policy.Spans.
+func (c *policySpans) Len() int { return len(c.Entries) }
+
+// At implements policy.Spans.
+func (c *policySpans) At(i int) (*otlp.Traces, *otlp.Span) {
+	e, s := &c.Entries[i], &c.owner.span
+	s.Trace, s.ID, s.Parent, s.Start, s.End = c.ID, e.ID, e.Parent, e.Start, e.End
+	s.Name, s.State, s.Raw, s.Keys, s.Flags = e.Name, e.State, e.Raw, e.Keys, uint32(e.Flags)
+	s.Resource, s.Scope, s.Kind, s.Status = e.Resource, e.Scope, e.Kind, e.Status
+	return &c.Parts[e.Part].Batch.View, s
+}
+
+// Service implements policy.Spans.
+func (c *policySpans) Service(i int) string {
+	e := &c.Entries[i]
+	return c.Parts[e.Part].Batch.Services[e.Resource]
+}
+
+// Root implements policy.Spans.
+func (c *policySpans) Root() int { return c.root }
+
+// rootOf returns the index of the earliest span without a parent, or -1.
+func rootOf(t *livetraces.Trace) int {
+	root := -1
+	for i := range t.Entries {
+		if e := &t.Entries[i]; e.Parent.IsZero() && (root < 0 || e.Start < t.Entries[root].Start) {
+			root = i
+		}
+	}
+	return root
+}
+
+// CriticalPath implements policy.Spans.
+func (c *policySpans) CriticalPath() time.Duration {
+	c.Load(&c.owner.view)
+	return c.owner.view.CriticalPathTime(c.ID)
+}
+
+// propose evaluates traces and submits the outcomes. An earlier decision overrides a proposal.
+func (p *proposer) propose(ctx context.Context, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	if p.epoch == 0 || p.outdated {
+		p.evaluated = nil
+		if err := p.loadPolicies(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.fetchLinked(ctx, traces); err != nil {
+		return nil, err
+	}
+	p.evaluate(now, traces)
+	resp, err := p.sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: &p.proposals})
+	if err != nil {
+		return nil, err
+	}
+	rulings := p.localResults(traces)
+	if err := applyEarlier(rulings, resp.GetEarlier()); err != nil {
+		return nil, err
+	}
+	p.raiseThresholds(rulings)
+	if err := p.upgrade(ctx, rulings); err != nil {
+		return nil, err
+	}
+	p.evaluated = nil
+	p.outdated = resp.GetEpoch() != p.epoch
+	return rulings, nil
+}
+
+// localResults pairs each trace with its proposed decision.
+func (p *proposer) localResults(traces []*livetraces.Trace) []DecidedTrace {
+	all := make([]DecidedTrace, len(traces))
+	for i, t := range traces {
+		all[i] = DecidedTrace{Trace: t, Decision: p.decisions[p.proposals.OutcomeIndexes[i]]}
+	}
+	return all
+}
+
+// applyEarlier replaces proposals with the earlier decisions that override them.
+func applyEarlier(rulings []DecidedTrace, earlier []*samplingv1.EarlierDecision) error {
+	for _, e := range earlier {
+		if int(e.GetIndex()) >= len(rulings) || e.GetDecision().GetVerdict() == samplingv1.Verdict_VERDICT_UNSPECIFIED {
+			return fmt.Errorf("invalid earlier decision: index %d, verdict %v, %d traces proposed", e.GetIndex(), e.GetDecision().GetVerdict(), len(rulings))
+		}
+		r := &rulings[e.GetIndex()]
+		r.Proposed, r.Decision = r.Decision, e.GetDecision()
+	}
+	return nil
+}
+
+// raiseThresholds raises earlier decisions to the upstream sampling threshold, which the deciding
+// replica may not have seen.
+func (p *proposer) raiseThresholds(rulings []DecidedTrace) {
+	for i := range rulings {
+		r, least := &rulings[i], p.traces[i].Incoming
+		if r.Proposed == nil || least == 0 || r.Decision.GetVerdict() != samplingv1.Verdict_VERDICT_KEEP {
+			continue
+		}
+		if stands, err := threshold.Parse(r.Decision.GetThreshold()); err == nil && stands < least {
+			r.Decision = proto.CloneOf(r.Decision)
+			r.Decision.Threshold, r.Decision.AdjustedCount = least.String(), least.AdjustedCount()
+		}
+	}
+}
+
+// upgrade proposes to keep dropped traces that received a late error span.
+func (p *proposer) upgrade(ctx context.Context, rulings []DecidedTrace) error {
+	if !p.upgrades {
+		return nil
+	}
+	var late []int
+	up := &samplingv1.Proposals{Epoch: p.proposals.Epoch, Outcomes: p.proposals.Outcomes, Kind: samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE}
+	for i, r := range rulings {
+		if r.Trace.Failed && r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_DROP && r.Proposed.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+			late = append(late, i)
+			up.TraceIds = append(up.TraceIds, r.Trace.ID[:]...)
+			up.OutcomeIndexes = append(up.OutcomeIndexes, p.proposals.OutcomeIndexes[i])
+			up.StartSeconds = append(up.StartSeconds, p.proposals.StartSeconds[i])
+		}
+	}
+	if len(late) == 0 {
+		return nil
+	}
+	resp, err := p.sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: up})
+	if err != nil {
+		return err
+	}
+	upgraded := make([]DecidedTrace, len(late))
+	for i, at := range late {
+		keep := proto.CloneOf(rulings[at].Proposed)
+		keep.Upgraded = true
+		upgraded[i] = DecidedTrace{Trace: rulings[at].Trace, Decision: keep}
+	}
+	if err := applyEarlier(upgraded, resp.GetEarlier()); err != nil {
+		return err
+	}
+	for i, at := range late {
+		rulings[at].Decision = upgraded[i].Decision
+	}
+	return nil
+}
+
+// evaluate runs the policies and fills p.proposals.
+func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
+	if slices.Equal(p.evaluated, traces) && p.proposals.Epoch == p.epoch {
+		return
+	}
+	p.evaluated = append(p.evaluated[:0], traces...)
+	p.traces, p.spans = p.traces[:0], p.spans[:0]
+	for _, t := range traces {
+		p.spans = append(p.spans, policySpans{t, p, rootOf(t)})
+	}
+	q := &p.proposals
+	q.Epoch, q.Outcomes = p.epoch, q.Outcomes[:0]
+	q.TraceIds, q.OutcomeIndexes, q.StartSeconds = q.TraceIds[:0], q.OutcomeIndexes[:0], q.StartSeconds[:0]
+	for i, t := range traces {
+		p.traces = append(p.traces, policy.Summarise(t.ID, &p.spans[i]))
+		if t.Linked {
+			p.follow(t, &p.traces[i])
+		}
+	}
+	p.outcomes = p.set.Judge(&p.memory, now, p.traces)
+	clear(p.outcomeIndex)
+	p.decisions = p.decisions[:0]
+	for i, t := range traces {
+		q.TraceIds = append(q.TraceIds, t.ID[:]...)
+		o := p.outcomes[i]
+		if t.Follows {
+			o = p.applyLink(t, o)
+		}
+		if t.EarlyReason != "" {
+			o.Reason = strings.ToValidUTF8(o.Reason[:min(len(o.Reason), maxReasonBytes-len(t.EarlyReason))], "") + t.EarlyReason
+		}
+		q.OutcomeIndexes = append(q.OutcomeIndexes, p.intern(evaluation{o, t.Completeness()}))
+		q.StartSeconds = append(q.StartSeconds, t.StartSeconds())
+	}
+	p.report.observe(p)
+	p.shadow.observe(now, p, traces)
+}
+
+// intern returns the index of an evaluation among the proposed outcomes, adding it if necessary.
+func (p *proposer) intern(o evaluation) uint32 {
+	if len(p.decisions) > 0 && o == p.last {
+		return p.lastIndex
+	}
+	at, known := p.outcomeIndex[o]
+	if p.last, p.lastIndex = o, at; known {
+		return at
+	}
+	at = uint32(len(p.decisions))
+	p.outcomeIndex[o], p.lastIndex = at, at
+	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Policy: o.Policy, Reason: o.Reason, Epoch: p.epoch, Completeness: o.completeness}
+	if o.Matched {
+		d.Threshold = o.Threshold.String()
+	}
+	if o.Keep {
+		d.Verdict, d.AdjustedCount = samplingv1.Verdict_VERDICT_KEEP, o.Threshold.AdjustedCount()
+	}
+	p.decisions = append(p.decisions, d)
+	p.proposals.Outcomes = append(p.proposals.Outcomes, &samplingv1.Outcome{
+		Verdict: d.Verdict, Policy: d.Policy, Reason: d.Reason, Threshold: d.Threshold, Completeness: d.Completeness,
+	})
+	return at
+}
+
+// loadPolicies fetches and compiles the active policy set.
+func (p *proposer) loadPolicies(ctx context.Context) error {
+	resp, err := p.sampling.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
+	if err != nil {
+		return fmt.Errorf("read policies: %w", err)
+	}
+	m := resp.GetPolicySet()
+	p.set, _ = policy.Compile(m) // unknown rules match nothing
+	p.epoch, p.upgrades = m.GetEpoch(), m.GetUpgradeLateErrors()
+	p.shadow = p.shadow.update(m.GetTrial())
+	return nil
+}

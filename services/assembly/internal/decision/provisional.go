@@ -1,0 +1,181 @@
+package decision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// reconcileBatch is the number of provisional decisions read at once.
+const reconcileBatch = 4096
+
+// decideProvisionally applies the last known policies. It returns nil until the outage has lasted
+// for ProvisionalAfter. Late spans follow the locally stored decision.
+func (s *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	p := &s.proposer
+	if p.set == nil || now.Sub(s.outageStart) < s.cfg.ProvisionalAfter {
+		return nil, nil
+	}
+	p.evaluate(now, traces)
+	rulings := p.localResults(traces)
+	for i := range rulings {
+		r := &rulings[i]
+		known, err := s.Recall(r.Trace.ID, now)
+		if err != nil {
+			return nil, err
+		}
+		if known != nil {
+			r.Proposed, r.Decision = r.Decision, known
+			continue
+		}
+		r.Provisional = p.encodeProposal(i)
+		s.unreconciled = true
+	}
+	p.evaluated = nil
+	return rulings, nil
+}
+
+// encodeProposal encodes the proposal for trace i. A keep is proposed as an upgrade, so that it
+// wins over another replica's drop.
+func (p *proposer) encodeProposal(i int) []byte {
+	q := &p.proposals
+	one := &samplingv1.Proposals{
+		Epoch: q.Epoch, Outcomes: q.Outcomes[q.OutcomeIndexes[i] : q.OutcomeIndexes[i]+1], OutcomeIndexes: []uint32{0},
+		TraceIds: q.TraceIds[16*i : 16*(i+1)], StartSeconds: q.StartSeconds[i : i+1],
+	}
+	if one.Outcomes[0].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+		one.Kind = samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE
+	}
+	b, _ := proto.Marshal(one) // the strings come from a valid message
+	return b
+}
+
+// reconcile submits all stored provisional decisions in batches.
+func (s *Decider) reconcile(ctx context.Context) error {
+	for s.unreconciled {
+		waiting, err := s.cfg.Store.Provisional(reconcileBatch)
+		if err != nil {
+			return err
+		}
+		s.unreconciled = len(waiting) > 0
+		all, err := groupProposals(waiting)
+		if err != nil {
+			return err
+		}
+		for _, q := range all {
+			if err := s.submitProvisional(ctx, q); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// groupProposals combines decisions into one proposal per epoch and kind.
+func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposals, err error) {
+	type alike struct {
+		epoch uint64
+		kind  samplingv1.ProposalKind
+	}
+	type outcome struct {
+		alike
+		verdict                   samplingv1.Verdict
+		policy, reason, threshold string
+		completeness              samplingv1.Completeness
+	}
+	proposals, outcomes := make(map[alike]*samplingv1.Proposals), make(map[outcome]uint32)
+	for _, w := range waiting {
+		one := new(samplingv1.Proposals)
+		if err := proto.Unmarshal(w.Proposal, one); err != nil {
+			return nil, fmt.Errorf("read provisional decision on trace %s: %w", w.Trace, err)
+		}
+		of := alike{one.GetEpoch(), one.GetKind()}
+		q := proposals[of]
+		if q == nil {
+			q = &samplingv1.Proposals{Epoch: of.epoch, Kind: of.kind}
+			proposals[of] = q
+			all = append(all, q)
+		}
+		o := one.GetOutcomes()[0]
+		key := outcome{of, o.GetVerdict(), o.GetPolicy(), o.GetReason(), o.GetThreshold(), o.GetCompleteness()}
+		at, known := outcomes[key]
+		if !known {
+			at = uint32(len(q.Outcomes))
+			outcomes[key], q.Outcomes = at, append(q.Outcomes, o)
+		}
+		q.OutcomeIndexes, q.StartSeconds = append(q.OutcomeIndexes, at), append(q.StartSeconds, one.GetStartSeconds()...)
+		q.TraceIds = append(q.TraceIds, w.Trace[:]...)
+	}
+	return all, nil
+}
+
+// submitProvisional proposes decisions that were already applied. It reports conflicts and updates
+// the thresholds of traces that another decision kept first.
+func (s *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	resp, err := s.cfg.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
+	if err != nil {
+		return fmt.Errorf("reconcile %d provisional decisions: %w", len(q.GetOutcomeIndexes()), err)
+	}
+	var amended []tracestore.Fragment
+	for _, e := range resp.GetEarlier() {
+		at := e.GetIndex()
+		if int(at) >= len(q.GetOutcomeIndexes()) {
+			return fmt.Errorf("reconcile provisional decisions: index %d out of range for %d proposals", at, len(q.GetOutcomeIndexes()))
+		}
+		r := control.Ruling{Provisional: true, Stands: ControlVerdict(e.GetDecision()), Proposed: control.Drop}
+		if q.GetOutcomes()[q.GetOutcomeIndexes()[at]].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+			r.Proposed = control.Keep
+		}
+		t := id.Trace(q.GetTraceIds()[16*at:])
+		if cause, detail := r.Conflict(); cause != "" {
+			s.cfg.ReportFault(&control.Fault{Cause: cause, Trace: t, Detail: detail}, s.cfg.Now())
+		}
+		if r.Proposed != control.Keep || r.Stands != control.Keep {
+			continue
+		}
+		f, err := s.amend(t, e.GetDecision())
+		if errors.Is(err, tracestore.ErrNotFound) { // deleted by retention
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		amended = append(amended, f)
+	}
+	agreed := make([]id.Trace, len(q.GetOutcomeIndexes()))
+	for i := range agreed {
+		copy(agreed[i][:], q.GetTraceIds()[16*i:])
+	}
+	return s.cfg.Store.MarkReconciled(s.cfg.Now(), agreed, amended)
+}
+
+// amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
+func (s *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragment, error) {
+	row, stored, err := s.cfg.Store.Trace(t)
+	if err != nil {
+		return tracestore.Fragment{}, err
+	}
+	whole, err := model.ParseView(stored)
+	if err != nil {
+		return tracestore.Fragment{}, fmt.Errorf("read stored trace %s: %w", t, err)
+	}
+	if len(whole.Entries) == 0 { // corrupt spans
+		return tracestore.Fragment{}, tracestore.ErrNotFound
+	}
+	spans := model.Encode(new(otlp.Writer), whole.Sources, whole.Entries, model.SamplingState(d))
+	row.Proto.Policy, row.Proto.AdjustedCount, row.Proto.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
+	return tracestore.Fragment{Trace: t, Summary: row, Spans: spans, ReplacesAll: true}, nil
+}

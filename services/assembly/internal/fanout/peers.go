@@ -1,0 +1,225 @@
+package fanout
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/delivery/breaker"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/periodic"
+)
+
+// Members discovers the replicas of the service. It must be safe for concurrent use.
+type Members interface {
+	// Addresses returns the current addresses and a channel that is closed when they change.
+	Addresses() (addresses []string, changed <-chan struct{})
+}
+
+const (
+	// BreakerFailures consecutive failures open a peer's circuit breaker for BreakerTimeout.
+	BreakerFailures, BreakerTimeout = 2, 10 * time.Second
+	// DepartureTTL is how long a former member is reported as missing. Discovery also removes
+	// replicas that are only unhealthy.
+	DepartureTTL = time.Hour
+)
+
+// Peers holds the connections to other replicas. It is safe for concurrent use. A nil Peers means
+// that there is a single replica.
+type Peers struct {
+	members Members
+	dial    func(address string) (grpc.ClientConnInterface, func() error, error)
+	log     *slog.Logger
+	now     func() time.Time
+	// node is the name of the local replica and is stable across restarts.
+	node string
+
+	mu       sync.Mutex // guards known and departed
+	known    []*peer    // in the order of members
+	departed map[string]departure
+}
+
+// departure records the last address of a former member and when it left.
+type departure struct {
+	address string
+	at      time.Time
+}
+
+// peer is the replica at an address, possibly the local one.
+type peer struct {
+	address   string
+	client    assemblyv1.PeerServiceClient
+	closeConn func() error
+	breaker   *breaker.Breaker
+	// node is the name in the peer's last response, or nil.
+	node atomic.Pointer[string]
+	// status is guarded by Peers.mu.
+	status periodic.Task
+}
+
+// Deps holds the dependencies of Peers.
+type Deps struct {
+	Members Members
+	Dial    func(address string) (conn grpc.ClientConnInterface, closeConn func() error, err error)
+	Node    string // name of the local replica, unless one is saved in Dir
+	Dir     string
+	Log     *slog.Logger
+	Now     func() time.Time
+}
+
+// New returns nil if deps.Members is nil. Connections are opened on first use.
+func New(deps Deps) (*Peers, error) {
+	if deps.Members == nil {
+		return nil, nil
+	}
+	node, err := persistentName(deps)
+	return &Peers{members: deps.Members, dial: deps.Dial, log: deps.Log, now: deps.Now, node: node, departed: make(map[string]departure)}, err
+}
+
+// Node returns the name of the local replica.
+func (p *Peers) Node() string { return p.node }
+
+// persistentName returns the node name saved in the data directory, saving deps.Node on first use.
+func persistentName(deps Deps) (string, error) {
+	if deps.Dir == "" {
+		return deps.Node, nil
+	}
+	path := filepath.Join(deps.Dir, "node")
+	name, err := os.ReadFile(path)
+	if len(name) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return string(name), err
+	}
+	return deps.Node, os.WriteFile(path, []byte(deps.Node), 0o600)
+}
+
+// others returns each remote replica once. The local one is included until it has been identified.
+func (p *Peers) others() []*peer {
+	if p == nil {
+		return nil
+	}
+	addresses, _ := p.members.Addresses()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.EqualFunc(addresses, p.known, func(a string, o *peer) bool { return a == o.address }) {
+		p.update(addresses)
+	}
+	var others []*peer
+	met := []string{p.node}
+	for _, o := range p.known {
+		if node := o.node.Load(); node != nil {
+			if slices.Contains(met, *node) {
+				continue
+			}
+			met = append(met, *node)
+		}
+		others = append(others, o)
+	}
+	return others
+}
+
+// update connects to new addresses and closes the connections to removed ones. The caller holds mu.
+func (p *Peers) update(addresses []string) {
+	was := p.known
+	p.known = nil
+	for _, address := range addresses {
+		if at := slices.IndexFunc(was, func(o *peer) bool { return o.address == address }); at >= 0 {
+			p.known, was = append(p.known, was[at]), slices.Delete(slices.Clone(was), at, at+1)
+			continue
+		}
+		p.known = append(p.known, p.connect(address))
+	}
+	for _, o := range was {
+		_ = o.closeConn() // no writes are pending
+		p.markDeparted(o)
+	}
+}
+
+// markDeparted records that a replica left its address. The caller holds mu.
+func (p *Peers) markDeparted(o *peer) {
+	if node := o.node.Load(); node != nil && *node != p.node {
+		p.departed[*node] = departure{o.address, p.now()}
+	}
+}
+
+// identify records the name of the replica at an address.
+func (p *Peers) identify(o *peer, node string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if was := o.node.Load(); was == nil || *was != node {
+		p.markDeparted(o)
+		o.node.Store(&node)
+	}
+	delete(p.departed, node)
+}
+
+// departedAddresses returns the addresses of replicas that left recently and may still hold traces.
+func (p *Peers) departedAddresses() (addresses []string) {
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for node, d := range p.departed {
+		if p.now().Sub(d.at) > DepartureTTL {
+			delete(p.departed, node)
+			continue
+		}
+		addresses = append(addresses, d.address)
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
+func (p *Peers) connect(address string) *peer {
+	o := &peer{
+		address: address, status: periodic.Task{Name: "query assembly replica " + address},
+		breaker: breaker.New(breaker.Settings{Failures: BreakerFailures, Wait: func(int) time.Duration { return BreakerTimeout }}),
+	}
+	conn, hangUp, err := p.dial(address)
+	if err != nil {
+		conn, hangUp = failedConn{err}, func() error { return nil }
+	}
+	o.client, o.closeConn = assemblyv1.NewPeerServiceClient(conn), hangUp
+	return o
+}
+
+// failedConn is a connection whose calls all return the dial error.
+type failedConn struct{ err error }
+
+func (u failedConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	return u.err
+}
+
+func (u failedConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, u.err
+}
+
+func (p *Peers) report(ctx context.Context, o *peer, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	o.status.Report(ctx, p.log, err)
+}
+
+// Close closes all connections. No calls may follow.
+func (p *Peers) Close() error {
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var errs []error
+	for _, o := range p.known {
+		errs = append(errs, o.closeConn())
+	}
+	p.known = nil
+	return errors.Join(errs...)
+}

@@ -1,0 +1,61 @@
+package flush
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// mergeResult is a stored trace combined with a late fragment.
+type mergeResult struct {
+	view *model.TraceView
+	// fresh holds the spans to write: new ones and more complete copies of stored ones.
+	fresh []model.Entry
+	// These count copies of stored spans, and those among them that replace or contradict one.
+	copies, replaced, conflicting int
+}
+
+// maxConflicts bounds the storage used by conflicting copies. Beyond it, finished spans are no
+// longer replaced.
+const maxConflicts = 1000
+
+// merge combines the trace stored under key with t, which must be loaded in the view. The most
+// complete copy of a span wins, and the stored copy wins ties.
+func (s *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err error) {
+	row, stored, err := s.cfg.Store.Trace(key)
+	if err != nil {
+		return m, err
+	}
+	if m.view, err = model.ParseView(stored); err != nil {
+		return m, fmt.Errorf("read stored trace %s: %w", key, err)
+	}
+	late, there := &s.view, m.view.IndexByKey()
+	all, sources := slices.Clone(m.view.Entries), m.view.Sources
+	for i, e := range t.Entries {
+		at, copied := there[late.Key(int32(i))]
+		if copied {
+			m.copies++
+			was := &m.view.Entries[at]
+			more := e.Compare(was)
+			if e.End != 0 && was.End != 0 && (more != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key[:]))) {
+				m.conflicting++
+			}
+			if more <= 0 || was.End != 0 && row.Proto.GetConflictingCopies() >= maxConflicts {
+				continue
+			}
+			m.replaced++
+		}
+		m.fresh = append(m.fresh, e)
+		if e.Part += int32(len(sources)); copied {
+			all[at] = e
+		} else {
+			all = append(all, e)
+		}
+	}
+	m.view.Reset(slices.Concat(sources, late.Sources), all)
+	return m, nil
+}

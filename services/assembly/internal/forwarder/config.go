@@ -1,0 +1,86 @@
+package forwarder
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/triflow/triflow/pkg/delivery/export"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+)
+
+// Config lists the destinations and bounds the backlog.
+type Config struct {
+	URLs       []string // failover endpoints of one destination, in order of priority
+	TokenFile  string   // bearer token for URLs
+	ConfigFile string   // YAML file with further destinations
+	MaxBytes   int64
+}
+
+// defaultDestination names the destination configured by flags.
+const defaultDestination = "forward"
+
+// destinations returns the destinations from URLs and ConfigFile.
+func (c *Config) destinations() (all []export.Config, err error) {
+	if len(c.URLs) > 0 {
+		to := export.Config{Name: defaultDestination}
+		for i, url := range c.URLs {
+			e := export.Endpoint{URL: url, Priority: i}
+			if c.TokenFile != "" {
+				e.Secrets = map[string]export.Secret{"Authorization": {File: c.TokenFile, Prefix: "Bearer "}}
+			}
+			to.Endpoints = append(to.Endpoints, e)
+		}
+		to.Signal = handoffv1.Signal_SIGNAL_TRACES
+		if err := to.Validate(); err != nil {
+			return nil, fmt.Errorf("assembly.forward: %w", err)
+		}
+		all = append(all, to)
+	}
+	if c.ConfigFile == "" {
+		return all, nil
+	}
+	text, err := os.ReadFile(c.ConfigFile)
+	if err != nil {
+		return nil, fmt.Errorf("read assembly.forward-config-file: %w", err)
+	}
+	more, err := parseDestinations(text)
+	if err != nil {
+		return nil, fmt.Errorf("assembly.forward-config-file: %s: %w", c.ConfigFile, err)
+	}
+	return append(all, more...), nil
+}
+
+// parseDestinations parses a YAML file of destinations and returns all validation errors.
+func parseDestinations(text []byte) ([]export.Config, error) {
+	var file struct {
+		Destinations []export.Config `yaml:"destinations"`
+	}
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	d.KnownFields(true)
+	if err := d.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	var faults []error
+	if len(file.Destinations) == 0 {
+		faults = append(faults, errors.New("destinations must not be empty"))
+	}
+	names := []string{defaultDestination}
+	for i := range file.Destinations {
+		to := &file.Destinations[i]
+		to.Signal = handoffv1.Signal_SIGNAL_TRACES
+		if slices.Contains(names, to.Name) {
+			faults = append(faults, fmt.Errorf("destinations[%d].name %q is already in use", i, to.Name))
+		}
+		names = append(names, to.Name)
+		if err := to.Validate(); err != nil {
+			faults = append(faults, fmt.Errorf("destinations[%d]: %w", i, err))
+		}
+	}
+	return file.Destinations, errors.Join(faults...)
+}

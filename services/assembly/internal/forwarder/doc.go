@@ -1,0 +1,2 @@
+// Package forwarder exports kept traces to external OTLP backends through a WAL.
+package forwarder

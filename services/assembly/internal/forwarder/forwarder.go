@@ -1,0 +1,264 @@
+package forwarder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"slices"
+	"sync"
+
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/wal"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+const (
+	// segmentBytes is the WAL segment size. Small requests are combined up to recordBytes.
+	segmentBytes, recordBytes = 16 << 20, 1 << 20
+	// maxRequestBytes is gRPC's default receive limit. Larger requests are split.
+	maxRequestBytes = 4 << 20
+	// senderName identifies the WAL to the dispatchers.
+	senderName = "assembly/kept"
+)
+
+// Forwarder exports kept spans at least once. Spans are appended to a dedicated WAL before they are
+// committed, so they survive backend outages and restarts. Each destination has its own checkpoint
+// and cannot block the others. Append is not safe for concurrent use.
+type Forwarder struct {
+	wal          *wal.Log
+	destinations []destination
+	dropped      metric.Int64Counter
+	limit        int64
+	logger       *slog.Logger
+	warned       bool // a drop has been logged
+}
+
+// destination is one OTLP backend with its WAL checkpoint.
+type destination struct {
+	checkpoint *wal.Mark
+	exporter   *export.Exporter
+	dispatcher *handoff.Pump
+}
+
+// record is a WAL record being built. Concatenated OTLP requests form a valid request.
+type record struct {
+	requests    [][]byte
+	spans, size int
+	// trace identifies the last request in log messages.
+	trace id.Trace
+}
+
+// New opens the WAL in dir. It returns nil if no destination is configured.
+func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) (_ *Forwarder, err error) {
+	backends, err := cfg.destinations()
+	if len(backends) == 0 || err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, fmt.Errorf("create forwarding directory: %w", err)
+	}
+	f := &Forwarder{dropped: dropped, limit: cfg.MaxBytes, logger: deps.Log}
+	if f.wal, err = wal.Open(dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: cfg.MaxBytes, Log: deps.Log}); err != nil {
+		return nil, err
+	}
+	for _, to := range backends {
+		w, err := f.open(to, deps)
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("forward to %s: %w", to.Name, err), f.wal.Close())
+		}
+		f.destinations = append(f.destinations, w)
+	}
+	if err := f.pruneCheckpoints(); err != nil {
+		return nil, errors.Join(err, f.wal.Close())
+	}
+	return f, nil
+}
+
+// open connects a destination to the WAL. A new destination starts at the end.
+func (f *Forwarder) open(to export.Config, deps export.Deps) (w destination, err error) {
+	if w.exporter, err = export.New(to, deps); err != nil {
+		return w, err
+	}
+	if w.checkpoint, err = f.wal.Mark(to.Name); err != nil {
+		return w, err
+	}
+	w.dispatcher, err = handoff.NewPump(handoff.PumpConfig{
+		Sender: senderName, Signal: to.Signal, Log: &walSource{Mark: w.checkpoint, wal: f.wal}, Receiver: w.exporter, Logger: deps.Log,
+	})
+	return w, err
+}
+
+// pruneCheckpoints removes the checkpoints of destinations that are no longer configured. The
+// default checkpoint, where new destinations start, is kept at the end of the WAL.
+func (f *Forwarder) pruneCheckpoints() error {
+	for _, m := range f.wal.Marks()[1:] {
+		if !slices.ContainsFunc(f.destinations, func(w destination) bool { return w.checkpoint.Stats().Name == m.Name }) {
+			if err := f.wal.Forget(m.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return f.wal.Release(math.MaxUint64)
+}
+
+// Run exports until ctx is done, then closes the WAL.
+func (f *Forwarder) Run(ctx context.Context) error {
+	work, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	var exporters sync.WaitGroup
+	var pumps errgroup.Group
+	for _, w := range f.destinations {
+		exporters.Go(func() { _ = w.exporter.Run(work) }) // returns only when canceled
+		pumps.Go(func() error { return w.dispatcher.Run(ctx) })
+	}
+	err := pumps.Wait()
+	stop()
+	exporters.Wait()
+	return errors.Join(err, f.wal.Close())
+}
+
+// Append writes fragments to the WAL. Spans too large for a record are dropped, because retrying
+// them would block all commits.
+func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment) error {
+	var next record
+	for i := range fragments {
+		spans := &fragments[i].Spans
+		whole := otlp.Part{Bytes: spans.Request}
+		for _, a := range spans.Arrivals {
+			whole.Items += int(a.Spans)
+		}
+		parts, err := split(whole)
+		if err != nil {
+			f.drop(ctx, fragments[i].Trace, whole.Items, err)
+		}
+		for _, p := range parts {
+			if next.size+len(p.Bytes) > recordBytes {
+				if err := f.write(ctx, &next); err != nil {
+					return err
+				}
+			}
+			next.requests, next.trace = append(next.requests, p.Bytes), fragments[i].Trace
+			next.spans, next.size = next.spans+p.Items, next.size+len(p.Bytes)
+		}
+	}
+	return f.write(ctx, &next)
+}
+
+// split divides a request into parts of at most maxRequestBytes, where span sizes allow.
+func split(whole otlp.Part) ([]otlp.Part, error) {
+	if len(whole.Bytes) <= maxRequestBytes {
+		return []otlp.Part{whole}, nil
+	}
+	var view otlp.Traces
+	if err := view.Scan(whole.Bytes, otlp.LevelFraming); err != nil {
+		return nil, err
+	}
+	// Each part repeats its resource and scope. Leave as much room for spans, or a large resource
+	// would be written once per span.
+	most := maxRequestBytes
+	for _, scope := range view.Scopes {
+		resource := &view.Resources[scope.Parent]
+		most = max(most, 2*int(resource.Self.Len+resource.Schema.Len+scope.Self.Len+scope.Schema.Len))
+	}
+	return otlp.Split(otlp.SignalTraces, whole.Bytes, otlp.Bounds{Bytes: most})
+}
+
+// write appends r, unless it is empty, and resets it.
+func (f *Forwarder) write(ctx context.Context, r *record) error {
+	if len(r.requests) == 0 {
+		return nil
+	}
+	err := f.append(ctx, r.spans, r.requests)
+	if errors.Is(err, wal.ErrTooLarge) { // only possible for a single request
+		f.drop(ctx, r.trace, r.spans, err)
+		err = nil
+	}
+	if err != nil {
+		return fmt.Errorf("forward %d spans: %w", r.spans, err)
+	}
+	*r = record{requests: r.requests[:0]}
+	return nil
+}
+
+// drop counts spans that cannot be forwarded and logs the first occurrence.
+func (f *Forwarder) drop(ctx context.Context, trace id.Trace, spans int, err error) {
+	f.dropped.Add(ctx, int64(spans*len(f.destinations)))
+	if !f.warned {
+		f.warned = true
+		f.logger.Warn("cannot forward spans; further drops are counted but not logged", "trace_id", trace, "spans", spans, "error", err)
+	}
+}
+
+// append writes a record. If the WAL is full, it discards the older half of the backlog.
+func (f *Forwarder) append(ctx context.Context, spans int, parts [][]byte) error {
+	position, err := f.wal.Append(ctx, spans, parts...)
+	if errors.Is(err, wal.ErrFull) {
+		if err := f.discardOldest(ctx); err != nil {
+			return err
+		}
+		position, err = f.wal.Append(ctx, spans, parts...)
+	}
+	if err != nil {
+		return err
+	}
+	if err := f.wal.Release(position); err != nil { // the record is durable, so the caller must not retry
+		f.logger.Warn("failed to advance forwarding WAL checkpoint", "error", err)
+	}
+	return nil
+}
+
+func (f *Forwarder) discardOldest(ctx context.Context) error {
+	upTo := f.wal.Within(f.limit / 2)
+	for _, w := range f.destinations {
+		before := w.checkpoint.Stats().ReleasedTotal
+		if err := w.checkpoint.Release(upTo); err != nil {
+			return err
+		}
+		f.dropped.Add(ctx, int64(w.checkpoint.Stats().ReleasedTotal-before))
+	}
+	return nil
+}
+
+// walSource adapts the WAL to handoff.Source.
+type walSource struct {
+	*wal.Mark
+	wal    *wal.Log
+	reader *wal.Reader
+}
+
+// Next implements handoff.Source.
+func (f *walSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
+	if f.reader == nil {
+		f.reader = f.wal.Reader(after + 1)
+	}
+	f.reader.Seek(max(after, f.Released()) + 1)
+	return f.entry(f.reader.Next(ctx))
+}
+
+// Read implements handoff.Source.
+func (f *walSource) Read(ctx context.Context, position uint64) ([]byte, error) {
+	e, err := f.entry(f.wal.Reader(position).Next(ctx))
+	if err == nil && e.Position != position {
+		err = fmt.Errorf("reread record %d: already released", position)
+	}
+	return e.Payload, err
+}
+
+func (f *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
+	if errors.Is(err, wal.ErrClosed) {
+		err = handoff.ErrEnded
+	}
+	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data}, err
+}
+
+// Total returns the number of spans appended since the WAL was created.
+func (f *Forwarder) Total() uint64 { return f.wal.Stats().Total }

@@ -1,0 +1,154 @@
+package livetraces
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+)
+
+// shardCount is the number of independently locked shards.
+const shardCount = 16
+
+// SpanRecorder counts spans as they arrive.
+type SpanRecorder interface {
+	RecordSpans(request *otlp.Traces, services []string, indexes []int32, now time.Time)
+}
+
+// Deps holds the dependencies of a Buffer.
+type Deps struct {
+	Ledger   *checkpoint.Ledger
+	Spans    SpanRecorder
+	Now      func() time.Time
+	Log      *slog.Logger
+	Repeated metric.Int64Counter // batches pushed more than once
+}
+
+// Buffer holds live traces. A trace is open while it collects spans in a shard, and waiting from
+// when it closes until it is committed. CloseDue, Waiting, Advance and Release must be called from
+// a single flushing goroutine; the other methods are safe for concurrent use.
+type Buffer struct {
+	deps    Deps
+	limits  Limits
+	memory  *memoryLimiter
+	shards  [shardCount]shard
+	parsers sync.Pool // of *batchParser
+	names   nameInterner
+
+	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
+	waiting   []*Trace   // oldest first
+}
+
+// New returns an empty buffer.
+func New(limits Limits, deps Deps) *Buffer {
+	return &Buffer{
+		deps: deps, limits: limits, memory: newMemoryLimiter(limits.MaxPendingBytes),
+		parsers: sync.Pool{New: func() any { return new(batchParser) }},
+		names:   nameInterner{all: make(map[string]string)},
+	}
+}
+
+// CloseDue moves due traces to the waiting list, shard by shard starting at from, until at least
+// target have closed. It returns their number and the shard at which to continue.
+func (b *Buffer) CloseDue(from, target int) (closed, next int) {
+	now, before := b.deps.Now().UnixNano(), len(b.waiting)
+	_, p := b.memory.usage()
+	for next = from; next < len(b.shards) && len(b.waiting)-before < target; next++ {
+		// Hold waitingMu so that a reader finds each trace in the shard or in the list.
+		b.waitingMu.Lock()
+		b.waiting = b.shards[next].close(now, &b.limits, p, b.waiting)
+		b.waitingMu.Unlock()
+	}
+	b.Advance(b.waiting[before:], control.EventCreateSpan)
+	return len(b.waiting) - before, next
+}
+
+// Waiting returns the closed traces, oldest first. The slice is read-only and valid until the next
+// CloseDue or Release.
+func (b *Buffer) Waiting() []*Trace { return b.waiting }
+
+// SizeBytes returns the memory reserved for unacknowledged batches.
+func (b *Buffer) SizeBytes() int64 {
+	used, _ := b.memory.usage()
+	return used
+}
+
+// OpenSpans counts the spans of open traces, including duplicates. It decodes every trace and is
+// meant for consistency checks against the ledger.
+func (b *Buffer) OpenSpans() (n uint64) {
+	var scratch Trace
+	for i := range b.shards {
+		s := &b.shards[i]
+		s.mu.Lock()
+		for at := range s.index.all() {
+			for _, p := range s.slots.peek(at, &scratch).Parts {
+				n += p.Spans
+			}
+		}
+		s.mu.Unlock()
+	}
+	return n
+}
+
+// Len returns the number of open and waiting traces.
+func (s *Buffer) Len() int {
+	s.waitingMu.Lock()
+	n := len(s.waiting)
+	s.waitingMu.Unlock()
+	for i := range s.shards {
+		s.shards[i].mu.Lock()
+		n += s.shards[i].index.count
+		s.shards[i].mu.Unlock()
+	}
+	return n
+}
+
+// Advance applies control-flow events to closed traces. An invalid transition is a bug and is
+// logged.
+func (s *Buffer) Advance(traces []*Trace, events ...control.Event) {
+	var illegal error
+	s.waitingMu.Lock()
+	for _, t := range traces {
+		for _, e := range events {
+			next, err := t.State.Next(e)
+			if err != nil && illegal == nil {
+				illegal = fmt.Errorf("trace %s: %w", t.ID, err)
+			}
+			t.State = next
+		}
+	}
+	s.waitingMu.Unlock()
+	if illegal != nil {
+		s.deps.Log.Error("invalid control-flow transition", "error", illegal)
+	}
+}
+
+// Release recycles committed traces and acknowledges completed batches. The caller must not use
+// either afterwards.
+func (s *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
+	s.waitingMu.Lock()
+	for _, t := range traces {
+		t.released = true
+	}
+	s.waiting = slices.DeleteFunc(s.waiting, func(t *Trace) bool { return t.released })
+	s.waitingMu.Unlock()
+	for _, t := range traces {
+		s.shardOf(&t.ID).recycle(t)
+	}
+	for _, b := range batches {
+		for _, done := range s.deps.Ledger.Release(b) {
+			done()
+		}
+		s.memory.release(b.Bytes)
+	}
+}
+
+func (s *Buffer) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }

@@ -1,0 +1,61 @@
+package livetraces
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+type discardSpans struct{}
+
+func (discardSpans) RecordSpans(*otlp.Traces, []string, []int32, time.Time) {}
+
+func TestReleaseLeavesBoundedState(t *testing.T) {
+	for name, reserved := range map[string]int64{"no pressure": 0, "memory pressure": 1<<30/4*3 + 1} {
+		t.Run(name, func(t *testing.T) {
+			now, ledger := BaseTime(), checkpoint.NewLedger(tracestore.Recovered{})
+			b := New(
+				Limits{TraceIdleTimeout: 2 * time.Second, TraceMaxWait: 30 * time.Second, MaxTraceSpans: 10, MaxTraceBytes: 1 << 20, MaxPendingBytes: 1 << 30},
+				Deps{Ledger: ledger, Spans: discardSpans{}, Now: func() time.Time { return now }, Log: slog.Default()},
+			)
+			require.NoError(t, b.memory.acquire(t.Context(), reserved))
+			for n := range uint64(260) {
+				if n < 200 {
+					var parts []*tracev1.ResourceSpans
+					for i := range uint64(100) {
+						parts = append(parts, ServiceSpans(fmt.Sprint("service-", 100*n+i), NewSpan(1+100*n+i, 1, 0, "work", KindServer, 0, 1)))
+					}
+					require.NoError(t, b.Push(t.Context(), handoff.Batch{Position: n + 1, Items: 100, Payload: EncodeRequest(t, parts...), Done: func() {}}))
+				}
+				now = now.Add(time.Second)
+				b.CloseDue(0, math.MaxInt)
+				var outcomes []checkpoint.Outcome
+				for _, tr := range b.Waiting() {
+					outcomes = append(outcomes, checkpoint.Outcome{Trace: tr.ID, Parts: tr.Parts, Kept: 1})
+				}
+				b.Release(slices.Clone(b.Waiting()), ledger.Apply(new(tracestore.Commit), outcomes))
+			}
+			require.Zero(t, b.Len())
+			require.Equal(t, reserved, b.SizeBytes())
+			require.Len(t, b.names.all, maxNames)
+			for i := range b.shards {
+				require.LessOrEqual(t, len(b.shards[i].slots.spare), maxSpares)
+				for _, timers := range b.shards[i].wheel.slots {
+					require.Empty(t, timers)
+				}
+			}
+		})
+	}
+}

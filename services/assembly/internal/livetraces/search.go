@@ -1,0 +1,177 @@
+package livetraces
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Live traces have no search index, which would add a cost to every span. A search scans the newest
+// traces in place and holds a shard lock for only microseconds at a time.
+
+const (
+	// MaxScannedTraces is the number of open traces, and of waiting traces, that a search scans.
+	MaxScannedTraces = 10_000
+	// scanBatch is the number of slots or spans scanned per lock acquisition.
+	scanBatch = 1024
+)
+
+// slotRef refers to an open trace. The opening time detects reuse of the slot.
+type slotRef struct {
+	opened      int64
+	shard, slot uint32
+}
+
+// newestTraces collects the most recently opened traces.
+type newestTraces struct {
+	all []slotRef
+	// since is the opening time of the oldest trace retained.
+	since int64
+	// more is set once traces have been discarded.
+	more bool
+}
+
+func (l *newestTraces) add(o slotRef) {
+	if o.opened < l.since {
+		return
+	}
+	if l.all = append(l.all, o); len(l.all) == 2*MaxScannedTraces {
+		l.truncate()
+	}
+}
+
+// truncate keeps the newest MaxScannedTraces.
+func (l *newestTraces) truncate() {
+	if len(l.all) > MaxScannedTraces {
+		slices.SortFunc(l.all, func(a, b slotRef) int { return cmp.Compare(b.opened, a.opened) })
+		l.all, l.since, l.more = l.all[:MaxScannedTraces], l.all[MaxScannedTraces-1].opened, true
+	}
+}
+
+// newest returns the most recently opened traces.
+func (s *Buffer) newest() (l newestTraces) {
+	for n := range s.shards {
+		for from := uint32(0); s.shards[n].collect(from, uint32(n), &l); {
+			from += scanBatch
+		}
+	}
+	l.truncate()
+	return l
+}
+
+// collect adds the traces in one batch of slots and reports whether more slots follow.
+func (s *shard) collect(from, number uint32, to *newestTraces) (more bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	until := min(from+scanBatch, s.slots.count)
+	for i := from; i < until; i++ {
+		if at := s.slots.at(i).Opened; at != 0 {
+			to.add(slotRef{opened: at, shard: number, slot: i})
+		}
+	}
+	return until < s.slots.count
+}
+
+// liveTraceScanner matches live traces against a query, one at a time.
+type liveTraceScanner struct {
+	query   *tracestore.Query
+	matcher tracestore.Matcher
+	// The start and end of the spans scanned so far, in Unix nanoseconds.
+	position blockstore.Position
+	end      uint64
+	next     int // index of the next span
+	scratch  Trace
+	found    []blockstore.Position
+}
+
+func (g *liveTraceScanner) reset() {
+	g.matcher, g.position, g.end, g.next = g.query.Matcher(), blockstore.Position{Start: math.MaxInt64}, 0, 0
+}
+
+// scan examines up to limit more spans and reports whether any remain.
+func (g *liveTraceScanner) scan(t *Trace, most int) (more bool) {
+	until := min(g.next+most, len(t.Entries))
+	for ; g.next < until; g.next++ {
+		e := &t.Entries[g.next]
+		g.matcher.AddEntry(&t.Parts[e.Part].Batch.View, e, t.service(e))
+		if at := cmp.Or(e.Start, e.End); at != 0 {
+			g.position.Start = min(g.position.Start, int64(at))
+		}
+		g.end = max(g.end, e.Start, e.End)
+	}
+	return until < len(t.Entries)
+}
+
+// finish records a fully scanned trace if it matches.
+func (g *liveTraceScanner) finish(t id.Trace, opened int64) {
+	g.position.ID = t
+	duration := int64(0)
+	if g.end == 0 {
+		g.position.Start = opened
+	} else {
+		duration = int64(g.end) - g.position.Start
+	}
+	if g.matcher.Matches() && g.query.MatchesTimes(g.position.Start, time.Duration(duration)) {
+		g.found = append(g.found, g.position)
+	}
+}
+
+// scanOpen scans a trace unless it closes first.
+func (g *liveTraceScanner) scanOpen(s *shard, o slotRef) {
+	g.reset()
+	some := func() (more bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		l := s.slots.at(o.slot)
+		if l.Opened != o.opened {
+			return false
+		}
+		if more = g.scan(s.slots.peek(o.slot, &g.scratch), scanBatch); !more {
+			g.finish(l.id, o.opened)
+		}
+		return more
+	}
+	for some() {
+	}
+}
+
+// scanWaiting scans closed traces, newest first, and reports whether it stopped early. A concurrent
+// flush can cause a trace to be scanned twice, but never skipped.
+func (s *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
+	some := func(until int) (from int) {
+		s.waitingMu.Lock()
+		defer s.waitingMu.Unlock()
+		from = min(until, len(s.waiting))
+		for spans := 0; from > 0 && spans < scanBatch; {
+			from--
+			t := s.waiting[from]
+			g.reset()
+			g.scan(t, len(t.Entries))
+			g.finish(t.ID, t.Opened)
+			spans += len(t.Entries)
+		}
+		return from
+	}
+	until := some(math.MaxInt)
+	for first := until; until > 0 && first-until < MaxScannedTraces; {
+		until = some(until)
+	}
+	return until > 0
+}
+
+// Search returns the positions of the live traces that match q, unordered and possibly repeated,
+// and reports whether the scan was truncated. It ignores the limit and cursor of q.
+func (s *Buffer) Search(q *tracestore.Query) (found []blockstore.Position, more bool) {
+	g := liveTraceScanner{query: q}
+	last := s.newest()
+	for _, o := range last.all {
+		g.scanOpen(&s.shards[o.shard], o)
+	}
+	more = s.scanWaiting(&g) || last.more
+	return g.found, more
+}

@@ -1,0 +1,161 @@
+package livetraces
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+)
+
+// shard holds the open traces for a subset of trace IDs.
+type shard struct {
+	mu    sync.Mutex // guards all fields
+	index traceIndex
+	slots slotTable
+	wheel timingWheel
+	due   []uint32 // reused by close
+	// failed lists open traces that received their first error since the last DrainFailed.
+	failed []id.Trace
+}
+
+// insert adds a group to its trace. It appends to fresh the spans that metrics should count: new
+// spans and finished copies of unfinished ones.
+func (s *shard) insert(b *checkpoint.Batch, in *batchParser, g spanGroup, now int64, w *Limits, fresh []int32) []int32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := &in.view.Spans[g.first].Trace
+	at, known := s.index.find(&s.slots, key)
+	if !known {
+		at = s.slots.alloc(*key, b.Received, now)
+		s.index.add(key, at)
+	}
+	before := *s.slots.progress(at)
+	fresh = s.slots.add(at, b, in, g, fresh)
+	p := s.slots.progress(at)
+	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
+		s.failed = append(s.failed, *key)
+	}
+	if len(w.ServiceMaxWait) > 0 {
+		for i := g.first; i >= 0; i = in.next[i] {
+			p.maxWait = max(p.maxWait, w.ServiceMaxWait[b.Services[in.view.Spans[i].Resource]])
+		}
+	}
+	p.lastPush = now
+	if due := w.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted || p.maxWait != before.maxWait {
+		s.schedule(at, due)
+	}
+	return fresh
+}
+
+// schedule sets the timer of a slot and invalidates its previous one.
+func (s *shard) schedule(slot uint32, at int64) {
+	s.wheel.add(at, timer{slot: slot, generation: s.slots.nextGeneration(slot)})
+}
+
+// close removes the traces that are due and appends them to dst.
+func (s *shard) close(now int64, w *Limits, p pressure, into []*Trace) []*Trace {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := s.due[:0]
+	if p != pressureNone {
+		for at := range s.index.all() {
+			if w.due(s.slots.progress(at), p) <= now {
+				due = append(due, at)
+			}
+		}
+		into = s.closeSlots(due, now, w, into)
+		due = due[:0]
+	}
+	for _, c := range s.wheel.advance(now) {
+		if !s.slots.isCurrent(c) {
+			continue
+		}
+		if at := w.due(s.slots.progress(c.slot), p); at > now {
+			s.schedule(c.slot, at)
+			continue
+		}
+		due = append(due, c.slot)
+	}
+	s.due = due
+	return s.closeSlots(due, now, w, into)
+}
+
+func (s *shard) closeSlots(due []uint32, now int64, w *Limits, into []*Trace) []*Trace {
+	for some := range slices.Chunk(due, prefetchBatch) {
+		s.slots.prefetch(some)
+		for _, slot := range some {
+			t := s.slots.remove(slot)
+			switch t.Due = w.due(&t.progress, pressureNone); {
+			case t.Due == 0:
+				t.Due, t.EarlyReason = now, "; decided early: trace size limit reached"
+			case t.Due > now:
+				t.Due, t.EarlyReason = now, "; decided early: memory pressure"
+			}
+			s.index.remove(&t.ID, slot)
+			into = append(into, t)
+		}
+	}
+	return into
+}
+
+// recycle returns an unreferenced trace to the free list.
+func (s *shard) recycle(t *Trace) {
+	t.reset()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.slots.recycle(t)
+}
+
+// Limits determines when traces close. The fields correspond to those of assembly.Config.
+type Limits struct {
+	TraceIdleTimeout, TraceMaxWait time.Duration
+	ServiceMaxWait                 map[string]time.Duration
+	MaxTraceSpans                  int
+	MaxTraceBytes                  int64
+	MaxPendingBytes                int64
+}
+
+// due returns the time at which a trace closes, in Unix nanoseconds. A replayed trace that is
+// already past its maximum wait gets one idle timeout for its other batches to arrive.
+func (w *Limits) due(t *progress, p pressure) int64 {
+	at := max(t.Opened+int64(cmp.Or(t.maxWait, w.TraceMaxWait)), t.firstPush+int64(w.TraceIdleTimeout))
+	switch {
+	case p == pressureFull || int(t.spans) >= w.MaxTraceSpans || t.Bytes >= w.MaxTraceBytes:
+		return 0
+	case p == pressureHigh:
+		return min(at, t.lastPush+int64(w.TraceIdleTimeout)/4)
+	case t.rooted:
+		return min(at, t.lastPush+int64(w.TraceIdleTimeout))
+	}
+	return at
+}
+
+const (
+	// maxEarlyTraces bounds the early keeps per shard and flush, which limits the extra proposals
+	// when most traces fail. Other traces are decided when they close.
+	maxEarlyTraces = 32
+	// maxEarlySpans bounds the size of a trace that is evaluated under the shard lock.
+	maxEarlySpans = 256
+)
+
+// DrainFailed visits the small open traces that received their first error since the last call.
+// visit runs under a shard lock and must not retain the trace. A nil visit discards them.
+func (b *Buffer) DrainFailed(visit func(*Trace)) {
+	for i := range b.shards {
+		b.shards[i].drainFailed(visit)
+	}
+}
+
+func (s *shard) drainFailed(visit func(*Trace)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := 0; visit != nil && i < len(s.failed); i++ {
+		if at, open := s.index.find(&s.slots, &s.failed[i]); open && s.slots.progress(at).spans <= maxEarlySpans {
+			visit(s.slots.peek(at, new(Trace)))
+		}
+	}
+	s.failed = s.failed[:0]
+}

@@ -1,0 +1,102 @@
+package livetraces
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+)
+
+// drawSpan generates a span of trace 1 that may be a duplicate or may not fit a spanRef.
+func drawSpan(t *rapid.T) *tracev1.Span {
+	s := NewSpan(1, rapid.Uint64Range(1, 40).Draw(t, "span"), rapid.Uint64Range(0, 3).Draw(t, "parent"), "name",
+		tracev1.Span_SpanKind(rapid.IntRange(0, 5).Draw(t, "kind")), rapid.IntRange(0, 2).Draw(t, "start"), rapid.IntRange(0, 9).Draw(t, "end"))
+	s.Flags = rapid.SampledFrom([]uint32{0, 1, 0x301, 0x1000}).Draw(t, "flags")
+	if rapid.Bool().Draw(t, "failed") {
+		WithError(s, "no")
+	}
+	if rapid.IntRange(0, 5).Draw(t, "linked") == 0 {
+		s.Links = []*tracev1.Span_Link{{TraceId: s.GetTraceId(), SpanId: s.GetSpanId()}}
+	}
+	if key := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "attribute"); key != "" {
+		WithAttrs(s, StringAttr(key, "value"))
+	}
+	return s
+}
+
+func TestSlotsMatchTraceObjects(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var s slotTable
+		var services nameInterner
+		services.all = map[string]string{}
+		in := new(batchParser)
+		there := make(map[uint32]*Trace) // by slot
+		check := func(got, want *Trace) {
+			require.Equal(t, want.progress, got.progress)
+			require.True(t, slices.Equal(want.Parts, got.Parts))
+			require.True(t, slices.Equal(want.Entries, got.Entries), "want %v\ngot %v", want.Entries, got.Entries)
+			require.Equal(t, want.Duplicates, got.Duplicates)
+		}
+		for range rapid.IntRange(0, 60).Draw(t, "steps") {
+			at, known := uint32(0), false
+			for i := range there {
+				at, known = max(at, i), true
+			}
+			if !known || rapid.IntRange(0, 2).Draw(t, "begin") == 0 {
+				at = s.alloc(id.Trace{1}, 3, 5)
+				require.NotContains(t, there, at)
+				there[at] = &Trace{progress: progress{Opened: 3, firstPush: 5, lastPush: 5}}
+			} else if at = rapid.Uint32Range(0, at).Draw(t, "slot"); there[at] == nil {
+				continue
+			}
+			if rapid.IntRange(0, 4).Draw(t, "end") == 0 {
+				tr := s.remove(at)
+				check(tr, there[at])
+				delete(there, at)
+				tr.reset()
+				s.recycle(tr)
+				continue
+			}
+			require.NoError(t, in.parse(EncodeRequest(t, ServiceSpans("a", rapid.SliceOfN(rapid.Custom(drawSpan), 1, 9).Draw(t, "spans")...),
+				ServiceSpans("b", rapid.SliceOfN(rapid.Custom(drawSpan), 0, 2).Draw(t, "more")...))))
+			b := &checkpoint.Batch{Source: in.source(&services)}
+			want := there[at]
+			want.Parts = append(want.Parts, checkpoint.Part{Batch: b, Spans: uint64(in.groups[0].spans)})
+			var fresh []int32
+			for i := in.groups[0].first; i >= 0; i = in.next[i] {
+				if want.add(model.NewEntry(&in.view.Spans[i], int32(len(want.Parts)-1))) {
+					fresh = append(fresh, i)
+				}
+			}
+			require.Equal(t, fresh, s.add(at, b, in, in.groups[0], nil))
+			for i, w := range there {
+				check(s.peek(i, new(Trace)), w)
+			}
+		}
+		for i := range there {
+			s.remove(i)
+		}
+		require.Equal(t, -1, slices.IndexFunc(s.batches.all, func(b *checkpoint.Batch) bool { return b != nil }), "leaked batch handle")
+	})
+}
+
+func TestTraceDetectsDuplicates(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Services: []string{"a", "b"}}}}}}
+		seen := make(map[[10]byte]bool)
+		for range rapid.IntRange(0, 300).Draw(t, "n") {
+			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 1).Draw(t, "service")}
+			key := [10]byte(append(e.ID[:], e.Kind, byte(e.Resource)))
+			require.Equal(t, !seen[key], tr.add(e))
+			seen[key] = true
+		}
+		require.Len(t, tr.Entries, len(seen))
+	})
+}

@@ -1,0 +1,67 @@
+package livetraces
+
+import (
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// Snapshot is a copy of a live trace. It may contain duplicate spans.
+type Snapshot struct {
+	Spans []model.Spans
+	State control.State
+}
+
+// Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
+// waiting list, so that a closing trace is not missed.
+func (s *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
+	all, at := make([]Snapshot, len(traces)), make(map[id.Trace]int, len(traces))
+	for i, t := range traces {
+		all[i].Spans, at[t] = s.copyOpen(t), i
+	}
+	s.waitingMu.Lock()
+	defer s.waitingMu.Unlock()
+	for _, w := range s.waiting {
+		if i, asked := at[w.ID]; asked {
+			all[i].Spans, all[i].State = append(all[i].Spans, w.encode(0, len(w.Entries))), max(all[i].State, w.State)
+		}
+	}
+	return all
+}
+
+// copyBatch is the number of spans copied per acquisition of the shard lock.
+const copyBatch = 4096
+
+// copyOpen copies the spans of an open trace. The result is partial if the trace closes meanwhile.
+func (s *Buffer) copyOpen(t id.Trace) (all []model.Spans) {
+	shard := s.shardOf(&t)
+	some := func(from int) (more bool) {
+		shard.mu.Lock()
+		defer shard.mu.Unlock()
+		at, open := shard.index.find(&shard.slots, &t)
+		if !open {
+			return false
+		}
+		found := shard.slots.peek(at, new(Trace))
+		until := min(from+copyBatch, len(found.Entries))
+		if from < until {
+			all = append(all, found.encode(from, until))
+		}
+		return until < len(found.Entries)
+	}
+	for from := 0; some(from); {
+		from += copyBatch
+	}
+	return all
+}
+
+// encode copies the spans in [from, until).
+func (t *Trace) encode(from, until int) model.Spans {
+	var sources []*model.Source
+	for _, p := range t.Parts {
+		sources = append(sources, &p.Batch.Source)
+	}
+	return model.Encode(new(otlp.Writer), sources, t.Entries[from:until], threshold.State{})
+}

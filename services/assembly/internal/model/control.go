@@ -1,0 +1,64 @@
+package model
+
+import (
+	"encoding/binary"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// ControlTrace adapts a TraceView to the detectors in package control.
+type ControlTrace struct {
+	*TraceView
+	TraceID id.Trace
+}
+
+// ID implements control.Trace.
+func (s *ControlTrace) ID() id.Trace { return s.TraceID }
+
+// Tree implements control.Trace.
+func (s *ControlTrace) Tree() *tree.Tree { return s.TraceView.Tree }
+
+// Name implements control.Trace.
+func (s *ControlTrace) Name(i int32) []byte { return s.Request(i).BytesOf(s.Entries[i].Name) }
+
+// State implements control.Trace.
+func (s *ControlTrace) State(i int32) []byte { return s.Request(i).BytesOf(s.Entries[i].State) }
+
+// Flags implements control.Trace.
+func (s *ControlTrace) Flags(i int32) uint32 { return uint32(s.Entries[i].Flags) }
+
+// Text implements control.Trace.
+func (s *ControlTrace) Text(i int32, keys ...string) string { return s.AttrText(i, keys...) }
+
+// Argument hashes the URL of a server span, or all attributes of any other span.
+func (s *ControlTrace) Argument(i int32) (digest uint64, known bool) {
+	kind := s.TraceView.Tree.Spans[i].Kind
+	var h xxhash.Digest
+	h.Reset()
+	for key, value := range s.Request(i).SpanAttrs(&otlp.Span{Raw: s.Entries[i].Raw}) {
+		if kind.Receives() && !isURLAttr(key) {
+			continue
+		}
+		known = true
+		_, _ = h.Write(key)
+		if text, ok := value.Bytes(); ok {
+			_, _ = h.Write(text)
+		} else if n, ok := value.Int(); ok {
+			_, _ = h.Write(binary.LittleEndian.AppendUint64(nil, uint64(n)))
+		}
+	}
+	return h.Sum64(), known
+}
+
+// isURLAttr reports whether key is a current or deprecated attribute for the request URL.
+func isURLAttr(key []byte) bool {
+	switch string(key) {
+	case "url.full", "url.path", "url.query", "http.url", "http.target":
+		return true
+	}
+	return false
+}

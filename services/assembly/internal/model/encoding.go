@@ -1,0 +1,118 @@
+package model
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+)
+
+// ErrCorruptSummary is returned for an invalid summary encoding.
+var ErrCorruptSummary = errors.New("corrupt trace summary")
+
+// SummaryVersion is the first byte of an encoded summary:
+//
+//	version, protobuf summary, groups × (service, operation, failed), more, tenants, outline
+const SummaryVersion = 2
+
+// AppendSummary encodes a summary for storage or for a peer.
+func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
+	summary, err := proto.Marshal(r.Proto)
+	if err != nil {
+		return nil, fmt.Errorf("encode summary of trace %s: %w", r.Proto.GetTraceId(), err)
+	}
+	dst = codec.AppendBytes(append(dst, SummaryVersion), summary)
+	dst = binary.AppendUvarint(dst, uint64(len(r.Groups)))
+	for _, g := range r.Groups {
+		dst = codec.AppendBytes(codec.AppendBytes(dst, []byte(g.Service)), []byte(g.Operation))
+		dst = codec.AppendBool(dst, g.Failed)
+	}
+	dst = binary.AppendUvarint(codec.AppendBool(dst, r.MoreGroups), uint64(len(r.Tenants)))
+	for _, t := range r.Tenants {
+		dst = codec.AppendBytes(dst, []byte(t))
+	}
+	return codec.AppendBytes(dst, r.Outline), nil
+}
+
+// ParseSummary is the inverse of AppendSummary. The result does not alias b.
+func ParseSummary(b []byte) (*TraceSummary, error) {
+	if len(b) == 0 || b[0] != SummaryVersion {
+		return nil, ErrCorruptSummary
+	}
+	r := codec.Reader{Buf: b[1:]}
+	row := &TraceSummary{Proto: new(assemblyv1.TraceSummary)}
+	if err := proto.Unmarshal(r.Bytes(), row.Proto); err != nil {
+		return nil, errors.Join(ErrCorruptSummary, err)
+	}
+	n := r.Uvarint()
+	if n > MaxGroups {
+		return nil, ErrCorruptSummary
+	}
+	for range n {
+		row.Groups = append(row.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
+	}
+	row.MoreGroups = r.Bool()
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		row.Tenants = append(row.Tenants, string(r.Bytes()))
+	}
+	row.Outline = slices.Clone(r.Bytes())
+	if r.Failed {
+		return nil, ErrCorruptSummary
+	}
+	return row, nil
+}
+
+// chunkVersion is the first byte of a chunk:
+//
+//	version, kind, arrival count, arrivals × (spans, time, tenant), OTLP request
+const chunkVersion = 3
+
+// ChunkKind is the relation of a chunk to the earlier chunks of its trace.
+type ChunkKind uint8
+
+const (
+	// ChunkComplete contains all spans of the trace.
+	ChunkComplete ChunkKind = iota
+	// ChunkAppend adds spans.
+	ChunkAppend
+	// ChunkReplace adds spans, some of which supersede earlier copies.
+	ChunkReplace
+)
+
+// AppendChunk encodes spans for storage or for a peer.
+func AppendChunk(dst []byte, spans *Spans, to ChunkKind) []byte {
+	dst = binary.AppendUvarint(append(dst, chunkVersion, byte(to)), uint64(len(spans.Arrivals)))
+	for _, a := range spans.Arrivals {
+		dst = codec.AppendBytes(binary.AppendVarint(binary.AppendUvarint(dst, a.Spans), a.Time), []byte(a.Tenant))
+	}
+	return append(dst, spans.Request...)
+}
+
+// ParseChunk is the inverse of AppendChunk. The returned request aliases b.
+func ParseChunk(b []byte) (spans Spans, to ChunkKind, err error) {
+	if len(b) == 0 || b[0] != chunkVersion {
+		return Spans{}, 0, errors.New("stored spans have an unknown version")
+	}
+	r := codec.Reader{Buf: b[1:]}
+	to = ChunkKind(r.Byte())
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		a := Arrival{Spans: r.Uvarint(), Time: r.Varint()}
+		a.Tenant = string(r.Bytes())
+		spans.Arrivals = append(spans.Arrivals, a)
+	}
+	if r.Failed {
+		return Spans{}, 0, errors.New("stored spans have a corrupt header")
+	}
+	spans.Request = r.Buf
+	return spans, to, nil
+}
+
+// IsCompleteChunk reports whether an encoded chunk is of kind ChunkComplete.
+func IsCompleteChunk(b []byte) bool {
+	return len(b) > 1 && b[0] == chunkVersion && ChunkKind(b[1]) == ChunkComplete
+}

@@ -1,0 +1,76 @@
+package model
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+)
+
+// maxOutlineSpans bounds an outline. Larger traces are aggregated from their stored spans.
+const maxOutlineSpans = 500
+
+// SpanOutline holds the span fields that most aggregations need.
+type SpanOutline struct {
+	// Group is an index into TraceSummary.Groups.
+	Group        uint64
+	Kind, Status uint8
+	// The start is in Unix nanoseconds and the duration in nanoseconds.
+	Start    int64
+	Duration uint64
+}
+
+// outline encodes each span as
+//
+//	group, status × 8 + kind, start relative to the trace, duration
+//
+// It returns nil if the trace has too many spans.
+func (p *TraceView) outline(row *TraceSummary) (b []byte) {
+	if row.MoreGroups || len(p.Entries) > maxOutlineSpans {
+		return nil
+	}
+	begin := row.Start().UnixNano()
+	b = make([]byte, 0, 16*len(p.Entries))
+	for i := range p.Entries {
+		e := &p.Entries[i]
+		b = binary.AppendUvarint(b, uint64(p.spanGroup[i]))
+		b = append(b, ValidEnum(e.Status, otlp.StatusError)<<3|ValidEnum(e.Kind, otlp.KindConsumer))
+		b = binary.AppendVarint(b, EventTime(e.Start, e.End, begin)-begin)
+		b = binary.AppendUvarint(b, SpanDuration(e.Start, e.End))
+	}
+	return b
+}
+
+// ReadOutline decodes one span of the outline of a trace that starts at begin.
+func ReadOutline(r *codec.Reader, begin int64) (o SpanOutline) {
+	o.Group = r.Uvarint()
+	marks := r.Byte()
+	o.Status, o.Kind = marks>>3, marks&7
+	o.Start, o.Duration = begin+r.Varint(), r.Uvarint()
+	return o
+}
+
+// ValidEnum returns the OTLP enum value n, or 0 if it exceeds last.
+func ValidEnum(n, last uint8) uint8 {
+	if n > last {
+		return 0
+	}
+	return n
+}
+
+// EventTime returns the first nonzero of a span's start, its end and the trace's start.
+func EventTime(start, end uint64, begin int64) int64 {
+	if at := cmp.Or(start, end); at != 0 {
+		return int64(at)
+	}
+	return begin
+}
+
+// SpanDuration returns end - start, or 0 if the timestamps are missing or reversed.
+func SpanDuration(start, end uint64) uint64 {
+	if start == 0 || end < start {
+		return 0
+	}
+	return end - start
+}

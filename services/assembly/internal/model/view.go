@@ -1,0 +1,281 @@
+package model
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/trace/critical"
+	"github.com/triflow/triflow/pkg/trace/flame"
+	"github.com/triflow/triflow/pkg/trace/order"
+	"github.com/triflow/triflow/pkg/trace/tree"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+)
+
+// TraceView indexes the spans of one trace. Reset reuses its buffers, so callers must not retain
+// them. It is not safe for concurrent use.
+type TraceView struct {
+	Sources []*Source
+	Entries []Entry
+	// Services is sorted and indexed by tree.Span.Service.
+	Services []string
+	spans    []tree.Span
+	Tree     *tree.Tree
+	Workload tree.Workload
+
+	builder tree.Builder
+
+	// spanGroup holds each span's index into TraceSummary.Groups.
+	spanGroup []int32
+	// Reused by groups.
+	seenGroups   []numberedGroup
+	groupNumbers map[operationKey]int32
+	sortedIndex  []int32
+}
+
+// operationKey is a service index and a span name.
+type operationKey struct {
+	service int32
+	name    string
+}
+
+type numberedGroup struct {
+	Group
+	number int32
+}
+
+// Reset indexes the given spans, replacing the previous contents.
+func (p *TraceView) Reset(sources []*Source, entries []Entry) {
+	p.Sources, p.Entries = sources, entries
+	p.Services, p.spans = p.Services[:0], p.spans[:0]
+	for i := range entries {
+		if i > 0 && entries[i].sameResource(&entries[i-1]) {
+			continue
+		}
+		name := p.Service(int32(i))
+		if at, found := slices.BinarySearch(p.Services, name); !found {
+			p.Services = slices.Insert(p.Services, at, name)
+		}
+	}
+	number := 0
+	for i := range entries {
+		e := &entries[i]
+		if i == 0 || !e.sameResource(&entries[i-1]) {
+			number, _ = slices.BinarySearch(p.Services, p.Service(int32(i)))
+		}
+		p.spans = append(p.spans, tree.Span{
+			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
+		})
+	}
+	p.Tree = p.builder.Build(p.spans)
+}
+
+// Request returns the OTLP request that contains span i.
+func (p *TraceView) Request(i int32) *otlp.Traces { return &p.Sources[p.Entries[i].Part].View }
+
+// Service returns the service name of span i.
+func (p *TraceView) Service(i int32) string {
+	e := &p.Entries[i]
+	return p.Sources[e.Part].Services[e.Resource]
+}
+
+// Operation returns the name of span i.
+func (p *TraceView) Operation(i int32) string { return p.Request(i).Text(p.Entries[i].Name) }
+
+func (p *TraceView) attr(i int32, key string) (otlp.Value, bool) {
+	e := &p.Entries[i]
+	if !e.Keys.May(key) { // fast path
+		return otlp.Value{}, false
+	}
+	return p.Request(i).SpanAttr(&otlp.Span{Raw: e.Raw, Keys: e.Keys}, key)
+}
+
+// AttrText returns the first non-empty value of span i among keys, or "".
+func (p *TraceView) AttrText(i int32, keys ...string) string {
+	var room [64]byte // avoids a second allocation for short values
+	return string(p.AppendAttr(room[:0], i, keys...))
+}
+
+// AppendAttr appends the result of AttrText to dst.
+func (p *TraceView) AppendAttr(dst []byte, i int32, keys ...string) []byte {
+	for _, key := range keys {
+		if v, ok := p.attr(i, key); ok {
+			if with := v.AppendText(dst); len(with) > len(dst) {
+				return with
+			}
+		}
+	}
+	return dst
+}
+
+// First returns the first root, or the first span if there is no root.
+func (p *TraceView) First() (i int32, root bool) {
+	if len(p.Tree.Roots) > 0 {
+		return p.Tree.Roots[0], true
+	}
+	return p.Tree.Order[0], false
+}
+
+// CriticalPathTime returns the length of the critical path, excluding gaps such as queueing.
+func (p *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
+	var ns uint64
+	for _, s := range critical.Find(p.Tree, p.Links(trace)).Segments {
+		if s.Span != tree.None {
+			ns += s.End - s.Start
+		}
+	}
+	return Duration(ns)
+}
+
+// deepestFailure returns the first of the deepest error spans, or tree.None.
+func (p *TraceView) deepestFailure() int32 {
+	if !slices.ContainsFunc(p.Entries, func(e Entry) bool { return e.Failed() }) {
+		return tree.None
+	}
+	depth := make([]int32, len(p.Entries))
+	for stack := slices.Clone(p.Tree.Tops); len(stack) > 0; {
+		i := stack[len(stack)-1]
+		stack = append(stack[:len(stack)-1], p.Tree.Children(i)...)
+		if up := p.Tree.Parent[i]; up != tree.None {
+			depth[i] = depth[up] + 1
+		}
+	}
+	best := tree.None
+	for _, i := range p.Tree.Order {
+		if p.Entries[i].Failed() && (best == tree.None || depth[i] > depth[best]) {
+			best = i
+		}
+	}
+	return best
+}
+
+// SamplingState returns the tracestate values for spans kept by d.
+func SamplingState(d *samplingv1.Decision) threshold.State {
+	t, err := threshold.Parse(d.GetThreshold())
+	return threshold.State{Threshold: t, Sampled: err == nil}
+}
+
+// ParseView scans encoded spans into a new view, preserving their order.
+func ParseView(fragments []Spans) (*TraceView, error) {
+	var sources []*Source
+	count := 0
+	for _, f := range fragments {
+		count += f.Count()
+	}
+	entries := make([]Entry, 0, count)
+	for _, f := range fragments {
+		s := Source{View: otlp.Traces{Spans: make([]otlp.Span, 0, f.Count())}}
+		if err := s.View.Scan(f.Request, otlp.LevelFraming); err != nil {
+			return nil, err
+		}
+		for r := range s.View.Resources {
+			s.Services = append(s.Services, s.View.Service(int32(r)))
+		}
+		spans := s.View.Spans
+		s.View.Spans = nil
+		for _, a := range slices.Concat(f.Arrivals, []Arrival{{Spans: uint64(len(spans))}}) {
+			n := min(a.Spans, uint64(len(spans)))
+			if n == 0 {
+				continue
+			}
+			for i := range spans[:n] {
+				entries = append(entries, NewEntry(&spans[i], int32(len(sources))))
+			}
+			together := s
+			together.Received, together.Tenant = a.Time, a.Tenant
+			sources, spans = append(sources, &together), spans[n:]
+		}
+	}
+	p := new(TraceView)
+	p.Reset(sources, entries)
+	return p, nil
+}
+
+// spanOverhead is the approximate framing per span in a request, in bytes.
+const spanOverhead = 32
+
+// Encode writes entries as one request, grouped by source, resource and scope, and adds the
+// sampling state, if any, to each tracestate. The result aliases the buffer of w.
+func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshold.State) Spans {
+	order := make([]int32, len(entries))
+	for i := range order {
+		order[i] = int32(i)
+	}
+	slices.SortStableFunc(order, func(x, y int32) int {
+		a, b := &entries[x], &entries[y]
+		return cmp.Or(cmp.Compare(a.Part, b.Part), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Scope, b.Scope))
+	})
+	bytes := 0
+	for i := range entries {
+		bytes += int(entries[i].Raw.Len) + spanOverhead
+	}
+	w.Grow(bytes)
+	var arrivals []Arrival
+	var state []byte
+	for _, i := range order {
+		e := &entries[i]
+		from := sources[e.Part]
+		if n := len(arrivals); n == 0 || arrivals[n-1].Time != from.Received || arrivals[n-1].Tenant != from.Tenant {
+			arrivals = append(arrivals, Arrival{Time: from.Received, Tenant: from.Tenant})
+		}
+		arrivals[len(arrivals)-1].Spans++
+		v, span := &sources[e.Part].View, otlp.Span{Raw: e.Raw, Scope: e.Scope, State: e.State}
+		if !sampled.Sampled {
+			w.AddSpan(v, &span)
+			continue
+		}
+		state = threshold.AppendState(state[:0], v.BytesOf(e.State), sampled)
+		w.AddSpanWithState(v, &span, state)
+	}
+	return Spans{Request: w.Bytes(), Arrivals: arrivals}
+}
+
+// Title returns the service and name of span i, for messages.
+func (p *TraceView) Title(i int32) string { return p.Service(i) + " " + p.Operation(i) }
+
+// Frame returns the service and operation of span i.
+func (p *TraceView) Frame(i int32) flame.Frame {
+	return flame.Frame{Service: p.Service(i), Operation: p.Operation(i)}
+}
+
+// Span returns the request that contains span i and a reference for reading its attributes.
+func (p *TraceView) Span(i int32) (*otlp.Traces, *otlp.Span) {
+	e := &p.Entries[i]
+	return p.Request(i), &otlp.Span{Raw: e.Raw, Keys: e.Keys, Resource: e.Resource}
+}
+
+// Links returns the span links and message edges among the spans, which belong to the given traces.
+func (p *TraceView) Links(traces ...id.Trace) []order.Link {
+	links := order.Links(p.Tree, func(i int32) iter.Seq[id.Span] {
+		return func(yield func(id.Span) bool) {
+			for _, t := range traces {
+				p.linked(t, i)(yield)
+			}
+		}
+	})
+	return append(links, order.Messages(p.Tree, p.message)...)
+}
+
+// linked yields the targets of span i's links into trace.
+func (p *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
+	return func(yield func(id.Span) bool) {
+		if p.Entries[i].Links == 0 {
+			return
+		}
+		view := p.Request(i)
+		for l := range view.Links(&otlp.Span{Raw: p.Entries[i].Raw}) {
+			if t, span := view.Linked(l); t == trace && !yield(span) {
+				return
+			}
+		}
+	}
+}
+
+// message identifies the message that span i sent or received, or returns "".
+func (p *TraceView) message(i int32) string {
+	return order.MessageOf(func(keys ...string) string { return p.AttrText(i, keys...) })
+}

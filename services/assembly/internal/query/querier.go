@@ -1,0 +1,27 @@
+package query
+
+import (
+	"github.com/triflow/triflow/pkg/trace/skew"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+)
+
+// Querier merges the data of all replicas. Unreachable peers do not fail a read but are recorded in
+// the fanout.Missing of its context. It is safe for concurrent use.
+type Querier struct {
+	local *Local
+	peers *fanout.Peers
+}
+
+// New returns a Querier. peers is nil for a single replica.
+func New(local *Local, peers *fanout.Peers) *Querier { return &Querier{local: local, peers: peers} }
+
+// ClockOffsets returns the locally estimated offset of each host from reference, and the reference
+// that was used. An empty or unknown reference selects a default.
+func (s *Querier) ClockOffsets(reference string) (string, []skew.Clock) {
+	return s.local.Clocks.Clocks(reference, s.local.Now())
+}
+
+// readScope selects the traces that a read considers.
+type readScope bool
+
+const liveAndStored, storedOnly readScope = false, true

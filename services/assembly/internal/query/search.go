@@ -1,0 +1,273 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Search returns one page of stored and live traces, ordered by start time (newest first) and trace
+// ID, and reports whether some live traces were not scanned. Live traces are searched first so that
+// a concurrent flush cannot hide a trace. A trace whose start moves back between two pages, as when
+// an earlier span arrives, may be listed again.
+func (s *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.Page, bool, error) {
+	live, more, err := s.searchLive(ctx, q)
+	if err != nil {
+		return tracestore.Page{}, false, err
+	}
+	stored, err := s.SearchStored(ctx, q)
+	if err != nil {
+		return tracestore.Page{}, false, err
+	}
+	live = slices.DeleteFunc(live, func(l *model.TraceSummary) bool {
+		return slices.ContainsFunc(stored.Traces, func(r *model.TraceSummary) bool { return r.Proto.GetTraceId() == l.Proto.GetTraceId() })
+	})
+	merged := mergePages([]tracestore.Page{stored, {Traces: live}}, q.Limit)
+	slices.SortStableFunc(merged.Traces, func(a, b *model.TraceSummary) int { return b.Start().Compare(a.Start()) })
+	return merged, more, nil
+}
+
+// SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
+// trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
+func (s *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracestore.Page, error) {
+	page, several, err := s.scan(ctx, q)
+	if err != nil || !several {
+		return page, err
+	}
+	traces := make([]id.Trace, len(page.Traces))
+	for i, row := range page.Traces {
+		traces[i] = row.ID()
+	}
+	starts, err := s.StartTimes(ctx, traces)
+	if err != nil {
+		return page, err
+	}
+	rows := page.Traces
+	page.Traces = nil
+	for i, row := range rows {
+		if len(starts[i]) > 1 {
+			if row, err = s.mergedSummary(ctx, &q, row, starts[i]); err != nil {
+				return page, err
+			}
+		}
+		if row != nil {
+			page.Traces = append(page.Traces, row)
+		}
+	}
+	slices.SortStableFunc(page.Traces, func(a, b *model.TraceSummary) int { return b.Start().Compare(a.Start()) })
+	return page, nil
+}
+
+// scan returns the next page from all stores and reports whether any peer responded. A split trace
+// appears once per distinct start time.
+func (s *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore.Page, several bool, err error) {
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() (err error) {
+		page, err = s.local.Store.Search(q)
+		return err
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerPage, error) {
+		resp, err := c.SearchRows(ctx, &assemblyv1.SearchRowsRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
+		if err != nil {
+			return nil, err
+		}
+		r := &peerPage{node: resp.GetNode(), Page: tracestore.Page{Cursor: string(resp.GetCursor())}}
+		for _, b := range resp.GetRows() {
+			row, err := model.ParseSummary(b)
+			if err != nil {
+				return nil, err
+			}
+			r.Traces = append(r.Traces, row)
+		}
+		return r, nil
+	})
+	if err != nil || len(others) == 0 {
+		return page, false, err
+	}
+	pages := []tracestore.Page{page}
+	for _, o := range others {
+		pages = append(pages, o.Page)
+	}
+	return mergePages(pages, q.Limit), true, nil
+}
+
+// peerPage is the search result of one peer.
+type peerPage struct {
+	node string
+	tracestore.Page
+}
+
+// GetNode implements fanout.Response.
+func (r *peerPage) GetNode() string { return r.node }
+
+// mergePages merges pages for the same query and cursor. The result ends at the first of their
+// cursors, because not every source has been searched beyond it.
+func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
+	type marked struct {
+		at string
+		*model.TraceSummary
+	}
+	var all []marked
+	end := ""
+	for _, p := range pages {
+		for _, row := range p.Traces {
+			all = append(all, marked{tracestore.FormatCursor(row.Position()), row})
+		}
+		if p.Cursor != "" && (end == "" || p.Cursor < end) {
+			end = p.Cursor
+		}
+	}
+	slices.SortFunc(all, func(a, b marked) int { return cmp.Compare(a.at, b.at) })
+	all = slices.CompactFunc(all, func(a, b marked) bool { return a.at == b.at })
+	all = slices.DeleteFunc(all, func(p marked) bool { return end != "" && p.at > end })
+	if len(all) > limit {
+		all = all[:limit]
+		end = all[limit-1].at
+	}
+	page := tracestore.Page{Cursor: end}
+	for _, p := range all {
+		page.Traces = append(page.Traces, p.TraceSummary)
+	}
+	return page
+}
+
+// searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
+// truncated. A split trace is positioned at its latest matching part, so that no page skips it.
+func (s *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*model.TraceSummary, more bool, err error) {
+	var found []blockstore.Position
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+		found, more = s.local.Live.Search(&q)
+		return nil
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchOpenResponse, error) {
+		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: searchRequest(&q)})
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	for _, o := range others {
+		for _, p := range o.GetPlaces() {
+			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
+				found = append(found, blockstore.Position{Start: p.GetStart(), ID: id.Trace(t)})
+			}
+		}
+		more = more || o.GetMore()
+	}
+	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
+	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return tracestore.FormatCursor(at) <= q.Cursor })
+	if len(others) > 0 {
+		open, err = s.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
+	} else {
+		open, err = s.local.liveSummaries(found, q.Limit+1)
+	}
+	return open, more, err
+}
+
+// mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
+// too.
+func (s *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []blockstore.Position, limit int) (rows []*model.TraceSummary, err error) {
+	for some := range slices.Chunk(found, liveCopyBatch) {
+		if len(rows) >= limit {
+			break
+		}
+		traces := make([]id.Trace, len(some))
+		for i, at := range some {
+			traces[i] = at.ID
+		}
+		wholes, err := s.gather(ctx, traces, liveAndStored)
+		if err != nil {
+			return nil, err
+		}
+		for i, whole := range wholes {
+			if whole.err != nil || whole.Stored() {
+				continue // flushed concurrently, or unreadable
+			}
+			if whole.matches(q) {
+				whole.Summary.FoundAt = some[i]
+				rows = append(rows, whole.Summary)
+			}
+		}
+	}
+	return rows[:min(len(rows), limit)], nil
+}
+
+// StartTimes returns the start, in Unix nanoseconds, of every stored part of each trace.
+func (s *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
+	starts = make([][]int64, len(traces))
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+		return s.local.StartTimes(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
+		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
+	})
+	for _, o := range others {
+		for _, p := range o.GetPlaces() {
+			if i := p.GetIndex(); int(i) < len(starts) {
+				starts[i] = append(starts[i], p.GetStart())
+			}
+		}
+	}
+	return starts, err
+}
+
+// mergedSummary returns the summary of a split trace of which part matched. It returns nil if the
+// merged trace does not match or is listed at an earlier part.
+func (s *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part *model.TraceSummary, starts []int64) (*model.TraceSummary, error) {
+	all, err := s.gather(ctx, []id.Trace{part.ID()}, storedOnly)
+	if err != nil {
+		return nil, err
+	}
+	if errors.Is(all[0].err, tracestore.ErrNotFound) {
+		return nil, nil // deleted concurrently
+	}
+	if all[0].err != nil {
+		return part, nil // corrupt spans
+	}
+	if !all[0].matches(q) {
+		return nil, nil
+	}
+	for _, start := range starts {
+		at := time.Unix(0, start)
+		if !at.Before(part.Start()) || !q.From.IsZero() && at.Before(q.From) {
+			continue
+		}
+		there := *q
+		there.From, there.Until, there.Cursor, there.Limit = at, at.Add(1), "", selectPageSize
+		page, _, err := s.scan(ctx, there)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(page.Traces, func(r *model.TraceSummary) bool { return r.Proto.GetTraceId() == part.Proto.GetTraceId() }) {
+			return nil, nil
+		}
+	}
+	all[0].Summary.FoundAt = part.Position()
+	return all[0].Summary, nil
+}
+
+// matches evaluates q against a merged trace.
+func (r *Trace) matches(q *tracestore.Query) bool {
+	m := q.Matcher()
+	for i := range int32(len(r.View.Entries)) {
+		m.AddEntry(r.View.Request(i), &r.View.Entries[i], r.View.Service(i))
+	}
+	return m.Matches() && q.MatchesTimes(r.Summary.Start().UnixNano(), r.Summary.Proto.GetDuration().AsDuration())
+}
+
+// newestFirst sorts positions in search order and keeps the first of each trace.
+func newestFirst(found []blockstore.Position) []blockstore.Position {
+	slices.SortFunc(found, func(a, b blockstore.Position) int {
+		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
+	})
+	seen := make(map[id.Trace]bool, len(found))
+	return slices.DeleteFunc(found, func(at blockstore.Position) bool {
+		was := seen[at.ID]
+		seen[at.ID] = true
+		return was
+	})
+}

@@ -1,0 +1,135 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+const (
+	// maxReadSpans bounds the spans read for one analysis.
+	maxReadSpans = 2_000_000
+	// selectPageSize is the page size of internal searches.
+	selectPageSize = 200
+)
+
+// Selected is a stored trace selected for analysis.
+type Selected struct {
+	ID id.Trace
+	// Weight is the adjusted count.
+	Weight   float64
+	Start    time.Time
+	Duration time.Duration
+	spans    int
+}
+
+// Selection is a list of traces, newest first.
+type Selection struct {
+	Traces []Selected
+	// More is set if further traces match.
+	More bool
+}
+
+// Select returns up to limit of the newest stored traces that match q and are not excluded.
+func (s *Querier) Select(ctx context.Context, q tracestore.Query, most int, out map[id.Trace]bool) (c Selection, err error) {
+	for q.Limit = selectPageSize; ; {
+		if ctx.Err() != nil {
+			return c, ctx.Err()
+		}
+		found, err := s.SearchStored(ctx, q)
+		if err != nil {
+			return c, err
+		}
+		for _, row := range found.Traces {
+			t := row.ID()
+			if out[t] {
+				continue
+			}
+			if len(c.Traces) == most {
+				c.More = true
+				return c, nil
+			}
+			c.Traces = append(c.Traces, Selected{
+				ID: t, Weight: max(row.Proto.GetAdjustedCount(), 1), Start: row.Proto.GetStartTime().AsTime(),
+				Duration: row.Proto.GetDuration().AsDuration(), spans: int(row.Proto.GetSpanCount()),
+			})
+		}
+		if q.Cursor = found.Cursor; q.Cursor == "" {
+			return c, nil
+		}
+	}
+}
+
+// Visit reads the traces in order and corrects each for clock skew. It stops at the span limit and
+// reports whether it read all of them.
+func (s *Querier) Visit(ctx context.Context, traces []Selected, see func(i int, p *model.TraceView)) (all bool, err error) {
+	spans, next := 0, s.prefetch(ctx, traces)
+	for i, t := range traces {
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+		if spans += t.spans; spans > maxReadSpans && i > 0 {
+			return false, nil
+		}
+		r, err := next()
+		if errors.Is(err, tracestore.ErrNotFound) {
+			continue // deleted concurrently
+		}
+		if err != nil {
+			return false, err
+		}
+		r.View.Align(r.Summary.Clocks())
+		see(i, r.View)
+	}
+	return true, nil
+}
+
+const (
+	// baselineStrata is the number of time intervals from which a baseline is drawn.
+	baselineStrata = 20
+	// baselineMargin is the minimum extension of the time range on both sides of a selection.
+	baselineMargin = time.Minute
+)
+
+// SelectBaseline returns unselected traces that match q. It draws equally from intervals that hold
+// equal shares of the selection, so that the time of day does not confound a comparison.
+func (s *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selected Selection, most int) (c Selection, err error) {
+	traces := selected.Traces
+	n := min(baselineStrata, len(traces), most)
+	if n == 0 {
+		return c, nil
+	}
+	first, last := traces[len(traces)-1].Start, traces[0].Start
+	around := max(last.Sub(first)/baselineStrata, baselineMargin)
+	part := q
+	part.Until = last.Add(around)
+	for i := range n {
+		part.From = traces[(i+1)*len(traces)/n-1].Start
+		if i == n-1 && !selected.More {
+			part.From = first.Add(-around)
+		}
+		if !part.From.Before(part.Until) {
+			continue
+		}
+		some, err := s.Select(ctx, part, (i+1)*most/n-i*most/n, selected.IDs())
+		if err != nil {
+			return c, err
+		}
+		c.Traces, c.More = append(c.Traces, some.Traces...), c.More || some.More
+		part.Until = part.From
+	}
+	return c, nil
+}
+
+// IDs returns the set of trace IDs.
+func (c Selection) IDs() map[id.Trace]bool {
+	ids := make(map[id.Trace]bool, len(c.Traces))
+	for _, t := range c.Traces {
+		ids[t.ID] = true
+	}
+	return ids
+}

@@ -1,0 +1,158 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/triflow/triflow/pkg/storage/groupby"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/red"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
+func (s *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (table *groupby.Table, err error) {
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() (err error) {
+		table, err = s.local.Store.Aggregate(ctx, q, by)
+		return err
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTable, error) {
+		resp, err := c.TallyTraces(ctx, &assemblyv1.TallyTracesRequest{Traces: aggregateRequest(&by, &q)})
+		if err != nil {
+			return nil, err
+		}
+		return parseTable(resp)
+	})
+	for _, o := range others {
+		table.Merge(o.Table)
+	}
+	return table, err
+}
+
+// Stats returns the RED statistics of all replicas over a window, including the operations of
+// service if it is not empty.
+func (s *Querier) Stats(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+		all = s.local.SpanMetrics.Stats(window, service)
+		return nil
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
+		resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{Window: durationpb.New(window.Length()), Service: service})
+		if err != nil {
+			return nil, err
+		}
+		return parseStats(resp)
+	})
+	for _, o := range others {
+		all.Merge(o.Reading)
+	}
+	return all, err
+}
+
+// Counts sums the ledgers and data quality counts of all replicas.
+func (s *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
+	ledger, quality := new(assemblyv1.GetLedgerResponse), new(assemblyv1.ListQualityResponse)
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+		ledger, quality = s.local.Ledger(), s.local.Quality()
+		return nil
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadCountsResponse, error) {
+		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
+	})
+	for _, o := range others {
+		addLedger(ledger, o.GetLedger())
+		quality.Services = append(quality.Services, o.GetQuality().GetServices()...)
+	}
+	if len(others) > 0 {
+		quality.Services = sumQuality(quality.GetServices())
+	}
+	return ledger, quality, err
+}
+
+func addLedger(to, l *assemblyv1.GetLedgerResponse) {
+	to.Received += l.GetReceived()
+	to.Kept += l.GetKept()
+	to.Duplicates += l.GetDuplicates()
+	to.Pending += l.GetPending()
+	to.TracesKept += l.GetTracesKept()
+	to.TracesDropped += l.GetTracesDropped()
+	to.TracesOpen += l.GetTracesOpen()
+	to.ConflictingCopies += l.GetConflictingCopies()
+	to.Forwarded += l.GetForwarded()
+	dropped := make(map[string]uint64)
+	for _, d := range slices.Concat(to.GetDropped(), l.GetDropped()) {
+		dropped[d.GetReason()] += d.GetSpans()
+	}
+	to.Dropped = DroppedCounts(dropped)
+}
+
+// DroppedCounts converts drop counts to their protobuf form, sorted by reason.
+func DroppedCounts(dropped map[string]uint64) (all []*assemblyv1.DroppedCount) {
+	for _, reason := range slices.Sorted(maps.Keys(dropped)) {
+		all = append(all, &assemblyv1.DroppedCount{Reason: reason, Spans: dropped[reason]})
+	}
+	return all
+}
+
+// sumQuality merges the counts of each service and sorts them by name.
+func sumQuality(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality) {
+	slices.SortStableFunc(all, func(a, b *assemblyv1.TraceQuality) int { return strings.Compare(a.GetService(), b.GetService()) })
+	for _, q := range all {
+		if n := len(sums); n == 0 || sums[n-1].GetService() != q.GetService() {
+			sums = append(sums, q)
+			continue
+		}
+		sum := sums[len(sums)-1]
+		sum.Traces += q.GetTraces()
+		sum.Incomplete += q.GetIncomplete()
+		sum.Inconsistent += q.GetInconsistent()
+	}
+	return sums[:min(len(sums), model.MaxQualityServices)]
+}
+
+// Faults returns one page of the control-flow faults of all replicas.
+func (s *Querier) Faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
+	if s.peers == nil {
+		return s.local.FaultRegistry.List(q)
+	}
+	var boards [][]*assemblyv1.ControlFault
+	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+		here, err := s.local.Faults()
+		boards = append(boards, here)
+		return err
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadFaultsResponse, error) {
+		return c.ReadFaults(ctx, new(assemblyv1.ReadFaultsRequest))
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	for _, o := range others {
+		boards = append(boards, o.GetFaults())
+	}
+	return control.Join(boards...).List(q)
+}
+
+// DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
+// peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
+func (s *Querier) DeleteTenant(ctx context.Context, tenant string) (traces uint64, err error) {
+	ctx, lacks := fanout.WithMissing(ctx)
+	others, err := fanout.Call(ctx, s.peers, fanout.DeleteTimeout, func() error {
+		n, err := s.local.Store.Delete(ctx, s.local.Now(), tenant)
+		traces = uint64(n)
+		return err
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteSpansResponse, error) {
+		return c.DeleteSpans(ctx, &assemblyv1.DeleteSpansRequest{Tenant: tenant})
+	})
+	for _, o := range others {
+		traces += o.GetTraces()
+	}
+	if err == nil && lacks.Any() {
+		err = fmt.Errorf("%w: %s; deleted %d traces on the other replicas, retry to delete the rest", fanout.ErrUnreachable, lacks, traces)
+	}
+	return traces, err
+}

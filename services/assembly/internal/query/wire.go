@@ -1,0 +1,212 @@
+package query
+
+import (
+	"errors"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/storage/groupby"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/red"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// searchRequest converts a query, without its cursor, to its protobuf form.
+func searchRequest(q *tracestore.Query) *assemblyv1.SearchTracesRequest {
+	req := &assemblyv1.SearchTracesRequest{Service: q.Service, Operation: q.Operation, Status: q.Status, PageSize: int32(q.Limit)}
+	if q.MinDuration > 0 {
+		req.MinDuration = durationpb.New(q.MinDuration)
+	}
+	if q.MaxDuration > 0 {
+		req.MaxDuration = durationpb.New(q.MaxDuration)
+	}
+	if !q.From.IsZero() {
+		req.StartTime = timestamppb.New(q.From)
+	}
+	if !q.Until.IsZero() {
+		req.EndTime = timestamppb.New(q.Until)
+	}
+	for _, a := range q.Attributes {
+		req.Attribute = append(req.Attribute, a.Key+"="+a.Value)
+	}
+	return req
+}
+
+// aggregateRequest converts an aggregation to its protobuf form.
+func aggregateRequest(g *tracestore.Grouping, q *tracestore.Query) *assemblyv1.AggregateTracesRequest {
+	req := &assemblyv1.AggregateTracesRequest{Traces: searchRequest(q), Step: durationpb.New(g.Step)}
+	if g.Traces {
+		req.Unit = assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES
+	}
+	for _, k := range g.Keys {
+		req.GroupBy = append(req.GroupBy, k.String())
+	}
+	return req
+}
+
+// EncodePart converts the result of a local read for a peer response.
+func EncodePart(r *Trace, err error) (*assemblyv1.TracePart, error) {
+	part := new(assemblyv1.TracePart)
+	switch {
+	case errors.Is(err, tracestore.ErrNotFound):
+		return part, nil
+	case errors.Is(err, tracestore.ErrClosed):
+		return nil, err
+	case err != nil:
+		part.Fault = err.Error()
+		return part, nil
+	}
+	part.Damaged, part.State = r.Summary.Corrupt, assemblyv1.ControlState(r.State+1)
+	for i := range r.Spans {
+		part.Spans = append(part.Spans, model.AppendChunk(nil, &r.Spans[i], model.ChunkComplete))
+	}
+	part.Row, err = model.AppendSummary(nil, r.Summary)
+	return part, err
+}
+
+// parsePart is the inverse of EncodePart.
+func parsePart(part *assemblyv1.TracePart) (*Trace, error) {
+	if part.GetFault() != "" {
+		return nil, errors.New(part.GetFault())
+	}
+	if len(part.GetRow()) == 0 {
+		return nil, tracestore.ErrNotFound
+	}
+	row, err := model.ParseSummary(part.GetRow())
+	if err != nil {
+		return nil, err
+	}
+	r := &Trace{Summary: row, State: control.State(max(part.GetState(), 1) - 1)}
+	for _, b := range part.GetSpans() {
+		spans, _, err := model.ParseChunk(b)
+		if err != nil {
+			return nil, err
+		}
+		r.Spans = append(r.Spans, spans)
+	}
+	if part.GetDamaged() {
+		row.MarkCorrupt()
+	}
+	return r, nil
+}
+
+// peerTable is the aggregation result of one peer.
+type peerTable struct {
+	node string
+	*groupby.Table
+}
+
+// GetNode implements fanout.Response.
+func (t *peerTable) GetNode() string { return t.node }
+
+func parseTable(resp *assemblyv1.TallyTracesResponse) (*peerTable, error) {
+	t := &peerTable{resp.GetNode(), groupby.New(tracestore.MaxAggregateGroups)}
+	for _, m := range resp.GetGroups() {
+		g, err := parseGroup(m)
+		if err != nil {
+			return nil, err
+		}
+		t.Join(groupby.Row{Key: string(m.GetKey()), Group: g})
+	}
+	other, err := parseGroup(resp.GetOther())
+	if err != nil {
+		return nil, err
+	}
+	t.JoinOther(other)
+	return t, nil
+}
+
+func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
+	g := &groupby.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
+	at := 0
+	for i, more := range m.GetBuckets() {
+		if at += int(more); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
+			return nil, errors.New("invalid histogram bucket in aggregate group")
+		}
+	}
+	return g, nil
+}
+
+// EncodeGroup converts an aggregate group for a peer response.
+func EncodeGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
+	m := &assemblyv1.TallyGroup{Key: []byte(key), Kept: g.Kept, Count: g.Count, Failed: g.Failed, Max: g.Max}
+	before := 0
+	for at, weight := range g.Durations() {
+		m.Buckets, m.Weights, before = append(m.Buckets, uint32(at-before)), append(m.Weights, weight), at
+	}
+	return m
+}
+
+// peerStats holds the RED statistics of one peer.
+type peerStats struct {
+	node    string
+	partial bool // the peer started during the step
+	red.Reading
+}
+
+// GetNode implements fanout.Response.
+func (r *peerStats) GetNode() string { return r.node }
+
+func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
+	r, sound := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
+	of := func(m *assemblyv1.NamedFigures) red.Figures {
+		all, ok := red.SketchOf(m.GetFirstBucket(), m.GetBuckets())
+		own, too := red.SketchOf(m.GetFirstOwnBucket(), m.GetOwnBuckets())
+		sound = sound && ok && too
+		return red.Figures{
+			Requests: m.GetRequests(), Errors: m.GetErrors(), Asynchronous: m.GetAsynchronous(), Duration: all,
+			Done: m.GetDone(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
+			Load: red.Load{Mean: m.GetMeanConcurrency(), Peak: m.GetPeakConcurrency(), Utilisation: m.GetUtilisation()},
+		}
+	}
+	for _, m := range resp.GetServices() {
+		r.Nodes = append(r.Nodes, red.NodeFigures{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Figures: of(m)})
+	}
+	for _, m := range resp.GetOperations() {
+		r.Operations = append(r.Operations, red.OperationFigures{Name: m.GetName(), WaitsByDesign: m.GetWaitsByDesign(), Figures: of(m)})
+	}
+	for _, m := range resp.GetEdges() {
+		r.Edges = append(r.Edges, red.EdgeFigures{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Figures: of(m)})
+	}
+	if !sound {
+		return nil, errors.New("invalid histogram bucket in RED statistics")
+	}
+	return r, nil
+}
+
+// EncodeStats converts RED statistics for a peer response.
+func EncodeStats(name string, f *red.Figures) *assemblyv1.NamedFigures {
+	m := &assemblyv1.NamedFigures{
+		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, Done: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
+		MeanConcurrency: f.Load.Mean, PeakConcurrency: f.Load.Peak, Utilisation: f.Load.Utilisation,
+	}
+	m.FirstBucket, m.Buckets = f.Duration.Buckets()
+	m.FirstOwnBucket, m.OwnBuckets = f.Self.Buckets()
+	return m
+}
+
+// NodeKind converts a node kind to its protobuf form.
+func NodeKind(k red.Kind) assemblyv1.NodeKind {
+	switch k {
+	case red.Service:
+		return assemblyv1.NodeKind_NODE_KIND_SERVICE
+	case red.Database:
+		return assemblyv1.NodeKind_NODE_KIND_DATABASE
+	case red.Queue:
+		return assemblyv1.NodeKind_NODE_KIND_QUEUE
+	}
+	return assemblyv1.NodeKind_NODE_KIND_EXTERNAL
+}
+
+// parseNodeKind is the inverse of NodeKind.
+func parseNodeKind(k assemblyv1.NodeKind) red.Kind {
+	for _, of := range []red.Kind{red.Service, red.Database, red.Queue} {
+		if NodeKind(of) == k {
+			return of
+		}
+	}
+	return red.External
+}

@@ -1,0 +1,134 @@
+package embedded
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Pebble key layout. Numbers are big-endian, and ^start sorts the newest trace first.
+//
+//	"r" ^start trace             → chunk locations, summary
+//	"x" hour number              → sorted digests of the traces dropped by one commit
+//	"y" hour bucket              → unsorted digests from many commits
+//	"p" trace                    → provisional proposal
+//	"a" sender                   → position, spans
+//	"m" sender 0 position trace  → spans
+//	"c" slot                     → last report number, ControlFault
+//	"b" index                    → unflushed chunk
+//	"l"                          → totals, end of the block store
+//
+// The block store maps a trace ID to its newest chunk, whose start completes the summary key.
+const (
+	prefixSummary     = 'r'
+	prefixDropRound   = 'x'
+	prefixDropBucket  = 'y'
+	prefixProvisional = 'p'
+	prefixOffset      = 'a'
+	prefixMarker      = 'm'
+	prefixFault       = 'c'
+	prefixUnflushed   = 'b'
+	prefixTotals      = 'l'
+)
+
+func summaryKey(start int64, t id.Trace) []byte {
+	key := make([]byte, 1+8+len(t))
+	key[0] = prefixSummary
+	binary.BigEndian.PutUint64(key[1:], ^uint64(start))
+	copy(key[1+8:], t[:])
+	return key
+}
+
+func hourOf(t time.Time) uint64 { return uint64(t.Unix()) / 3600 }
+
+func dropRoundKey(hour, number uint64) []byte { return numbersKey(prefixDropRound, hour, number) }
+
+func dropBucketKey(hour, bucket uint64) []byte { return numbersKey(prefixDropBucket, hour, bucket) }
+
+func numbersKey(prefix byte, a, b uint64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{prefix}, a), b)
+}
+
+func provisionalKey(t id.Trace) []byte { return append([]byte{prefixProvisional}, t[:]...) }
+
+func offsetKey(sender string) []byte { return append([]byte{prefixOffset}, sender...) }
+
+func faultKey(slot uint64) []byte { return binary.BigEndian.AppendUint64([]byte{prefixFault}, slot) }
+
+func unflushedKey(index uint32) []byte {
+	return binary.BigEndian.AppendUint32([]byte{prefixUnflushed}, index)
+}
+
+func markerKey(sender string, position uint64, t id.Trace) []byte {
+	return append(markerPrefix(sender, position), t[:]...)
+}
+
+func markerPrefix(sender string, position uint64) []byte {
+	key := append(append([]byte{prefixMarker}, sender...), 0)
+	return binary.BigEndian.AppendUint64(key, position)
+}
+
+// parseMarkerKey parses from the end, where the fields have fixed lengths.
+func parseMarkerKey(key []byte) (tracestore.Marker, bool) {
+	var m tracestore.Marker
+	n := len(key) - 16 - 8 - 1
+	if n < 1 {
+		return m, false
+	}
+	m.Sender = string(key[1:n])
+	m.Position = binary.BigEndian.Uint64(key[n+1:])
+	copy(m.Trace[:], key[n+1+8:])
+	return m, true
+}
+
+// prefixEnd returns the smallest key greater than all keys with the prefix.
+func prefixEnd(prefix []byte) []byte {
+	end := append([]byte{}, prefix...)
+	for i := len(end) - 1; i >= 0; i-- {
+		if end[i]++; end[i] != 0 {
+			return end[:i+1]
+		}
+	}
+	return nil
+}
+
+// traceRecord is the Pebble value of a trace.
+type traceRecord struct {
+	summary *model.TraceSummary
+	// locations lists the chunks in commit order.
+	locations []blockstore.Place
+}
+
+func appendRecord(dst []byte, s *traceRecord) ([]byte, error) {
+	dst = binary.AppendUvarint(dst, uint64(len(s.locations)))
+	for _, p := range s.locations {
+		dst = binary.AppendUvarint(dst, p.Segment)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.Offset), uint64(p.Index))
+	}
+	return model.AppendSummary(dst, s.summary)
+}
+
+// parseRecord is the inverse of appendRecord. The result does not alias b.
+func parseRecord(b []byte) (*traceRecord, error) {
+	r, s := codec.Reader{Buf: b}, new(traceRecord)
+	s.locations = readLocations(&r, nil)
+	if r.Failed || len(s.locations) == 0 {
+		return nil, model.ErrCorruptSummary
+	}
+	var err error
+	s.summary, err = model.ParseSummary(r.Buf)
+	return s, err
+}
+
+// readLocations decodes chunk locations and appends them.
+func readLocations(r *codec.Reader, to []blockstore.Place) []blockstore.Place {
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		to = append(to, blockstore.Place{Segment: r.Uvarint(), Offset: r.Uvarint(), Index: uint32(r.Uvarint())})
+	}
+	return to
+}

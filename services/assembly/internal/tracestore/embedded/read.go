@@ -1,0 +1,204 @@
+package embedded
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// Recover implements tracestore.Store.
+func (s *Store) Recover() (tracestore.Recovered, error) {
+	rec := tracestore.Recovered{Totals: s.totals}
+	db, done, err := s.acquire()
+	if err != nil {
+		return rec, err
+	}
+	defer done()
+	err = scanPrefix(db, []byte{prefixOffset}, func(key, value []byte) error {
+		r := codec.Reader{Buf: value}
+		rec.Senders = append(rec.Senders, tracestore.SenderOffset{Sender: string(key[1:]), Position: r.Uvarint(), Spans: r.Uvarint()})
+		return corruptIf(r.Failed, "sender offset")
+	})
+	if err != nil {
+		return rec, err
+	}
+	err = scanPrefix(db, []byte{prefixMarker}, func(key, value []byte) error {
+		m, ok := parseMarkerKey(key)
+		r := codec.Reader{Buf: value}
+		m.Spans = r.Uvarint()
+		rec.Markers = append(rec.Markers, m)
+		return corruptIf(!ok || r.Failed, "marker")
+	})
+	if err != nil {
+		return rec, err
+	}
+	err = scanPrefix(db, []byte{prefixFault}, func(key, value []byte) error {
+		if len(key) != 1+8 {
+			return corruptIf(true, "control fault")
+		}
+		rec.Faults = append(rec.Faults, control.Saved{Slot: binary.BigEndian.Uint64(key[1:]), Row: slices.Clone(value)})
+		return nil
+	})
+	return rec, err
+}
+
+func corruptIf(bad bool, what string) error {
+	if bad {
+		return fmt.Errorf("recover: corrupt %s", what)
+	}
+	return nil
+}
+
+// Summary implements tracestore.Store.
+func (s *Store) Summary(t id.Trace) (*model.TraceSummary, error) {
+	db, done, err := s.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	found, err := s.find(db, t)
+	if err != nil {
+		return nil, err
+	}
+	return found.summary, nil
+}
+
+// Trace implements tracestore.Store.
+func (s *Store) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
+	db, done, err := s.acquire()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer done()
+	found, err := s.find(db, t)
+	if err != nil {
+		return nil, nil, err
+	}
+	spans, damaged, err := s.readChunks(found.locations)
+	if damaged {
+		found.summary.MarkCorrupt()
+	}
+	return found.summary, spans, err
+}
+
+// find returns the record of a trace, retrying if a concurrent commit is changing its key.
+func (s *Store) find(db *pebble.DB, t id.Trace) (*traceRecord, error) {
+	found, err := s.lookup(db, t)
+	if !errors.Is(err, tracestore.ErrNotFound) {
+		return found, err
+	}
+	if _, ok := s.spans.Find(t); !ok {
+		return nil, err
+	}
+	s.publishMu.RLock()
+	defer s.publishMu.RUnlock()
+	return s.lookup(db, t)
+}
+
+// lookup returns the record of a trace. It can miss one whose key is being changed.
+func (s *Store) lookup(r pebble.Reader, t id.Trace) (*traceRecord, error) {
+	newest, ok := s.spans.Find(t)
+	if !ok {
+		return nil, tracestore.ErrNotFound
+	}
+	return readRecord(r, newest.Start, t)
+}
+
+// readRecord reads the record of a trace with a known start.
+func readRecord(r pebble.Reader, start int64, t id.Trace) (found *traceRecord, err error) {
+	err = get(r, summaryKey(start, t), func(v []byte) error {
+		found, err = parseRecord(v)
+		return err
+	})
+	if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
+		err = fmt.Errorf("read summary of trace %s: %w", t, err)
+	}
+	return found, err
+}
+
+// readChunks returns the deduplicated spans at the given locations. It skips chunks that are
+// corrupt or being deleted, which the block store reports.
+func (s *Store) readChunks(places []blockstore.Place) (all []model.Spans, damaged bool, err error) {
+	renewed := false
+	for _, p := range places {
+		data, err := s.spans.Read(p)
+		if blockstore.Lost(err) {
+			damaged = true
+			continue
+		}
+		if err != nil {
+			return nil, damaged, err
+		}
+		spans, to, err := model.ParseChunk(data)
+		if err != nil {
+			return nil, damaged, err
+		}
+		all, renewed = append(all, spans), renewed || to == model.ChunkReplace
+	}
+	if renewed {
+		all, _, err = model.Deduplicate(all)
+	}
+	return all, damaged, err
+}
+
+// maxCheckedChunks bounds the chunks per trace that a search verifies.
+const maxCheckedChunks = 16
+
+// flagCorrupt marks the summaries of traces with unreadable chunks. Each block is checked once.
+func (s *Store) flagCorrupt(found []*traceRecord) {
+	sound := make(map[blockstore.Place]bool)
+	for _, f := range found {
+		for _, p := range f.locations[:min(maxCheckedChunks, len(f.locations))] {
+			p.Index = 0
+			is, known := sound[p]
+			if !known {
+				is = !blockstore.Lost(s.spans.Check(p))
+				sound[p] = is
+			}
+			if !is {
+				f.summary.MarkCorrupt()
+			}
+		}
+	}
+}
+
+// scanPrefix visits every key with the prefix.
+func scanPrefix(db *pebble.DB, prefix []byte, visit func(key, value []byte) error) (err error) {
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for ok := it.First(); ok; ok = it.Next() {
+		value, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		if err := visit(it.Key(), value); err != nil {
+			return err
+		}
+	}
+	return it.Error()
+}
+
+// get calls read with the value of key, which read must not retain, or returns ErrNotFound.
+func get(r pebble.Reader, key []byte, read func([]byte) error) error {
+	v, closer, err := r.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return tracestore.ErrNotFound
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(read(v), closer.Close())
+}

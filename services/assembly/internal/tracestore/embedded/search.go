@@ -1,0 +1,184 @@
+package embedded
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// maxSearchScan bounds the traces and blocks that one Search call examines.
+const maxSearchScan = 50_000
+
+// Search implements tracestore.Store. It scans candidate blocks, newest first.
+func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
+	db, done, err := s.acquire()
+	if err != nil {
+		return tracestore.Page{}, err
+	}
+	defer done()
+	within, err := blockQuery(&q)
+	if err != nil {
+		return tracestore.Page{}, err
+	}
+	s.publishMu.RLock()
+	snapshot := db.NewSnapshot()
+	s.publishMu.RUnlock()
+	defer snapshot.Close()
+	look := newSearcher(s, snapshot, &q)
+	hits, next, err := s.spans.Search(within, look.accept)
+	if err != nil {
+		return tracestore.Page{}, fmt.Errorf("search: %w", err)
+	}
+	all := make([]*traceRecord, len(hits))
+	for i, h := range hits {
+		if all[i], err = readRecord(snapshot, h.Start, h.ID); err != nil {
+			return tracestore.Page{}, fmt.Errorf("search: %w", err)
+		}
+		page.Traces = append(page.Traces, all[i].summary)
+	}
+	s.flagCorrupt(all)
+	if next != nil {
+		page.Cursor = tracestore.FormatCursor(*next)
+	}
+	return page, nil
+}
+
+// unboundedQuery matches all chunks.
+func unboundedQuery() blockstore.Query {
+	q := blockstore.All()
+	q.Effort = maxSearchScan
+	return q
+}
+
+// blockQuery translates q for the block store.
+func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
+	in := unboundedQuery()
+	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), queryTerms(q), q.Limit
+	if q.MaxDuration > 0 {
+		in.MaxDuration = int64(q.MaxDuration)
+	}
+	if !q.From.IsZero() {
+		in.MinStart = blockstore.UnixNano(q.From)
+	}
+	if !q.Until.IsZero() {
+		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
+	}
+	after, err := tracestore.ParseCursor(q.Cursor)
+	in.After = after
+	return in, err
+}
+
+// searcher is the state of one search.
+type searcher struct {
+	store    *Store
+	snapshot pebble.Reader
+	query    *tracestore.Query
+	// literals holds the possible encodings of each attribute value. A match contains one of each.
+	literals [][][]byte
+	// Reused for each chunk.
+	summary summaryView
+	view    otlp.Traces
+}
+
+func newSearcher(s *Store, rows pebble.Reader, q *tracestore.Query) searcher {
+	l := searcher{store: s, snapshot: rows, query: q}
+	for _, a := range q.Attributes {
+		if forms := otlp.Literals(a.Value); forms != nil {
+			l.literals = append(l.literals, forms)
+		}
+	}
+	return l
+}
+
+// lacksLiteral reports whether a complete chunk lacks a queried value. This check is about 20 times
+// cheaper than reading the summary and scanning the spans.
+func (l *searcher) lacksLiteral(h *blockstore.Hit) (bool, error) {
+	if len(l.literals) == 0 {
+		return false, nil
+	}
+	data, err := h.Data()
+	if err != nil || !model.IsCompleteChunk(data) {
+		return false, err
+	}
+	return slices.ContainsFunc(l.literals, func(forms [][]byte) bool {
+		return !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) })
+	}), nil
+}
+
+// accept reports whether h is the newest chunk of a matching trace.
+func (l *searcher) accept(h *blockstore.Hit) (bool, error) {
+	fits, look, err := l.matchSummary(h)
+	if !fits || !look {
+		return fits, err
+	}
+	spans, err := l.spans(h)
+	if err != nil {
+		return false, err
+	}
+	return l.spansMatch(spans)
+}
+
+// matchSummary applies summaryView.matches if h is the newest chunk of its trace. Afterwards only
+// the detached fields of the summary are valid.
+func (l *searcher) matchSummary(h *blockstore.Hit) (fits, look bool, err error) {
+	if lacks, err := l.lacksLiteral(h); lacks || err != nil {
+		return false, false, err
+	}
+	err = get(l.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
+		if err := l.summary.parse(h.Start, v); err != nil {
+			return err
+		}
+		if l.summary.locations[len(l.summary.locations)-1] == h.Place {
+			fits, look = l.summary.matches(l.query)
+			l.summary.detach()
+		}
+		return nil
+	})
+	if errors.Is(err, tracestore.ErrNotFound) {
+		return false, false, nil
+	}
+	return fits, look, err
+}
+
+// spans reads the trace whose newest chunk is h.
+func (l *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
+	data, err := h.Data()
+	if err != nil {
+		return nil, err
+	}
+	newest, to, err := model.ParseChunk(data)
+	if err != nil {
+		return nil, err
+	}
+	all, _, err := l.store.readChunks(l.summary.locations[:len(l.summary.locations)-1])
+	if all = append(all, newest); err == nil && to == model.ChunkReplace {
+		all, _, err = model.Deduplicate(all)
+	}
+	return all, err
+}
+
+// spansMatch evaluates the conditions that the summary cannot decide.
+func (l *searcher) spansMatch(all []model.Spans) (bool, error) {
+	v, seen := &l.view, l.query.Matcher()
+	for _, spans := range all {
+		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
+			return false, err
+		}
+		for i := range v.Spans {
+			service := ""
+			if l.query.Service != "" {
+				service = v.Service(v.Spans[i].Resource)
+			}
+			seen.Add(v, &v.Spans[i], service)
+		}
+	}
+	return seen.Matches(), nil
+}

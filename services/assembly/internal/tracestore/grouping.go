@@ -1,0 +1,128 @@
+package tracestore
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+)
+
+// Grouping defines the groups of an aggregation.
+type Grouping struct {
+	// Traces selects counting traces instead of spans.
+	Traces bool
+	Keys   []GroupKey
+	// Step is the bucket width when grouping by time.
+	Step time.Duration
+}
+
+// GroupKey is one dimension of a Grouping.
+type GroupKey struct {
+	Field Field
+	// Attribute is the attribute key for ByResource, BySpan and ByEvent.
+	Attribute string
+}
+
+// Field is a span property to group by.
+type Field uint8
+
+// Fields to group by.
+const (
+	ByService Field = iota
+	ByOperation
+	ByKind
+	ByStatus
+	ByTime
+	ByResource
+	BySpan
+	ByEvent
+)
+
+// fieldNames holds the API name of each field. Attribute fields are prefixes.
+var fieldNames = []string{ByService: "service", ByOperation: "operation", ByKind: "kind", ByStatus: "status", ByTime: "time", ByResource: "resource.", BySpan: "span.", ByEvent: "event."}
+
+// ParseGroupKey parses a key such as "service" or "span.http.route".
+func ParseGroupKey(text string) (GroupKey, error) {
+	for of, name := range fieldNames {
+		rest, found := strings.CutPrefix(text, name)
+		if found && (Field(of) >= ByResource) == (rest != "") {
+			return GroupKey{Field: Field(of), Attribute: rest}, nil
+		}
+	}
+	return GroupKey{}, fmt.Errorf("must be service, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
+}
+
+// HasAttributes reports whether any key is an attribute.
+func (g *Grouping) HasAttributes() bool {
+	return slices.ContainsFunc(g.Keys, func(k GroupKey) bool { return k.Field >= ByResource })
+}
+
+// ReadAttributes fills the nil elements of values from a span. The values may alias v.
+func (g *Grouping) ReadAttributes(v *otlp.Traces, s *otlp.Span, values [][]byte) {
+	for i := range g.Keys {
+		if k := &g.Keys[i]; values[i] == nil && k.Field >= ByResource {
+			if value, ok := k.value(v, s); ok {
+				values[i] = ValueText(value)
+			}
+		}
+	}
+}
+
+func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
+	switch k.Field {
+	case ByResource:
+		return v.ResourceAttr(s.Resource, k.Attribute)
+	case BySpan:
+		return v.SpanAttr(s, k.Attribute)
+	}
+	for e := range v.Events(s) {
+		if value, ok := v.DetailAttr(e, k.Attribute); ok {
+			return value, true
+		}
+	}
+	return otlp.Value{}, false
+}
+
+// ValueText formats a value. Strings are not copied.
+func ValueText(v otlp.Value) []byte {
+	if b, is := v.Chars(); is {
+		return b
+	}
+	return []byte(v.Text())
+}
+
+// API names of the OTLP enums.
+var (
+	kindNames   = []string{"unspecified", "internal", "server", "client", "producer", "consumer"}
+	statusNames = []string{"unset", "ok", "error"}
+)
+
+// Values decodes a group key into one string per dimension.
+func (g *Grouping) Values(key string) []string {
+	texts := make([]string, len(g.Keys))
+	r := codec.Reader{Buf: []byte(key)}
+	for i := range g.Keys {
+		b := r.Bytes()
+		switch g.Keys[i].Field {
+		case ByKind:
+			texts[i] = kindNames[b[0]]
+		case ByStatus:
+			texts[i] = statusNames[b[0]]
+		case ByTime:
+			texts[i] = time.Unix(0, int64(binary.BigEndian.Uint64(b))).UTC().Format(time.RFC3339)
+		default:
+			texts[i] = strings.ToValidUTF8(string(b), "")
+		}
+	}
+	return texts
+}
+
+// String is the inverse of ParseGroupKey.
+func (k *GroupKey) String() string { return fieldNames[k.Field] + k.Attribute }
+
+// MaxAggregateGroups bounds the groups of an aggregation. The rest are counted as other.
+const MaxAggregateGroups = 10_000

@@ -1,0 +1,85 @@
+package tracestore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// Matcher evaluates the span conditions of a query incrementally.
+type Matcher struct {
+	query *Query
+	// The operation and the error count only in spans of the queried service.
+	hasService, hasOperation, hasError bool
+	// missing holds the attributes not seen yet.
+	missing []Attribute
+}
+
+// Matcher returns a matcher for one trace.
+func (q *Query) Matcher() Matcher {
+	return Matcher{query: q, hasService: q.Service == "", hasOperation: q.Operation == "", missing: slices.Clone(q.Attributes)}
+}
+
+// Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service may be empty
+// if the query has no service.
+func (e *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
+	if len(e.missing) > 0 {
+		e.missing = slices.DeleteFunc(e.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
+	}
+	if e.query.Service != "" && service != e.query.Service {
+		return
+	}
+	e.hasService = true
+	e.hasError = e.hasError || s.Status == otlp.StatusError
+	e.hasOperation = e.hasOperation || string(v.BytesOf(s.Name)) == e.query.Operation
+}
+
+// Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
+func (e *Matcher) Matches() bool {
+	return e.hasService && e.hasOperation && len(e.missing) == 0 && statusMatches(e.query.Status, e.hasError)
+}
+
+// AddEntry is Add for an indexed span.
+func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
+	m.Add(v, &otlp.Span{Raw: e.Raw, Name: e.Name, Keys: e.Keys, Resource: e.Resource, Status: e.Status}, service)
+}
+
+// MatchesTimes reports whether a start in Unix nanoseconds and a duration are within the bounds.
+func (q *Query) MatchesTimes(start int64, duration time.Duration) bool {
+	at := time.Unix(0, start)
+	return duration >= q.MinDuration && (q.MaxDuration <= 0 || duration <= q.MaxDuration) &&
+		(q.From.IsZero() || !at.Before(q.From)) && (q.Until.IsZero() || at.Before(q.Until))
+}
+
+// statusMatches applies a status filter.
+func statusMatches(f assemblyv1.StatusFilter, failed bool) bool {
+	switch f {
+	case assemblyv1.StatusFilter_STATUS_FILTER_ERROR:
+		return failed
+	case assemblyv1.StatusFilter_STATUS_FILTER_OK:
+		return !failed
+	}
+	return true
+}
+
+// hasAttribute reports whether the span, its resource or one of its events has the attribute.
+func hasAttribute(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
+	if value, ok := v.SpanAttr(s, a.Key); ok && textEquals(value, a.Value) {
+		return true
+	}
+	if value, ok := v.ResourceAttr(s.Resource, a.Key); ok && textEquals(value, a.Value) {
+		return true
+	}
+	for e := range v.Events(s) {
+		if value, ok := v.DetailAttr(e, a.Key); ok && textEquals(value, a.Value) {
+			return true
+		}
+	}
+	return false
+}
+
+// textEquals compares the text form of a value.
+func textEquals(v otlp.Value, text string) bool { return string(ValueText(v)) == text }

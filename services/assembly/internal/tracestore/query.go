@@ -1,0 +1,61 @@
+package tracestore
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// Query selects traces. Zero fields match any trace.
+type Query struct {
+	// Service and Operation must match the same span. Status applies to the spans of Service.
+	Service, Operation string
+	Status             assemblyv1.StatusFilter
+	// MinDuration and MaxDuration are inclusive.
+	MinDuration, MaxDuration time.Duration
+	// Attributes must each occur on a span, a resource or an event.
+	Attributes []Attribute
+	// The trace must start in [From, Until).
+	From, Until time.Time
+	// Limit is the page size.
+	Limit int
+	// Cursor comes from the previous page.
+	Cursor string
+}
+
+// Attribute is a key with a value in text form.
+type Attribute struct{ Key, Value string }
+
+// Page is one page of search results.
+type Page struct {
+	Traces []*model.TraceSummary
+	// Cursor resumes the search and is empty at the end. Each call scans a bounded number of
+	// traces, so even an empty page may have a cursor.
+	Cursor string
+}
+
+// cursorLen is the length of a search cursor: the inverted start time and the trace ID.
+const cursorLen = 8 + 16
+
+// FormatCursor returns the cursor that resumes a search after a position. Cursors compare bytewise
+// in search order and are valid on every replica.
+func FormatCursor(at blockstore.Position) string {
+	return string(append(binary.BigEndian.AppendUint64(nil, ^uint64(at.Start)), at.ID[:]...))
+}
+
+// ParseCursor is the inverse of FormatCursor. It returns nil for the empty cursor.
+func ParseCursor(cursor string) (*blockstore.Position, error) {
+	if cursor == "" {
+		return nil, nil
+	}
+	if len(cursor) != cursorLen {
+		return nil, fmt.Errorf("search cursor must be %d bytes, got %d", cursorLen, len(cursor))
+	}
+	b := []byte(cursor)
+	return &blockstore.Position{Start: int64(^binary.BigEndian.Uint64(b)), ID: id.Trace(b[8:])}, nil
+}

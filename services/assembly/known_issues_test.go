@@ -1,0 +1,243 @@
+package assembly
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/attribute"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+)
+
+// These tests cover problems reported against other tail samplers.
+
+// opentelemetry-collector#10216, apm-server#8339: changing a policy lost buffered traces.
+func TestPolicyChangeKeepsLiveTraces(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	b.push(1, ShopTrace(1)...)
+	b.wait(3 * time.Second)
+	parts := ShopTrace(7)
+	b.push(2, parts[0])
+	b.wait(time.Second)
+	b.sampler.policies = probabilistic(2, 1)
+	b.push(3, parts[1])
+	b.wait(3 * time.Second)
+	b.push(4, ShopTrace(8)...)
+	b.wait(3 * time.Second)
+	for trace, policy := range map[uint64]string{7: "all", 8: "some"} {
+		got, err := b.trace(trace)
+		require.NoError(t, err)
+		require.Len(t, spansOf(got), 4)
+		require.Equal(t, policy, got.GetSummary().GetPolicy())
+	}
+	require.Equal(t, uint64(12), b.checkLedger().GetKept())
+	require.Len(t, b.sampler.proposals, 3)
+}
+
+// refinery#1555, #1258: membership changes produced partial traces.
+func TestSplitTraceFollowsOneDecision(t *testing.T) {
+	for _, failed := range []int{0, 1} { // index of the part with the error
+		first, second := newHarness(t), newHarness(t)
+		second.sampler = first.sampler
+		second.crash()
+		first.sampler.policies = probabilistic(1, 0.001)
+		parts := ShopTrace(7)
+		WithError(parts[failed].GetScopeSpans()[0].GetSpans()[0], "deadlock")
+		first.push(1, parts[0])
+		first.wait(31 * time.Second)
+		second.push(1, parts[1])
+		second.wait(31 * time.Second)
+		kept := uint64(0)
+		if failed == 0 {
+			kept = 2
+		}
+		require.Equal(t, kept, first.checkLedger().GetKept())
+		require.Equal(t, kept, second.checkLedger().GetKept())
+		first.close()
+		second.close()
+	}
+}
+
+// opentelemetry-collector-contrib#17280: errors that arrived after the decision went unreported.
+func TestLateErrorOnOtherReplicaIsReported(t *testing.T) {
+	for decided, cause := range map[time.Duration]string{-time.Second: "late_error", time.Second: "earlier_decision"} {
+		b := newHarness(t)
+		b.sampler.decisions[TraceID(7)] = &samplingv1.Decision{
+			TraceId: TraceID(7).String(), Verdict: samplingv1.Verdict_VERDICT_DROP, DecideTime: timestamppb.New(b.clock.read().Add(decided)),
+		}
+		b.push(1, ServiceSpans("cart", WithError(NewSpan(7, 9, 3, "late", KindInternal, 20, 30), "deadlock")))
+		b.wait(31 * time.Second)
+		require.Equal(t, []string{cause + " →cart late ×1"}, b.listFaults())
+		b.close()
+	}
+}
+
+// opentelemetry-collector-contrib#33568, #2636, #40248, opentelemetry-specification#2918: traces
+// linked from a kept trace were dropped.
+func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
+	const pairs = 600
+	b := newHarness(t)
+	defer b.close()
+	b.sampler.policies = probabilistic(1, 0.4)
+	random := rand.New(rand.NewPCG(23, 1))
+	first, second := make([]uint64, pairs), make([]uint64, pairs)
+	var together, later []*tracev1.ResourceSpans
+	for i := range pairs {
+		first[i], second[i] = random.Uint64(), random.Uint64()
+		send, take := NewSpan(first[i], 1, 0, "orders send", KindProducer, 0, 10), NewSpan(second[i], 1, 0, "orders process", KindConsumer, 50, 90)
+		leader := TraceID(first[i])
+		take.Links = []*tracev1.Span_Link{{TraceId: leader[:], SpanId: send.GetSpanId()}}
+		if i%10 == 0 {
+			WithError(send, "full")
+		}
+		together = append(together, ServiceSpans("shop", send))
+		if i%2 == 0 {
+			together = append(together, ServiceSpans("mail", take))
+		} else {
+			later = append(later, ServiceSpans("mail", take))
+		}
+	}
+	b.push(1, together...)
+	b.wait(3 * time.Second)
+	b.push(2, later...)
+	b.wait(3 * time.Second)
+	kept, estimate := 0, 0.0
+	for i := range pairs {
+		one, err := b.trace(first[i])
+		other, otherErr := b.trace(second[i])
+		require.Equal(t, err == nil, otherErr == nil, "pair %d: %v, %v", i, err, otherErr)
+		if err != nil {
+			continue
+		}
+		kept++
+		estimate += other.GetSummary().GetAdjustedCount()
+		require.InDelta(t, one.GetSummary().GetAdjustedCount(), other.GetSummary().GetAdjustedCount(), 1e-9)
+		state := threshold.ReadState([]byte(traceStates(other)[0]))
+		require.True(t, state.Random && state.Threshold.Keeps(state.Randomness), "a downstream sampler must agree")
+	}
+	require.InDelta(t, pairs*(0.1+0.9*0.4), kept, 60)
+	require.InDelta(t, pairs, estimate, 150)
+}
+
+// opentelemetry-collector-contrib#29762, #32551, #44884, #48874: memory leaked with every trace.
+// The livetraces, checkpoint and decision packages test their own bounds.
+func TestFlushReleasesMemory(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	b.sampler.policies = &samplingv1.PolicySet{Epoch: 1}
+	for n := range uint64(200) {
+		var parts []*tracev1.ResourceSpans
+		for i := range uint64(100) {
+			parts = append(parts, ServiceSpans(fmt.Sprintf("service-%d-%d", n, i), NewSpan(1+100*n+i, 1, 0, fmt.Sprint("work ", n, i), KindServer, 0, 1)))
+		}
+		b.push(n+1, parts...)
+		b.wait(time.Second)
+	}
+	b.wait(40 * time.Second)
+	require.Equal(t, uint64(20_000), b.checkLedger().GetTracesDropped())
+	require.Zero(t, b.live.SizeBytes())
+	require.Zero(t, b.live.Len())
+}
+
+// opentelemetry-collector-contrib#23648, #25882, #27567, #38502, #48699: metrics were wrong or did
+// not show decision lag.
+func TestMetricsMatchKnownLoad(t *testing.T) {
+	b := newHarness(t)
+	reader := sdkmetric.NewManualReader()
+	b.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
+	b.crash()
+	defer b.close()
+	b.push(1, ShopTrace(1)...)
+	b.push(2, unwanted(ShopTrace(2)...)...)
+	b.push(3, ShopTrace(1)...)
+	b.wait(3 * time.Second)
+	b.push(4, ShopTrace(3)...)
+	require.Equal(t, map[string]float64{
+		"ledger.spans received": 16, "ledger.spans kept": 4, "ledger.spans dropped": 4, "ledger.spans duplicate": 4, "ledger.spans pending": 4,
+		"ledger.traces kept": 1, "ledger.traces dropped": 1, "ledger.traces open": 1, "decision.lag": 0,
+	}, collectMetrics(t, reader))
+	b.sampler.down = true
+	b.clock.advance(2 * time.Second)
+	require.Error(t, b.flusher.Flush(t.Context()))
+	b.clock.advance(20 * time.Second)
+	b.sampler.down = false
+	b.wait(time.Second)
+	after := collectMetrics(t, reader)
+	require.Equal(t, 21.0, after["decision.lag"])
+	require.Zero(t, after["ledger.traces open"])
+	require.Equal(t, 8.0, after["ledger.spans kept"])
+}
+
+// collectMetrics returns the ledger gauges by name and state, and the total lag.
+func collectMetrics(t *testing.T, from sdkmetric.Reader) map[string]float64 {
+	var all metricdata.ResourceMetrics
+	require.NoError(t, from.Collect(t.Context(), &all))
+	figures := make(map[string]float64)
+	for _, m := range all.ScopeMetrics[0].Metrics {
+		name := m.Name[len("triflow.assembly."):]
+		switch data := m.Data.(type) {
+		case metricdata.Gauge[int64]:
+			for _, p := range data.DataPoints {
+				if state, is := p.Attributes.Value(attribute.Key("state")); is {
+					figures[name+" "+state.AsString()] = float64(p.Value)
+				}
+			}
+		case metricdata.Histogram[float64]:
+			figures[name] = data.DataPoints[0].Sum
+		}
+	}
+	return figures
+}
+
+// refinery#1533, contrib#14760: traces were evicted silently under memory pressure.
+func TestEarlyDecisionStatesReason(t *testing.T) {
+	b := newHarness(t, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
+	defer b.close()
+	b.push(1, ShopTrace(1)...)
+	b.wait(time.Second)
+	require.Contains(t, b.sampler.decisions[TraceID(1)].GetReason(), "; decided early: trace size limit reached")
+	b.push(2, ServiceSpans("big", WithAttrs(NewSpan(2, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))))
+	b.wait(time.Second)
+	require.Contains(t, b.sampler.decisions[TraceID(2)].GetReason(), "; decided early: memory pressure")
+	b.push(3, ServiceSpans("cart", NewSpan(3, 3, 1, "small", KindInternal, 0, 10)))
+	b.wait(31 * time.Second)
+	require.NotContains(t, b.sampler.decisions[TraceID(3)].GetReason(), "early")
+}
+
+// jaeger#1459, #961: skew adjustment modified timestamps, often incorrectly.
+func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	parts := []*tracev1.ResourceSpans{
+		ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 1000, 1100), NewSpan(1, 2, 1, "call", KindClient, 1010, 1090)),
+		ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 400, 470)), // clock is behind
+	}
+	b.push(1, parts...)
+	b.wait(3 * time.Second)
+	got, err := b.trace(1)
+	require.NoError(t, err)
+	require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_STARTS_BEFORE_PARENT, got.GetFindings()[0].GetKind())
+	times := map[string]uint64{}
+	for _, of := range [][]*tracev1.ResourceSpans{parts, got.GetResourceSpans()} {
+		for _, r := range of {
+			for _, s := range r.GetScopeSpans()[0].GetSpans() {
+				if was, seen := times[s.GetName()]; seen {
+					require.Equal(t, was, s.GetStartTimeUnixNano()+s.GetEndTimeUnixNano(), s.GetName())
+				}
+				times[s.GetName()] = s.GetStartTimeUnixNano() + s.GetEndTimeUnixNano()
+			}
+		}
+	}
+	require.Len(t, times, 3)
+}

@@ -1,0 +1,85 @@
+package assembly
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"pgregory.net/rapid"
+
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+)
+
+func TestRepeatedBatchWaitsForCommit(t *testing.T) {
+	b := newHarness(t)
+	defer func() { b.close() }()
+	b.faulty.down = true
+	first := b.push(1, ShopTrace(7)...)
+	b.clock.advance(3 * time.Second)
+	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDisk)
+	again := b.push(1, ShopTrace(7)...)
+	require.False(t, *first || *again, "acknowledged before the commit")
+	require.Equal(t, uint64(4), b.checkLedger().GetReceived())
+
+	b.faulty.down = false
+	b.wait(time.Second)
+	require.True(t, *first && *again)
+	require.True(t, *b.push(1, ShopTrace(7)...), "a committed batch is acknowledged immediately")
+	require.Equal(t, uint64(4), b.checkLedger().GetReceived())
+}
+
+// Ingestion pipelines may transform a request differently on replay.
+func TestReplayedBatchMayDiffer(t *testing.T) {
+	open := func(trace uint64, spans int) *tracev1.ResourceSpans {
+		var all []*tracev1.Span
+		for n := range uint64(spans) {
+			all = append(all, NewSpan(trace, n+2, 1, "no root yet", KindServer, 0, 10))
+		}
+		return ServiceSpans("cart", all...)
+	}
+	for name, c := range map[string]struct {
+		again   []*tracev1.ResourceSpans
+		pending uint64
+	}{
+		"unchanged":                            {append(ShopTrace(1), open(2, 1)), 1},
+		"without the trace that was stored":    {[]*tracev1.ResourceSpans{open(2, 1)}, 1},
+		"with another trace in its place":      {[]*tracev1.ResourceSpans{open(2, 1), open(3, 2)}, 3},
+		"with fewer spans of the stored trace": {append(ShopTrace(1)[:1], open(2, 1)), 1},
+		"with more spans of the stored trace":  {append(ShopTrace(1), open(1, 9), open(2, 1)), 1},
+		"empty":                                {nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newHarness(t)
+			defer func() { b.close() }()
+			b.push(1, append(ShopTrace(1), open(2, 1))...)
+			b.wait(3 * time.Second)
+			require.Equal(t, uint64(4), b.checkLedger().GetKept())
+			b.crash()
+			require.Equal(t, uint64(4), b.checkLedger().GetReceived())
+			done := b.push(1, c.again...)
+			l := b.checkLedger()
+			require.Equal(t, []uint64{4 + c.pending, c.pending}, []uint64{l.GetReceived(), l.GetPending()})
+			b.wait(time.Second)
+			require.Equal(t, c.pending == 0, *done)
+			b.wait(b.cfg.TraceMaxWait + 3*time.Second)
+			l = b.checkLedger()
+			require.True(t, *done)
+			require.Equal(t, []uint64{4 + c.pending, 0}, []uint64{l.GetReceived(), l.GetPending()})
+			b.crash()
+			require.Equal(t, l.String(), b.checkLedger().String())
+		})
+	}
+}
+
+// Like TestLedgerIsExactAcrossCrashes, but replayed batches may change or become malformed.
+func TestLedgerBalancesWhenReplaysDiffer(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newSimulation(t)
+		w.mutateReplays = true
+		w.run()
+		w.drain()
+		w.close()
+	})
+}

@@ -1,0 +1,70 @@
+package assembly
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
+)
+
+// fillStore restarts the harness with default block sizes and stores n traces.
+func fillStore(b *harness, n uint64) *embedded.Store {
+	b.close()
+	b.disk, b.segment, b.block = vfs.NewMem(), 0, 0
+	b.start()
+	c := &tracestore.Commit{Time: BaseTime()}
+	for trace := range n {
+		one := WithAttrs(NewSpan(trace+1, 1, 0, "GET", KindServer, int(trace), int(trace)+1), StringAttr("user", fmt.Sprint(trace*0x9e3779b97f4a7c15)))
+		c.Fragments = append(c.Fragments, NewFragment(b.t, trace+1, EncodeRequest(b.t, ServiceSpans("front", one))))
+		if len(c.Fragments) == 1000 || trace == n-1 {
+			require.NoError(b.t, b.store.Commit(c))
+			c.Fragments = c.Fragments[:0]
+		}
+	}
+	return b.engine
+}
+
+func TestRetentionKeepsUpWithWrites(t *testing.T) {
+	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			b := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
+			defer b.close()
+			s := fillStore(b, 30_000)
+			require.Greater(t, s.SizeBytes(), uint64(1<<20))
+			b.clock.advance(after)
+			for range retentionInterval / livetraces.Tick {
+				b.flushOnce(context.Background())
+				b.clock.advance(livetraces.Tick)
+			}
+			require.LessOrEqual(t, s.SizeBytes(), uint64(1<<20), "after a second")
+		})
+	}
+}
+
+func TestRetainBoundsWorkPerCall(t *testing.T) {
+	b := newHarness(t)
+	defer b.close()
+	const traces = 20_000
+	s := fillStore(b, traces)
+	gone, sweeps := 0, 0
+	for err := tracestore.ErrMoreWork; err != nil; {
+		var n int
+		if n, err = s.Retain(BaseTime().Add(24*time.Hour), 1<<40); err != nil {
+			require.ErrorIs(t, err, tracestore.ErrMoreWork)
+		}
+		if gone += n; n == 0 {
+			sweeps++
+		}
+	}
+	require.Equal(t, traces, gone)
+	require.Zero(t, s.SizeBytes())
+	require.Greater(t, sweeps, 1, "calls that only scanned chunks")
+}
