@@ -80,8 +80,8 @@ func (l *loadGenerator) next(round int) []byte {
 
 // BenchmarkPush measures Push without flushing.
 func BenchmarkPush(b *testing.B) {
-	bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
-	bench.sampler.drop = func(id.Trace) bool { return true }
+	h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	h.sampler.drop = func(id.Trace) bool { return true }
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -91,43 +91,43 @@ func BenchmarkPush(b *testing.B) {
 			Payload: l.next(i), Done: func() {},
 		}
 		if i%64 == 63 {
-			bench.clock.advance(3 * time.Second)
-			require.NoError(b, bench.flusher.Flush(context.Background()))
-			clear(bench.sampler.decisions)
-			bench.sampler.proposals = nil
+			h.clock.advance(3 * time.Second)
+			require.NoError(b, h.flusher.Flush(context.Background()))
+			clear(h.sampler.decisions)
+			h.sampler.proposals = nil
 		}
 		b.StartTimer()
-		require.NoError(b, bench.Push(context.Background(), batch))
+		require.NoError(b, h.Push(context.Background(), batch))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans, "ns/span")
-	bench.close()
+	h.close()
 }
 
 // BenchmarkFlush measures closing, deciding and committing, with a fake sampling service.
 func BenchmarkFlush(b *testing.B) {
 	for name, drop := range map[string]bool{"kept": false, "dropped": true} {
 		b.Run(name, func(b *testing.B) {
-			bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
-			bench.sampler.drop = func(id.Trace) bool { return drop }
+			h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+			h.sampler.drop = func(id.Trace) bool { return drop }
 			b.ReportAllocs()
 			b.ResetTimer()
 			for i := range b.N {
 				b.StopTimer()
 				for j := range 16 {
 					n := i*16 + j
-					require.NoError(b, bench.Push(context.Background(), handoff.Batch{
+					require.NoError(b, h.Push(context.Background(), handoff.Batch{
 						Sender: "a", Position: uint64(n + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES,
 						Payload: l.next(n), Done: func() {},
 					}))
 				}
-				bench.clock.advance(3 * time.Second)
-				clear(bench.sampler.decisions)
-				bench.sampler.proposals = nil
+				h.clock.advance(3 * time.Second)
+				clear(h.sampler.decisions)
+				h.sampler.proposals = nil
 				b.StartTimer()
-				require.NoError(b, bench.flusher.Flush(context.Background()))
+				require.NoError(b, h.flusher.Flush(context.Background()))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans/16, "ns/span")
-			bench.close()
+			h.close()
 		})
 	}
 }
@@ -136,9 +136,9 @@ func BenchmarkFlush(b *testing.B) {
 // of the traces. It excludes the sampling service.
 func BenchmarkRouted(b *testing.B) {
 	const batches = 64
-	bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
-	bench.sampler.acceptAll = true
-	bench.sampler.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
+	h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	h.sampler.acceptAll = true
+	h.sampler.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
 		{Name: "slow", Rule: &samplingv1.Policy_Latency{Latency: &samplingv1.LatencyRule{Min: durationpb.New(5 * time.Second)}}},
 		{Name: "marked", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "customer.tier", Values: []string{"gold"}}}},
@@ -160,10 +160,10 @@ func BenchmarkRouted(b *testing.B) {
 		before := processTime(b)
 		b.StartTimer()
 		for j := range all {
-			require.NoError(b, bench.Push(context.Background(), all[j]))
+			require.NoError(b, h.Push(context.Background(), all[j]))
 		}
-		bench.clock.advance(3 * time.Second)
-		require.NoError(b, bench.flusher.Flush(context.Background()))
+		h.clock.advance(3 * time.Second)
+		require.NoError(b, h.flusher.Flush(context.Background()))
 		b.StopTimer()
 		took := processTime(b) - before
 		spent, best = spent+took, min(best, took)
@@ -171,7 +171,7 @@ func BenchmarkRouted(b *testing.B) {
 	}
 	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N)/benchSpans/batches, "CPU-ns/span")
 	b.ReportMetric(float64(best.Nanoseconds())/benchSpans/batches, "best-CPU-ns/span")
-	bench.close()
+	h.close()
 }
 
 // processTime returns the CPU time of the process.
@@ -192,7 +192,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 		spent[name] += processTime(b) - before
 	}
 	for range b.N {
-		bench := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
+		h := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
 		for n := range spans / batch {
 			var all []*tracev1.Span
 			for i := range batch {
@@ -203,27 +203,27 @@ func BenchmarkHugeTrace(b *testing.B) {
 				}
 				all = append(all, s)
 			}
-			require.NoError(b, bench.Push(b.Context(), handoff.Batch{
+			require.NoError(b, h.Push(b.Context(), handoff.Batch{
 				Sender: "a", Position: uint64(n + 1), Items: batch, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(b, ServiceSpans("batch", all...)), Done: func() {},
 			}))
 		}
-		bench.clock.advance(3 * time.Second)
+		h.clock.advance(3 * time.Second)
 		trace := TraceID(1)
-		timed("flush", func() error { return bench.flusher.Flush(b.Context()) })
+		timed("flush", func() error { return h.flusher.Flush(b.Context()) })
 		timed("path", func() error {
-			_, err := bench.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
+			_, err := h.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
 			return err
 		})
 		timed("flame", func() error {
-			_, err := bench.server.GetFlameGraph(b.Context(), &assemblyv1.GetFlameGraphRequest{TraceId: trace.String()})
+			_, err := h.server.GetFlameGraph(b.Context(), &assemblyv1.GetFlameGraphRequest{TraceId: trace.String()})
 			return err
 		})
 		timed("get", func() error {
-			r, err := bench.server.GetTrace(b.Context(), &assemblyv1.GetTraceRequest{TraceId: trace.String()})
+			r, err := h.server.GetTrace(b.Context(), &assemblyv1.GetTraceRequest{TraceId: trace.String()})
 			require.Equal(b, uint32(spans), r.GetSummary().GetSpanCount())
 			return err
 		})
-		bench.close()
+		h.close()
 	}
 	for name, d := range took {
 		b.ReportMetric(float64(d.Milliseconds())/float64(b.N), name+"-ms")
@@ -235,7 +235,7 @@ func BenchmarkHugeTrace(b *testing.B) {
 func BenchmarkOpenTraces(b *testing.B) {
 	const batches = 1_000_000 / benchTraces
 	for range b.N {
-		bench, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoadGenerator(b)
+		h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoadGenerator(b)
 		var before, after runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&before)
@@ -243,7 +243,7 @@ func BenchmarkOpenTraces(b *testing.B) {
 		for n := range batches {
 			p := l.next(n)
 			bytes += cap(p)
-			require.NoError(b, bench.Push(b.Context(), handoff.Batch{
+			require.NoError(b, h.Push(b.Context(), handoff.Batch{
 				Sender: "a", Position: uint64(n + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: p, Done: func() {},
 			}))
 		}
@@ -256,10 +256,10 @@ func BenchmarkOpenTraces(b *testing.B) {
 		b.ReportMetric(collecting.Seconds()*1000, "GC-CPU-ms")
 		b.ReportMetric(took.Seconds()*1000, "GC-ms")
 		start = time.Now()
-		found, err := bench.server.SearchTraces(b.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
+		found, err := h.server.SearchTraces(b.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
 		require.NoError(b, err)
 		require.Len(b, found.GetTraces(), 20)
 		b.ReportMetric(time.Since(start).Seconds()*1000, "search-ms")
-		bench.close()
+		h.close()
 	}
 }

@@ -29,40 +29,40 @@ func skewedTrace(trace uint64, ms int) []*tracev1.ResourceSpans {
 }
 
 func TestVisitCorrectsClockSkew(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	for n := range uint64(12) {
-		b.push(n+1, skewedTrace(n+1, 1000*int(n))...)
-		b.wait(time.Second)
+		h.push(n+1, skewedTrace(n+1, 1000*int(n))...)
+		h.wait(time.Second)
 	}
-	b.wait(3 * time.Second)
-	found, err := b.querier.Select(t.Context(), tracestore.Query{From: BaseTime().Add(6 * time.Second)}, 100, nil)
+	h.wait(3 * time.Second)
+	found, err := h.querier.Select(t.Context(), tracestore.Query{From: BaseTime().Add(6 * time.Second)}, 100, nil)
 	require.NoError(t, err)
 	require.NotEmpty(t, found.Traces)
-	all, err := b.querier.Visit(t.Context(), found.Traces, func(_ int, p *model.TraceView) {
-		require.Equal(t, 100*time.Millisecond, time.Duration(p.Tree.End-p.Tree.Start))
+	all, err := h.querier.Visit(t.Context(), found.Traces, func(_ int, tv *model.TraceView) {
+		require.Equal(t, 100*time.Millisecond, time.Duration(tv.Tree.End-tv.Tree.Start))
 	})
 	require.NoError(t, err)
 	require.True(t, all)
 }
 
 func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	got := func(trace uint64) *assemblyv1.GetTraceResponse {
-		got, err := b.trace(trace)
+		got, err := h.trace(trace)
 		require.NoError(t, err)
 		return got
 	}
-	b.push(1, skewedTrace(1, 0)...)
+	h.push(1, skewedTrace(1, 0)...)
 	require.False(t, got(1).GetFindings()[0].GetExplainedByClocks(), "one call is not enough for an estimate")
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 	require.Empty(t, got(1).GetSummary().GetClocks())
 	for n := range uint64(8) {
-		b.push(n+2, skewedTrace(n+2, 1000*int(n+1))...)
-		b.wait(time.Second)
+		h.push(n+2, skewedTrace(n+2, 1000*int(n+1))...)
+		h.wait(time.Second)
 	}
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 
 	check := func(g *assemblyv1.GetTraceResponse) {
 		require.Len(t, g.GetSummary().GetClocks(), 2)
@@ -79,7 +79,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		require.True(t, g.GetFindings()[0].GetExplainedByClocks())
 	}
 	check(got(9))
-	path, err := b.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(9).String()})
+	path, err := h.server.GetCriticalPath(t.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(9).String()})
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE, path.GetStatus(), path.GetReason())
 	var length time.Duration
@@ -88,12 +88,12 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 		length += s.GetDuration().AsDuration()
 	}
 	require.Equal(t, 100*time.Millisecond, length, "the corrected path has no gaps")
-	b.push(20, skewedTrace(20, 12_000)...)
+	h.push(20, skewedTrace(20, 12_000)...)
 	check(got(20))
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 
 	list := func(reference string) (*assemblyv1.ListClockOffsetsResponse, error) {
-		return b.server.ListClockOffsets(context.Background(), &assemblyv1.ListClockOffsetsRequest{Reference: reference})
+		return h.server.ListClockOffsets(context.Background(), &assemblyv1.ListClockOffsetsRequest{Reference: reference})
 	}
 	resp, err := list("")
 	require.NoError(t, err)
@@ -110,7 +110,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 	_, err = list("elsewhere")
 	require.Equal(t, codes.NotFound, status.Code(err))
 
-	b.crash()
+	h.crash()
 	check(got(9))
 	resp, err = list("")
 	require.NoError(t, err)
@@ -118,15 +118,15 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 }
 
 func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	about := []*commonv1.KeyValue{StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1")}
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 90), WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), about...), NewSpan(1, 3, 1, "then", KindInternal, 20, 30)))
+	h := newHarness(t)
+	defer h.close()
+	attrs := []*commonv1.KeyValue{StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1")}
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 90), WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), attrs...), NewSpan(1, 3, 1, "then", KindInternal, 20, 30)))
 	linked := NewSpan(3, 6, 0, "audit", KindInternal, 500, 510)
 	linked.Links = []*tracev1.Span_Link{{TraceId: NewSpan(1, 1, 0, "", 0, 0, 0).GetTraceId(), SpanId: NewSpan(1, 3, 0, "", 0, 0, 0).GetSpanId()}}
-	b.push(2, ServiceSpans("mail", WithAttrs(NewSpan(2, 4, 0, "take", KindConsumer, 200, 210), about...), NewSpan(2, 5, 4, "render", KindInternal, 201, 205)), ServiceSpans("audit", linked))
+	h.push(2, ServiceSpans("mail", WithAttrs(NewSpan(2, 4, 0, "take", KindConsumer, 200, 210), attrs...), NewSpan(2, 5, 4, "render", KindInternal, 201, 205)), ServiceSpans("audit", linked))
 	relation := func(x string, trace uint64, y string) assemblyv1.SpanRelation {
-		resp, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
+		resp, err := h.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y, OtherTraceId: TraceID(trace).String(),
 		})
 		require.NoError(t, err)
@@ -135,19 +135,19 @@ func TestOrderAcrossTracesUsesLinksAndMessages(t *testing.T) {
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("1", 2, "5"))
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT, relation("3", 2, "5"), "unrelated to the message")
 	require.Equal(t, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE, relation("3", 3, "6"))
-	_, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: "1", OtherTraceId: "1"})
+	_, err := h.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: "1", OtherTraceId: "1"})
 	require.ErrorContains(t, err, "other_trace_id")
 }
 
 func TestOrderAcrossHostsRequiresClockOffsets(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	publish := WithAttrs(NewSpan(1, 2, 1, "publish", KindProducer, 10, 11), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
 	take := WithAttrs(NewSpan(1, 3, 0, "take", KindConsumer, 200, 210), StringAttr("messaging.system", "kafka"), StringAttr("messaging.message.id", "m1"))
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 300), publish), ServiceSpans("mail", take),
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 300), publish), ServiceSpans("mail", take),
 		ServiceSpans("price", NewSpan(1, 4, 1, "first", KindInternal, 20, 30)), ServiceSpans("price", NewSpan(1, 5, 1, "then", KindInternal, 40, 50)), ServiceSpans("tax", NewSpan(1, 6, 1, "other", KindInternal, 60, 70)))
 	relation := func(x, y string) assemblyv1.SpanRelation {
-		resp, err := b.server.GetExecutionOrder(context.Background(), &assemblyv1.GetExecutionOrderRequest{
+		resp, err := h.server.GetExecutionOrder(context.Background(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + x, OtherSpanId: "000000000000000" + y,
 		})
 		require.NoError(t, err)

@@ -23,30 +23,30 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 	for name, hangs := range map[string]bool{"dead": false, "hangs": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e := newCluster(t, 3)
-				defer e.close()
-				for i, b := range e.nodes {
+				cl := newCluster(t, 3)
+				defer cl.close()
+				for i, b := range cl.nodes {
 					b.tenant = "ann"
 					b.push(1, ShopTrace(uint64(i+1))...)
 				}
-				e.wait(3 * time.Second)
-				asks := e.conns[e.addresses[0]].ClientConnInterface
-				client, store, third := assemblyv1.NewAssemblyServiceClient(asks), assemblyv1.NewStoreServiceClient(asks), e.conns[e.addresses[2]]
+				cl.wait(3 * time.Second)
+				conn := cl.conns[cl.addresses[0]].ClientConnInterface
+				client, store, third := assemblyv1.NewAssemblyServiceClient(conn), assemblyv1.NewStoreServiceClient(conn), cl.conns[cl.addresses[2]]
 
-				var lacks metadata.MD
+				var missing metadata.MD
 				search := func() int {
-					lacks = nil
-					resp, err := client.SearchTraces(t.Context(), new(assemblyv1.SearchTracesRequest), grpc.Header(&lacks))
+					missing = nil
+					resp, err := client.SearchTraces(t.Context(), new(assemblyv1.SearchTracesRequest), grpc.Header(&missing))
 					require.NoError(t, err)
 					return len(resp.GetTraces())
 				}
 				require.Equal(t, 3, search())
-				require.Empty(t, lacks.Get(rpc.PartialHeader))
+				require.Empty(t, missing.Get(rpc.PartialHeader))
 
 				third.set(!hangs, hangs)
 				for range 5 {
 					require.Equal(t, 2, search())
-					require.Equal(t, []string{e.addresses[2]}, lacks.Get(rpc.PartialHeader))
+					require.Equal(t, []string{cl.addresses[2]}, missing.Get(rpc.PartialHeader))
 				}
 				require.Equal(t, fanout.BreakerFailures, third.callCount(), "the circuit breaker opens")
 				_, err := client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(2).String()})
@@ -59,36 +59,36 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 2 traces on the other replicas, retry to delete the rest")
 
 				third.set(false, false)
-				e.advance(fanout.BreakerTimeout)
+				cl.advance(fanout.BreakerTimeout)
 				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
 				require.NoError(t, err)
 				require.Equal(t, uint64(1), gone.GetTraces())
 				require.Zero(t, search())
-				require.Empty(t, lacks.Get(rpc.PartialHeader))
+				require.Empty(t, missing.Get(rpc.PartialHeader))
 			})
 		})
 	}
 }
 
 func TestReplicaDoesNotQueryItself(t *testing.T) {
-	e := newCluster(t, 1)
-	defer e.close()
+	cl := newCluster(t, 1)
+	defer cl.close()
 	for range 3 {
-		_, err := e.nodes[0].querier.SearchStored(context.Background(), tracestore.Query{Limit: 1})
+		_, err := cl.nodes[0].querier.SearchStored(context.Background(), tracestore.Query{Limit: 1})
 		require.NoError(t, err)
 	}
-	require.Equal(t, 1, e.conns[e.addresses[0]].callCount())
+	require.Equal(t, 1, cl.conns[cl.addresses[0]].callCount())
 }
 
 func TestMembershipChanges(t *testing.T) {
-	e := newCluster(t, 3)
-	defer e.close()
-	for i, b := range e.nodes {
+	cl := newCluster(t, 3)
+	defer cl.close()
+	for i, b := range cl.nodes {
 		b.push(1, ShopTrace(uint64(i+1))...)
 	}
-	e.wait(3 * time.Second)
+	cl.wait(3 * time.Second)
 	// One replica may have two addresses.
-	e.conns["[fd00::2]:7403"] = e.conns["10.0.0.2:7403"]
+	cl.conns["[fd00::2]:7403"] = cl.conns["10.0.0.2:7403"]
 	for _, c := range []struct {
 		members []string
 		want    []uint64
@@ -101,38 +101,38 @@ func TestMembershipChanges(t *testing.T) {
 		{[]string{"[fd00::2]:7403"}, []uint64{1, 2}, []string{"10.0.0.3:7403"}},
 		{nil, []uint64{1}, []string{"10.0.0.3:7403", "[fd00::2]:7403"}},
 	} {
-		e.setMembers(c.members)
+		cl.setMembers(c.members)
 		for range 2 {
-			ctx, lacks := fanout.WithMissing(context.Background())
-			page, err := e.nodes[0].querier.SearchStored(ctx, tracestore.Query{Limit: 9})
+			ctx, missing := fanout.WithMissing(context.Background())
+			page, err := cl.nodes[0].querier.SearchStored(ctx, tracestore.Query{Limit: 9})
 			require.NoError(t, err)
 			require.ElementsMatch(t, c.want, TraceNumbers(page))
-			require.Equal(t, c.left, lacks.Addresses)
-			ledger, _, err := e.nodes[0].querier.Counts(context.Background())
+			require.Equal(t, c.left, missing.Addresses)
+			ledger, _, err := cl.nodes[0].querier.Counts(context.Background())
 			require.NoError(t, err)
 			require.Equal(t, uint64(4*len(c.want)), ledger.GetKept())
 		}
 	}
-	e.advance(fanout.DepartureTTL + 1)
-	ctx, lacks := fanout.WithMissing(t.Context())
-	_, _, err := e.nodes[0].querier.Counts(ctx)
+	cl.advance(fanout.DepartureTTL + 1)
+	ctx, missing := fanout.WithMissing(t.Context())
+	_, _, err := cl.nodes[0].querier.Counts(ctx)
 	require.NoError(t, err)
-	require.Empty(t, lacks.Addresses, "departures expire")
+	require.Empty(t, missing.Addresses, "departures expire")
 }
 
 func TestReplacementAtSameAddressIsQueried(t *testing.T) {
-	e := newCluster(t, 2)
-	defer e.close()
-	e.nodes[1].push(1, ShopTraceAt(1, 0)...)
-	e.wait(3 * time.Second)
-	_, _, err := e.nodes[0].querier.Counts(t.Context()) // learns the original name
+	cl := newCluster(t, 2)
+	defer cl.close()
+	cl.nodes[1].push(1, ShopTraceAt(1, 0)...)
+	cl.wait(3 * time.Second)
+	_, _, err := cl.nodes[0].querier.Counts(t.Context()) // learns the original name
 	require.NoError(t, err)
-	e.nodes[1].close()
-	e.nodes[1].node, e.conns["replacement"] = "replacement", e.conns[e.addresses[1]]
-	e.start(e.nodes[1])
-	ctx, lacks := fanout.WithMissing(t.Context())
-	page, _, err := e.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 1}) // fans out for live and then stored traces
+	cl.nodes[1].close()
+	cl.nodes[1].node, cl.conns["replacement"] = "replacement", cl.conns[cl.addresses[1]]
+	cl.start(cl.nodes[1])
+	ctx, missing := fanout.WithMissing(t.Context())
+	page, _, err := cl.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 1}) // fans out for live and then stored traces
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1}, TraceNumbers(page))
-	require.Equal(t, e.addresses[1], lacks.String())
+	require.Equal(t, cl.addresses[1], missing.String())
 }

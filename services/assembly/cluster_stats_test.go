@@ -16,10 +16,10 @@ import (
 )
 
 func TestClusterCountsMatchSingleReplica(t *testing.T) {
-	e := newCluster(t, 3)
-	defer e.close()
-	alone := e.standalone(t)
-	defer alone.close()
+	cl := newCluster(t, 3)
+	defer cl.close()
+	reference := cl.standalone(t)
+	defer reference.close()
 	for i := range uint64(12) {
 		spans := ShopTraceAt(i+1, int(i*i)*10)
 		if i%4 == 0 {
@@ -28,57 +28,57 @@ func TestClusterCountsMatchSingleReplica(t *testing.T) {
 		if i%3 == 0 { // a parent cycle
 			spans[1].ScopeSpans[0].Spans[0].ParentSpanId = spans[1].ScopeSpans[0].Spans[1].SpanId
 		}
-		alone.push(i+1, spans...)
-		e.nodes[i%3].push(i+1, spans...)
+		reference.push(i+1, spans...)
+		cl.nodes[i%3].push(i+1, spans...)
 	}
 	for range 40 {
-		e.wait(time.Second)
-		require.NoError(t, alone.flusher.Flush(context.Background()))
+		cl.wait(time.Second)
+		require.NoError(t, reference.flusher.Flush(context.Background()))
 	}
 	ctx := context.Background()
-	for _, b := range e.nodes {
-		requireSameResponse(t, alone.server.GetLedger, b.server.GetLedger, new(assemblyv1.GetLedgerRequest))
-		requireSameResponse(t, alone.server.ListQuality, b.server.ListQuality, new(assemblyv1.ListQualityRequest))
-		requireSameResponse(t, alone.server.GetGraph, b.server.GetGraph, new(assemblyv1.GetGraphRequest))
-		requireSameResponse(t, alone.server.GetGraph, b.server.GetGraph, &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
-		requireSameResponse(t, alone.server.GetService, b.server.GetService, &assemblyv1.GetServiceRequest{Service: "cart"})
-		requireSameResponse(t, alone.server.GetBottlenecks, b.server.GetBottlenecks, new(assemblyv1.GetBottlenecksRequest))
-		requireSameResponse(t, alone.server.GetFlameGraph, b.server.GetFlameGraph, new(assemblyv1.GetFlameGraphRequest))
-		var faults []string
+	for _, b := range cl.nodes {
+		requireSameResponse(t, reference.server.GetLedger, b.server.GetLedger, new(assemblyv1.GetLedgerRequest))
+		requireSameResponse(t, reference.server.ListQuality, b.server.ListQuality, new(assemblyv1.ListQualityRequest))
+		requireSameResponse(t, reference.server.GetGraph, b.server.GetGraph, new(assemblyv1.GetGraphRequest))
+		requireSameResponse(t, reference.server.GetGraph, b.server.GetGraph, &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
+		requireSameResponse(t, reference.server.GetService, b.server.GetService, &assemblyv1.GetServiceRequest{Service: "cart"})
+		requireSameResponse(t, reference.server.GetBottlenecks, b.server.GetBottlenecks, new(assemblyv1.GetBottlenecksRequest))
+		requireSameResponse(t, reference.server.GetFlameGraph, b.server.GetFlameGraph, new(assemblyv1.GetFlameGraphRequest))
+		var got []string
 		for req := (&assemblyv1.ListControlFaultsRequest{PageSize: 1}); ; {
 			page, err := b.server.ListControlFaults(ctx, req)
 			require.NoError(t, err)
-			faults = append(faults, faultTexts(page)...)
+			got = append(got, faultTexts(page)...)
 			if req.PageToken = page.GetNextPageToken(); req.PageToken == "" {
 				break
 			}
 		}
-		want, err := alone.server.ListControlFaults(ctx, new(assemblyv1.ListControlFaultsRequest))
+		want, err := reference.server.ListControlFaults(ctx, new(assemblyv1.ListControlFaultsRequest))
 		require.NoError(t, err)
-		require.NotEmpty(t, faults)
-		require.ElementsMatch(t, faultTexts(want), faults)
+		require.NotEmpty(t, got)
+		require.ElementsMatch(t, faultTexts(want), got)
 	}
 }
 
 func TestControlFlowOfRemoteTrace(t *testing.T) {
-	e := newCluster(t, 2)
-	defer e.close()
-	e.nodes[1].push(1, ShopTrace(1)...)
-	told := func() assemblyv1.ControlState {
-		f, err := e.nodes[0].controlFlow(1)
+	cl := newCluster(t, 2)
+	defer cl.close()
+	cl.nodes[1].push(1, ShopTrace(1)...)
+	state := func() assemblyv1.ControlState {
+		f, err := cl.nodes[0].controlFlow(1)
 		require.NoError(t, err)
 		return f.GetState()
 	}
-	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_CREATE, told())
-	e.nodes[1].sampler.down = true
-	e.advance(3 * time.Second)
-	require.Error(t, e.nodes[1].flusher.Flush(context.Background()))
-	e.nodes[1].live.Waiting()[0].State = control.StatePropagate // as during a failing commit
-	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_PROPAGATE, told())
-	e.nodes[1].live.Waiting()[0].State = control.StateCreate
-	e.nodes[1].sampler.down = false
-	e.wait(3 * time.Second)
-	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, told())
+	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_CREATE, state())
+	cl.nodes[1].sampler.down = true
+	cl.advance(3 * time.Second)
+	require.Error(t, cl.nodes[1].flusher.Flush(context.Background()))
+	cl.nodes[1].live.Waiting()[0].State = control.StatePropagate // as during a failing commit
+	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_PROPAGATE, state())
+	cl.nodes[1].live.Waiting()[0].State = control.StateCreate
+	cl.nodes[1].sampler.down = false
+	cl.wait(3 * time.Second)
+	require.Equal(t, assemblyv1.ControlState_CONTROL_STATE_TERMINATE, state())
 }
 
 // loadFields matches values that cannot be merged exactly across replicas.
@@ -103,9 +103,9 @@ func faultTexts(page *assemblyv1.ListControlFaultsResponse) (all []string) {
 }
 
 // tick advances the clock, flushing and publishing on the given replicas every second.
-func (e *cluster) tick(seconds int, in ...*harness) {
+func (cl *cluster) tick(seconds int, in ...*harness) {
 	for range seconds {
-		e.advance(time.Second)
+		cl.advance(time.Second)
 		for _, b := range in {
 			require.NoError(b.t, b.flusher.Flush(context.Background()))
 			require.NoError(b.t, b.publisher.PublishSteps(context.Background()))
@@ -114,9 +114,9 @@ func (e *cluster) tick(seconds int, in ...*harness) {
 }
 
 // publishedRates returns front's request rates by step end, in seconds, starting at from.
-func (b *harness) publishedRates(from int) map[int]float64 {
+func (h *harness) publishedRates(from int) map[int]float64 {
 	rates := make(map[int]float64)
-	for _, p := range b.anomaly.points {
+	for _, p := range h.anomaly.points {
 		if at := int(p.GetTime().AsTime().Sub(BaseTime()).Seconds()); at >= from && p.GetSeries().GetName() == "service.request.rate" && p.GetSeries().GetLabels()["service"] == "front" {
 			rates[at] = p.GetValue()
 		}
@@ -125,39 +125,39 @@ func (b *harness) publishedRates(from int) map[int]float64 {
 }
 
 func TestOneReplicaPublishesMergedSteps(t *testing.T) {
-	e := newCluster(t, 3)
-	defer e.close()
-	alone := e.standalone(t)
-	defer alone.close()
-	all := append([]*harness{alone}, e.nodes...)
-	e.tick(10, all...)
+	cl := newCluster(t, 3)
+	defer cl.close()
+	reference := cl.standalone(t)
+	defer reference.close()
+	all := append([]*harness{reference}, cl.nodes...)
+	cl.tick(10, all...)
 	for i := range uint64(12) {
 		spans := ShopTraceAt(i+1, 20_000+int(i*i))
 		if i%4 == 0 {
 			WithError(spans[0].ScopeSpans[0].Spans[0], "late")
 		}
-		alone.push(i+1, spans...)
-		e.nodes[i%3].push(i+1, spans...)
+		reference.push(i+1, spans...)
+		cl.nodes[i%3].push(i+1, spans...)
 	}
-	e.tick(20, all...)
-	want, got := alone.anomaly.at(BaseTime().Add(25*time.Second)), e.nodes[0].anomaly.at(BaseTime().Add(25*time.Second))
+	cl.tick(20, all...)
+	want, got := reference.anomaly.at(BaseTime().Add(25*time.Second)), cl.nodes[0].anomaly.at(BaseTime().Add(25*time.Second))
 	require.InDelta(t, 12.0/5, want["service.request.rate front "].GetValue(), 1e-9)
 	require.Len(t, got, len(want))
 	for name, p := range want {
 		require.Equal(t, p.String(), got[name].String())
 	}
-	require.Empty(t, e.nodes[1].anomaly.points)
-	require.Empty(t, e.nodes[2].anomaly.points)
+	require.Empty(t, cl.nodes[1].anomaly.points)
+	require.Empty(t, cl.nodes[2].anomaly.points)
 }
 
 // Each of three replicas receives one request per second.
 func TestReplicaFailureDoesNotLowerRates(t *testing.T) {
-	e := newCluster(t, 3)
-	defer e.close()
+	cl := newCluster(t, 3)
+	defer cl.close()
 	trace, second := uint64(0), 10
 	pass := func(seconds int, in ...*harness) {
 		for range seconds {
-			e.tick(1, in...)
+			cl.tick(1, in...)
 			second++
 			for _, b := range in {
 				trace++
@@ -165,22 +165,22 @@ func TestReplicaFailureDoesNotLowerRates(t *testing.T) {
 			}
 		}
 	}
-	first, next, third := e.nodes[0], e.nodes[1], e.nodes[2]
-	pass(60, e.nodes...)
+	first, next, third := cl.nodes[0], cl.nodes[1], cl.nodes[2]
+	pass(60, cl.nodes...)
 	for _, rate := range first.publishedRates(25) {
 		require.InDelta(t, 3, rate, 1e-9)
 	}
 
 	third.close()
-	e.start(third)
+	cl.start(third)
 	began := second
-	pass(30, e.nodes...)
+	pass(30, cl.nodes...)
 	for at, rate := range first.publishedRates(25) {
 		require.InDelta(t, 3, rate, 1e-9, "the step that ends at %d s", at)
 	}
 	require.Contains(t, first.publishedRates(began), began+10)
 
-	e.conns[first.node].set(true, false)
+	cl.conns[first.node].set(true, false)
 	gone := second
 	pass(120, next, third)
 	require.NotEmpty(t, next.publishedRates(0), "the next replica takes over")

@@ -18,7 +18,7 @@ import (
 )
 
 // failingNode stores traces one second apart. Every third runs on node-3, is slow and fails.
-func failingNode(b *harness, traces int) {
+func failingNode(h *harness, traces int) {
 	for n := range traces {
 		node, took := fmt.Sprint("node-", n%3+1), 20
 		if n%3 == 2 {
@@ -31,16 +31,16 @@ func failingNode(b *harness, traces int) {
 		}
 		db := ServiceSpans("db", WithAttrs(query, StringAttr("query.id", fmt.Sprint(n))))
 		db.Resource.Attributes = append(db.Resource.Attributes, StringAttr("host.name", node))
-		b.push(uint64(n+1), ServiceSpans("front", NewSpan(uint64(n+1), 1, 0, "GET", KindServer, at, at+20+took)), db)
+		h.push(uint64(n+1), ServiceSpans("front", NewSpan(uint64(n+1), 1, 0, "GET", KindServer, at, at+20+took)), db)
 	}
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 }
 
 func TestCompareWithDefaultBaseline(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	failingNode(b, 90)
-	resp, err := b.server.CompareTraces(context.Background(), &assemblyv1.CompareTracesRequest{
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
+	resp, err := h.server.CompareTraces(context.Background(), &assemblyv1.CompareTracesRequest{
 		Selected: &assemblyv1.SearchTracesRequest{Service: "db", Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR},
 	})
 	require.NoError(t, err)
@@ -63,11 +63,11 @@ func TestCompareWithDefaultBaseline(t *testing.T) {
 }
 
 func TestCompareWithExplicitBaseline(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	failingNode(b, 60)
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 60)
 	compare := func(req *assemblyv1.CompareTracesRequest) *assemblyv1.CompareTracesResponse {
-		resp, err := b.server.CompareTraces(context.Background(), req)
+		resp, err := h.server.CompareTraces(context.Background(), req)
 		require.NoError(t, err)
 		return resp
 	}
@@ -85,13 +85,13 @@ func TestCompareWithExplicitBaseline(t *testing.T) {
 }
 
 func TestBaselineIsStratifiedByTime(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	failingNode(b, 90)
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
 	q := tracestore.Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
-	selected, err := b.querier.Select(context.Background(), q, 500, nil)
+	selected, err := h.querier.Select(context.Background(), q, 500, nil)
 	require.NoError(t, err)
-	others, err := b.querier.SelectBaseline(context.Background(), tracestore.Query{}, selected, 20)
+	others, err := h.querier.SelectBaseline(context.Background(), tracestore.Query{}, selected, 20)
 	require.NoError(t, err)
 	require.Len(t, others.Traces, 19, "no trace follows the last failure")
 	require.True(t, others.More)
@@ -101,10 +101,10 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 }
 
 func TestBottlenecksCompareSlowTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	failingNode(b, 90)
-	resp, err := b.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3})
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
+	resp, err := h.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3})
 	require.NoError(t, err)
 	require.Equal(t, []any{uint32(90), uint32(30), 90 * time.Millisecond},
 		[]any{resp.GetTraces().GetTraces(), resp.GetSlow().GetTraces(), resp.GetSlowDuration().AsDuration()})
@@ -116,10 +116,10 @@ func TestBottlenecksCompareSlowTraces(t *testing.T) {
 	require.Equal(t, []time.Duration{70 * time.Millisecond, 20 * time.Millisecond}, []time.Duration{first.GetSlowTime().AsDuration(), first.GetRestTime().AsDuration()})
 
 	named := func(least float64) (names []string) {
-		resp, err := b.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3, MinShare: &least})
+		resp, err := h.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3, MinShare: &least})
 		require.NoError(t, err)
-		for _, b := range resp.GetBottlenecks() {
-			names = append(names, b.GetOperation())
+		for _, h := range resp.GetBottlenecks() {
+			names = append(names, h.GetOperation())
 		}
 		return names
 	}
@@ -129,12 +129,12 @@ func TestBottlenecksCompareSlowTraces(t *testing.T) {
 }
 
 func TestCompareTwoTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, fanOut(1, 10)...)
-	b.push(2, fanOut(2, 60)...)
-	b.wait(3 * time.Second)
-	resp, err := b.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, fanOut(1, 10)...)
+	h.push(2, fanOut(2, 60)...)
+	h.wait(3 * time.Second)
+	resp, err := h.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.NoError(t, err)
 	require.Equal(t, []time.Duration{100 * time.Millisecond, 140 * time.Millisecond}, []time.Duration{resp.GetDuration().AsDuration(), resp.GetOtherDuration().AsDuration()})
 	sum := resp.GetOtherGap().AsDuration() - resp.GetGap().AsDuration()
@@ -148,10 +148,10 @@ func TestCompareTwoTraces(t *testing.T) {
 }
 
 func TestCompareValidatesRequests(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	ctx := context.Background()
-	_, err := b.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
+	_, err := h.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
 		Selected: &assemblyv1.SearchTracesRequest{Status: 9}, Baseline: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: -1,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
@@ -159,21 +159,21 @@ func TestCompareValidatesRequests(t *testing.T) {
 		require.ErrorContains(t, err, field)
 	}
 	for _, share := range []float64{-0.1, 1, math.NaN()} {
-		_, err = b.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{Slowest: share})
+		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{Slowest: share})
 		require.ErrorContains(t, err, "slowest: ")
 	}
 	for _, share := range []float64{-0.1, 1.1, math.NaN()} {
-		_, err = b.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
+		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
 		require.ErrorContains(t, err, "min_share: ")
 	}
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: "7"})
+	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: "7"})
 	require.ErrorContains(t, err, "other_trace_id")
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
+	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
-	resp, err := b.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
+	resp, err := h.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
 	require.NoError(t, err)
 	require.Zero(t, resp.GetCompared())
-	none, err := b.server.GetBottlenecks(ctx, new(assemblyv1.GetBottlenecksRequest))
+	none, err := h.server.GetBottlenecks(ctx, new(assemblyv1.GetBottlenecksRequest))
 	require.NoError(t, err)
 	require.Empty(t, none.GetBottlenecks())
 }

@@ -32,10 +32,10 @@ type Config struct {
 
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	check := func(ok bool, field string, got any, want string) {
 		if !ok {
-			faults = append(faults, fmt.Errorf("assembly.%s must be %s, got %v", field, want, got))
+			errs = append(errs, fmt.Errorf("assembly.%s must be %s, got %v", field, want, got))
 		}
 	}
 	check(c.TraceIdleTimeout >= 100*time.Millisecond && c.TraceIdleTimeout <= time.Minute, "trace-idle-timeout", c.TraceIdleTimeout, "between 100ms and 1m")
@@ -57,5 +57,5 @@ func (c Config) Validate() error {
 	}
 	check(c.ForwardMaxBytes >= 64<<20, "forward-max-bytes", c.ForwardMaxBytes, "at least 67108864")
 	check(c.MaxSpanSeries >= 1 && c.MaxSpanSeries <= 1_000_000, "max-span-series", c.MaxSpanSeries, "between 1 and 1000000")
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -58,19 +58,19 @@ func (k *refTrace) bounds() (from, to int) {
 	return from, to
 }
 
-func (k *refTrace) has(what func(refSpan) bool) bool { return slices.ContainsFunc(k.spans, what) }
+func (k *refTrace) has(pred func(refSpan) bool) bool { return slices.ContainsFunc(k.spans, pred) }
 
 func (k *refTrace) failed() bool { return k.has(func(s refSpan) bool { return s.err != "" }) }
 
 // groupValue returns the trace's value for a group key.
 func (k *refTrace) groupValue(key string) string {
 	from, _ := k.bounds()
-	whole := refSpan{service: k.spans[0].service, name: k.spans[0].name, from: from}
+	full := refSpan{service: k.spans[0].service, name: k.spans[0].name, from: from}
 	if k.failed() {
-		whole.err = "any"
+		full.err = "any"
 	}
 	if key == "service" || key == "operation" || key == "status" || key == "time" {
-		return whole.groupValue(key)
+		return full.groupValue(key)
 	}
 	for _, s := range k.spans { // root first
 		if text := s.groupValue(key); text != "" {
@@ -99,17 +99,17 @@ func (k *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 	cut := rapid.IntRange(0, len(k.spans)-1).Draw(t, "cut")
 	for i, part := range [][]refSpan{k.spans[:cut], k.spans[cut:]} {
 		var request []*tracev1.ResourceSpans
-		for j, told := range part {
+		for j, ref := range part {
 			n := uint64(i*cut + j + 1)
-			sp := NewSpan(number, n, min(n-1, 1), told.name, told.kind, told.from, told.to)
-			if told.user != "" {
-				WithAttrs(sp, StringAttr("user", told.user))
+			sp := NewSpan(number, n, min(n-1, 1), ref.name, ref.kind, ref.from, ref.to)
+			if ref.user != "" {
+				WithAttrs(sp, StringAttr("user", ref.user))
 			}
-			if told.err != "" {
-				exception := &tracev1.Span_Event{Name: "exception", Attributes: []*commonv1.KeyValue{StringAttr("exception.message", told.err)}}
+			if ref.err != "" {
+				exception := &tracev1.Span_Event{Name: "exception", Attributes: []*commonv1.KeyValue{StringAttr("exception.message", ref.err)}}
 				WithError(sp, "no").Events = []*tracev1.Span_Event{{Name: "retry"}, exception}
 			}
-			request = append(request, ServiceSpans(told.service, sp))
+			request = append(request, ServiceSpans(ref.service, sp))
 		}
 		if len(part) > 0 {
 			parts = append(parts, EncodeRequest(t, request...))
@@ -156,10 +156,10 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 		}
 		table, err := s.Aggregate(context.Background(), q, by)
 		require.NoError(t, err)
-		rows, other := table.Top(tracestore.MaxAggregateGroups)
+		groups, other := table.Top(tracestore.MaxAggregateGroups)
 		require.Zero(t, other.Kept)
 		var got []string
-		for _, r := range rows {
+		for _, r := range groups {
 			got = append(got, formatGroup(by.Values(r.Key), r.Count, r.Failed, int(r.Kept), time.Duration(r.Max)))
 		}
 		want := referenceAggregate(all, &q, &by, keys)
@@ -178,7 +178,7 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 		longest        int
 	}
 	sums := make(map[string]*group)
-	add := func(text func(string) string, weight float64, failed bool, lasts int) {
+	add := func(text func(string) string, weight float64, failed bool, duration int) {
 		var values []string
 		for _, key := range keys {
 			values = append(values, text(key))
@@ -188,7 +188,7 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 			g = &group{values: values}
 			sums[strings.Join(values, "\x00")] = g
 		}
-		g.weight, g.kept, g.longest = g.weight+weight, g.kept+1, max(g.longest, lasts)
+		g.weight, g.kept, g.longest = g.weight+weight, g.kept+1, max(g.longest, duration)
 		if failed {
 			g.failed += weight
 		}
@@ -196,11 +196,11 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 	for i := range all {
 		k := &all[i]
 		from, to := k.bounds()
-		asked := func(s refSpan) bool {
+		matches := func(s refSpan) bool {
 			return (q.Service == "" || s.service == q.Service) && (q.Operation == "" || s.name == q.Operation)
 		}
 		start := BaseTime().Add(time.Duration(from) * time.Millisecond)
-		if !k.has(asked) || time.Duration(to-from)*time.Millisecond < q.MinDuration ||
+		if !k.has(matches) || time.Duration(to-from)*time.Millisecond < q.MinDuration ||
 			!q.From.IsZero() && (start.Before(q.From) || !start.Before(q.Until)) ||
 			len(q.Attributes) > 0 && (!k.has(func(s refSpan) bool { return s.user == "ann" }) || !k.has(func(s refSpan) bool { return s.err == "lost" })) {
 			continue
@@ -210,7 +210,7 @@ func referenceAggregate(all []refTrace, q *tracestore.Query, by *tracestore.Grou
 			continue
 		}
 		for _, s := range k.spans {
-			if asked(s) {
+			if matches(s) {
 				add(s.groupValue, k.weight, s.err != "", s.to-s.from)
 			}
 		}

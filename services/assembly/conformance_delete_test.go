@@ -16,7 +16,7 @@ import (
 )
 
 // testTenantDeletion interleaves deletions with commits, including traces shared by tenants.
-func testTenantDeletion(t *testing.T, s tracestore.Store, again func() tracestore.Store) {
+func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
 	number := uint64(0)
 	rapid.Check(t, func(t *rapid.T) {
 		spans := make(map[uint64]map[string][]string) // by trace and tenant
@@ -36,9 +36,9 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, again func() tracestor
 					Request:  EncodeRequest(t, ServiceSpans(tenant, NewSpan(trace, number, 0, name, KindServer, int(number), int(number)+5))),
 					Arrivals: []model.Arrival{{Spans: 1, Time: 1, Tenant: tenant}},
 				}}
-				p, err := model.ParseView(append(stored, f.Spans))
+				tv, err := model.ParseView(append(stored, f.Spans))
 				require.NoError(t, err)
-				f.Summary = model.Summarize(f.Trace, p, 2, nil)
+				f.Summary = model.Summarize(f.Trace, tv, 2, nil)
 				require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 				if spans[trace] == nil {
 					spans[trace] = make(map[string][]string)
@@ -63,7 +63,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, again func() tracestor
 					t.Skip()
 				}
 				require.NoError(t, s.Close())
-				s = again()
+				s = reopen()
 			},
 			"": func(t *rapid.T) {
 				listed := make(map[uint64]bool)
@@ -82,7 +82,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, again func() tracestor
 					for _, names := range tenants {
 						want = append(want, names...)
 					}
-					row, stored, err := s.Trace(TraceID(trace))
+					summary, stored, err := s.Trace(TraceID(trace))
 					require.Equal(t, len(want) > 0, listed[trace])
 					if len(want) == 0 {
 						require.ErrorIs(t, err, tracestore.ErrNotFound)
@@ -90,15 +90,15 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, again func() tracestor
 						continue
 					}
 					require.NoError(t, err)
-					p, err := model.ParseView(stored)
+					tv, err := model.ParseView(stored)
 					require.NoError(t, err)
-					for i := range p.Entries {
-						got = append(got, p.Operation(int32(i)))
+					for i := range tv.Entries {
+						got = append(got, tv.Operation(int32(i)))
 					}
 					slices.Sort(got)
 					slices.Sort(want)
 					require.Equal(t, want, got)
-					require.Len(t, row.Tenants, len(tenants))
+					require.Len(t, summary.Tenants, len(tenants))
 				}
 			},
 		})

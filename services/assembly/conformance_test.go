@@ -52,13 +52,13 @@ func runConformance(t *testing.T, fresh func() (tracestore.Store, func() tracest
 		"closed store":      testClosedStore,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, again := fresh()
-			test(t, s, again)
+			s, reopen := fresh()
+			test(t, s, reopen)
 		})
 	}
 }
 
-func testLedgerRecovery(t *testing.T, s tracestore.Store, again func() tracestore.Store) {
+func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
 	totals := tracestore.Totals{Kept: 1, Duplicates: 2, TracesKept: 3, TracesDropped: 4, Dropped: map[string]uint64{"sampled_out": 5}}
 	mark := func(sender string, position, trace uint64) tracestore.Marker {
 		return tracestore.Marker{Sender: sender, Position: position, Trace: TraceID(trace), Spans: position}
@@ -69,7 +69,7 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, again func() tracestor
 	}))
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 4, Spans: 34}}}))
 	require.NoError(t, s.Close())
-	s = again()
+	s = reopen()
 	defer s.Close()
 	rec, err := s.Recover()
 	require.NoError(t, err)
@@ -78,7 +78,7 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, again func() tracestor
 	}, rec)
 }
 
-func testFragments(t *testing.T, s tracestore.Store, again func() tracestore.Store) {
+func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
 	_, _, err := s.Trace(TraceID(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
 	late := EncodeRequest(t, ServiceSpans("cart", NewSpan(1, 2, 1, "late", KindServer, 50, 60)))
@@ -86,18 +86,18 @@ func testFragments(t *testing.T, s tracestore.Store, again func() tracestore.Sto
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, late)}}))
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, early, late)}}))
 	require.NoError(t, s.Close())
-	s = again()
+	s = reopen()
 	defer s.Close()
-	row, spans, err := s.Trace(TraceID(1))
+	summary, spans, err := s.Trace(TraceID(1))
 	require.NoError(t, err)
 	arrivals := []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano(), Tenant: "shop"}}
 	require.Equal(t, []model.Spans{{Request: late, Arrivals: arrivals}, {Request: early, Arrivals: arrivals}}, spans)
-	require.Equal(t, "front", row.Proto.GetRootService())
+	require.Equal(t, "front", summary.Proto.GetRootService())
 	for _, service := range []string{"front", "cart", ""} {
 		found, err := s.Search(tracestore.Query{Service: service, Limit: 10})
 		require.NoError(t, err)
 		require.Len(t, found.Traces, 1, "listed once, at its new start")
-		require.True(t, proto.Equal(row.Proto, found.Traces[0].Proto))
+		require.True(t, proto.Equal(summary.Proto, found.Traces[0].Proto))
 	}
 }
 

@@ -36,44 +36,44 @@ func corruptSpans(t *testing.T, disk *vfs.MemFS, dir string) {
 }
 
 func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ShopTrace(7)...)
-	b.wait(3 * time.Second)
-	corruptSpans(t, b.disk, "traces/spans")
-	_, err := b.trace(7)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ShopTrace(7)...)
+	h.wait(3 * time.Second)
+	corruptSpans(t, h.disk, "traces/spans")
+	_, err := h.trace(7)
 	require.ErrorContains(t, err, "stored spans are corrupt")
 	for _, q := range []tracestore.Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
-		page, err := b.store.Search(q)
+		page, err := h.store.Search(q)
 		require.NoError(t, err)
 		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")
 	}
-	page, err := b.store.Search(tracestore.Query{Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
+	page, err := h.store.Search(tracestore.Query{Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
 	require.NoError(t, err)
 	require.Empty(t, page.Traces)
 
-	b.push(2, ServiceSpans("late", NewSpan(7, 9, 1, "late", KindServer, 10, 20)))
-	done := b.push(3, ShopTrace(8)...)
-	b.wait(40 * time.Second)
+	h.push(2, ServiceSpans("late", NewSpan(7, 9, 1, "late", KindServer, 10, 20)))
+	done := h.push(3, ShopTrace(8)...)
+	h.wait(40 * time.Second)
 	require.True(t, *done)
-	b.crash()
+	h.crash()
 	for trace, spans := range map[uint64]int{7: 1, 8: 4} {
-		got, err := b.trace(trace)
+		got, err := h.trace(trace)
 		require.NoError(t, err)
 		require.Len(t, spansOf(got), spans)
 	}
 }
 
 func TestPartlyCorruptTraceIsIncomplete(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("front", NewSpan(7, 1, 0, "root", KindServer, 0, 100)))
-	b.wait(3 * time.Second)
-	b.push(2, ServiceSpans("front", NewSpan(7, 2, 1, "GET /", KindClient, 10, 90)))
-	b.wait(31 * time.Second)
-	got, err := b.trace(7)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("front", NewSpan(7, 1, 0, "root", KindServer, 0, 100)))
+	h.wait(3 * time.Second)
+	h.push(2, ServiceSpans("front", NewSpan(7, 2, 1, "GET /", KindClient, 10, 90)))
+	h.wait(31 * time.Second)
+	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
-	corruptSpans(t, b.disk, "traces/spans")
-	require.Len(t, spansOf(requireIncomplete(t, b, 7, model.ReasonCorrupt)), 1)
+	corruptSpans(t, h.disk, "traces/spans")
+	require.Len(t, spansOf(requireIncomplete(t, h, 7, model.ReasonCorrupt)), 1)
 }

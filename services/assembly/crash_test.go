@@ -51,71 +51,71 @@ type simulation struct {
 func walPosition(i int) uint64 { return uint64(i+1) * 3 }
 
 // draw generates a batch.
-func (w *simulation) draw(l *simSender) (s simBatch) {
-	for range rapid.IntRange(1, 6).Draw(w.t, "spans") {
-		trace := rapid.Uint64Range(1, 8).Draw(w.t, "trace")
-		n := rapid.Uint64Range(1, 6).Draw(w.t, "span")
+func (sim *simulation) draw(l *simSender) (s simBatch) {
+	for range rapid.IntRange(1, 6).Draw(sim.t, "spans") {
+		trace := rapid.Uint64Range(1, 8).Draw(sim.t, "trace")
+		n := rapid.Uint64Range(1, 6).Draw(sim.t, "span")
 		s.spans = append(s.spans, NewSpan(trace, n, n-1, fmt.Sprint("op", n), tracev1.Span_SpanKind(n%3+1), int(n), 20-int(n)))
 	}
-	s.payload = EncodeRequest(w.t, ServiceSpans("svc-"+l.name, s.spans...))
-	if s.malformed = rapid.IntRange(0, 9).Draw(w.t, "broken") == 0; s.malformed {
+	s.payload = EncodeRequest(sim.t, ServiceSpans("svc-"+l.name, s.spans...))
+	if s.malformed = rapid.IntRange(0, 9).Draw(sim.t, "broken") == 0; s.malformed {
 		s.payload = s.payload[:len(s.payload)-1]
 	}
 	return s
 }
 
 // push offers the sender's next batch.
-func (w *simulation) push(l *simSender) {
+func (sim *simulation) push(l *simSender) {
 	for l.pushed < len(l.batches) && l.batches[l.pushed].ackPersisted {
 		l.pushed++
 	}
 	if l.pushed == len(l.batches) {
 		return
 	}
-	if w.tryPush(l, l.pushed) {
+	if sim.tryPush(l, l.pushed) {
 		l.pushed++
 	}
 }
 
 // repeat pushes an earlier batch again.
-func (w *simulation) repeat(l *simSender) {
+func (sim *simulation) repeat(l *simSender) {
 	if l.pushed > 0 {
-		w.tryPush(l, rapid.IntRange(0, l.pushed-1).Draw(w.t, "again"))
+		sim.tryPush(l, rapid.IntRange(0, l.pushed-1).Draw(sim.t, "again"))
 	}
 }
 
 // tryPush reports whether the service accepted the batch.
-func (w *simulation) tryPush(l *simSender, i int) bool {
+func (sim *simulation) tryPush(l *simSender, i int) bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // never block
-	err := w.Push(ctx, handoff.Batch{
+	err := sim.Push(ctx, handoff.Batch{
 		Sender: l.name, Position: walPosition(i), Items: len(l.batches[i].spans), Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Payload: l.batches[i].payload, Done: func() { l.batches[i].done = true },
 	})
 	if err != nil {
-		require.ErrorIs(w.t, err, context.Canceled)
+		require.ErrorIs(sim.t, err, context.Canceled)
 	}
 	return err == nil
 }
 
 // advance moves the clock and flushes, tolerating injected faults.
-func (w *simulation) advance() {
-	w.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(w.t, "ms")) * time.Millisecond)
-	if err := w.flusher.Flush(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
-		require.NoError(w.t, err)
+func (sim *simulation) advance() {
+	sim.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(sim.t, "ms")) * time.Millisecond)
+	if err := sim.flusher.Flush(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
+		require.NoError(sim.t, err)
 	}
 }
 
 // restart crashes the service and rewinds each sender to its persisted acknowledgements.
-func (w *simulation) restart() {
-	w.crash(rapid.IntRange(0, 100).Draw(w.t, "unsynced"))
-	for _, l := range w.senders {
+func (sim *simulation) restart() {
+	sim.crash(rapid.IntRange(0, 100).Draw(sim.t, "unsynced"))
+	for _, l := range sim.senders {
 		l.pushed = 0
 		for i := range l.batches {
 			b := &l.batches[i]
-			b.ackPersisted = b.done && (b.ackPersisted || rapid.Bool().Draw(w.t, "known"))
-			if w.mutateReplays && !b.ackPersisted && rapid.Bool().Draw(w.t, "changed") {
-				*b = w.draw(l)
+			b.ackPersisted = b.done && (b.ackPersisted || rapid.Bool().Draw(sim.t, "known"))
+			if sim.mutateReplays && !b.ackPersisted && rapid.Bool().Draw(sim.t, "changed") {
+				*b = sim.draw(l)
 			}
 		}
 	}
@@ -125,42 +125,42 @@ func (w *simulation) restart() {
 // ledger must always balance, and each span must end up stored once or dropped with its trace.
 func TestLedgerIsExactAcrossCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newSimulation(t)
-		w.run()
-		w.finish()
+		sim := newSimulation(t)
+		sim.run()
+		sim.finish()
 	})
 }
 
 func newSimulation(t *rapid.T) *simulation {
-	w := &simulation{t: t, senders: []*simSender{{name: "a"}, {name: "b"}}}
-	w.harness = newHarness(t, func(c *Config) { c.MaxTraceSpans = 5 })
-	w.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
-	w.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
-	return w
+	sim := &simulation{t: t, senders: []*simSender{{name: "a"}, {name: "b"}}}
+	sim.harness = newHarness(t, func(c *Config) { c.MaxTraceSpans = 5 })
+	sim.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
+	sim.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
+	return sim
 }
 
 // run executes a random history.
-func (w *simulation) run() {
+func (sim *simulation) run() {
 	one := func(do func(*simSender)) func(*rapid.T) {
-		return func(t *rapid.T) { do(rapid.SampledFrom(w.senders).Draw(t, "log")) }
+		return func(t *rapid.T) { do(rapid.SampledFrom(sim.senders).Draw(t, "log")) }
 	}
-	w.t.Repeat(map[string]func(*rapid.T){
-		"write":  one(func(l *simSender) { l.batches = append(l.batches, w.draw(l)) }),
-		"push":   one(w.push),
-		"push2":  one(w.push),
-		"again":  one(w.repeat),
-		"pass":   func(*rapid.T) { w.advance() },
-		"crash":  func(*rapid.T) { w.restart() },
-		"full":   func(*rapid.T) { w.faulty.down = !w.faulty.down },
-		"outage": func(*rapid.T) { w.sampler.down = !w.sampler.down },
-		"":       func(*rapid.T) { w.checkLedger(); w.checkPending() },
+	sim.t.Repeat(map[string]func(*rapid.T){
+		"write":  one(func(l *simSender) { l.batches = append(l.batches, sim.draw(l)) }),
+		"push":   one(sim.push),
+		"push2":  one(sim.push),
+		"again":  one(sim.repeat),
+		"pass":   func(*rapid.T) { sim.advance() },
+		"crash":  func(*rapid.T) { sim.restart() },
+		"full":   func(*rapid.T) { sim.faulty.down = !sim.faulty.down },
+		"outage": func(*rapid.T) { sim.sampler.down = !sim.sampler.down },
+		"":       func(*rapid.T) { sim.checkLedger(); sim.checkPending() },
 	})
 }
 
 // checkPending compares the ledger's pending count with the buffered spans.
-func (w *simulation) checkPending() {
-	n := w.Service.live.OpenSpans() + w.ledger.Balance().Malformed
-	for _, t := range w.Service.live.Waiting() {
+func (sim *simulation) checkPending() {
+	n := sim.Service.live.OpenSpans() + sim.ledger.Balance().Malformed
+	for _, t := range sim.Service.live.Waiting() {
 		if t.State != control.StateCreate {
 			continue // accounted for, but its commit failed
 		}
@@ -168,36 +168,36 @@ func (w *simulation) checkPending() {
 			n += p.Spans
 		}
 	}
-	require.Equal(w.t, n, w.ledgerSnapshot().GetPending())
+	require.Equal(sim.t, n, sim.ledgerSnapshot().GetPending())
 }
 
 // drain pushes and flushes all remaining batches.
-func (w *simulation) drain() *assemblyv1.GetLedgerResponse {
-	w.sampler.down, w.faulty.down = false, false
-	w.clock.advance(decision.MaxBackoff)
-	for _, l := range w.senders {
+func (sim *simulation) drain() *assemblyv1.GetLedgerResponse {
+	sim.sampler.down, sim.faulty.down = false, false
+	sim.clock.advance(decision.MaxBackoff)
+	for _, l := range sim.senders {
 		for l.pushed < len(l.batches) {
-			w.push(l)
+			sim.push(l)
 		}
 	}
-	w.wait(time.Minute)
-	ledger := w.checkLedger()
-	require.Zero(w.t, ledger.GetPending())
-	for _, l := range w.senders {
+	sim.wait(time.Minute)
+	ledger := sim.checkLedger()
+	require.Zero(sim.t, ledger.GetPending())
+	for _, l := range sim.senders {
 		for i := range l.batches {
-			require.True(w.t, l.batches[i].done)
+			require.True(sim.t, l.batches[i].done)
 		}
 	}
-	w.checkAfterCrash(ledger.String())
+	sim.checkAfterCrash(ledger.String())
 	return ledger
 }
 
 // finish drains the senders and compares the store with their input.
-func (w *simulation) finish() {
-	defer w.close()
-	ledger := w.drain()
+func (sim *simulation) finish() {
+	defer sim.close()
+	ledger := sim.drain()
 	sent, malformed, copies := uint64(0), uint64(0), make(map[uint64]map[string]uint64)
-	for _, l := range w.senders {
+	for _, l := range sim.senders {
 		for i := range l.batches {
 			if l.batches[i].malformed {
 				sent += uint64(len(l.batches[i].spans))
@@ -214,25 +214,25 @@ func (w *simulation) finish() {
 			}
 		}
 	}
-	require.Equal(w.t, sent, ledger.GetReceived())
-	require.Equal(w.t, malformed, droppedFor(ledger, checkpoint.ReasonMalformed))
+	require.Equal(sim.t, sent, ledger.GetReceived())
+	require.Equal(sim.t, malformed, droppedFor(ledger, checkpoint.ReasonMalformed))
 	kept := uint64(0)
 	for trace, spans := range copies {
-		got, err := w.trace(trace)
+		got, err := sim.trace(trace)
 		if TraceID(trace).String()[31]%2 == 0 {
-			require.ErrorContains(w.t, err, "dropped")
+			require.ErrorContains(sim.t, err, "dropped")
 			continue
 		}
-		require.NoError(w.t, err)
+		require.NoError(sim.t, err)
 		stored := spansOf(got)
-		require.Len(w.t, stored, len(spans))
+		require.Len(sim.t, stored, len(spans))
 		for s, n := range stored {
-			require.Equal(w.t, 1, n, "a span is visible once")
-			require.Contains(w.t, spans, s)
+			require.Equal(sim.t, 1, n, "a span is visible once")
+			require.Contains(sim.t, spans, s)
 		}
 		kept += uint64(len(spans))
 	}
-	require.Equal(w.t, kept, ledger.GetKept())
+	require.Equal(sim.t, kept, ledger.GetKept())
 }
 
 func droppedFor(l *assemblyv1.GetLedgerResponse, reason string) uint64 {
@@ -245,67 +245,67 @@ func droppedFor(l *assemblyv1.GetLedgerResponse, reason string) uint64 {
 }
 
 // checkAfterCrash verifies that a final crash does not change the ledger.
-func (w *simulation) checkAfterCrash(want string) {
-	w.crash()
-	require.Equal(w.t, want, w.checkLedger().String())
+func (sim *simulation) checkAfterCrash(want string) {
+	sim.crash()
+	require.Equal(sim.t, want, sim.checkLedger().String())
 }
 
 func TestLedgerToleratesSkippedBatches(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "open", KindServer, 0, 10)))
-	b.push(2, ShopTrace(2)...)
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(4), b.checkLedger().GetKept())
-	b.crash()
-	require.Equal(t, uint64(4), b.checkLedger().GetReceived())
-	b.push(3, ShopTrace(4)...)
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(8), b.checkLedger().GetKept())
-	require.Equal(t, uint64(8), b.checkLedger().GetReceived(), "a batch that is not replayed is not counted")
-	b.crash()
-	require.Equal(t, uint64(8), b.checkLedger().GetReceived())
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "open", KindServer, 0, 10)))
+	h.push(2, ShopTrace(2)...)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
+	h.crash()
+	require.Equal(t, uint64(4), h.checkLedger().GetReceived())
+	h.push(3, ShopTrace(4)...)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(8), h.checkLedger().GetKept())
+	require.Equal(t, uint64(8), h.checkLedger().GetReceived(), "a batch that is not replayed is not counted")
+	h.crash()
+	require.Equal(t, uint64(8), h.checkLedger().GetReceived())
 }
 
 func TestMaxWaitSurvivesCrash(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	received := b.clock.read()
+	h := newHarness(t)
+	defer h.close()
+	received := h.clock.read()
 	push := func(trace uint64) {
-		require.NoError(t, b.Push(t.Context(), handoff.Batch{
+		require.NoError(t, h.Push(t.Context(), handoff.Batch{
 			Sender: "a", Position: trace, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: received, Done: func() {},
 			Payload: EncodeRequest(t, ServiceSpans("cart", NewSpan(trace, 2, 1, "orphan", KindServer, 0, 10))),
 		}))
 	}
 	push(1)
-	b.wait(b.cfg.TraceMaxWait - 3*time.Second)
-	b.crash()
+	h.wait(h.cfg.TraceMaxWait - 3*time.Second)
+	h.crash()
 	push(1)
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(1), b.checkLedger().GetTracesOpen())
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(1), b.checkLedger().GetTracesKept(), "a second after the deadline")
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesOpen())
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesKept(), "a second after the deadline")
 
-	received = b.clock.read().Add(-time.Hour)
+	received = h.clock.read().Add(-time.Hour)
 	push(2)
-	b.wait(time.Second)
-	require.Equal(t, uint64(1), b.checkLedger().GetTracesOpen(), "an overdue trace waits for its other batches")
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(2), b.checkLedger().GetTracesKept())
+	h.wait(time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesOpen(), "an overdue trace waits for its other batches")
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(2), h.checkLedger().GetTracesKept())
 }
 
 func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	done := b.push(1, ShopTrace(7)...)
-	b.faulty.down = true
-	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDisk)
+	h := newHarness(t)
+	defer h.close()
+	done := h.push(1, ShopTrace(7)...)
+	h.faulty.down = true
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDisk)
 	require.False(t, *done)
-	b.faulty.down = false
-	b.wait(time.Second)
+	h.faulty.down = false
+	h.wait(time.Second)
 	require.True(t, *done)
-	require.Equal(t, uint64(4), b.checkLedger().GetKept())
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
 }
 
 // faultyStore fails commits while it is down, and records the largest commit.

@@ -62,29 +62,29 @@ func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
 		"beyond the memory limit": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, e := newHarness(t, c.change), newEndlessSender(t, c.batch)
-			defer b.close()
-			atOnce, cancel := context.WithCancel(t.Context())
+			h, e := newHarness(t, c.change), newEndlessSender(t, c.batch)
+			defer h.close()
+			canceled, cancel := context.WithCancel(t.Context())
 			cancel() // a blocking push fails
 			state := func(trace uint64) assemblyv1.TraceState {
-				got, err := b.trace(trace)
+				got, err := h.trace(trace)
 				require.NoError(t, err)
 				return got.GetSummary().GetState()
 			}
 			for second := uint64(1); second <= 26; second++ {
 				for range 4 {
-					require.NoError(t, b.Push(atOnce, e.next()))
+					require.NoError(t, h.Push(canceled, e.next()))
 				}
-				require.NoError(t, b.Push(atOnce, handoff.Batch{
+				require.NoError(t, h.Push(canceled, handoff.Batch{
 					Sender: "others", Position: second, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ShopTrace(second)...), Done: func() {},
 				}))
-				b.wait(time.Second)
+				h.wait(time.Second)
 				require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, state(second), "decided too early")
 				if second > 2 {
 					require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, state(second-2), "decided too late")
 				}
 			}
-			require.GreaterOrEqual(t, b.checkLedger().GetPending(), c.open)
+			require.GreaterOrEqual(t, h.checkLedger().GetPending(), c.open)
 		})
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // newReplica starts a service with its own store and the same sampler.
-func (b *harness) newReplica() *harness {
-	other := *b
+func (h *harness) newReplica() *harness {
+	other := *h
 	other.disk, other.anomaly = vfs.NewCrashableMem(), new(fakeAnomaly)
 	other.start()
 	return &other
@@ -28,18 +28,18 @@ type fakeWAL struct {
 	done    map[uint64]bool // by position
 }
 
-func (k *fakeWAL) write(t *testing.T, at time.Time, spans ...*tracev1.Span) {
-	position := uint64(len(k.batches) + 1)
-	k.batches = append(k.batches, handoff.Batch{
+func (w *fakeWAL) write(t *testing.T, at time.Time, spans ...*tracev1.Span) {
+	position := uint64(len(w.batches) + 1)
+	w.batches = append(w.batches, handoff.Batch{
 		Sender: "ingestion-1", Position: position, Items: len(spans), Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: at,
-		Payload: EncodeRequest(t, ServiceSpans("cart", spans...)), Done: func() { k.done[position] = true },
+		Payload: EncodeRequest(t, ServiceSpans("cart", spans...)), Done: func() { w.done[position] = true },
 	})
 }
 
 // replay pushes all unacknowledged batches.
-func (k *fakeWAL) replay(t *testing.T, to *harness) {
-	for _, b := range k.batches {
-		if !k.done[b.Position] {
+func (w *fakeWAL) replay(t *testing.T, to *harness) {
+	for _, b := range w.batches {
+		if !w.done[b.Position] {
 			require.NoError(t, to.Push(t.Context(), b))
 		}
 	}
@@ -78,9 +78,9 @@ func TestFailoverPreservesMaxWait(t *testing.T) {
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState(), "the root is missing")
 	ledger := b.checkLedger()
 	require.Equal(t, []uint64{3, 1, 0}, []uint64{ledger.GetKept(), ledger.GetTracesKept(), ledger.GetDuplicates()})
-	asked := 0
+	proposed := 0
 	for _, p := range b.sampler.proposals {
-		asked += len(p.GetOutcomeIndexes())
+		proposed += len(p.GetOutcomeIndexes())
 	}
-	require.Equal(t, 2, asked, "each trace is proposed once")
+	require.Equal(t, 2, proposed, "each trace is proposed once")
 }

@@ -19,9 +19,9 @@ import (
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
-func (b *harness) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlameGraphResponse {
-	resp, err := b.server.GetFlameGraph(context.Background(), req)
-	require.NoError(b.t, err)
+func (h *harness) flame(req *assemblyv1.GetFlameGraphRequest) *assemblyv1.GetFlameGraphResponse {
+	resp, err := h.server.GetFlameGraph(context.Background(), req)
+	require.NoError(h.t, err)
 	return resp
 }
 
@@ -35,25 +35,25 @@ func fanOut(trace uint64, length int) []*tracev1.ResourceSpans {
 }
 
 func TestFlameGraph(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	for n := range uint64(3) {
-		b.push(n+1, fanOut(n+1, 10)...)
+		h.push(n+1, fanOut(n+1, 10)...)
 	}
-	b.push(4, fanOut(4, 15)...)
-	b.wait(3 * time.Second)
+	h.push(4, fanOut(4, 15)...)
+	h.wait(3 * time.Second)
 
-	one := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String()})
+	one := h.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String()})
 	require.Equal(t, "GET", one.GetFrames()[0].GetOperation())
 	require.Equal(t, 100*time.Millisecond, one.GetFrames()[0].GetTotal().AsDuration())
 	require.Equal(t, 30*time.Millisecond, one.GetFrames()[0].GetSelf().AsDuration(), "before, between and after the calls")
 
-	all := b.flame(&assemblyv1.GetFlameGraphRequest{Traces: &assemblyv1.SearchTracesRequest{Service: "front"}})
+	all := h.flame(&assemblyv1.GetFlameGraphRequest{Traces: &assemblyv1.SearchTracesRequest{Service: "front"}})
 	require.Equal(t, []any{uint32(4), false, 400 * time.Millisecond}, []any{all.GetTraces(), all.GetMore(), all.GetFrames()[0].GetTotal().AsDuration()})
-	some := b.flame(&assemblyv1.GetFlameGraphRequest{MaxTraces: 2})
+	some := h.flame(&assemblyv1.GetFlameGraphRequest{MaxTraces: 2})
 	require.Equal(t, []any{uint32(2), true}, []any{some.GetTraces(), some.GetMore()})
 
-	against := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(4).String(), Base: &assemblyv1.SearchTracesRequest{}})
+	against := h.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(4).String(), Base: &assemblyv1.SearchTracesRequest{}})
 	last := against.GetFrames()[len(against.GetFrames())-1]
 	require.Equal(t, "c", last.GetOperation())
 	require.Equal(t, 15*time.Millisecond, last.GetSelf().AsDuration())
@@ -64,46 +64,46 @@ func TestFlameGraph(t *testing.T) {
 		assemblyv1.FlameFormat_FLAME_FORMAT_SVG:        "<svg ",
 		assemblyv1.FlameFormat_FLAME_FORMAT_SPEEDSCOPE: `{"$schema":`,
 	} {
-		file := b.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String(), Format: format})
+		file := h.flame(&assemblyv1.GetFlameGraphRequest{TraceId: TraceID(1).String(), Format: format})
 		require.True(t, strings.HasPrefix(string(file.GetFile()), begins), string(file.GetFile()))
 		require.NotEmpty(t, file.GetMediaType())
 		require.Empty(t, file.GetFrames())
 	}
-	file := b.flame(&assemblyv1.GetFlameGraphRequest{Format: assemblyv1.FlameFormat_FLAME_FORMAT_PPROF})
+	file := h.flame(&assemblyv1.GetFlameGraphRequest{Format: assemblyv1.FlameFormat_FLAME_FORMAT_PPROF})
 	p, err := profile.Parse(bytes.NewReader(file.GetFile()))
 	require.NoError(t, err)
 	require.NotEmpty(t, p.Sample)
 }
 
 func TestFlameGraphValidatesRequest(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	_, err := b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{
+	h := newHarness(t)
+	defer h.close()
+	_, err := h.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Status: 9}, Base: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: 9999, Format: 17,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	for _, field := range []string{"traces.status", "base.attribute[0]", "max_traces: must be between 1 and 5000, got 9999", "format: must be"} {
 		require.ErrorContains(t, err, field)
 	}
-	_, err = b.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: TraceID(9).String()})
+	_, err = h.server.GetFlameGraph(context.Background(), &assemblyv1.GetFlameGraphRequest{TraceId: TraceID(9).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
-	require.Empty(t, b.flame(&assemblyv1.GetFlameGraphRequest{Base: &assemblyv1.SearchTracesRequest{}}).GetFrames())
+	require.Empty(t, h.flame(&assemblyv1.GetFlameGraphRequest{Base: &assemblyv1.SearchTracesRequest{}}).GetFrames())
 }
 
 func TestExecutionOrder(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	spans := fanOut(1, 10)
 	consumer := NewSpan(1, 6, 0xdead, "mail", tracev1.Span_SPAN_KIND_CONSUMER, 120, 130)
 	consumer.Links = []*tracev1.Span_Link{{TraceId: spans[0].GetScopeSpans()[0].GetSpans()[0].GetTraceId(), SpanId: spans[0].GetScopeSpans()[0].GetSpans()[3].GetSpanId()}}
-	b.push(1, append(spans, ServiceSpans("mail", consumer))...)
-	b.wait(3 * time.Second)
-	ask := func(span, other string) (*assemblyv1.GetExecutionOrderResponse, error) {
-		return b.server.GetExecutionOrder(context.Background(),
+	h.push(1, append(spans, ServiceSpans("mail", consumer))...)
+	h.wait(3 * time.Second)
+	request := func(span, other string) (*assemblyv1.GetExecutionOrderResponse, error) {
+		return h.server.GetExecutionOrder(context.Background(),
 			&assemblyv1.GetExecutionOrderRequest{TraceId: TraceID(1).String(), SpanId: span, OtherSpanId: other})
 	}
 	name := func(n int) string { return fmt.Sprintf("%016x", n) }
-	resp, err := ask("", "")
+	resp, err := request("", "")
 	require.NoError(t, err)
 	require.Len(t, resp.GetSections(), 3)
 	require.Equal(t, []any{assemblyv1.SectionShape_SECTION_SHAPE_PARALLEL, true, 2},
@@ -116,7 +116,7 @@ func TestExecutionOrder(t *testing.T) {
 		require.InDelta(t, s.GetMeanConcurrency(), s.GetUtilisation(), 1e-9, "one request each")
 		busy = append(busy, fmt.Sprintf("%s %d %v %.3f %.3f", s.GetService(), s.GetRequests(), s.GetP90().AsDuration(), s.GetRate(), s.GetUtilisation()))
 	}
-	require.Equal(t, []string{"over 130 ms", "back 1 20ms 7.692 0.154", "mail 1 10ms 7.692 0.077"}, busy, "of 130 ms")
+	require.Equal(t, []string{"front 1 100ms 7.692 0.769", "back 1 20ms 7.692 0.154", "mail 1 10ms 7.692 0.077"}, busy, "over 130 ms")
 	for _, c := range []struct {
 		span, other int
 		want        assemblyv1.SpanRelation
@@ -126,19 +126,19 @@ func TestExecutionOrder(t *testing.T) {
 		{5, 3, assemblyv1.SpanRelation_SPAN_RELATION_CONCURRENT},
 		{5, 6, assemblyv1.SpanRelation_SPAN_RELATION_BEFORE}, // by the link
 	} {
-		resp, err := ask(name(c.span), name(c.other))
+		resp, err := request(name(c.span), name(c.other))
 		require.NoError(t, err)
 		require.Equal(t, c.want, resp.GetRelation(), c)
 	}
-	_, err = ask(name(5), "")
+	_, err = request(name(5), "")
 	require.ErrorContains(t, err, "other_span_id")
-	_, err = ask("00000000000000ff", name(5))
+	_, err = request("00000000000000ff", name(5))
 	require.Equal(t, codes.NotFound, status.Code(err))
 }
 
 func TestExecutionOrderOfEvents(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	root := NewSpan(1, 1, 0, "GET", tracev1.Span_SPAN_KIND_SERVER, 0, 100)
 	at := func(ms uint64) *tracev1.Span_Event {
 		return &tracev1.Span_Event{TimeUnixNano: root.GetStartTimeUnixNano() + ms*1e6}
@@ -146,10 +146,10 @@ func TestExecutionOrderOfEvents(t *testing.T) {
 	root.Events = []*tracev1.Span_Event{at(5), at(15), at(50), {}}
 	child := NewSpan(1, 2, 1, "ask", tracev1.Span_SPAN_KIND_CLIENT, 10, 30)
 	child.Events = []*tracev1.Span_Event{at(20)}
-	b.push(1, ServiceSpans("shop", root, child, NewSpan(1, 3, 1, "then", tracev1.Span_SPAN_KIND_INTERNAL, 40, 60)))
-	b.wait(3 * time.Second)
-	ask := func(one, other string, event, otherEvent *uint32) (assemblyv1.SpanRelation, error) {
-		resp, err := b.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
+	h.push(1, ServiceSpans("shop", root, child, NewSpan(1, 3, 1, "then", tracev1.Span_SPAN_KIND_INTERNAL, 40, 60)))
+	h.wait(3 * time.Second)
+	request := func(one, other string, event, otherEvent *uint32) (assemblyv1.SpanRelation, error) {
+		resp, err := h.server.GetExecutionOrder(t.Context(), &assemblyv1.GetExecutionOrderRequest{
 			TraceId: TraceID(1).String(), SpanId: "000000000000000" + one, OtherSpanId: "000000000000000" + other, Event: event, OtherEvent: otherEvent,
 		})
 		return resp.GetRelation(), err
@@ -168,12 +168,12 @@ func TestExecutionOrderOfEvents(t *testing.T) {
 		{"before a later call", "2", "3", proto.Uint32(0), nil, before},
 		{"after an earlier event of the same span", "1", "1", proto.Uint32(2), proto.Uint32(0), after},
 	} {
-		got, err := ask(c.one, c.other, c.event, c.otherEvent)
+		got, err := request(c.one, c.other, c.event, c.otherEvent)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, c.name)
 	}
-	_, err := ask("1", "2", proto.Uint32(4), nil)
+	_, err := request("1", "2", proto.Uint32(4), nil)
 	require.ErrorContains(t, err, "event: index 4 is out of range: span 0000000000000001 has 4 events")
-	_, err = ask("2", "1", nil, proto.Uint32(3))
+	_, err = request("2", "1", nil, proto.Uint32(3))
 	require.ErrorContains(t, err, "other_event: event 3 has no timestamp")
 }

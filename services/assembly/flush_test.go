@@ -23,53 +23,53 @@ func linkedRoot(trace, to uint64) *tracev1.Span {
 }
 
 func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
-	b := newHarness(t, largeMemoryLimit)
-	defer b.close()
-	b.sampler.down = true
+	h := newHarness(t, largeMemoryLimit)
+	defer h.close()
+	h.sampler.down = true
 	for batch := range uint64(6) {
 		var spans []*tracev1.Span
 		for n := range uint64(1000) {
 			spans = append(spans, linkedRoot(batch*1000+n+1, 1<<40+n))
 		}
-		b.push(batch+1, ServiceSpans("a", spans...))
+		h.push(batch+1, ServiceSpans("a", spans...))
 	}
-	b.waitIgnoringErrors(5 * time.Second)
-	b.sampler.down = false
-	b.clock.advance(decision.MaxBackoff)
-	require.NoError(t, b.flusher.Flush(t.Context()))
-	require.Equal(t, flush.MaxRoundTraces, b.faulty.maxTraces)
-	require.Equal(t, uint64(6000), b.checkLedger().GetTracesKept(), "one flush runs all rounds")
+	h.waitIgnoringErrors(5 * time.Second)
+	h.sampler.down = false
+	h.clock.advance(decision.MaxBackoff)
+	require.NoError(t, h.flusher.Flush(t.Context()))
+	require.Equal(t, flush.MaxRoundTraces, h.faulty.maxTraces)
+	require.Equal(t, uint64(6000), h.checkLedger().GetTracesKept(), "one flush runs all rounds")
 }
 
 func TestRoundBytesAreBounded(t *testing.T) {
-	b := newHarness(t, largeMemoryLimit)
-	defer b.close()
+	h := newHarness(t, largeMemoryLimit)
+	defer h.close()
 	for n := range uint64(20) {
 		var spans []*tracev1.Span
 		for i := range uint64(4) {
 			spans = append(spans, WithAttrs(NewSpan(n+1, i+1, i, "large", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 1<<20)))))
 		}
-		b.push(n+1, ServiceSpans("cart", spans...))
+		h.push(n+1, ServiceSpans("cart", spans...))
 	}
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(80), b.checkLedger().GetKept())
-	require.LessOrEqual(t, b.faulty.maxBytes, 3*flush.MaxRoundBytes)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(80), h.checkLedger().GetKept())
+	require.LessOrEqual(t, h.faulty.maxBytes, 3*flush.MaxRoundBytes)
 }
 
 func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.down = true
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.down = true
 	for n := range uint64(20) {
-		b.push(2*n+1, ServiceSpans("a", linkedRoot(n+1, 99)))
-		b.push(2*n+2, ShopTrace(n+1000)...)
+		h.push(2*n+1, ServiceSpans("a", linkedRoot(n+1, 99)))
+		h.push(2*n+2, ShopTrace(n+1000)...)
 	}
-	b.waitIgnoringErrors(30 * time.Second)
-	require.Len(t, b.live.Waiting(), 40)
-	for _, w := range b.live.Waiting() {
+	h.waitIgnoringErrors(30 * time.Second)
+	require.Len(t, h.live.Waiting(), 40)
+	for _, w := range h.live.Waiting() {
 		require.True(t, w.Inspected)
 	}
-	b.sampler.down = false
-	b.waitIgnoringErrors(2 * decision.MaxBackoff)
-	b.wait(10 * time.Second)
+	h.sampler.down = false
+	h.waitIgnoringErrors(2 * decision.MaxBackoff)
+	h.wait(10 * time.Second)
 }

@@ -92,37 +92,37 @@ func newFakeSampler() *fakeSampler {
 
 var errDown = errors.New("no leader")
 
-func (v *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	if v.acceptAll {
-		return &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, nil
+	if s.acceptAll {
+		return &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, nil
 	}
-	resp, q := &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
+	resp, q := &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
 	if n := len(q.GetOutcomeIndexes()); q.GetEpoch() == 0 || len(q.GetTraceIds()) != 16*n || len(q.GetStartSeconds()) != n {
 		return nil, status.Errorf(codes.InvalidArgument, "epoch %d, %d outcomes, %d bytes of ids", q.GetEpoch(), n, len(q.GetTraceIds()))
 	}
-	v.proposals = append(v.proposals, q)
+	s.proposals = append(s.proposals, q)
 	for i, at := range q.GetOutcomeIndexes() {
 		t, o := id.Trace(q.GetTraceIds()[16*i:]), q.GetOutcomes()[at]
-		was := v.decisions[t]
-		if was == nil && v.drop(t) {
-			was = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Reason: "no policy matched"}
+		prev := s.decisions[t]
+		if prev == nil && s.drop(t) {
+			prev = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Reason: "no policy matched"}
 		}
-		if was == nil && v.expired[t] {
+		if prev == nil && s.expired[t] {
 			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}})
 			continue
 		}
-		upgrade := q.GetKind() == samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE && was.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
-		if was != nil && !upgrade {
-			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: was})
-			v.decisions[t] = was
+		upgrade := q.GetKind() == samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE && prev.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
+		if prev != nil && !upgrade {
+			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: prev})
+			s.decisions[t] = prev
 			continue
 		}
-		v.decisions[t] = &samplingv1.Decision{
+		s.decisions[t] = &samplingv1.Decision{
 			TraceId: t.String(), Verdict: o.GetVerdict(), Policy: o.GetPolicy(), Reason: o.GetReason(), Threshold: o.GetThreshold(), Upgraded: upgrade,
 			Completeness: o.GetCompleteness(),
 		}
@@ -130,13 +130,13 @@ func (v *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ 
 	return resp, nil
 }
 
-func (v *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (s *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	resp := new(samplingv1.BatchGetDecisionsResponse)
 	for _, text := range in.GetTraceIds() {
 		t, _ := id.ParseTrace(text)
-		if d := v.decisions[t]; d != nil {
+		if d := s.decisions[t]; d != nil {
 			resp.Decisions = append(resp.Decisions, d)
 		} else {
 			resp.UnknownTraceIds = append(resp.UnknownTraceIds, text)
@@ -145,23 +145,23 @@ func (v *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchG
 	return resp, nil
 }
 
-func (v *fakeSampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(v.policies)}, nil
+	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(s.policies)}, nil
 }
 
-func (v *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	v.reports = append(v.reports, proto.CloneOf(in))
-	return &samplingv1.ReportTrafficResponse{Epoch: v.policies.GetEpoch(), BudgetPart: v.budgetShare}, nil
+	s.reports = append(s.reports, proto.CloneOf(in))
+	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetPart: s.budgetShare}, nil
 }
 
 // fakeAnomaly records the points and metrics that it receives.
@@ -175,13 +175,13 @@ type fakeAnomaly struct {
 	rejected int
 }
 
-func (w *fakeAnomaly) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.down {
+func (a *fakeAnomaly) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.down {
 		return nil, errDown
 	}
-	w.points = append(w.points, in.GetPoints()...)
+	a.points = append(a.points, in.GetPoints()...)
 	return &anomalyv1.ObserveResponse{Accepted: uint32(len(in.GetPoints()))}, nil
 }
 
@@ -227,42 +227,42 @@ func newHarness(t require.TestingT, change ...func(*Config)) *harness {
 	return b
 }
 
-func (b *harness) start() {
-	fs := vfs.FS(b.disk)
-	if b.dir != "" {
+func (h *harness) start() {
+	fs := vfs.FS(h.disk)
+	if h.dir != "" {
 		fs = vfs.Default
 	}
-	store, err := embedded.Open(fs, filepath.Join(b.dir, "traces"), embedded.Options{SegmentBytes: b.segment, BlockBytes: b.block, Log: b.log})
-	require.NoError(b.t, err)
-	b.engine, b.faulty = store, &faultyStore{Store: store}
-	b.Service, err = newWithStore(b.cfg, Deps{
-		Log: b.log, Meter: b.meter, Now: b.clock.read, Sampling: b.sampler, Anomaly: b.anomaly, Series: b.anomaly,
-		Node: b.node, Members: b.members, Dial: b.dial,
-	}, b.faulty)
-	require.NoError(b.t, err)
-	b.querier = query.New(b.local, b.peers)
+	store, err := embedded.Open(fs, filepath.Join(h.dir, "traces"), embedded.Options{SegmentBytes: h.segment, BlockBytes: h.block, Log: h.log})
+	require.NoError(h.t, err)
+	h.engine, h.faulty = store, &faultyStore{Store: store}
+	h.Service, err = newWithStore(h.cfg, Deps{
+		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
+		Node: h.node, Members: h.members, Dial: h.dial,
+	}, h.faulty)
+	require.NoError(h.t, err)
+	h.querier = query.New(h.local, h.peers)
 }
 
 // crash restarts the service, keeping only the given percentage of unsynced data (default 0).
-func (b *harness) crash(unsynced ...int) {
-	disk := b.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
-	require.NoError(b.t, b.store.Close())
-	b.disk = disk
-	b.start()
+func (h *harness) crash(unsynced ...int) {
+	disk := h.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
+	require.NoError(h.t, h.store.Close())
+	h.disk = disk
+	h.start()
 }
 
-func (b *harness) close() { require.NoError(b.t, b.store.Close()) }
+func (h *harness) close() { require.NoError(h.t, h.store.Close()) }
 
 // wait advances the clock, flushing every second.
-func (b *harness) wait(d time.Duration) {
+func (h *harness) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
-		b.clock.advance(min(d, time.Second))
-		require.NoError(b.t, b.flusher.Flush(context.Background()))
+		h.clock.advance(min(d, time.Second))
+		require.NoError(h.t, h.flusher.Flush(context.Background()))
 	}
 }
 
 // push pushes a batch and returns a flag that is set when it is acknowledged.
-func (b *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
+func (h *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	done := new(bool)
 	n := 0
 	for _, r := range spans {
@@ -270,9 +270,9 @@ func (b *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 			n += len(s.GetSpans())
 		}
 	}
-	require.NoError(b.t, b.Push(context.Background(), handoff.Batch{
-		Sender: "ingestion-1", Position: position, Items: n, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: b.clock.read(), Tenant: b.tenant,
-		Payload: EncodeRequest(b.t, spans...), Done: func() { *done = true },
+	require.NoError(h.t, h.Push(context.Background(), handoff.Batch{
+		Sender: "ingestion-1", Position: position, Items: n, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: h.clock.read(), Tenant: h.tenant,
+		Payload: EncodeRequest(h.t, spans...), Done: func() { *done = true },
 	}))
 	return done
 }

@@ -23,26 +23,26 @@ import (
 
 // opentelemetry-collector#10216, apm-server#8339: changing a policy lost buffered traces.
 func TestPolicyChangeKeepsLiveTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ShopTrace(1)...)
-	b.wait(3 * time.Second)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.wait(3 * time.Second)
 	parts := ShopTrace(7)
-	b.push(2, parts[0])
-	b.wait(time.Second)
-	b.sampler.policies = probabilistic(2, 1)
-	b.push(3, parts[1])
-	b.wait(3 * time.Second)
-	b.push(4, ShopTrace(8)...)
-	b.wait(3 * time.Second)
+	h.push(2, parts[0])
+	h.wait(time.Second)
+	h.sampler.policies = probabilistic(2, 1)
+	h.push(3, parts[1])
+	h.wait(3 * time.Second)
+	h.push(4, ShopTrace(8)...)
+	h.wait(3 * time.Second)
 	for trace, policy := range map[uint64]string{7: "all", 8: "some"} {
-		got, err := b.trace(trace)
+		got, err := h.trace(trace)
 		require.NoError(t, err)
 		require.Len(t, spansOf(got), 4)
 		require.Equal(t, policy, got.GetSummary().GetPolicy())
 	}
-	require.Equal(t, uint64(12), b.checkLedger().GetKept())
-	require.Len(t, b.sampler.proposals, 3)
+	require.Equal(t, uint64(12), h.checkLedger().GetKept())
+	require.Len(t, h.sampler.proposals, 3)
 }
 
 // refinery#1555, #1258: membership changes produced partial traces.
@@ -72,14 +72,14 @@ func TestSplitTraceFollowsOneDecision(t *testing.T) {
 // opentelemetry-collector-contrib#17280: errors that arrived after the decision went unreported.
 func TestLateErrorOnOtherReplicaIsReported(t *testing.T) {
 	for decided, cause := range map[time.Duration]string{-time.Second: "late_error", time.Second: "earlier_decision"} {
-		b := newHarness(t)
-		b.sampler.decisions[TraceID(7)] = &samplingv1.Decision{
-			TraceId: TraceID(7).String(), Verdict: samplingv1.Verdict_VERDICT_DROP, DecideTime: timestamppb.New(b.clock.read().Add(decided)),
+		h := newHarness(t)
+		h.sampler.decisions[TraceID(7)] = &samplingv1.Decision{
+			TraceId: TraceID(7).String(), Verdict: samplingv1.Verdict_VERDICT_DROP, DecideTime: timestamppb.New(h.clock.read().Add(decided)),
 		}
-		b.push(1, ServiceSpans("cart", WithError(NewSpan(7, 9, 3, "late", KindInternal, 20, 30), "deadlock")))
-		b.wait(31 * time.Second)
-		require.Equal(t, []string{cause + " →cart late ×1"}, b.listFaults())
-		b.close()
+		h.push(1, ServiceSpans("cart", WithError(NewSpan(7, 9, 3, "late", KindInternal, 20, 30), "deadlock")))
+		h.wait(31 * time.Second)
+		require.Equal(t, []string{cause + " →cart late ×1"}, h.listFaults())
+		h.close()
 	}
 }
 
@@ -87,9 +87,9 @@ func TestLateErrorOnOtherReplicaIsReported(t *testing.T) {
 // linked from a kept trace were dropped.
 func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 	const pairs = 600
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.policies = probabilistic(1, 0.4)
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.policies = probabilistic(1, 0.4)
 	random := rand.New(rand.NewPCG(23, 1))
 	first, second := make([]uint64, pairs), make([]uint64, pairs)
 	var together, later []*tracev1.ResourceSpans
@@ -108,14 +108,14 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 			later = append(later, ServiceSpans("mail", take))
 		}
 	}
-	b.push(1, together...)
-	b.wait(3 * time.Second)
-	b.push(2, later...)
-	b.wait(3 * time.Second)
+	h.push(1, together...)
+	h.wait(3 * time.Second)
+	h.push(2, later...)
+	h.wait(3 * time.Second)
 	kept, estimate := 0, 0.0
 	for i := range pairs {
-		one, err := b.trace(first[i])
-		other, otherErr := b.trace(second[i])
+		one, err := h.trace(first[i])
+		other, otherErr := h.trace(second[i])
 		require.Equal(t, err == nil, otherErr == nil, "pair %d: %v, %v", i, err, otherErr)
 		if err != nil {
 			continue
@@ -133,46 +133,46 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 // opentelemetry-collector-contrib#29762, #32551, #44884, #48874: memory leaked with every trace.
 // The livetraces, checkpoint and decision packages test their own bounds.
 func TestFlushReleasesMemory(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.policies = &samplingv1.PolicySet{Epoch: 1}
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.policies = &samplingv1.PolicySet{Epoch: 1}
 	for n := range uint64(200) {
 		var parts []*tracev1.ResourceSpans
 		for i := range uint64(100) {
 			parts = append(parts, ServiceSpans(fmt.Sprintf("service-%d-%d", n, i), NewSpan(1+100*n+i, 1, 0, fmt.Sprint("work ", n, i), KindServer, 0, 1)))
 		}
-		b.push(n+1, parts...)
-		b.wait(time.Second)
+		h.push(n+1, parts...)
+		h.wait(time.Second)
 	}
-	b.wait(40 * time.Second)
-	require.Equal(t, uint64(20_000), b.checkLedger().GetTracesDropped())
-	require.Zero(t, b.live.SizeBytes())
-	require.Zero(t, b.live.Len())
+	h.wait(40 * time.Second)
+	require.Equal(t, uint64(20_000), h.checkLedger().GetTracesDropped())
+	require.Zero(t, h.live.SizeBytes())
+	require.Zero(t, h.live.Len())
 }
 
 // opentelemetry-collector-contrib#23648, #25882, #27567, #38502, #48699: metrics were wrong or did
 // not show decision lag.
 func TestMetricsMatchKnownLoad(t *testing.T) {
-	b := newHarness(t)
+	h := newHarness(t)
 	reader := sdkmetric.NewManualReader()
-	b.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
-	b.crash()
-	defer b.close()
-	b.push(1, ShopTrace(1)...)
-	b.push(2, unwanted(ShopTrace(2)...)...)
-	b.push(3, ShopTrace(1)...)
-	b.wait(3 * time.Second)
-	b.push(4, ShopTrace(3)...)
+	h.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
+	h.crash()
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.push(2, unwanted(ShopTrace(2)...)...)
+	h.push(3, ShopTrace(1)...)
+	h.wait(3 * time.Second)
+	h.push(4, ShopTrace(3)...)
 	require.Equal(t, map[string]float64{
 		"ledger.spans received": 16, "ledger.spans kept": 4, "ledger.spans dropped": 4, "ledger.spans duplicate": 4, "ledger.spans pending": 4,
 		"ledger.traces kept": 1, "ledger.traces dropped": 1, "ledger.traces open": 1, "decision.lag": 0,
 	}, collectMetrics(t, reader))
-	b.sampler.down = true
-	b.clock.advance(2 * time.Second)
-	require.Error(t, b.flusher.Flush(t.Context()))
-	b.clock.advance(20 * time.Second)
-	b.sampler.down = false
-	b.wait(time.Second)
+	h.sampler.down = true
+	h.clock.advance(2 * time.Second)
+	require.Error(t, h.flusher.Flush(t.Context()))
+	h.clock.advance(20 * time.Second)
+	h.sampler.down = false
+	h.wait(time.Second)
 	after := collectMetrics(t, reader)
 	require.Equal(t, 21.0, after["decision.lag"])
 	require.Zero(t, after["ledger.traces open"])
@@ -183,57 +183,57 @@ func TestMetricsMatchKnownLoad(t *testing.T) {
 func collectMetrics(t *testing.T, from sdkmetric.Reader) map[string]float64 {
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
-	figures := make(map[string]float64)
+	values := make(map[string]float64)
 	for _, m := range all.ScopeMetrics[0].Metrics {
 		name := m.Name[len("triflow.assembly."):]
 		switch data := m.Data.(type) {
 		case metricdata.Gauge[int64]:
 			for _, p := range data.DataPoints {
-				if state, is := p.Attributes.Value(attribute.Key("state")); is {
-					figures[name+" "+state.AsString()] = float64(p.Value)
+				if state, ok := p.Attributes.Value(attribute.Key("state")); ok {
+					values[name+" "+state.AsString()] = float64(p.Value)
 				}
 			}
 		case metricdata.Histogram[float64]:
-			figures[name] = data.DataPoints[0].Sum
+			values[name] = data.DataPoints[0].Sum
 		}
 	}
-	return figures
+	return values
 }
 
 // refinery#1533, contrib#14760: traces were evicted silently under memory pressure.
 func TestEarlyDecisionStatesReason(t *testing.T) {
-	b := newHarness(t, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
-	defer b.close()
-	b.push(1, ShopTrace(1)...)
-	b.wait(time.Second)
-	require.Contains(t, b.sampler.decisions[TraceID(1)].GetReason(), "; decided early: trace size limit reached")
-	b.push(2, ServiceSpans("big", WithAttrs(NewSpan(2, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))))
-	b.wait(time.Second)
-	require.Contains(t, b.sampler.decisions[TraceID(2)].GetReason(), "; decided early: memory pressure")
-	b.push(3, ServiceSpans("cart", NewSpan(3, 3, 1, "small", KindInternal, 0, 10)))
-	b.wait(31 * time.Second)
-	require.NotContains(t, b.sampler.decisions[TraceID(3)].GetReason(), "early")
+	h := newHarness(t, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 4, 1<<20 })
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.wait(time.Second)
+	require.Contains(t, h.sampler.decisions[TraceID(1)].GetReason(), "; decided early: trace size limit reached")
+	h.push(2, ServiceSpans("big", WithAttrs(NewSpan(2, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))))
+	h.wait(time.Second)
+	require.Contains(t, h.sampler.decisions[TraceID(2)].GetReason(), "; decided early: memory pressure")
+	h.push(3, ServiceSpans("cart", NewSpan(3, 3, 1, "small", KindInternal, 0, 10)))
+	h.wait(31 * time.Second)
+	require.NotContains(t, h.sampler.decisions[TraceID(3)].GetReason(), "early")
 }
 
 // jaeger#1459, #961: skew adjustment modified timestamps, often incorrectly.
 func TestClockSkewLeavesTimestampsUnchanged(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	parts := []*tracev1.ResourceSpans{
 		ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 1000, 1100), NewSpan(1, 2, 1, "call", KindClient, 1010, 1090)),
 		ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 400, 470)), // clock is behind
 	}
-	b.push(1, parts...)
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h.push(1, parts...)
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.FindingKind_FINDING_KIND_STARTS_BEFORE_PARENT, got.GetFindings()[0].GetKind())
 	times := map[string]uint64{}
-	for _, of := range [][]*tracev1.ResourceSpans{parts, got.GetResourceSpans()} {
-		for _, r := range of {
+	for _, resources := range [][]*tracev1.ResourceSpans{parts, got.GetResourceSpans()} {
+		for _, r := range resources {
 			for _, s := range r.GetScopeSpans()[0].GetSpans() {
-				if was, seen := times[s.GetName()]; seen {
-					require.Equal(t, was, s.GetStartTimeUnixNano()+s.GetEndTimeUnixNano(), s.GetName())
+				if prev, seen := times[s.GetName()]; seen {
+					require.Equal(t, prev, s.GetStartTimeUnixNano()+s.GetEndTimeUnixNano(), s.GetName())
 				}
 				times[s.GetName()] = s.GetStartTimeUnixNano() + s.GetEndTimeUnixNano()
 			}

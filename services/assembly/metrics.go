@@ -16,10 +16,10 @@ type metrics struct {
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	var faults []error
+	var errs []error
 	counter := func(name, unit, help string) metric.Int64Counter {
 		c, err := m.Int64Counter("triflow.assembly."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		faults = append(faults, err)
+		errs = append(errs, err)
 		return c
 	}
 	out := &metrics{
@@ -36,8 +36,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	out.lag, err = m.Float64Histogram("triflow.assembly.decision.lag", metric.WithUnit("s"),
 		metric.WithDescription("Time from when the first trace of a flush round was due until it was committed."),
 		metric.WithExplicitBucketBoundaries(0.01, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60))
-	faults = append(faults, err)
-	if err := errors.Join(faults...); err != nil {
+	errs = append(errs, err)
+	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("create instruments: %w", err)
 	}
 	return out, nil
@@ -54,8 +54,8 @@ func observeLedger(m metric.Meter, s *Service) error {
 	}
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		b := s.ledger.Balance()
-		put := func(of metric.Int64Observable, n uint64, state string, more ...attribute.KeyValue) {
-			o.ObserveInt64(of, int64(n), metric.WithAttributes(append(more, attribute.String("state", state))...))
+		put := func(gauge metric.Int64Observable, n uint64, state string, more ...attribute.KeyValue) {
+			o.ObserveInt64(gauge, int64(n), metric.WithAttributes(append(more, attribute.String("state", state))...))
 		}
 		put(spans, b.Received, "received")
 		put(spans, b.Kept, "kept")
@@ -82,7 +82,7 @@ func observeLimits(m metric.Meter, s *Service) error {
 		metric.WithDescription("Spans excluded from span metrics because they ended over an hour ago or in the future."))
 	conflicting, e4 := m.Int64ObservableCounter("triflow.assembly.copies.conflicting", metric.WithUnit("{span}"),
 		metric.WithDescription("Duplicate spans that contradict another copy. The most complete copy is kept."))
-	unlearned, e5 := m.Int64ObservableCounter("triflow.assembly.clocks.rejected", metric.WithUnit("{call}"),
+	rejected, e5 := m.Int64ObservableCounter("triflow.assembly.clocks.rejected", metric.WithUnit("{call}"),
 		metric.WithDescription("Calls excluded from clock skew estimation by the limit on hosts or host pairs."))
 	if err := errors.Join(e1, e2, e3, e4, e5); err != nil {
 		return err
@@ -90,11 +90,11 @@ func observeLimits(m metric.Meter, s *Service) error {
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		overflowed, outOfRange := s.spanMetrics.Discarded()
 		o.ObserveInt64(conflicting, int64(s.flusher.ConflictingCopies()))
-		o.ObserveInt64(unlearned, int64(s.local.Clocks.Refused()))
+		o.ObserveInt64(rejected, int64(s.local.Clocks.Refused()))
 		o.ObserveInt64(used, s.live.SizeBytes())
 		o.ObserveInt64(overflow, int64(overflowed))
 		o.ObserveInt64(outside, int64(outOfRange))
 		return nil
-	}, used, overflow, outside, conflicting, unlearned)
+	}, used, overflow, outside, conflicting, rejected)
 	return err
 }

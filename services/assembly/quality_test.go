@@ -11,17 +11,17 @@ import (
 )
 
 func TestQualityIsCountedByService(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ShopTrace(1)...)
-	b.push(2, ServiceSpans("cart", NewSpan(2, 3, 2, "cart.get", KindServer, 20, 70)))
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.push(2, ServiceSpans("cart", NewSpan(2, 3, 2, "cart.get", KindServer, 20, 70)))
 	twice := ServiceSpans("stock", NewSpan(3, 1, 0, "stock.get", KindServer, 20, 70), NewSpan(3, 1, 0, "stock.get", KindServer, 20, 80))
-	b.push(3, twice)
-	b.wait(40 * time.Second)
-	b.push(4, ServiceSpans("cart", NewSpan(1, 9, 3, "late", KindInternal, 20, 30)))
-	b.wait(40 * time.Second)
+	h.push(3, twice)
+	h.wait(40 * time.Second)
+	h.push(4, ServiceSpans("cart", NewSpan(1, 9, 3, "late", KindInternal, 20, 30)))
+	h.wait(40 * time.Second)
 
-	got, err := b.server.ListQuality(t.Context(), nil)
+	got, err := h.server.ListQuality(t.Context(), nil)
 	require.NoError(t, err)
 	require.EqualExportedValues(t, []*assemblyv1.TraceQuality{
 		{Service: "cart", Traces: 2, Incomplete: 1, Inconsistent: 1},

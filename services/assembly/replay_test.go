@@ -13,21 +13,21 @@ import (
 )
 
 func TestRepeatedBatchWaitsForCommit(t *testing.T) {
-	b := newHarness(t)
-	defer func() { b.close() }()
-	b.faulty.down = true
-	first := b.push(1, ShopTrace(7)...)
-	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDisk)
-	again := b.push(1, ShopTrace(7)...)
+	h := newHarness(t)
+	defer func() { h.close() }()
+	h.faulty.down = true
+	first := h.push(1, ShopTrace(7)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDisk)
+	again := h.push(1, ShopTrace(7)...)
 	require.False(t, *first || *again, "acknowledged before the commit")
-	require.Equal(t, uint64(4), b.checkLedger().GetReceived())
+	require.Equal(t, uint64(4), h.checkLedger().GetReceived())
 
-	b.faulty.down = false
-	b.wait(time.Second)
+	h.faulty.down = false
+	h.wait(time.Second)
 	require.True(t, *first && *again)
-	require.True(t, *b.push(1, ShopTrace(7)...), "a committed batch is acknowledged immediately")
-	require.Equal(t, uint64(4), b.checkLedger().GetReceived())
+	require.True(t, *h.push(1, ShopTrace(7)...), "a committed batch is acknowledged immediately")
+	require.Equal(t, uint64(4), h.checkLedger().GetReceived())
 }
 
 // Ingestion pipelines may transform a request differently on replay.
@@ -51,24 +51,24 @@ func TestReplayedBatchMayDiffer(t *testing.T) {
 		"empty":                                {nil, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newHarness(t)
-			defer func() { b.close() }()
-			b.push(1, append(ShopTrace(1), open(2, 1))...)
-			b.wait(3 * time.Second)
-			require.Equal(t, uint64(4), b.checkLedger().GetKept())
-			b.crash()
-			require.Equal(t, uint64(4), b.checkLedger().GetReceived())
-			done := b.push(1, c.again...)
-			l := b.checkLedger()
+			h := newHarness(t)
+			defer func() { h.close() }()
+			h.push(1, append(ShopTrace(1), open(2, 1))...)
+			h.wait(3 * time.Second)
+			require.Equal(t, uint64(4), h.checkLedger().GetKept())
+			h.crash()
+			require.Equal(t, uint64(4), h.checkLedger().GetReceived())
+			done := h.push(1, c.again...)
+			l := h.checkLedger()
 			require.Equal(t, []uint64{4 + c.pending, c.pending}, []uint64{l.GetReceived(), l.GetPending()})
-			b.wait(time.Second)
+			h.wait(time.Second)
 			require.Equal(t, c.pending == 0, *done)
-			b.wait(b.cfg.TraceMaxWait + 3*time.Second)
-			l = b.checkLedger()
+			h.wait(h.cfg.TraceMaxWait + 3*time.Second)
+			l = h.checkLedger()
 			require.True(t, *done)
 			require.Equal(t, []uint64{4 + c.pending, 0}, []uint64{l.GetReceived(), l.GetPending()})
-			b.crash()
-			require.Equal(t, l.String(), b.checkLedger().String())
+			h.crash()
+			require.Equal(t, l.String(), h.checkLedger().String())
 		})
 	}
 }
@@ -76,10 +76,10 @@ func TestReplayedBatchMayDiffer(t *testing.T) {
 // Like TestLedgerIsExactAcrossCrashes, but replayed batches may change or become malformed.
 func TestLedgerBalancesWhenReplaysDiffer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newSimulation(t)
-		w.mutateReplays = true
-		w.run()
-		w.drain()
-		w.close()
+		sim := newSimulation(t)
+		sim.mutateReplays = true
+		sim.run()
+		sim.drain()
+		sim.close()
 	})
 }

@@ -16,33 +16,33 @@ import (
 )
 
 // fillStore restarts the harness with default block sizes and stores n traces.
-func fillStore(b *harness, n uint64) *embedded.Store {
-	b.close()
-	b.disk, b.segment, b.block = vfs.NewMem(), 0, 0
-	b.start()
+func fillStore(h *harness, n uint64) *embedded.Store {
+	h.close()
+	h.disk, h.segment, h.block = vfs.NewMem(), 0, 0
+	h.start()
 	c := &tracestore.Commit{Time: BaseTime()}
 	for trace := range n {
 		one := WithAttrs(NewSpan(trace+1, 1, 0, "GET", KindServer, int(trace), int(trace)+1), StringAttr("user", fmt.Sprint(trace*0x9e3779b97f4a7c15)))
-		c.Fragments = append(c.Fragments, NewFragment(b.t, trace+1, EncodeRequest(b.t, ServiceSpans("front", one))))
+		c.Fragments = append(c.Fragments, NewFragment(h.t, trace+1, EncodeRequest(h.t, ServiceSpans("front", one))))
 		if len(c.Fragments) == 1000 || trace == n-1 {
-			require.NoError(b.t, b.store.Commit(c))
+			require.NoError(h.t, h.store.Commit(c))
 			c.Fragments = c.Fragments[:0]
 		}
 	}
-	return b.engine
+	return h.engine
 }
 
 func TestRetentionKeepsUpWithWrites(t *testing.T) {
 	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
-			b := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
-			defer b.close()
-			s := fillStore(b, 30_000)
+			h := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
+			defer h.close()
+			s := fillStore(h, 30_000)
 			require.Greater(t, s.SizeBytes(), uint64(1<<20))
-			b.clock.advance(after)
+			h.clock.advance(after)
 			for range retentionInterval / livetraces.Tick {
-				b.flushOnce(context.Background())
-				b.clock.advance(livetraces.Tick)
+				h.flushOnce(context.Background())
+				h.clock.advance(livetraces.Tick)
 			}
 			require.LessOrEqual(t, s.SizeBytes(), uint64(1<<20), "after a second")
 		})
@@ -50,10 +50,10 @@ func TestRetentionKeepsUpWithWrites(t *testing.T) {
 }
 
 func TestRetainBoundsWorkPerCall(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	const traces = 20_000
-	s := fillStore(b, traces)
+	s := fillStore(h, traces)
 	gone, sweeps := 0, 0
 	for err := tracestore.ErrMoreWork; err != nil; {
 		var n int

@@ -20,10 +20,10 @@ import (
 )
 
 // paginate returns all pages of a search and calls between after each but the last.
-func (b *harness) paginate(q *assemblyv1.SearchTracesRequest, between func()) (pages []*assemblyv1.SearchTracesResponse) {
+func (h *harness) paginate(q *assemblyv1.SearchTracesRequest, between func()) (pages []*assemblyv1.SearchTracesResponse) {
 	for {
-		page, err := b.server.SearchTraces(context.Background(), q)
-		require.NoError(b.t, err)
+		page, err := h.server.SearchTraces(context.Background(), q)
+		require.NoError(h.t, err)
 		pages = append(pages, page)
 		if q.PageToken = page.GetNextPageToken(); q.PageToken == "" {
 			return pages
@@ -44,23 +44,23 @@ func listed(pages ...*assemblyv1.SearchTracesResponse) (numbers []uint64) {
 }
 
 func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, append(ShopTraceAt(1, 0), ShopTraceAt(2, 2000)...)...)
-	b.wait(3 * time.Second)
-	b.push(2, ShopTraceAt(3, 1000)...)
-	b.push(3, ServiceSpans("cart", WithAttrs(WithError(NewSpan(4, 2, 1, "cart.add", KindServer, 3000, 3500), "full"), StringAttr("user.id", "ann"))))
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, append(ShopTraceAt(1, 0), ShopTraceAt(2, 2000)...)...)
+	h.wait(3 * time.Second)
+	h.push(2, ShopTraceAt(3, 1000)...)
+	h.push(3, ServiceSpans("cart", WithAttrs(WithError(NewSpan(4, 2, 1, "cart.add", KindServer, 3000, 3500), "full"), StringAttr("user.id", "ann"))))
 
-	found, err := b.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{})
+	found, err := h.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{})
 	require.NoError(t, err)
 	require.Equal(t, []uint64{4, 2, 3, 1}, listed(found))
 	require.False(t, found.GetMoreOpen())
-	whole, err := b.trace(4)
+	full, err := h.trace(4)
 	require.NoError(t, err)
-	require.Equal(t, whole.GetSummary().String(), found.GetTraces()[0].String(), "search and GetTrace must agree")
-	short, err := b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(4).String(), SummaryOnly: true})
+	require.Equal(t, full.GetSummary().String(), found.GetTraces()[0].String(), "search and GetTrace must agree")
+	short, err := h.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(4).String(), SummaryOnly: true})
 	require.NoError(t, err)
-	require.Equal(t, (&assemblyv1.GetTraceResponse{Summary: whole.GetSummary()}).String(), short.String())
+	require.Equal(t, (&assemblyv1.GetTraceResponse{Summary: full.GetSummary()}).String(), short.String())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, found.GetTraces()[0].GetState())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, found.GetTraces()[1].GetState())
 
@@ -85,7 +85,7 @@ func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 		"time":                         {&assemblyv1.SearchTracesRequest{StartTime: at(1000), EndTime: at(3000)}, []uint64{2, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			found, err := b.server.SearchTraces(t.Context(), c.query)
+			found, err := h.server.SearchTraces(t.Context(), c.query)
 			require.NoError(t, err)
 			require.Equal(t, c.want, listed(found))
 		})
@@ -94,12 +94,12 @@ func TestSearchMergesLiveAndStoredTraces(t *testing.T) {
 
 func TestPaginationDuringFlushes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := newHarness(t)
-		defer b.close()
+		h := newHarness(t)
+		defer h.close()
 		position := uint64(0)
 		push := func(parts ...*tracev1.ResourceSpans) {
 			position++
-			b.push(position, parts...)
+			h.push(position, parts...)
 		}
 		draw := func(name string, to int) int { return rapid.IntRange(0, to).Draw(t, name) }
 		var want, open []uint64
@@ -107,16 +107,16 @@ func TestPaginationDuringFlushes(t *testing.T) {
 			push(ShopTraceAt(n+1, draw("start", 5)*1000)...)
 			want, open = append(want, n+1), append(open, n+1)
 			if draw("settle", 3) == 0 {
-				b.wait(3 * time.Second)
+				h.wait(3 * time.Second)
 				open = nil
 			}
 		}
 		late, moved := uint64(100), make(map[uint64]bool)
-		pages := b.paginate(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
+		pages := h.paginate(&assemblyv1.SearchTracesRequest{PageSize: int32(1 + draw("size", 3))}, func() {
 			for range draw("changes", 2) {
 				switch change := draw("change", 2); {
 				case change == 0:
-					b.wait(3 * time.Second)
+					h.wait(3 * time.Second)
 					open = nil // later spans would amend stored traces
 				case change == 1 && len(open) > 0: // move the start of a live trace back
 					late++
@@ -139,36 +139,36 @@ func TestPaginationDuringFlushes(t *testing.T) {
 }
 
 func TestPaginationListsAllLiveTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	const traces = 501
 	var spans []*tracev1.Span
 	for n := range uint64(traces) {
 		spans = append(spans, NewSpan(n+1, 1, 0, "GET /", KindServer, int(n), int(n)+1))
 	}
-	b.push(1, ServiceSpans("front", spans...))
-	pages := b.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})
+	h.push(1, ServiceSpans("front", spans...))
+	pages := h.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})
 	found := listed(pages...)
 	require.Len(t, found, traces)
 	require.Equal(t, uint64(traces), found[0])
 	require.False(t, pages[len(pages)-1].GetMoreOpen())
 	require.Len(t, pages[1].GetNextPageToken(), len(pages[0].GetNextPageToken()), "page tokens must not grow")
-	b.wait(3 * time.Second)
-	require.Len(t, listed(b.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
+	h.wait(3 * time.Second)
+	require.Len(t, listed(h.paginate(&assemblyv1.SearchTracesRequest{PageSize: 200}, func() {})...), traces)
 }
 
 func TestSearchScansNewestLiveTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "first", KindServer, 0, 1)))
-	b.clock.advance(time.Second)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "first", KindServer, 0, 1)))
+	h.clock.advance(time.Second)
 	var spans []*tracev1.Span
 	for n := range uint64(livetraces.MaxScannedTraces) {
 		spans = append(spans, NewSpan(n+2, 1, 0, "GET /", KindServer, int(n), int(n)+1))
 	}
-	b.push(2, ServiceSpans("front", spans...))
+	h.push(2, ServiceSpans("front", spans...))
 	for operation, want := range map[string]int{"first": 0, "GET /": 20} {
-		page, err := b.server.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Operation: operation})
+		page, err := h.server.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Operation: operation})
 		require.NoError(t, err)
 		require.Len(t, page.GetTraces(), want)
 		require.True(t, page.GetMoreOpen())

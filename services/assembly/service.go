@@ -63,7 +63,7 @@ type Deps struct {
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
 	// single replica.
 	Members Members
-	Dial    func(address string) (conn grpc.ClientConnInterface, hangUp func() error, err error)
+	Dial    func(address string) (conn grpc.ClientConnInterface, closeConn func() error, err error)
 }
 
 const (
@@ -158,11 +158,11 @@ func (s *Service) startForwarder(ctx context.Context) (end func() error) {
 }
 
 // every calls fn immediately and then at each interval until ctx is done.
-func every(ctx context.Context, step time.Duration, act func(context.Context)) error {
+func every(ctx context.Context, step time.Duration, fn func(context.Context)) error {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
 	for {
-		act(ctx)
+		fn(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -208,8 +208,8 @@ func (s *Service) Ready() error {
 	if !s.running.Load() {
 		return errors.New("assembly is not running")
 	}
-	if fault := s.commitErr.Load(); fault != nil {
-		return fmt.Errorf("assembly cannot commit traces: %w", *fault)
+	if commitErr := s.commitErr.Load(); commitErr != nil {
+		return fmt.Errorf("assembly cannot commit traces: %w", *commitErr)
 	}
 	return nil
 }

@@ -30,8 +30,8 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func (b *harness) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {
-	return b.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(n).String()})
+func (h *harness) trace(n uint64) (*assemblyv1.GetTraceResponse, error) {
+	return h.server.GetTrace(context.Background(), &assemblyv1.GetTraceRequest{TraceId: TraceID(n).String()})
 }
 
 // traceStates returns the sorted tracestates of a trace.
@@ -66,29 +66,29 @@ func spanIdentity(service string, s *tracev1.Span) string {
 }
 
 // checkLedger verifies that the ledger balances and returns it.
-func (b *harness) checkLedger() *assemblyv1.GetLedgerResponse {
-	l := b.ledgerSnapshot()
+func (h *harness) checkLedger() *assemblyv1.GetLedgerResponse {
+	l := h.ledgerSnapshot()
 	dropped := uint64(0)
 	for _, d := range l.GetDropped() {
 		dropped += d.GetSpans()
 	}
-	require.Equal(b.t, l.GetReceived(), l.GetKept()+dropped+l.GetDuplicates()+l.GetPending(), l)
+	require.Equal(h.t, l.GetReceived(), l.GetKept()+dropped+l.GetDuplicates()+l.GetPending(), l)
 	return l
 }
 
 func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	done := b.push(1, ShopTrace(7)...)
-	got, err := b.trace(7)
+	h := newHarness(t)
+	defer h.close()
+	done := h.push(1, ShopTrace(7)...)
+	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, got.GetSummary().GetState())
-	require.Equal(t, uint64(4), b.checkLedger().GetPending())
+	require.Equal(t, uint64(4), h.checkLedger().GetPending())
 	require.False(t, *done)
 
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 	require.True(t, *done)
-	got, err = b.trace(7)
+	got, err = h.trace(7)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 4)
 	s := got.GetSummary()
@@ -98,21 +98,21 @@ func TestRootedTraceIsKeptWhenIdle(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, s.GetDuration().AsDuration())
 	require.Equal(t, []string{"cart", "front"}, s.GetServices())
 	require.Equal(t, "all", s.GetPolicy())
-	l := b.checkLedger()
+	l := h.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(1), l.GetTracesKept())
 	require.Zero(t, l.GetTracesOpen())
-	require.Zero(t, b.live.SizeBytes())
+	require.Zero(t, h.live.SizeBytes())
 }
 
 func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "cart.get", KindServer, 0, 10)))
-	b.wait(29 * time.Second)
-	require.Zero(t, b.checkLedger().GetKept())
-	b.wait(2 * time.Second)
-	got, err := b.trace(1)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "cart.get", KindServer, 0, 10)))
+	h.wait(29 * time.Second)
+	require.Zero(t, h.checkLedger().GetKept())
+	h.wait(2 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, got.GetSummary().GetState())
 	require.Equal(t, "the root span is missing; the parent of 1 span is missing", got.GetSummary().GetIncompleteReason())
@@ -120,108 +120,108 @@ func TestRootlessTraceIsDecidedAtMaxWait(t *testing.T) {
 }
 
 func TestDroppedTraceIsCountedAndExplained(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.drop = func(id.Trace) bool { return true }
-	b.push(1, ShopTrace(7)...)
-	b.wait(3 * time.Second)
-	_, err := b.trace(7)
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.drop = func(id.Trace) bool { return true }
+	h.push(1, ShopTrace(7)...)
+	h.wait(3 * time.Second)
+	_, err := h.trace(7)
 	require.Equal(t, codes.NotFound, status.Code(err))
 	require.ErrorContains(t, err, "was dropped: no policy matched")
-	_, err = b.trace(8)
+	_, err = h.trace(8)
 	require.ErrorContains(t, err, "was never seen")
-	require.Equal(t, uint64(4), b.checkLedger().GetDropped()[0].GetSpans())
+	require.Equal(t, uint64(4), h.checkLedger().GetDropped()[0].GetSpans())
 
-	b.push(2, ServiceSpans("cart", NewSpan(7, 9, 3, "late", KindInternal, 20, 30)))
-	b.wait(31 * time.Second)
-	l := b.checkLedger()
+	h.push(2, ServiceSpans("cart", NewSpan(7, 9, 3, "late", KindInternal, 20, 30)))
+	h.wait(31 * time.Second)
+	l := h.checkLedger()
 	require.Equal(t, []string{"late_sampled_out", "sampled_out"}, []string{l.GetDropped()[0].GetReason(), l.GetDropped()[1].GetReason()})
 	require.Equal(t, uint64(1), l.GetTracesDropped())
 }
 
 func TestLateSpansJoinStoredTrace(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	parts := ShopTrace(7)
-	b.push(1, parts[0])
-	b.wait(3 * time.Second)
-	b.push(2, parts...)
-	b.wait(3 * time.Second)
-	got, err := b.trace(7)
+	h.push(1, parts[0])
+	h.wait(3 * time.Second)
+	h.push(2, parts...)
+	h.wait(3 * time.Second)
+	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 4)
 	require.Equal(t, uint32(4), got.GetSummary().GetSpanCount())
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
-	l := b.checkLedger()
+	l := h.checkLedger()
 	require.Equal(t, uint64(4), l.GetKept())
 	require.Equal(t, uint64(2), l.GetDuplicates())
 	require.Equal(t, uint64(1), l.GetTracesKept())
-	found, err := b.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{Service: "cart"})
+	found, err := h.server.SearchTraces(context.Background(), &assemblyv1.SearchTracesRequest{Service: "cart"})
 	require.NoError(t, err)
 	require.Len(t, found.GetTraces(), 1)
 }
 
 func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	request := []*tracev1.ResourceSpans{
 		ServiceSpans("front", NewSpan(1, 1, 0, "call", KindClient, 0, 100)),
 		ServiceSpans("back", NewSpan(1, 1, 0, "handle", KindServer, 20, 80), NewSpan(1, 2, 1, "query", KindClient, 30, 60)),
 	}
-	b.push(1, request...)
-	b.push(2, request...)
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h.push(1, request...)
+	h.push(2, request...)
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 3)
-	require.Equal(t, uint64(3), b.checkLedger().GetDuplicates())
-	svc, err := b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "back"})
+	require.Equal(t, uint64(3), h.checkLedger().GetDuplicates())
+	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "back"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
 	require.Equal(t, "front", svc.GetCallers()[0].GetClient())
 }
 
 func TestSamplingOutageLosesNothing(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.down = true
-	b.push(1, ShopTrace(7)...)
-	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDown)
-	require.Equal(t, uint64(4), b.checkLedger().GetPending())
-	got, err := b.trace(7)
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.down = true
+	h.push(1, ShopTrace(7)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDown)
+	require.Equal(t, uint64(4), h.checkLedger().GetPending())
+	got, err := h.trace(7)
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_OPEN, got.GetSummary().GetState())
-	b.sampler.down = false
-	b.wait(5 * time.Second)
-	require.Equal(t, uint64(4), b.checkLedger().GetKept())
+	h.sampler.down = false
+	h.wait(5 * time.Second)
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
 }
 
 func TestMemoryLimitBlocksPush(t *testing.T) {
-	b := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
-	defer b.close()
+	h := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
+	defer h.close()
 	big := func(n uint64) handoff.Batch {
 		s := WithAttrs(NewSpan(n, 2, 1, "big", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, 900_000))))
 		return handoff.Batch{
 			Sender: "a", Position: n, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ServiceSpans("x", s)), Done: func() {},
 		}
 	}
-	require.NoError(t, b.Push(context.Background(), big(1)))
+	require.NoError(t, h.Push(context.Background(), big(1)))
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	require.ErrorIs(t, b.Push(ctx, big(2)), context.Canceled)
-	require.Equal(t, uint64(1), b.checkLedger().GetReceived())
+	require.ErrorIs(t, h.Push(ctx, big(2)), context.Canceled)
+	require.Equal(t, uint64(1), h.checkLedger().GetReceived())
 
-	taken := make(chan error)
-	go func() { taken <- b.Push(context.Background(), big(2)) }()
+	accepted := make(chan error)
+	go func() { accepted <- h.Push(context.Background(), big(2)) }()
 	for {
-		if err := b.flusher.Flush(context.Background()); err != nil {
+		if err := h.flusher.Flush(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 		select {
-		case err := <-taken:
+		case err := <-accepted:
 			require.NoError(t, err)
-			require.Positive(t, b.checkLedger().GetKept(), "the first trace is flushed early")
+			require.Positive(t, h.checkLedger().GetKept(), "the first trace is flushed early")
 			return
 		default:
 		}
@@ -229,66 +229,66 @@ func TestMemoryLimitBlocksPush(t *testing.T) {
 }
 
 func TestOversizedTraceIsDecidedEarly(t *testing.T) {
-	b := newHarness(t, func(c *Config) { c.MaxTraceSpans = 3 })
-	defer b.close()
-	b.push(1, ShopTrace(7)...)
-	b.wait(time.Second)
-	require.Equal(t, uint64(4), b.checkLedger().GetKept())
+	h := newHarness(t, func(c *Config) { c.MaxTraceSpans = 3 })
+	defer h.close()
+	h.push(1, ShopTrace(7)...)
+	h.wait(time.Second)
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
 }
 
 func TestStoredTraceGrowthIsBounded(t *testing.T) {
-	b := newHarness(t, func(c *Config) { c.MaxTraceSpans = 2 })
-	defer b.close()
+	h := newHarness(t, func(c *Config) { c.MaxTraceSpans = 2 })
+	defer h.close()
 	for i := range uint64(10) {
-		b.push(i+1, ServiceSpans("front", NewSpan(1, 2*i+1, 0, "a", KindServer, 0, 1), NewSpan(1, 2*i+2, 1, "b", KindInternal, 0, 1)))
-		b.wait(time.Second)
+		h.push(i+1, ServiceSpans("front", NewSpan(1, 2*i+1, 0, "a", KindServer, 0, 1), NewSpan(1, 2*i+2, 1, "b", KindInternal, 0, 1)))
+		h.wait(time.Second)
 	}
-	l := b.checkLedger()
+	l := h.checkLedger()
 	require.Equal(t, uint64(10), l.GetKept())
 	require.Equal(t, uint64(10), droppedFor(l, checkpoint.ReasonTooLarge))
 }
 
 func TestActivePoliciesAreApplied(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.policies = &samplingv1.PolicySet{Epoch: 4, Policies: []*samplingv1.Policy{
 		{Name: "gold", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "tenant", Values: []string{"gold"}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
 	}}
 	gold, half := ShopTrace(7), ShopTrace(8)
 	gold[0].Resource.Attributes = append(gold[0].Resource.Attributes, StringAttr("tenant", "gold"))
 	half[0].ScopeSpans[0].Spans[0].TraceState = "vendor=x,ot=rv:f123456789abcd"
-	b.push(1, gold...)
-	b.push(2, half...)
-	b.push(3, ShopTrace(9)...)
-	b.wait(3 * time.Second)
-	require.Equal(t, "gold", b.sampler.decisions[TraceID(7)].GetPolicy())
-	require.Equal(t, "8", b.sampler.decisions[TraceID(8)].GetThreshold())
-	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, b.sampler.decisions[TraceID(9)].GetVerdict())
-	require.Equal(t, uint64(4), b.sampler.proposals[0].GetEpoch())
-	require.Equal(t, uint32(BaseTime().Unix()), b.sampler.proposals[0].GetStartSeconds()[0])
+	h.push(1, gold...)
+	h.push(2, half...)
+	h.push(3, ShopTrace(9)...)
+	h.wait(3 * time.Second)
+	require.Equal(t, "gold", h.sampler.decisions[TraceID(7)].GetPolicy())
+	require.Equal(t, "8", h.sampler.decisions[TraceID(8)].GetThreshold())
+	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, h.sampler.decisions[TraceID(9)].GetVerdict())
+	require.Equal(t, uint64(4), h.sampler.proposals[0].GetEpoch())
+	require.Equal(t, uint32(BaseTime().Unix()), h.sampler.proposals[0].GetStartSeconds()[0])
 
-	kept, err := b.trace(8)
+	kept, err := h.trace(8)
 	require.NoError(t, err)
 	require.Equal(t, 2.0, kept.GetSummary().GetAdjustedCount())
 	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, traceStates(kept), "kept spans carry the threshold")
 
-	b.sampler.policies.Epoch, b.sampler.policies.Policies = 5, b.sampler.policies.Policies[1:]
-	b.push(4, ShopTrace(10)...)
-	b.wait(3 * time.Second)
-	b.push(5, gold...)
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(5), b.sampler.proposals[len(b.sampler.proposals)-1].GetEpoch())
+	h.sampler.policies.Epoch, h.sampler.policies.Policies = 5, h.sampler.policies.Policies[1:]
+	h.push(4, ShopTrace(10)...)
+	h.wait(3 * time.Second)
+	h.push(5, gold...)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(5), h.sampler.proposals[len(h.sampler.proposals)-1].GetEpoch())
 }
 
 func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.drop = func(id.Trace) bool { return true }
-	b.push(1, ShopTrace(1)...)
-	b.push(2, ServiceSpans("cart", NewSpan(1, 5, 3, "send", KindProducer, 30, 31)), ServiceSpans("mail", NewSpan(1, 6, 5, "take", KindConsumer, 40, 45)))
-	b.wait(3 * time.Second)
-	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.drop = func(id.Trace) bool { return true }
+	h.push(1, ShopTrace(1)...)
+	h.push(2, ServiceSpans("cart", NewSpan(1, 5, 3, "send", KindProducer, 30, 31)), ServiceSpans("mail", NewSpan(1, 6, 5, "take", KindConsumer, 40, 45)))
+	h.wait(3 * time.Second)
+	g, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{Window: durationpb.New(time.Hour)})
 	require.NoError(t, err)
 	names := make(map[string]assemblyv1.NodeKind)
 	for _, s := range g.GetServices() {
@@ -305,158 +305,158 @@ func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 }
 
 func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	call := func(trace uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, 2, 1, "call", KindClient, 10, 80), StringAttr("server.address", "10.0.0.7"))
 	}
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1)), ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 20, 70)))
-	b.wait(3 * time.Second)
-	b.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2)))
-	b.wait(3 * time.Second)
-	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1)), ServiceSpans("cart", NewSpan(1, 3, 2, "get", KindServer, 20, 70)))
+	h.wait(3 * time.Second)
+	h.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2)))
+	h.wait(3 * time.Second)
+	g, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 	require.NoError(t, err)
 	require.Len(t, g.GetEdges(), 1)
 	require.Equal(t, uint64(2), g.GetEdges()[0].GetRed().GetRequests())
 }
 
 func TestProxyAddressIsNotResolved(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	call := func(trace, n uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, n, 1, "call", KindClient, 10, 80), StringAttr("server.address", "proxy"), StringAttr("server.port", "80"))
 	}
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1, 2), call(1, 3)),
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 0, 100), call(1, 2), call(1, 3)),
 		ServiceSpans("cart", NewSpan(1, 4, 2, "get", KindServer, 20, 70)), ServiceSpans("pay", NewSpan(1, 5, 3, "get", KindServer, 20, 70)))
-	b.wait(3 * time.Second)
-	b.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2, 2)))
-	b.wait(3 * time.Second)
-	g, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
+	h.wait(3 * time.Second)
+	h.push(2, ServiceSpans("front", NewSpan(2, 1, 0, "GET", KindServer, 0, 100), call(2, 2)))
+	h.wait(3 * time.Second)
+	g, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 	require.NoError(t, err)
 	require.Len(t, g.GetEdges(), 3)
 	require.Equal(t, "proxy", g.GetEdges()[2].GetServer())
 }
 
 func TestCriticalPath(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ShopTrace(7)...)
-	b.wait(3 * time.Second)
-	p, err := b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(7).String()})
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ShopTrace(7)...)
+	h.wait(3 * time.Second)
+	p, err := h.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(7).String()})
 	require.NoError(t, err)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE, p.GetStatus(), p.GetReason())
 	require.Len(t, p.GetSegments(), 7)
 	require.Equal(t, "SELECT", p.GetSegments()[3].GetOperation())
 	require.Equal(t, 0.3, p.GetShares()[0].GetShare())
-	_, err = b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: "xyz"})
+	_, err = h.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: "xyz"})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
 func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	endless, timeless := NewSpan(1, 3, 1, "endless", KindInternal, 20, 0), NewSpan(1, 4, 1, "timeless", KindServer, 0, 0)
 	endless.EndTimeUnixNano, timeless.StartTimeUnixNano, timeless.EndTimeUnixNano = 0, 0, 0
 	reversed := NewSpan(1, 2, 1, "reversed", KindInternal, 50, 50)
 	reversed.EndTimeUnixNano--
-	b.push(1, ServiceSpans("pay", NewSpan(1, 1, 0, "pay", KindServer, 0, 100), reversed, endless, timeless))
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h.push(1, ServiceSpans("pay", NewSpan(1, 1, 0, "pay", KindServer, 0, 100), reversed, endless, timeless))
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, 100*time.Millisecond, got.GetSummary().GetDuration().AsDuration())
 	require.Len(t, got.GetFindings(), 3)
-	svc, err := b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "pay"})
+	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "pay"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
 }
 
 func TestMalformedBatchIsCounted(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	done := false
-	require.NoError(t, b.Push(context.Background(), handoff.Batch{
+	require.NoError(t, h.Push(context.Background(), handoff.Batch{
 		Sender: "a", Position: 1, Items: 3, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: []byte{0x0a, 0xff}, Done: func() { done = true },
 	}))
-	b.checkLedger()
-	b.wait(time.Second)
+	h.checkLedger()
+	h.wait(time.Second)
 	require.True(t, done)
-	require.Equal(t, "malformed", b.checkLedger().GetDropped()[0].GetReason())
-	err := b.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS})
+	require.Equal(t, "malformed", h.checkLedger().GetDropped()[0].GetReason())
+	err := h.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS})
 	require.ErrorIs(t, err, ErrSignal)
 }
 
 func TestServiceStats(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	_, err := b.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(2 * time.Hour)})
+	h := newHarness(t)
+	defer h.close()
+	_, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(2 * time.Hour)})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	_, err = b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "none"})
+	_, err = h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "none"})
 	require.Equal(t, codes.NotFound, status.Code(err))
-	b.push(1, ShopTrace(7)...)
-	list, err := b.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{})
+	h.push(1, ShopTrace(7)...)
+	list, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{})
 	require.NoError(t, err)
 	require.Len(t, list.GetServices(), 2)
 	require.InEpsilon(t, 1.0/60, list.GetServices()[0].GetRed().GetRate(), 1e-9)
-	svc, err := b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
+	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
 	require.NoError(t, err)
 	require.Equal(t, "GET /", svc.GetOperations()[0].GetName())
 }
 
 func TestConcurrentPushReadAndFlush(t *testing.T) {
-	b := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
-	defer b.close()
-	b.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
-	var work, settling sync.WaitGroup
+	h := newHarness(t, func(c *Config) { c.MaxPendingBytes = 1 << 20 })
+	defer h.close()
+	h.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
+	var work, flushing sync.WaitGroup
 	end := make(chan struct{})
-	settling.Go(func() {
+	flushing.Go(func() {
 		for {
 			select {
 			case <-end:
 				return
 			default:
 			}
-			b.clock.advance(time.Second)
-			assert.NoError(t, b.flusher.Flush(context.Background()))
-			assert.NoError(t, b.publisher.PublishSteps(context.Background()))
+			h.clock.advance(time.Second)
+			assert.NoError(t, h.flusher.Flush(context.Background()))
+			assert.NoError(t, h.publisher.PublishSteps(context.Background()))
 		}
 	})
 	for sender := range 3 {
 		work.Go(func() {
 			for i := range uint64(60) {
-				assert.NoError(t, b.Push(context.Background(), handoff.Batch{
+				assert.NoError(t, h.Push(context.Background(), handoff.Batch{
 					Sender: fmt.Sprint(sender), Position: i + 1, Items: 8, Signal: handoffv1.Signal_SIGNAL_TRACES, Done: func() {},
 					Payload: EncodeRequest(t, append(ShopTrace(i), ShopTrace(i+1)...)...),
 				}))
-				b.checkLedger()
-				_, _ = b.trace(i)
+				h.checkLedger()
+				_, _ = h.trace(i)
 			}
 		})
 	}
 	work.Wait()
 	close(end)
-	settling.Wait()
-	b.wait(time.Minute)
-	require.Equal(t, uint64(3*60*8), b.checkLedger().GetReceived())
-	require.Equal(t, uint64(30*4), b.checkLedger().GetKept(), "30 of 61 traces, each span once")
-	require.Zero(t, b.checkLedger().GetPending())
+	flushing.Wait()
+	h.wait(time.Minute)
+	require.Equal(t, uint64(3*60*8), h.checkLedger().GetReceived())
+	require.Equal(t, uint64(30*4), h.checkLedger().GetKept(), "30 of 61 traces, each span once")
+	require.Zero(t, h.checkLedger().GetPending())
 }
 
 func TestRunFlushesAndStops(t *testing.T) {
-	b := newHarness(t)
+	h := newHarness(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
-	go func() { ended <- b.Run(ctx) }()
+	go func() { ended <- h.Run(ctx) }()
 	done := make(chan struct{})
-	require.NoError(t, b.Push(ctx, handoff.Batch{
+	require.NoError(t, h.Push(ctx, handoff.Batch{
 		Sender: "a", Position: 1, Items: 4, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(t, ShopTrace(1)...), Done: func() { close(done) },
 	}))
-	b.clock.advance(3 * time.Second)
+	h.clock.advance(3 * time.Second)
 	<-done
 	cancel()
 	require.NoError(t, <-ended)
-	require.Error(t, b.Ready())
-	require.ErrorIs(t, b.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_TRACES}), ErrStopped)
-	_, err := b.trace(1)
+	require.Error(t, h.Ready())
+	require.ErrorIs(t, h.Push(context.Background(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_TRACES}), ErrStopped)
+	_, err := h.trace(1)
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.False(t, errors.Is(err, tracestore.ErrNotFound))
 }
@@ -494,31 +494,31 @@ func TestNewRejectsInvalidConfig(t *testing.T) {
 
 // The timer set before the root arrived fires after the slot has been freed or reused.
 func TestStaleTimerIsIgnored(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	for n := range uint64(20) {
-		b.push(2*n+1, ServiceSpans("a", NewSpan(n+1, 2, 1, "child", KindServer, 1, 2)))
-		b.push(2*n+2, ServiceSpans("a", NewSpan(n+1, 1, 0, "root", KindServer, 0, 3)))
-		b.wait(3 * time.Second)
-		require.Zero(t, b.live.Len())
+		h.push(2*n+1, ServiceSpans("a", NewSpan(n+1, 2, 1, "child", KindServer, 1, 2)))
+		h.push(2*n+2, ServiceSpans("a", NewSpan(n+1, 1, 0, "root", KindServer, 0, 3)))
+		h.wait(3 * time.Second)
+		require.Zero(t, h.live.Len())
 	}
-	b.wait(time.Minute)
-	require.Equal(t, uint64(20), b.checkLedger().GetTracesKept())
+	h.wait(time.Minute)
+	require.Equal(t, uint64(20), h.checkLedger().GetTracesKept())
 }
 
 func TestLongestServiceMaxWaitApplies(t *testing.T) {
-	b := newHarness(t, func(c *Config) {
+	h := newHarness(t, func(c *Config) {
 		c.ServiceMaxWait = map[string]time.Duration{"batch": 45 * time.Second, "fast": 5 * time.Second}
 	})
-	defer b.close()
-	b.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "work", KindInternal, 0, 10)))
-	b.push(2, ServiceSpans("cart", NewSpan(2, 2, 1, "work", KindInternal, 0, 10)), ServiceSpans("batch", NewSpan(2, 3, 2, "work", KindInternal, 0, 10)))
-	b.push(3, ServiceSpans("fast", NewSpan(3, 2, 1, "work", KindInternal, 0, 10)))
+	defer h.close()
+	h.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "work", KindInternal, 0, 10)))
+	h.push(2, ServiceSpans("cart", NewSpan(2, 2, 1, "work", KindInternal, 0, 10)), ServiceSpans("batch", NewSpan(2, 3, 2, "work", KindInternal, 0, 10)))
+	h.push(3, ServiceSpans("fast", NewSpan(3, 2, 1, "work", KindInternal, 0, 10)))
 	for _, open := range []struct {
 		after  time.Duration
 		traces uint64
 	}{{4 * time.Second, 3}, {2 * time.Second, 2}, {26 * time.Second, 1}, {12 * time.Second, 1}, {3 * time.Second, 0}} {
-		b.wait(open.after)
-		require.Equal(t, open.traces, b.checkLedger().GetTracesOpen(), "after another %v", open.after)
+		h.wait(open.after)
+		require.Equal(t, open.traces, h.checkLedger().GetTracesOpen(), "after another %v", open.after)
 	}
 }

@@ -21,11 +21,11 @@ import (
 )
 
 // at returns the points with timestamp t, by series.
-func (w *fakeAnomaly) at(t time.Time) map[string]*anomalyv1.Point {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (a *fakeAnomaly) at(t time.Time) map[string]*anomalyv1.Point {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	all := make(map[string]*anomalyv1.Point)
-	for _, p := range w.points {
+	for _, p := range a.points {
 		l := p.GetSeries().GetLabels()
 		if p.GetTime().AsTime().Equal(t) {
 			all[p.GetSeries().GetName()+" "+l["service"]+l["client"]+" "+l["server"]] = p
@@ -35,23 +35,23 @@ func (w *fakeAnomaly) at(t time.Time) map[string]*anomalyv1.Point {
 }
 
 // tick advances the clock by n seconds, flushing and publishing after each.
-func (b *harness) tick(n int) {
+func (h *harness) tick(n int) {
 	for range n {
-		b.wait(time.Second)
-		require.NoError(b.t, b.publisher.PublishSteps(context.Background()))
+		h.wait(time.Second)
+		require.NoError(h.t, h.publisher.PublishSteps(context.Background()))
 	}
 }
 
 func TestStepsArePublished(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.tick(10)
+	h := newHarness(t)
+	defer h.close()
+	h.tick(10)
 	parts := ShopTraceAt(1, 20_000)
 	WithError(parts[0].ScopeSpans[0].Spans[0], "late")
-	b.push(1, parts...)
-	b.push(2, ShopTraceAt(2, 20_100)...)
-	b.tick(15)
-	step := b.anomaly.at(BaseTime().Add(25 * time.Second))
+	h.push(1, parts...)
+	h.push(2, ShopTraceAt(2, 20_100)...)
+	h.tick(15)
+	step := h.anomaly.at(BaseTime().Add(25 * time.Second))
 	require.InDelta(t, 0.4, step["service.request.rate front "].GetValue(), 1e-9)
 	require.InDelta(t, 0.5, step["service.error.ratio front "].GetValue(), 1e-9)
 	require.InEpsilon(t, 0.1, step["service.latency.p90 front "].GetValue(), 0.05)
@@ -66,28 +66,28 @@ func TestStepsArePublished(t *testing.T) {
 	require.Equal(t, float64(2), step["service.latency.p90 front "].GetWeight())
 	require.NotContains(t, step, "service.request.rate postgresql@orders ")
 
-	silent := b.anomaly.at(BaseTime().Add(30 * time.Second))
+	silent := h.anomaly.at(BaseTime().Add(30 * time.Second))
 	require.Zero(t, silent["service.request.rate front "].GetValue())
 	require.Zero(t, silent["edge.request.rate front cart"].GetValue())
 	require.Len(t, silent, 4, "rates of two services and two edges")
 }
 
 func TestLongPollsAreExcludedFromEdgeLatency(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.tick(10)
+	h := newHarness(t)
+	defer h.close()
+	h.tick(10)
 	for i := range uint64(20) { // most are long polls
-		b.push(i+1,
+		h.push(i+1,
 			ServiceSpans("front", NewSpan(i+1, 1, 0, "GET /", KindServer, 19_000, 22_000), NewSpan(i+1, 2, 1, "call feed", KindClient, 19_000, 22_000),
 				WithAttrs(NewSpan(i+1, 5, 1, "poll orders", KindClient, 19_000, 22_000), StringAttr("messaging.system", "sqs"), StringAttr("messaging.operation.type", "receive"))),
 			ServiceSpans("feed", NewSpan(i+1, 3, 2, "feed.Subscribe", KindServer, 19_000, 22_000)))
 	}
-	b.push(100,
+	h.push(100,
 		ServiceSpans("front", NewSpan(100, 1, 0, "GET /", KindServer, 21_000, 21_100), NewSpan(100, 2, 1, "call feed", KindClient, 21_000, 21_050),
 			WithAttrs(NewSpan(100, 5, 1, "send orders", KindClient, 21_000, 21_050), StringAttr("messaging.system", "sqs"))),
 		ServiceSpans("feed", NewSpan(100, 3, 2, "feed.Get", KindServer, 21_000, 21_050)))
-	b.tick(15)
-	step := b.anomaly.at(BaseTime().Add(25 * time.Second))
+	h.tick(15)
+	step := h.anomaly.at(BaseTime().Add(25 * time.Second))
 	for _, edge := range []string{"front feed", "front sqs"} {
 		require.InEpsilon(t, 0.05, step["edge.latency.p90 "+edge].GetValue(), 0.05, edge)
 		require.InDelta(t, 21.0/5, step["edge.request.rate "+edge].GetValue(), 1e-9, edge)
@@ -95,59 +95,59 @@ func TestLongPollsAreExcludedFromEdgeLatency(t *testing.T) {
 }
 
 func TestPointsAreRetriedWithoutDuplicates(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.tick(10)
-	b.push(1, ShopTraceAt(1, 20_000)...)
-	b.anomaly.down = true
-	b.wait(15 * time.Second)
-	require.ErrorIs(t, b.publisher.PublishSteps(context.Background()), errDown)
-	require.Empty(t, b.anomaly.points)
-	b.anomaly.down = false
-	b.tick(2)
+	h := newHarness(t)
+	defer h.close()
+	h.tick(10)
+	h.push(1, ShopTraceAt(1, 20_000)...)
+	h.anomaly.down = true
+	h.wait(15 * time.Second)
+	require.ErrorIs(t, h.publisher.PublishSteps(context.Background()), errDown)
+	require.Empty(t, h.anomaly.points)
+	h.anomaly.down = false
+	h.tick(2)
 	seen := make(map[string]bool)
-	for _, p := range b.anomaly.points {
+	for _, p := range h.anomaly.points {
 		key := p.GetSeries().String() + p.GetTime().String()
 		require.False(t, seen[key])
 		seen[key] = true
 	}
-	require.Contains(t, b.anomaly.at(BaseTime().Add(25*time.Second)), "service.request.rate cart ")
+	require.Contains(t, h.anomaly.at(BaseTime().Add(25*time.Second)), "service.request.rate cart ")
 }
 
 func TestFirstPartialStepIsSkipped(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.clock.advance(2 * time.Second)
-	b.push(1, ShopTraceAt(1, 10_000)...)
-	b.tick(20)
-	for _, p := range b.anomaly.points {
+	h := newHarness(t)
+	defer h.close()
+	h.clock.advance(2 * time.Second)
+	h.push(1, ShopTraceAt(1, 10_000)...)
+	h.tick(20)
+	for _, p := range h.anomaly.points {
 		require.True(t, p.GetTime().AsTime().After(timestamppb.New(BaseTime().Add(15*time.Second)).AsTime()))
 	}
 }
 
 // WriteMetrics writes to the store, if there is one.
-func (w *fakeAnomaly) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest, _ ...grpc.CallOption) (*anomalyv1.WriteMetricsResponse, error) {
-	if w.down {
+func (a *fakeAnomaly) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest, _ ...grpc.CallOption) (*anomalyv1.WriteMetricsResponse, error) {
+	if a.down {
 		return nil, errDown
 	}
 	request := pmetricotlp.NewExportRequest()
-	if err := request.UnmarshalProto(in.GetMetrics()); err != nil || w.store == nil {
+	if err := request.UnmarshalProto(in.GetMetrics()); err != nil || a.store == nil {
 		return &anomalyv1.WriteMetricsResponse{}, err
 	}
-	tally, err := w.store.Write(ctx, request.Metrics(), w.now())
-	w.rejected += tally.Late + tally.Over + tally.Invalid
+	tally, err := a.store.Write(ctx, request.Metrics(), a.now())
+	a.rejected += tally.Late + tally.Over + tally.Invalid
 	return &anomalyv1.WriteMetricsResponse{}, err
 }
 
 // promQL evaluates an instant query and returns the sorted series without job and __name__.
-func (b *harness) promQL(query string) []string {
-	q, err := b.anomaly.store.Instant(context.Background(), query, b.clock.read(), 0)
-	require.NoError(b.t, err)
+func (h *harness) promQL(query string) []string {
+	q, err := h.anomaly.store.Instant(context.Background(), query, h.clock.read(), 0)
+	require.NoError(h.t, err)
 	defer q.Close()
 	result := q.Exec(context.Background())
-	require.NoError(b.t, result.Err)
+	require.NoError(h.t, result.Err)
 	vector, err := result.Vector()
-	require.NoError(b.t, err)
+	require.NoError(h.t, err)
 	var lines []string
 	for _, s := range vector {
 		line := s.Metric.MatchLabels(false, "job", "__name__").String()
@@ -158,52 +158,52 @@ func (b *harness) promQL(query string) []string {
 }
 
 func newPromQLHarness(t *testing.T) *harness {
-	b := newHarness(t)
+	h := newHarness(t)
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 10_000,
 	})
 	require.NoError(t, err)
-	b.anomaly.store, b.anomaly.now = store, b.clock.read
+	h.anomaly.store, h.anomaly.now = store, h.clock.read
 	t.Cleanup(func() {
-		require.Zero(t, b.anomaly.rejected)
+		require.Zero(t, h.anomaly.rejected)
 		require.NoError(t, store.Close())
-		b.close()
+		h.close()
 	})
-	return b
+	return h
 }
 
 // These are the queries of Grafana's service graph view, with a range of 1m.
 func TestGrafanaServiceGraphQueries(t *testing.T) {
-	b := newPromQLHarness(t)
+	h := newPromQLHarness(t)
 	for i := range 8 {
 		parts := ShopTraceAt(uint64(i+1), 10_000+i*15_000)
 		if i%2 == 1 {
 			WithError(parts[0].ScopeSpans[0].Spans[0], "late")
 			WithError(parts[0].ScopeSpans[0].Spans[1], "late")
 		}
-		b.push(uint64(i+1), parts...)
-		b.wait(15 * time.Second)
-		require.NoError(t, b.publisher.PublishTotals(t.Context()))
+		h.push(uint64(i+1), parts...)
+		h.wait(15 * time.Second)
+		require.NoError(t, h.publisher.PublishTotals(t.Context()))
 	}
 	require.Equal(t, []string{`{client="cart", server="postgresql@orders"} => 4`, `{client="front", server="cart"} => 4`},
-		b.promQL(`sum by (client, server) (increase(traces_service_graph_request_total[1m]))`))
+		h.promQL(`sum by (client, server) (increase(traces_service_graph_request_total[1m]))`))
 	require.Equal(t, []string{`{client="cart", server="postgresql@orders"} => 0`, `{client="front", server="cart"} => 4`},
-		b.promQL(`sum by (client, server) (traces_service_graph_request_failed_total)`))
+		h.promQL(`sum by (client, server) (traces_service_graph_request_failed_total)`))
 	require.Equal(t, []string{`{client="cart", connection_type="database", server="postgresql@orders"} => 1`, `{client="front", server="cart"} => 1`},
-		b.promQL(`group by (client, connection_type, server) (traces_service_graph_request_server_seconds_sum)`))
+		h.promQL(`group by (client, connection_type, server) (traces_service_graph_request_server_seconds_sum)`))
 	require.Equal(t, []string{`{client="front"} => 0.05`},
-		b.promQL(`round(sum by (client) (rate(traces_service_graph_request_server_seconds_sum{client="front"}[1m]) / rate(traces_service_graph_request_server_seconds_count[1m])), 0.001)`))
+		h.promQL(`round(sum by (client) (rate(traces_service_graph_request_server_seconds_sum{client="front"}[1m]) / rate(traces_service_graph_request_server_seconds_count[1m])), 0.001)`))
 	require.Equal(t, []string{`{client="front"} => 0.07`},
-		b.promQL(`round(sum by (client) (histogram_avg(rate(traces_service_graph_request_client_seconds{client="front"}[1m]))), 0.001)`))
+		h.promQL(`round(sum by (client) (histogram_avg(rate(traces_service_graph_request_client_seconds{client="front"}[1m]))), 0.001)`))
 	require.Equal(t, []string{`{span_name="GET /"} => 4`, `{span_name="cart.get"} => 4`},
-		b.promQL(`topk(5, sum by (span_name) (increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[1m])))`))
+		h.promQL(`topk(5, sum by (span_name) (increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[1m])))`))
 	for _, query := range []string{
 		`histogram_quantile(.9, sum(rate(traces_spanmetrics_latency{span_name=~"GET /"}[1m])))`,
 		`histogram_quantile(.9, sum(rate(traces_span_metrics_duration_seconds{span_name=~"GET /"}[1m])))`,
 		`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket{span_name=~"GET /"}[1m])))`,
 		`histogram_quantile(.9, sum by (le) (rate(traces_spanmetrics_latency_bucket{span_name=~"GET /"}[1m])))`,
 	} {
-		require.Equal(t, []string{`{} => 0.1`}, b.promQL("round("+query+", 0.1)"), query)
+		require.Equal(t, []string{`{} => 0.1`}, h.promQL("round("+query+", 0.1)"), query)
 	}
 	require.Equal(t, []string{
 		`{service_name="cart", span_kind="SPAN_KIND_CLIENT", span_name="SELECT", status_code="STATUS_CODE_UNSET"} => 8`,
@@ -212,43 +212,43 @@ func TestGrafanaServiceGraphQueries(t *testing.T) {
 		`{service_name="front", span_kind="SPAN_KIND_CLIENT", span_name="call cart", status_code="STATUS_CODE_UNSET"} => 4`,
 		`{service_name="front", span_kind="SPAN_KIND_SERVER", span_name="GET /", status_code="STATUS_CODE_ERROR"} => 4`,
 		`{service_name="front", span_kind="SPAN_KIND_SERVER", span_name="GET /", status_code="STATUS_CODE_UNSET"} => 4`,
-	}, b.promQL("traces_span_metrics_calls_total"))
+	}, h.promQL("traces_span_metrics_calls_total"))
 }
 
 func TestFirstErrorCountsInRate(t *testing.T) {
-	b := newPromQLHarness(t)
-	b.push(1, ShopTraceAt(1, 10_000)...)
-	b.wait(15 * time.Second)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
+	h := newPromQLHarness(t)
+	h.push(1, ShopTraceAt(1, 10_000)...)
+	h.wait(15 * time.Second)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
 	parts := ShopTraceAt(2, 25_000)
 	WithError(parts[0].ScopeSpans[0].Spans[0], "late")
-	b.push(2, parts...)
-	b.wait(15 * time.Second)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
+	h.push(2, parts...)
+	h.wait(15 * time.Second)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
 	require.Equal(t, []string{`{span_name="GET /"} => 1`},
-		b.promQL(`sum by (span_name) (increase(traces_span_metrics_calls_total{status_code="STATUS_CODE_ERROR"}[1m]))`))
+		h.promQL(`sum by (span_name) (increase(traces_span_metrics_calls_total{status_code="STATUS_CODE_ERROR"}[1m]))`))
 }
 
 func TestExemplarsReferToKeptTraces(t *testing.T) {
-	b := newPromQLHarness(t)
-	b.push(1, unwanted(ShopTraceAt(1, 10_000)...)...)
-	b.push(2, ShopTraceAt(2, 10_000)...)
-	b.push(3, unwanted(ShopTraceAt(3, 10_000)...)...)
-	b.wait(5 * time.Second)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
-	expr, err := b.anomaly.store.Parse(`traces_span_metrics_duration_seconds`)
+	h := newPromQLHarness(t)
+	h.push(1, unwanted(ShopTraceAt(1, 10_000)...)...)
+	h.push(2, ShopTraceAt(2, 10_000)...)
+	h.push(3, unwanted(ShopTraceAt(3, 10_000)...)...)
+	h.wait(5 * time.Second)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
+	expr, err := h.anomaly.store.Parse(`traces_span_metrics_duration_seconds`)
 	require.NoError(t, err)
-	found, err := b.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
+	found, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, found, 4, "one per span")
-	expr, err = b.anomaly.store.Parse(`{__name__=~"traces_service_graph_request_(client|server)_seconds"}`)
+	expr, err = h.anomaly.store.Parse(`{__name__=~"traces_service_graph_request_(client|server)_seconds"}`)
 	require.NoError(t, err)
-	calls, err := b.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
+	calls, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, calls, 4, "client and server side of two edges")
-	expr, err = b.anomaly.store.Parse(`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket[1m])))`)
+	expr, err = h.anomaly.store.Parse(`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket[1m])))`)
 	require.NoError(t, err)
-	classic, err := b.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
+	classic, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
 	require.Len(t, classic, 2, "one per server span")
 	for _, s := range slices.Concat(found, calls, classic) {
@@ -257,38 +257,38 @@ func TestExemplarsReferToKeptTraces(t *testing.T) {
 }
 
 func TestTotalsAreRetried(t *testing.T) {
-	b := newPromQLHarness(t)
-	b.push(1, ShopTraceAt(1, 10_000)...)
-	b.anomaly.down = true
-	require.ErrorIs(t, b.publisher.PublishTotals(t.Context()), errDown)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()), "the retry is not due yet")
-	b.anomaly.down = false
-	b.push(2, ShopTraceAt(2, 10_000)...)
-	b.wait(spanmetrics.TotalsRetry)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
-	require.Equal(t, []string{`{} => 2`}, b.promQL(`sum(traces_span_metrics_calls_total{span_name="GET /"})`))
+	h := newPromQLHarness(t)
+	h.push(1, ShopTraceAt(1, 10_000)...)
+	h.anomaly.down = true
+	require.ErrorIs(t, h.publisher.PublishTotals(t.Context()), errDown)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()), "the retry is not due yet")
+	h.anomaly.down = false
+	h.push(2, ShopTraceAt(2, 10_000)...)
+	h.wait(spanmetrics.TotalsRetry)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
+	require.Equal(t, []string{`{} => 2`}, h.promQL(`sum(traces_span_metrics_calls_total{span_name="GET /"})`))
 }
 
 func TestWaitsByDesignMetric(t *testing.T) {
-	b := newPromQLHarness(t)
-	b.push(1,
+	h := newPromQLHarness(t)
+	h.push(1,
 		ServiceSpans("cart", NewSpan(1, 1, 0, "GET /slow", KindServer, 10_000, 12_000)),
 		ServiceSpans("chat", WithAttrs(NewSpan(1, 2, 0, "GET /chat", KindServer, 10_000, 12_000), StringAttr("network.protocol.name", "websocket"))),
 		ServiceSpans("feed", NewSpan(1, 3, 0, "feed.Subscribe", KindServer, 10_000, 12_000)))
-	b.wait(5 * time.Second)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
+	h.wait(5 * time.Second)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
 	require.Equal(t, []string{`{service_name="chat", span_name="GET /chat"} => 1`, `{service_name="feed", span_name="feed.Subscribe"} => 1`},
-		b.promQL("triflow_operation_waits_by_design"))
+		h.promQL("triflow_operation_waits_by_design"))
 }
 
 func TestConcurrencyMetrics(t *testing.T) {
-	b := newPromQLHarness(t)
-	b.push(1, ServiceSpans("cart", NewSpan(1, 1, 0, "GET /cart", KindServer, 0, 5000), NewSpan(2, 2, 0, "GET /cart", KindServer, 0, 5000), NewSpan(3, 3, 0, "POST /cart", KindServer, 0, 5000)))
-	b.wait(15 * time.Second)
-	require.NoError(t, b.publisher.PublishTotals(t.Context()))
-	require.Equal(t, []string{`{service_name="cart"} => 0.25`}, b.promQL("triflow_service_concurrency_mean"), "15 s of 60")
-	require.Equal(t, []string{`{service_name="cart"} => 3`}, b.promQL("triflow_service_concurrency_peak"))
+	h := newPromQLHarness(t)
+	h.push(1, ServiceSpans("cart", NewSpan(1, 1, 0, "GET /cart", KindServer, 0, 5000), NewSpan(2, 2, 0, "GET /cart", KindServer, 0, 5000), NewSpan(3, 3, 0, "POST /cart", KindServer, 0, 5000)))
+	h.wait(15 * time.Second)
+	require.NoError(t, h.publisher.PublishTotals(t.Context()))
+	require.Equal(t, []string{`{service_name="cart"} => 0.25`}, h.promQL("triflow_service_concurrency_mean"), "15 s of 60")
+	require.Equal(t, []string{`{service_name="cart"} => 3`}, h.promQL("triflow_service_concurrency_peak"))
 	require.Equal(t, []string{`{service_name="cart", span_name="GET /cart"} => 2`, `{service_name="cart", span_name="POST /cart"} => 1`},
-		b.promQL("triflow_operation_concurrency_peak"))
-	require.Equal(t, []string{`{} => 2`}, b.promQL("count(triflow_operation_utilisation > 0.08 < 0.09)"), "5 s of 60")
+		h.promQL("triflow_operation_concurrency_peak"))
+	require.Equal(t, []string{`{} => 2`}, h.promQL("count(triflow_operation_utilisation > 0.08 < 0.09)"), "5 s of 60")
 }

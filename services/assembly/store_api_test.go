@@ -15,11 +15,11 @@ import (
 )
 
 func TestAggregateTraces(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, append(ShopTrace(1), ShopTrace(2)...)...)
-	b.wait(3 * time.Second)
-	server := b.server
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, append(ShopTrace(1), ShopTrace(2)...)...)
+	h.wait(3 * time.Second)
+	server := h.server
 	resp, err := server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{GroupBy: []string{"time", "service", "kind"}, MaxGroups: 2})
 	require.NoError(t, err)
 	require.Len(t, resp.GetGroups(), 2)
@@ -30,18 +30,18 @@ func TestAggregateTraces(t *testing.T) {
 	require.InEpsilon(t, 50e6, first.GetP50().AsDuration(), 0.016)
 	require.InDelta(t, 4, resp.GetOther().GetCount(), 0)
 
-	whole, err := server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
+	full, err := server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
 		Unit: assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Traces: &assemblyv1.SearchTracesRequest{Attribute: []string{"db.system.name=postgresql"}},
 	})
 	require.NoError(t, err)
-	require.InDelta(t, 2, whole.GetGroups()[0].GetCount(), 0)
-	require.Nil(t, whole.GetOther())
+	require.InDelta(t, 2, full.GetGroups()[0].GetCount(), 0)
+	require.Nil(t, full.GetOther())
 }
 
 func TestAggregateValidatesRequest(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	_, err := b.server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
+	h := newHarness(t)
+	defer h.close()
+	_, err := h.server.AggregateTraces(context.Background(), &assemblyv1.AggregateTracesRequest{
 		Traces: &assemblyv1.SearchTracesRequest{Attribute: []string{"odd"}}, Unit: assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES,
 		GroupBy: []string{"kind", "services", "span.", "time", "time"}, Step: durationpb.New(time.Millisecond), MaxGroups: 10_001,
 	})
@@ -54,26 +54,26 @@ func TestAggregateValidatesRequest(t *testing.T) {
 }
 
 func TestDeleteTenantKeepsLedger(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	for i, tenant := range []string{"ann", "bob"} {
-		b.tenant = tenant
-		b.push(uint64(i+1), ShopTrace(uint64(i+1))...)
+		h.tenant = tenant
+		h.push(uint64(i+1), ShopTrace(uint64(i+1))...)
 	}
-	b.wait(3 * time.Second)
-	before := b.checkLedger().String()
-	server := b.server
+	h.wait(3 * time.Second)
+	before := h.checkLedger().String()
+	server := h.server
 	_, err := server.DeleteTraces(context.Background(), new(assemblyv1.DeleteTracesRequest))
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	resp, err := server.DeleteTraces(context.Background(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), resp.GetTraces())
 	for range 2 {
-		_, err = b.trace(1)
+		_, err = h.trace(1)
 		require.ErrorContains(t, err, "later deleted")
-		_, err = b.trace(2)
+		_, err = h.trace(2)
 		require.NoError(t, err)
-		require.Equal(t, before, b.checkLedger().String())
-		b.crash()
+		require.Equal(t, before, h.checkLedger().String())
+		h.crash()
 	}
 }

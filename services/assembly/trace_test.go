@@ -38,10 +38,10 @@ func invalidTimesTrace() *tracev1.ResourceSpans {
 }
 
 func TestInvalidTimestampsAreFlagged(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	received := b.clock.read()
-	b.push(1, invalidTimesTrace())
+	h := newHarness(t)
+	defer h.close()
+	received := h.clock.read()
+	h.push(1, invalidTimesTrace())
 	check := func(got *assemblyv1.GetTraceResponse) {
 		require.Empty(t, noteOf(t, got, "1").GetQualityFlags())
 		require.Equal(t, []string{"end_before_start"}, noteOf(t, got, "2").GetQualityFlags())
@@ -55,65 +55,65 @@ func TestInvalidTimestampsAreFlagged(t *testing.T) {
 			require.Equal(t, received, n.GetReceiveTime().AsTime())
 		}
 	}
-	open, err := b.trace(1)
+	open, err := h.trace(1)
 	require.NoError(t, err)
 	check(open)
-	b.wait(3 * time.Second)
-	b.crash()
-	stored, err := b.trace(1)
+	h.wait(3 * time.Second)
+	h.crash()
+	stored, err := h.trace(1)
 	require.NoError(t, err)
 	check(stored)
 }
 
 func TestUntimedTraceStartsAtReceiveTime(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	s := NewSpan(1, 1, 0, "timeless", KindServer, 0, 0)
 	s.StartTimeUnixNano, s.EndTimeUnixNano = 0, 0
-	received := b.clock.read()
-	b.push(1, ServiceSpans("pay", s))
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	received := h.clock.read()
+	h.push(1, ServiceSpans("pay", s))
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err, "a start in 1970 would expire immediately")
 	require.Equal(t, received, got.GetSummary().GetStartTime().AsTime())
 }
 
 func TestFinishedCopyReplacesUnfinished(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	begun, ended := NewSpan(1, 1, 0, "GET", KindServer, 0, 0), NewSpan(1, 1, 0, "GET", KindServer, 0, 80)
 	begun.EndTimeUnixNano = 0
-	b.push(1, ServiceSpans("front", begun))
-	b.push(2, ServiceSpans("front", ended))
-	b.push(3, ServiceSpans("front", begun))
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h.push(1, ServiceSpans("front", begun))
+	h.push(2, ServiceSpans("front", ended))
+	h.push(3, ServiceSpans("front", begun))
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSpanNotes(), 1)
 	require.Equal(t, 80*time.Millisecond, got.GetSummary().GetDuration().AsDuration())
-	require.Equal(t, uint64(2), b.checkLedger().GetDuplicates())
-	svc, err := b.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
+	require.Equal(t, uint64(2), h.checkLedger().GetDuplicates())
+	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), svc.GetService().GetRed().GetRequests())
 }
 
 func TestSpanIdentityIncludesService(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "a", 0, 0, 100)), ServiceSpans("back", NewSpan(1, 1, 0, "b", 0, 20, 80)))
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "a", 0, 0, 100)), ServiceSpans("back", NewSpan(1, 1, 0, "b", 0, 20, 80)))
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSpanNotes(), 2)
-	require.Zero(t, b.checkLedger().GetDuplicates())
+	require.Zero(t, h.checkLedger().GetDuplicates())
 }
 
 func TestLateSpansCompleteTrace(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	parts := ShopTrace(1)
 	check := func(phase assemblyv1.TracePhase, state assemblyv1.TraceState, missing uint32, completeness float64) {
-		got, err := b.trace(1)
+		got, err := h.trace(1)
 		require.NoError(t, err)
 		s := got.GetSummary()
 		require.Equal(t, phase, s.GetPhase())
@@ -122,20 +122,20 @@ func TestLateSpansCompleteTrace(t *testing.T) {
 		require.Equal(t, completeness, s.GetCompleteness())
 		require.Len(t, got.GetMissingParentIds(), int(missing))
 	}
-	b.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 100)), parts[1])
+	h.push(1, ServiceSpans("front", NewSpan(1, 1, 0, "GET /", KindServer, 0, 100)), parts[1])
 	check(assemblyv1.TracePhase_TRACE_PHASE_OPEN, assemblyv1.TraceState_TRACE_STATE_OPEN, 1, 0.75)
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 	check(assemblyv1.TracePhase_TRACE_PHASE_SETTLED, assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, 1, 0.75)
-	b.push(2, parts[0])
-	b.wait(31 * time.Second)
+	h.push(2, parts[0])
+	h.wait(31 * time.Second)
 	check(assemblyv1.TracePhase_TRACE_PHASE_AMENDED, assemblyv1.TraceState_TRACE_STATE_COMPLETE, 0, 1)
 }
 
 func TestCyclicTraceLacksRoot(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("a", NewSpan(1, 1, 3, "x", KindInternal, 2, 3), NewSpan(1, 2, 1, "y", KindInternal, 1, 9), NewSpan(1, 3, 2, "z", KindInternal, 1, 9)))
-	got, err := b.trace(1)
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("a", NewSpan(1, 1, 3, "x", KindInternal, 2, 3), NewSpan(1, 2, 1, "y", KindInternal, 1, 9), NewSpan(1, 3, 2, "z", KindInternal, 1, 9)))
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, uint32(1), got.GetSummary().GetMissingSpanCount())
 	require.Equal(t, 0.75, got.GetSummary().GetCompleteness())
@@ -149,14 +149,14 @@ func TestCyclicTraceLacksRoot(t *testing.T) {
 }
 
 func TestLiveReadDeduplicatesFragments(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.sampler.down = true
-	b.push(1, ShopTrace(1)...)
-	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.flusher.Flush(context.Background()), errDown)
-	b.push(2, ShopTrace(1)...) // reopens the waiting trace
-	got, err := b.trace(1)
+	h := newHarness(t)
+	defer h.close()
+	h.sampler.down = true
+	h.push(1, ShopTrace(1)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDown)
+	h.push(2, ShopTrace(1)...) // reopens the waiting trace
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, got.GetSpanNotes(), 4)
 	for name, n := range spansOf(got) {
@@ -192,8 +192,8 @@ func drawSent(t *rapid.T) []sentSpan {
 // assemble pushes spans in random batches and checks that the trace reads the same before and after
 // the flush.
 func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
-	b := newHarness(t)
-	defer b.close()
+	h := newHarness(t)
+	defer h.close()
 	distinct := map[string]bool{}
 	for position := uint64(1); len(all) > 0; position++ {
 		n := rapid.IntRange(1, len(all)).Draw(t, "batch")
@@ -202,19 +202,19 @@ func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 			batch = append(batch, ServiceSpans(s.service, s.span))
 			distinct[spanIdentity(s.service, s.span)] = true
 		}
-		b.push(position, batch...)
+		h.push(position, batch...)
 		all = all[n:]
 	}
-	open, err := b.trace(1)
+	open, err := h.trace(1)
 	require.NoError(t, err)
-	b.tick(35)
-	settled, err := b.trace(1)
+	h.tick(35)
+	flushed, err := h.trace(1)
 	require.NoError(t, err)
-	require.Equal(t, canonicalForm(open), canonicalForm(settled))
-	require.Len(t, spansOf(settled), len(distinct))
-	require.Len(t, settled.GetSpanNotes(), len(distinct))
-	require.Equal(t, uint64(len(distinct)), b.checkLedger().GetKept())
-	return settled
+	require.Equal(t, canonicalForm(open), canonicalForm(flushed))
+	require.Len(t, spansOf(flushed), len(distinct))
+	require.Len(t, flushed.GetSpanNotes(), len(distinct))
+	require.Equal(t, uint64(len(distinct)), h.checkLedger().GetKept())
+	return flushed
 }
 
 // canonicalForm formats a trace independently of span order, receive times and flush state.
@@ -230,21 +230,21 @@ func canonicalForm(got *assemblyv1.GetTraceResponse) []string {
 	for i, s := range spans {
 		names[i] = spanIdentity(got.GetSpanNotes()[i].GetService(), s)
 	}
-	told := make(map[string]string)
+	descriptions := make(map[string]string)
 	for i, n := range got.GetSpanNotes() {
 		if n.Parent != nil {
-			told[names[i]] = "under " + names[n.GetParent()]
+			descriptions[names[i]] = "under " + names[n.GetParent()]
 		}
 		n.Parent, n.ReceiveTime = nil, nil
 		if spans[i].GetStartTimeUnixNano() == 0 && spans[i].GetEndTimeUnixNano() == 0 {
 			n.EventTime = nil
 		}
 		spans[i].TraceState = "" // flushing adds the threshold
-		told[names[i]] += fmt.Sprint(" ", n, spans[i])
+		descriptions[names[i]] += fmt.Sprint(" ", n, spans[i])
 	}
 	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(told)) {
-		lines = append(lines, name+told[name])
+	for _, name := range slices.Sorted(maps.Keys(descriptions)) {
+		lines = append(lines, name+descriptions[name])
 	}
 	s := got.GetSummary()
 	s.Phase, s.State, s.IncompleteReason, s.Policy, s.AdjustedCount, s.SettleTime, s.ConflictingCopies = 0, 0, "", "", 0, nil, 0
@@ -264,21 +264,21 @@ func TestTraceIsIndependentOfArrivalOrder(t *testing.T) {
 }
 
 // criticalPath returns the critical path of trace number n.
-func (b *harness) criticalPath(n uint64) *assemblyv1.GetCriticalPathResponse {
-	p, err := b.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(n).String()})
-	require.NoError(b.t, err)
+func (h *harness) criticalPath(n uint64) *assemblyv1.GetCriticalPathResponse {
+	p, err := h.server.GetCriticalPath(context.Background(), &assemblyv1.GetCriticalPathRequest{TraceId: TraceID(n).String()})
+	require.NoError(h.t, err)
 	return p
 }
 
 func TestMalformedTreeIsServedWithFindings(t *testing.T) {
-	b := newHarness(t)
-	defer b.close()
-	b.push(1, ServiceSpans("maze",
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("maze",
 		NewSpan(1, 1, 0, "root-a", KindServer, 0, 100), NewSpan(1, 2, 0, "root-b", KindInternal, 10, 60), NewSpan(1, 3, 1, "child", KindInternal, 5, 50),
 		NewSpan(1, 4, 4, "self", KindInternal, 6, 8), NewSpan(1, 5, 6, "x", KindInternal, 20, 30), NewSpan(1, 6, 5, "y", KindInternal, 21, 29),
 		NewSpan(1, 7, 5, "z", KindInternal, 22, 23), NewSpan(1, 8, 0xdead, "orphan", KindInternal, 40, 45)))
-	b.wait(3 * time.Second)
-	got, err := b.trace(1)
+	h.wait(3 * time.Second)
+	got, err := h.trace(1)
 	require.NoError(t, err)
 	require.Len(t, spansOf(got), 8)
 	var kinds []string
@@ -286,15 +286,15 @@ func TestMalformedTreeIsServedWithFindings(t *testing.T) {
 		kinds = append(kinds, f.GetSpanId()[12:]+" "+f.GetKind().String()[len("FINDING_KIND_"):])
 	}
 	require.Equal(t, []string{"0004 CYCLE", "0002 SEVERAL_ROOTS", "0005 CYCLE", "0006 CYCLE", "0008 ORPHAN"}, kinds)
-	p := b.criticalPath(1)
+	p := h.criticalPath(1)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, p.GetStatus())
 	require.Equal(t, "the parent of 1 span never came; what links the 2 roots is not known; 3 spans are each other's ancestors", p.GetReason())
 }
 
 func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := newHarness(t)
-		defer b.close()
+		h := newHarness(t)
+		defer h.close()
 		instant := rapid.OneOf(rapid.Uint64(), rapid.Just(uint64(0)), rapid.Map(rapid.Uint64Range(0, 100), func(ms uint64) uint64 {
 			return uint64(BaseTime().UnixNano()) + ms*1e6
 		}))
@@ -305,17 +305,17 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 			spans = append(spans, s)
 		}
 		cut := rapid.IntRange(0, len(spans)).Draw(t, "cut")
-		b.push(1, ServiceSpans("a", spans[:cut]...), ServiceSpans("b", spans[cut:]...))
-		open, err := b.trace(1)
+		h.push(1, ServiceSpans("a", spans[:cut]...), ServiceSpans("b", spans[cut:]...))
+		open, err := h.trace(1)
 		require.NoError(t, err)
-		b.tick(35)
-		got, err := b.trace(1)
+		h.tick(35)
+		got, err := h.trace(1)
 		require.NoError(t, err)
 		require.Len(t, spansOf(got), len(spans))
 		require.Equal(t, open.GetFindings(), got.GetFindings())
-		graph, err := b.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
+		graph, err := h.server.GetGraph(context.Background(), &assemblyv1.GetGraphRequest{})
 		require.NoError(t, err)
-		p := b.criticalPath(1)
+		p := h.criticalPath(1)
 		for _, s := range p.GetSegments() {
 			require.Positive(t, s.GetDuration().AsDuration())
 		}

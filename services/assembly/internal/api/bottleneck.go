@@ -24,25 +24,25 @@ const (
 	defaultMinShare = 0.05
 )
 
-func (v *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlenecksRequest) (*assemblyv1.GetBottlenecksResponse, error) {
-	var faults rpc.Violations
-	q := parseSubquery(&faults, "traces", req.GetTraces())
-	most := parseMaxTraces(&faults, req.GetMaxTraces())
+func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlenecksRequest) (*assemblyv1.GetBottlenecksResponse, error) {
+	var violations rpc.Violations
+	q := parseSubquery(&violations, "traces", req.GetTraces())
+	limit := parseMaxTraces(&violations, req.GetMaxTraces())
 	share := cmp.Or(req.GetSlowest(), 0.05)
 	if !(share > 0 && share < 1) { // also rejects NaN
-		faults.Add("slowest", fmt.Sprintf("must be greater than 0 and less than 1, got %v", share))
+		violations.Add("slowest", fmt.Sprintf("must be greater than 0 and less than 1, got %v", share))
 	}
-	least := defaultMinShare
+	minShare := defaultMinShare
 	if req.MinShare != nil {
-		least = req.GetMinShare()
+		minShare = req.GetMinShare()
 	}
-	if !(least >= 0 && least <= 1) {
-		faults.Add("min_share", fmt.Sprintf("must be between 0 and 1, got %v", least))
+	if !(minShare >= 0 && minShare <= 1) {
+		violations.Add("min_share", fmt.Sprintf("must be between 0 and 1, got %v", minShare))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, err := v.querier.Select(ctx, q, most, nil)
+	found, err := srv.querier.Select(ctx, q, limit, nil)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -52,21 +52,21 @@ func (v *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlene
 	}
 	slow := bottleneck.Slowest(durations, share)
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
-	var tally bottleneck.Tally[flame.Frame]
-	all, err := v.querier.Visit(ctx, found.Traces, func(i int, p *model.TraceView) {
+	var shares bottleneck.Tally[flame.Frame]
+	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		t := found.Traces[i]
-		tally.Add(critical.Find(p.Tree, p.Links(t.ID)), t.Weight, slow[i], func(span int32) flame.Frame {
+		shares.Add(critical.Find(tv.Tree, tv.Links(t.ID)), t.Weight, slow[i], func(span int32) flame.Frame {
 			if span == tree.None {
 				return flame.Frame{}
 			}
-			return p.Frame(span)
+			return tv.Frame(span)
 		})
 		resp.Traces.Traces++
 		resp.Traces.AdjustedCount += t.Weight
 		if slow[i] {
 			resp.Slow.Traces++
 			resp.Slow.AdjustedCount += t.Weight
-			if was := resp.GetSlowDuration(); was == nil || t.Duration < was.AsDuration() {
+			if prev := resp.GetSlowDuration(); prev == nil || t.Duration < prev.AsDuration() {
 				resp.SlowDuration = durationpb.New(t.Duration)
 			}
 		}
@@ -75,7 +75,7 @@ func (v *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottlene
 		return nil, toStatus(err)
 	}
 	resp.Traces.More = found.More || !all
-	list := slices.DeleteFunc(tally.List(), func(b bottleneck.Bottleneck[flame.Frame]) bool { return max(b.All.Share, b.Slow.Share) < least })
+	list := slices.DeleteFunc(shares.List(), func(b bottleneck.Bottleneck[flame.Frame]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
 	resp.More = len(list) > maxBottlenecks
 	for _, b := range list[:min(len(list), maxBottlenecks)] {
 		resp.Bottlenecks = append(resp.Bottlenecks, &assemblyv1.Bottleneck{

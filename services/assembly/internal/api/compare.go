@@ -23,23 +23,23 @@ const (
 	maxDifferences, maxCorrelated = 100, 20
 )
 
-func (v *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTracesRequest) (*assemblyv1.CompareTracesResponse, error) {
-	var faults rpc.Violations
-	q, base := parseSubquery(&faults, "selected", req.GetSelected()), parseSubquery(&faults, "baseline", req.GetBaseline())
-	most := parseMaxTraces(&faults, req.GetMaxTraces())
-	if err := faults.Err(); err != nil {
+func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTracesRequest) (*assemblyv1.CompareTracesResponse, error) {
+	var violations rpc.Violations
+	q, base := parseSubquery(&violations, "selected", req.GetSelected()), parseSubquery(&violations, "baseline", req.GetBaseline())
+	limit := parseMaxTraces(&violations, req.GetMaxTraces())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	if req.GetBaseline() == nil {
 		base = defaultBaseline(q)
 	}
-	selected, err := v.querier.Select(ctx, q, most, nil)
+	selected, err := srv.querier.Select(ctx, q, limit, nil)
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	find := func() (query.Selection, error) { return v.querier.SelectBaseline(ctx, base, selected, most) }
+	find := func() (query.Selection, error) { return srv.querier.SelectBaseline(ctx, base, selected, limit) }
 	if !base.From.IsZero() || !base.Until.IsZero() {
-		find = func() (query.Selection, error) { return v.querier.Select(ctx, base, most, selected.IDs()) }
+		find = func() (query.Selection, error) { return srv.querier.Select(ctx, base, limit, selected.IDs()) }
 	}
 	baseline, err := find()
 	if err != nil {
@@ -50,14 +50,14 @@ func (v *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 	}
 	both, isSelected := interleave(selected.Traces, baseline.Traces)
 	found := contrast.New()
-	all, err := v.querier.Visit(ctx, both, func(i int, p *model.TraceView) {
-		set, of := contrast.Baseline, resp.GetBaseline()
+	all, err := srv.querier.Visit(ctx, both, func(i int, tv *model.TraceView) {
+		set, counts := contrast.Baseline, resp.GetBaseline()
 		if isSelected[i] {
-			set, of = contrast.Selected, resp.GetSelected()
+			set, counts = contrast.Selected, resp.GetSelected()
 		}
-		found.Add(set, contrast.Trace{Tree: p.Tree, Weight: both[i].Weight, Frame: p.Frame, Span: p.Span})
-		of.Traces++
-		of.AdjustedCount += both[i].Weight
+		found.Add(set, contrast.Trace{Tree: tv.Tree, Weight: both[i].Weight, Frame: tv.Frame, Span: tv.Span})
+		counts.Traces++
+		counts.AdjustedCount += both[i].Weight
 	})
 	if err != nil {
 		return nil, toStatus(err)
@@ -71,11 +71,11 @@ func (v *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTrace
 
 // defaultBaseline returns the baseline query for a request that specifies none.
 func defaultBaseline(q tracestore.Query) tracestore.Query {
-	rest := tracestore.Query{Service: q.Service, Operation: q.Operation}
+	baseline := tracestore.Query{Service: q.Service, Operation: q.Operation}
 	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && len(q.Attributes) == 0 {
 		return tracestore.Query{}
 	}
-	return rest
+	return baseline
 }
 
 // fillComparison copies a report into the response.
@@ -116,8 +116,8 @@ func estimate(e contrast.Estimate) *assemblyv1.Difference {
 }
 
 // factsToProto converts up to limit facts.
-func factsToProto(all []contrast.Fact, most int) (list []*assemblyv1.Fact) {
-	for _, f := range all[:min(len(all), most)] {
+func factsToProto(all []contrast.Fact, limit int) (list []*assemblyv1.Fact) {
+	for _, f := range all[:min(len(all), limit)] {
 		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: f.Service, Name: f.Name}
 		if f.Valued {
 			fact.Value = &f.Value
@@ -156,15 +156,15 @@ func interleave(a, b []query.Selected) (both []query.Selected, first []bool) {
 // maxAligned bounds the rows in a comparison of two traces.
 const maxAligned = 1000
 
-func (v *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTwoTracesRequest) (*assemblyv1.CompareTwoTracesResponse, error) {
+func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.CompareTwoTracesRequest) (*assemblyv1.CompareTwoTracesResponse, error) {
 	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
 		return nil, rpc.InvalidArgument("other_trace_id", err.Error())
 	}
-	one, err := v.readTrace(ctx, req.GetTraceId())
+	one, err := srv.readTrace(ctx, req.GetTraceId())
 	if err != nil {
 		return nil, err
 	}
-	other, err := v.readTrace(ctx, req.GetOtherTraceId())
+	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
 	if err != nil {
 		return nil, err
 	}

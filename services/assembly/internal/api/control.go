@@ -15,22 +15,22 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func (v *Server) ListControlFaults(ctx context.Context, req *assemblyv1.ListControlFaultsRequest) (*assemblyv1.ListControlFaultsResponse, error) {
+func (srv *Server) ListControlFaults(ctx context.Context, req *assemblyv1.ListControlFaultsRequest) (*assemblyv1.ListControlFaultsResponse, error) {
 	q := control.Query{Pattern: req.GetPattern(), Service: req.GetService()}
-	var faults rpc.Violations
+	var violations rpc.Violations
 	var err error
 	q.Limit, err = pagination.Size(req.GetPageSize(), 50, 200)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
-	faults.Check("page_token", err)
-	q.From, q.Until = parseInterval(&faults, req.GetStartTime(), req.GetEndTime())
+	violations.Check("page_token", err)
+	q.From, q.Until = parseInterval(&violations, req.GetStartTime(), req.GetEndTime())
 	if _, ok := assemblyv1.ControlPattern_name[int32(q.Pattern)]; !ok {
-		faults.Add("pattern", fmt.Sprintf("must be LOST_SIGNAL, LOOP or CONFLICT, got %d", q.Pattern))
+		violations.Add("pattern", fmt.Sprintf("must be LOST_SIGNAL, LOOP or CONFLICT, got %d", q.Pattern))
 	}
-	if err := faults.Err(); err != nil {
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, next, err := v.querier.Faults(ctx, q)
+	found, next, err := srv.querier.Faults(ctx, q)
 	if errors.Is(err, control.ErrCursor) {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
@@ -40,12 +40,12 @@ func (v *Server) ListControlFaults(ctx context.Context, req *assemblyv1.ListCont
 	return &assemblyv1.ListControlFaultsResponse{Faults: found, NextPageToken: pagination.Encode(req, next)}, nil
 }
 
-func (v *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlFlowRequest) (*assemblyv1.GetControlFlowResponse, error) {
+func (srv *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlFlowRequest) (*assemblyv1.GetControlFlowResponse, error) {
 	t, err := id.ParseTrace(req.GetTraceId())
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
-	r, err := v.querier.Trace(ctx, t)
+	r, err := srv.querier.Trace(ctx, t)
 	if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
 		return nil, toStatus(err)
 	}
@@ -56,7 +56,7 @@ func (v *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetControlF
 	if state == control.StateCreate {
 		return controlFlow(state, r, nil), nil
 	}
-	d, err := v.lookupDecision(ctx, t)
+	d, err := srv.lookupDecision(ctx, t)
 	if r == nil && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP {
 		return nil, traceNotFound(ctx, t, d, err)
 	}
@@ -81,8 +81,8 @@ func controlFlow(state control.State, r *query.Trace, d *samplingv1.Decision) *a
 		moves[control.EventCreateSpan].Detail = fmt.Sprintf("spans: %d, services: %d", spans, services)
 		moves[control.EventExport].Detail = fmt.Sprintf("spans stored: %d", spans)
 		stored := s.GetSettleTime()
-		if judged := d.GetDecideTime(); judged.AsTime().After(stored.AsTime()) {
-			stored = judged // the decision precedes the flush, whatever the two clocks say
+		if decideTime := d.GetDecideTime(); decideTime.AsTime().After(stored.AsTime()) {
+			stored = decideTime // the decision precedes the flush, whatever the two clocks say
 		}
 		for _, e := range []control.Event{control.EventPropagate, control.EventExport, control.EventTerminate} {
 			moves[e].Time = stored

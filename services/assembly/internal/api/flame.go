@@ -15,54 +15,54 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func (v *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGraphRequest) (*assemblyv1.GetFlameGraphResponse, error) {
-	traces, base, most, err := parseFlameRequest(req)
+func (srv *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGraphRequest) (*assemblyv1.GetFlameGraphResponse, error) {
+	traces, base, limit, err := parseFlameRequest(req)
 	if err != nil {
 		return nil, err
 	}
 	resp := new(assemblyv1.GetFlameGraphResponse)
-	graph, was := new(flame.Graph), new(flame.Graph)
+	graph, baseGraph := new(flame.Graph), new(flame.Graph)
 	if req.GetTraceId() != "" {
-		r, err := v.readTrace(ctx, req.GetTraceId())
+		r, err := srv.readTrace(ctx, req.GetTraceId())
 		if err != nil {
 			return nil, err
 		}
 		r.View.Align(r.Summary.Clocks())
 		graph.Add(r.View.Tree, 1, r.View.Frame)
 		resp.Traces = 1
-	} else if resp.Traces, resp.More, err = v.addToFlameGraph(ctx, graph, traces, most); err != nil {
+	} else if resp.Traces, resp.More, err = srv.addToFlameGraph(ctx, graph, traces, limit); err != nil {
 		return nil, toStatus(err)
 	}
 	profile := graph.Profile()
 	if req.GetBase() != nil {
 		var more bool
-		if resp.BaseTraces, more, err = v.addToFlameGraph(ctx, was, base, most); err != nil {
+		if resp.BaseTraces, more, err = srv.addToFlameGraph(ctx, baseGraph, base, limit); err != nil {
 			return nil, toStatus(err)
 		}
-		profile, resp.More = graph.Against(was), resp.GetMore() || more
+		profile, resp.More = graph.Against(baseGraph), resp.GetMore() || more
 	}
 	return resp, renderProfile(resp, profile, req.GetFormat())
 }
 
 // parseFlameRequest validates a request and returns all field violations.
-func parseFlameRequest(req *assemblyv1.GetFlameGraphRequest) (traces, base tracestore.Query, most int, err error) {
-	var faults rpc.Violations
-	traces, base = parseSubquery(&faults, "traces", req.GetTraces()), parseSubquery(&faults, "base", req.GetBase())
-	most = parseMaxTraces(&faults, req.GetMaxTraces())
+func parseFlameRequest(req *assemblyv1.GetFlameGraphRequest) (traces, base tracestore.Query, limit int, err error) {
+	var violations rpc.Violations
+	traces, base = parseSubquery(&violations, "traces", req.GetTraces()), parseSubquery(&violations, "base", req.GetBase())
+	limit = parseMaxTraces(&violations, req.GetMaxTraces())
 	if _, known := assemblyv1.FlameFormat_name[int32(req.GetFormat())]; !known {
-		faults.Add("format", fmt.Sprintf("must be FOLDED, PPROF, SPEEDSCOPE or SVG, got %d", req.GetFormat()))
+		violations.Add("format", fmt.Sprintf("must be FOLDED, PPROF, SPEEDSCOPE or SVG, got %d", req.GetFormat()))
 	}
-	return traces, base, most, faults.Err()
+	return traces, base, limit, violations.Err()
 }
 
 // addToFlameGraph adds up to limit matching traces. It returns their number and whether more match.
-func (s *Server) addToFlameGraph(ctx context.Context, g *flame.Graph, q tracestore.Query, most int) (traces uint32, more bool, err error) {
-	found, err := s.querier.Select(ctx, q, most, nil)
+func (srv *Server) addToFlameGraph(ctx context.Context, g *flame.Graph, q tracestore.Query, limit int) (traces uint32, more bool, err error) {
+	found, err := srv.querier.Select(ctx, q, limit, nil)
 	if err != nil {
 		return 0, false, err
 	}
-	all, err := s.querier.Visit(ctx, found.Traces, func(i int, p *model.TraceView) {
-		g.Add(p.Tree, found.Traces[i].Weight, p.Frame)
+	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
+		g.Add(tv.Tree, found.Traces[i].Weight, tv.Frame)
 		traces++
 	})
 	return traces, found.More || !all, err

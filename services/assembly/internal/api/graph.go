@@ -14,24 +14,24 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/red"
 )
 
-func (v *Server) ListServices(ctx context.Context, req *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
-	g, err := v.graph(ctx, req.GetWindow(), "")
+func (srv *Server) ListServices(ctx context.Context, req *assemblyv1.ListServicesRequest) (*assemblyv1.ListServicesResponse, error) {
+	g, err := srv.graph(ctx, req.GetWindow(), "")
 	if err != nil {
 		return nil, err
 	}
 	return &assemblyv1.ListServicesResponse{Services: g.services}, nil
 }
 
-func (v *Server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {
-	g, err := v.graph(ctx, req.GetWindow(), "")
+func (srv *Server) GetGraph(ctx context.Context, req *assemblyv1.GetGraphRequest) (*assemblyv1.GetGraphResponse, error) {
+	g, err := srv.graph(ctx, req.GetWindow(), "")
 	if err != nil {
 		return nil, err
 	}
 	return &assemblyv1.GetGraphResponse{Services: g.services, Edges: g.edges}, nil
 }
 
-func (v *Server) GetService(ctx context.Context, req *assemblyv1.GetServiceRequest) (*assemblyv1.GetServiceResponse, error) {
-	g, err := v.graph(ctx, req.GetWindow(), req.GetService())
+func (srv *Server) GetService(ctx context.Context, req *assemblyv1.GetServiceRequest) (*assemblyv1.GetServiceResponse, error) {
+	g, err := srv.graph(ctx, req.GetWindow(), req.GetService())
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +62,12 @@ type graph struct {
 }
 
 // graph returns the service graph over a window, with the operations of service if it is not empty.
-func (s *Server) graph(ctx context.Context, window *durationpb.Duration, service string) (g graph, err error) {
-	span, err := parseWindow(window, s.now())
+func (srv *Server) graph(ctx context.Context, window *durationpb.Duration, service string) (g graph, err error) {
+	span, err := parseWindow(window, srv.now())
 	if err != nil {
 		return g, err
 	}
-	r, err := s.querier.Stats(ctx, span, service)
+	r, err := srv.querier.Stats(ctx, span, service)
 	if err != nil {
 		return g, toStatus(err)
 	}

@@ -20,17 +20,17 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/query"
 )
 
-func (v *Server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecutionOrderRequest) (*assemblyv1.GetExecutionOrderResponse, error) {
-	r, err := v.readTrace(ctx, req.GetTraceId())
+func (srv *Server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecutionOrderRequest) (*assemblyv1.GetExecutionOrderResponse, error) {
+	r, err := srv.readTrace(ctx, req.GetTraceId())
 	if err != nil {
 		return nil, err
 	}
-	p := r.View
-	o := executionOrder(p, r.Summary.Clocks(), r.Summary.ID())
+	tv := r.View
+	o := executionOrder(tv, r.Summary.Clocks(), r.Summary.ID())
 	resp := new(assemblyv1.GetExecutionOrderResponse)
 	for _, s := range o.Sections() {
 		resp.Sections = append(resp.Sections, &assemblyv1.Section{
-			ParentSpanId: p.Entries[s.Parent].ID.String(), SpanIds: spanIDs(p, s.Spans),
+			ParentSpanId: tv.Entries[s.Parent].ID.String(), SpanIds: spanIDs(tv, s.Spans),
 			Shape: assemblyv1.SectionShape(s.Shape), Distributed: s.Distributed,
 		})
 	}
@@ -41,30 +41,30 @@ func (v *Server) GetExecutionOrder(ctx context.Context, req *assemblyv1.GetExecu
 		}
 		resp.Violations = append(resp.Violations, detail)
 	}
-	resp.Violations = append(resp.Violations, o.Explain(p.Title)...)
+	resp.Violations = append(resp.Violations, o.Explain(tv.Title)...)
 	if req.GetSpanId() != "" || req.GetOtherSpanId() != "" {
 		if req.GetOtherTraceId() != "" {
-			resp.Relation, err = v.crossTraceRelation(ctx, r, req)
+			resp.Relation, err = srv.crossTraceRelation(ctx, r, req)
 		} else {
-			resp.Relation, err = spanRelation(p, o, req)
+			resp.Relation, err = spanRelation(tv, o, req)
 		}
 	}
-	p.Align(r.Summary.Clocks())
-	resp.Operations, resp.Services = operationLoads(p), serviceLoads(p)
+	tv.Align(r.Summary.Clocks())
+	resp.Operations, resp.Services = operationLoads(tv), serviceLoads(tv)
 	return resp, err
 }
 
 // executionOrder returns the happens-before order of the spans, which belong to the given traces.
-func executionOrder(p *model.TraceView, c clocks.Clocks, traces ...id.Trace) *order.Order {
-	return order.WithClocks(p.Tree, p.Links(traces...), c.Order(p.ClockTrace()))
+func executionOrder(tv *model.TraceView, c clocks.Clocks, traces ...id.Trace) *order.Order {
+	return order.WithClocks(tv.Tree, tv.Links(traces...), c.Order(tv.ClockTrace()))
 }
 
 // crossTraceRelation orders a span of r against a span of another trace.
-func (v *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
+func (srv *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
 	if _, err := id.ParseTrace(req.GetOtherTraceId()); err != nil {
 		return 0, rpc.InvalidArgument("other_trace_id", err.Error())
 	}
-	other, err := v.readTrace(ctx, req.GetOtherTraceId())
+	other, err := srv.readTrace(ctx, req.GetOtherTraceId())
 	if err != nil {
 		return 0, err
 	}
@@ -77,12 +77,12 @@ func (v *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *as
 }
 
 // spanRelation orders the start or an event of one span against that of another.
-func spanRelation(p *model.TraceView, o *order.Order, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
-	one, err := parseMoment(p, "span_id", req.GetSpanId(), "event", req.Event)
+func spanRelation(tv *model.TraceView, o *order.Order, req *assemblyv1.GetExecutionOrderRequest) (assemblyv1.SpanRelation, error) {
+	one, err := parseMoment(tv, "span_id", req.GetSpanId(), "event", req.Event)
 	if err != nil {
 		return 0, err
 	}
-	other, err := parseMoment(p, "other_span_id", req.GetOtherSpanId(), "other_event", req.OtherEvent)
+	other, err := parseMoment(tv, "other_span_id", req.GetOtherSpanId(), "other_event", req.OtherEvent)
 	switch {
 	case err != nil:
 		return 0, err
@@ -95,13 +95,13 @@ func spanRelation(p *model.TraceView, o *order.Order, req *assemblyv1.GetExecuti
 }
 
 // parseMoment resolves an event index of a span, or the span's start if event is nil.
-func parseMoment(p *model.TraceView, field, hex, eventField string, event *uint32) (order.Moment, error) {
-	i, err := findSpan(p, field, hex)
+func parseMoment(tv *model.TraceView, field, hex, eventField string, event *uint32) (order.Moment, error) {
+	i, err := findSpan(tv, field, hex)
 	if err != nil || event == nil {
 		return order.Start(i), err
 	}
 	n := uint32(0)
-	for e := range p.Request(i).Events(&otlp.Span{Raw: p.Entries[i].Raw}) {
+	for e := range tv.Request(i).Events(&otlp.Span{Raw: tv.Entries[i].Raw}) {
 		if n++; n <= *event {
 			continue
 		}
@@ -114,13 +114,13 @@ func parseMoment(p *model.TraceView, field, hex, eventField string, event *uint3
 }
 
 // findSpan returns the first span with the ID given in a request field.
-func findSpan(p *model.TraceView, field, hex string) (int32, error) {
+func findSpan(tv *model.TraceView, field, hex string) (int32, error) {
 	want, err := id.ParseSpan(hex)
 	if err != nil {
 		return tree.None, rpc.InvalidArgument(field, err.Error())
 	}
-	for _, i := range p.Tree.Order {
-		if p.Entries[i].ID == want {
+	for _, i := range tv.Tree.Order {
+		if tv.Entries[i].ID == want {
 			return i, nil
 		}
 	}
@@ -128,14 +128,14 @@ func findSpan(p *model.TraceView, field, hex string) (int32, error) {
 }
 
 // operationLoads returns the latency and concurrency of each operation.
-func operationLoads(p *model.TraceView) (all []*assemblyv1.OperationLoad) {
-	stays := make([]occupancy.Stay[flame.Frame], 0, len(p.Entries))
-	for i, s := range p.Tree.Spans {
-		if p.Tree.Timed(int32(i)) {
-			stays = append(stays, occupancy.Stay[flame.Frame]{Key: p.Frame(int32(i)), Start: s.Start, End: s.End})
+func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
+	intervals := make([]occupancy.Stay[flame.Frame], 0, len(tv.Entries))
+	for i, s := range tv.Tree.Spans {
+		if tv.Tree.Timed(int32(i)) {
+			intervals = append(intervals, occupancy.Stay[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.Of(stays) {
+	for _, l := range occupancy.Of(intervals) {
 		all = append(all, &assemblyv1.OperationLoad{
 			Service: l.Key.Service, Operation: l.Key.Operation, Spans: uint32(l.Count),
 			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
@@ -146,15 +146,15 @@ func operationLoads(p *model.TraceView) (all []*assemblyv1.OperationLoad) {
 }
 
 // serviceLoads returns the request latency and concurrency of each service.
-func serviceLoads(p *model.TraceView) (all []*assemblyv1.ServiceLoad) {
-	p.Workload.Measure(p.Tree)
-	var stays []occupancy.Stay[string]
-	for _, r := range p.Workload.Requests {
-		if s := &p.Tree.Spans[r.Root]; p.Tree.Timed(r.Root) {
-			stays = append(stays, occupancy.Stay[string]{Key: p.Service(r.Root), Start: s.Start, End: s.End})
+func serviceLoads(tv *model.TraceView) (all []*assemblyv1.ServiceLoad) {
+	tv.Workload.Measure(tv.Tree)
+	var intervals []occupancy.Stay[string]
+	for _, r := range tv.Workload.Requests {
+		if s := &tv.Tree.Spans[r.Root]; tv.Tree.Timed(r.Root) {
+			intervals = append(intervals, occupancy.Stay[string]{Key: tv.Service(r.Root), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.Within(p.Tree.Start, p.Tree.End, stays) {
+	for _, l := range occupancy.Within(tv.Tree.Start, tv.Tree.End, intervals) {
 		all = append(all, &assemblyv1.ServiceLoad{
 			Service: l.Key, Requests: uint32(l.Count),
 			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),

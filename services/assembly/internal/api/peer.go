@@ -32,16 +32,16 @@ const (
 	maxPartBytes = 32 << 20
 )
 
-func (v *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesRequest) (*assemblyv1.ReadTracesResponse, error) {
+func (srv *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesRequest) (*assemblyv1.ReadTracesResponse, error) {
 	traces, err := parseTraceIDs(req.GetTraceIds())
 	if err != nil {
 		return nil, err
 	}
-	read := v.local.Trace
+	read := srv.local.Trace
 	if req.GetStored() {
-		read = v.local.StoredTrace
+		read = srv.local.StoredTrace
 	}
-	resp := &assemblyv1.ReadTracesResponse{Node: v.node}
+	resp := &assemblyv1.ReadTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
 		part, err := query.EncodePart(read(traces[len(resp.Parts)]))
 		if err != nil {
@@ -70,13 +70,13 @@ func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
 	return traces, nil
 }
 
-func (v *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
+func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
 	traces, err := parseTraceIDs(req.GetTraceIds())
 	if err != nil {
 		return nil, err
 	}
-	resp := &assemblyv1.FindTracesResponse{Node: v.node}
-	err = v.local.StartTimes(traces, func(i int, start int64) {
+	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
+	err = srv.local.StartTimes(traces, func(i int, start int64) {
 		resp.Places = append(resp.Places, &assemblyv1.TracePlace{Index: uint32(i), Start: start})
 	})
 	if err != nil {
@@ -85,20 +85,20 @@ func (v *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesReq
 	return resp, nil
 }
 
-func (v *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsRequest) (*assemblyv1.SearchRowsResponse, error) {
-	q, faults := parseQuery(req.GetTraces())
-	if err := faults.Err(); err != nil {
+func (srv *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsRequest) (*assemblyv1.SearchRowsResponse, error) {
+	q, violations := parseQuery(req.GetTraces())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	q.Cursor = string(req.GetCursor())
-	page, err := v.local.Store.Search(q)
+	page, err := srv.local.Store.Search(q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	resp := &assemblyv1.SearchRowsResponse{Node: v.node, Cursor: []byte(page.Cursor)}
-	for _, row := range page.Traces {
-		row.Outline = nil // only needed for aggregation
-		b, err := model.AppendSummary(nil, row)
+	resp := &assemblyv1.SearchRowsResponse{Node: srv.node, Cursor: []byte(page.Cursor)}
+	for _, summary := range page.Traces {
+		summary.Outline = nil // only needed for aggregation
+		b, err := model.AppendSummary(nil, summary)
 		if err != nil {
 			return nil, toStatus(err)
 		}
@@ -107,48 +107,48 @@ func (v *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsReq
 	return resp, nil
 }
 
-func (v *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenRequest) (*assemblyv1.SearchOpenResponse, error) {
-	q, faults := parseQuery(req.GetTraces())
-	if err := faults.Err(); err != nil {
+func (srv *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenRequest) (*assemblyv1.SearchOpenResponse, error) {
+	q, violations := parseQuery(req.GetTraces())
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, more := v.local.Live.Search(&q)
-	resp := &assemblyv1.SearchOpenResponse{Node: v.node, More: more}
+	found, more := srv.local.Live.Search(&q)
+	resp := &assemblyv1.SearchOpenResponse{Node: srv.node, More: more}
 	for _, at := range found {
 		resp.Places = append(resp.Places, &assemblyv1.OpenPlace{TraceId: at.ID[:], Start: at.Start})
 	}
 	return resp, nil
 }
 
-func (v *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTracesRequest) (*assemblyv1.TallyTracesResponse, error) {
+func (srv *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTracesRequest) (*assemblyv1.TallyTracesResponse, error) {
 	q, by, _, err := parseAggregation(req.GetTraces())
 	if err != nil {
 		return nil, err
 	}
-	table, err := v.local.Store.Aggregate(ctx, q, by)
+	table, err := srv.local.Store.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	rows, other := table.Top(tracestore.MaxAggregateGroups)
-	resp := &assemblyv1.TallyTracesResponse{Node: v.node, Other: query.EncodeGroup("", &other)}
-	for _, r := range rows {
+	groups, other := table.Top(tracestore.MaxAggregateGroups)
+	resp := &assemblyv1.TallyTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
+	for _, r := range groups {
 		resp.Groups = append(resp.Groups, query.EncodeGroup(r.Key, r.Group))
 	}
 	return resp, nil
 }
 
-func (v *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
-	resp := &assemblyv1.ReadFiguresResponse{Node: v.node}
+func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
+	resp := &assemblyv1.ReadFiguresResponse{Node: srv.node}
 	var r red.Reading
 	if end := req.GetStepEnd(); end != nil {
-		step, whole := v.local.SpanMetrics.Step(end.AsTime())
-		r, resp.Partial = step.Reading, !whole
+		step, complete := srv.local.SpanMetrics.Step(end.AsTime())
+		r, resp.Partial = step.Reading, !complete
 	} else {
-		window, err := parseWindow(req.GetWindow(), v.local.Now())
+		window, err := parseWindow(req.GetWindow(), srv.local.Now())
 		if err != nil {
 			return nil, err
 		}
-		r = v.local.SpanMetrics.Stats(window, req.GetService())
+		r = srv.local.SpanMetrics.Stats(window, req.GetService())
 	}
 	for i := range r.Nodes {
 		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Figures)
@@ -168,25 +168,25 @@ func (v *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresR
 	return resp, nil
 }
 
-func (v *peerServer) ReadCounts(context.Context, *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
-	return &assemblyv1.ReadCountsResponse{Node: v.node, Ledger: v.local.Ledger(), Quality: v.local.Quality()}, nil
+func (srv *peerServer) ReadCounts(context.Context, *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
+	return &assemblyv1.ReadCountsResponse{Node: srv.node, Ledger: srv.local.Ledger(), Quality: srv.local.Quality()}, nil
 }
 
-func (v *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
-	all, err := v.local.Faults()
+func (srv *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
+	all, err := srv.local.Faults()
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &assemblyv1.ReadFaultsResponse{Node: v.node, Faults: all}, nil
+	return &assemblyv1.ReadFaultsResponse{Node: srv.node, Faults: all}, nil
 }
 
-func (v *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
+func (srv *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
 	if req.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := v.local.Store.Delete(ctx, v.local.Now(), req.GetTenant())
+	n, err := srv.local.Store.Delete(ctx, srv.local.Now(), req.GetTenant())
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &assemblyv1.DeleteSpansResponse{Node: v.node, Traces: uint64(n)}, nil
+	return &assemblyv1.DeleteSpansResponse{Node: srv.node, Traces: uint64(n)}, nil
 }

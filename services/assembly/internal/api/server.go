@@ -44,31 +44,31 @@ func NewServer(querier *query.Querier, sampling DecisionReader, now func() time.
 // decisionTimeout bounds the lookup of a sampling decision.
 const decisionTimeout = 2 * time.Second
 
-func (v *Server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesRequest) (*assemblyv1.SearchTracesResponse, error) {
-	q, faults := parseQuery(req)
-	if err := faults.Err(); err != nil {
+func (srv *Server) SearchTraces(ctx context.Context, req *assemblyv1.SearchTracesRequest) (*assemblyv1.SearchTracesResponse, error) {
+	q, violations := parseQuery(req)
+	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	var found tracestore.Page
 	var more bool
 	var err error
 	if req.GetSettledOnly() {
-		found, err = v.querier.SearchStored(ctx, q)
+		found, err = srv.querier.SearchStored(ctx, q)
 	} else {
-		found, more, err = v.querier.Search(ctx, q)
+		found, more, err = srv.querier.Search(ctx, q)
 	}
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	resp := &assemblyv1.SearchTracesResponse{NextPageToken: pagination.Encode(req, found.Cursor), MoreOpen: more}
-	for _, row := range found.Traces {
-		resp.Traces = append(resp.Traces, row.Proto)
+	for _, summary := range found.Traces {
+		resp.Traces = append(resp.Traces, summary.Proto)
 	}
 	return resp, nil
 }
 
-func (v *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest) (*assemblyv1.GetTraceResponse, error) {
-	r, err := v.readTrace(ctx, req.GetTraceId())
+func (srv *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest) (*assemblyv1.GetTraceResponse, error) {
+	r, err := srv.readTrace(ctx, req.GetTraceId())
 	if err != nil {
 		return nil, err
 	}
@@ -81,12 +81,12 @@ func (v *Server) GetTrace(ctx context.Context, req *assemblyv1.GetTraceRequest) 
 	}
 	return &assemblyv1.GetTraceResponse{
 		Summary: r.Summary.Proto, ResourceSpans: spans, Findings: findings(r),
-		SpanNotes: spanNotes(r), Cycles: cycles(r), MissingParentIds: missingParents(r), Anomalies: append(controlAnomalies(r), v.reuseAnomalies(ctx, r)...),
+		SpanNotes: spanNotes(r), Cycles: cycles(r), MissingParentIds: missingParents(r), Anomalies: append(controlAnomalies(r), srv.reuseAnomalies(ctx, r)...),
 	}, nil
 }
 
-func (v *Server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCriticalPathRequest) (*assemblyv1.GetCriticalPathResponse, error) {
-	r, err := v.readTrace(ctx, req.GetTraceId())
+func (srv *Server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCriticalPathRequest) (*assemblyv1.GetCriticalPathResponse, error) {
+	r, err := srv.readTrace(ctx, req.GetTraceId())
 	if err != nil {
 		return nil, err
 	}
@@ -94,14 +94,14 @@ func (v *Server) GetCriticalPath(ctx context.Context, req *assemblyv1.GetCritica
 }
 
 // readTrace reads a trace by its hexadecimal ID and returns gRPC errors.
-func (v *Server) readTrace(ctx context.Context, hex string) (*query.Trace, error) {
+func (srv *Server) readTrace(ctx context.Context, hex string) (*query.Trace, error) {
 	t, err := id.ParseTrace(hex)
 	if err != nil {
 		return nil, rpc.InvalidArgument("trace_id", err.Error())
 	}
-	r, err := v.querier.Trace(ctx, t)
+	r, err := srv.querier.Trace(ctx, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
-		d, err := v.lookupDecision(ctx, t)
+		d, err := srv.lookupDecision(ctx, t)
 		return nil, traceNotFound(ctx, t, d, err)
 	}
 	if err != nil {
@@ -111,10 +111,10 @@ func (v *Server) readTrace(ctx context.Context, hex string) (*query.Trace, error
 }
 
 // lookupDecision returns the sampling decision on a trace, or nil if none is retained.
-func (v *Server) lookupDecision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
+func (srv *Server) lookupDecision(ctx context.Context, t id.Trace) (*samplingv1.Decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
 	defer cancel()
-	resp, err := v.sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
+	resp, err := srv.sampling.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{t.String()}})
 	if err != nil || len(resp.GetDecisions()) == 0 {
 		return nil, err
 	}
@@ -123,9 +123,9 @@ func (v *Server) lookupDecision(ctx context.Context, t id.Trace) (*samplingv1.De
 
 // traceNotFound explains a missing trace from the result of lookupDecision.
 func traceNotFound(ctx context.Context, t id.Trace, d *samplingv1.Decision, err error) error {
-	switch lacks := fanout.MissingFrom(ctx); {
-	case lacks.Any() && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP:
-		return rpc.Unavailable(time.Second, fmt.Sprintf("trace %s may be on unreachable replica %s", t, lacks))
+	switch missing := fanout.MissingFrom(ctx); {
+	case missing.Any() && d.GetVerdict() != samplingv1.Verdict_VERDICT_DROP:
+		return rpc.Unavailable(time.Second, fmt.Sprintf("trace %s may be on unreachable replica %s", t, missing))
 	case err != nil:
 		return status.Errorf(codes.NotFound, "trace %s is not stored and its sampling decision is unavailable", t)
 	case d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
@@ -146,8 +146,8 @@ func explainDecision(d *samplingv1.Decision) string {
 	}[d.GetCompleteness()]
 }
 
-func (v *Server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest) (*assemblyv1.GetLedgerResponse, error) {
-	ledger, _, err := v.querier.Counts(ctx)
+func (srv *Server) GetLedger(ctx context.Context, _ *assemblyv1.GetLedgerRequest) (*assemblyv1.GetLedgerResponse, error) {
+	ledger, _, err := srv.querier.Counts(ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -168,16 +168,16 @@ func toStatus(err error) error {
 	return status.Error(codes.Internal, err.Error())
 }
 
-func (v *Server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityRequest) (*assemblyv1.ListQualityResponse, error) {
-	_, quality, err := v.querier.Counts(ctx)
+func (srv *Server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityRequest) (*assemblyv1.ListQualityResponse, error) {
+	_, quality, err := srv.querier.Counts(ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return quality, nil
 }
 
-func (v *Server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
-	reference, all := v.querier.ClockOffsets(req.GetReference())
+func (srv *Server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
+	reference, all := srv.querier.ClockOffsets(req.GetReference())
 	if reference != req.GetReference() && req.GetReference() != "" {
 		return nil, rpc.NotFound("host", req.GetReference())
 	}

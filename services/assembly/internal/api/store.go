@@ -17,12 +17,12 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-func (v *Server) AggregateTraces(ctx context.Context, req *assemblyv1.AggregateTracesRequest) (*assemblyv1.AggregateTracesResponse, error) {
+func (srv *Server) AggregateTraces(ctx context.Context, req *assemblyv1.AggregateTracesRequest) (*assemblyv1.AggregateTracesResponse, error) {
 	q, by, groups, err := parseAggregation(req)
 	if err != nil {
 		return nil, err
 	}
-	table, err := v.querier.Aggregate(ctx, q, by)
+	table, err := srv.querier.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -40,11 +40,11 @@ func (v *Server) AggregateTraces(ctx context.Context, req *assemblyv1.AggregateT
 	return resp, nil
 }
 
-func (v *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesRequest) (*assemblyv1.DeleteTracesResponse, error) {
+func (srv *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesRequest) (*assemblyv1.DeleteTracesResponse, error) {
 	if req.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := v.querier.DeleteTenant(ctx, req.GetTenant())
+	n, err := srv.querier.DeleteTenant(ctx, req.GetTenant())
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -53,31 +53,31 @@ func (v *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTracesR
 
 // parseAggregation validates a request and returns all field violations.
 func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Query, by tracestore.Grouping, groups int, err error) {
-	var faults rpc.Violations
-	q = parseSubquery(&faults, "traces", req.GetTraces())
+	var violations rpc.Violations
+	q = parseSubquery(&violations, "traces", req.GetTraces())
 	groups, err = pagination.Size(req.GetMaxGroups(), 100, tracestore.MaxAggregateGroups)
-	faults.Check("max_groups", err)
+	violations.Check("max_groups", err)
 	by = tracestore.Grouping{Traces: req.GetUnit() == assemblyv1.AggregateUnit_AGGREGATE_UNIT_TRACES, Step: time.Minute}
 	if _, known := assemblyv1.AggregateUnit_name[int32(req.GetUnit())]; !known {
-		faults.Add("unit", fmt.Sprintf("must be SPANS or TRACES, got %d", req.GetUnit()))
+		violations.Add("unit", fmt.Sprintf("must be SPANS or TRACES, got %d", req.GetUnit()))
 	}
 	if n := len(req.GetGroupBy()); n > 4 {
-		faults.Add("group_by", fmt.Sprintf("must have at most 4 elements, got %d", n))
+		violations.Add("group_by", fmt.Sprintf("must have at most 4 elements, got %d", n))
 	}
 	for i, text := range req.GetGroupBy() {
 		k, err := tracestore.ParseGroupKey(text)
 		if err == nil && by.Traces && k.Field == tracestore.ByKind {
 			err = fmt.Errorf("%q applies to spans only", text)
 		}
-		faults.Check(fmt.Sprintf("group_by[%d]", i), err)
+		violations.Check(fmt.Sprintf("group_by[%d]", i), err)
 		by.Keys = append(by.Keys, k)
 	}
 	if req.GetStep() != nil {
 		if by.Step = req.GetStep().AsDuration(); by.Step < time.Second || by.Step > 24*time.Hour {
-			faults.Add("step", fmt.Sprintf("must be between 1s and 24h, got %v", by.Step))
+			violations.Add("step", fmt.Sprintf("must be between 1s and 24h, got %v", by.Step))
 		}
 	}
-	return q, by, groups, faults.Err()
+	return q, by, groups, violations.Err()
 }
 
 func aggregateGroup(g *groupby.Group, values []string) *assemblyv1.AggregateGroup {

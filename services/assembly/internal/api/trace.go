@@ -73,48 +73,48 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 		resp.Segments = append(resp.Segments, seg)
 	}
 	type group struct{ service, operation string }
-	of := func(i int32) group { return group{r.View.Service(i), r.View.Operation(i)} }
-	for _, s := range critical.Shares(path, of) {
+	groupOf := func(i int32) group { return group{r.View.Service(i), r.View.Operation(i)} }
+	for _, s := range critical.Shares(path, groupOf) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
 			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Of,
 		})
 	}
-	doubts := path.Doubts(r.View.Tree)
+	warnings := path.Doubts(r.View.Tree)
 	if r.Summary.Proto.GetLeftOutSpanCount() > 0 {
-		doubts = append([]string{model.ReasonTruncated}, doubts...)
+		warnings = append([]string{model.ReasonTruncated}, warnings...)
 	}
 	if r.Summary.Corrupt {
-		doubts = append([]string{model.ReasonCorrupt}, doubts...)
+		warnings = append([]string{model.ReasonCorrupt}, warnings...)
 	}
 	if r.Summary.Proto.GetState() == assemblyv1.TraceState_TRACE_STATE_OPEN {
-		doubts = append([]string{"more spans may arrive"}, doubts...)
+		warnings = append([]string{"more spans may arrive"}, warnings...)
 	}
-	if len(doubts) > 0 {
-		resp.Status, resp.Reason = assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, strings.Join(doubts, "; ")
+	if len(warnings) > 0 {
+		resp.Status, resp.Reason = assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, strings.Join(warnings, "; ")
 	}
 	return resp
 }
 
 // spanNotes returns the derived information for each span, in span order.
 func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
-	p, known := r.View, r.Summary.Clocks()
-	timed := p.ClockTrace()
-	all := make([]*assemblyv1.SpanNote, len(p.Entries))
-	for i, place := range p.Tree.Places() {
+	tv, known := r.View, r.Summary.Clocks()
+	timed := tv.ClockTrace()
+	all := make([]*assemblyv1.SpanNote, len(tv.Entries))
+	for i, place := range tv.Tree.Places() {
 		at := int32(i)
-		e, received := &p.Entries[i], p.Sources[p.Entries[i].Part].Received
+		e, received := &tv.Entries[i], tv.Sources[tv.Entries[i].Part].Received
 		n := &assemblyv1.SpanNote{
-			SpanId: e.ID.String(), Service: p.Service(at), Place: spanPlace(place),
+			SpanId: e.ID.String(), Service: tv.Service(at), Place: spanPlace(place),
 			EventTime: timestampOrNil(cmp.Or(e.Start, e.End, uint64(received))), ReceiveTime: timestampOrNil(uint64(received)),
-			Duration: durationpb.New(model.Duration(p.Tree.Duration(at))), QualityFlags: qualityFlags(p, at),
+			Duration: durationpb.New(model.Duration(tv.Tree.Duration(at))), QualityFlags: qualityFlags(tv, at),
 			Host: timed.Name(at),
 		}
 		if o := known[n.Host]; o.Standing == skew.Known && e.Start != 0 {
-			ahead, unsure := o.Middle()
-			n.CorrectedStartTime, n.ClockUncertainty = timestamppb.New(model.Time(e.Start).Add(-ahead)), durationpb.New(unsure)
+			ahead, uncertainty := o.Middle()
+			n.CorrectedStartTime, n.ClockUncertainty = timestamppb.New(model.Time(e.Start).Add(-ahead)), durationpb.New(uncertainty)
 		}
-		if up := p.Tree.Parent[i]; up != tree.None {
-			parent := uint32(up)
+		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None {
+			parent := uint32(parentIndex)
 			n.Parent = &parent
 		}
 		all[i] = n
@@ -145,9 +145,9 @@ func spanPlace(p tree.Place) assemblyv1.SpanPlace {
 }
 
 // qualityFlags returns the timestamp problems of span i, then the flags set during ingestion.
-func qualityFlags(p *model.TraceView, i int32) []string {
+func qualityFlags(tv *model.TraceView, i int32) []string {
 	var flags []string
-	e := &p.Entries[i]
+	e := &tv.Entries[i]
 	if e.Start == 0 {
 		flags = append(flags, "missing_start")
 	}
@@ -157,8 +157,8 @@ func qualityFlags(p *model.TraceView, i int32) []string {
 	case e.End < e.Start:
 		flags = append(flags, "end_before_start")
 	}
-	if noted := p.AttrText(i, otlp.QualityKey); noted != "" {
-		flags = append(flags, strings.Split(noted, ",")...)
+	if ingested := tv.AttrText(i, otlp.QualityKey); ingested != "" {
+		flags = append(flags, strings.Split(ingested, ",")...)
 	}
 	return flags
 }
@@ -173,10 +173,10 @@ func cycles(r *query.Trace) []*assemblyv1.Cycle {
 }
 
 // spanIDs returns the hexadecimal IDs of the given spans.
-func spanIDs(p *model.TraceView, of []int32) []string {
+func spanIDs(tv *model.TraceView, spans []int32) []string {
 	var all []string
-	for _, i := range of {
-		all = append(all, p.Entries[i].ID.String())
+	for _, i := range spans {
+		all = append(all, tv.Entries[i].ID.String())
 	}
 	return all
 }
@@ -192,29 +192,29 @@ func missingParents(r *query.Trace) []string {
 
 // controlAnomalies lists cycles, missing parents and other control-flow faults, in that order.
 func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
-	p := r.View
+	tv := r.View
 	var all []*assemblyv1.ControlAnomaly
-	for _, c := range p.Tree.Cycles {
-		who := p.Title(c[0])
-		detail := who + " is its own parent"
+	for _, c := range tv.Tree.Cycles {
+		title := tv.Title(c[0])
+		detail := title + " is its own parent"
 		if len(c) > 1 {
-			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", who, len(c))
+			detail = fmt.Sprintf("%s is part of a parent cycle of %d spans", title, len(c))
 		}
 		all = append(all, &assemblyv1.ControlAnomaly{
-			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: spanIDs(p, c), Detail: detail,
+			Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOOP, SpanIds: spanIDs(tv, c), Detail: detail,
 		})
 	}
-	for _, f := range p.Tree.Findings {
+	for _, f := range tv.Tree.Findings {
 		if f.Kind == tree.Orphan {
 			all = append(all, &assemblyv1.ControlAnomaly{
-				Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL, SpanIds: spanIDs(p, []int32{f.Span}),
-				Detail: p.Tree.Explain(f, p.Title),
+				Pattern: assemblyv1.ControlPattern_CONTROL_PATTERN_LOST_SIGNAL, SpanIds: spanIDs(tv, []int32{f.Span}),
+				Detail: tv.Tree.Explain(f, tv.Title),
 			})
 		}
 	}
 	t := r.Summary.ID()
-	faults := new(control.Examiner).Look(&model.ControlTrace{TraceView: p, TraceID: t}).Faults
-	if f, ok := p.ReuseFault(t); ok {
+	faults := new(control.Examiner).Look(&model.ControlTrace{TraceView: tv, TraceID: t}).Faults
+	if f, ok := tv.ReuseFault(t); ok {
 		faults = append(faults, f)
 	}
 	for _, f := range faults {
@@ -231,17 +231,17 @@ func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
 }
 
 // reuseAnomalies describes other traces that were sent with the same ID as r.
-func (s *Server) reuseAnomalies(ctx context.Context, r *query.Trace) []*assemblyv1.ControlAnomaly {
+func (srv *Server) reuseAnomalies(ctx context.Context, r *query.Trace) []*assemblyv1.ControlAnomaly {
 	var all []*assemblyv1.ControlAnomaly
-	tell := func(detail string) {
+	add := func(detail string) {
 		all = append(all, &assemblyv1.ControlAnomaly{Pattern: control.ReusedID.Pattern(), Detail: detail})
 	}
 	if sent := r.Summary.Proto.GetReusedTraceId(); sent != "" {
-		tell("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
+		add("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
 	}
 	next := model.SuccessorID(r.Summary.ID())
-	if starts, err := s.querier.StartTimes(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
-		tell(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
+	if starts, err := srv.querier.StartTimes(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
+		add(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
 	}
 	return all
 }

@@ -17,64 +17,64 @@ import (
 )
 
 // parseQuery converts a search request and returns all field violations.
-func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, faults rpc.Violations) {
+func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violations rpc.Violations) {
 	q = tracestore.Query{
 		Service: req.GetService(), Operation: req.GetOperation(), Status: req.GetStatus(),
 		MinDuration: req.GetMinDuration().AsDuration(), MaxDuration: req.GetMaxDuration().AsDuration(),
 	}
 	var err error
 	q.Limit, err = pagination.Size(req.GetPageSize(), 20, 200)
-	faults.Check("page_size", err)
+	violations.Check("page_size", err)
 	q.Cursor, err = pagination.Decode(req, req.GetPageToken())
-	faults.Check("page_token", err)
-	q.From, q.Until = parseInterval(&faults, req.GetStartTime(), req.GetEndTime())
+	violations.Check("page_token", err)
+	q.From, q.Until = parseInterval(&violations, req.GetStartTime(), req.GetEndTime())
 	if q.MinDuration < 0 {
-		faults.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))
+		violations.Add("min_duration", fmt.Sprintf("must not be negative, got %v", q.MinDuration))
 	}
 	if q.MaxDuration < 0 || q.MaxDuration > 0 && q.MaxDuration < q.MinDuration {
-		faults.Add("max_duration", fmt.Sprintf("must be at least min_duration, got %v", q.MaxDuration))
+		violations.Add("max_duration", fmt.Sprintf("must be at least min_duration, got %v", q.MaxDuration))
 	}
 	if _, ok := assemblyv1.StatusFilter_name[int32(q.Status)]; !ok {
-		faults.Add("status", fmt.Sprintf("must be OK or ERROR, got %d", q.Status))
+		violations.Add("status", fmt.Sprintf("must be OK or ERROR, got %d", q.Status))
 	}
 	if n := len(req.GetAttribute()); n > 10 {
-		faults.Add("attribute", fmt.Sprintf("must have at most 10 elements, got %d", n))
+		violations.Add("attribute", fmt.Sprintf("must have at most 10 elements, got %d", n))
 	}
 	for i, a := range req.GetAttribute() {
 		key, value, ok := strings.Cut(a, "=")
 		if !ok || key == "" {
-			faults.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value, got %q", a))
+			violations.Add(fmt.Sprintf("attribute[%d]", i), fmt.Sprintf("must be key=value, got %q", a))
 		}
 		q.Attributes = append(q.Attributes, tracestore.Attribute{Key: key, Value: value})
 	}
-	return q, faults
+	return q, violations
 }
 
 // parseSubquery validates a search nested in the given request field.
-func parseSubquery(faults *rpc.Violations, field string, req *assemblyv1.SearchTracesRequest) tracestore.Query {
+func parseSubquery(violations *rpc.Violations, field string, req *assemblyv1.SearchTracesRequest) tracestore.Query {
 	q, found := parseQuery(req)
 	for _, f := range found {
-		faults.Add(field+"."+f.GetField(), f.GetDescription())
+		violations.Add(field+"."+f.GetField(), f.GetDescription())
 	}
 	return q
 }
 
 // parseInterval validates the optional start_time and end_time.
-func parseInterval(faults *rpc.Violations, start, end *timestamppb.Timestamp) (from, until time.Time) {
-	from, until = parseTime(faults, "start_time", start), parseTime(faults, "end_time", end)
+func parseInterval(violations *rpc.Violations, start, end *timestamppb.Timestamp) (from, until time.Time) {
+	from, until = parseTime(violations, "start_time", start), parseTime(violations, "end_time", end)
 	if !from.IsZero() && !until.IsZero() && !from.Before(until) {
-		faults.Add("end_time", fmt.Sprintf("must be after start_time, got %s", until.Format(time.RFC3339Nano)))
+		violations.Add("end_time", fmt.Sprintf("must be after start_time, got %s", until.Format(time.RFC3339Nano)))
 	}
 	return from, until
 }
 
 // parseTime validates an optional timestamp.
-func parseTime(faults *rpc.Violations, field string, t *timestamppb.Timestamp) time.Time {
+func parseTime(violations *rpc.Violations, field string, t *timestamppb.Timestamp) time.Time {
 	if t == nil {
 		return time.Time{}
 	}
 	if err := t.CheckValid(); err != nil {
-		faults.Add(field, err.Error())
+		violations.Add(field, err.Error())
 		return time.Time{}
 	}
 	return t.AsTime()
@@ -96,9 +96,9 @@ func parseWindow(d *durationpb.Duration, now time.Time) (red.Span, error) {
 const maxReadTraces, defaultReadTraces = 5000, 500
 
 // parseMaxTraces validates max_traces and applies its default.
-func parseMaxTraces(faults *rpc.Violations, n int32) int {
+func parseMaxTraces(violations *rpc.Violations, n int32) int {
 	if n < 0 || n > maxReadTraces {
-		faults.Add("max_traces", fmt.Sprintf("must be between 1 and %d, got %d", maxReadTraces, n))
+		violations.Add("max_traces", fmt.Sprintf("must be between 1 and %d, got %d", maxReadTraces, n))
 	}
 	return int(cmp.Or(n, defaultReadTraces))
 }

@@ -102,11 +102,11 @@ func NewLedger(rec tracestore.Recovered) *Ledger {
 	return a
 }
 
-func (a *Ledger) sender(name string) *sender {
-	s := a.senders[name]
+func (l *Ledger) sender(name string) *sender {
+	s := l.senders[name]
 	if s == nil {
 		s = &sender{name: name, recovered: make(map[uint64]*Replay)}
-		a.senders[name] = s
+		l.senders[name] = s
 	}
 	return s
 }
@@ -120,10 +120,10 @@ type Groups interface {
 // Begin enqueues b and returns the groups that were committed before a crash. accepted is false for
 // a repeated batch. In that case the caller must call done if ackNow is set; otherwise done is
 // called when the original batch is released.
-func (a *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay, taken, due bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	s := a.sender(name)
+func (l *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay, accepted, ackNow bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.sender(name)
 	at, found := slices.BinarySearchFunc(s.queue, b.Position, func(q *Batch, p uint64) int { return cmp.Compare(q.Position, p) })
 	if found {
 		q := s.queue[at]
@@ -152,35 +152,35 @@ func (a *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay
 		b.spans = r.spans
 	}
 	b.spans += b.pending
-	a.received += b.pending
+	l.received += b.pending
 	return r, true, false
 }
 
 // End records that all groups of b have been buffered.
-func (a *Ledger) End(b *Batch) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.finishGroups(b, 1, 0)
+func (l *Ledger) End(b *Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.finishGroups(b, 1, 0)
 }
 
 // EndMalformed replaces End for a batch that failed to parse.
-func (a *Ledger) EndMalformed(b *Batch) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.malformed = append(a.malformed, b)
+func (l *Ledger) EndMalformed(b *Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.malformed = append(l.malformed, b)
 }
 
 // finishGroups accounts for groups of b. The caller holds mu.
-func (a *Ledger) finishGroups(b *Batch, groups int, spans uint64) {
+func (l *Ledger) finishGroups(b *Batch, groups int, spans uint64) {
 	b.groups -= groups
 	b.pending -= spans
 	if b.groups > 0 {
 		return
 	}
-	a.finished = append(a.finished, b)
+	l.finished = append(l.finished, b)
 	if !b.sender.dirty {
 		b.sender.dirty = true
-		a.dirty = append(a.dirty, b.sender)
+		l.dirty = append(l.dirty, b.sender)
 	}
 }
 
@@ -199,32 +199,32 @@ type Outcome struct {
 
 // Apply records the outcomes of a flush round and adds totals, offsets and markers to c. It returns
 // the batches to release once c is committed.
-func (a *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for i := range round {
-		a.count(&round[i])
+		l.count(&round[i])
 		for _, p := range round[i].Parts {
-			a.finishGroups(p.Batch, 1, p.Spans)
+			l.finishGroups(p.Batch, 1, p.Spans)
 		}
 	}
-	lost := a.malformed
-	a.malformed = nil
-	for _, b := range lost {
+	malformed := l.malformed
+	l.malformed = nil
+	for _, b := range malformed {
 		if b.pending > 0 { // otherwise a marker was committed before a crash
-			a.totals.Dropped[ReasonMalformed] += b.pending
+			l.totals.Dropped[ReasonMalformed] += b.pending
 			c.Markers = append(c.Markers, tracestore.Marker{Sender: b.sender.name, Position: b.Position, Spans: b.pending})
 		}
-		a.finishGroups(b, b.groups, b.pending)
+		l.finishGroups(b, b.groups, b.pending)
 	}
-	for _, s := range a.dirty {
+	for _, s := range l.dirty {
 		s.dirty = false
 		if s.advance() {
 			c.Senders = append(c.Senders, tracestore.SenderOffset{Sender: s.name, Position: s.position, Spans: s.spans})
 		}
 	}
-	a.dirty = a.dirty[:0]
-	c.Markers = slices.DeleteFunc(c.Markers, func(m tracestore.Marker) bool { return m.Position <= a.senders[m.Sender].position })
+	l.dirty = l.dirty[:0]
+	c.Markers = slices.DeleteFunc(c.Markers, func(m tracestore.Marker) bool { return m.Position <= l.senders[m.Sender].position })
 	for i := range round {
 		for _, p := range round[i].Parts {
 			if b := p.Batch; b.Position > b.sender.position { // otherwise the sender's offset covers it
@@ -232,15 +232,15 @@ func (a *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 			}
 		}
 	}
-	c.Totals = a.totals
-	c.Totals.Dropped = maps.Clone(a.totals.Dropped)
-	done := a.finished
-	a.finished = nil
+	c.Totals = l.totals
+	c.Totals.Dropped = maps.Clone(l.totals.Dropped)
+	done := l.finished
+	l.finished = nil
 	return done
 }
 
-func (a *Ledger) count(o *Outcome) {
-	t := &a.totals
+func (l *Ledger) count(o *Outcome) {
+	t := &l.totals
 	t.Kept += o.Kept
 	t.Duplicates += o.Duplicates
 	if o.Dropped > 0 {
@@ -270,9 +270,9 @@ func (s *sender) advance() bool {
 }
 
 // Release drops the payload of a committed batch and returns its acknowledgement callbacks.
-func (a *Ledger) Release(b *Batch) []func() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (l *Ledger) Release(b *Batch) []func() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	done := append([]func(){b.done}, b.retries...)
 	b.done, b.retries, b.Source, b.released = nil, nil, model.Source{}, true
 	b.sender.trim()
@@ -290,10 +290,10 @@ func (s *sender) trim() {
 }
 
 // Idle reports whether there is nothing to commit.
-func (a *Ledger) Idle() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.finished) == 0 && len(a.malformed) == 0
+func (l *Ledger) Idle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.finished) == 0 && len(l.malformed) == 0
 }
 
 // Balance is a consistent snapshot of the ledger.
@@ -305,15 +305,15 @@ type Balance struct {
 }
 
 // Balance returns the current counts.
-func (a *Ledger) Balance() Balance {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	b := Balance{Totals: a.totals, Received: a.received}
-	b.Dropped = maps.Clone(a.totals.Dropped)
-	for _, q := range a.malformed {
+func (l *Ledger) Balance() Balance {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b := Balance{Totals: l.totals, Received: l.received}
+	b.Dropped = maps.Clone(l.totals.Dropped)
+	for _, q := range l.malformed {
 		b.Malformed += q.pending
 	}
-	for _, s := range a.senders {
+	for _, s := range l.senders {
 		for _, q := range s.queue {
 			b.Pending += q.pending
 		}

@@ -78,12 +78,12 @@ func New(cfg Config) *Decider {
 // Decide returns one decision per trace. If the sampling service fails, it returns an error until
 // the outage has lasted for ProvisionalAfter, and then provisional decisions, which the caller must
 // commit to the store.
-func (s *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
-	decided, err := s.propose(ctx, traces)
+func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	decided, err := dc.propose(ctx, traces)
 	if err == nil {
 		return decided, nil
 	}
-	decided, localErr := s.decideProvisionally(s.cfg.Now(), traces)
+	decided, localErr := dc.decideProvisionally(dc.cfg.Now(), traces)
 	if decided == nil {
 		return nil, errors.Join(err, localErr)
 	}
@@ -91,56 +91,56 @@ func (s *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]Dec
 }
 
 // Reconcile submits any stored provisional decisions. Err reports a failure.
-func (s *Decider) Reconcile(ctx context.Context) {
-	if s.unreconciled {
-		_, _ = s.propose(ctx, nil)
+func (dc *Decider) Reconcile(ctx context.Context) {
+	if dc.unreconciled {
+		_, _ = dc.propose(ctx, nil)
 	}
 }
 
 // Err returns the error of the last decision call, or nil if it succeeded.
-func (s *Decider) Err() error { return s.lastErr }
+func (dc *Decider) Err() error { return dc.lastErr }
 
 // ReportTraffic sends the traffic report if it is due.
-func (s *Decider) ReportTraffic(ctx context.Context) error {
-	return s.proposer.report.send(ctx, s.cfg.Now(), s.cfg.Node, &s.proposer)
+func (dc *Decider) ReportTraffic(ctx context.Context) error {
+	return dc.proposer.report.send(ctx, dc.cfg.Now(), dc.cfg.Node, &dc.proposer)
 }
 
 // propose reconciles provisional decisions, which late spans must follow, and then proposes traces.
 // After a failure it returns the same error until the backoff expires.
-func (s *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
-	now := s.cfg.Now()
-	if now.Before(s.retryAt) {
-		return nil, s.lastErr
+func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	now := dc.cfg.Now()
+	if now.Before(dc.retryAt) {
+		return nil, dc.lastErr
 	}
-	var rulings []DecidedTrace
-	err := s.reconcile(ctx)
+	var decided []DecidedTrace
+	err := dc.reconcile(ctx)
 	if err == nil && len(traces) > 0 {
 		bounded, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if rulings, err = s.proposer.propose(bounded, now, traces); err != nil {
+		if decided, err = dc.proposer.propose(bounded, now, traces); err != nil {
 			err = fmt.Errorf("decide %d traces: %w", len(traces), err)
 		}
 	}
 	if err != nil {
-		if s.lastErr == nil {
-			s.outageStart = now
+		if dc.lastErr == nil {
+			dc.outageStart = now
 		}
-		s.backoff = min(max(2*s.backoff, minBackoff), MaxBackoff)
-		s.retryAt = s.cfg.Now().Add(s.backoff)
-		s.cfg.Failures.Add(ctx, 1)
-		s.lastErr = err
+		dc.backoff = min(max(2*dc.backoff, minBackoff), MaxBackoff)
+		dc.retryAt = dc.cfg.Now().Add(dc.backoff)
+		dc.cfg.Failures.Add(ctx, 1)
+		dc.lastErr = err
 		return nil, err
 	}
-	s.backoff, s.lastErr = 0, nil
-	return rulings, nil
+	dc.backoff, dc.lastErr = 0, nil
+	return decided, nil
 }
 
 // Recall reconstructs the decision on a trace from the store, for when the sampling service is
 // unavailable or has expired it. It returns nil for an unknown trace.
-func (s *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
-	row, stored, err := s.cfg.Store.Trace(t)
+func (dc *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
+	summary, stored, err := dc.cfg.Store.Trace(t)
 	if errors.Is(err, tracestore.ErrNotFound) {
-		if dropped, err := s.cfg.Store.Dropped(t, now); err != nil || !dropped {
+		if dropped, err := dc.cfg.Store.Dropped(t, now); err != nil || !dropped {
 			return nil, err
 		}
 		return &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP}, nil
@@ -148,13 +148,13 @@ func (s *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error
 	if err != nil {
 		return nil, err
 	}
-	whole, err := model.ParseView(stored)
+	view, err := model.ParseView(stored)
 	if err != nil {
 		return nil, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
-	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: row.Proto.GetPolicy(), AdjustedCount: row.Proto.GetAdjustedCount()}
-	for i := range whole.Entries[:min(1, len(whole.Entries))] { // all spans carry the same threshold
-		if state := threshold.ReadState(whole.Request(int32(i)).BytesOf(whole.Entries[i].State)); state.Sampled {
+	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
+	for i := range view.Entries[:min(1, len(view.Entries))] { // all spans carry the same threshold
+		if state := threshold.ReadState(view.Request(int32(i)).BytesOf(view.Entries[i].State)); state.Sampled {
 			d.Threshold = state.Threshold.String()
 		}
 	}

@@ -13,8 +13,8 @@ import (
 // KeepEarly proposes to keep open traces as soon as an error makes that outcome certain, so that
 // other replicas and linked traces follow it even if they close first. The traces stay open and are
 // evaluated and counted as usual when they close.
-func (s *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error {
-	p, now := &s.proposer, s.cfg.Now()
+func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error {
+	p, now := &dc.proposer, dc.cfg.Now()
 	q := &samplingv1.Proposals{Epoch: p.epoch}
 	var outcomes []policy.Outcome
 	if p.epoch == 0 || p.outdated || !p.set.Settles(now) {
@@ -37,7 +37,7 @@ func (s *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error 
 		q.TraceIds, q.OutcomeIndexes = append(q.TraceIds, t.ID[:]...), append(q.OutcomeIndexes, uint32(at))
 		q.StartSeconds = append(q.StartSeconds, t.StartSeconds())
 	})
-	if len(outcomes) == 0 || s.lastErr != nil {
+	if len(outcomes) == 0 || dc.lastErr != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

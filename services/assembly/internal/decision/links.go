@@ -18,23 +18,23 @@ import (
 // threshold.Randomness.Follow). Traces kept only for their link do not count against budgets.
 func (p *proposer) fetchLinked(ctx context.Context, traces []*livetraces.Trace) error {
 	clear(p.linked)
-	ask := new(samplingv1.BatchGetDecisionsRequest)
+	req := new(samplingv1.BatchGetDecisionsRequest)
 	followers := make(map[string][]id.Trace)
 	for _, t := range traces {
-		if leader, ok := t.LinkTarget(); ok {
-			text := leader.String()
+		if target, ok := t.LinkTarget(); ok {
+			text := target.String()
 			if followers[text] == nil {
-				ask.TraceIds = append(ask.TraceIds, text)
+				req.TraceIds = append(req.TraceIds, text)
 			}
 			followers[text] = append(followers[text], t.ID)
 		}
 	}
-	if len(ask.GetTraceIds()) == 0 {
+	if len(req.GetTraceIds()) == 0 {
 		return nil
 	}
-	resp, err := p.sampling.BatchGetDecisions(ctx, ask)
+	resp, err := p.sampling.BatchGetDecisions(ctx, req)
 	if err != nil {
-		return fmt.Errorf("read decisions on %d linked traces: %w", len(ask.GetTraceIds()), err)
+		return fmt.Errorf("read decisions on %d linked traces: %w", len(req.GetTraceIds()), err)
 	}
 	for _, d := range resp.GetDecisions() {
 		for _, t := range followers[d.GetTraceId()] {

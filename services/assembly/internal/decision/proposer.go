@@ -64,25 +64,25 @@ type policySpans struct {
 }
 
 // Len implements policy.Spans.
-func (c *policySpans) Len() int { return len(c.Entries) }
+func (ps *policySpans) Len() int { return len(ps.Entries) }
 
 // At implements policy.Spans.
-func (c *policySpans) At(i int) (*otlp.Traces, *otlp.Span) {
-	e, s := &c.Entries[i], &c.owner.span
-	s.Trace, s.ID, s.Parent, s.Start, s.End = c.ID, e.ID, e.Parent, e.Start, e.End
+func (ps *policySpans) At(i int) (*otlp.Traces, *otlp.Span) {
+	e, s := &ps.Entries[i], &ps.owner.span
+	s.Trace, s.ID, s.Parent, s.Start, s.End = ps.ID, e.ID, e.Parent, e.Start, e.End
 	s.Name, s.State, s.Raw, s.Keys, s.Flags = e.Name, e.State, e.Raw, e.Keys, uint32(e.Flags)
 	s.Resource, s.Scope, s.Kind, s.Status = e.Resource, e.Scope, e.Kind, e.Status
-	return &c.Parts[e.Part].Batch.View, s
+	return &ps.Parts[e.Part].Batch.View, s
 }
 
 // Service implements policy.Spans.
-func (c *policySpans) Service(i int) string {
-	e := &c.Entries[i]
-	return c.Parts[e.Part].Batch.Services[e.Resource]
+func (ps *policySpans) Service(i int) string {
+	e := &ps.Entries[i]
+	return ps.Parts[e.Part].Batch.Services[e.Resource]
 }
 
 // Root implements policy.Spans.
-func (c *policySpans) Root() int { return c.root }
+func (ps *policySpans) Root() int { return ps.root }
 
 // rootOf returns the index of the earliest span without a parent, or -1.
 func rootOf(t *livetraces.Trace) int {
@@ -96,9 +96,9 @@ func rootOf(t *livetraces.Trace) int {
 }
 
 // CriticalPath implements policy.Spans.
-func (c *policySpans) CriticalPath() time.Duration {
-	c.Load(&c.owner.view)
-	return c.owner.view.CriticalPathTime(c.ID)
+func (ps *policySpans) CriticalPath() time.Duration {
+	ps.Load(&ps.owner.view)
+	return ps.owner.view.CriticalPathTime(ps.ID)
 }
 
 // propose evaluates traces and submits the outcomes. An earlier decision overrides a proposal.
@@ -117,17 +117,17 @@ func (p *proposer) propose(ctx context.Context, now time.Time, traces []*livetra
 	if err != nil {
 		return nil, err
 	}
-	rulings := p.localResults(traces)
-	if err := applyEarlier(rulings, resp.GetEarlier()); err != nil {
+	decided := p.localResults(traces)
+	if err := applyEarlier(decided, resp.GetEarlier()); err != nil {
 		return nil, err
 	}
-	p.raiseThresholds(rulings)
-	if err := p.upgrade(ctx, rulings); err != nil {
+	p.raiseThresholds(decided)
+	if err := p.upgrade(ctx, decided); err != nil {
 		return nil, err
 	}
 	p.evaluated = nil
 	p.outdated = resp.GetEpoch() != p.epoch
-	return rulings, nil
+	return decided, nil
 }
 
 // localResults pairs each trace with its proposed decision.
@@ -140,12 +140,12 @@ func (p *proposer) localResults(traces []*livetraces.Trace) []DecidedTrace {
 }
 
 // applyEarlier replaces proposals with the earlier decisions that override them.
-func applyEarlier(rulings []DecidedTrace, earlier []*samplingv1.EarlierDecision) error {
+func applyEarlier(decided []DecidedTrace, earlier []*samplingv1.EarlierDecision) error {
 	for _, e := range earlier {
-		if int(e.GetIndex()) >= len(rulings) || e.GetDecision().GetVerdict() == samplingv1.Verdict_VERDICT_UNSPECIFIED {
-			return fmt.Errorf("invalid earlier decision: index %d, verdict %v, %d traces proposed", e.GetIndex(), e.GetDecision().GetVerdict(), len(rulings))
+		if int(e.GetIndex()) >= len(decided) || e.GetDecision().GetVerdict() == samplingv1.Verdict_VERDICT_UNSPECIFIED {
+			return fmt.Errorf("invalid earlier decision: index %d, verdict %v, %d traces proposed", e.GetIndex(), e.GetDecision().GetVerdict(), len(decided))
 		}
-		r := &rulings[e.GetIndex()]
+		r := &decided[e.GetIndex()]
 		r.Proposed, r.Decision = r.Decision, e.GetDecision()
 	}
 	return nil
@@ -153,52 +153,52 @@ func applyEarlier(rulings []DecidedTrace, earlier []*samplingv1.EarlierDecision)
 
 // raiseThresholds raises earlier decisions to the upstream sampling threshold, which the deciding
 // replica may not have seen.
-func (p *proposer) raiseThresholds(rulings []DecidedTrace) {
-	for i := range rulings {
-		r, least := &rulings[i], p.traces[i].Incoming
-		if r.Proposed == nil || least == 0 || r.Decision.GetVerdict() != samplingv1.Verdict_VERDICT_KEEP {
+func (p *proposer) raiseThresholds(decided []DecidedTrace) {
+	for i := range decided {
+		r, upstream := &decided[i], p.traces[i].Incoming
+		if r.Proposed == nil || upstream == 0 || r.Decision.GetVerdict() != samplingv1.Verdict_VERDICT_KEEP {
 			continue
 		}
-		if stands, err := threshold.Parse(r.Decision.GetThreshold()); err == nil && stands < least {
+		if current, err := threshold.Parse(r.Decision.GetThreshold()); err == nil && current < upstream {
 			r.Decision = proto.CloneOf(r.Decision)
-			r.Decision.Threshold, r.Decision.AdjustedCount = least.String(), least.AdjustedCount()
+			r.Decision.Threshold, r.Decision.AdjustedCount = upstream.String(), upstream.AdjustedCount()
 		}
 	}
 }
 
 // upgrade proposes to keep dropped traces that received a late error span.
-func (p *proposer) upgrade(ctx context.Context, rulings []DecidedTrace) error {
+func (p *proposer) upgrade(ctx context.Context, decided []DecidedTrace) error {
 	if !p.upgrades {
 		return nil
 	}
 	var late []int
-	up := &samplingv1.Proposals{Epoch: p.proposals.Epoch, Outcomes: p.proposals.Outcomes, Kind: samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE}
-	for i, r := range rulings {
+	upgrades := &samplingv1.Proposals{Epoch: p.proposals.Epoch, Outcomes: p.proposals.Outcomes, Kind: samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE}
+	for i, r := range decided {
 		if r.Trace.Failed && r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_DROP && r.Proposed.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 			late = append(late, i)
-			up.TraceIds = append(up.TraceIds, r.Trace.ID[:]...)
-			up.OutcomeIndexes = append(up.OutcomeIndexes, p.proposals.OutcomeIndexes[i])
-			up.StartSeconds = append(up.StartSeconds, p.proposals.StartSeconds[i])
+			upgrades.TraceIds = append(upgrades.TraceIds, r.Trace.ID[:]...)
+			upgrades.OutcomeIndexes = append(upgrades.OutcomeIndexes, p.proposals.OutcomeIndexes[i])
+			upgrades.StartSeconds = append(upgrades.StartSeconds, p.proposals.StartSeconds[i])
 		}
 	}
 	if len(late) == 0 {
 		return nil
 	}
-	resp, err := p.sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: up})
+	resp, err := p.sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: upgrades})
 	if err != nil {
 		return err
 	}
 	upgraded := make([]DecidedTrace, len(late))
 	for i, at := range late {
-		keep := proto.CloneOf(rulings[at].Proposed)
+		keep := proto.CloneOf(decided[at].Proposed)
 		keep.Upgraded = true
-		upgraded[i] = DecidedTrace{Trace: rulings[at].Trace, Decision: keep}
+		upgraded[i] = DecidedTrace{Trace: decided[at].Trace, Decision: keep}
 	}
 	if err := applyEarlier(upgraded, resp.GetEarlier()); err != nil {
 		return err
 	}
 	for i, at := range late {
-		rulings[at].Decision = upgraded[i].Decision
+		decided[at].Decision = upgraded[i].Decision
 	}
 	return nil
 }

@@ -22,16 +22,16 @@ const reconcileBatch = 4096
 
 // decideProvisionally applies the last known policies. It returns nil until the outage has lasted
 // for ProvisionalAfter. Late spans follow the locally stored decision.
-func (s *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
-	p := &s.proposer
-	if p.set == nil || now.Sub(s.outageStart) < s.cfg.ProvisionalAfter {
+func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	p := &dc.proposer
+	if p.set == nil || now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter {
 		return nil, nil
 	}
 	p.evaluate(now, traces)
-	rulings := p.localResults(traces)
-	for i := range rulings {
-		r := &rulings[i]
-		known, err := s.Recall(r.Trace.ID, now)
+	decided := p.localResults(traces)
+	for i := range decided {
+		r := &decided[i]
+		known, err := dc.Recall(r.Trace.ID, now)
 		if err != nil {
 			return nil, err
 		}
@@ -40,10 +40,10 @@ func (s *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace)
 			continue
 		}
 		r.Provisional = p.encodeProposal(i)
-		s.unreconciled = true
+		dc.unreconciled = true
 	}
 	p.evaluated = nil
-	return rulings, nil
+	return decided, nil
 }
 
 // encodeProposal encodes the proposal for trace i. A keep is proposed as an upgrade, so that it
@@ -62,19 +62,19 @@ func (p *proposer) encodeProposal(i int) []byte {
 }
 
 // reconcile submits all stored provisional decisions in batches.
-func (s *Decider) reconcile(ctx context.Context) error {
-	for s.unreconciled {
-		waiting, err := s.cfg.Store.Provisional(reconcileBatch)
+func (dc *Decider) reconcile(ctx context.Context) error {
+	for dc.unreconciled {
+		waiting, err := dc.cfg.Store.Provisional(reconcileBatch)
 		if err != nil {
 			return err
 		}
-		s.unreconciled = len(waiting) > 0
+		dc.unreconciled = len(waiting) > 0
 		all, err := groupProposals(waiting)
 		if err != nil {
 			return err
 		}
 		for _, q := range all {
-			if err := s.submitProvisional(ctx, q); err != nil {
+			if err := dc.submitProvisional(ctx, q); err != nil {
 				return err
 			}
 		}
@@ -84,31 +84,31 @@ func (s *Decider) reconcile(ctx context.Context) error {
 
 // groupProposals combines decisions into one proposal per epoch and kind.
 func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposals, err error) {
-	type alike struct {
+	type groupKey struct {
 		epoch uint64
 		kind  samplingv1.ProposalKind
 	}
 	type outcome struct {
-		alike
+		groupKey
 		verdict                   samplingv1.Verdict
 		policy, reason, threshold string
 		completeness              samplingv1.Completeness
 	}
-	proposals, outcomes := make(map[alike]*samplingv1.Proposals), make(map[outcome]uint32)
+	proposals, outcomes := make(map[groupKey]*samplingv1.Proposals), make(map[outcome]uint32)
 	for _, w := range waiting {
 		one := new(samplingv1.Proposals)
 		if err := proto.Unmarshal(w.Proposal, one); err != nil {
 			return nil, fmt.Errorf("read provisional decision on trace %s: %w", w.Trace, err)
 		}
-		of := alike{one.GetEpoch(), one.GetKind()}
-		q := proposals[of]
+		group := groupKey{one.GetEpoch(), one.GetKind()}
+		q := proposals[group]
 		if q == nil {
-			q = &samplingv1.Proposals{Epoch: of.epoch, Kind: of.kind}
-			proposals[of] = q
+			q = &samplingv1.Proposals{Epoch: group.epoch, Kind: group.kind}
+			proposals[group] = q
 			all = append(all, q)
 		}
 		o := one.GetOutcomes()[0]
-		key := outcome{of, o.GetVerdict(), o.GetPolicy(), o.GetReason(), o.GetThreshold(), o.GetCompleteness()}
+		key := outcome{group, o.GetVerdict(), o.GetPolicy(), o.GetReason(), o.GetThreshold(), o.GetCompleteness()}
 		at, known := outcomes[key]
 		if !known {
 			at = uint32(len(q.Outcomes))
@@ -122,10 +122,10 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 
 // submitProvisional proposes decisions that were already applied. It reports conflicts and updates
 // the thresholds of traces that another decision kept first.
-func (s *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals) error {
+func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	resp, err := s.cfg.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
+	resp, err := dc.cfg.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
 	if err != nil {
 		return fmt.Errorf("reconcile %d provisional decisions: %w", len(q.GetOutcomeIndexes()), err)
 	}
@@ -141,12 +141,12 @@ func (s *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals
 		}
 		t := id.Trace(q.GetTraceIds()[16*at:])
 		if cause, detail := r.Conflict(); cause != "" {
-			s.cfg.ReportFault(&control.Fault{Cause: cause, Trace: t, Detail: detail}, s.cfg.Now())
+			dc.cfg.ReportFault(&control.Fault{Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
 		}
 		if r.Proposed != control.Keep || r.Stands != control.Keep {
 			continue
 		}
-		f, err := s.amend(t, e.GetDecision())
+		f, err := dc.amend(t, e.GetDecision())
 		if errors.Is(err, tracestore.ErrNotFound) { // deleted by retention
 			continue
 		}
@@ -155,27 +155,27 @@ func (s *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals
 		}
 		amended = append(amended, f)
 	}
-	agreed := make([]id.Trace, len(q.GetOutcomeIndexes()))
-	for i := range agreed {
-		copy(agreed[i][:], q.GetTraceIds()[16*i:])
+	traces := make([]id.Trace, len(q.GetOutcomeIndexes()))
+	for i := range traces {
+		copy(traces[i][:], q.GetTraceIds()[16*i:])
 	}
-	return s.cfg.Store.MarkReconciled(s.cfg.Now(), agreed, amended)
+	return dc.cfg.Store.MarkReconciled(dc.cfg.Now(), traces, amended)
 }
 
 // amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
-func (s *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragment, error) {
-	row, stored, err := s.cfg.Store.Trace(t)
+func (dc *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragment, error) {
+	summary, stored, err := dc.cfg.Store.Trace(t)
 	if err != nil {
 		return tracestore.Fragment{}, err
 	}
-	whole, err := model.ParseView(stored)
+	view, err := model.ParseView(stored)
 	if err != nil {
 		return tracestore.Fragment{}, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
-	if len(whole.Entries) == 0 { // corrupt spans
+	if len(view.Entries) == 0 { // corrupt spans
 		return tracestore.Fragment{}, tracestore.ErrNotFound
 	}
-	spans := model.Encode(new(otlp.Writer), whole.Sources, whole.Entries, model.SamplingState(d))
-	row.Proto.Policy, row.Proto.AdjustedCount, row.Proto.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
-	return tracestore.Fragment{Trace: t, Summary: row, Spans: spans, ReplacesAll: true}, nil
+	spans := model.Encode(new(otlp.Writer), view.Sources, view.Entries, model.SamplingState(d))
+	summary.Proto.Policy, summary.Proto.AdjustedCount, summary.Proto.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
+	return tracestore.Fragment{Trace: t, Summary: summary, Spans: spans, ReplacesAll: true}, nil
 }

@@ -25,32 +25,32 @@ type verdictPair struct {
 }
 
 // update returns the shadow set for m: t if it is unchanged, or nil if m is nil.
-func (t *shadowSet) update(m *samplingv1.PolicySet) *shadowSet {
+func (s *shadowSet) update(m *samplingv1.PolicySet) *shadowSet {
 	if m == nil {
 		return nil
 	}
-	if t != nil && t.message.GetEtag() == m.GetEtag() && proto.Equal(t.message, m) {
-		return t
+	if s != nil && s.message.GetEtag() == m.GetEtag() && proto.Equal(s.message, m) {
+		return s
 	}
 	set, _ := policy.Compile(m)
 	return &shadowSet{message: m, set: set, counts: make(map[verdictPair]*samplingv1.TrialCount)}
 }
 
 // observe evaluates the traces that p just evaluated.
-func (t *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Trace) {
-	if t == nil {
+func (s *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Trace) {
+	if s == nil {
 		return
 	}
-	t.memory.Share = p.memory.Share // otherwise every replica would spend the entire budget
-	for i, o := range t.set.Judge(&t.memory, now, p.traces) {
-		was := &p.outcomes[i]
-		key := verdictPair{was.Keep, o.Keep, was.Policy, o.Policy}
-		c := t.counts[key]
+	s.memory.Share = p.memory.Share // otherwise every replica would spend the entire budget
+	for i, o := range s.set.Judge(&s.memory, now, p.traces) {
+		active := &p.outcomes[i]
+		key := verdictPair{active.Keep, o.Keep, active.Policy, o.Policy}
+		c := s.counts[key]
 		if c == nil {
 			c = &samplingv1.TrialCount{
-				Verdict: verdict(was.Keep), Policy: was.Policy, TrialVerdict: verdict(o.Keep), TrialPolicy: o.Policy, ExampleTraceId: traces[i].ID.String(),
+				Verdict: verdict(active.Keep), Policy: active.Policy, TrialVerdict: verdict(o.Keep), TrialPolicy: o.Policy, ExampleTraceId: traces[i].ID.String(),
 			}
-			t.counts[key] = c
+			s.counts[key] = c
 		}
 		c.Traces++
 		c.Spans += uint64(len(traces[i].Entries))
@@ -58,15 +58,15 @@ func (t *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Tra
 }
 
 // drain returns and resets the counts.
-func (t *shadowSet) drain() []*samplingv1.TrialCount {
-	if t == nil {
+func (s *shadowSet) drain() []*samplingv1.TrialCount {
+	if s == nil {
 		return nil
 	}
-	list := make([]*samplingv1.TrialCount, 0, len(t.counts))
-	for _, c := range t.counts {
+	list := make([]*samplingv1.TrialCount, 0, len(s.counts))
+	for _, c := range s.counts {
 		list = append(list, c)
 	}
-	clear(t.counts)
+	clear(s.counts)
 	return list
 }
 

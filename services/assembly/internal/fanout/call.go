@@ -29,17 +29,17 @@ type Response interface{ GetNode() string }
 // Call runs local while calling remote on every peer, and returns one response per peer. An error
 // from local fails the call. Peers that fail, or do not respond within timeout after local returns,
 // are recorded in the Missing of ctx. remote must be idempotent.
-func Call[A Response](ctx context.Context, p *Peers, wait time.Duration, here func() error,
-	question func(context.Context, assemblyv1.PeerServiceClient) (A, error),
+func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, local func() error,
+	remote func(context.Context, assemblyv1.PeerServiceClient) (A, error),
 ) ([]A, error) {
 	others := p.others()
 	if len(others) == 0 {
 		MissingFrom(ctx).add(p.departedAddresses()...)
-		return nil, here()
+		return nil, local()
 	}
-	asked, cancel := context.WithCancelCause(ctx)
+	peerCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	answers, errs := make([]A, len(others)), make([]error, len(others))
+	responses, errs := make([]A, len(others)), make([]error, len(others))
 	missing := MissingFrom(ctx)
 	var wg sync.WaitGroup
 	for i, o := range others {
@@ -47,59 +47,59 @@ func Call[A Response](ctx context.Context, p *Peers, wait time.Duration, here fu
 			errs[i] = errTimeout
 			continue
 		}
-		wg.Go(func() { answers[i], errs[i] = callPeer(asked, p, o, question) })
+		wg.Go(func() { responses[i], errs[i] = callPeer(peerCtx, p, o, remote) })
 	}
 	begin := time.Now()
-	err := here()
-	late := errTimeout
+	err := local()
+	cause := errTimeout
 	if time.Since(begin) > QueryTimeout {
-		late = errExpensive
+		cause = errExpensive
 	}
 	if err != nil {
 		cancel(err)
 	} else {
 		if end, has := ctx.Deadline(); has { // leave time to return a partial result
-			wait = min(wait, time.Until(end)/2)
+			timeout = min(timeout, time.Until(end)/2)
 		}
-		defer time.AfterFunc(wait, func() { cancel(late) }).Stop()
+		defer time.AfterFunc(timeout, func() { cancel(cause) }).Stop()
 	}
 	wg.Wait()
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	met, given := []string{p.node}, answers[:0]
-	for i, a := range answers {
+	seen, results := []string{p.node}, responses[:0]
+	for i, a := range responses {
 		if errors.Is(errs[i], errSelf) {
 			continue
 		}
 		p.report(ctx, others[i], errs[i])
 		if errs[i] != nil {
 			missing.fail(others[i].address)
-		} else if node := a.GetNode(); !slices.Contains(met, node) {
-			met, given = append(met, node), append(given, a)
+		} else if node := a.GetNode(); !slices.Contains(seen, node) {
+			seen, results = append(seen, node), append(results, a)
 		}
 	}
 	missing.add(p.departedAddresses()...)
-	return given, nil
+	return results, nil
 }
 
 // callPeer calls one peer after verifying that it is not the local replica.
-func callPeer[A Response](ctx context.Context, p *Peers, o *peer, question func(context.Context, assemblyv1.PeerServiceClient) (A, error)) (a A, err error) {
+func callPeer[A Response](ctx context.Context, p *Peers, o *peer, remote func(context.Context, assemblyv1.PeerServiceClient) (A, error)) (a A, err error) {
 	permit, err := o.breaker.Allow(p.now())
 	if err != nil {
 		return a, err
 	}
 	defer func() { permit.Done(p.now(), breakerOutcome(ctx, err)) }()
 	if o.node.Load() == nil {
-		who, err := o.client.FindTraces(ctx, new(assemblyv1.FindTracesRequest))
+		pong, err := o.client.FindTraces(ctx, new(assemblyv1.FindTracesRequest))
 		if err != nil {
 			return a, err
 		}
-		if p.identify(o, who.GetNode()); who.GetNode() == p.node {
+		if p.identify(o, pong.GetNode()); pong.GetNode() == p.node {
 			return a, errSelf
 		}
 	}
-	if a, err = question(ctx, o.client); err == nil {
+	if a, err = remote(ctx, o.client); err == nil {
 		p.identify(o, a.GetNode())
 	}
 	return a, err

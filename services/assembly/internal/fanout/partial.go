@@ -63,18 +63,18 @@ func (m *Missing) fail(address string) {
 type PartialRegistrar struct{ grpc.ServiceRegistrar }
 
 // RegisterService implements grpc.ServiceRegistrar.
-func (t PartialRegistrar) RegisterService(service *grpc.ServiceDesc, impl any) {
-	own := *service
-	own.Methods = slices.Clone(service.Methods)
+func (r PartialRegistrar) RegisterService(service *grpc.ServiceDesc, impl any) {
+	desc := *service
+	desc.Methods = slices.Clone(service.Methods)
 	for i, m := range service.Methods {
-		own.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, through grpc.UnaryServerInterceptor) (any, error) {
-			call, lacks := WithMissing(ctx)
-			answer, err := m.Handler(srv, call, decode, through)
-			for _, address := range lacks.Addresses {
+		desc.Methods[i].Handler = func(srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor) (any, error) {
+			call, missing := WithMissing(ctx)
+			resp, err := m.Handler(srv, call, decode, interceptor)
+			for _, address := range missing.Addresses {
 				_ = grpc.SetHeader(ctx, metadata.Pairs(rpc.PartialHeader, address)) // fails only once headers are sent
 			}
-			return answer, err
+			return resp, err
 		}
 	}
-	t.ServiceRegistrar.RegisterService(&own, impl)
+	r.ServiceRegistrar.RegisterService(&desc, impl)
 }

@@ -113,13 +113,13 @@ func (p *Peers) others() []*peer {
 		p.update(addresses)
 	}
 	var others []*peer
-	met := []string{p.node}
+	seen := []string{p.node}
 	for _, o := range p.known {
 		if node := o.node.Load(); node != nil {
-			if slices.Contains(met, *node) {
+			if slices.Contains(seen, *node) {
 				continue
 			}
-			met = append(met, *node)
+			seen = append(seen, *node)
 		}
 		others = append(others, o)
 	}
@@ -128,16 +128,16 @@ func (p *Peers) others() []*peer {
 
 // update connects to new addresses and closes the connections to removed ones. The caller holds mu.
 func (p *Peers) update(addresses []string) {
-	was := p.known
+	prev := p.known
 	p.known = nil
 	for _, address := range addresses {
-		if at := slices.IndexFunc(was, func(o *peer) bool { return o.address == address }); at >= 0 {
-			p.known, was = append(p.known, was[at]), slices.Delete(slices.Clone(was), at, at+1)
+		if at := slices.IndexFunc(prev, func(o *peer) bool { return o.address == address }); at >= 0 {
+			p.known, prev = append(p.known, prev[at]), slices.Delete(slices.Clone(prev), at, at+1)
 			continue
 		}
 		p.known = append(p.known, p.connect(address))
 	}
-	for _, o := range was {
+	for _, o := range prev {
 		_ = o.closeConn() // no writes are pending
 		p.markDeparted(o)
 	}
@@ -154,7 +154,7 @@ func (p *Peers) markDeparted(o *peer) {
 func (p *Peers) identify(o *peer, node string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if was := o.node.Load(); was == nil || *was != node {
+	if prev := o.node.Load(); prev == nil || *prev != node {
 		p.markDeparted(o)
 		o.node.Store(&node)
 	}
@@ -184,23 +184,23 @@ func (p *Peers) connect(address string) *peer {
 		address: address, status: periodic.Task{Name: "query assembly replica " + address},
 		breaker: breaker.New(breaker.Settings{Failures: BreakerFailures, Wait: func(int) time.Duration { return BreakerTimeout }}),
 	}
-	conn, hangUp, err := p.dial(address)
+	conn, closeConn, err := p.dial(address)
 	if err != nil {
-		conn, hangUp = failedConn{err}, func() error { return nil }
+		conn, closeConn = failedConn{err}, func() error { return nil }
 	}
-	o.client, o.closeConn = assemblyv1.NewPeerServiceClient(conn), hangUp
+	o.client, o.closeConn = assemblyv1.NewPeerServiceClient(conn), closeConn
 	return o
 }
 
 // failedConn is a connection whose calls all return the dial error.
 type failedConn struct{ err error }
 
-func (u failedConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
-	return u.err
+func (c failedConn) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	return c.err
 }
 
-func (u failedConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, u.err
+func (c failedConn) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
+	return nil, c.err
 }
 
 func (p *Peers) report(ctx context.Context, o *peer, err error) {

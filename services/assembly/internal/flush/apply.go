@@ -20,10 +20,10 @@ import (
 const maxGrowth = 4
 
 // applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
-func (s *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
+func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
 	o := checkpoint.Outcome{Trace: r.Trace.ID, Parts: r.Trace.Parts, Duplicates: r.Trace.Duplicates}
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
-		known, err := s.cfg.Decider.Recall(r.Trace.ID, c.Time)
+		known, err := fl.cfg.Decider.Recall(r.Trace.ID, c.Time)
 		if err != nil {
 			return o, err
 		}
@@ -32,12 +32,12 @@ func (s *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (
 		}
 	}
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
-		return o, s.keep(r, &o, c)
+		return o, fl.keep(r, &o, c)
 	}
 	late := false
 	if r.Proposed != nil { // a trace without an earlier decision cannot have been dropped
 		var err error
-		if late, err = s.cfg.Store.Dropped(r.Trace.ID, c.Time); err != nil {
+		if late, err = fl.cfg.Store.Dropped(r.Trace.ID, c.Time); err != nil {
 			return o, err
 		}
 	}
@@ -45,7 +45,7 @@ func (s *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (
 	if late {
 		o.Reason = checkpoint.ReasonLateSampledOut
 		if r.Trace.Failed {
-			s.cfg.LateErrors.Add(context.Background(), 1)
+			fl.cfg.LateErrors.Add(context.Background(), 1)
 		}
 	}
 	c.Dropped = append(c.Dropped, r.Trace.ID)
@@ -54,26 +54,26 @@ func (s *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (
 
 // keep adds a fragment to c, omitting spans that are already stored unless the copy is more
 // complete.
-func (s *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *tracestore.Commit) error {
+func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *tracestore.Commit) error {
 	t := r.Trace
-	if s.loaded != t { // may still be loaded from inspect
-		s.load(t)
+	if fl.loaded != t { // may still be loaded from inspect
+		fl.load(t)
 	}
-	m := mergeResult{view: &s.view, fresh: t.Entries}
+	m := mergeResult{view: &fl.view, fresh: t.Entries}
 	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.Provisional != nil
-	key, stored, err := s.storageID(t, c.Time)
+	key, stored, err := fl.storageID(t, c.Time)
 	switch {
 	case errors.Is(err, tracestore.ErrNotFound):
 		o.NewKept = true
 	case err != nil:
 		return err
-	case int(stored.Proto.GetSpanCount()) > maxGrowth*s.cfg.MaxTraceSpans:
+	case int(stored.Proto.GetSpanCount()) > maxGrowth*fl.cfg.MaxTraceSpans:
 		o.Dropped, o.Reason = uint64(len(t.Entries)), checkpoint.ReasonTooLarge
 		c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Truncated: uint32(len(t.Entries))})
 		return nil
 	default:
 		phase, provisional = assemblyv1.TracePhase_TRACE_PHASE_AMENDED, stored.Proto.GetProvisional()
-		if m, err = s.merge(t, key); err != nil {
+		if m, err = fl.merge(t, key); err != nil {
 			return err
 		}
 	}
@@ -87,22 +87,22 @@ func (s *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *traces
 		}
 		return nil
 	}
-	s.cfg.SpanMetrics.RecordExemplars(t.ID, &s.view, t.Quality != nil)
-	says := model.SamplingState(r.Decision)
-	says.Randomness, says.Random = t.Randomness, t.Follows
-	spans := model.Encode(&s.out, s.view.Sources, m.fresh, says)
-	if spans.Request = s.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
-		s.out = otlp.Writer{} // release its equally large buffer
+	fl.cfg.SpanMetrics.RecordExemplars(t.ID, &fl.view, t.Quality != nil)
+	state := model.SamplingState(r.Decision)
+	state.Randomness, state.Random = t.Randomness, t.Follows
+	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
+	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
+		fl.out = otlp.Writer{} // release its equally large buffer
 	}
-	row := model.Summarize(key, m.view, phase, r.Decision)
-	row.Proto.Provisional = provisional
-	row.SetClocks(s.cfg.Clocks, stored, m.view, c.Time)
-	row.Proto.SettleTime = timestamppb.New(c.Time)
+	summary := model.Summarize(key, m.view, phase, r.Decision)
+	summary.Proto.Provisional = provisional
+	summary.SetClocks(fl.cfg.Clocks, stored, m.view, c.Time)
+	summary.Proto.SettleTime = timestamppb.New(c.Time)
 	if stored != nil {
-		row.Annotate(stored.Proto.GetLeftOutSpanCount(), stored.Proto.GetConflictingCopies())
+		summary.Annotate(stored.Proto.GetLeftOutSpanCount(), stored.Proto.GetConflictingCopies())
 	}
-	row.Annotate(0, conflicting)
-	f := tracestore.Fragment{Trace: key, Summary: row, Spans: spans, ReplacesSome: m.replaced > 0}
+	summary.Annotate(0, conflicting)
+	f := tracestore.Fragment{Trace: key, Summary: summary, Spans: spans, ReplacesSome: m.replaced > 0}
 	rewriteID(&f, t.ID)
 	c.Fragments = append(c.Fragments, f)
 	return nil

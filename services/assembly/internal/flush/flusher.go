@@ -79,17 +79,17 @@ type Flusher struct {
 func New(cfg Config) *Flusher { return &Flusher{cfg: cfg, detectors: newFaultDetectors(&cfg)} }
 
 // Stalled reports whether the last commit failed and has yet to be retried successfully.
-func (s *Flusher) Stalled() bool { return s.uncommitted != nil }
+func (fl *Flusher) Stalled() bool { return fl.uncommitted != nil }
 
 // Quality returns the data quality counts, sorted by service.
-func (s *Flusher) Quality() *assemblyv1.ListQualityResponse { return s.quality.list() }
+func (fl *Flusher) Quality() *assemblyv1.ListQualityResponse { return fl.quality.list() }
 
 // ConflictingCopies returns the number of duplicate spans that contradicted another copy.
-func (s *Flusher) ConflictingCopies() uint64 { return s.conflicting.Load() }
+func (fl *Flusher) ConflictingCopies() uint64 { return fl.conflicting.Load() }
 
-func (s *Flusher) load(t *livetraces.Trace) {
-	t.Load(&s.view)
-	s.loaded = t
+func (fl *Flusher) load(t *livetraces.Trace) {
+	t.Load(&fl.view)
+	fl.loaded = t
 }
 
 // round is a set of decided traces that are committed together.
@@ -117,33 +117,33 @@ func (r *round) reset(now time.Time) {
 
 // Flush closes due traces, decides all waiting traces and commits them. After an error, the
 // remaining traces wait for the next call.
-func (s *Flusher) Flush(ctx context.Context) error {
-	s.shard = 0
-	s.reportOverdue(s.cfg.Now())
-	err := s.settleDue(ctx)
-	for s.closeDue() { // close due traces even if they cannot be decided now
+func (fl *Flusher) Flush(ctx context.Context) error {
+	fl.shard = 0
+	fl.reportOverdue(fl.cfg.Now())
+	err := fl.flushDue(ctx)
+	for fl.closeDue() { // close due traces even if they cannot be decided now
 	}
-	s.inspectRemaining()
+	fl.inspectRemaining()
 	if err == nil {
-		err = s.cfg.Decider.KeepEarly(ctx, s.cfg.Live)
+		err = fl.cfg.Decider.KeepEarly(ctx, fl.cfg.Live)
 	}
 	return err
 }
 
-func (s *Flusher) settleDue(ctx context.Context) error {
-	if s.uncommitted != nil {
-		if err := s.persist(s.uncommitted); err != nil {
+func (fl *Flusher) flushDue(ctx context.Context) error {
+	if fl.uncommitted != nil {
+		if err := fl.persist(fl.uncommitted); err != nil {
 			return err
 		}
-		s.uncommitted = nil
+		fl.uncommitted = nil
 	}
-	s.cfg.Decider.Reconcile(ctx)
+	fl.cfg.Decider.Reconcile(ctx)
 	for {
-		r, more, err := s.decide(ctx)
-		if len(r.decided) == 0 && s.cfg.Ledger.Idle() {
+		r, more, err := fl.decide(ctx)
+		if len(r.decided) == 0 && fl.cfg.Ledger.Idle() {
 			return err
 		}
-		if failed := s.commit(r); failed != nil || err != nil || !more {
+		if failed := fl.commit(r); failed != nil || err != nil || !more {
 			return errors.Join(err, failed)
 		}
 	}
@@ -151,56 +151,56 @@ func (s *Flusher) settleDue(ctx context.Context) error {
 
 // closeDue closes about one decision batch of due traces. It returns false once all shards have
 // been visited. Small batches stay in the CPU cache while they are evaluated and stored.
-func (s *Flusher) closeDue() bool {
-	closed, next := s.cfg.Live.CloseDue(s.shard, decideBatchSize)
-	s.shard = next
+func (fl *Flusher) closeDue() bool {
+	closed, next := fl.cfg.Live.CloseDue(fl.shard, decideBatchSize)
+	fl.shard = next
 	return closed > 0
 }
 
 // decide builds a round and reports whether more traces are waiting. On error, the round holds the
 // traces decided so far.
-func (s *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
-	r = &s.round
-	r.reset(s.cfg.Now())
-	if s.encoded = s.encoded[:0]; cap(s.encoded) > MaxRoundBytes {
-		s.encoded = nil
+func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
+	r = &fl.round
+	r.reset(fl.cfg.Now())
+	if fl.encoded = fl.encoded[:0]; cap(fl.encoded) > MaxRoundBytes {
+		fl.encoded = nil
 	}
-	s.selection.reset()
-	for !s.roundFull() {
-		traces := s.nextBatch()
-		if len(traces) == 0 && !s.closeDue() {
+	fl.selection.reset()
+	for !fl.roundFull() {
+		traces := fl.nextBatch()
+		if len(traces) == 0 && !fl.closeDue() {
 			break
 		}
-		if err := s.decideBatch(ctx, r, traces); err != nil {
-			s.inspect(s.selection.followers) // inspectRemaining would not reach them
+		if err := fl.decideBatch(ctx, r, traces); err != nil {
+			fl.inspect(fl.selection.followers) // inspectRemaining would not reach them
 			return r, false, err
 		}
 	}
-	for traces := range slices.Chunk(s.selection.followers, decideBatchSize) {
-		if err := s.decideBatch(ctx, r, traces); err != nil {
-			s.inspect(s.selection.followers)
+	for traces := range slices.Chunk(fl.selection.followers, decideBatchSize) {
+		if err := fl.decideBatch(ctx, r, traces); err != nil {
+			fl.inspect(fl.selection.followers)
 			return r, false, err
 		}
 	}
-	return r, s.selection.more || s.roundFull(), s.cfg.Decider.Err()
+	return r, fl.selection.more || fl.roundFull(), fl.cfg.Decider.Err()
 }
 
 // roundFull reports whether the current round has reached a size limit.
-func (s *Flusher) roundFull() bool {
-	return len(s.selection.ids) >= MaxRoundTraces || len(s.encoded) >= MaxRoundBytes
+func (fl *Flusher) roundFull() bool {
+	return len(fl.selection.ids) >= MaxRoundTraces || len(fl.encoded) >= MaxRoundBytes
 }
 
 // decideBatch decides traces and adds them to the round.
-func (s *Flusher) decideBatch(ctx context.Context, r *round, traces []*livetraces.Trace) error {
+func (fl *Flusher) decideBatch(ctx context.Context, r *round, traces []*livetraces.Trace) error {
 	if len(traces) == 0 {
 		return nil
 	}
-	s.inspect(traces)
-	got, err := s.cfg.Decider.Decide(ctx, traces)
+	fl.inspect(traces)
+	got, err := fl.cfg.Decider.Decide(ctx, traces)
 	if err != nil {
 		return err
 	}
-	if err := s.addToRound(r, got); err != nil {
+	if err := fl.addToRound(r, got); err != nil {
 		r.reset(r.commit.Time)
 		return err // the ledger is unchanged, so the traces are retried
 	}
@@ -229,10 +229,10 @@ func (c *roundSelection) reset() {
 
 // nextBatch returns the next waiting traces, oldest first. A round includes each trace ID only
 // once, because a later fragment must see the committed result of the first.
-func (s *Flusher) nextBatch() []*livetraces.Trace {
-	c := &s.selection
+func (fl *Flusher) nextBatch() []*livetraces.Trace {
+	c := &fl.selection
 	c.traces = c.traces[:0]
-	waiting, bytes := s.cfg.Live.Waiting(), int64(0)
+	waiting, bytes := fl.cfg.Live.Waiting(), int64(0)
 	for ; c.next < len(waiting) && len(c.traces) < decideBatchSize && len(c.ids) < MaxRoundTraces && bytes < MaxRoundBytes; c.next++ {
 		t := waiting[c.next]
 		if _, ok := c.ids[t.ID]; ok {
@@ -251,55 +251,55 @@ func (s *Flusher) nextBatch() []*livetraces.Trace {
 }
 
 // retain copies b into a buffer that is valid until the next round.
-func (s *Flusher) retain(b []byte) []byte {
-	from := len(s.encoded)
-	s.encoded = append(s.encoded, b...)
-	return s.encoded[from:len(s.encoded):len(s.encoded)]
+func (fl *Flusher) retain(b []byte) []byte {
+	from := len(fl.encoded)
+	fl.encoded = append(fl.encoded, b...)
+	return fl.encoded[from:len(fl.encoded):len(fl.encoded)]
 }
 
 // addToRound applies decisions and records their outcomes.
-func (s *Flusher) addToRound(r *round, rulings []decision.DecidedTrace) error {
-	for _, ruling := range rulings {
-		o, err := s.applyDecision(ruling, &r.commit)
+func (fl *Flusher) addToRound(r *round, decided []decision.DecidedTrace) error {
+	for _, d := range decided {
+		o, err := fl.applyDecision(d, &r.commit)
 		if err != nil {
 			return err
 		}
-		if ruling.Provisional != nil {
-			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Trace: ruling.Trace.ID, Proposal: ruling.Provisional})
+		if d.Provisional != nil {
+			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Trace: d.Trace.ID, Proposal: d.Provisional})
 		}
-		r.decided, r.traces, r.outcomes = append(r.decided, ruling), append(r.traces, ruling.Trace), append(r.outcomes, o)
+		r.decided, r.traces, r.outcomes = append(r.decided, d), append(r.traces, d.Trace), append(r.outcomes, o)
 	}
 	return nil
 }
 
 // commit updates the ledger and makes a round durable.
-func (s *Flusher) commit(r *round) error {
-	r.done = s.cfg.Ledger.Apply(&r.commit, r.outcomes)
-	s.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
-	s.detectControlFaults(r.decided, r.outcomes, &r.commit)
-	s.quality.record(r.traces, r.outcomes)
-	if err := s.persist(r); err != nil {
-		s.uncommitted = r
+func (fl *Flusher) commit(r *round) error {
+	r.done = fl.cfg.Ledger.Apply(&r.commit, r.outcomes)
+	fl.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
+	fl.detectControlFaults(r.decided, r.outcomes, &r.commit)
+	fl.quality.record(r.traces, r.outcomes)
+	if err := fl.persist(r); err != nil {
+		fl.uncommitted = r
 		return err
 	}
 	return nil
 }
 
 // persist writes a round and releases its traces and batches. It can be retried.
-func (s *Flusher) persist(r *round) error {
-	if s.cfg.Forwarder != nil && !r.forwarded {
-		if err := s.cfg.Forwarder.Append(context.Background(), r.commit.Fragments); err != nil {
+func (fl *Flusher) persist(r *round) error {
+	if fl.cfg.Forwarder != nil && !r.forwarded {
+		if err := fl.cfg.Forwarder.Append(context.Background(), r.commit.Fragments); err != nil {
 			return err
 		}
 		r.forwarded = true
 	}
-	if err := s.cfg.Store.Commit(&r.commit); err != nil {
+	if err := fl.cfg.Store.Commit(&r.commit); err != nil {
 		return err
 	}
 	if len(r.traces) > 0 {
-		s.cfg.Lag.Record(context.Background(), time.Duration(s.cfg.Now().UnixNano()-r.traces[0].Due).Seconds())
+		fl.cfg.Lag.Record(context.Background(), time.Duration(fl.cfg.Now().UnixNano()-r.traces[0].Due).Seconds())
 	}
-	s.cfg.Live.Advance(r.traces, control.EventExport, control.EventTerminate)
-	s.cfg.Live.Release(r.traces, r.done)
+	fl.cfg.Live.Advance(r.traces, control.EventExport, control.EventTerminate)
+	fl.cfg.Live.Release(r.traces, r.done)
 	return nil
 }

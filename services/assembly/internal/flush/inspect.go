@@ -22,19 +22,19 @@ import (
 const inspectSample = 32
 
 // inspect runs the analyses that need a complete trace, once per trace.
-func (s *Flusher) inspect(traces []*livetraces.Trace) {
-	now := s.cfg.Now()
+func (fl *Flusher) inspect(traces []*livetraces.Trace) {
+	now := fl.cfg.Now()
 	for i, t := range traces {
 		if t.Inspected {
 			continue
 		}
 		t.Inspected = true
-		s.load(t)
-		s.examine(t, s.cfg.SpanMetrics.RecordTrace(&s.view, now), now)
+		fl.load(t)
+		fl.examine(t, fl.cfg.SpanMetrics.RecordTrace(&fl.view, now), now)
 		if i < inspectSample {
-			clocks.Learn(s.cfg.Clocks, s.view.ClockTrace(), now)
+			clocks.Learn(fl.cfg.Clocks, fl.view.ClockTrace(), now)
 			t.Quality = &model.TraceQuality{
-				Services: slices.Clone(s.view.Services), Complete: model.MissingSpans(s.view.Tree) == 0, Conflicting: t.Conflicting > 0,
+				Services: slices.Clone(fl.view.Services), Complete: model.MissingSpans(fl.view.Tree) == 0, Conflicting: t.Conflicting > 0,
 			}
 		}
 	}
@@ -42,13 +42,13 @@ func (s *Flusher) inspect(traces []*livetraces.Trace) {
 
 // inspectRemaining inspects the uninspected tail of the waiting list. It searches backwards because
 // the list grows long during a sampling outage.
-func (s *Flusher) inspectRemaining() {
-	waiting := s.cfg.Live.Waiting()
+func (fl *Flusher) inspectRemaining() {
+	waiting := fl.cfg.Live.Waiting()
 	from := len(waiting)
 	for from > 0 && !waiting[from-1].Inspected {
 		from--
 	}
-	s.inspect(waiting[from:])
+	fl.inspect(waiting[from:])
 }
 
 // maxOrphanedTraces bounds the traces tracked while waiting for a missing parent.
@@ -71,67 +71,67 @@ func newFaultDetectors(cfg *Config) faultDetectors {
 }
 
 // examine runs the fault detectors on t, which must be loaded in the view.
-func (s *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
-	w, p := &s.detectors, &s.view
-	w.trace = model.ControlTrace{TraceView: p, TraceID: t.ID}
+func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
+	w, tv := &fl.detectors, &fl.view
+	w.trace = model.ControlTrace{TraceView: tv, TraceID: t.ID}
 	t.Signs = w.perTrace.Look(&w.trace)
 	for i := range t.Signs.Faults {
-		s.cfg.ReportFault(&t.Signs.Faults[i], now)
+		fl.cfg.ReportFault(&t.Signs.Faults[i], now)
 	}
 	t.Signs.Faults = nil
-	if f, ok := p.ReuseFault(t.ID); ok {
-		s.cfg.ReportFault(&f, now)
+	if f, ok := tv.ReuseFault(t.ID); ok {
+		fl.cfg.ReportFault(&f, now)
 	}
-	s.conflicting.Add(t.Conflicting)
+	fl.conflicting.Add(t.Conflicting)
 	for _, c := range unmatched {
-		e := &p.Entries[c.Span]
+		e := &tv.Entries[c.Span]
 		if !w.propagation.Looks(c.Server, e.Start, e.End, now) {
 			continue
 		}
 		w.propagation.Waits(c.Server, control.Call{
-			Trace: t.ID, Span: e.ID, Client: p.Service(c.Span), Start: e.Start, End: e.End,
-			URL: p.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
+			Trace: t.ID, Span: e.ID, Client: tv.Service(c.Span), Start: e.Start, End: e.End,
+			URL: tv.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
-	for _, i := range p.Tree.Roots {
+	for _, i := range tv.Tree.Roots {
 		// A root with a link started a new trace deliberately.
-		if e := &p.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.Listens(e.Start, e.End) {
+		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.Listens(e.Start, e.End) {
 			w.propagation.Comes(control.Request{
-				Trace: t.ID, Span: e.ID, Service: p.Service(i), Operation: p.Operation(i), Start: e.Start, End: e.End,
-				Address: p.AttrText(i, "server.address", "net.host.name"), Path: p.AttrText(i, "url.path", "http.target"),
+				Trace: t.ID, Span: e.ID, Service: tv.Service(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
+				Address: tv.AttrText(i, "server.address", "net.host.name"), Path: tv.AttrText(i, "url.path", "http.target"),
 			})
 		}
 	}
 }
 
 // detectControlFaults checks the decisions of a round and adds changed faults to c.
-func (s *Flusher) detectControlFaults(rulings []decision.DecidedTrace, outcomes []checkpoint.Outcome, c *tracestore.Commit) {
-	for i, r := range rulings {
+func (fl *Flusher) detectControlFaults(decided []decision.DecidedTrace, outcomes []checkpoint.Outcome, c *tracestore.Commit) {
+	for i, r := range decided {
 		t, late := r.Trace, outcomes[i].Late()
 		if !late {
-			s.detectors.orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
-		} else if s.detectors.orphans.Watched(t.ID) {
+			fl.detectors.orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
+		} else if fl.detectors.orphans.Watched(t.ID) {
 			for j := range t.Entries {
-				s.detectors.orphans.Came(t.ID, t.Entries[j].ID, c.Time)
+				fl.detectors.orphans.Came(t.ID, t.Entries[j].ID, c.Time)
 			}
 		}
-		s.conflicting.Add(outcomes[i].Conflicting)
-		s.detectConflict(r, &outcomes[i], c.Time)
+		fl.conflicting.Add(outcomes[i].Conflicting)
+		fl.detectConflict(r, &outcomes[i], c.Time)
 	}
 	var err error
-	if c.Faults, err = s.cfg.Faults.Changes(); err != nil {
-		s.cfg.Log.Error("failed to encode control faults", "error", err)
+	if c.Faults, err = fl.cfg.Faults.Changes(); err != nil {
+		fl.cfg.Log.Error("failed to encode control faults", "error", err)
 	}
 }
 
 // detectConflict reports a fault if another decision on the trace contradicts the local one.
-func (s *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome, now time.Time) {
-	decided := r.Decision.GetDecideTime() // nil if the proposal won
+func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome, now time.Time) {
+	decideTime := r.Decision.GetDecideTime() // nil if the proposal won
 	before := r.Trace.Opened
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 		before = r.Trace.Due // another replica may have kept it early while it was open here
 	}
-	elsewhere := decided != nil && decided.AsTime().UnixNano() < before
+	elsewhere := decideTime != nil && decideTime.AsTime().UnixNano() < before
 	q := control.Ruling{
 		Late: elsewhere || o.Late(), Failed: r.Trace.Failed, Unsampled: r.Trace.Signs.Unsampled,
 		Upgraded: r.Decision.GetUpgraded() && o.NewKept, // report only the first fragment
@@ -141,19 +141,19 @@ func (s *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome,
 	if cause == "" {
 		return
 	}
-	s.load(r.Trace)
-	p := &s.view
-	at, _ := p.First()
-	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Place: control.Place{Service: p.Service(at), Operation: p.Operation(at)}}
+	fl.load(r.Trace)
+	tv := &fl.view
+	at, _ := tv.First()
+	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Place: control.Place{Service: tv.Service(at), Operation: tv.Operation(at)}}
 	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
-	s.cfg.ReportFault(&f, now)
+	fl.cfg.ReportFault(&f, now)
 }
 
 // reportOverdue reports parents and propagated contexts that have not arrived in time.
-func (s *Flusher) reportOverdue(now time.Time) {
-	for _, found := range [][]control.Fault{s.detectors.orphans.Lost(now), s.detectors.propagation.Broken(now)} {
+func (fl *Flusher) reportOverdue(now time.Time) {
+	for _, found := range [][]control.Fault{fl.detectors.orphans.Lost(now), fl.detectors.propagation.Broken(now)} {
 		for i := range found {
-			s.cfg.ReportFault(&found[i], now)
+			fl.cfg.ReportFault(&found[i], now)
 		}
 	}
 }

@@ -25,26 +25,26 @@ const maxConflicts = 1000
 
 // merge combines the trace stored under key with t, which must be loaded in the view. The most
 // complete copy of a span wins, and the stored copy wins ties.
-func (s *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err error) {
-	row, stored, err := s.cfg.Store.Trace(key)
+func (fl *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err error) {
+	summary, stored, err := fl.cfg.Store.Trace(key)
 	if err != nil {
 		return m, err
 	}
 	if m.view, err = model.ParseView(stored); err != nil {
 		return m, fmt.Errorf("read stored trace %s: %w", key, err)
 	}
-	late, there := &s.view, m.view.IndexByKey()
+	late, byKey := &fl.view, m.view.IndexByKey()
 	all, sources := slices.Clone(m.view.Entries), m.view.Sources
 	for i, e := range t.Entries {
-		at, copied := there[late.Key(int32(i))]
+		at, copied := byKey[late.Key(int32(i))]
 		if copied {
 			m.copies++
-			was := &m.view.Entries[at]
-			more := e.Compare(was)
-			if e.End != 0 && was.End != 0 && (more != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key[:]))) {
+			prev := &m.view.Entries[at]
+			order := e.Compare(prev)
+			if e.End != 0 && prev.End != 0 && (order != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key[:]))) {
 				m.conflicting++
 			}
-			if more <= 0 || was.End != 0 && row.Proto.GetConflictingCopies() >= maxConflicts {
+			if order <= 0 || prev.End != 0 && summary.Proto.GetConflictingCopies() >= maxConflicts {
 				continue
 			}
 			m.replaced++

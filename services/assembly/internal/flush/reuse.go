@@ -16,27 +16,27 @@ import (
 
 // storageID returns the ID under which t is stored and the existing summary. For a new trace it
 // returns the ID with tracestore.ErrNotFound.
-func (s *Flusher) storageID(t *livetraces.Trace, now time.Time) (id.Trace, *model.TraceSummary, error) {
+func (fl *Flusher) storageID(t *livetraces.Trace, now time.Time) (id.Trace, *model.TraceSummary, error) {
 	key := t.ID
 	for range model.MaxReuses {
-		row, err := s.cfg.Store.Summary(key)
-		if err != nil || !startsAfterGap(row, t) {
-			return key, row, err
+		summary, err := fl.cfg.Store.Summary(key)
+		if err != nil || !startsAfterGap(summary, t) {
+			return key, summary, err
 		}
 		next := model.SuccessorID(key)
-		if _, err := s.cfg.Store.Summary(next); errors.Is(err, tracestore.ErrNotFound) {
-			f, two, err := s.collision(t, key)
-			if err != nil || !two {
-				return key, row, err
+		if _, err := fl.cfg.Store.Summary(next); errors.Is(err, tracestore.ErrNotFound) {
+			f, reused, err := fl.collision(t, key)
+			if err != nil || !reused {
+				return key, summary, err
 			}
 			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next)
-			s.cfg.ReportFault(&f, now)
+			fl.cfg.ReportFault(&f, now)
 			return next, nil, tracestore.ErrNotFound
 		}
 		key = next
 	}
-	row, err := s.cfg.Store.Summary(key)
-	return key, row, err
+	summary, err := fl.cfg.Store.Summary(key)
+	return key, summary, err
 }
 
 // startsAfterGap reports whether t started more than model.ReuseGap after the stored trace ended.
@@ -46,26 +46,26 @@ func startsAfterGap(stored *model.TraceSummary, t *livetraces.Trace) bool {
 }
 
 // collision reports whether t is a different trace from the one stored under key.
-func (s *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault, two bool, err error) {
-	_, stored, err := s.cfg.Store.Trace(key)
+func (fl *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault, reused bool, err error) {
+	_, stored, err := fl.cfg.Store.Trace(key)
 	if err != nil {
 		return f, false, err
 	}
-	both, err := model.ParseView(stored)
+	combined, err := model.ParseView(stored)
 	if err != nil {
 		return f, false, fmt.Errorf("read stored trace %s: %w", key, err)
 	}
-	if t.Opened-int64(both.Received()) <= int64(model.ReuseGap) {
+	if t.Opened-int64(combined.Received()) <= int64(model.ReuseGap) {
 		return f, false, nil // possibly just clock skew
 	}
-	all, sources := slices.Clone(both.Entries), both.Sources
+	all, sources := slices.Clone(combined.Entries), combined.Sources
 	for _, e := range t.Entries {
 		e.Part += int32(len(sources))
 		all = append(all, e)
 	}
-	both.Reset(slices.Concat(sources, s.view.Sources), all)
-	f, two = both.ReuseFault(key)
-	return f, two, nil
+	combined.Reset(slices.Concat(sources, fl.view.Sources), all)
+	f, reused = combined.ReuseFault(key)
+	return f, reused, nil
 }
 
 // rewriteID replaces the original trace ID with f.Trace in the spans and their links.

@@ -28,19 +28,19 @@ const defaultDestination = "forward"
 // destinations returns the destinations from URLs and ConfigFile.
 func (c *Config) destinations() (all []export.Config, err error) {
 	if len(c.URLs) > 0 {
-		to := export.Config{Name: defaultDestination}
+		dest := export.Config{Name: defaultDestination}
 		for i, url := range c.URLs {
 			e := export.Endpoint{URL: url, Priority: i}
 			if c.TokenFile != "" {
 				e.Secrets = map[string]export.Secret{"Authorization": {File: c.TokenFile, Prefix: "Bearer "}}
 			}
-			to.Endpoints = append(to.Endpoints, e)
+			dest.Endpoints = append(dest.Endpoints, e)
 		}
-		to.Signal = handoffv1.Signal_SIGNAL_TRACES
-		if err := to.Validate(); err != nil {
+		dest.Signal = handoffv1.Signal_SIGNAL_TRACES
+		if err := dest.Validate(); err != nil {
 			return nil, fmt.Errorf("assembly.forward: %w", err)
 		}
-		all = append(all, to)
+		all = append(all, dest)
 	}
 	if c.ConfigFile == "" {
 		return all, nil
@@ -66,21 +66,21 @@ func parseDestinations(text []byte) ([]export.Config, error) {
 	if err := d.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	var faults []error
+	var errs []error
 	if len(file.Destinations) == 0 {
-		faults = append(faults, errors.New("destinations must not be empty"))
+		errs = append(errs, errors.New("destinations must not be empty"))
 	}
 	names := []string{defaultDestination}
 	for i := range file.Destinations {
-		to := &file.Destinations[i]
-		to.Signal = handoffv1.Signal_SIGNAL_TRACES
-		if slices.Contains(names, to.Name) {
-			faults = append(faults, fmt.Errorf("destinations[%d].name %q is already in use", i, to.Name))
+		dest := &file.Destinations[i]
+		dest.Signal = handoffv1.Signal_SIGNAL_TRACES
+		if slices.Contains(names, dest.Name) {
+			errs = append(errs, fmt.Errorf("destinations[%d].name %q is already in use", i, dest.Name))
 		}
-		names = append(names, to.Name)
-		if err := to.Validate(); err != nil {
-			faults = append(faults, fmt.Errorf("destinations[%d]: %w", i, err))
+		names = append(names, dest.Name)
+		if err := dest.Validate(); err != nil {
+			errs = append(errs, fmt.Errorf("destinations[%d]: %w", i, err))
 		}
 	}
-	return file.Destinations, errors.Join(faults...)
+	return file.Destinations, errors.Join(errs...)
 }

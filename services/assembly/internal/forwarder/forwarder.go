@@ -70,10 +70,10 @@ func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) 
 	if f.wal, err = wal.Open(dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: cfg.MaxBytes, Log: deps.Log}); err != nil {
 		return nil, err
 	}
-	for _, to := range backends {
-		w, err := f.open(to, deps)
+	for _, dest := range backends {
+		w, err := f.open(dest, deps)
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("forward to %s: %w", to.Name, err), f.wal.Close())
+			return nil, errors.Join(fmt.Errorf("forward to %s: %w", dest.Name, err), f.wal.Close())
 		}
 		f.destinations = append(f.destinations, w)
 	}
@@ -84,15 +84,15 @@ func New(cfg Config, deps export.Deps, dir string, dropped metric.Int64Counter) 
 }
 
 // open connects a destination to the WAL. A new destination starts at the end.
-func (f *Forwarder) open(to export.Config, deps export.Deps) (w destination, err error) {
-	if w.exporter, err = export.New(to, deps); err != nil {
+func (f *Forwarder) open(dest export.Config, deps export.Deps) (w destination, err error) {
+	if w.exporter, err = export.New(dest, deps); err != nil {
 		return w, err
 	}
-	if w.checkpoint, err = f.wal.Mark(to.Name); err != nil {
+	if w.checkpoint, err = f.wal.Mark(dest.Name); err != nil {
 		return w, err
 	}
 	w.dispatcher, err = handoff.NewPump(handoff.PumpConfig{
-		Sender: senderName, Signal: to.Signal, Log: &walSource{Mark: w.checkpoint, wal: f.wal}, Receiver: w.exporter, Logger: deps.Log,
+		Sender: senderName, Signal: dest.Signal, Log: &walSource{Mark: w.checkpoint, wal: f.wal}, Receiver: w.exporter, Logger: deps.Log,
 	})
 	return w, err
 }
@@ -115,12 +115,12 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var exporters sync.WaitGroup
-	var pumps errgroup.Group
+	var dispatchers errgroup.Group
 	for _, w := range f.destinations {
 		exporters.Go(func() { _ = w.exporter.Run(work) }) // returns only when canceled
-		pumps.Go(func() error { return w.dispatcher.Run(ctx) })
+		dispatchers.Go(func() error { return w.dispatcher.Run(ctx) })
 	}
-	err := pumps.Wait()
+	err := dispatchers.Wait()
 	stop()
 	exporters.Wait()
 	return errors.Join(err, f.wal.Close())
@@ -132,13 +132,13 @@ func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment)
 	var next record
 	for i := range fragments {
 		spans := &fragments[i].Spans
-		whole := otlp.Part{Bytes: spans.Request}
+		request := otlp.Part{Bytes: spans.Request}
 		for _, a := range spans.Arrivals {
-			whole.Items += int(a.Spans)
+			request.Items += int(a.Spans)
 		}
-		parts, err := split(whole)
+		parts, err := split(request)
 		if err != nil {
-			f.drop(ctx, fragments[i].Trace, whole.Items, err)
+			f.drop(ctx, fragments[i].Trace, request.Items, err)
 		}
 		for _, p := range parts {
 			if next.size+len(p.Bytes) > recordBytes {
@@ -154,22 +154,22 @@ func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment)
 }
 
 // split divides a request into parts of at most maxRequestBytes, where span sizes allow.
-func split(whole otlp.Part) ([]otlp.Part, error) {
-	if len(whole.Bytes) <= maxRequestBytes {
-		return []otlp.Part{whole}, nil
+func split(request otlp.Part) ([]otlp.Part, error) {
+	if len(request.Bytes) <= maxRequestBytes {
+		return []otlp.Part{request}, nil
 	}
 	var view otlp.Traces
-	if err := view.Scan(whole.Bytes, otlp.LevelFraming); err != nil {
+	if err := view.Scan(request.Bytes, otlp.LevelFraming); err != nil {
 		return nil, err
 	}
 	// Each part repeats its resource and scope. Leave as much room for spans, or a large resource
 	// would be written once per span.
-	most := maxRequestBytes
+	limit := maxRequestBytes
 	for _, scope := range view.Scopes {
 		resource := &view.Resources[scope.Parent]
-		most = max(most, 2*int(resource.Self.Len+resource.Schema.Len+scope.Self.Len+scope.Schema.Len))
+		limit = max(limit, 2*int(resource.Self.Len+resource.Schema.Len+scope.Self.Len+scope.Schema.Len))
 	}
-	return otlp.Split(otlp.SignalTraces, whole.Bytes, otlp.Bounds{Bytes: most})
+	return otlp.Split(otlp.SignalTraces, request.Bytes, otlp.Bounds{Bytes: limit})
 }
 
 // write appends r, unless it is empty, and resets it.
@@ -236,24 +236,24 @@ type walSource struct {
 }
 
 // Next implements handoff.Source.
-func (f *walSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
-	if f.reader == nil {
-		f.reader = f.wal.Reader(after + 1)
+func (s *walSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
+	if s.reader == nil {
+		s.reader = s.wal.Reader(after + 1)
 	}
-	f.reader.Seek(max(after, f.Released()) + 1)
-	return f.entry(f.reader.Next(ctx))
+	s.reader.Seek(max(after, s.Released()) + 1)
+	return s.entry(s.reader.Next(ctx))
 }
 
 // Read implements handoff.Source.
-func (f *walSource) Read(ctx context.Context, position uint64) ([]byte, error) {
-	e, err := f.entry(f.wal.Reader(position).Next(ctx))
+func (s *walSource) Read(ctx context.Context, position uint64) ([]byte, error) {
+	e, err := s.entry(s.wal.Reader(position).Next(ctx))
 	if err == nil && e.Position != position {
 		err = fmt.Errorf("reread record %d: already released", position)
 	}
 	return e.Payload, err
 }
 
-func (f *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
+func (s *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
 	if errors.Is(err, wal.ErrClosed) {
 		err = handoff.ErrEnded
 	}

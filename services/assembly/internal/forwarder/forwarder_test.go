@@ -13,6 +13,7 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"go.uber.org/goleak"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
 	"github.com/triflow/triflow/pkg/id"
@@ -21,6 +22,8 @@ import (
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newOfflineForwarder returns a forwarder whose only destination is unreachable.
 func newOfflineForwarder(t *testing.T, maxBytes int64, logs io.Writer) (*Forwarder, sdkmetric.Reader) {
@@ -67,9 +70,9 @@ func TestFullBacklogDropsOlderHalf(t *testing.T) {
 	for range records {
 		require.NoError(t, f.Append(t.Context(), []tracestore.Fragment{{Spans: model.Spans{Request: make([]byte, recordBytes), Arrivals: []model.Arrival{{Spans: 3}}}}}))
 	}
-	passed := droppedSpans(t, reader)
-	require.Positive(t, passed)
-	require.Equal(t, uint64(3*records), passed+f.destinations[0].checkpoint.Stats().Weight, "every span is either queued or counted as dropped")
+	dropped := droppedSpans(t, reader)
+	require.Positive(t, dropped)
+	require.Equal(t, uint64(3*records), dropped+f.destinations[0].checkpoint.Stats().Weight, "every span is either queued or counted as dropped")
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	require.NoError(t, f.Run(ctx))
@@ -124,13 +127,13 @@ func TestSplitDoesNotRepeatLargeResource(t *testing.T) {
 	}
 	large := ServiceSpans("cart", spans...)
 	large.Resource.Attributes = append(large.Resource.Attributes, StringAttr("blob", strings.Repeat("x", maxRequestBytes)))
-	whole := otlp.Part{Bytes: EncodeRequest(t, large, large), Items: 2 * len(spans)}
-	parts, err := split(whole)
+	request := otlp.Part{Bytes: EncodeRequest(t, large, large), Items: 2 * len(spans)}
+	parts, err := split(request)
 	require.NoError(t, err)
 	size, items := 0, 0
 	for _, p := range parts {
 		size, items = size+len(p.Bytes), items+p.Items
 	}
-	require.Equal(t, whole.Items, items)
-	require.Less(t, size, 2*len(whole.Bytes))
+	require.Equal(t, request.Items, items)
+	require.Less(t, size, 2*len(request.Bytes))
 }

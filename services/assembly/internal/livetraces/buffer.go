@@ -58,35 +58,35 @@ func New(limits Limits, deps Deps) *Buffer {
 
 // CloseDue moves due traces to the waiting list, shard by shard starting at from, until at least
 // target have closed. It returns their number and the shard at which to continue.
-func (b *Buffer) CloseDue(from, target int) (closed, next int) {
-	now, before := b.deps.Now().UnixNano(), len(b.waiting)
-	_, p := b.memory.usage()
-	for next = from; next < len(b.shards) && len(b.waiting)-before < target; next++ {
+func (buf *Buffer) CloseDue(from, target int) (closed, next int) {
+	now, before := buf.deps.Now().UnixNano(), len(buf.waiting)
+	_, p := buf.memory.usage()
+	for next = from; next < len(buf.shards) && len(buf.waiting)-before < target; next++ {
 		// Hold waitingMu so that a reader finds each trace in the shard or in the list.
-		b.waitingMu.Lock()
-		b.waiting = b.shards[next].close(now, &b.limits, p, b.waiting)
-		b.waitingMu.Unlock()
+		buf.waitingMu.Lock()
+		buf.waiting = buf.shards[next].close(now, &buf.limits, p, buf.waiting)
+		buf.waitingMu.Unlock()
 	}
-	b.Advance(b.waiting[before:], control.EventCreateSpan)
-	return len(b.waiting) - before, next
+	buf.Advance(buf.waiting[before:], control.EventCreateSpan)
+	return len(buf.waiting) - before, next
 }
 
 // Waiting returns the closed traces, oldest first. The slice is read-only and valid until the next
 // CloseDue or Release.
-func (b *Buffer) Waiting() []*Trace { return b.waiting }
+func (buf *Buffer) Waiting() []*Trace { return buf.waiting }
 
 // SizeBytes returns the memory reserved for unacknowledged batches.
-func (b *Buffer) SizeBytes() int64 {
-	used, _ := b.memory.usage()
+func (buf *Buffer) SizeBytes() int64 {
+	used, _ := buf.memory.usage()
 	return used
 }
 
 // OpenSpans counts the spans of open traces, including duplicates. It decodes every trace and is
 // meant for consistency checks against the ledger.
-func (b *Buffer) OpenSpans() (n uint64) {
+func (buf *Buffer) OpenSpans() (n uint64) {
 	var scratch Trace
-	for i := range b.shards {
-		s := &b.shards[i]
+	for i := range buf.shards {
+		s := &buf.shards[i]
 		s.mu.Lock()
 		for at := range s.index.all() {
 			for _, p := range s.slots.peek(at, &scratch).Parts {
@@ -99,56 +99,56 @@ func (b *Buffer) OpenSpans() (n uint64) {
 }
 
 // Len returns the number of open and waiting traces.
-func (s *Buffer) Len() int {
-	s.waitingMu.Lock()
-	n := len(s.waiting)
-	s.waitingMu.Unlock()
-	for i := range s.shards {
-		s.shards[i].mu.Lock()
-		n += s.shards[i].index.count
-		s.shards[i].mu.Unlock()
+func (buf *Buffer) Len() int {
+	buf.waitingMu.Lock()
+	n := len(buf.waiting)
+	buf.waitingMu.Unlock()
+	for i := range buf.shards {
+		buf.shards[i].mu.Lock()
+		n += buf.shards[i].index.count
+		buf.shards[i].mu.Unlock()
 	}
 	return n
 }
 
 // Advance applies control-flow events to closed traces. An invalid transition is a bug and is
 // logged.
-func (s *Buffer) Advance(traces []*Trace, events ...control.Event) {
-	var illegal error
-	s.waitingMu.Lock()
+func (buf *Buffer) Advance(traces []*Trace, events ...control.Event) {
+	var invalid error
+	buf.waitingMu.Lock()
 	for _, t := range traces {
 		for _, e := range events {
 			next, err := t.State.Next(e)
-			if err != nil && illegal == nil {
-				illegal = fmt.Errorf("trace %s: %w", t.ID, err)
+			if err != nil && invalid == nil {
+				invalid = fmt.Errorf("trace %s: %w", t.ID, err)
 			}
 			t.State = next
 		}
 	}
-	s.waitingMu.Unlock()
-	if illegal != nil {
-		s.deps.Log.Error("invalid control-flow transition", "error", illegal)
+	buf.waitingMu.Unlock()
+	if invalid != nil {
+		buf.deps.Log.Error("invalid control-flow transition", "error", invalid)
 	}
 }
 
 // Release recycles committed traces and acknowledges completed batches. The caller must not use
 // either afterwards.
-func (s *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
-	s.waitingMu.Lock()
+func (buf *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
+	buf.waitingMu.Lock()
 	for _, t := range traces {
 		t.released = true
 	}
-	s.waiting = slices.DeleteFunc(s.waiting, func(t *Trace) bool { return t.released })
-	s.waitingMu.Unlock()
+	buf.waiting = slices.DeleteFunc(buf.waiting, func(t *Trace) bool { return t.released })
+	buf.waitingMu.Unlock()
 	for _, t := range traces {
-		s.shardOf(&t.ID).recycle(t)
+		buf.shardOf(&t.ID).recycle(t)
 	}
 	for _, b := range batches {
-		for _, done := range s.deps.Ledger.Release(b) {
+		for _, done := range buf.deps.Ledger.Release(b) {
 			done()
 		}
-		s.memory.release(b.Bytes)
+		buf.memory.release(b.Bytes)
 	}
 }
 
-func (s *Buffer) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }
+func (buf *Buffer) shardOf(t *id.Trace) *shard { return &buf.shards[hashTrace(t)%shardCount] }

@@ -21,37 +21,37 @@ func newMemoryLimiter(limit int64) *memoryLimiter {
 
 // acquire reserves n bytes, blocking until they are available or ctx is done. A request larger than
 // the limit is admitted when nothing else is reserved.
-func (a *memoryLimiter) acquire(ctx context.Context, n int64) error {
-	a.mu.Lock()
-	for a.used > 0 && a.used+n > a.limit {
-		freed := a.freed
-		a.waiting++
-		a.mu.Unlock()
+func (m *memoryLimiter) acquire(ctx context.Context, n int64) error {
+	m.mu.Lock()
+	for m.used > 0 && m.used+n > m.limit {
+		freed := m.freed
+		m.waiting++
+		m.mu.Unlock()
 		select {
 		case <-freed:
 		case <-ctx.Done():
 		}
-		a.mu.Lock()
-		a.waiting--
+		m.mu.Lock()
+		m.waiting--
 		if ctx.Err() != nil {
-			a.mu.Unlock()
+			m.mu.Unlock()
 			return ctx.Err()
 		}
 	}
-	a.used += n
-	a.mu.Unlock()
+	m.used += n
+	m.mu.Unlock()
 	return nil
 }
 
-func (a *memoryLimiter) release(n int64) {
+func (m *memoryLimiter) release(n int64) {
 	if n == 0 {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.used -= n
-	close(a.freed)
-	a.freed = make(chan struct{})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.used -= n
+	close(m.freed)
+	m.freed = make(chan struct{})
 }
 
 // pressure is the level of memory pressure.
@@ -66,14 +66,14 @@ const (
 	pressureFull
 )
 
-func (a *memoryLimiter) usage() (used int64, p pressure) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (m *memoryLimiter) usage() (used int64, p pressure) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	switch {
-	case a.waiting > 0:
-		return a.used, pressureFull
-	case a.used > a.limit/4*3:
-		return a.used, pressureHigh
+	case m.waiting > 0:
+		return m.used, pressureFull
+	case m.used > m.limit/4*3:
+		return m.used, pressureHigh
 	}
-	return a.used, pressureNone
+	return m.used, pressureNone
 }

@@ -20,53 +20,53 @@ const entrySize = 96
 // Push buffers the spans of hb. At the memory limit it blocks until space is freed or ctx is done.
 // The payload is retained without copying until hb.Done is called, once every span has been stored
 // or counted as dropped. Different senders may push concurrently.
-func (s *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
+func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	b := &checkpoint.Batch{Position: hb.Position, Bytes: int64(len(hb.Payload) + hb.Items*entrySize)}
-	if err := s.memory.acquire(ctx, b.Bytes); err != nil {
+	if err := buf.memory.acquire(ctx, b.Bytes); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
 	}
-	in := s.parsers.Get().(*batchParser)
-	defer s.parsers.Put(in)
-	broken := in.parse(hb.Payload)
-	if broken != nil {
-		in.groups, in.spans = append(in.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
+	parser := buf.parsers.Get().(*batchParser)
+	defer buf.parsers.Put(parser)
+	parseErr := parser.parse(hb.Payload)
+	if parseErr != nil {
+		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
-	before, taken, due := s.deps.Ledger.Begin(hb.Sender, b, in, hb.Done)
+	replay, accepted, ackNow := buf.deps.Ledger.Begin(hb.Sender, b, parser, hb.Done)
 	switch {
-	case !taken:
-		s.memory.release(b.Bytes)
-		s.deps.Repeated.Add(ctx, 1)
-		if due {
+	case !accepted:
+		buf.memory.release(b.Bytes)
+		buf.deps.Repeated.Add(ctx, 1)
+		if ackNow {
 			hb.Done()
 		}
-	case broken != nil:
-		s.deps.Log.Error("dropping malformed batch", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", broken)
-		s.deps.Ledger.EndMalformed(b)
+	case parseErr != nil:
+		buf.deps.Log.Error("dropping malformed batch", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", parseErr)
+		buf.deps.Ledger.EndMalformed(b)
 	default:
 		// b is not shared until its first group is in a shard.
-		b.Source = in.source(&s.names)
+		b.Source = parser.source(&buf.names)
 		b.Tenant = hb.Tenant
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
-		s.insert(b, in, before)
-		s.deps.Ledger.End(b)
+		buf.insert(b, parser, replay)
+		buf.deps.Ledger.End(b)
 	}
 	return nil
 }
 
 // insert adds the groups of b to their traces, skipping committed ones, and records span metrics.
-func (s *Buffer) insert(b *checkpoint.Batch, in *batchParser, before *checkpoint.Replay) {
-	now := s.deps.Now()
-	in.fresh = in.fresh[:0]
-	for _, g := range in.groups {
-		if before.Has(in.traceID(g)) {
+func (buf *Buffer) insert(b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
+	now := buf.deps.Now()
+	parser.fresh = parser.fresh[:0]
+	for _, g := range parser.groups {
+		if replay.Has(parser.traceID(g)) {
 			continue
 		}
-		t := &in.view.Spans[g.first].Trace
-		in.fresh = s.shardOf(t).insert(b, in, g, now.UnixNano(), &s.limits, in.fresh)
+		t := &parser.view.Spans[g.first].Trace
+		parser.fresh = buf.shardOf(t).insert(b, parser, g, now.UnixNano(), &buf.limits, parser.fresh)
 	}
-	s.deps.Spans.RecordSpans(&in.view, b.Services, in.fresh, now)
+	buf.deps.Spans.RecordSpans(&parser.view, b.Services, parser.fresh, now)
 }
 
 // batchParser groups the spans of a request by trace. Parsers are pooled.
@@ -92,79 +92,79 @@ type spanGroup struct {
 }
 
 // traceID returns the trace of a group, or the zero ID for a malformed batch.
-func (in *batchParser) traceID(g spanGroup) id.Trace {
+func (parser *batchParser) traceID(g spanGroup) id.Trace {
 	if g.first < 0 {
 		return id.Trace{}
 	}
-	return in.view.Spans[g.first].Trace
+	return parser.view.Spans[g.first].Trace
 }
 
 // parse scans and groups a payload. It skips spans with invalid IDs, which ingestion has rejected.
-func (in *batchParser) parse(payload []byte) error {
-	in.groups, in.spans = in.groups[:0], 0
-	if err := in.view.Scan(payload, otlp.LevelFields); err != nil {
+func (parser *batchParser) parse(payload []byte) error {
+	parser.groups, parser.spans = parser.groups[:0], 0
+	if err := parser.view.Scan(payload, otlp.LevelFields); err != nil {
 		return err
 	}
-	n := len(in.view.Spans)
+	n := len(parser.view.Spans)
 	size := 16
 	for size < 2*n {
 		size *= 2
 	}
-	in.table = append(in.table[:0], make([]int32, size)...)
-	in.next = slices.Grow(in.next[:0], n)[:n]
-	in.keyIndex, in.keys = slices.Grow(in.keyIndex[:0], n)[:n], in.keys[:0]
-	clear(in.keyCache[:])
-	for i := range in.view.Spans {
-		if in.view.Spans[i].Fault == 0 {
-			in.addToGroup(int32(i))
-			in.keyIndex[i] = in.internKeys(&in.view.Spans[i].Keys)
-			in.spans++
+	parser.table = append(parser.table[:0], make([]int32, size)...)
+	parser.next = slices.Grow(parser.next[:0], n)[:n]
+	parser.keyIndex, parser.keys = slices.Grow(parser.keyIndex[:0], n)[:n], parser.keys[:0]
+	clear(parser.keyCache[:])
+	for i := range parser.view.Spans {
+		if parser.view.Spans[i].Fault == 0 {
+			parser.addToGroup(int32(i))
+			parser.keyIndex[i] = parser.internKeys(&parser.view.Spans[i].Keys)
+			parser.spans++
 		}
 	}
 	return nil
 }
 
 // internKeys returns the index of an attribute key filter. Most spans of a batch share a few.
-func (in *batchParser) internKeys(k *otlp.Keys) int32 {
-	at := &in.keyCache[k.Hash()%uint64(len(in.keyCache))]
-	if *at == 0 || in.keys[*at-1] != *k {
-		in.keys = append(in.keys, *k)
-		*at = int32(len(in.keys))
+func (parser *batchParser) internKeys(k *otlp.Keys) int32 {
+	at := &parser.keyCache[k.Hash()%uint64(len(parser.keyCache))]
+	if *at == 0 || parser.keys[*at-1] != *k {
+		parser.keys = append(parser.keys, *k)
+		*at = int32(len(parser.keys))
 	}
 	return *at - 1
 }
 
 // addToGroup appends span i to the group of its trace.
-func (in *batchParser) addToGroup(i int32) {
-	t := &in.view.Spans[i].Trace
-	mask := uint32(len(in.table) - 1)
+func (parser *batchParser) addToGroup(i int32) {
+	t := &parser.view.Spans[i].Trace
+	mask := uint32(len(parser.table) - 1)
 	at := hashTrace(t) & mask
-	for ; in.table[at] != 0; at = (at + 1) & mask {
-		g := &in.groups[in.table[at]-1]
-		if in.view.Spans[g.first].Trace == *t {
-			in.next[g.last] = i
-			in.next[i] = -1
+	for ; parser.table[at] != 0; at = (at + 1) & mask {
+		g := &parser.groups[parser.table[at]-1]
+		if parser.view.Spans[g.first].Trace == *t {
+			parser.next[g.last] = i
+			parser.next[i] = -1
 			g.last = i
 			g.spans++
 			return
 		}
 	}
-	in.next[i] = -1
-	in.groups = append(in.groups, spanGroup{first: i, last: i, spans: 1})
-	in.table[at] = int32(len(in.groups))
+	parser.next[i] = -1
+	parser.groups = append(parser.groups, spanGroup{first: i, last: i, spans: 1})
+	parser.table[at] = int32(len(parser.groups))
 }
 
 // source returns a view of the payload that remains valid when the parser is reused.
-func (in *batchParser) source(names *nameInterner) model.Source {
-	s := model.Source{View: otlp.Traces{Groups: in.view.Clone()}, Keys: slices.Clone(in.keys)}
-	in.names = in.names[:0]
+func (parser *batchParser) source(names *nameInterner) model.Source {
+	s := model.Source{View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
+	parser.names = parser.names[:0]
 	for r := range s.View.Resources {
-		in.names = append(in.names, names.serviceName(&s.View, int32(r)))
+		parser.names = append(parser.names, names.serviceName(&s.View, int32(r)))
 	}
-	if !slices.Equal(in.names, in.services) { // consecutive batches usually have the same services
-		in.services = slices.Clone(in.names)
+	if !slices.Equal(parser.names, parser.services) { // consecutive batches usually have the same services
+		parser.services = slices.Clone(parser.names)
 	}
-	s.Services = in.services
+	s.Services = parser.services
 	return s
 }
 
@@ -198,9 +198,9 @@ func (n *nameInterner) serviceName(v *otlp.Traces, resource int32) string {
 }
 
 // Size implements checkpoint.Groups.
-func (in *batchParser) Size() (groups, spans int) { return len(in.groups), in.spans }
+func (parser *batchParser) Size() (groups, spans int) { return len(parser.groups), parser.spans }
 
 // Group implements checkpoint.Groups.
-func (in *batchParser) Group(i int) (t id.Trace, spans int) {
-	return in.traceID(in.groups[i]), int(in.groups[i].spans)
+func (parser *batchParser) Group(i int) (t id.Trace, spans int) {
+	return parser.traceID(parser.groups[i]), int(parser.groups[i].spans)
 }

@@ -36,27 +36,27 @@ type newestTraces struct {
 	more bool
 }
 
-func (l *newestTraces) add(o slotRef) {
-	if o.opened < l.since {
+func (n *newestTraces) add(o slotRef) {
+	if o.opened < n.since {
 		return
 	}
-	if l.all = append(l.all, o); len(l.all) == 2*MaxScannedTraces {
-		l.truncate()
+	if n.all = append(n.all, o); len(n.all) == 2*MaxScannedTraces {
+		n.truncate()
 	}
 }
 
 // truncate keeps the newest MaxScannedTraces.
-func (l *newestTraces) truncate() {
-	if len(l.all) > MaxScannedTraces {
-		slices.SortFunc(l.all, func(a, b slotRef) int { return cmp.Compare(b.opened, a.opened) })
-		l.all, l.since, l.more = l.all[:MaxScannedTraces], l.all[MaxScannedTraces-1].opened, true
+func (n *newestTraces) truncate() {
+	if len(n.all) > MaxScannedTraces {
+		slices.SortFunc(n.all, func(a, b slotRef) int { return cmp.Compare(b.opened, a.opened) })
+		n.all, n.since, n.more = n.all[:MaxScannedTraces], n.all[MaxScannedTraces-1].opened, true
 	}
 }
 
 // newest returns the most recently opened traces.
-func (s *Buffer) newest() (l newestTraces) {
-	for n := range s.shards {
-		for from := uint32(0); s.shards[n].collect(from, uint32(n), &l); {
+func (buf *Buffer) newest() (l newestTraces) {
+	for n := range buf.shards {
+		for from := uint32(0); buf.shards[n].collect(from, uint32(n), &l); {
 			from += scanBatch
 		}
 	}
@@ -89,67 +89,67 @@ type liveTraceScanner struct {
 	found    []blockstore.Position
 }
 
-func (g *liveTraceScanner) reset() {
-	g.matcher, g.position, g.end, g.next = g.query.Matcher(), blockstore.Position{Start: math.MaxInt64}, 0, 0
+func (sc *liveTraceScanner) reset() {
+	sc.matcher, sc.position, sc.end, sc.next = sc.query.Matcher(), blockstore.Position{Start: math.MaxInt64}, 0, 0
 }
 
 // scan examines up to limit more spans and reports whether any remain.
-func (g *liveTraceScanner) scan(t *Trace, most int) (more bool) {
-	until := min(g.next+most, len(t.Entries))
-	for ; g.next < until; g.next++ {
-		e := &t.Entries[g.next]
-		g.matcher.AddEntry(&t.Parts[e.Part].Batch.View, e, t.service(e))
+func (sc *liveTraceScanner) scan(t *Trace, limit int) (more bool) {
+	until := min(sc.next+limit, len(t.Entries))
+	for ; sc.next < until; sc.next++ {
+		e := &t.Entries[sc.next]
+		sc.matcher.AddEntry(&t.Parts[e.Part].Batch.View, e, t.service(e))
 		if at := cmp.Or(e.Start, e.End); at != 0 {
-			g.position.Start = min(g.position.Start, int64(at))
+			sc.position.Start = min(sc.position.Start, int64(at))
 		}
-		g.end = max(g.end, e.Start, e.End)
+		sc.end = max(sc.end, e.Start, e.End)
 	}
 	return until < len(t.Entries)
 }
 
 // finish records a fully scanned trace if it matches.
-func (g *liveTraceScanner) finish(t id.Trace, opened int64) {
-	g.position.ID = t
+func (sc *liveTraceScanner) finish(t id.Trace, opened int64) {
+	sc.position.ID = t
 	duration := int64(0)
-	if g.end == 0 {
-		g.position.Start = opened
+	if sc.end == 0 {
+		sc.position.Start = opened
 	} else {
-		duration = int64(g.end) - g.position.Start
+		duration = int64(sc.end) - sc.position.Start
 	}
-	if g.matcher.Matches() && g.query.MatchesTimes(g.position.Start, time.Duration(duration)) {
-		g.found = append(g.found, g.position)
+	if sc.matcher.Matches() && sc.query.MatchesTimes(sc.position.Start, time.Duration(duration)) {
+		sc.found = append(sc.found, sc.position)
 	}
 }
 
 // scanOpen scans a trace unless it closes first.
-func (g *liveTraceScanner) scanOpen(s *shard, o slotRef) {
-	g.reset()
-	some := func() (more bool) {
+func (sc *liveTraceScanner) scanOpen(s *shard, o slotRef) {
+	sc.reset()
+	step := func() (more bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		l := s.slots.at(o.slot)
 		if l.Opened != o.opened {
 			return false
 		}
-		if more = g.scan(s.slots.peek(o.slot, &g.scratch), scanBatch); !more {
-			g.finish(l.id, o.opened)
+		if more = sc.scan(s.slots.peek(o.slot, &sc.scratch), scanBatch); !more {
+			sc.finish(l.id, o.opened)
 		}
 		return more
 	}
-	for some() {
+	for step() {
 	}
 }
 
 // scanWaiting scans closed traces, newest first, and reports whether it stopped early. A concurrent
 // flush can cause a trace to be scanned twice, but never skipped.
-func (s *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
-	some := func(until int) (from int) {
-		s.waitingMu.Lock()
-		defer s.waitingMu.Unlock()
-		from = min(until, len(s.waiting))
+func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
+	step := func(until int) (from int) {
+		buf.waitingMu.Lock()
+		defer buf.waitingMu.Unlock()
+		from = min(until, len(buf.waiting))
 		for spans := 0; from > 0 && spans < scanBatch; {
 			from--
-			t := s.waiting[from]
+			t := buf.waiting[from]
 			g.reset()
 			g.scan(t, len(t.Entries))
 			g.finish(t.ID, t.Opened)
@@ -157,21 +157,21 @@ func (s *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 		}
 		return from
 	}
-	until := some(math.MaxInt)
+	until := step(math.MaxInt)
 	for first := until; until > 0 && first-until < MaxScannedTraces; {
-		until = some(until)
+		until = step(until)
 	}
 	return until > 0
 }
 
 // Search returns the positions of the live traces that match q, unordered and possibly repeated,
 // and reports whether the scan was truncated. It ignores the limit and cursor of q.
-func (s *Buffer) Search(q *tracestore.Query) (found []blockstore.Position, more bool) {
+func (buf *Buffer) Search(q *tracestore.Query) (found []blockstore.Position, more bool) {
 	g := liveTraceScanner{query: q}
-	last := s.newest()
+	last := buf.newest()
 	for _, o := range last.all {
-		g.scanOpen(&s.shards[o.shard], o)
+		g.scanOpen(&buf.shards[o.shard], o)
 	}
-	more = s.scanWaiting(&g) || last.more
+	more = buf.scanWaiting(&g) || last.more
 	return g.found, more
 }

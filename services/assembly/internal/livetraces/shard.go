@@ -23,28 +23,28 @@ type shard struct {
 
 // insert adds a group to its trace. It appends to fresh the spans that metrics should count: new
 // spans and finished copies of unfinished ones.
-func (s *shard) insert(b *checkpoint.Batch, in *batchParser, g spanGroup, now int64, w *Limits, fresh []int32) []int32 {
+func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits, fresh []int32) []int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := &in.view.Spans[g.first].Trace
+	key := &parser.view.Spans[g.first].Trace
 	at, known := s.index.find(&s.slots, key)
 	if !known {
 		at = s.slots.alloc(*key, b.Received, now)
 		s.index.add(key, at)
 	}
 	before := *s.slots.progress(at)
-	fresh = s.slots.add(at, b, in, g, fresh)
+	fresh = s.slots.add(at, b, parser, g, fresh)
 	p := s.slots.progress(at)
 	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
 		s.failed = append(s.failed, *key)
 	}
-	if len(w.ServiceMaxWait) > 0 {
-		for i := g.first; i >= 0; i = in.next[i] {
-			p.maxWait = max(p.maxWait, w.ServiceMaxWait[b.Services[in.view.Spans[i].Resource]])
+	if len(limits.ServiceMaxWait) > 0 {
+		for i := g.first; i >= 0; i = parser.next[i] {
+			p.maxWait = max(p.maxWait, limits.ServiceMaxWait[b.Services[parser.view.Spans[i].Resource]])
 		}
 	}
 	p.lastPush = now
-	if due := w.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted || p.maxWait != before.maxWait {
+	if due := limits.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted || p.maxWait != before.maxWait {
 		s.schedule(at, due)
 	}
 	return fresh
@@ -56,49 +56,49 @@ func (s *shard) schedule(slot uint32, at int64) {
 }
 
 // close removes the traces that are due and appends them to dst.
-func (s *shard) close(now int64, w *Limits, p pressure, into []*Trace) []*Trace {
+func (s *shard) close(now int64, limits *Limits, p pressure, dst []*Trace) []*Trace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	due := s.due[:0]
 	if p != pressureNone {
 		for at := range s.index.all() {
-			if w.due(s.slots.progress(at), p) <= now {
+			if limits.due(s.slots.progress(at), p) <= now {
 				due = append(due, at)
 			}
 		}
-		into = s.closeSlots(due, now, w, into)
+		dst = s.closeSlots(due, now, limits, dst)
 		due = due[:0]
 	}
 	for _, c := range s.wheel.advance(now) {
 		if !s.slots.isCurrent(c) {
 			continue
 		}
-		if at := w.due(s.slots.progress(c.slot), p); at > now {
+		if at := limits.due(s.slots.progress(c.slot), p); at > now {
 			s.schedule(c.slot, at)
 			continue
 		}
 		due = append(due, c.slot)
 	}
 	s.due = due
-	return s.closeSlots(due, now, w, into)
+	return s.closeSlots(due, now, limits, dst)
 }
 
-func (s *shard) closeSlots(due []uint32, now int64, w *Limits, into []*Trace) []*Trace {
-	for some := range slices.Chunk(due, prefetchBatch) {
-		s.slots.prefetch(some)
-		for _, slot := range some {
+func (s *shard) closeSlots(due []uint32, now int64, limits *Limits, dst []*Trace) []*Trace {
+	for chunk := range slices.Chunk(due, prefetchBatch) {
+		s.slots.prefetch(chunk)
+		for _, slot := range chunk {
 			t := s.slots.remove(slot)
-			switch t.Due = w.due(&t.progress, pressureNone); {
+			switch t.Due = limits.due(&t.progress, pressureNone); {
 			case t.Due == 0:
 				t.Due, t.EarlyReason = now, "; decided early: trace size limit reached"
 			case t.Due > now:
 				t.Due, t.EarlyReason = now, "; decided early: memory pressure"
 			}
 			s.index.remove(&t.ID, slot)
-			into = append(into, t)
+			dst = append(dst, t)
 		}
 	}
-	return into
+	return dst
 }
 
 // recycle returns an unreferenced trace to the free list.
@@ -120,15 +120,15 @@ type Limits struct {
 
 // due returns the time at which a trace closes, in Unix nanoseconds. A replayed trace that is
 // already past its maximum wait gets one idle timeout for its other batches to arrive.
-func (w *Limits) due(t *progress, p pressure) int64 {
-	at := max(t.Opened+int64(cmp.Or(t.maxWait, w.TraceMaxWait)), t.firstPush+int64(w.TraceIdleTimeout))
+func (l *Limits) due(t *progress, p pressure) int64 {
+	at := max(t.Opened+int64(cmp.Or(t.maxWait, l.TraceMaxWait)), t.firstPush+int64(l.TraceIdleTimeout))
 	switch {
-	case p == pressureFull || int(t.spans) >= w.MaxTraceSpans || t.Bytes >= w.MaxTraceBytes:
+	case p == pressureFull || int(t.spans) >= l.MaxTraceSpans || t.Bytes >= l.MaxTraceBytes:
 		return 0
 	case p == pressureHigh:
-		return min(at, t.lastPush+int64(w.TraceIdleTimeout)/4)
+		return min(at, t.lastPush+int64(l.TraceIdleTimeout)/4)
 	case t.rooted:
-		return min(at, t.lastPush+int64(w.TraceIdleTimeout))
+		return min(at, t.lastPush+int64(l.TraceIdleTimeout))
 	}
 	return at
 }
@@ -143,9 +143,9 @@ const (
 
 // DrainFailed visits the small open traces that received their first error since the last call.
 // visit runs under a shard lock and must not retain the trace. A nil visit discards them.
-func (b *Buffer) DrainFailed(visit func(*Trace)) {
-	for i := range b.shards {
-		b.shards[i].drainFailed(visit)
+func (buf *Buffer) DrainFailed(visit func(*Trace)) {
+	for i := range buf.shards {
+		buf.shards[i].drainFailed(visit)
 	}
 }
 

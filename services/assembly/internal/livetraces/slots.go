@@ -90,13 +90,13 @@ func fingerprint(s id.Span) uint16 {
 }
 
 // newSpanRef returns the reference to span i, or false if a field does not fit.
-func newSpanRef(in *batchParser, i int32, part uint8) (spanRef, bool) {
-	s := &in.view.Spans[i]
-	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || in.keyIndex[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
+func newSpanRef(parser *batchParser, i int32, part uint8) (spanRef, bool) {
+	s := &parser.view.Spans[i]
+	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || parser.keyIndex[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
 		return spanRef{}, false
 	}
 	flags := uint16(s.Flags) | uint16(s.Status)<<flagBits | uint16(min(s.Links, 1))<<(flagBits+statusBits)
-	return spanRef{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(in.keyIndex[i]), flags, fingerprint(s.ID)}, true
+	return spanRef{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(parser.keyIndex[i]), flags, fingerprint(s.ID)}, true
 }
 
 // entry decodes the span.
@@ -150,13 +150,13 @@ func (s *slotTable) progress(i uint32) *progress {
 }
 
 // add inserts a group into slot i. See shard.insert for fresh.
-func (s *slotTable) add(i uint32, b *checkpoint.Batch, in *batchParser, g spanGroup, fresh []int32) []int32 {
+func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g spanGroup, fresh []int32) []int32 {
 	l, at := s.at(i), g.first
 	small := l.large == 0 && l.parts < slotParts && l.spans+g.spans <= maxLinearScan
 	if small {
 		l.batch[l.parts], l.counts[l.parts] = s.batches.acquire(b), uint16(g.spans)
 		l.parts++
-		for ; at >= 0 && s.addRef(l, in, at); at = in.next[at] {
+		for ; at >= 0 && s.addRef(l, parser, at); at = parser.next[at] {
 			fresh = append(fresh, at)
 		}
 		if at < 0 {
@@ -167,8 +167,8 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, in *batchParser, g spanGr
 	if !small {
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
-	for ; at >= 0; at = in.next[at] {
-		if t.add(model.NewEntry(&in.view.Spans[at], int32(len(t.Parts)-1))) {
+	for ; at >= 0; at = parser.next[at] {
+		if t.add(model.NewEntry(&parser.view.Spans[at], int32(len(t.Parts)-1))) {
 			fresh = append(fresh, at)
 		}
 	}
@@ -177,25 +177,25 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, in *batchParser, g spanGr
 
 // addRef stores a span of the latest part. It returns false if the span does not fit a spanRef or
 // its ID is already present.
-func (s *slotTable) addRef(l *slot, in *batchParser, i int32) bool {
-	span := &in.view.Spans[i]
-	stub, fits := newSpanRef(in, i, l.parts-1)
+func (s *slotTable) addRef(l *slot, parser *batchParser, i int32) bool {
+	span := &parser.view.Spans[i]
+	ref, fits := newSpanRef(parser, i, l.parts-1)
 	if !fits {
 		return false
 	}
-	stubs := s.refs(l)
-	for j := range stubs {
-		if stubs[j].fingerprint == stub.fingerprint && s.idOf(l, &stubs[j]) == span.ID {
+	refs := s.refs(l)
+	for j := range refs {
+		if refs[j].fingerprint == ref.fingerprint && s.idOf(l, &refs[j]) == span.ID {
 			return false
 		}
 	}
-	if to := l.slab + 1; len(stubs) == cap(stubs) {
+	if to := l.slab + 1; len(refs) == cap(refs) {
 		block := s.slabs[to].alloc(int(to))
-		stubs = append(s.slabs[to].block(int(to), block), stubs...)
+		refs = append(s.slabs[to].block(int(to), block), refs...)
 		s.slabs[l.slab].release(l.block)
 		l.slab, l.block = to, block
 	}
-	_ = append(stubs, stub) // writes into the block's spare capacity
+	_ = append(refs, ref) // writes into the block's spare capacity
 	l.observe(span)
 	l.spans++
 	l.Bytes += int64(span.Raw.Len)
@@ -207,9 +207,9 @@ func (s *slotTable) refs(l *slot) []spanRef {
 	return s.slabs[l.slab].block(int(l.slab), l.block)[:l.spans]
 }
 
-func (s *slotTable) idOf(l *slot, of *spanRef) id.Span {
-	span := otlp.Span{Raw: otlp.Range{Off: of.offset, Len: of.size >> partBits}}
-	s.batches.all[l.batch[of.size&(slotParts-1)]].View.Head(&span)
+func (s *slotTable) idOf(l *slot, ref *spanRef) id.Span {
+	span := otlp.Span{Raw: otlp.Range{Off: ref.offset, Len: ref.size >> partBits}}
+	s.batches.all[l.batch[ref.size&(slotParts-1)]].View.Head(&span)
 	return span.ID
 }
 
@@ -251,10 +251,10 @@ func (s *slotTable) decode(l *slot, t *Trace) {
 	for i, b := range l.batch[:l.parts] {
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: s.batches.all[b], Spans: uint64(l.counts[i])})
 	}
-	stubs := s.refs(l)
-	t.Entries = slices.Grow(t.Entries, len(stubs))
-	for i := range stubs {
-		t.Entries = append(t.Entries, stubs[i].entry(t.Parts))
+	refs := s.refs(l)
+	t.Entries = slices.Grow(t.Entries, len(refs))
+	for i := range refs {
+		t.Entries = append(t.Entries, refs[i].entry(t.Parts))
 	}
 }
 
@@ -267,8 +267,8 @@ func (s *slotTable) prefetch(due []uint32) {
 	sum := uint32(0)
 	for _, at := range due {
 		if l := s.at(at); l.large == 0 {
-			stubs := s.refs(l)
-			sum += stubs[0].offset + stubs[len(stubs)-1].offset
+			refs := s.refs(l)
+			sum += refs[0].offset + refs[len(refs)-1].offset
 		}
 	}
 	for _, at := range due {
@@ -286,14 +286,14 @@ func (s *slotTable) prefetch(due []uint32) {
 
 // peek returns the trace in a slot, decoding a small one into scratch. The result is valid until
 // the slot changes.
-func (s *slotTable) peek(i uint32, room *Trace) *Trace {
+func (s *slotTable) peek(i uint32, scratch *Trace) *Trace {
 	l := s.at(i)
 	if l.large != 0 {
 		return s.large[l.large-1]
 	}
-	room.reset()
-	s.decode(l, room)
-	return room
+	scratch.reset()
+	s.decode(l, scratch)
+	return scratch
 }
 
 // remove frees a slot and transfers its trace to the caller.
@@ -363,8 +363,8 @@ type batchTable struct {
 }
 
 // acquire returns a handle for one more part. A batch may have several handles.
-func (b *batchTable) acquire(of *checkpoint.Batch) uint32 {
-	if int(b.last) < len(b.all) && b.all[b.last] == of {
+func (b *batchTable) acquire(batch *checkpoint.Batch) uint32 {
+	if int(b.last) < len(b.all) && b.all[b.last] == batch {
 		b.refs[b.last]++
 		return b.last
 	}
@@ -374,7 +374,7 @@ func (b *batchTable) acquire(of *checkpoint.Batch) uint32 {
 		b.last = uint32(len(b.all))
 		b.all, b.refs = append(b.all, nil), append(b.refs, 0)
 	}
-	b.all[b.last], b.refs[b.last] = of, 1
+	b.all[b.last], b.refs[b.last] = batch, 1
 	return b.last
 }
 

@@ -37,7 +37,7 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 		var services nameInterner
 		services.all = map[string]string{}
 		in := new(batchParser)
-		there := make(map[uint32]*Trace) // by slot
+		existing := make(map[uint32]*Trace) // by slot
 		check := func(got, want *Trace) {
 			require.Equal(t, want.progress, got.progress)
 			require.True(t, slices.Equal(want.Parts, got.Parts))
@@ -46,20 +46,20 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 		}
 		for range rapid.IntRange(0, 60).Draw(t, "steps") {
 			at, known := uint32(0), false
-			for i := range there {
+			for i := range existing {
 				at, known = max(at, i), true
 			}
 			if !known || rapid.IntRange(0, 2).Draw(t, "begin") == 0 {
 				at = s.alloc(id.Trace{1}, 3, 5)
-				require.NotContains(t, there, at)
-				there[at] = &Trace{progress: progress{Opened: 3, firstPush: 5, lastPush: 5}}
-			} else if at = rapid.Uint32Range(0, at).Draw(t, "slot"); there[at] == nil {
+				require.NotContains(t, existing, at)
+				existing[at] = &Trace{progress: progress{Opened: 3, firstPush: 5, lastPush: 5}}
+			} else if at = rapid.Uint32Range(0, at).Draw(t, "slot"); existing[at] == nil {
 				continue
 			}
 			if rapid.IntRange(0, 4).Draw(t, "end") == 0 {
 				tr := s.remove(at)
-				check(tr, there[at])
-				delete(there, at)
+				check(tr, existing[at])
+				delete(existing, at)
 				tr.reset()
 				s.recycle(tr)
 				continue
@@ -67,7 +67,7 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 			require.NoError(t, in.parse(EncodeRequest(t, ServiceSpans("a", rapid.SliceOfN(rapid.Custom(drawSpan), 1, 9).Draw(t, "spans")...),
 				ServiceSpans("b", rapid.SliceOfN(rapid.Custom(drawSpan), 0, 2).Draw(t, "more")...))))
 			b := &checkpoint.Batch{Source: in.source(&services)}
-			want := there[at]
+			want := existing[at]
 			want.Parts = append(want.Parts, checkpoint.Part{Batch: b, Spans: uint64(in.groups[0].spans)})
 			var fresh []int32
 			for i := in.groups[0].first; i >= 0; i = in.next[i] {
@@ -76,11 +76,11 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 				}
 			}
 			require.Equal(t, fresh, s.add(at, b, in, in.groups[0], nil))
-			for i, w := range there {
+			for i, w := range existing {
 				check(s.peek(i, new(Trace)), w)
 			}
 		}
-		for i := range there {
+		for i := range existing {
 			s.remove(i)
 		}
 		require.Equal(t, -1, slices.IndexFunc(s.batches.all, func(b *checkpoint.Batch) bool { return b != nil }), "leaked batch handle")

@@ -16,15 +16,15 @@ type Snapshot struct {
 
 // Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
 // waiting list, so that a closing trace is not missed.
-func (s *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
+func (buf *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
 	all, at := make([]Snapshot, len(traces)), make(map[id.Trace]int, len(traces))
 	for i, t := range traces {
-		all[i].Spans, at[t] = s.copyOpen(t), i
+		all[i].Spans, at[t] = buf.copyOpen(t), i
 	}
-	s.waitingMu.Lock()
-	defer s.waitingMu.Unlock()
-	for _, w := range s.waiting {
-		if i, asked := at[w.ID]; asked {
+	buf.waitingMu.Lock()
+	defer buf.waitingMu.Unlock()
+	for _, w := range buf.waiting {
+		if i, wanted := at[w.ID]; wanted {
 			all[i].Spans, all[i].State = append(all[i].Spans, w.encode(0, len(w.Entries))), max(all[i].State, w.State)
 		}
 	}
@@ -35,9 +35,9 @@ func (s *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
 const copyBatch = 4096
 
 // copyOpen copies the spans of an open trace. The result is partial if the trace closes meanwhile.
-func (s *Buffer) copyOpen(t id.Trace) (all []model.Spans) {
-	shard := s.shardOf(&t)
-	some := func(from int) (more bool) {
+func (buf *Buffer) copyOpen(t id.Trace) (all []model.Spans) {
+	shard := buf.shardOf(&t)
+	step := func(from int) (more bool) {
 		shard.mu.Lock()
 		defer shard.mu.Unlock()
 		at, open := shard.index.find(&shard.slots, &t)
@@ -51,7 +51,7 @@ func (s *Buffer) copyOpen(t id.Trace) (all []model.Spans) {
 		}
 		return until < len(found.Entries)
 	}
-	for from := 0; some(from); {
+	for from := 0; step(from); {
 		from += copyBatch
 	}
 	return all

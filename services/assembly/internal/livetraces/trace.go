@@ -61,8 +61,8 @@ func (t *Trace) add(e model.Entry) bool {
 	t.rooted = t.rooted || e.Parent.IsZero()
 	t.Failed = t.Failed || e.Failed()
 	t.Linked = t.Linked || e.Links > 0
-	there := t.find(&e)
-	if there == nil {
+	existing := t.find(&e)
+	if existing == nil {
 		t.Entries = append(t.Entries, e)
 		t.spans++
 		t.Bytes += int64(e.Raw.Len)
@@ -72,13 +72,13 @@ func (t *Trace) add(e model.Entry) bool {
 		return true
 	}
 	t.Duplicates++
-	t.Conflicting += uint64(model.BoolToInt(t.contradicts(&e, there)))
-	if !t.supersedes(&e, there) {
+	t.Conflicting += uint64(model.BoolToInt(t.contradicts(&e, existing)))
+	if !t.supersedes(&e, existing) {
 		return false
 	}
-	ended := there.End == 0 && e.End != 0
-	t.Bytes += int64(e.Raw.Len) - int64(there.Raw.Len)
-	*there = e
+	ended := existing.End == 0 && e.End != 0
+	t.Bytes += int64(e.Raw.Len) - int64(existing.Raw.Len)
+	*existing = e
 	return ended
 }
 
@@ -117,8 +117,8 @@ func (t *Trace) find(e *model.Entry) *model.Entry {
 		return nil
 	}
 	for at := hashSpan(e.ID) & uint32(len(t.table)-1); t.table[at] != 0; at = (at + 1) & uint32(len(t.table)-1) {
-		if there := &t.Entries[t.table[at]-1]; t.sameSpan(there, e) {
-			return there
+		if existing := &t.Entries[t.table[at]-1]; t.sameSpan(existing, e) {
+			return existing
 		}
 	}
 	return nil
@@ -153,20 +153,20 @@ func hashSpan(s id.Span) uint32 { return uint32(maphash.Bytes(seed, s[:])) }
 
 func hashTrace(t *id.Trace) uint32 { return uint32(maphash.Bytes(seed, t[:])) }
 
-// Load resets p to the spans of a closed trace.
-func (t *Trace) Load(p *model.TraceView) {
-	sources := p.Sources[:0]
+// Load resets tv to the spans of a closed trace.
+func (t *Trace) Load(tv *model.TraceView) {
+	sources := tv.Sources[:0]
 	for _, part := range t.Parts {
 		sources = append(sources, &part.Batch.Source)
 	}
-	p.Reset(sources, t.Entries)
+	tv.Reset(sources, t.Entries)
 }
 
 // LinkTarget returns the first other trace that t links to. It returns false if t was sampled
 // upstream or carries explicit randomness, because it cannot follow another trace's decision then.
-func (t *Trace) LinkTarget() (leader id.Trace, ok bool) {
+func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 	if !t.Linked {
-		return leader, false
+		return target, false
 	}
 	for i := range t.Entries {
 		e := &t.Entries[i]
@@ -181,12 +181,12 @@ func (t *Trace) LinkTarget() (leader id.Trace, ok bool) {
 		}
 		for l := range v.Links(&otlp.Span{Raw: e.Raw}) {
 			if other, _ := v.Linked(l); !other.IsZero() && other != t.ID {
-				leader, ok = other, true
+				target, ok = other, true
 				break
 			}
 		}
 	}
-	return leader, ok
+	return target, ok
 }
 
 // sameSpan reports whether two entries are copies of one span.

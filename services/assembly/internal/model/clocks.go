@@ -12,44 +12,44 @@ import (
 )
 
 // Clocks returns the clock offsets recorded for the hosts of the trace.
-func (r *TraceSummary) Clocks() clocks.Clocks {
+func (ts *TraceSummary) Clocks() clocks.Clocks {
 	all := make(clocks.Clocks)
-	for _, c := range r.Proto.GetClocks() {
+	for _, c := range ts.Proto.GetClocks() {
 		all[c.GetHost()] = skew.Offset{Standing: skew.Standing(max(c.GetStanding(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
 	}
 	return all
 }
 
 // ClockTrace returns the spans with their hosts, for clock skew analysis.
-func (p *TraceView) ClockTrace() *clocks.Trace {
-	return &clocks.Trace{Spans: p.spans, Tree: p.Tree, Host: func(i int32) []byte { return clocks.Host(p.Request(i), p.Entries[i].Resource) }}
+func (tv *TraceView) ClockTrace() *clocks.Trace {
+	return &clocks.Trace{Spans: tv.spans, Tree: tv.Tree, Host: func(i int32) []byte { return clocks.Host(tv.Request(i), tv.Entries[i].Resource) }}
 }
 
 // Align corrects the span tree for clock skew and returns the server spans whose offset was
 // guessed.
-func (p *TraceView) Align(c clocks.Clocks) (guessed []int32) {
-	p.Tree, guessed = c.Align(p.ClockTrace())
+func (tv *TraceView) Align(c clocks.Clocks) (guessed []int32) {
+	tv.Tree, guessed = c.Align(tv.ClockTrace())
 	return guessed
 }
 
 // SetClocks records the clock offsets of the trace and corrects its start and duration where the
 // skew is certain. The offsets in stored, which may be nil, win unless they cover fewer hosts,
 // because they were estimated closer to the time of the trace.
-func (row *TraceSummary) SetClocks(estimator *skew.Book, stored *TraceSummary, p *TraceView, now time.Time) {
-	row.Proto.Clocks = nil
-	for _, r := range clocks.Read(estimator, p.ClockTrace(), now) {
-		row.Proto.Clocks = append(row.Proto.Clocks, ClockOffset(r.Host, r.Offset))
+func (ts *TraceSummary) SetClocks(estimator *skew.Book, stored *TraceSummary, tv *TraceView, now time.Time) {
+	ts.Proto.Clocks = nil
+	for _, r := range clocks.Read(estimator, tv.ClockTrace(), now) {
+		ts.Proto.Clocks = append(ts.Proto.Clocks, ClockOffset(r.Host, r.Offset))
 	}
-	if stored != nil && len(stored.Proto.GetClocks()) >= len(row.Proto.GetClocks()) {
-		row.Proto.Clocks = stored.Proto.GetClocks()
+	if stored != nil && len(stored.Proto.GetClocks()) >= len(ts.Proto.GetClocks()) {
+		ts.Proto.Clocks = stored.Proto.GetClocks()
 	}
-	row.CorrectTimes(p)
+	ts.CorrectTimes(tv)
 }
 
 // CorrectTimes adjusts the start and duration for the recorded clock offsets.
-func (row *TraceSummary) CorrectTimes(p *TraceView) {
-	if t, _ := row.Clocks().Align(p.ClockTrace()); t != p.Tree {
-		row.Proto.StartTime, row.Proto.Duration = timestamppb.New(Time(t.Start)), durationpb.New(Duration(t.End-t.Start))
+func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
+	if t, _ := ts.Clocks().Align(tv.ClockTrace()); t != tv.Tree {
+		ts.Proto.StartTime, ts.Proto.Duration = timestamppb.New(Time(t.Start)), durationpb.New(Duration(t.End-t.Start))
 	}
 }
 

@@ -17,29 +17,29 @@ type ControlTrace struct {
 }
 
 // ID implements control.Trace.
-func (s *ControlTrace) ID() id.Trace { return s.TraceID }
+func (t *ControlTrace) ID() id.Trace { return t.TraceID }
 
 // Tree implements control.Trace.
-func (s *ControlTrace) Tree() *tree.Tree { return s.TraceView.Tree }
+func (t *ControlTrace) Tree() *tree.Tree { return t.TraceView.Tree }
 
 // Name implements control.Trace.
-func (s *ControlTrace) Name(i int32) []byte { return s.Request(i).BytesOf(s.Entries[i].Name) }
+func (t *ControlTrace) Name(i int32) []byte { return t.Request(i).BytesOf(t.Entries[i].Name) }
 
 // State implements control.Trace.
-func (s *ControlTrace) State(i int32) []byte { return s.Request(i).BytesOf(s.Entries[i].State) }
+func (t *ControlTrace) State(i int32) []byte { return t.Request(i).BytesOf(t.Entries[i].State) }
 
 // Flags implements control.Trace.
-func (s *ControlTrace) Flags(i int32) uint32 { return uint32(s.Entries[i].Flags) }
+func (t *ControlTrace) Flags(i int32) uint32 { return uint32(t.Entries[i].Flags) }
 
 // Text implements control.Trace.
-func (s *ControlTrace) Text(i int32, keys ...string) string { return s.AttrText(i, keys...) }
+func (t *ControlTrace) Text(i int32, keys ...string) string { return t.AttrText(i, keys...) }
 
 // Argument hashes the URL of a server span, or all attributes of any other span.
-func (s *ControlTrace) Argument(i int32) (digest uint64, known bool) {
-	kind := s.TraceView.Tree.Spans[i].Kind
+func (t *ControlTrace) Argument(i int32) (digest uint64, known bool) {
+	kind := t.TraceView.Tree.Spans[i].Kind
 	var h xxhash.Digest
 	h.Reset()
-	for key, value := range s.Request(i).SpanAttrs(&otlp.Span{Raw: s.Entries[i].Raw}) {
+	for key, value := range t.Request(i).SpanAttrs(&otlp.Span{Raw: t.Entries[i].Raw}) {
 		if kind.Receives() && !isURLAttr(key) {
 			continue
 		}

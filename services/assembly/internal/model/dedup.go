@@ -24,15 +24,15 @@ func (e *Entry) Compare(f *Entry) int {
 }
 
 // Key returns the identity of span i.
-func (p *TraceView) Key(i int32) SpanKey {
-	return SpanKey{p.Entries[i].ID, p.Entries[i].Kind, p.Service(i)}
+func (tv *TraceView) Key(i int32) SpanKey {
+	return SpanKey{tv.Entries[i].ID, tv.Entries[i].Kind, tv.Service(i)}
 }
 
 // IndexByKey maps the key of each span to its index.
-func (p *TraceView) IndexByKey() map[SpanKey]int32 {
-	all := make(map[SpanKey]int32, len(p.Entries))
-	for i := range p.Entries {
-		all[p.Key(int32(i))] = int32(i)
+func (tv *TraceView) IndexByKey() map[SpanKey]int32 {
+	all := make(map[SpanKey]int32, len(tv.Entries))
+	for i := range tv.Entries {
+		all[tv.Key(int32(i))] = int32(i)
 	}
 	return all
 }
@@ -40,29 +40,29 @@ func (p *TraceView) IndexByKey() map[SpanKey]int32 {
 // Deduplicate keeps the most complete copy of each span, or the first of equal copies. Copies occur
 // when a trace is read while it is closing, or when a stored span was superseded.
 func Deduplicate(spans []Spans) ([]Spans, *TraceView, error) {
-	p, err := ParseView(spans)
+	tv, err := ParseView(spans)
 	if err != nil {
 		return nil, nil, err
 	}
-	at, best := make(map[SpanKey]int, len(p.Entries)), make([]Entry, 0, len(p.Entries))
-	for i := range p.Entries {
-		e, name := &p.Entries[i], p.Key(int32(i))
-		if there, known := at[name]; !known {
+	at, best := make(map[SpanKey]int, len(tv.Entries)), make([]Entry, 0, len(tv.Entries))
+	for i := range tv.Entries {
+		e, name := &tv.Entries[i], tv.Key(int32(i))
+		if existing, known := at[name]; !known {
 			at[name], best = len(best), append(best, *e)
-		} else if e.Compare(&best[there]) > 0 {
-			best[there] = *e
+		} else if e.Compare(&best[existing]) > 0 {
+			best[existing] = *e
 		}
 	}
-	if len(best) == len(p.Entries) {
-		return spans, p, nil
+	if len(best) == len(tv.Entries) {
+		return spans, tv, nil
 	}
-	once := []Spans{Encode(new(otlp.Writer), p.Sources, best, threshold.State{})}
-	p, err = ParseView(once)
-	return once, p, err
+	unique := []Spans{Encode(new(otlp.Writer), tv.Sources, best, threshold.State{})}
+	tv, err = ParseView(unique)
+	return unique, tv, err
 }
 
 // Content returns the encoding of span i without its tracestate, which sampling rewrites.
-func (p *TraceView) Content(i int32) []byte {
-	e := &p.Entries[i]
-	return p.Request(i).AppendStateless(nil, &otlp.Span{Raw: e.Raw, State: e.State})
+func (tv *TraceView) Content(i int32) []byte {
+	e := &tv.Entries[i]
+	return tv.Request(i).AppendStateless(nil, &otlp.Span{Raw: e.Raw, State: e.State})
 }

@@ -45,8 +45,8 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 		return nil, ErrCorruptSummary
 	}
 	r := codec.Reader{Buf: b[1:]}
-	row := &TraceSummary{Proto: new(assemblyv1.TraceSummary)}
-	if err := proto.Unmarshal(r.Bytes(), row.Proto); err != nil {
+	summary := &TraceSummary{Proto: new(assemblyv1.TraceSummary)}
+	if err := proto.Unmarshal(r.Bytes(), summary.Proto); err != nil {
 		return nil, errors.Join(ErrCorruptSummary, err)
 	}
 	n := r.Uvarint()
@@ -54,17 +54,17 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 		return nil, ErrCorruptSummary
 	}
 	for range n {
-		row.Groups = append(row.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
+		summary.Groups = append(summary.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
 	}
-	row.MoreGroups = r.Bool()
+	summary.MoreGroups = r.Bool()
 	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		row.Tenants = append(row.Tenants, string(r.Bytes()))
+		summary.Tenants = append(summary.Tenants, string(r.Bytes()))
 	}
-	row.Outline = slices.Clone(r.Bytes())
+	summary.Outline = slices.Clone(r.Bytes())
 	if r.Failed {
 		return nil, ErrCorruptSummary
 	}
-	return row, nil
+	return summary, nil
 }
 
 // chunkVersion is the first byte of a chunk:
@@ -85,8 +85,8 @@ const (
 )
 
 // AppendChunk encodes spans for storage or for a peer.
-func AppendChunk(dst []byte, spans *Spans, to ChunkKind) []byte {
-	dst = binary.AppendUvarint(append(dst, chunkVersion, byte(to)), uint64(len(spans.Arrivals)))
+func AppendChunk(dst []byte, spans *Spans, kind ChunkKind) []byte {
+	dst = binary.AppendUvarint(append(dst, chunkVersion, byte(kind)), uint64(len(spans.Arrivals)))
 	for _, a := range spans.Arrivals {
 		dst = codec.AppendBytes(binary.AppendVarint(binary.AppendUvarint(dst, a.Spans), a.Time), []byte(a.Tenant))
 	}
@@ -94,12 +94,12 @@ func AppendChunk(dst []byte, spans *Spans, to ChunkKind) []byte {
 }
 
 // ParseChunk is the inverse of AppendChunk. The returned request aliases b.
-func ParseChunk(b []byte) (spans Spans, to ChunkKind, err error) {
+func ParseChunk(b []byte) (spans Spans, kind ChunkKind, err error) {
 	if len(b) == 0 || b[0] != chunkVersion {
 		return Spans{}, 0, errors.New("stored spans have an unknown version")
 	}
 	r := codec.Reader{Buf: b[1:]}
-	to = ChunkKind(r.Byte())
+	kind = ChunkKind(r.Byte())
 	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
 		a := Arrival{Spans: r.Uvarint(), Time: r.Varint()}
 		a.Tenant = string(r.Bytes())
@@ -109,7 +109,7 @@ func ParseChunk(b []byte) (spans Spans, to ChunkKind, err error) {
 		return Spans{}, 0, errors.New("stored spans have a corrupt header")
 	}
 	spans.Request = r.Buf
-	return spans, to, nil
+	return spans, kind, nil
 }
 
 // IsCompleteChunk reports whether an encoded chunk is of kind ChunkComplete.

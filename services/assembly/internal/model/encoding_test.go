@@ -12,17 +12,17 @@ import (
 
 func TestSummaryRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		row := &TraceSummary{Proto: &assemblyv1.TraceSummary{TraceId: rapid.String().Draw(t, "id")}, MoreGroups: rapid.Bool().Draw(t, "more")}
+		summary := &TraceSummary{Proto: &assemblyv1.TraceSummary{TraceId: rapid.String().Draw(t, "id")}, MoreGroups: rapid.Bool().Draw(t, "more")}
 		for range rapid.IntRange(0, 5).Draw(t, "groups") {
-			row.Groups = append(row.Groups, Group{rapid.String().Draw(t, "s"), rapid.String().Draw(t, "o"), rapid.Bool().Draw(t, "f")})
+			summary.Groups = append(summary.Groups, Group{rapid.String().Draw(t, "s"), rapid.String().Draw(t, "o"), rapid.Bool().Draw(t, "f")})
 		}
-		b, err := AppendSummary(nil, row)
+		b, err := AppendSummary(nil, summary)
 		require.NoError(t, err)
 		got, err := ParseSummary(b)
 		require.NoError(t, err)
-		require.True(t, proto.Equal(row.Proto, got.Proto))
-		require.Equal(t, row.Groups, got.Groups)
-		require.Equal(t, row.MoreGroups, got.MoreGroups)
+		require.True(t, proto.Equal(summary.Proto, got.Proto))
+		require.Equal(t, summary.Groups, got.Groups)
+		require.Equal(t, summary.MoreGroups, got.MoreGroups)
 		_, err = ParseSummary(b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")])
 		require.Error(t, err)
 	})
@@ -34,10 +34,10 @@ func TestChunkRoundTrip(t *testing.T) {
 		for range rapid.IntRange(0, 4).Draw(t, "arrivals") {
 			spans.Arrivals = append(spans.Arrivals, Arrival{rapid.Uint64().Draw(t, "spans"), rapid.Int64().Draw(t, "time"), rapid.String().Draw(t, "tenant")})
 		}
-		to := ChunkKind(rapid.IntRange(0, 2).Draw(t, "kind"))
-		got, stands, err := ParseChunk(AppendChunk(nil, &spans, to))
+		kind := ChunkKind(rapid.IntRange(0, 2).Draw(t, "kind"))
+		got, gotKind, err := ParseChunk(AppendChunk(nil, &spans, kind))
 		require.NoError(t, err)
-		require.Equal(t, to, stands)
+		require.Equal(t, kind, gotKind)
 		require.Equal(t, spans.Arrivals, got.Arrivals)
 		require.Equal(t, string(spans.Request), string(got.Request))
 	})

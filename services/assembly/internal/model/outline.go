@@ -26,15 +26,15 @@ type SpanOutline struct {
 //	group, status × 8 + kind, start relative to the trace, duration
 //
 // It returns nil if the trace has too many spans.
-func (p *TraceView) outline(row *TraceSummary) (b []byte) {
-	if row.MoreGroups || len(p.Entries) > maxOutlineSpans {
+func (tv *TraceView) outline(summary *TraceSummary) (b []byte) {
+	if summary.MoreGroups || len(tv.Entries) > maxOutlineSpans {
 		return nil
 	}
-	begin := row.Start().UnixNano()
-	b = make([]byte, 0, 16*len(p.Entries))
-	for i := range p.Entries {
-		e := &p.Entries[i]
-		b = binary.AppendUvarint(b, uint64(p.spanGroup[i]))
+	begin := summary.Start().UnixNano()
+	b = make([]byte, 0, 16*len(tv.Entries))
+	for i := range tv.Entries {
+		e := &tv.Entries[i]
+		b = binary.AppendUvarint(b, uint64(tv.spanGroup[i]))
 		b = append(b, ValidEnum(e.Status, otlp.StatusError)<<3|ValidEnum(e.Kind, otlp.KindConsumer))
 		b = binary.AppendVarint(b, EventTime(e.Start, e.End, begin)-begin)
 		b = binary.AppendUvarint(b, SpanDuration(e.Start, e.End))
@@ -45,8 +45,8 @@ func (p *TraceView) outline(row *TraceSummary) (b []byte) {
 // ReadOutline decodes one span of the outline of a trace that starts at begin.
 func ReadOutline(r *codec.Reader, begin int64) (o SpanOutline) {
 	o.Group = r.Uvarint()
-	marks := r.Byte()
-	o.Status, o.Kind = marks>>3, marks&7
+	packed := r.Byte()
+	o.Status, o.Kind = packed>>3, packed&7
 	o.Start, o.Duration = begin+r.Varint(), r.Uvarint()
 	return o
 }

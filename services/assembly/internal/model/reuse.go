@@ -32,20 +32,20 @@ func SuccessorID(t id.Trace) id.Trace {
 }
 
 // findReuse returns the first roots of two traces that share the ID, or false for a single trace.
-func (p *TraceView) findReuse(t id.Trace) (earlier, later int32, ok bool) {
-	if len(p.Tree.Roots) < 2 {
+func (tv *TraceView) findReuse(t id.Trace) (earlier, later int32, ok bool) {
+	if len(tv.Tree.Roots) < 2 {
 		return 0, 0, false
 	}
 	var end uint64
 	gaps := 0 // each gap costs a pass over all spans
-	for k, i := range p.Tree.Order {
-		if !p.Tree.Timed(i) || gaps == MaxReuses {
+	for k, i := range tv.Tree.Order {
+		if !tv.Tree.Timed(i) || gaps == MaxReuses {
 			break // spans without timestamps sort last
 		}
-		s := &p.Tree.Spans[i]
+		s := &tv.Tree.Spans[i]
 		if k > 0 && s.Start > end && s.Start-end > uint64(ReuseGap) {
 			gaps++
-			if earlier, later, ok = p.unrelated(t, k); ok {
+			if earlier, later, ok = tv.unrelated(t, k); ok {
 				return earlier, later, true
 			}
 		}
@@ -57,51 +57,51 @@ func (p *TraceView) findReuse(t id.Trace) (earlier, later int32, ok bool) {
 // unrelated reports whether the first count spans and the rest are separate traces, and returns the
 // first root of each. A generator that repeats trace IDs also repeats span IDs, so an ID may occur
 // on both sides.
-func (p *TraceView) unrelated(t id.Trace, count int) (earlier, later int32, ok bool) {
+func (tv *TraceView) unrelated(t id.Trace, count int) (earlier, later int32, ok bool) {
 	// Per side: true for a span that is present, false for one that is only referenced.
 	sides := [2]map[id.Span]bool{make(map[id.Span]bool), make(map[id.Span]bool)}
 	roots := [2]int32{tree.None, tree.None}
-	for k, i := range p.Tree.Order {
+	for k, i := range tv.Tree.Order {
 		side := BoolToInt(k >= count)
-		sides[side][p.Entries[i].ID] = true
-		if p.Entries[i].Parent.IsZero() && roots[side] == tree.None {
+		sides[side][tv.Entries[i].ID] = true
+		if tv.Entries[i].Parent.IsZero() && roots[side] == tree.None {
 			roots[side] = i
 		}
 	}
-	for k, i := range p.Tree.Order {
+	for k, i := range tv.Tree.Order {
 		own, other := sides[BoolToInt(k >= count)], sides[BoolToInt(k < count)]
-		for named := range p.references(t, i) {
-			if own[named] {
+		for ref := range tv.references(t, i) {
+			if own[ref] {
 				continue
 			}
-			if _, across := other[named]; across {
+			if _, across := other[ref]; across {
 				return 0, 0, false
 			}
-			own[named] = false
+			own[ref] = false
 		}
 	}
 	return roots[0], roots[1], roots[0] != tree.None && roots[1] != tree.None
 }
 
 // references yields the parent of span i and its links within the trace.
-func (p *TraceView) references(t id.Trace, i int32) iter.Seq[id.Span] {
+func (tv *TraceView) references(t id.Trace, i int32) iter.Seq[id.Span] {
 	return func(yield func(id.Span) bool) {
-		if parent := p.Entries[i].Parent; !parent.IsZero() && !yield(parent) {
+		if parent := tv.Entries[i].Parent; !parent.IsZero() && !yield(parent) {
 			return
 		}
-		p.linked(t, i)(yield)
+		tv.linked(t, i)(yield)
 	}
 }
 
 // ReuseFault returns a fault if the view contains two traces that share the ID.
-func (p *TraceView) ReuseFault(t id.Trace) (f control.Fault, ok bool) {
-	earlier, later, ok := p.findReuse(t)
+func (tv *TraceView) ReuseFault(t id.Trace) (f control.Fault, ok bool) {
+	earlier, later, ok := tv.findReuse(t)
 	if !ok {
 		return f, false
 	}
-	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{p.Entries[earlier].ID, p.Entries[later].ID}}
-	f.Client, f.Service, f.Operation = p.Service(earlier), p.Service(later), p.Operation(later)
+	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{tv.Entries[earlier].ID, tv.Entries[later].ID}}
+	f.Client, f.Service, f.Operation = tv.Service(earlier), tv.Service(later), tv.Operation(later)
 	f.Detail = fmt.Sprintf("%s and %s share a trace ID but are unconnected and started %v apart",
-		p.Title(earlier), p.Title(later), Duration(p.Tree.Spans[later].Start-p.Tree.Spans[earlier].Start).Round(time.Second))
+		tv.Title(earlier), tv.Title(later), Duration(tv.Tree.Spans[later].Start-tv.Tree.Spans[earlier].Start).Round(time.Second))
 	return f, true
 }

@@ -46,73 +46,73 @@ type Group struct {
 const MaxGroups = 1000
 
 // ID returns the trace ID.
-func (r *TraceSummary) ID() id.Trace {
-	t, _ := id.ParseTrace(r.Proto.GetTraceId()) // written by id.Trace.String
+func (ts *TraceSummary) ID() id.Trace {
+	t, _ := id.ParseTrace(ts.Proto.GetTraceId()) // written by id.Trace.String
 	return t
 }
 
 // Start returns the start time of the trace.
-func (r *TraceSummary) Start() time.Time { return r.Proto.GetStartTime().AsTime() }
+func (ts *TraceSummary) Start() time.Time { return ts.Proto.GetStartTime().AsTime() }
 
 // Position returns the sort key of the trace in search results.
-func (r *TraceSummary) Position() blockstore.Position {
-	if r.FoundAt != (blockstore.Position{}) {
-		return r.FoundAt
+func (ts *TraceSummary) Position() blockstore.Position {
+	if ts.FoundAt != (blockstore.Position{}) {
+		return ts.FoundAt
 	}
-	return blockstore.Position{Start: r.Start().UnixNano(), ID: r.ID()}
+	return blockstore.Position{Start: ts.Start().UnixNano(), ID: ts.ID()}
 }
 
 // Summarize builds the summary of a trace. d is nil for a live trace.
-func Summarize(t id.Trace, p *TraceView, phase assemblyv1.TracePhase, d *samplingv1.Decision) *TraceSummary {
-	first, _ := p.First()
-	missing := MissingSpans(p.Tree)
+func Summarize(t id.Trace, tv *TraceView, phase assemblyv1.TracePhase, d *samplingv1.Decision) *TraceSummary {
+	first, _ := tv.First()
+	missing := MissingSpans(tv.Tree)
 	s := &assemblyv1.TraceSummary{
 		TraceId:       t.String(),
-		RootService:   p.Service(first),
-		RootOperation: p.Operation(first),
-		StartTime:     timestamppb.New(p.start()),
-		Duration:      durationpb.New(Duration(p.Tree.End - p.Tree.Start)),
-		SpanCount:     uint32(len(p.Entries)),
-		Services:      slices.Clone(p.Services),
+		RootService:   tv.Service(first),
+		RootOperation: tv.Operation(first),
+		StartTime:     timestamppb.New(tv.start()),
+		Duration:      durationpb.New(Duration(tv.Tree.End - tv.Tree.Start)),
+		SpanCount:     uint32(len(tv.Entries)),
+		Services:      slices.Clone(tv.Services),
 		State:         assemblyv1.TraceState_TRACE_STATE_OPEN,
 		Phase:         phase,
 
 		MissingSpanCount: uint32(missing),
-		Completeness:     float64(len(p.Entries)) / float64(len(p.Entries)+missing),
+		Completeness:     float64(len(tv.Entries)) / float64(len(tv.Entries)+missing),
 	}
-	for i := range p.Entries {
-		if p.Entries[i].Failed() {
+	for i := range tv.Entries {
+		if tv.Entries[i].Failed() {
 			s.ErrorCount++
 		}
 	}
-	if i := p.deepestFailure(); i != tree.None {
-		s.Error = p.Service(i) + ": " + p.errorMessage(i)
+	if i := tv.deepestFailure(); i != tree.None {
+		s.Error = tv.Service(i) + ": " + tv.errorMessage(i)
 	}
 	if d != nil {
 		s.Policy, s.AdjustedCount = d.GetPolicy(), d.GetAdjustedCount()
-		s.State, s.IncompleteReason = completeness(p.Tree)
+		s.State, s.IncompleteReason = completeness(tv.Tree)
 	}
-	row := &TraceSummary{Proto: s}
-	row.Groups, row.MoreGroups = p.groups()
-	row.Tenants, row.Outline = p.tenants(), p.outline(row)
-	return row
+	result := &TraceSummary{Proto: s}
+	result.Groups, result.MoreGroups = tv.groups()
+	result.Tenants, result.Outline = tv.tenants(), tv.outline(result)
+	return result
 }
 
 // Annotate adds to the counts of truncated spans and conflicting copies.
-func (r *TraceSummary) Annotate(leftOut, conflicting uint32) {
-	s := r.Proto
-	s.LeftOutSpanCount += leftOut
+func (ts *TraceSummary) Annotate(truncated, conflicting uint32) {
+	s := ts.Proto
+	s.LeftOutSpanCount += truncated
 	s.ConflictingCopies += conflicting
 	if s.LeftOutSpanCount > 0 {
-		r.markIncomplete(ReasonTruncated)
+		ts.markIncomplete(ReasonTruncated)
 		s.Completeness = float64(s.SpanCount) / (float64(s.SpanCount) + float64(s.MissingSpanCount) + float64(s.LeftOutSpanCount))
 	}
 }
 
 // MarkCorrupt records that some stored spans are unreadable.
-func (r *TraceSummary) MarkCorrupt() {
-	r.Corrupt = true
-	r.markIncomplete(ReasonCorrupt)
+func (ts *TraceSummary) MarkCorrupt() {
+	ts.Corrupt = true
+	ts.markIncomplete(ReasonCorrupt)
 }
 
 // Reasons why a structurally complete trace is incomplete.
@@ -122,8 +122,8 @@ const (
 )
 
 // markIncomplete sets the state and adds reason unless it is already present.
-func (r *TraceSummary) markIncomplete(reason string) {
-	s := r.Proto
+func (ts *TraceSummary) markIncomplete(reason string) {
+	s := ts.Proto
 	s.State = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE
 	switch {
 	case s.IncompleteReason == "":
@@ -134,9 +134,9 @@ func (r *TraceSummary) markIncomplete(reason string) {
 }
 
 // tenants returns the known senders, sorted.
-func (p *TraceView) tenants() (all []string) {
-	for i := range p.Entries {
-		t := p.Sources[p.Entries[i].Part].Tenant
+func (tv *TraceView) tenants() (all []string) {
+	for i := range tv.Entries {
+		t := tv.Sources[tv.Entries[i].Part].Tenant
 		if at, found := slices.BinarySearch(all, t); !found && t != "" {
 			all = slices.Insert(all, at, t)
 		}
@@ -145,24 +145,24 @@ func (p *TraceView) tenants() (all []string) {
 }
 
 // errorMessage returns the status message of span i, or its name if there is none.
-func (p *TraceView) errorMessage(i int32) string {
-	v := p.Request(i)
-	return cmp.Or(v.StatusMessage(&otlp.Span{Raw: p.Entries[i].Raw}), p.Operation(i))
+func (tv *TraceView) errorMessage(i int32) string {
+	v := tv.Request(i)
+	return cmp.Or(v.StatusMessage(&otlp.Span{Raw: tv.Entries[i].Raw}), tv.Operation(i))
 }
 
 // start returns the earliest span timestamp, or the receive time if there is none.
-func (p *TraceView) start() time.Time {
-	if p.Tree.Start != 0 {
-		return Time(p.Tree.Start)
+func (tv *TraceView) start() time.Time {
+	if tv.Tree.Start != 0 {
+		return Time(tv.Tree.Start)
 	}
-	return time.Unix(0, int64(p.Received()))
+	return time.Unix(0, int64(tv.Received()))
 }
 
 // Received returns when the first span was received, in Unix nanoseconds, or 0 if unknown.
-func (p *TraceView) Received() uint64 {
+func (tv *TraceView) Received() uint64 {
 	first := int64(0)
-	for i := range p.Entries {
-		if at := p.Sources[p.Entries[i].Part].Received; first == 0 || at != 0 && at < first {
+	for i := range tv.Entries {
+		if at := tv.Sources[tv.Entries[i].Part].Received; first == 0 || at != 0 && at < first {
 			first = at
 		}
 	}
@@ -203,54 +203,54 @@ func completeness(t *tree.Tree) (assemblyv1.TraceState, string) {
 
 // groups returns up to MaxGroups sorted groups and reports whether there are more. If not, it also
 // fills spanGroup.
-func (p *TraceView) groups() (groups []Group, more bool) {
-	if clear(p.groupNumbers); p.groupNumbers == nil || len(p.seenGroups) > MaxGroups { // a large map is slow to clear
-		p.groupNumbers = make(map[operationKey]int32)
+func (tv *TraceView) groups() (groups []Group, more bool) {
+	if clear(tv.groupNumbers); tv.groupNumbers == nil || len(tv.seenGroups) > MaxGroups { // a large map is slow to clear
+		tv.groupNumbers = make(map[operationKey]int32)
 	}
-	p.seenGroups, p.spanGroup = p.seenGroups[:0], p.spanGroup[:0]
-	for i := range p.Entries {
-		service, name := p.spans[i].Service, p.Request(int32(i)).BytesOf(p.Entries[i].Name)
-		number, known := p.groupNumbers[operationKey{service, string(name)}]
+	tv.seenGroups, tv.spanGroup = tv.seenGroups[:0], tv.spanGroup[:0]
+	for i := range tv.Entries {
+		service, name := tv.spans[i].Service, tv.Request(int32(i)).BytesOf(tv.Entries[i].Name)
+		number, known := tv.groupNumbers[operationKey{service, string(name)}]
 		if !known {
-			of := operationKey{service, string(name)}
-			number = int32(len(p.seenGroups))
-			p.groupNumbers[of] = number
-			p.seenGroups = append(p.seenGroups, numberedGroup{Group{Service: p.Services[service], Operation: of.name}, number})
+			key := operationKey{service, string(name)}
+			number = int32(len(tv.seenGroups))
+			tv.groupNumbers[key] = number
+			tv.seenGroups = append(tv.seenGroups, numberedGroup{Group{Service: tv.Services[service], Operation: key.name}, number})
 		}
-		p.seenGroups[number].Failed = p.seenGroups[number].Failed || p.Entries[i].Failed()
-		p.spanGroup = append(p.spanGroup, number)
+		tv.seenGroups[number].Failed = tv.seenGroups[number].Failed || tv.Entries[i].Failed()
+		tv.spanGroup = append(tv.spanGroup, number)
 	}
-	slices.SortFunc(p.seenGroups, func(a, b numberedGroup) int {
+	slices.SortFunc(tv.seenGroups, func(a, b numberedGroup) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Operation, b.Operation))
 	})
-	groups = make([]Group, min(len(p.seenGroups), MaxGroups))
+	groups = make([]Group, min(len(tv.seenGroups), MaxGroups))
 	for i := range groups {
-		groups[i] = p.seenGroups[i].Group
+		groups[i] = tv.seenGroups[i].Group
 	}
-	if len(p.seenGroups) > MaxGroups {
+	if len(tv.seenGroups) > MaxGroups {
 		return groups, true
 	}
-	p.sortedIndex = slices.Grow(p.sortedIndex[:0], len(p.seenGroups))[:len(p.seenGroups)]
-	for i, m := range p.seenGroups {
-		p.sortedIndex[m.number] = int32(i)
+	tv.sortedIndex = slices.Grow(tv.sortedIndex[:0], len(tv.seenGroups))[:len(tv.seenGroups)]
+	for i, m := range tv.seenGroups {
+		tv.sortedIndex[m.number] = int32(i)
 	}
-	for i, number := range p.spanGroup {
-		p.spanGroup[i] = p.sortedIndex[number]
+	for i, number := range tv.spanGroup {
+		tv.spanGroup[i] = tv.sortedIndex[number]
 	}
 	return groups, false
 }
 
 // Inherit copies the fields that cannot be derived from spans from the summary of a part.
-func (r *TraceSummary) Inherit(part *TraceSummary) {
-	s, of := r.Proto, part.Proto
-	r.Annotate(of.GetLeftOutSpanCount(), of.GetConflictingCopies())
+func (ts *TraceSummary) Inherit(part *TraceSummary) {
+	s, src := ts.Proto, part.Proto
+	ts.Annotate(src.GetLeftOutSpanCount(), src.GetConflictingCopies())
 	if part.Corrupt {
-		r.MarkCorrupt()
+		ts.MarkCorrupt()
 	}
-	s.Provisional = s.GetProvisional() || of.GetProvisional()
-	s.ReusedTraceId = cmp.Or(s.GetReusedTraceId(), of.GetReusedTraceId())
-	if len(of.GetClocks()) > len(s.GetClocks()) {
-		s.Clocks = of.GetClocks()
+	s.Provisional = s.GetProvisional() || src.GetProvisional()
+	s.ReusedTraceId = cmp.Or(s.GetReusedTraceId(), src.GetReusedTraceId())
+	if len(src.GetClocks()) > len(s.GetClocks()) {
+		s.Clocks = src.GetClocks()
 	}
 }
 

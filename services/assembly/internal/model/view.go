@@ -49,63 +49,63 @@ type numberedGroup struct {
 }
 
 // Reset indexes the given spans, replacing the previous contents.
-func (p *TraceView) Reset(sources []*Source, entries []Entry) {
-	p.Sources, p.Entries = sources, entries
-	p.Services, p.spans = p.Services[:0], p.spans[:0]
+func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
+	tv.Sources, tv.Entries = sources, entries
+	tv.Services, tv.spans = tv.Services[:0], tv.spans[:0]
 	for i := range entries {
 		if i > 0 && entries[i].sameResource(&entries[i-1]) {
 			continue
 		}
-		name := p.Service(int32(i))
-		if at, found := slices.BinarySearch(p.Services, name); !found {
-			p.Services = slices.Insert(p.Services, at, name)
+		name := tv.Service(int32(i))
+		if at, found := slices.BinarySearch(tv.Services, name); !found {
+			tv.Services = slices.Insert(tv.Services, at, name)
 		}
 	}
 	number := 0
 	for i := range entries {
 		e := &entries[i]
 		if i == 0 || !e.sameResource(&entries[i-1]) {
-			number, _ = slices.BinarySearch(p.Services, p.Service(int32(i)))
+			number, _ = slices.BinarySearch(tv.Services, tv.Service(int32(i)))
 		}
-		p.spans = append(p.spans, tree.Span{
+		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
 		})
 	}
-	p.Tree = p.builder.Build(p.spans)
+	tv.Tree = tv.builder.Build(tv.spans)
 }
 
 // Request returns the OTLP request that contains span i.
-func (p *TraceView) Request(i int32) *otlp.Traces { return &p.Sources[p.Entries[i].Part].View }
+func (tv *TraceView) Request(i int32) *otlp.Traces { return &tv.Sources[tv.Entries[i].Part].View }
 
 // Service returns the service name of span i.
-func (p *TraceView) Service(i int32) string {
-	e := &p.Entries[i]
-	return p.Sources[e.Part].Services[e.Resource]
+func (tv *TraceView) Service(i int32) string {
+	e := &tv.Entries[i]
+	return tv.Sources[e.Part].Services[e.Resource]
 }
 
 // Operation returns the name of span i.
-func (p *TraceView) Operation(i int32) string { return p.Request(i).Text(p.Entries[i].Name) }
+func (tv *TraceView) Operation(i int32) string { return tv.Request(i).Text(tv.Entries[i].Name) }
 
-func (p *TraceView) attr(i int32, key string) (otlp.Value, bool) {
-	e := &p.Entries[i]
+func (tv *TraceView) attr(i int32, key string) (otlp.Value, bool) {
+	e := &tv.Entries[i]
 	if !e.Keys.May(key) { // fast path
 		return otlp.Value{}, false
 	}
-	return p.Request(i).SpanAttr(&otlp.Span{Raw: e.Raw, Keys: e.Keys}, key)
+	return tv.Request(i).SpanAttr(&otlp.Span{Raw: e.Raw, Keys: e.Keys}, key)
 }
 
 // AttrText returns the first non-empty value of span i among keys, or "".
-func (p *TraceView) AttrText(i int32, keys ...string) string {
-	var room [64]byte // avoids a second allocation for short values
-	return string(p.AppendAttr(room[:0], i, keys...))
+func (tv *TraceView) AttrText(i int32, keys ...string) string {
+	var buf [64]byte // avoids a second allocation for short values
+	return string(tv.AppendAttr(buf[:0], i, keys...))
 }
 
 // AppendAttr appends the result of AttrText to dst.
-func (p *TraceView) AppendAttr(dst []byte, i int32, keys ...string) []byte {
+func (tv *TraceView) AppendAttr(dst []byte, i int32, keys ...string) []byte {
 	for _, key := range keys {
-		if v, ok := p.attr(i, key); ok {
-			if with := v.AppendText(dst); len(with) > len(dst) {
-				return with
+		if v, ok := tv.attr(i, key); ok {
+			if extended := v.AppendText(dst); len(extended) > len(dst) {
+				return extended
 			}
 		}
 	}
@@ -113,17 +113,17 @@ func (p *TraceView) AppendAttr(dst []byte, i int32, keys ...string) []byte {
 }
 
 // First returns the first root, or the first span if there is no root.
-func (p *TraceView) First() (i int32, root bool) {
-	if len(p.Tree.Roots) > 0 {
-		return p.Tree.Roots[0], true
+func (tv *TraceView) First() (i int32, root bool) {
+	if len(tv.Tree.Roots) > 0 {
+		return tv.Tree.Roots[0], true
 	}
-	return p.Tree.Order[0], false
+	return tv.Tree.Order[0], false
 }
 
 // CriticalPathTime returns the length of the critical path, excluding gaps such as queueing.
-func (p *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
+func (tv *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
 	var ns uint64
-	for _, s := range critical.Find(p.Tree, p.Links(trace)).Segments {
+	for _, s := range critical.Find(tv.Tree, tv.Links(trace)).Segments {
 		if s.Span != tree.None {
 			ns += s.End - s.Start
 		}
@@ -132,21 +132,21 @@ func (p *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
 }
 
 // deepestFailure returns the first of the deepest error spans, or tree.None.
-func (p *TraceView) deepestFailure() int32 {
-	if !slices.ContainsFunc(p.Entries, func(e Entry) bool { return e.Failed() }) {
+func (tv *TraceView) deepestFailure() int32 {
+	if !slices.ContainsFunc(tv.Entries, func(e Entry) bool { return e.Failed() }) {
 		return tree.None
 	}
-	depth := make([]int32, len(p.Entries))
-	for stack := slices.Clone(p.Tree.Tops); len(stack) > 0; {
+	depth := make([]int32, len(tv.Entries))
+	for stack := slices.Clone(tv.Tree.Tops); len(stack) > 0; {
 		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], p.Tree.Children(i)...)
-		if up := p.Tree.Parent[i]; up != tree.None {
-			depth[i] = depth[up] + 1
+		stack = append(stack[:len(stack)-1], tv.Tree.Children(i)...)
+		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None {
+			depth[i] = depth[parentIndex] + 1
 		}
 	}
 	best := tree.None
-	for _, i := range p.Tree.Order {
-		if p.Entries[i].Failed() && (best == tree.None || depth[i] > depth[best]) {
+	for _, i := range tv.Tree.Order {
+		if tv.Entries[i].Failed() && (best == tree.None || depth[i] > depth[best]) {
 			best = i
 		}
 	}
@@ -185,14 +185,14 @@ func ParseView(fragments []Spans) (*TraceView, error) {
 			for i := range spans[:n] {
 				entries = append(entries, NewEntry(&spans[i], int32(len(sources))))
 			}
-			together := s
-			together.Received, together.Tenant = a.Time, a.Tenant
-			sources, spans = append(sources, &together), spans[n:]
+			source := s
+			source.Received, source.Tenant = a.Time, a.Tenant
+			sources, spans = append(sources, &source), spans[n:]
 		}
 	}
-	p := new(TraceView)
-	p.Reset(sources, entries)
-	return p, nil
+	tv := new(TraceView)
+	tv.Reset(sources, entries)
+	return tv, nil
 }
 
 // spanOverhead is the approximate framing per span in a request, in bytes.
@@ -235,39 +235,39 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 }
 
 // Title returns the service and name of span i, for messages.
-func (p *TraceView) Title(i int32) string { return p.Service(i) + " " + p.Operation(i) }
+func (tv *TraceView) Title(i int32) string { return tv.Service(i) + " " + tv.Operation(i) }
 
 // Frame returns the service and operation of span i.
-func (p *TraceView) Frame(i int32) flame.Frame {
-	return flame.Frame{Service: p.Service(i), Operation: p.Operation(i)}
+func (tv *TraceView) Frame(i int32) flame.Frame {
+	return flame.Frame{Service: tv.Service(i), Operation: tv.Operation(i)}
 }
 
 // Span returns the request that contains span i and a reference for reading its attributes.
-func (p *TraceView) Span(i int32) (*otlp.Traces, *otlp.Span) {
-	e := &p.Entries[i]
-	return p.Request(i), &otlp.Span{Raw: e.Raw, Keys: e.Keys, Resource: e.Resource}
+func (tv *TraceView) Span(i int32) (*otlp.Traces, *otlp.Span) {
+	e := &tv.Entries[i]
+	return tv.Request(i), &otlp.Span{Raw: e.Raw, Keys: e.Keys, Resource: e.Resource}
 }
 
 // Links returns the span links and message edges among the spans, which belong to the given traces.
-func (p *TraceView) Links(traces ...id.Trace) []order.Link {
-	links := order.Links(p.Tree, func(i int32) iter.Seq[id.Span] {
+func (tv *TraceView) Links(traces ...id.Trace) []order.Link {
+	links := order.Links(tv.Tree, func(i int32) iter.Seq[id.Span] {
 		return func(yield func(id.Span) bool) {
 			for _, t := range traces {
-				p.linked(t, i)(yield)
+				tv.linked(t, i)(yield)
 			}
 		}
 	})
-	return append(links, order.Messages(p.Tree, p.message)...)
+	return append(links, order.Messages(tv.Tree, tv.message)...)
 }
 
 // linked yields the targets of span i's links into trace.
-func (p *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
+func (tv *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 	return func(yield func(id.Span) bool) {
-		if p.Entries[i].Links == 0 {
+		if tv.Entries[i].Links == 0 {
 			return
 		}
-		view := p.Request(i)
-		for l := range view.Links(&otlp.Span{Raw: p.Entries[i].Raw}) {
+		view := tv.Request(i)
+		for l := range view.Links(&otlp.Span{Raw: tv.Entries[i].Raw}) {
 			if t, span := view.Linked(l); t == trace && !yield(span) {
 				return
 			}
@@ -276,6 +276,6 @@ func (p *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 }
 
 // message identifies the message that span i sent or received, or returns "".
-func (p *TraceView) message(i int32) string {
-	return order.MessageOf(func(keys ...string) string { return p.AttrText(i, keys...) })
+func (tv *TraceView) message(i int32) string {
+	return order.MessageOf(func(keys ...string) string { return tv.AttrText(i, keys...) })
 }

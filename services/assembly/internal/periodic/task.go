@@ -13,13 +13,13 @@ type Task struct {
 }
 
 // Report records the result of one attempt. Errors after ctx is done are ignored.
-func (d *Task) Report(ctx context.Context, log *slog.Logger, err error) {
+func (t *Task) Report(ctx context.Context, log *slog.Logger, err error) {
 	switch {
-	case err != nil && !d.failing && ctx.Err() == nil:
-		d.failing = true
-		log.Warn("task failed, retrying", "task", d.Name, "error", err)
-	case err == nil && d.failing:
-		d.failing = false
-		log.Info("task recovered", "task", d.Name)
+	case err != nil && !t.failing && ctx.Err() == nil:
+		t.failing = true
+		log.Warn("task failed, retrying", "task", t.Name, "error", err)
+	case err == nil && t.failing:
+		t.failing = false
+		log.Info("task recovered", "task", t.Name)
 	}
 }

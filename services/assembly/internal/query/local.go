@@ -34,11 +34,11 @@ type Local struct {
 
 // Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
 // they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
-func (s *Local) Trace(t id.Trace) (*Trace, error) {
-	undecided := s.Live.Snapshots(t)[0] // read first, so that a concurrent flush cannot hide the trace
-	row, spans, err := s.Store.Trace(t)
-	if errors.Is(err, tracestore.ErrNotFound) && len(undecided.Spans) > 0 {
-		return newLiveTrace(t, undecided.Spans, undecided.State)
+func (l *Local) Trace(t id.Trace) (*Trace, error) {
+	live := l.Live.Snapshots(t)[0] // read first, so that a concurrent flush cannot hide the trace
+	summary, spans, err := l.Store.Trace(t)
+	if errors.Is(err, tracestore.ErrNotFound) && len(live.Spans) > 0 {
+		return newLiveTrace(t, live.Spans, live.State)
 	}
 	if err != nil {
 		return nil, err
@@ -46,73 +46,73 @@ func (s *Local) Trace(t id.Trace) (*Trace, error) {
 	if len(spans) == 0 {
 		return nil, fmt.Errorf("read trace %s: stored spans are corrupt", t)
 	}
-	r := &Trace{Summary: row, Spans: spans}
+	r := &Trace{Summary: summary, Spans: spans}
 	r.View, err = model.ParseView(spans)
 	return r, err
 }
 
 func newLiveTrace(t id.Trace, spans []model.Spans, state control.State) (*Trace, error) {
-	spans, pic, err := model.Deduplicate(spans)
+	spans, view, err := model.Deduplicate(spans)
 	if err != nil {
 		return nil, err
 	}
-	return &Trace{Summary: model.Summarize(t, pic, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), Spans: spans, View: pic, State: state}, nil
+	return &Trace{Summary: model.Summarize(t, view, assemblyv1.TracePhase_TRACE_PHASE_OPEN, nil), Spans: spans, View: view, State: state}, nil
 }
 
 // liveCopyBatch is the number of live traces that a search copies at once.
 const liveCopyBatch = 20
 
 // StoredTrace reads a trace from the store, ignoring live spans.
-func (s *Local) StoredTrace(t id.Trace) (*Trace, error) {
-	row, spans, err := s.Store.Trace(t)
+func (l *Local) StoredTrace(t id.Trace) (*Trace, error) {
+	summary, spans, err := l.Store.Trace(t)
 	if err != nil {
 		return nil, err
 	}
-	pic, err := model.ParseView(spans)
+	view, err := model.ParseView(spans)
 	if err != nil {
 		return nil, err
 	}
-	return &Trace{Summary: row, Spans: spans, View: pic}, nil
+	return &Trace{Summary: summary, Spans: spans, View: view}, nil
 }
 
 // Faults returns all control-flow faults of this replica.
-func (s *Local) Faults() ([]*assemblyv1.ControlFault, error) {
-	all, _, err := s.FaultRegistry.List(control.Query{Limit: MaxFaults})
+func (l *Local) Faults() ([]*assemblyv1.ControlFault, error) {
+	all, _, err := l.FaultRegistry.List(control.Query{Limit: MaxFaults})
 	return all, err
 }
 
 // StartTimes calls visit with the index and start of each trace that is stored locally.
-func (s *Local) StartTimes(traces []id.Trace, tell func(i int, start int64)) error {
+func (l *Local) StartTimes(traces []id.Trace, visit func(i int, start int64)) error {
 	for i, t := range traces {
-		row, err := s.Store.Summary(t)
+		summary, err := l.Store.Summary(t)
 		if errors.Is(err, tracestore.ErrNotFound) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		tell(i, row.Start().UnixNano())
+		visit(i, summary.Start().UnixNano())
 	}
 	return nil
 }
 
 // liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
 // because the store search finds them.
-func (s *Local) liveSummaries(found []blockstore.Position, limit int) (rows []*model.TraceSummary, err error) {
-	for some := range slices.Chunk(found, liveCopyBatch) {
-		if len(rows) >= limit {
+func (l *Local) liveSummaries(found []blockstore.Position, limit int) (summaries []*model.TraceSummary, err error) {
+	for chunk := range slices.Chunk(found, liveCopyBatch) {
+		if len(summaries) >= limit {
 			break
 		}
 		var fresh []id.Trace
 		var places []blockstore.Position
-		for _, at := range some {
-			if _, err := s.Store.Summary(at.ID); errors.Is(err, tracestore.ErrNotFound) {
+		for _, at := range chunk {
+			if _, err := l.Store.Summary(at.ID); errors.Is(err, tracestore.ErrNotFound) {
 				fresh, places = append(fresh, at.ID), append(places, at)
 			} else if err != nil {
 				return nil, err
 			}
 		}
-		for i, u := range s.Live.Snapshots(fresh...) {
+		for i, u := range l.Live.Snapshots(fresh...) {
 			if len(u.Spans) == 0 {
 				continue // flushed concurrently
 			}
@@ -120,10 +120,10 @@ func (s *Local) liveSummaries(found []blockstore.Position, limit int) (rows []*m
 			if err != nil {
 				return nil, err
 			}
-			r.Summary.SetClocks(s.Clocks, nil, r.View, s.Now())
+			r.Summary.SetClocks(l.Clocks, nil, r.View, l.Now())
 			r.Summary.FoundAt = places[i]
-			rows = append(rows, r.Summary)
+			summaries = append(summaries, r.Summary)
 		}
 	}
-	return rows[:min(len(rows), limit)], nil
+	return summaries[:min(len(summaries), limit)], nil
 }

@@ -17,8 +17,8 @@ func New(local *Local, peers *fanout.Peers) *Querier { return &Querier{local: lo
 
 // ClockOffsets returns the locally estimated offset of each host from reference, and the reference
 // that was used. An empty or unknown reference selects a default.
-func (s *Querier) ClockOffsets(reference string) (string, []skew.Clock) {
-	return s.local.Clocks.Clocks(reference, s.local.Now())
+func (qr *Querier) ClockOffsets(reference string) (string, []skew.Clock) {
+	return qr.local.Clocks.Clocks(reference, qr.local.Now())
 }
 
 // readScope selects the traces that a read considers.

@@ -19,12 +19,12 @@ import (
 // ID, and reports whether some live traces were not scanned. Live traces are searched first so that
 // a concurrent flush cannot hide a trace. A trace whose start moves back between two pages, as when
 // an earlier span arrives, may be listed again.
-func (s *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.Page, bool, error) {
-	live, more, err := s.searchLive(ctx, q)
+func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.Page, bool, error) {
+	live, more, err := qr.searchLive(ctx, q)
 	if err != nil {
 		return tracestore.Page{}, false, err
 	}
-	stored, err := s.SearchStored(ctx, q)
+	stored, err := qr.SearchStored(ctx, q)
 	if err != nil {
 		return tracestore.Page{}, false, err
 	}
@@ -38,29 +38,29 @@ func (s *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.Pa
 
 // SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
 // trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
-func (s *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracestore.Page, error) {
-	page, several, err := s.scan(ctx, q)
-	if err != nil || !several {
+func (qr *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracestore.Page, error) {
+	page, multiReplica, err := qr.scan(ctx, q)
+	if err != nil || !multiReplica {
 		return page, err
 	}
 	traces := make([]id.Trace, len(page.Traces))
-	for i, row := range page.Traces {
-		traces[i] = row.ID()
+	for i, summary := range page.Traces {
+		traces[i] = summary.ID()
 	}
-	starts, err := s.StartTimes(ctx, traces)
+	starts, err := qr.StartTimes(ctx, traces)
 	if err != nil {
 		return page, err
 	}
-	rows := page.Traces
+	summaries := page.Traces
 	page.Traces = nil
-	for i, row := range rows {
+	for i, summary := range summaries {
 		if len(starts[i]) > 1 {
-			if row, err = s.mergedSummary(ctx, &q, row, starts[i]); err != nil {
+			if summary, err = qr.mergedSummary(ctx, &q, summary, starts[i]); err != nil {
 				return page, err
 			}
 		}
-		if row != nil {
-			page.Traces = append(page.Traces, row)
+		if summary != nil {
+			page.Traces = append(page.Traces, summary)
 		}
 	}
 	slices.SortStableFunc(page.Traces, func(a, b *model.TraceSummary) int { return b.Start().Compare(a.Start()) })
@@ -69,9 +69,9 @@ func (s *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracest
 
 // scan returns the next page from all stores and reports whether any peer responded. A split trace
 // appears once per distinct start time.
-func (s *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore.Page, several bool, err error) {
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() (err error) {
-		page, err = s.local.Store.Search(q)
+func (qr *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore.Page, multiReplica bool, err error) {
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
+		page, err = qr.local.Store.Search(q)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerPage, error) {
 		resp, err := c.SearchRows(ctx, &assemblyv1.SearchRowsRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
@@ -80,19 +80,19 @@ func (s *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore
 		}
 		r := &peerPage{node: resp.GetNode(), Page: tracestore.Page{Cursor: string(resp.GetCursor())}}
 		for _, b := range resp.GetRows() {
-			row, err := model.ParseSummary(b)
+			summary, err := model.ParseSummary(b)
 			if err != nil {
 				return nil, err
 			}
-			r.Traces = append(r.Traces, row)
+			r.Traces = append(r.Traces, summary)
 		}
 		return r, nil
 	})
-	if err != nil || len(others) == 0 {
+	if err != nil || len(remote) == 0 {
 		return page, false, err
 	}
 	pages := []tracestore.Page{page}
-	for _, o := range others {
+	for _, o := range remote {
 		pages = append(pages, o.Page)
 	}
 	return mergePages(pages, q.Limit), true, nil
@@ -110,23 +110,23 @@ func (r *peerPage) GetNode() string { return r.node }
 // mergePages merges pages for the same query and cursor. The result ends at the first of their
 // cursors, because not every source has been searched beyond it.
 func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
-	type marked struct {
+	type keyed struct {
 		at string
 		*model.TraceSummary
 	}
-	var all []marked
+	var all []keyed
 	end := ""
 	for _, p := range pages {
-		for _, row := range p.Traces {
-			all = append(all, marked{tracestore.FormatCursor(row.Position()), row})
+		for _, summary := range p.Traces {
+			all = append(all, keyed{tracestore.FormatCursor(summary.Position()), summary})
 		}
 		if p.Cursor != "" && (end == "" || p.Cursor < end) {
 			end = p.Cursor
 		}
 	}
-	slices.SortFunc(all, func(a, b marked) int { return cmp.Compare(a.at, b.at) })
-	all = slices.CompactFunc(all, func(a, b marked) bool { return a.at == b.at })
-	all = slices.DeleteFunc(all, func(p marked) bool { return end != "" && p.at > end })
+	slices.SortFunc(all, func(a, b keyed) int { return cmp.Compare(a.at, b.at) })
+	all = slices.CompactFunc(all, func(a, b keyed) bool { return a.at == b.at })
+	all = slices.DeleteFunc(all, func(p keyed) bool { return end != "" && p.at > end })
 	if len(all) > limit {
 		all = all[:limit]
 		end = all[limit-1].at
@@ -140,10 +140,10 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 
 // searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
 // truncated. A split trace is positioned at its latest matching part, so that no page skips it.
-func (s *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*model.TraceSummary, more bool, err error) {
+func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*model.TraceSummary, more bool, err error) {
 	var found []blockstore.Position
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
-		found, more = s.local.Live.Search(&q)
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
+		found, more = qr.local.Live.Search(&q)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchOpenResponse, error) {
 		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: searchRequest(&q)})
@@ -151,7 +151,7 @@ func (s *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*m
 	if err != nil {
 		return nil, false, err
 	}
-	for _, o := range others {
+	for _, o := range remote {
 		for _, p := range o.GetPlaces() {
 			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
 				found = append(found, blockstore.Position{Start: p.GetStart(), ID: id.Trace(t)})
@@ -161,51 +161,51 @@ func (s *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*m
 	}
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
 	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return tracestore.FormatCursor(at) <= q.Cursor })
-	if len(others) > 0 {
-		open, err = s.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
+	if len(remote) > 0 {
+		open, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		open, err = s.local.liveSummaries(found, q.Limit+1)
+		open, err = qr.local.liveSummaries(found, q.Limit+1)
 	}
 	return open, more, err
 }
 
 // mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
 // too.
-func (s *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []blockstore.Position, limit int) (rows []*model.TraceSummary, err error) {
-	for some := range slices.Chunk(found, liveCopyBatch) {
-		if len(rows) >= limit {
+func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []blockstore.Position, limit int) (summaries []*model.TraceSummary, err error) {
+	for chunk := range slices.Chunk(found, liveCopyBatch) {
+		if len(summaries) >= limit {
 			break
 		}
-		traces := make([]id.Trace, len(some))
-		for i, at := range some {
+		traces := make([]id.Trace, len(chunk))
+		for i, at := range chunk {
 			traces[i] = at.ID
 		}
-		wholes, err := s.gather(ctx, traces, liveAndStored)
+		results, err := qr.gather(ctx, traces, liveAndStored)
 		if err != nil {
 			return nil, err
 		}
-		for i, whole := range wholes {
-			if whole.err != nil || whole.Stored() {
+		for i, merged := range results {
+			if merged.err != nil || merged.Stored() {
 				continue // flushed concurrently, or unreadable
 			}
-			if whole.matches(q) {
-				whole.Summary.FoundAt = some[i]
-				rows = append(rows, whole.Summary)
+			if merged.matches(q) {
+				merged.Summary.FoundAt = chunk[i]
+				summaries = append(summaries, merged.Summary)
 			}
 		}
 	}
-	return rows[:min(len(rows), limit)], nil
+	return summaries[:min(len(summaries), limit)], nil
 }
 
 // StartTimes returns the start, in Unix nanoseconds, of every stored part of each trace.
-func (s *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
+func (qr *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
 	starts = make([][]int64, len(traces))
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
-		return s.local.StartTimes(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
+		return qr.local.StartTimes(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
 		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
 	})
-	for _, o := range others {
+	for _, o := range remote {
 		for _, p := range o.GetPlaces() {
 			if i := p.GetIndex(); int(i) < len(starts) {
 				starts[i] = append(starts[i], p.GetStart())
@@ -217,8 +217,8 @@ func (s *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][
 
 // mergedSummary returns the summary of a split trace of which part matched. It returns nil if the
 // merged trace does not match or is listed at an earlier part.
-func (s *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part *model.TraceSummary, starts []int64) (*model.TraceSummary, error) {
-	all, err := s.gather(ctx, []id.Trace{part.ID()}, storedOnly)
+func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part *model.TraceSummary, starts []int64) (*model.TraceSummary, error) {
+	all, err := qr.gather(ctx, []id.Trace{part.ID()}, storedOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -236,9 +236,9 @@ func (s *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part *
 		if !at.Before(part.Start()) || !q.From.IsZero() && at.Before(q.From) {
 			continue
 		}
-		there := *q
-		there.From, there.Until, there.Cursor, there.Limit = at, at.Add(1), "", selectPageSize
-		page, _, err := s.scan(ctx, there)
+		probe := *q
+		probe.From, probe.Until, probe.Cursor, probe.Limit = at, at.Add(1), "", selectPageSize
+		page, _, err := qr.scan(ctx, probe)
 		if err != nil {
 			return nil, err
 		}
@@ -266,8 +266,8 @@ func newestFirst(found []blockstore.Position) []blockstore.Position {
 	})
 	seen := make(map[id.Trace]bool, len(found))
 	return slices.DeleteFunc(found, func(at blockstore.Position) bool {
-		was := seen[at.ID]
+		prev := seen[at.ID]
 		seen[at.ID] = true
-		return was
+		return prev
 	})
 }

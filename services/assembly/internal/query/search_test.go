@@ -14,14 +14,14 @@ import (
 )
 
 func TestMergedPageEndsAtFirstCursor(t *testing.T) {
-	row := func(trace uint64) *model.TraceSummary {
+	summary := func(trace uint64) *model.TraceSummary {
 		return &model.TraceSummary{Proto: &assemblyv1.TraceSummary{TraceId: TraceID(trace).String(), StartTime: timestamppb.New(BaseTime().Add(time.Duration(trace)))}}
 	}
-	one, other := tracestore.Page{Traces: []*model.TraceSummary{row(9), row(7), row(3)}}, tracestore.Page{Traces: []*model.TraceSummary{row(8)}, Cursor: tracestore.FormatCursor(row(5).Position())}
+	one, other := tracestore.Page{Traces: []*model.TraceSummary{summary(9), summary(7), summary(3)}}, tracestore.Page{Traces: []*model.TraceSummary{summary(8)}, Cursor: tracestore.FormatCursor(summary(5).Position())}
 	for limit, want := range map[int]struct {
 		traces []uint64
 		cursor string
-	}{9: {[]uint64{9, 8, 7}, tracestore.FormatCursor(row(5).Position())}, 2: {[]uint64{9, 8}, tracestore.FormatCursor(row(8).Position())}} {
+	}{9: {[]uint64{9, 8, 7}, tracestore.FormatCursor(summary(5).Position())}, 2: {[]uint64{9, 8}, tracestore.FormatCursor(summary(8).Position())}} {
 		page := mergePages([]tracestore.Page{one, other}, limit)
 		require.Equal(t, want.traces, TraceNumbers(page))
 		require.Equal(t, want.cursor, page.Cursor)

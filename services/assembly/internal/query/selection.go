@@ -35,27 +35,27 @@ type Selection struct {
 }
 
 // Select returns up to limit of the newest stored traces that match q and are not excluded.
-func (s *Querier) Select(ctx context.Context, q tracestore.Query, most int, out map[id.Trace]bool) (c Selection, err error) {
+func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, exclude map[id.Trace]bool) (c Selection, err error) {
 	for q.Limit = selectPageSize; ; {
 		if ctx.Err() != nil {
 			return c, ctx.Err()
 		}
-		found, err := s.SearchStored(ctx, q)
+		found, err := qr.SearchStored(ctx, q)
 		if err != nil {
 			return c, err
 		}
-		for _, row := range found.Traces {
-			t := row.ID()
-			if out[t] {
+		for _, summary := range found.Traces {
+			t := summary.ID()
+			if exclude[t] {
 				continue
 			}
-			if len(c.Traces) == most {
+			if len(c.Traces) == limit {
 				c.More = true
 				return c, nil
 			}
 			c.Traces = append(c.Traces, Selected{
-				ID: t, Weight: max(row.Proto.GetAdjustedCount(), 1), Start: row.Proto.GetStartTime().AsTime(),
-				Duration: row.Proto.GetDuration().AsDuration(), spans: int(row.Proto.GetSpanCount()),
+				ID: t, Weight: max(summary.Proto.GetAdjustedCount(), 1), Start: summary.Proto.GetStartTime().AsTime(),
+				Duration: summary.Proto.GetDuration().AsDuration(), spans: int(summary.Proto.GetSpanCount()),
 			})
 		}
 		if q.Cursor = found.Cursor; q.Cursor == "" {
@@ -66,8 +66,8 @@ func (s *Querier) Select(ctx context.Context, q tracestore.Query, most int, out 
 
 // Visit reads the traces in order and corrects each for clock skew. It stops at the span limit and
 // reports whether it read all of them.
-func (s *Querier) Visit(ctx context.Context, traces []Selected, see func(i int, p *model.TraceView)) (all bool, err error) {
-	spans, next := 0, s.prefetch(ctx, traces)
+func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i int, tv *model.TraceView)) (all bool, err error) {
+	spans, next := 0, qr.prefetch(ctx, traces)
 	for i, t := range traces {
 		if ctx.Err() != nil {
 			return false, ctx.Err()
@@ -83,7 +83,7 @@ func (s *Querier) Visit(ctx context.Context, traces []Selected, see func(i int, 
 			return false, err
 		}
 		r.View.Align(r.Summary.Clocks())
-		see(i, r.View)
+		visit(i, r.View)
 	}
 	return true, nil
 }
@@ -97,38 +97,38 @@ const (
 
 // SelectBaseline returns unselected traces that match q. It draws equally from intervals that hold
 // equal shares of the selection, so that the time of day does not confound a comparison.
-func (s *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selected Selection, most int) (c Selection, err error) {
+func (qr *Querier) SelectBaseline(ctx context.Context, q tracestore.Query, selected Selection, limit int) (c Selection, err error) {
 	traces := selected.Traces
-	n := min(baselineStrata, len(traces), most)
+	n := min(baselineStrata, len(traces), limit)
 	if n == 0 {
 		return c, nil
 	}
 	first, last := traces[len(traces)-1].Start, traces[0].Start
-	around := max(last.Sub(first)/baselineStrata, baselineMargin)
+	margin := max(last.Sub(first)/baselineStrata, baselineMargin)
 	part := q
-	part.Until = last.Add(around)
+	part.Until = last.Add(margin)
 	for i := range n {
 		part.From = traces[(i+1)*len(traces)/n-1].Start
 		if i == n-1 && !selected.More {
-			part.From = first.Add(-around)
+			part.From = first.Add(-margin)
 		}
 		if !part.From.Before(part.Until) {
 			continue
 		}
-		some, err := s.Select(ctx, part, (i+1)*most/n-i*most/n, selected.IDs())
+		stratum, err := qr.Select(ctx, part, (i+1)*limit/n-i*limit/n, selected.IDs())
 		if err != nil {
 			return c, err
 		}
-		c.Traces, c.More = append(c.Traces, some.Traces...), c.More || some.More
+		c.Traces, c.More = append(c.Traces, stratum.Traces...), c.More || stratum.More
 		part.Until = part.From
 	}
 	return c, nil
 }
 
 // IDs returns the set of trace IDs.
-func (c Selection) IDs() map[id.Trace]bool {
-	ids := make(map[id.Trace]bool, len(c.Traces))
-	for _, t := range c.Traces {
+func (s Selection) IDs() map[id.Trace]bool {
+	ids := make(map[id.Trace]bool, len(s.Traces))
+	for _, t := range s.Traces {
 		ids[t.ID] = true
 	}
 	return ids

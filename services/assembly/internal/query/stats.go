@@ -19,9 +19,9 @@ import (
 )
 
 // Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
-func (s *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (table *groupby.Table, err error) {
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() (err error) {
-		table, err = s.local.Store.Aggregate(ctx, q, by)
+func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (table *groupby.Table, err error) {
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
+		table, err = qr.local.Store.Aggregate(ctx, q, by)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTable, error) {
 		resp, err := c.TallyTraces(ctx, &assemblyv1.TallyTracesRequest{Traces: aggregateRequest(&by, &q)})
@@ -30,7 +30,7 @@ func (s *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracesto
 		}
 		return parseTable(resp)
 	})
-	for _, o := range others {
+	for _, o := range remote {
 		table.Merge(o.Table)
 	}
 	return table, err
@@ -38,9 +38,9 @@ func (s *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracesto
 
 // Stats returns the RED statistics of all replicas over a window, including the operations of
 // service if it is not empty.
-func (s *Querier) Stats(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
-		all = s.local.SpanMetrics.Stats(window, service)
+func (qr *Querier) Stats(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
+		all = qr.local.SpanMetrics.Stats(window, service)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
 		resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{Window: durationpb.New(window.Length()), Service: service})
@@ -49,26 +49,26 @@ func (s *Querier) Stats(ctx context.Context, window red.Span, service string) (a
 		}
 		return parseStats(resp)
 	})
-	for _, o := range others {
+	for _, o := range remote {
 		all.Merge(o.Reading)
 	}
 	return all, err
 }
 
 // Counts sums the ledgers and data quality counts of all replicas.
-func (s *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
+func (qr *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
 	ledger, quality := new(assemblyv1.GetLedgerResponse), new(assemblyv1.ListQualityResponse)
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
-		ledger, quality = s.local.Ledger(), s.local.Quality()
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
+		ledger, quality = qr.local.Ledger(), qr.local.Quality()
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadCountsResponse, error) {
 		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
 	})
-	for _, o := range others {
+	for _, o := range remote {
 		addLedger(ledger, o.GetLedger())
 		quality.Services = append(quality.Services, o.GetQuality().GetServices()...)
 	}
-	if len(others) > 0 {
+	if len(remote) > 0 {
 		quality.Services = sumQuality(quality.GetServices())
 	}
 	return ledger, quality, err
@@ -116,14 +116,14 @@ func sumQuality(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality
 }
 
 // Faults returns one page of the control-flow faults of all replicas.
-func (s *Querier) Faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
-	if s.peers == nil {
-		return s.local.FaultRegistry.List(q)
+func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
+	if qr.peers == nil {
+		return qr.local.FaultRegistry.List(q)
 	}
-	var boards [][]*assemblyv1.ControlFault
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
-		here, err := s.local.Faults()
-		boards = append(boards, here)
+	var lists [][]*assemblyv1.ControlFault
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
+		local, err := qr.local.Faults()
+		lists = append(lists, local)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadFaultsResponse, error) {
 		return c.ReadFaults(ctx, new(assemblyv1.ReadFaultsRequest))
@@ -131,28 +131,28 @@ func (s *Querier) Faults(ctx context.Context, q control.Query) (page []*assembly
 	if err != nil {
 		return nil, "", err
 	}
-	for _, o := range others {
-		boards = append(boards, o.GetFaults())
+	for _, o := range remote {
+		lists = append(lists, o.GetFaults())
 	}
-	return control.Join(boards...).List(q)
+	return control.Join(lists...).List(q)
 }
 
 // DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
 // peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
-func (s *Querier) DeleteTenant(ctx context.Context, tenant string) (traces uint64, err error) {
-	ctx, lacks := fanout.WithMissing(ctx)
-	others, err := fanout.Call(ctx, s.peers, fanout.DeleteTimeout, func() error {
-		n, err := s.local.Store.Delete(ctx, s.local.Now(), tenant)
+func (qr *Querier) DeleteTenant(ctx context.Context, tenant string) (traces uint64, err error) {
+	ctx, missing := fanout.WithMissing(ctx)
+	remote, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
+		n, err := qr.local.Store.Delete(ctx, qr.local.Now(), tenant)
 		traces = uint64(n)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteSpansResponse, error) {
 		return c.DeleteSpans(ctx, &assemblyv1.DeleteSpansRequest{Tenant: tenant})
 	})
-	for _, o := range others {
+	for _, o := range remote {
 		traces += o.GetTraces()
 	}
-	if err == nil && lacks.Any() {
-		err = fmt.Errorf("%w: %s; deleted %d traces on the other replicas, retry to delete the rest", fanout.ErrUnreachable, lacks, traces)
+	if err == nil && missing.Any() {
+		err = fmt.Errorf("%w: %s; deleted %d traces on the other replicas, retry to delete the rest", fanout.ErrUnreachable, missing, traces)
 	}
 	return traces, err
 }

@@ -30,22 +30,22 @@ type StepMerger struct {
 // series and time, so only the reachable replica with the lowest name publishes. ok is false on the
 // others, and after a replica starts or fails, when missing traffic would look like a drop in
 // rates.
-func (s *StepMerger) Step(ctx context.Context, end time.Time) (step red.Step, ok bool, err error) {
-	step, _ = s.Recorder.Step(end) // the publisher skips locally incomplete steps
-	if s.Peers == nil {
+func (m *StepMerger) Step(ctx context.Context, end time.Time) (step red.Step, ok bool, err error) {
+	step, _ = m.Recorder.Step(end) // the publisher skips locally incomplete steps
+	if m.Peers == nil {
 		return step, true, nil
 	}
-	ctx, lacks := fanout.WithMissing(ctx)
-	here := func() error { return nil }
-	others, err := fanout.Call(ctx, s.Peers, fanout.QueryTimeout, here, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
+	ctx, missing := fanout.WithMissing(ctx)
+	local := func() error { return nil }
+	remote, err := fanout.Call(ctx, m.Peers, fanout.QueryTimeout, local, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
 		return c.FindTraces(ctx, new(assemblyv1.FindTracesRequest)) // an empty request is a ping
 	})
 	if err != nil {
 		return step, false, err
 	}
-	ok = !slices.ContainsFunc(others, func(o *assemblyv1.FindTracesResponse) bool { return o.GetNode() < s.Peers.Node() })
+	ok = !slices.ContainsFunc(remote, func(o *assemblyv1.FindTracesResponse) bool { return o.GetNode() < m.Peers.Node() })
 	if ok {
-		parts, err := fanout.Call(ctx, s.Peers, fanout.QueryTimeout, here, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
+		parts, err := fanout.Call(ctx, m.Peers, fanout.QueryTimeout, local, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
 			resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{StepEnd: timestamppb.New(end)})
 			if err != nil {
 				return nil, err
@@ -60,9 +60,9 @@ func (s *StepMerger) Step(ctx context.Context, end time.Time) (step red.Step, ok
 			ok = ok && !part.partial
 		}
 	}
-	now := s.Now()
-	if !slices.Equal(s.missing, lacks.Addresses) {
-		s.missing, s.changed = lacks.Addresses, now
+	now := m.Now()
+	if !slices.Equal(m.missing, missing.Addresses) {
+		m.missing, m.changed = missing.Addresses, now
 	}
-	return step, ok && (!lacks.Any() || now.Sub(s.changed) >= rebalanceDelay), nil
+	return step, ok && (!missing.Any() || now.Sub(m.changed) >= rebalanceDelay), nil
 }

@@ -29,14 +29,14 @@ type Trace struct {
 // Trace reads a live or stored trace from all replicas. Its spans are usually on one replica, but
 // an outage or a membership change can split them. It returns tracestore.ErrNotFound if there are
 // none.
-func (s *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
-	found, err := s.gather(ctx, []id.Trace{t}, liveAndStored)
+func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
+	found, err := qr.gather(ctx, []id.Trace{t}, liveAndStored)
 	if err != nil {
 		return nil, err
 	}
 	r, err := found[0].Trace, found[0].err
 	if err == nil && !r.Stored() {
-		r.Summary.SetClocks(s.local.Clocks, nil, r.View, s.local.Now())
+		r.Summary.SetClocks(qr.local.Clocks, nil, r.View, qr.local.Now())
 	}
 	return r, err
 }
@@ -57,34 +57,34 @@ type peerTraces struct {
 func (p *peerTraces) GetNode() string { return p.node }
 
 // gather reads traces from all replicas and merges their parts.
-func (s *Querier) gather(ctx context.Context, traces []id.Trace, scope readScope) ([]traceResult, error) {
+func (qr *Querier) gather(ctx context.Context, traces []id.Trace, scope readScope) ([]traceResult, error) {
 	if len(traces) == 0 {
 		return nil, nil
 	}
-	read := s.local.Trace
+	read := qr.local.Trace
 	if scope == storedOnly {
-		read = s.local.StoredTrace
+		read = qr.local.StoredTrace
 	}
-	own := make([]traceResult, len(traces))
-	others, err := fanout.Call(ctx, s.peers, fanout.QueryTimeout, func() error {
+	results := make([]traceResult, len(traces))
+	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		for i, t := range traces {
-			own[i].Trace, own[i].err = read(t)
+			results[i].Trace, results[i].err = read(t)
 		}
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTraces, error) {
 		return fetchTraces(ctx, c, traces, scope)
 	})
-	if err != nil || len(others) == 0 {
-		return own, err
+	if err != nil || len(remote) == 0 {
+		return results, err
 	}
 	for i, t := range traces {
-		all := []traceResult{own[i]}
-		for _, o := range others {
+		all := []traceResult{results[i]}
+		for _, o := range remote {
 			all = append(all, o.traces[i])
 		}
-		own[i].Trace, own[i].err = joinParts(t, all)
+		results[i].Trace, results[i].err = joinParts(t, all)
 	}
-	return own, nil
+	return results, nil
 }
 
 const (
@@ -93,17 +93,17 @@ const (
 )
 
 // prefetch returns a function that yields the next stored trace of a selection on each call.
-func (s *Querier) prefetch(ctx context.Context, traces []Selected) func() (*Trace, error) {
+func (qr *Querier) prefetch(ctx context.Context, traces []Selected) func() (*Trace, error) {
 	var ahead []traceResult
 	return func() (*Trace, error) {
 		if len(ahead) == 0 {
 			n, spans := 0, 0
 			var ids []id.Trace
-			for ; n < len(traces) && (n == 0 || s.peers != nil && n < readAhead && spans < readAheadSpans); n++ {
+			for ; n < len(traces) && (n == 0 || qr.peers != nil && n < readAhead && spans < readAheadSpans); n++ {
 				ids, spans = append(ids, traces[n].ID), spans+traces[n].spans
 			}
 			var err error
-			if ahead, err = s.gather(ctx, ids, storedOnly); err != nil {
+			if ahead, err = qr.gather(ctx, ids, storedOnly); err != nil {
 				return nil, err
 			}
 			traces = traces[n:]
@@ -144,30 +144,30 @@ func encodeIDs(traces []id.Trace) [][]byte {
 
 // joinParts combines the results of all replicas. Stored parts take precedence over live ones.
 func joinParts(t id.Trace, all []traceResult) (*Trace, error) {
-	var some []*Trace
-	var fault error
+	var parts []*Trace
+	var readErr error
 	for _, f := range all {
 		if f.err == nil {
-			some = append(some, f.Trace)
+			parts = append(parts, f.Trace)
 		} else if !errors.Is(f.err, tracestore.ErrNotFound) {
-			fault = f.err
+			readErr = f.err
 		}
 	}
-	if slices.ContainsFunc(some, (*Trace).Stored) {
-		some = slices.DeleteFunc(some, func(r *Trace) bool { return !r.Stored() })
+	if slices.ContainsFunc(parts, (*Trace).Stored) {
+		parts = slices.DeleteFunc(parts, func(r *Trace) bool { return !r.Stored() })
 	}
 	switch {
-	case len(some) == 0:
-		return nil, cmp.Or(fault, tracestore.ErrNotFound)
-	case len(some) > 1:
-		r, err := mergeParts(t, some)
-		if err == nil && fault != nil {
+	case len(parts) == 0:
+		return nil, cmp.Or(readErr, tracestore.ErrNotFound)
+	case len(parts) > 1:
+		r, err := mergeParts(t, parts)
+		if err == nil && readErr != nil {
 			r.Summary.MarkCorrupt()
 		}
 		return r, err
 	}
-	r := some[0]
-	if fault != nil {
+	r := parts[0]
+	if readErr != nil {
 		r.Summary.MarkCorrupt()
 	}
 	if r.View != nil {
@@ -185,16 +185,16 @@ func (r *Trace) Stored() bool {
 
 // mergeParts deduplicates the spans of several parts and summarizes the result, independently of
 // the order of the parts.
-func mergeParts(t id.Trace, some []*Trace) (*Trace, error) {
-	slices.SortFunc(some, func(a, b *Trace) int {
+func mergeParts(t id.Trace, parts []*Trace) (*Trace, error) {
+	slices.SortFunc(parts, func(a, b *Trace) int {
 		return cmp.Or(a.Summary.Start().Compare(b.Summary.Start()), slices.CompareFunc(a.Spans, b.Spans, func(x, y model.Spans) int { return bytes.Compare(x.Request, y.Request) }))
 	})
 	var all []model.Spans
 	var state control.State
-	for _, r := range some {
+	for _, r := range parts {
 		all, state = append(all, r.Spans...), max(state, r.State)
 	}
-	if !some[0].Stored() {
+	if !parts[0].Stored() {
 		return newLiveTrace(t, all, state)
 	}
 	spans, p, err := model.Deduplicate(all)
@@ -202,9 +202,9 @@ func mergeParts(t id.Trace, some []*Trace) (*Trace, error) {
 		return nil, err
 	}
 	r := &Trace{Spans: spans, View: p}
-	phase, decided, last := some[0].Summary.Proto.GetPhase(), new(samplingv1.Decision), some[0].Summary.Proto.GetSettleTime()
-	for _, of := range some {
-		s := of.Summary.Proto
+	phase, decided, last := parts[0].Summary.Proto.GetPhase(), new(samplingv1.Decision), parts[0].Summary.Proto.GetSettleTime()
+	for _, part := range parts {
+		s := part.Summary.Proto
 		phase, decided.AdjustedCount = max(phase, s.GetPhase()), max(decided.AdjustedCount, s.GetAdjustedCount())
 		decided.Policy = cmp.Or(decided.GetPolicy(), s.GetPolicy())
 		if s.GetSettleTime().AsTime().After(last.AsTime()) {
@@ -213,8 +213,8 @@ func mergeParts(t id.Trace, some []*Trace) (*Trace, error) {
 	}
 	r.Summary = model.Summarize(t, p, phase, decided)
 	r.Summary.Proto.SettleTime = last
-	for _, of := range some {
-		r.Summary.Inherit(of.Summary)
+	for _, part := range parts {
+		r.Summary.Inherit(part.Summary)
 	}
 	r.Summary.CorrectTimes(p)
 	return r, nil

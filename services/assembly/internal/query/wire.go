@@ -75,11 +75,11 @@ func parsePart(part *assemblyv1.TracePart) (*Trace, error) {
 	if len(part.GetRow()) == 0 {
 		return nil, tracestore.ErrNotFound
 	}
-	row, err := model.ParseSummary(part.GetRow())
+	summary, err := model.ParseSummary(part.GetRow())
 	if err != nil {
 		return nil, err
 	}
-	r := &Trace{Summary: row, State: control.State(max(part.GetState(), 1) - 1)}
+	r := &Trace{Summary: summary, State: control.State(max(part.GetState(), 1) - 1)}
 	for _, b := range part.GetSpans() {
 		spans, _, err := model.ParseChunk(b)
 		if err != nil {
@@ -88,7 +88,7 @@ func parsePart(part *assemblyv1.TracePart) (*Trace, error) {
 		r.Spans = append(r.Spans, spans)
 	}
 	if part.GetDamaged() {
-		row.MarkCorrupt()
+		summary.MarkCorrupt()
 	}
 	return r, nil
 }
@@ -122,8 +122,8 @@ func parseTable(resp *assemblyv1.TallyTracesResponse) (*peerTable, error) {
 func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
 	g := &groupby.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
 	at := 0
-	for i, more := range m.GetBuckets() {
-		if at += int(more); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
+	for i, delta := range m.GetBuckets() {
+		if at += int(delta); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
 			return nil, errors.New("invalid histogram bucket in aggregate group")
 		}
 	}
@@ -151,11 +151,11 @@ type peerStats struct {
 func (r *peerStats) GetNode() string { return r.node }
 
 func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
-	r, sound := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
-	of := func(m *assemblyv1.NamedFigures) red.Figures {
+	r, valid := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
+	parse := func(m *assemblyv1.NamedFigures) red.Figures {
 		all, ok := red.SketchOf(m.GetFirstBucket(), m.GetBuckets())
-		own, too := red.SketchOf(m.GetFirstOwnBucket(), m.GetOwnBuckets())
-		sound = sound && ok && too
+		own, selfOK := red.SketchOf(m.GetFirstOwnBucket(), m.GetOwnBuckets())
+		valid = valid && ok && selfOK
 		return red.Figures{
 			Requests: m.GetRequests(), Errors: m.GetErrors(), Asynchronous: m.GetAsynchronous(), Duration: all,
 			Done: m.GetDone(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
@@ -163,15 +163,15 @@ func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
 		}
 	}
 	for _, m := range resp.GetServices() {
-		r.Nodes = append(r.Nodes, red.NodeFigures{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Figures: of(m)})
+		r.Nodes = append(r.Nodes, red.NodeFigures{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Figures: parse(m)})
 	}
 	for _, m := range resp.GetOperations() {
-		r.Operations = append(r.Operations, red.OperationFigures{Name: m.GetName(), WaitsByDesign: m.GetWaitsByDesign(), Figures: of(m)})
+		r.Operations = append(r.Operations, red.OperationFigures{Name: m.GetName(), WaitsByDesign: m.GetWaitsByDesign(), Figures: parse(m)})
 	}
 	for _, m := range resp.GetEdges() {
-		r.Edges = append(r.Edges, red.EdgeFigures{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Figures: of(m)})
+		r.Edges = append(r.Edges, red.EdgeFigures{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Figures: parse(m)})
 	}
-	if !sound {
+	if !valid {
 		return nil, errors.New("invalid histogram bucket in RED statistics")
 	}
 	return r, nil
@@ -203,9 +203,9 @@ func NodeKind(k red.Kind) assemblyv1.NodeKind {
 
 // parseNodeKind is the inverse of NodeKind.
 func parseNodeKind(k assemblyv1.NodeKind) red.Kind {
-	for _, of := range []red.Kind{red.Service, red.Database, red.Queue} {
-		if NodeKind(of) == k {
-			return of
+	for _, kind := range []red.Kind{red.Service, red.Database, red.Queue} {
+		if NodeKind(kind) == k {
+			return kind
 		}
 	}
 	return red.External

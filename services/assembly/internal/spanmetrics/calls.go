@@ -36,55 +36,55 @@ type UnmatchedCall struct {
 	Server string
 }
 
-func (c *callCounter) count(p *model.TraceView, now time.Time) {
-	p.Workload.Measure(p.Tree)
-	for _, r := range p.Workload.Requests {
-		s := &p.Tree.Spans[r.Root]
+func (c *callCounter) count(tv *model.TraceView, now time.Time) {
+	tv.Workload.Measure(tv.Tree)
+	for _, r := range tv.Workload.Requests {
+		s := &tv.Tree.Spans[r.Root]
 		if red.InRange(s.End, now) {
-			root := p.Tree.Parent[r.Root] == tree.None && s.Parent.IsZero()
-			node := c.stats.Node(p.Service(r.Root), red.Service)
+			root := tv.Tree.Parent[r.Root] == tree.None && s.Parent.IsZero()
+			node := c.stats.Node(tv.Service(r.Root), red.Service)
 			c.stats.Work(node, red.Work{End: s.End, Self: r.Self, OwnError: r.OwnError, Root: root})
-			c.recordSlow(p, r.Root, node)
+			c.recordSlow(tv, r.Root, node)
 		}
 	}
-	c.unmatched, c.matched = c.unmatched[:0], append(c.matched[:0], make([]bool, len(p.Entries))...)
-	for _, i := range p.Tree.Order {
-		if up := p.Tree.Parent[i]; up != tree.None && p.Tree.Spans[i].Kind.Receives() {
-			c.countMatched(p, up, i, now)
+	c.unmatched, c.matched = c.unmatched[:0], append(c.matched[:0], make([]bool, len(tv.Entries))...)
+	for _, i := range tv.Tree.Order {
+		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None && tv.Tree.Spans[i].Kind.Receives() {
+			c.countMatched(tv, parentIndex, i, now)
 		}
 	}
-	for _, i := range p.Tree.Order {
-		if p.Tree.Spans[i].Kind.Sends() && !c.matched[i] {
-			c.countUnmatched(p, i, now)
+	for _, i := range tv.Tree.Order {
+		if tv.Tree.Spans[i].Kind.Sends() && !c.matched[i] {
+			c.countUnmatched(tv, i, now)
 		}
 	}
 }
 
 // recordSlow records span i if it lasted long enough to be a long poll.
-func (c *callCounter) recordSlow(p *model.TraceView, i int32, of *red.Node) {
-	if e := &p.Entries[i]; e.Start != 0 && e.Start < e.End && e.End-e.Start >= red.Held {
-		c.stats.Slow(of, red.Slow{Name: p.Request(i).BytesOf(e.Name), Kind: e.Kind, Waits: waitsByDesign(p, i)})
+func (c *callCounter) recordSlow(tv *model.TraceView, i int32, node *red.Node) {
+	if e := &tv.Entries[i]; e.Start != 0 && e.Start < e.End && e.End-e.Start >= red.Held {
+		c.stats.Slow(node, red.Slow{Name: tv.Request(i).BytesOf(e.Name), Kind: e.Kind, Waits: waitsByDesign(tv, i)})
 	}
 }
 
 // countMatched counts the call received by span i. A client span with several receivers counts
 // once.
-func (c *callCounter) countMatched(p *model.TraceView, up, i int32, now time.Time) {
-	client, server := p.Service(up), p.Service(i)
-	counted, e := c.matched[up], &p.Entries[up]
-	c.matched[up] = true
-	if client == server || counted && p.Tree.Spans[up].Kind.Sends() {
+func (c *callCounter) countMatched(tv *model.TraceView, parentIndex, i int32, now time.Time) {
+	client, server := tv.Service(parentIndex), tv.Service(i)
+	counted, e := c.matched[parentIndex], &tv.Entries[parentIndex]
+	c.matched[parentIndex] = true
+	if client == server || counted && tv.Tree.Spans[parentIndex].Kind.Sends() {
 		return
 	}
-	if !p.Tree.Spans[up].Kind.Sends() {
-		e = &p.Entries[i]
+	if !tv.Tree.Spans[parentIndex].Kind.Sends() {
+		e = &tv.Entries[i]
 	} else {
-		c.learn(c.addressKey(p, up), server)
+		c.learn(c.addressKey(tv, parentIndex), server)
 	}
-	r, s := newRequest(e.Start, e.End, e.Kind, e.Status), &p.Entries[i]
+	r, s := newRequest(e.Start, e.End, e.Kind, e.Status), &tv.Entries[i]
 	r.Asynchronous = r.Asynchronous || s.Kind == otlp.KindConsumer
 	if red.InRange(r.End, now) {
-		r.Waits = c.stats.Waiting() && c.stats.Node(server, red.Service).Waits(p.Request(i).BytesOf(s.Name), s.Kind)
+		r.Waits = c.stats.Waiting() && c.stats.Node(server, red.Service).Waits(tv.Request(i).BytesOf(s.Name), s.Kind)
 		c.stats.Call(red.Edge{Client: client, Server: server}, red.Service, r, newRequest(s.Start, s.End, s.Kind, s.Status))
 	}
 }
@@ -104,12 +104,12 @@ func (c *callCounter) learn(at []byte, server string) {
 }
 
 // countUnmatched counts a call without a server span if its attributes name the target.
-func (c *callCounter) countUnmatched(p *model.TraceView, i int32, now time.Time) {
-	e := &p.Entries[i]
-	client := p.Service(i)
-	server, kind := dependency(p, i)
+func (c *callCounter) countUnmatched(tv *model.TraceView, i int32, now time.Time) {
+	e := &tv.Entries[i]
+	client := tv.Service(i)
+	server, kind := dependency(tv, i)
 	if kind == red.External {
-		if name := c.services[string(c.addressKey(p, i))]; name != "" {
+		if name := c.services[string(c.addressKey(tv, i))]; name != "" {
 			server, kind = name, red.Service
 		}
 	}
@@ -119,8 +119,8 @@ func (c *callCounter) countUnmatched(p *model.TraceView, i int32, now time.Time)
 		}
 		if r := newRequest(e.Start, e.End, e.Kind, e.Status); red.InRange(r.End, now) {
 			node := c.stats.Node(client, red.Service)
-			c.recordSlow(p, i, node)
-			r.Waits = c.stats.Waiting() && node.Waits(p.Request(i).BytesOf(e.Name), e.Kind)
+			c.recordSlow(tv, i, node)
+			r.Waits = c.stats.Waiting() && node.Waits(tv.Request(i).BytesOf(e.Name), e.Kind)
 			c.stats.Call(red.Edge{Client: client, Server: server}, kind, r, r)
 		}
 	}
@@ -128,34 +128,34 @@ func (c *callCounter) countUnmatched(p *model.TraceView, i int32, now time.Time)
 
 // addressKey returns the calling service, address and port of span i, or nil without an address.
 // The result is valid until the next call.
-func (c *callCounter) addressKey(p *model.TraceView, i int32) []byte {
-	key := append(append(c.key[:0], p.Service(i)...), 0x1f)
+func (c *callCounter) addressKey(tv *model.TraceView, i int32) []byte {
+	key := append(append(c.key[:0], tv.Service(i)...), 0x1f)
 	from := len(key)
-	if key = p.AppendAttr(key, i, addressAttrs()...); len(key) == from {
+	if key = tv.AppendAttr(key, i, addressAttrs()...); len(key) == from {
 		return nil
 	}
-	c.key = p.AppendAttr(append(key, 0x1f), i, "server.port", "net.peer.port")
+	c.key = tv.AppendAttr(append(key, 0x1f), i, "server.port", "net.peer.port")
 	return c.key
 }
 
 // dependency names the target of span i using current and deprecated semantic conventions:
 // "system@location" for a database or broker, otherwise the address. The name is empty if unknown.
-func dependency(p *model.TraceView, i int32) (string, red.Kind) {
-	if system := p.AttrText(i, "db.system.name", "db.system"); system != "" {
-		return joinLocation(system, p.AttrText(i, "server.address", "net.peer.name", "db.namespace", "db.name")), red.Database
+func dependency(tv *model.TraceView, i int32) (string, red.Kind) {
+	if system := tv.AttrText(i, "db.system.name", "db.system"); system != "" {
+		return joinLocation(system, tv.AttrText(i, "server.address", "net.peer.name", "db.namespace", "db.name")), red.Database
 	}
-	if system := p.AttrText(i, "messaging.system"); system != "" {
-		return joinLocation(system, p.AttrText(i, "messaging.destination.name", "messaging.destination", "server.address")), red.Queue
+	if system := tv.AttrText(i, "messaging.system"); system != "" {
+		return joinLocation(system, tv.AttrText(i, "messaging.destination.name", "messaging.destination", "server.address")), red.Queue
 	}
-	return p.AttrText(i, addressAttrs()...), red.External
+	return tv.AttrText(i, addressAttrs()...), red.External
 }
 
 // addressAttrs returns the attributes that name the target of a call, in order of preference.
 func addressAttrs() []string { return []string{"peer.service", "server.address", "net.peer.name"} }
 
-func joinLocation(system, where string) string {
-	if where == "" {
+func joinLocation(system, location string) string {
+	if location == "" {
 		return system
 	}
-	return system + "@" + where
+	return system + "@" + location
 }

@@ -15,34 +15,34 @@ const maxExemplarSpans = 64
 
 // RecordExemplars offers the spans and calls of a kept trace as exemplars. Spans other than server
 // and consumer spans are numerous, so they are offered only if allKinds is set.
-func (s *Recorder) RecordExemplars(t id.Trace, p *model.TraceView, allKinds bool) {
+func (rec *Recorder) RecordExemplars(t id.Trace, tv *model.TraceView, allKinds bool) {
 	exemplar := func(i int32) red.Exemplar {
-		r := newRequest(p.Entries[i].Start, p.Entries[i].End, 0, 0)
-		return red.Exemplar{Trace: t, Span: p.Entries[i].ID, Duration: r.Duration, End: r.End}
+		r := newRequest(tv.Entries[i].Start, tv.Entries[i].End, 0, 0)
+		return red.Exemplar{Trace: t, Span: tv.Entries[i].ID, Duration: r.Duration, End: r.End}
 	}
-	answered := make([]int32, 0, maxExemplarSpans)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first := p.Tree.Order[:min(len(p.Tree.Order), maxExemplarSpans)]
+	matched := make([]int32, 0, maxExemplarSpans)
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	first := tv.Tree.Order[:min(len(tv.Tree.Order), maxExemplarSpans)]
 	for _, i := range first {
-		e, up := &p.Entries[i], p.Tree.Parent[i]
+		e, parentIndex := &tv.Entries[i], tv.Tree.Parent[i]
 		receives := tree.Kind(e.Kind).Receives()
 		if receives || allKinds {
-			s.stats.Show(p.Service(i), p.Request(i).BytesOf(e.Name), e.Kind, e.Status, exemplar(i))
+			rec.stats.Show(tv.Service(i), tv.Request(i).BytesOf(e.Name), e.Kind, e.Status, exemplar(i))
 		}
 		if !receives {
 			continue
 		}
-		if up != tree.None && tree.Kind(p.Entries[up].Kind).Sends() {
-			answered = append(answered, up)
-			asynchronous := e.Kind == otlp.KindConsumer || p.Entries[up].Kind == otlp.KindProducer
-			s.stats.ShowCall(red.Edge{Client: p.Service(up), Server: p.Service(i)}, red.ConnectionOf(red.Service, asynchronous), exemplar(up), exemplar(i))
+		if parentIndex != tree.None && tree.Kind(tv.Entries[parentIndex].Kind).Sends() {
+			matched = append(matched, parentIndex)
+			asynchronous := e.Kind == otlp.KindConsumer || tv.Entries[parentIndex].Kind == otlp.KindProducer
+			rec.stats.ShowCall(red.Edge{Client: tv.Service(parentIndex), Server: tv.Service(i)}, red.ConnectionOf(red.Service, asynchronous), exemplar(parentIndex), exemplar(i))
 		}
 	}
 	for _, i := range first {
-		if e := &p.Entries[i]; tree.Kind(e.Kind).Sends() && !slices.Contains(answered, i) {
-			server, kind := dependency(p, i)
-			s.stats.ShowCall(red.Edge{Client: p.Service(i), Server: server}, red.ConnectionOf(kind, e.Kind == otlp.KindProducer), exemplar(i), exemplar(i))
+		if e := &tv.Entries[i]; tree.Kind(e.Kind).Sends() && !slices.Contains(matched, i) {
+			server, kind := dependency(tv, i)
+			rec.stats.ShowCall(red.Edge{Client: tv.Service(i), Server: server}, red.ConnectionOf(kind, e.Kind == otlp.KindProducer), exemplar(i), exemplar(i))
 		}
 	}
 }

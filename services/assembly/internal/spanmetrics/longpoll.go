@@ -16,13 +16,13 @@ import (
 //
 // Duration alone cannot distinguish these from a hung request. Package red flags an operation only
 // if most of its slow requests qualify, so one misleading span does not hide a fault.
-func waitsByDesign(p *model.TraceView, i int32) bool {
-	return p.AttrText(i, "http.response.status_code", "http.status_code") == "101" ||
-		p.AttrText(i, "network.protocol.name", "net.protocol.name") == "websocket" ||
-		p.AttrText(i, "graphql.operation.type") == "subscription" ||
-		strings.Contains(p.AttrText(i, "http.response.header.content-type"), "text/event-stream") ||
-		slices.Contains([]string{"receive", "poll"}, p.AttrText(i, "messaging.operation.type", "messaging.operation")) ||
-		nameImpliesWaiting(p.Operation(i))
+func waitsByDesign(tv *model.TraceView, i int32) bool {
+	return tv.AttrText(i, "http.response.status_code", "http.status_code") == "101" ||
+		tv.AttrText(i, "network.protocol.name", "net.protocol.name") == "websocket" ||
+		tv.AttrText(i, "graphql.operation.type") == "subscription" ||
+		strings.Contains(tv.AttrText(i, "http.response.header.content-type"), "text/event-stream") ||
+		slices.Contains([]string{"receive", "poll"}, tv.AttrText(i, "messaging.operation.type", "messaging.operation")) ||
+		nameImpliesWaiting(tv.Operation(i))
 }
 
 // nameImpliesWaiting looks for keywords in a name split at non-letters and camel-case boundaries.

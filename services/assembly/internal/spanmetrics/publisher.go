@@ -49,45 +49,45 @@ type Publisher struct {
 
 // PublishSteps sends the steps whose grace period has passed to the anomaly service. After an
 // error, unsent points are retried by the next call.
-func (s *Publisher) PublishSteps(ctx context.Context) error {
-	now := s.Now()
-	if s.nextStep.IsZero() {
+func (pub *Publisher) PublishSteps(ctx context.Context) error {
+	now := pub.Now()
+	if pub.nextStep.IsZero() {
 		// Skip the first, partial step, which would look like a drop in rate.
-		s.nextStep = now.Truncate(s.Recorder.step).Add(2 * s.Recorder.step)
+		pub.nextStep = now.Truncate(pub.Recorder.step).Add(2 * pub.Recorder.step)
 	}
-	if behind := now.Add(-red.Retention / 60); s.nextStep.Before(behind) {
-		s.nextStep = behind.Truncate(s.Recorder.step) // the clock jumped forward
+	if oldest := now.Add(-red.Retention / 60); pub.nextStep.Before(oldest) {
+		pub.nextStep = oldest.Truncate(pub.Recorder.step) // the clock jumped forward
 	}
-	for ; !s.nextStep.Add(s.Grace).After(now); s.nextStep = s.nextStep.Add(s.Recorder.step) {
-		s.Recorder.mu.Lock()
-		s.Recorder.stats.Forget(now)
-		s.Recorder.mu.Unlock()
-		step, ok, err := s.ReadStep(ctx, s.nextStep)
+	for ; !pub.nextStep.Add(pub.Grace).After(now); pub.nextStep = pub.nextStep.Add(pub.Recorder.step) {
+		pub.Recorder.mu.Lock()
+		pub.Recorder.stats.Forget(now)
+		pub.Recorder.mu.Unlock()
+		step, ok, err := pub.ReadStep(ctx, pub.nextStep)
 		if err != nil {
 			return err
 		}
 		if ok {
-			s.unsent = append(s.unsent, stepPoints(step)...)
+			pub.unsent = append(pub.unsent, stepPoints(step)...)
 		}
 	}
-	if over := len(s.unsent) - maxUnsent; over > 0 {
-		s.PointsLost.Add(ctx, int64(over))
-		s.unsent = slices.Delete(s.unsent, 0, over)
+	if over := len(pub.unsent) - maxUnsent; over > 0 {
+		pub.PointsLost.Add(ctx, int64(over))
+		pub.unsent = slices.Delete(pub.unsent, 0, over)
 	}
-	for len(s.unsent) > 0 {
-		n := min(len(s.unsent), observeBatch)
-		if err := s.send(ctx, s.unsent[:n]); err != nil {
+	for len(pub.unsent) > 0 {
+		n := min(len(pub.unsent), observeBatch)
+		if err := pub.send(ctx, pub.unsent[:n]); err != nil {
 			return err
 		}
-		s.unsent = slices.Delete(s.unsent, 0, n)
+		pub.unsent = slices.Delete(pub.unsent, 0, n)
 	}
 	return nil
 }
 
-func (s *Publisher) send(ctx context.Context, points []*anomalyv1.Point) error {
+func (pub *Publisher) send(ctx context.Context, points []*anomalyv1.Point) error {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	_, err := s.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points})
+	_, err := pub.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points})
 	return err
 }
 
@@ -134,9 +134,9 @@ func (p *pointBuilder) edge(e *red.EdgeFigures, requests uint64) {
 }
 
 // ratio adds part/total unless total is zero.
-func (p *pointBuilder) ratio(name string, labels map[string]string, part, whole uint64) {
-	if whole > 0 {
-		p.add(name, labels, float64(part)/float64(whole), whole)
+func (p *pointBuilder) ratio(name string, labels map[string]string, part, total uint64) {
+	if total > 0 {
+		p.add(name, labels, float64(part)/float64(total), total)
 	}
 }
 

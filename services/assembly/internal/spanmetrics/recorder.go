@@ -25,67 +25,67 @@ type Recorder struct {
 
 // NewRecorder returns a recorder whose counts start at now.
 func NewRecorder(limits red.Limits, now time.Time) *Recorder {
-	book := red.New(limits)
-	book.Read(now)
+	stats := red.New(limits)
+	stats.Read(now)
 	return &Recorder{
-		step: limits.Step, started: now, stats: book,
-		calls: callCounter{stats: book, services: make(map[string]string)},
+		step: limits.Step, started: now, stats: stats,
+		calls: callCounter{stats: stats, services: make(map[string]string)},
 	}
 }
 
 // RecordSpans counts the spans of request at the given indexes. services is indexed by resource.
-func (s *Recorder) RecordSpans(request *otlp.Traces, services []string, indexes []int32, now time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.nodes = s.nodes[:0]
+func (rec *Recorder) RecordSpans(request *otlp.Traces, services []string, indexes []int32, now time.Time) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.nodes = rec.nodes[:0]
 	for _, name := range services {
-		s.nodes = append(s.nodes, s.stats.Node(name, red.Service))
+		rec.nodes = append(rec.nodes, rec.stats.Node(name, red.Service))
 	}
 	for _, i := range indexes {
 		sp := &request.Spans[i]
-		node := s.nodes[sp.Resource]
+		node := rec.nodes[sp.Resource]
 		if !red.InRange(sp.End, now) {
-			s.outOfRange++
+			rec.outOfRange++
 			continue
 		}
 		node.See(sp.End)
 		if r := newRequest(sp.Start, sp.End, sp.Kind, sp.Status); tree.Kind(sp.Kind).Receives() {
-			s.stats.Request(node, request.BytesOf(sp.Name), r)
+			rec.stats.Request(node, request.BytesOf(sp.Name), r)
 		} else {
-			s.stats.Inner(node, request.BytesOf(sp.Name), r)
+			rec.stats.Inner(node, request.BytesOf(sp.Name), r)
 		}
 	}
 }
 
 // RecordTrace counts the calls and self time of a closed trace. It returns the calls without a
 // server span, which are valid until the next RecordTrace.
-func (s *Recorder) RecordTrace(p *model.TraceView, now time.Time) []UnmatchedCall {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.calls.count(p, now)
-	return s.calls.unmatched
+func (rec *Recorder) RecordTrace(tv *model.TraceView, now time.Time) []UnmatchedCall {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.calls.count(tv, now)
+	return rec.calls.unmatched
 }
 
 // Discarded returns the number of items beyond a cardinality limit and of spans outside the
 // accepted time range.
-func (s *Recorder) Discarded() (overflow, outOfRange uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stats.Overflow(), s.outOfRange
+func (rec *Recorder) Discarded() (overflow, outOfRange uint64) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.stats.Overflow(), rec.outOfRange
 }
 
 // Stats returns the RED statistics over a window, including the operations of service.
-func (s *Recorder) Stats(window red.Span, service string) red.Reading {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stats.Over(window, service)
+func (rec *Recorder) Stats(window red.Span, service string) red.Reading {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.stats.Over(window, service)
 }
 
 // Step returns the statistics of a step and reports whether the recorder ran for all of it.
-func (s *Recorder) Step(end time.Time) (step red.Step, whole bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stats.Step(end), !end.Add(-s.step).Before(s.started)
+func (rec *Recorder) Step(end time.Time) (step red.Step, complete bool) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.stats.Step(end), !end.Add(-rec.step).Before(rec.started)
 }
 
 // newRequest converts span fields to a RED observation.

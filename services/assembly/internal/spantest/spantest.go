@@ -106,22 +106,22 @@ func ShopTraceAt(trace uint64, ms int) []*tracev1.ResourceSpans {
 }
 
 // NewFragment wraps a request as a kept fragment whose summary also covers the earlier requests.
-func NewFragment(t require.TestingT, trace uint64, request []byte, whole ...[]byte) tracestore.Fragment {
+func NewFragment(t require.TestingT, trace uint64, request []byte, earlier ...[]byte) tracestore.Fragment {
 	spans := []model.Spans{{Request: request, Arrivals: []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano(), Tenant: "shop"}}}}
-	for _, w := range whole {
+	for _, w := range earlier {
 		spans = append(spans, model.Spans{Request: w})
 	}
-	p, err := model.ParseView(spans)
+	tv, err := model.ParseView(spans)
 	require.NoError(t, err)
 	return tracestore.Fragment{
 		Trace: TraceID(trace), Spans: spans[0],
-		Summary: model.Summarize(TraceID(trace), p, assemblyv1.TracePhase_TRACE_PHASE_SETTLED, &samplingv1.Decision{Policy: "all", AdjustedCount: 1}),
+		Summary: model.Summarize(TraceID(trace), tv, assemblyv1.TracePhase_TRACE_PHASE_SETTLED, &samplingv1.Decision{Policy: "all", AdjustedCount: 1}),
 	}
 }
 
 // PutTrace commits a single-span trace. Times are in milliseconds.
-func PutTrace(t require.TestingT, s tracestore.Store, trace uint64, service, operation string, start, lasts int) {
-	spans := EncodeRequest(t, ServiceSpans(service, WithAttrs(NewSpan(trace, 1, 0, operation, KindServer, start, start+lasts), StringAttr("user", fmt.Sprint(trace)))))
+func PutTrace(t require.TestingT, s tracestore.Store, trace uint64, service, operation string, start, duration int) {
+	spans := EncodeRequest(t, ServiceSpans(service, WithAttrs(NewSpan(trace, 1, 0, operation, KindServer, start, start+duration), StringAttr("user", fmt.Sprint(trace)))))
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, trace, spans)}}))
 }
 

@@ -47,10 +47,10 @@ var fieldNames = []string{ByService: "service", ByOperation: "operation", ByKind
 
 // ParseGroupKey parses a key such as "service" or "span.http.route".
 func ParseGroupKey(text string) (GroupKey, error) {
-	for of, name := range fieldNames {
+	for field, name := range fieldNames {
 		rest, found := strings.CutPrefix(text, name)
-		if found && (Field(of) >= ByResource) == (rest != "") {
-			return GroupKey{Field: Field(of), Attribute: rest}, nil
+		if found && (Field(field) >= ByResource) == (rest != "") {
+			return GroupKey{Field: Field(field), Attribute: rest}, nil
 		}
 	}
 	return GroupKey{}, fmt.Errorf("must be service, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
@@ -89,7 +89,7 @@ func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
 
 // ValueText formats a value. Strings are not copied.
 func ValueText(v otlp.Value) []byte {
-	if b, is := v.Chars(); is {
+	if b, ok := v.Chars(); ok {
 		return b
 	}
 	return []byte(v.Text())

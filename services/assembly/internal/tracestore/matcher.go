@@ -25,21 +25,21 @@ func (q *Query) Matcher() Matcher {
 
 // Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service may be empty
 // if the query has no service.
-func (e *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
-	if len(e.missing) > 0 {
-		e.missing = slices.DeleteFunc(e.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
+func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
+	if len(m.missing) > 0 {
+		m.missing = slices.DeleteFunc(m.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
 	}
-	if e.query.Service != "" && service != e.query.Service {
+	if m.query.Service != "" && service != m.query.Service {
 		return
 	}
-	e.hasService = true
-	e.hasError = e.hasError || s.Status == otlp.StatusError
-	e.hasOperation = e.hasOperation || string(v.BytesOf(s.Name)) == e.query.Operation
+	m.hasService = true
+	m.hasError = m.hasError || s.Status == otlp.StatusError
+	m.hasOperation = m.hasOperation || string(v.BytesOf(s.Name)) == m.query.Operation
 }
 
 // Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
-func (e *Matcher) Matches() bool {
-	return e.hasService && e.hasOperation && len(e.missing) == 0 && statusMatches(e.query.Status, e.hasError)
+func (m *Matcher) Matches() bool {
+	return m.hasService && m.hasOperation && len(m.missing) == 0 && statusMatches(m.query.Status, m.hasError)
 }
 
 // AddEntry is Add for an indexed span.

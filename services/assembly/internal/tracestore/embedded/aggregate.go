@@ -35,7 +35,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	within, err := blockQuery(&q)
+	bounds, err := blockQuery(&q)
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +46,11 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	var parts int
 	var count func(c *aggregator, part int) error
 	if len(q.Attributes) > 0 || by.HasAttributes() {
-		at := s.spans.Choose(within)
+		at := s.spans.Choose(bounds)
 		parts = len(at)
-		count = func(c *aggregator, part int) error { return s.spans.Look(&within, at[part], c.countChunk) }
+		count = func(c *aggregator, part int) error { return s.spans.Look(&bounds, at[part], c.countChunk) }
 	} else {
-		keys := s.ranges(&within)
+		keys := s.ranges(&bounds)
 		parts = len(keys) - 1
 		count = func(c *aggregator, part int) error { return c.countRange(ctx, keys[part], keys[part+1]) }
 	}
@@ -90,8 +90,8 @@ type aggregator struct {
 }
 
 // countRange aggregates the summaries in [from, to).
-func (c *aggregator) countRange(ctx context.Context, from, to []byte) (err error) {
-	it, err := c.snapshot.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+func (a *aggregator) countRange(ctx context.Context, from, to []byte) (err error) {
+	it, err := a.snapshot.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (c *aggregator) countRange(ctx context.Context, from, to []byte) (err error
 	for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err == nil {
-			err = c.countRecord(it.Key(), value)
+			err = a.countRecord(it.Key(), value)
 		}
 		if err != nil {
 			return err
@@ -108,132 +108,132 @@ func (c *aggregator) countRange(ctx context.Context, from, to []byte) (err error
 	return errors.Join(ctx.Err(), it.Error())
 }
 
-func (c *aggregator) countRecord(key, value []byte) error {
+func (a *aggregator) countRecord(key, value []byte) error {
 	if len(key) != 1+8+16 {
 		return model.ErrCorruptSummary
 	}
-	if err := c.summary.parse(int64(^binary.BigEndian.Uint64(key[1:])), value); err != nil {
+	if err := a.summary.parse(int64(^binary.BigEndian.Uint64(key[1:])), value); err != nil {
 		return err
 	}
-	fits, look := c.summary.matches(c.query)
+	match, checkSpans := a.summary.matches(a.query)
 	switch {
-	case !fits:
+	case !match:
 		return nil
-	case look || !c.by.Traces && len(c.summary.outline) == 0:
-		spans, _, err := c.store.readChunks(c.summary.locations)
+	case checkSpans || !a.by.Traces && len(a.summary.outline) == 0:
+		spans, _, err := a.store.readChunks(a.summary.locations)
 		if err != nil {
 			return err
 		}
-		return c.countSpans(spans, look)
-	case c.by.Traces:
-		c.addTrace()
+		return a.countSpans(spans, checkSpans)
+	case a.by.Traces:
+		a.addTrace()
 		return nil
 	}
-	for r := (codec.Reader{Buf: c.summary.outline}); len(r.Buf) > 0; {
-		o := model.ReadOutline(&r, c.summary.start)
-		if r.Failed || o.Group >= uint64(len(c.summary.groups)) {
+	for r := (codec.Reader{Buf: a.summary.outline}); len(r.Buf) > 0; {
+		o := model.ReadOutline(&r, a.summary.start)
+		if r.Failed || o.Group >= uint64(len(a.summary.groups)) {
 			return model.ErrCorruptSummary
 		}
-		g := &c.summary.groups[o.Group]
-		c.addSpan(g.service, g.operation, &o)
+		g := &a.summary.groups[o.Group]
+		a.addSpan(g.service, g.operation, &o)
 	}
 	return nil
 }
 
 // countChunk aggregates a trace if h is its newest chunk.
-func (c *aggregator) countChunk(h *blockstore.Hit) error {
-	fits, look, err := c.matchSummary(h)
-	if !fits || err != nil {
+func (a *aggregator) countChunk(h *blockstore.Hit) error {
+	match, checkSpans, err := a.matchSummary(h)
+	if !match || err != nil {
 		return err
 	}
-	spans, err := c.spans(h)
+	spans, err := a.spans(h)
 	if err != nil {
 		return err
 	}
-	return c.countSpans(spans, look)
+	return a.countSpans(spans, checkSpans)
 }
 
 // countSpans aggregates a trace from its spans, first matching them if checkSpans is set.
-func (c *aggregator) countSpans(all []model.Spans, look bool) error {
-	if look {
-		if fits, err := c.spansMatch(all); !fits || err != nil {
+func (a *aggregator) countSpans(all []model.Spans, checkSpans bool) error {
+	if checkSpans {
+		if match, err := a.spansMatch(all); !match || err != nil {
 			return err
 		}
 	}
-	c.values = append(c.values[:0], make([][]byte, len(c.by.Keys))...)
-	if !c.by.Traces {
-		return c.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
-			clear(c.values)
-			c.by.ReadAttributes(v, s, c.values)
-			c.addSpan(serviceName(v, s.Resource), v.BytesOf(s.Name), &model.SpanOutline{
+	a.values = append(a.values[:0], make([][]byte, len(a.by.Keys))...)
+	if !a.by.Traces {
+		return a.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
+			clear(a.values)
+			a.by.ReadAttributes(v, s, a.values)
+			a.addSpan(serviceName(v, s.Resource), v.BytesOf(s.Name), &model.SpanOutline{
 				Kind: model.ValidEnum(s.Kind, otlp.KindConsumer), Status: model.ValidEnum(s.Status, otlp.StatusError),
-				Start: model.EventTime(s.Start, s.End, c.summary.start), Duration: model.SpanDuration(s.Start, s.End),
+				Start: model.EventTime(s.Start, s.End, a.summary.start), Duration: model.SpanDuration(s.Start, s.End),
 			})
 		})
 	}
 	for _, root := range []bool{true, false} {
-		err := c.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
+		err := a.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
 			if s.Parent.IsZero() == root {
-				c.by.ReadAttributes(v, s, c.values)
+				a.by.ReadAttributes(v, s, a.values)
 			}
 		})
 		if err != nil {
 			return err
 		}
 	}
-	c.addTrace()
+	a.addTrace()
 	return nil
 }
 
-func (c *aggregator) eachSpan(all []model.Spans, visit func(*otlp.Traces, *otlp.Span)) error {
+func (a *aggregator) eachSpan(all []model.Spans, visit func(*otlp.Traces, *otlp.Span)) error {
 	for _, spans := range all {
-		if err := c.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
+		if err := a.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return err
 		}
-		for i := range c.view.Spans {
-			visit(&c.view, &c.view.Spans[i])
+		for i := range a.view.Spans {
+			visit(&a.view, &a.view.Spans[i])
 		}
 	}
 	return nil
 }
 
 // addSpan counts a span if it has the queried service and operation.
-func (c *aggregator) addSpan(service, operation []byte, o *model.SpanOutline) {
-	if c.query.Service != "" && string(service) != c.query.Service || c.query.Operation != "" && string(operation) != c.query.Operation {
+func (a *aggregator) addSpan(service, operation []byte, o *model.SpanOutline) {
+	if a.query.Service != "" && string(service) != a.query.Service || a.query.Operation != "" && string(operation) != a.query.Operation {
 		return
 	}
-	c.add(service, operation, o)
+	a.add(service, operation, o)
 }
 
 // addTrace counts the current summary.
-func (c *aggregator) addTrace() {
-	o := model.SpanOutline{Start: c.summary.start, Duration: uint64(c.summary.duration)}
-	if c.summary.errors > 0 {
+func (a *aggregator) addTrace() {
+	o := model.SpanOutline{Start: a.summary.start, Duration: uint64(a.summary.duration)}
+	if a.summary.errors > 0 {
 		o.Status = otlp.StatusError
 	}
-	c.add(c.summary.root, c.summary.operation, &o)
+	a.add(a.summary.root, a.summary.operation, &o)
 }
 
-func (c *aggregator) add(service, operation []byte, o *model.SpanOutline) {
-	c.key = c.key[:0]
-	for i := range c.by.Keys {
-		switch c.by.Keys[i].Field {
+func (a *aggregator) add(service, operation []byte, o *model.SpanOutline) {
+	a.key = a.key[:0]
+	for i := range a.by.Keys {
+		switch a.by.Keys[i].Field {
 		case tracestore.ByService:
-			c.key = codec.AppendBytes(c.key, truncateValue(service))
+			a.key = codec.AppendBytes(a.key, truncateValue(service))
 		case tracestore.ByOperation:
-			c.key = codec.AppendBytes(c.key, truncateValue(operation))
+			a.key = codec.AppendBytes(a.key, truncateValue(operation))
 		case tracestore.ByKind:
-			c.key = append(c.key, 1, o.Kind)
+			a.key = append(a.key, 1, o.Kind)
 		case tracestore.ByStatus:
-			c.key = append(c.key, 1, o.Status)
+			a.key = append(a.key, 1, o.Status)
 		case tracestore.ByTime:
-			at := o.Start - o.Start%int64(c.by.Step)
-			c.key = binary.BigEndian.AppendUint64(append(c.key, 8), uint64(at))
+			at := o.Start - o.Start%int64(a.by.Step)
+			a.key = binary.BigEndian.AppendUint64(append(a.key, 8), uint64(at))
 		default:
-			c.key = codec.AppendBytes(c.key, truncateValue(c.values[i]))
+			a.key = codec.AppendBytes(a.key, truncateValue(a.values[i]))
 		}
 	}
-	c.table.Add(c.key, &groupby.Seen{Weight: c.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
+	a.table.Add(a.key, &groupby.Seen{Weight: a.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
 }
 
 // serviceName returns the service name of a resource without copying it.

@@ -78,9 +78,9 @@ func newTraceTemplate(tb testing.TB, rng *rand.Rand) *traceTemplate {
 	}
 	request := EncodeRequest(tb, parts...)
 	m := &traceTemplate{fragment: NewFragment(tb, 0x77777777, request)}
-	find := func(what []byte) (at []int) {
+	find := func(pattern []byte) (at []int) {
 		for from := 0; ; from = at[len(at)-1] + 1 {
-			i := bytes.Index(request[from:], what)
+			i := bytes.Index(request[from:], pattern)
 			if i < 0 {
 				return at
 			}
@@ -111,9 +111,9 @@ func (m *traceTemplate) instantiate(rng *rand.Rand, n int) tracestore.Fragment {
 		binary.LittleEndian.PutUint16(b[at+4:], uint16(salt>>32))
 	}
 	start := BaseTime().Add(time.Duration(n)*time.Second/storedRate - time.Duration(rng.IntN(3000))*time.Millisecond)
-	lasts := time.Duration(math.Exp(rng.NormFloat64()+3) * float64(time.Millisecond))
+	duration := time.Duration(math.Exp(rng.NormFloat64()+3) * float64(time.Millisecond))
 	for _, at := range m.times {
-		binary.LittleEndian.PutUint64(b[at:], uint64(start.UnixNano()+rng.Int64N(int64(lasts))))
+		binary.LittleEndian.PutUint64(b[at:], uint64(start.UnixNano()+rng.Int64N(int64(duration))))
 	}
 	for _, at := range m.user {
 		copy(b[at:], storedUser(rng.IntN(storedUsers)))
@@ -122,13 +122,13 @@ func (m *traceTemplate) instantiate(rng *rand.Rand, n int) tracestore.Fragment {
 		copy(b[at:], storedOrder(n))
 	}
 	summary := proto.CloneOf(m.fragment.Summary.Proto)
-	summary.TraceId, summary.StartTime, summary.Duration = f.Trace.String(), timestamppb.New(start), durationpb.New(lasts)
+	summary.TraceId, summary.StartTime, summary.Duration = f.Trace.String(), timestamppb.New(start), durationpb.New(duration)
 	f.Summary = &model.TraceSummary{Proto: summary, Groups: m.fragment.Summary.Groups}
 	for r := (codec.Reader{Buf: m.fragment.Summary.Outline}); len(r.Buf) > 0; {
 		o := model.ReadOutline(&r, 0)
 		f.Summary.Outline = append(binary.AppendUvarint(f.Summary.Outline, o.Group), o.Status<<3|o.Kind)
-		f.Summary.Outline = binary.AppendVarint(f.Summary.Outline, rng.Int64N(int64(lasts)))
-		f.Summary.Outline = binary.AppendUvarint(f.Summary.Outline, rng.Uint64N(uint64(lasts)))
+		f.Summary.Outline = binary.AppendVarint(f.Summary.Outline, rng.Int64N(int64(duration)))
+		f.Summary.Outline = binary.AppendUvarint(f.Summary.Outline, rng.Uint64N(uint64(duration)))
 	}
 	return f
 }
@@ -146,15 +146,15 @@ func storedOrder(n int) string { return fmt.Sprintf("O%011d", n) }
 // fill stores traces in commits of 1,000.
 func fill(b *testing.B, s tracestore.Store, traces int) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	var moulds []*traceTemplate
+	var templates []*traceTemplate
 	for range 500 {
-		moulds = append(moulds, newTraceTemplate(b, rng))
+		templates = append(templates, newTraceTemplate(b, rng))
 	}
 	var storing time.Duration
 	for n := 0; n < traces; {
 		c := tracestore.Commit{Time: BaseTime().Add(time.Duration(n) * time.Second / storedRate)}
 		for ; n < traces && len(c.Fragments) < 1000; n++ {
-			c.Fragments = append(c.Fragments, moulds[rng.IntN(len(moulds))].instantiate(rng, n))
+			c.Fragments = append(c.Fragments, templates[rng.IntN(len(templates))].instantiate(rng, n))
 		}
 		from := time.Now()
 		require.NoError(b, s.Commit(&c))
@@ -218,8 +218,8 @@ func BenchmarkStored(b *testing.B) {
 		return func() int {
 			table, err := s.Aggregate(b.Context(), q(), tracestore.Grouping{Traces: traces, Keys: keys, Step: time.Minute})
 			require.NoError(b, err)
-			rows, _ := table.Top(tracestore.MaxAggregateGroups)
-			return len(rows)
+			groups, _ := table.Top(tracestore.MaxAggregateGroups)
+			return len(groups)
 		}
 	}
 	everything := func() tracestore.Query { return tracestore.Query{} }

@@ -29,38 +29,38 @@ const maxCachedResources, maxCachedResourceBytes = 1000, 4 << 10
 const maxIdleBytes = 32 << 20
 
 // reset discards all chunks and frees oversized buffers.
-func (p *chunkBuilder) reset() {
-	clear(p.all)
-	p.all, p.bytes, p.terms = p.all[:0], p.bytes[:0], p.terms[:0]
-	if cap(p.bytes) > maxIdleBytes {
-		p.bytes, p.terms, p.view.Spans = nil, nil, nil
+func (b *chunkBuilder) reset() {
+	clear(b.all)
+	b.all, b.bytes, b.terms = b.all[:0], b.bytes[:0], b.terms[:0]
+	if cap(b.bytes) > maxIdleBytes {
+		b.bytes, b.terms, b.view.Spans = nil, nil, nil
 	}
 }
 
 // add appends the chunk of f. Its index terms also cover the earlier spans of the trace.
-func (p *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error {
-	from, terms := len(p.bytes), len(p.terms)
-	p.bytes = model.AppendChunk(p.bytes, &f.Spans, chunkKind(f, earlier))
+func (b *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error {
+	from, terms := len(b.bytes), len(b.terms)
+	b.bytes = model.AppendChunk(b.bytes, &f.Spans, chunkKind(f, earlier))
 	known := !f.Summary.MoreGroups
 	if known {
-		p.groups(f.Summary.Groups)
+		b.groups(f.Summary.Groups)
 		for _, t := range f.Summary.Tenants {
-			p.terms = append(p.terms, blockstore.Term(termTenant, []byte(t), nil))
+			b.terms = append(b.terms, blockstore.Term(termTenant, []byte(t), nil))
 		}
 		for _, spans := range append(earlier, f.Spans) {
-			if err := p.attributes(&spans); err != nil {
+			if err := b.attributes(&spans); err != nil {
 				return fmt.Errorf("index trace %s: %w", f.Trace, err)
 			}
 		}
 	}
-	piece := blockstore.Piece{
+	chunk := blockstore.Piece{
 		ID: f.Trace, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
-		Data: p.bytes[from:len(p.bytes):len(p.bytes)],
+		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
 	}
 	if known {
-		piece.Terms = p.terms[terms:len(p.terms):len(p.terms)]
+		chunk.Terms = b.terms[terms:len(b.terms):len(b.terms)]
 	}
-	p.all = append(p.all, piece)
+	b.all = append(b.all, chunk)
 	return nil
 }
 
@@ -94,36 +94,36 @@ const (
 	termTenant
 )
 
-func (p *chunkBuilder) groups(groups []model.Group) {
+func (b *chunkBuilder) groups(groups []model.Group) {
 	for _, g := range groups {
 		service, operation := []byte(g.Service), []byte(g.Operation)
-		p.terms = append(p.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termServiceOperation, service, operation))
+		b.terms = append(b.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termServiceOperation, service, operation))
 		if g.Failed {
-			p.terms = append(p.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
+			b.terms = append(b.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
 		}
 	}
 }
 
 // attributes indexes span, resource and event attributes.
-func (p *chunkBuilder) attributes(spans *model.Spans) error {
-	p.view.Spans = slices.Grow(p.view.Spans[:0], spans.Count())
-	if err := p.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
+func (b *chunkBuilder) attributes(spans *model.Spans) error {
+	b.view.Spans = slices.Grow(b.view.Spans[:0], spans.Count())
+	if err := b.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
 		return err
 	}
-	for i := range p.view.Resources {
-		p.resource(int32(i))
+	for i := range b.view.Resources {
+		b.resource(int32(i))
 	}
-	for i := range p.view.Spans {
-		s := &p.view.Spans[i]
-		for key, value := range p.view.SpanAttrs(s) {
-			p.attribute(key, value)
+	for i := range b.view.Spans {
+		s := &b.view.Spans[i]
+		for key, value := range b.view.SpanAttrs(s) {
+			b.attribute(key, value)
 		}
 		if s.Events == 0 {
 			continue
 		}
-		for e := range p.view.Events(s) {
-			for key, value := range p.view.DetailAttrs(e) {
-				p.attribute(key, value)
+		for e := range b.view.Events(s) {
+			for key, value := range b.view.DetailAttrs(e) {
+				b.attribute(key, value)
 			}
 		}
 	}
@@ -131,32 +131,32 @@ func (p *chunkBuilder) attributes(spans *model.Spans) error {
 }
 
 // resource indexes the attributes of resource i.
-func (p *chunkBuilder) resource(i int32) {
-	bytes := p.view.BytesOf(p.view.Resources[i].Self)
-	if known, ok := p.resources[string(bytes)]; ok {
-		p.terms = append(p.terms, known...)
+func (b *chunkBuilder) resource(i int32) {
+	bytes := b.view.BytesOf(b.view.Resources[i].Self)
+	if known, ok := b.resources[string(bytes)]; ok {
+		b.terms = append(b.terms, known...)
 		return
 	}
-	from := len(p.terms)
-	for key, value := range p.view.ResourceAttrs(i) {
-		p.attribute(key, value)
+	from := len(b.terms)
+	for key, value := range b.view.ResourceAttrs(i) {
+		b.attribute(key, value)
 	}
 	if len(bytes) > maxCachedResourceBytes {
 		return
 	}
-	if p.resources == nil || len(p.resources) == maxCachedResources {
-		p.resources = make(map[string][]uint64)
+	if b.resources == nil || len(b.resources) == maxCachedResources {
+		b.resources = make(map[string][]uint64)
 	}
-	p.resources[string(bytes)] = slices.Clone(p.terms[from:])
+	b.resources[string(bytes)] = slices.Clone(b.terms[from:])
 }
 
-func (p *chunkBuilder) attribute(key []byte, v otlp.Value) {
-	text, is := v.Chars()
-	if !is {
-		p.text = v.AppendText(p.text[:0])
-		text = p.text
+func (b *chunkBuilder) attribute(key []byte, v otlp.Value) {
+	text, ok := v.Chars()
+	if !ok {
+		b.text = v.AppendText(b.text[:0])
+		text = b.text
 	}
-	p.terms = append(p.terms, blockstore.Term(termAttribute, key, text))
+	b.terms = append(b.terms, blockstore.Term(termAttribute, key, text))
 }
 
 // queryTerms returns the index terms that a matching trace must have.

@@ -26,9 +26,9 @@ func (s *Store) Delete(ctx context.Context, now time.Time, tenant string) (trace
 		return 0, err
 	}
 	defer done()
-	theirs := unboundedQuery()
-	theirs.Terms = []uint64{blockstore.Term(termTenant, []byte(tenant), nil)}
-	for _, at := range s.spans.Choose(theirs) {
+	byTenant := unboundedQuery()
+	byTenant.Terms = []uint64{blockstore.Term(termTenant, []byte(tenant), nil)}
+	for _, at := range s.spans.Choose(byTenant) {
 		n := 0
 		if err = ctx.Err(); err == nil {
 			n, err = s.deleteInBlock(db, now, tenant, at)
@@ -86,26 +86,26 @@ func (s *Store) withoutTenant(tenant string, t id.Trace, found *traceRecord) (*t
 	if len(found.summary.Tenants) == 1 {
 		return nil, nil
 	}
-	spans, damaged, err := s.readChunks(found.locations)
+	spans, corrupt, err := s.readChunks(found.locations)
 	if err != nil {
 		return nil, err
 	}
-	p, err := model.ParseView(spans)
+	tv, err := model.ParseView(spans)
 	if err != nil {
 		return nil, err
 	}
-	rest := slices.DeleteFunc(p.Entries, func(e model.Entry) bool { return p.Sources[e.Part].Tenant == tenant })
+	rest := slices.DeleteFunc(tv.Entries, func(e model.Entry) bool { return tv.Sources[e.Part].Tenant == tenant })
 	if len(rest) == 0 {
 		return nil, nil
 	}
-	p.Reset(p.Sources, rest)
-	was := found.summary.Proto
-	row := model.Summarize(t, p, was.GetPhase(), &samplingv1.Decision{Policy: was.GetPolicy(), AdjustedCount: was.GetAdjustedCount()})
-	row.Proto.Provisional, row.Proto.SettleTime = was.GetProvisional(), was.GetSettleTime()
-	row.Annotate(was.GetLeftOutSpanCount(), was.GetConflictingCopies())
-	if damaged {
-		row.MarkCorrupt()
+	tv.Reset(tv.Sources, rest)
+	prev := found.summary.Proto
+	summary := model.Summarize(t, tv, prev.GetPhase(), &samplingv1.Decision{Policy: prev.GetPolicy(), AdjustedCount: prev.GetAdjustedCount()})
+	summary.Proto.Provisional, summary.Proto.SettleTime = prev.GetProvisional(), prev.GetSettleTime()
+	summary.Annotate(prev.GetLeftOutSpanCount(), prev.GetConflictingCopies())
+	if corrupt {
+		summary.MarkCorrupt()
 	}
-	left := model.Encode(new(otlp.Writer), p.Sources, rest, threshold.State{})
-	return &tracestore.Fragment{Trace: t, Summary: row, Spans: left, ReplacesAll: true}, nil
+	left := model.Encode(new(otlp.Writer), tv.Sources, rest, threshold.State{})
+	return &tracestore.Fragment{Trace: t, Summary: summary, Spans: left, ReplacesAll: true}, nil
 }

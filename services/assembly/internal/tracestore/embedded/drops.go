@@ -47,9 +47,9 @@ func bucketOf(digest uint64) uint64 { return digest >> (64 - bucketBits) }
 // put adds drops to w and returns a function to call once w is durable.
 func (d *dropSet) put(w *batchWriter, now time.Time, traces []id.Trace) (done func()) {
 	rounds, next, hour := d.rounds, d.next, d.hour
-	this := dropRound{hour: hourOf(now)}
-	if this.hour > hour+1 {
-		hour = this.hour - 1
+	round := dropRound{hour: hourOf(now)}
+	if round.hour > hour+1 {
+		hour = round.hour - 1
 		w.deleteRange(dropRoundKey(0, 0), dropRoundKey(hour, 0))
 		w.deleteRange(dropBucketKey(0, 0), dropBucketKey(hour, 0))
 		rounds = slices.DeleteFunc(slices.Clone(rounds), func(r dropRound) bool { return r.hour < hour })
@@ -60,11 +60,11 @@ func (d *dropSet) put(w *batchWriter, now time.Time, traces []id.Trace) (done fu
 			rounds = nil
 		}
 		for _, t := range traces {
-			this.digests = append(this.digests, digestOf(t))
+			round.digests = append(round.digests, digestOf(t))
 		}
-		slices.Sort(this.digests)
-		w.set(dropRoundKey(this.hour, next), appendDigests(nil, this.digests))
-		rounds, next = append(slices.Clip(rounds), this), next+1
+		slices.Sort(round.digests)
+		w.set(dropRoundKey(round.hour, next), appendDigests(nil, round.digests))
+		rounds, next = append(slices.Clip(rounds), round), next+1
 	}
 	return func() {
 		d.mu.Lock()

@@ -20,15 +20,15 @@ func (s *Store) Provisional(limit int) ([]tracestore.Provisional, error) {
 	}
 	defer done()
 	var all []tracestore.Provisional
-	enough := errors.New("stop iteration")
+	errStop := errors.New("stop iteration")
 	err = scanPrefix(db, []byte{prefixProvisional}, func(key, value []byte) error {
 		all = append(all, tracestore.Provisional{Trace: id.Trace(key[1:]), Proposal: append([]byte(nil), value...)})
 		if len(all) == limit {
-			return enough
+			return errStop
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, enough) {
+	if err != nil && !errors.Is(err, errStop) {
 		return nil, fmt.Errorf("read provisional decisions: %w", err)
 	}
 	return all, nil

@@ -52,9 +52,9 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	return rec, err
 }
 
-func corruptIf(bad bool, what string) error {
+func corruptIf(bad bool, item string) error {
 	if bad {
-		return fmt.Errorf("recover: corrupt %s", what)
+		return fmt.Errorf("recover: corrupt %s", item)
 	}
 	return nil
 }
@@ -84,8 +84,8 @@ func (s *Store) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	spans, damaged, err := s.readChunks(found.locations)
-	if damaged {
+	spans, corrupt, err := s.readChunks(found.locations)
+	if corrupt {
 		found.summary.MarkCorrupt()
 	}
 	return found.summary, spans, err
@@ -128,27 +128,27 @@ func readRecord(r pebble.Reader, start int64, t id.Trace) (found *traceRecord, e
 
 // readChunks returns the deduplicated spans at the given locations. It skips chunks that are
 // corrupt or being deleted, which the block store reports.
-func (s *Store) readChunks(places []blockstore.Place) (all []model.Spans, damaged bool, err error) {
-	renewed := false
-	for _, p := range places {
+func (s *Store) readChunks(locations []blockstore.Place) (all []model.Spans, corrupt bool, err error) {
+	replaced := false
+	for _, p := range locations {
 		data, err := s.spans.Read(p)
 		if blockstore.Lost(err) {
-			damaged = true
+			corrupt = true
 			continue
 		}
 		if err != nil {
-			return nil, damaged, err
+			return nil, corrupt, err
 		}
-		spans, to, err := model.ParseChunk(data)
+		spans, kind, err := model.ParseChunk(data)
 		if err != nil {
-			return nil, damaged, err
+			return nil, corrupt, err
 		}
-		all, renewed = append(all, spans), renewed || to == model.ChunkReplace
+		all, replaced = append(all, spans), replaced || kind == model.ChunkReplace
 	}
-	if renewed {
+	if replaced {
 		all, _, err = model.Deduplicate(all)
 	}
-	return all, damaged, err
+	return all, corrupt, err
 }
 
 // maxCheckedChunks bounds the chunks per trace that a search verifies.
@@ -156,16 +156,16 @@ const maxCheckedChunks = 16
 
 // flagCorrupt marks the summaries of traces with unreadable chunks. Each block is checked once.
 func (s *Store) flagCorrupt(found []*traceRecord) {
-	sound := make(map[blockstore.Place]bool)
+	intact := make(map[blockstore.Place]bool)
 	for _, f := range found {
 		for _, p := range f.locations[:min(maxCheckedChunks, len(f.locations))] {
 			p.Index = 0
-			is, known := sound[p]
+			ok, known := intact[p]
 			if !known {
-				is = !blockstore.Lost(s.spans.Check(p))
-				sound[p] = is
+				ok = !blockstore.Lost(s.spans.Check(p))
+				intact[p] = ok
 			}
-			if !is {
+			if !ok {
 				f.summary.MarkCorrupt()
 			}
 		}

@@ -40,8 +40,8 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 	if err == nil && n == maxExpiredPerCall {
 		return n, tracestore.ErrMoreWork
 	}
-	for looked := 0; err == nil; {
-		if looked >= maxSweptPerCall {
+	for scanned := 0; err == nil; {
+		if scanned >= maxSweptPerCall {
 			return n, tracestore.ErrMoreWork
 		}
 		oldest, ok := s.spans.Oldest()
@@ -52,9 +52,9 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 			s.swept = sweep{segment: oldest.Number}
 		}
 		last := s.swept.blocks >= oldest.Blocks // greater after a failed removal
-		var pieces, rows int
-		pieces, rows, err = s.sweepBlock(db, s.swept, last)
-		looked, n = looked+pieces, n+rows
+		var chunks, summaries int
+		chunks, summaries, err = s.sweepBlock(db, s.swept, last)
+		scanned, n = scanned+chunks, n+summaries
 		if s.swept.blocks++; last && err == nil {
 			err = s.spans.Drop()
 		}
@@ -87,11 +87,11 @@ func (s *Store) expire(db *pebble.DB, before int64) (n int, err error) {
 // sweepBlock deletes the summaries of the traces in a block and returns the chunks scanned and
 // summaries deleted. For the last block it also deletes unflushed chunks and syncs, so that a crash
 // cannot restore a summary whose segment is gone.
-func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (looked, rows int, err error) {
+func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summaries int, err error) {
 	w := batchWriter{batch: db.NewBatch()}
 	defer w.batch.Close()
-	pieces := s.spans.Pieces(at.segment, at.blocks)
-	for _, f := range pieces {
+	chunks := s.spans.Pieces(at.segment, at.blocks)
+	for _, f := range chunks {
 		found, err := readRecord(db, f.Start, f.ID)
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookup(db, f.ID)
@@ -103,13 +103,13 @@ func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (looked, rows int
 			return 0, 0, err
 		}
 		w.delete(summaryKey(found.summary.Start().UnixNano(), f.ID))
-		rows++
+		summaries++
 	}
-	if last && len(pieces) > 0 {
+	if last && len(chunks) > 0 {
 		w.deleteRange([]byte{prefixUnflushed}, []byte{prefixUnflushed + 1})
 	}
 	if err := w.commit(pebble.NoSync); err != nil || !last {
-		return len(pieces), rows, err
+		return len(chunks), summaries, err
 	}
-	return len(pieces), rows, db.LogData(nil, pebble.Sync)
+	return len(chunks), summaries, db.LogData(nil, pebble.Sync)
 }

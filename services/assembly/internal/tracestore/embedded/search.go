@@ -24,7 +24,7 @@ func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
 		return tracestore.Page{}, err
 	}
 	defer done()
-	within, err := blockQuery(&q)
+	bounds, err := blockQuery(&q)
 	if err != nil {
 		return tracestore.Page{}, err
 	}
@@ -32,8 +32,8 @@ func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
 	snapshot := db.NewSnapshot()
 	s.publishMu.RUnlock()
 	defer snapshot.Close()
-	look := newSearcher(s, snapshot, &q)
-	hits, next, err := s.spans.Search(within, look.accept)
+	search := newSearcher(s, snapshot, &q)
+	hits, next, err := s.spans.Search(bounds, search.accept)
 	if err != nil {
 		return tracestore.Page{}, fmt.Errorf("search: %w", err)
 	}
@@ -88,11 +88,11 @@ type searcher struct {
 	view    otlp.Traces
 }
 
-func newSearcher(s *Store, rows pebble.Reader, q *tracestore.Query) searcher {
-	l := searcher{store: s, snapshot: rows, query: q}
+func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
+	l := searcher{store: s, snapshot: snapshot, query: q}
 	for _, a := range q.Attributes {
-		if forms := otlp.Literals(a.Value); forms != nil {
-			l.literals = append(l.literals, forms)
+		if encodings := otlp.Literals(a.Value); encodings != nil {
+			l.literals = append(l.literals, encodings)
 		}
 	}
 	return l
@@ -100,81 +100,81 @@ func newSearcher(s *Store, rows pebble.Reader, q *tracestore.Query) searcher {
 
 // lacksLiteral reports whether a complete chunk lacks a queried value. This check is about 20 times
 // cheaper than reading the summary and scanning the spans.
-func (l *searcher) lacksLiteral(h *blockstore.Hit) (bool, error) {
-	if len(l.literals) == 0 {
+func (sr *searcher) lacksLiteral(h *blockstore.Hit) (bool, error) {
+	if len(sr.literals) == 0 {
 		return false, nil
 	}
 	data, err := h.Data()
 	if err != nil || !model.IsCompleteChunk(data) {
 		return false, err
 	}
-	return slices.ContainsFunc(l.literals, func(forms [][]byte) bool {
-		return !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) })
+	return slices.ContainsFunc(sr.literals, func(encodings [][]byte) bool {
+		return !slices.ContainsFunc(encodings, func(f []byte) bool { return bytes.Contains(data, f) })
 	}), nil
 }
 
 // accept reports whether h is the newest chunk of a matching trace.
-func (l *searcher) accept(h *blockstore.Hit) (bool, error) {
-	fits, look, err := l.matchSummary(h)
-	if !fits || !look {
-		return fits, err
+func (sr *searcher) accept(h *blockstore.Hit) (bool, error) {
+	match, checkSpans, err := sr.matchSummary(h)
+	if !match || !checkSpans {
+		return match, err
 	}
-	spans, err := l.spans(h)
+	spans, err := sr.spans(h)
 	if err != nil {
 		return false, err
 	}
-	return l.spansMatch(spans)
+	return sr.spansMatch(spans)
 }
 
 // matchSummary applies summaryView.matches if h is the newest chunk of its trace. Afterwards only
 // the detached fields of the summary are valid.
-func (l *searcher) matchSummary(h *blockstore.Hit) (fits, look bool, err error) {
-	if lacks, err := l.lacksLiteral(h); lacks || err != nil {
+func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err error) {
+	if absent, err := sr.lacksLiteral(h); absent || err != nil {
 		return false, false, err
 	}
-	err = get(l.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
-		if err := l.summary.parse(h.Start, v); err != nil {
+	err = get(sr.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
+		if err := sr.summary.parse(h.Start, v); err != nil {
 			return err
 		}
-		if l.summary.locations[len(l.summary.locations)-1] == h.Place {
-			fits, look = l.summary.matches(l.query)
-			l.summary.detach()
+		if sr.summary.locations[len(sr.summary.locations)-1] == h.Place {
+			match, checkSpans = sr.summary.matches(sr.query)
+			sr.summary.detach()
 		}
 		return nil
 	})
 	if errors.Is(err, tracestore.ErrNotFound) {
 		return false, false, nil
 	}
-	return fits, look, err
+	return match, checkSpans, err
 }
 
 // spans reads the trace whose newest chunk is h.
-func (l *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
+func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 	data, err := h.Data()
 	if err != nil {
 		return nil, err
 	}
-	newest, to, err := model.ParseChunk(data)
+	newest, kind, err := model.ParseChunk(data)
 	if err != nil {
 		return nil, err
 	}
-	all, _, err := l.store.readChunks(l.summary.locations[:len(l.summary.locations)-1])
-	if all = append(all, newest); err == nil && to == model.ChunkReplace {
+	all, _, err := sr.store.readChunks(sr.summary.locations[:len(sr.summary.locations)-1])
+	if all = append(all, newest); err == nil && kind == model.ChunkReplace {
 		all, _, err = model.Deduplicate(all)
 	}
 	return all, err
 }
 
 // spansMatch evaluates the conditions that the summary cannot decide.
-func (l *searcher) spansMatch(all []model.Spans) (bool, error) {
-	v, seen := &l.view, l.query.Matcher()
+func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
+	v, seen := &sr.view, sr.query.Matcher()
 	for _, spans := range all {
 		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return false, err
 		}
 		for i := range v.Spans {
 			service := ""
-			if l.query.Service != "" {
+			if sr.query.Service != "" {
 				service = v.Service(v.Spans[i].Resource)
 			}
 			seen.Add(v, &v.Spans[i], service)

@@ -73,9 +73,9 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	}
 	s := &Store{db: db, aggregating: make(chan struct{}, 1)}
 	end, err := s.readTotals()
-	var loose []blockstore.Piece
+	var unflushed []blockstore.Piece
 	if err == nil {
-		loose, err = s.readUnflushed()
+		unflushed, err = s.readUnflushed()
 	}
 	if err == nil {
 		err = s.drops.load(db)
@@ -84,7 +84,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 		s.spans, err = blockstore.Open(blockstore.Options{
 			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
 			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans are corrupt", "error", d) },
-		}, end, loose)
+		}, end, unflushed)
 	}
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -203,11 +203,11 @@ func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit
 			w.set(unflushedKey(draft.Places[i].Index), s.chunks.all[i].AppendTo(nil))
 		}
 		now := traceRecord{summary: f.Summary}
-		if was := before[i]; was != nil {
+		if prev := before[i]; prev != nil {
 			if !f.ReplacesAll {
-				now.locations = was.locations
+				now.locations = prev.locations
 			}
-			if start := was.summary.Start().UnixNano(); start != f.Start() {
+			if start := prev.summary.Start().UnixNano(); start != f.Start() {
 				w.delete(summaryKey(start, f.Trace))
 			}
 		}

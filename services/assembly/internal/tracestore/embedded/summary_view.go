@@ -31,10 +31,10 @@ type summaryView struct {
 
 // detach copies the root's names. Afterwards they, the numbers and the locations outlive the Pebble
 // value.
-func (b *summaryView) detach() {
-	n := len(b.root)
-	b.names = append(append(b.names[:0], b.root...), b.operation...)
-	b.root, b.operation = b.names[:n:n], b.names[n:]
+func (v *summaryView) detach() {
+	n := len(v.root)
+	v.names = append(append(v.names[:0], v.root...), v.operation...)
+	v.root, v.operation = v.names[:n:n], v.names[n:]
 }
 
 type groupView struct {
@@ -43,22 +43,22 @@ type groupView struct {
 }
 
 // parse decodes a value written by appendRecord.
-func (b *summaryView) parse(start int64, value []byte) error {
-	*b = summaryView{locations: b.locations[:0], services: b.services[:0], groups: b.groups[:0], tenants: b.tenants[:0], names: b.names, start: start}
+func (v *summaryView) parse(start int64, value []byte) error {
+	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], tenants: v.tenants[:0], names: v.names, start: start}
 	r := codec.Reader{Buf: value}
-	b.locations = readLocations(&r, b.locations)
+	v.locations = readLocations(&r, v.locations)
 	version := r.Byte()
-	r.Failed = !b.parseProto(r.Bytes()) || r.Failed
+	r.Failed = !v.parseProto(r.Bytes()) || r.Failed
 	for n := min(r.Uvarint(), model.MaxGroups); n > 0 && !r.Failed; n-- {
-		b.groups = append(b.groups, groupView{r.Bytes(), r.Bytes(), r.Bool()})
+		v.groups = append(v.groups, groupView{r.Bytes(), r.Bytes(), r.Bool()})
 	}
-	b.more = r.Bool()
+	v.more = r.Bool()
 	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		b.tenants = append(b.tenants, r.Bytes())
+		v.tenants = append(v.tenants, r.Bytes())
 	}
-	b.outline = r.Bytes()
-	b.weight = max(b.weight, 1)
-	if r.Failed || len(b.locations) == 0 || version != model.SummaryVersion {
+	v.outline = r.Bytes()
+	v.weight = max(v.weight, 1)
+	if r.Failed || len(v.locations) == 0 || version != model.SummaryVersion {
 		return model.ErrCorruptSummary
 	}
 	return nil
@@ -72,28 +72,28 @@ const (
 )
 
 // parseProto decodes the searchable fields of an assemblyv1.TraceSummary.
-func (b *summaryView) parseProto(m []byte) (ok bool) {
+func (v *summaryView) parseProto(m []byte) (ok bool) {
 	r := codec.Reader{Buf: m}
 	for len(r.Buf) > 0 {
 		tag, number, text := r.Field()
 		switch tag {
 		case summaryRoot:
-			b.root = text
+			v.root = text
 		case summaryOperation:
-			b.operation = text
+			v.operation = text
 		case summaryServices:
-			b.services = append(b.services, text)
+			v.services = append(v.services, text)
 		case summaryErrors:
-			b.errors = number
+			v.errors = number
 		case summaryWeight:
-			b.weight = math.Float64frombits(number)
+			v.weight = math.Float64frombits(number)
 		case summaryDuration:
 			for d := (codec.Reader{Buf: text}); len(d.Buf) > 0; {
 				switch tag, number, _ := d.Field(); tag {
 				case durationSeconds:
-					b.duration += int64(number) * int64(time.Second)
+					v.duration += int64(number) * int64(time.Second)
 				case durationNanos:
-					b.duration += int64(number)
+					v.duration += int64(number)
 				}
 			}
 		}
@@ -103,32 +103,32 @@ func (b *summaryView) parseProto(m []byte) (ok bool) {
 
 // matches reports whether the summary may match q, and whether the spans must be read to confirm
 // it.
-func (b *summaryView) matches(q *tracestore.Query) (fits, look bool) {
-	if !q.MatchesTimes(b.start, time.Duration(b.duration)) || q.Service != "" && !contains(b.services, q.Service) {
+func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
+	if !q.MatchesTimes(v.start, time.Duration(v.duration)) || q.Service != "" && !contains(v.services, q.Service) {
 		return false, false
 	}
-	named, failed := q.Operation == "", false
-	for i := range b.groups {
-		g := &b.groups[i]
+	hasOperation, failed := q.Operation == "", false
+	for i := range v.groups {
+		g := &v.groups[i]
 		if q.Service != "" && string(g.service) != q.Service {
 			continue
 		}
 		failed = failed || g.failed
-		named = named || string(g.operation) == q.Operation
+		hasOperation = hasOperation || string(g.operation) == q.Operation
 	}
 	if q.Service == "" {
-		failed = b.errors > 0
+		failed = v.errors > 0
 	}
-	unsure := b.more && (!named || q.Service != "" && !failed && q.Status != 0)
+	inconclusive := v.more && (!hasOperation || q.Service != "" && !failed && q.Status != 0)
 	switch {
-	case !named && !b.more:
+	case !hasOperation && !v.more:
 		return false, false
-	case !unsure && q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR && !failed:
+	case !inconclusive && q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR && !failed:
 		return false, false
 	case q.Status == assemblyv1.StatusFilter_STATUS_FILTER_OK && failed:
 		return false, false
 	}
-	return true, unsure || len(q.Attributes) > 0
+	return true, inconclusive || len(q.Attributes) > 0
 }
 
 func contains(texts [][]byte, text string) bool {
