@@ -103,7 +103,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{SegmentBytes: blockstore.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log})
+	store, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
+		SegmentBytes: blockstore.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +133,7 @@ func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 func (s *Service) Run(ctx context.Context) error {
 	s.running.Store(true)
 	defer s.running.Store(false)
-	forwarded := s.startForwarder(context.WithoutCancel(ctx))
+	stopForwarder := s.startForwarder(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
 	g.Go(func() error { return every(run, livetraces.Tick, s.flushOnce) })
 	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
@@ -140,7 +142,7 @@ func (s *Service) Run(ctx context.Context) error {
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	s.flushOnce(drain)
-	return errors.Join(err, forwarded(), s.peers.Close(), s.store.Close())
+	return errors.Join(err, stopForwarder(), s.peers.Close(), s.store.Close())
 }
 
 // startForwarder runs the forwarder, if any, and returns a function that stops it.

@@ -14,7 +14,6 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
-	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -138,7 +137,7 @@ func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]D
 // Recall reconstructs the decision on a trace from the store, for when the sampling service is
 // unavailable or has expired it. It returns nil for an unknown trace.
 func (dc *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
-	summary, stored, err := dc.cfg.Store.Trace(t)
+	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
 		if dropped, err := dc.cfg.Store.Dropped(t, now); err != nil || !dropped {
 			return nil, err
@@ -147,10 +146,6 @@ func (dc *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, erro
 	}
 	if err != nil {
 		return nil, err
-	}
-	view, err := model.ParseView(stored)
-	if err != nil {
-		return nil, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
 	for i := range view.Entries[:min(1, len(view.Entries))] { // all spans carry the same threshold

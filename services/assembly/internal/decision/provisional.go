@@ -164,13 +164,9 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 
 // amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
 func (dc *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragment, error) {
-	summary, stored, err := dc.cfg.Store.Trace(t)
+	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
 	if err != nil {
 		return tracestore.Fragment{}, err
-	}
-	view, err := model.ParseView(stored)
-	if err != nil {
-		return tracestore.Fragment{}, fmt.Errorf("read stored trace %s: %w", t, err)
 	}
 	if len(view.Entries) == 0 { // corrupt spans
 		return tracestore.Fragment{}, tracestore.ErrNotFound

@@ -110,7 +110,10 @@ func (r *round) reset(now time.Time) {
 	clear(r.decided)
 	clear(r.outcomes)
 	*r = round{
-		commit:  tracestore.Commit{Time: now, Fragments: c.Fragments[:0], Annotations: c.Annotations[:0], Dropped: c.Dropped[:0], Markers: c.Markers[:0], Senders: c.Senders[:0]},
+		commit: tracestore.Commit{
+			Time: now, Fragments: c.Fragments[:0], Annotations: c.Annotations[:0],
+			Dropped: c.Dropped[:0], Markers: c.Markers[:0], Senders: c.Senders[:0],
+		},
 		decided: r.decided[:0], outcomes: r.outcomes[:0], traces: r.traces[:0],
 	}
 }

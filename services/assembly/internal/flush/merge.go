@@ -2,12 +2,12 @@ package flush
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // mergeResult is a stored trace combined with a late fragment.
@@ -26,13 +26,11 @@ const maxConflicts = 1000
 // merge combines the trace stored under key with t, which must be loaded in the view. The most
 // complete copy of a span wins, and the stored copy wins ties.
 func (fl *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err error) {
-	summary, stored, err := fl.cfg.Store.Trace(key)
+	summary, view, err := tracestore.ReadView(fl.cfg.Store, key)
 	if err != nil {
 		return m, err
 	}
-	if m.view, err = model.ParseView(stored); err != nil {
-		return m, fmt.Errorf("read stored trace %s: %w", key, err)
-	}
+	m.view = view
 	late, byKey := &fl.view, m.view.IndexByKey()
 	all, sources := slices.Clone(m.view.Entries), m.view.Sources
 	for i, e := range t.Entries {

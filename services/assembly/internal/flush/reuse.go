@@ -47,13 +47,9 @@ func startsAfterGap(stored *model.TraceSummary, t *livetraces.Trace) bool {
 
 // collision reports whether t is a different trace from the one stored under key.
 func (fl *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault, reused bool, err error) {
-	_, stored, err := fl.cfg.Store.Trace(key)
+	_, combined, err := tracestore.ReadView(fl.cfg.Store, key)
 	if err != nil {
 		return f, false, err
-	}
-	combined, err := model.ParseView(stored)
-	if err != nil {
-		return f, false, fmt.Errorf("read stored trace %s: %w", key, err)
 	}
 	if t.Opened-int64(combined.Received()) <= int64(model.ReuseGap) {
 		return f, false, nil // possibly just clock skew

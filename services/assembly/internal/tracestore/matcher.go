@@ -67,19 +67,16 @@ func statusMatches(f assemblyv1.StatusFilter, failed bool) bool {
 
 // hasAttribute reports whether the span, its resource or one of its events has the attribute.
 func hasAttribute(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
-	if value, ok := v.SpanAttr(s, a.Key); ok && textEquals(value, a.Value) {
+	if value, ok := v.SpanAttr(s, a.Key); ok && string(ValueText(value)) == a.Value {
 		return true
 	}
-	if value, ok := v.ResourceAttr(s.Resource, a.Key); ok && textEquals(value, a.Value) {
+	if value, ok := v.ResourceAttr(s.Resource, a.Key); ok && string(ValueText(value)) == a.Value {
 		return true
 	}
 	for e := range v.Events(s) {
-		if value, ok := v.DetailAttr(e, a.Key); ok && textEquals(value, a.Value) {
+		if value, ok := v.DetailAttr(e, a.Key); ok && string(ValueText(value)) == a.Value {
 			return true
 		}
 	}
 	return false
 }
-
-// textEquals compares the text form of a value.
-func textEquals(v otlp.Value, text string) bool { return string(ValueText(v)) == text }

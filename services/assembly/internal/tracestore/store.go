@@ -3,6 +3,7 @@ package tracestore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -51,6 +52,19 @@ type Store interface {
 	Delete(ctx context.Context, now time.Time, tenant string) (traces int, err error)
 	// Close closes the store. Later operations return ErrClosed.
 	Close() error
+}
+
+// ReadView reads a stored trace and indexes its spans.
+func ReadView(s Store, t id.Trace) (*model.TraceSummary, *model.TraceView, error) {
+	summary, spans, err := s.Trace(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	view, err := model.ParseView(spans)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read stored trace %s: %w", t, err)
+	}
+	return summary, view, nil
 }
 
 // Commit holds the writes of one flush round.

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -59,7 +60,8 @@ func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []trace
 	defer w.batch.Close()
 	for _, t := range traces {
 		w.delete(provisionalKey(t))
-		if err := s.clearProvisional(db, &w, t); err != nil {
+		err := s.updateSummary(db, &w, t, func(ts *model.TraceSummary) { ts.Proto.Provisional = false })
+		if err != nil {
 			return err
 		}
 	}
@@ -67,19 +69,4 @@ func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []trace
 		return fmt.Errorf("mark %d traces reconciled: %w", len(traces), err)
 	}
 	return nil
-}
-
-// clearProvisional clears the flag in the summary of a trace, if it is stored.
-func (s *Store) clearProvisional(db *pebble.DB, w *batchWriter, t id.Trace) error {
-	found, err := s.lookup(db, t)
-	if errors.Is(err, tracestore.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	found.summary.Proto.Provisional = false
-	b, err := appendRecord(nil, found)
-	w.set(summaryKey(found.summary.Start().UnixNano(), t), b)
-	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/pebblelog"
 	"github.com/triflow/triflow/services/assembly/internal/codec"
@@ -137,9 +138,10 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	if err != nil {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
-	for i := range c.Annotations {
-		if err := s.putAnnotation(db, &w, &c.Annotations[i]); err != nil {
-			return fmt.Errorf("annotate trace %s: %w", c.Annotations[i].Trace, err)
+	for _, a := range c.Annotations {
+		err := s.updateSummary(db, &w, a.Trace, func(ts *model.TraceSummary) { ts.Annotate(a.Truncated, a.Conflicting) })
+		if err != nil {
+			return fmt.Errorf("annotate trace %s: %w", a.Trace, err)
 		}
 	}
 	dropped := s.drops.put(&w, c.Time, c.Dropped)
@@ -220,18 +222,18 @@ func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit
 	return draft, nil
 }
 
-// putAnnotation updates the summary of a trace if it still exists.
-func (s *Store) putAnnotation(db *pebble.DB, w *batchWriter, r *tracestore.Annotation) error {
-	found, err := s.lookup(db, r.Trace)
+// updateSummary modifies the summary of a trace if it still exists.
+func (s *Store) updateSummary(db *pebble.DB, w *batchWriter, t id.Trace, update func(*model.TraceSummary)) error {
+	found, err := s.lookup(db, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	found.summary.Annotate(r.Truncated, r.Conflicting)
+	update(found.summary)
 	b, err := appendRecord(nil, found)
-	w.set(summaryKey(found.summary.Start().UnixNano(), r.Trace), b)
+	w.set(summaryKey(found.summary.Start().UnixNano(), t), b)
 	return err
 }
 
