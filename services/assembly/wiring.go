@@ -94,8 +94,8 @@ func (s *Service) wireSpanMetrics() {
 
 func (s *Service) wireWritePath(registry *control.Board, estimator *skew.Book) {
 	cfg, deps, m := &s.cfg, &s.deps, s.metrics
-	reportFault := func(f *control.Fault, now time.Time) {
-		registry.Add(f, now)
+	reportFault := func(f control.Fault, now time.Time) {
+		registry.Add(&f, now)
 		m.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
 	}
 	s.live = livetraces.New(livetraces.Limits{

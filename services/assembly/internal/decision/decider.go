@@ -48,7 +48,7 @@ type Config struct {
 	Sampling         SamplingClient
 	Store            tracestore.Store
 	Now              func() time.Time
-	ReportFault      func(*control.Fault, time.Time)
+	ReportFault      func(control.Fault, time.Time)
 	Failures         metric.Int64Counter // failed decision calls
 }
 

@@ -141,7 +141,7 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		}
 		t := id.Trace(q.GetTraceIds()[16*at:])
 		if cause, detail := r.Conflict(); cause != "" {
-			dc.cfg.ReportFault(&control.Fault{Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
+			dc.cfg.ReportFault(control.Fault{Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
 		}
 		if r.Proposed != control.Keep || r.Stands != control.Keep {
 			continue

@@ -48,7 +48,7 @@ type Config struct {
 	SpanMetrics *spanmetrics.Recorder
 	Clocks      *skew.Book
 	Faults      *control.Board // changes are committed with each round
-	ReportFault func(*control.Fault, time.Time)
+	ReportFault func(control.Fault, time.Time)
 
 	Now        func() time.Time
 	Log        *slog.Logger

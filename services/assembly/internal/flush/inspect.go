@@ -76,11 +76,11 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 	w.trace = model.ControlTrace{TraceView: tv, TraceID: t.ID}
 	t.Signs = w.perTrace.Look(&w.trace)
 	for i := range t.Signs.Faults {
-		fl.cfg.ReportFault(&t.Signs.Faults[i], now)
+		fl.cfg.ReportFault(t.Signs.Faults[i], now)
 	}
 	t.Signs.Faults = nil
 	if f, ok := tv.ReuseFault(t.ID); ok {
-		fl.cfg.ReportFault(&f, now)
+		fl.cfg.ReportFault(f, now)
 	}
 	fl.conflicting.Add(t.Conflicting)
 	for _, c := range unmatched {
@@ -146,14 +146,14 @@ func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome
 	at, _ := tv.First()
 	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Place: control.Place{Service: tv.Service(at), Operation: tv.Operation(at)}}
 	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
-	fl.cfg.ReportFault(&f, now)
+	fl.cfg.ReportFault(f, now)
 }
 
 // reportOverdue reports parents and propagated contexts that have not arrived in time.
 func (fl *Flusher) reportOverdue(now time.Time) {
 	for _, found := range [][]control.Fault{fl.detectors.orphans.Lost(now), fl.detectors.propagation.Broken(now)} {
 		for i := range found {
-			fl.cfg.ReportFault(&found[i], now)
+			fl.cfg.ReportFault(found[i], now)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (fl *Flusher) storageID(t *livetraces.Trace, now time.Time) (id.Trace, *mod
 				return key, summary, err
 			}
 			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next)
-			fl.cfg.ReportFault(&f, now)
+			fl.cfg.ReportFault(f, now)
 			return next, nil, tracestore.ErrNotFound
 		}
 		key = next

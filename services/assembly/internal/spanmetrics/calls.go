@@ -63,7 +63,7 @@ func (c *callCounter) count(tv *model.TraceView, now time.Time) {
 // recordSlow records span i if it lasted long enough to be a long poll.
 func (c *callCounter) recordSlow(tv *model.TraceView, i int32, node *red.Node) {
 	if e := &tv.Entries[i]; e.Start != 0 && e.Start < e.End && e.End-e.Start >= red.Held {
-		c.stats.Slow(node, red.Slow{Name: tv.Request(i).BytesOf(e.Name), Kind: e.Kind, Waits: waitsByDesign(tv, i)})
+		c.stats.Slow(node, red.Slow{Name: tv.Request(i).BytesOf(e.Name), Kind: e.Kind, Waits: isLongRunning(tv, i)})
 	}
 }
 

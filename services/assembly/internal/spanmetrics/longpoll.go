@@ -8,7 +8,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
-// waitsByDesign reports whether the slow span i is a long poll, stream or subscription, based on
+// isLongRunning reports whether the slow span i is a long poll, stream or subscription, based on
 //
 //   - its attributes: HTTP status 101, WebSocket, GraphQL subscription, a text/event-stream
 //     response or a queue receive; or
@@ -16,17 +16,17 @@ import (
 //
 // Duration alone cannot distinguish these from a hung request. Package red flags an operation only
 // if most of its slow requests qualify, so one misleading span does not hide a fault.
-func waitsByDesign(tv *model.TraceView, i int32) bool {
+func isLongRunning(tv *model.TraceView, i int32) bool {
 	return tv.AttrText(i, "http.response.status_code", "http.status_code") == "101" ||
 		tv.AttrText(i, "network.protocol.name", "net.protocol.name") == "websocket" ||
 		tv.AttrText(i, "graphql.operation.type") == "subscription" ||
 		strings.Contains(tv.AttrText(i, "http.response.header.content-type"), "text/event-stream") ||
 		slices.Contains([]string{"receive", "poll"}, tv.AttrText(i, "messaging.operation.type", "messaging.operation")) ||
-		nameImpliesWaiting(tv.Operation(i))
+		nameImpliesLongRunning(tv.Operation(i))
 }
 
-// nameImpliesWaiting looks for keywords in a name split at non-letters and camel-case boundaries.
-func nameImpliesWaiting(name string) bool {
+// nameImpliesLongRunning looks for keywords in a name split at non-letters and camel-case boundaries.
+func nameImpliesLongRunning(name string) bool {
 	var b strings.Builder
 	lower := false
 	for _, r := range name {

@@ -93,7 +93,7 @@ type metricsBuilder struct {
 	byName      map[string]pmetric.Metric
 	now         pcommon.Timestamp
 	points      int
-	lastWaiting string // last operation flagged as waiting by design
+	lastFlagged string // last operation flagged as long-running
 }
 
 func (pub *Publisher) newBuilder(now time.Time) *metricsBuilder {
@@ -140,8 +140,8 @@ func (b *metricsBuilder) span(service string, t *red.SpanTotals) {
 		b.duration("traces_spanmetrics_latency", "", &t.Histogram, inTempo)
 		b.buckets("traces_spanmetrics_latency", "", &t.Histogram, inTempo)
 	}
-	if operation := service + "\x1f" + t.Name; t.WaitsByDesign && operation != b.lastWaiting {
-		b.lastWaiting = operation
+	if operation := service + "\x1f" + t.Name; t.WaitsByDesign && operation != b.lastFlagged {
+		b.lastFlagged = operation
 		b.gauge("triflow.operation.waits_by_design", 1, labels{{"service.name", service}, {"span.name", t.Name}})
 	}
 }
