@@ -11,17 +11,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
-
 	"google.golang.org/protobuf/types/known/durationpb"
-
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
 const (
@@ -29,37 +27,37 @@ const (
 	benchTraces = benchSpans / 8
 )
 
-// load is a request of 512 spans of about 470 B in traces of 8, whose trace ids can be changed where they lie.
-type load struct {
+// loadGenerator produces requests of 512 spans of about 470 B, 8 per trace, by patching trace IDs.
+type loadGenerator struct {
 	payload []byte
-	ids     []int // offsets of trace ids
-	trace   []int // number of the trace in the request, for each
+	ids     []int // offset of each span's trace ID
+	trace   []int // trace number of each span
 }
 
-func newLoad(tb testing.TB) *load {
+func newLoadGenerator(tb testing.TB) *loadGenerator {
 	services := []string{"front", "cart", "stock", "pay"}
 	spans := make(map[string][]*tracev1.Span)
 	for t := range benchTraces {
 		for i := range 8 {
-			kind, service := calling, services[i/2]
+			kind, service := KindClient, services[i/2]
 			if i%2 == 0 {
-				kind = serving
+				kind = KindServer
 			}
-			s := span(uint64(t+1), uint64(t*8+i+1), uint64(t*8+i), fmt.Sprintf("operation %d of the service", i), kind, i, 100-i)
+			s := NewSpan(uint64(t+1), uint64(t*8+i+1), uint64(t*8+i), fmt.Sprintf("operation %d of the service", i), kind, i, 100-i)
 			if i == 0 {
 				s.ParentSpanId = nil
 			}
 			for a := range 10 {
-				s.Attributes = append(s.Attributes, text(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, t)))
+				s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, t)))
 			}
 			spans[service] = append(spans[service], s)
 		}
 	}
 	var all []*tracev1.ResourceSpans
 	for _, service := range services {
-		all = append(all, from(service, spans[service]...))
+		all = append(all, ServiceSpans(service, spans[service]...))
 	}
-	l := &load{payload: payload(tb, all...)}
+	l := &loadGenerator{payload: EncodeRequest(tb, all...)}
 	var v otlp.Traces
 	require.NoError(tb, v.Scan(l.payload, otlp.LevelFraming))
 	for i := range v.Spans {
@@ -71,8 +69,8 @@ func newLoad(tb testing.TB) *load {
 	return l
 }
 
-// next gives the request with trace ids that have not been used.
-func (l *load) next(round int) []byte {
+// next returns a request with unused trace IDs.
+func (l *loadGenerator) next(round int) []byte {
 	p := append([]byte(nil), l.payload...)
 	for i, at := range l.ids {
 		binary.BigEndian.PutUint64(p[at+8:], uint64(round*benchTraces+l.trace[i]+1)*0x9e3779b97f4a7c15)
@@ -80,10 +78,10 @@ func (l *load) next(round int) []byte {
 	return p
 }
 
-// BenchmarkPush takes requests in; what settles them is not measured.
+// BenchmarkPush measures Push without flushing.
 func BenchmarkPush(b *testing.B) {
-	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-	bench.voter.drop = func(id.Trace) bool { return true }
+	h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	h.sampler.drop = func(id.Trace) bool { return true }
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -93,61 +91,61 @@ func BenchmarkPush(b *testing.B) {
 			Payload: l.next(i), Done: func() {},
 		}
 		if i%64 == 63 {
-			bench.clock.advance(3 * time.Second)
-			require.NoError(b, bench.settle(context.Background()))
-			clear(bench.voter.decisions)
-			bench.voter.proposals = nil
+			h.clock.advance(3 * time.Second)
+			require.NoError(b, h.flusher.Flush(context.Background()))
+			clear(h.sampler.decisions)
+			h.sampler.proposals = nil
 		}
 		b.StartTimer()
-		require.NoError(b, bench.Push(context.Background(), batch))
+		require.NoError(b, h.Push(context.Background(), batch))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans, "ns/span")
-	bench.close()
+	h.close()
 }
 
-// BenchmarkSettle closes, decides and commits requests that have been taken in; sampling costs next to nothing.
-func BenchmarkSettle(b *testing.B) {
+// BenchmarkFlush measures closing, deciding and committing, with a fake sampling service.
+func BenchmarkFlush(b *testing.B) {
 	for name, drop := range map[string]bool{"kept": false, "dropped": true} {
 		b.Run(name, func(b *testing.B) {
-			bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-			bench.voter.drop = func(id.Trace) bool { return drop }
+			h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+			h.sampler.drop = func(id.Trace) bool { return drop }
 			b.ReportAllocs()
 			b.ResetTimer()
 			for i := range b.N {
 				b.StopTimer()
 				for j := range 16 {
 					n := i*16 + j
-					require.NoError(b, bench.Push(context.Background(), handoff.Batch{
+					require.NoError(b, h.Push(context.Background(), handoff.Batch{
 						Sender: "a", Position: uint64(n + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES,
 						Payload: l.next(n), Done: func() {},
 					}))
 				}
-				bench.clock.advance(3 * time.Second)
-				clear(bench.voter.decisions)
-				bench.voter.proposals = nil
+				h.clock.advance(3 * time.Second)
+				clear(h.sampler.decisions)
+				h.sampler.proposals = nil
 				b.StartTimer()
-				require.NoError(b, bench.settle(context.Background()))
+				require.NoError(b, h.flusher.Flush(context.Background()))
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchSpans/16, "ns/span")
-			bench.close()
+			h.close()
 		})
 	}
 }
 
-// BenchmarkRouted is the way of spans from a routed batch to decided and stored, 10 % of the traces kept by policies on status,
-// latency, an attribute and a share. What sampling does is not in it. The CPU is that of the whole process.
+// BenchmarkRouted measures process CPU time from Push to commit, with four policies that keep 10%
+// of the traces. It excludes the sampling service.
 func BenchmarkRouted(b *testing.B) {
 	const batches = 64
-	bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoad(b)
-	bench.voter.agrees = true
-	bench.voter.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
+	h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 }), newLoadGenerator(b)
+	h.sampler.acceptAll = true
+	h.sampler.policies = &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
 		{Name: "slow", Rule: &samplingv1.Policy_Latency{Latency: &samplingv1.LatencyRule{Min: durationpb.New(5 * time.Second)}}},
 		{Name: "marked", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "customer.tier", Values: []string{"gold"}}}},
 		{Name: "share", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.1}}},
 	}}
 	var spent time.Duration
-	best := time.Hour // of all rounds: on a machine that others use too, what the code itself takes
+	best := time.Hour // the fastest round is least affected by other load
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
@@ -162,10 +160,10 @@ func BenchmarkRouted(b *testing.B) {
 		before := processTime(b)
 		b.StartTimer()
 		for j := range all {
-			require.NoError(b, bench.Push(context.Background(), all[j]))
+			require.NoError(b, h.Push(context.Background(), all[j]))
 		}
-		bench.clock.advance(3 * time.Second)
-		require.NoError(b, bench.settle(context.Background()))
+		h.clock.advance(3 * time.Second)
+		require.NoError(b, h.flusher.Flush(context.Background()))
 		b.StopTimer()
 		took := processTime(b) - before
 		spent, best = spent+took, min(best, took)
@@ -173,18 +171,17 @@ func BenchmarkRouted(b *testing.B) {
 	}
 	b.ReportMetric(float64(spent.Nanoseconds())/float64(b.N)/benchSpans/batches, "CPU-ns/span")
 	b.ReportMetric(float64(best.Nanoseconds())/benchSpans/batches, "best-CPU-ns/span")
-	bench.close()
+	h.close()
 }
 
-// processTime is what the process has spent on cores.
+// processTime returns the CPU time of the process.
 func processTime(tb testing.TB) time.Duration {
 	var u syscall.Rusage
 	require.NoError(tb, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkHugeTrace is one trace of 100,000 spans, ten levels deep, from its last batch to decided and stored, and read. The CPU is that of
-// the whole process.
+// BenchmarkHugeTrace measures flushing and reading a trace of 100,000 spans.
 func BenchmarkHugeTrace(b *testing.B) {
 	const spans, batch = 100_000, 1000
 	took, spent := map[string]time.Duration{}, map[string]time.Duration{}
@@ -195,38 +192,38 @@ func BenchmarkHugeTrace(b *testing.B) {
 		spent[name] += processTime(b) - before
 	}
 	for range b.N {
-		bench := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
+		h := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 33 })
 		for n := range spans / batch {
 			var all []*tracev1.Span
 			for i := range batch {
 				at := n*batch + i + 1
-				s := span(1, uint64(at), uint64(at/10), fmt.Sprintf("step %d", at%50), internal, at/100, 1000+at/100)
+				s := NewSpan(1, uint64(at), uint64(at/10), fmt.Sprintf("step %d", at%50), KindInternal, at/100, 1000+at/100)
 				for a := range 5 {
-					s.Attributes = append(s.Attributes, text(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, at)))
+					s.Attributes = append(s.Attributes, StringAttr(fmt.Sprintf("attribute.key.%d", a), fmt.Sprintf("value %d of %d", a, at)))
 				}
 				all = append(all, s)
 			}
-			require.NoError(b, bench.Push(b.Context(), handoff.Batch{
-				Sender: "a", Position: uint64(n + 1), Items: batch, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: payload(b, from("batch", all...)), Done: func() {},
+			require.NoError(b, h.Push(b.Context(), handoff.Batch{
+				Sender: "a", Position: uint64(n + 1), Items: batch, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: EncodeRequest(b, ServiceSpans("batch", all...)), Done: func() {},
 			}))
 		}
-		bench.clock.advance(3 * time.Second)
-		trace := traceOf(1)
-		timed("settle", func() error { return bench.settle(b.Context()) })
+		h.clock.advance(3 * time.Second)
+		trace := TraceID(1)
+		timed("flush", func() error { return h.flusher.Flush(b.Context()) })
 		timed("path", func() error {
-			_, err := bench.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
+			_, err := h.server.GetCriticalPath(b.Context(), &assemblyv1.GetCriticalPathRequest{TraceId: trace.String()})
 			return err
 		})
 		timed("flame", func() error {
-			_, err := bench.server.GetFlameGraph(b.Context(), &assemblyv1.GetFlameGraphRequest{TraceId: trace.String()})
+			_, err := h.server.GetFlameGraph(b.Context(), &assemblyv1.GetFlameGraphRequest{TraceId: trace.String()})
 			return err
 		})
-		timed("whole", func() error {
-			r, err := bench.server.GetTrace(b.Context(), &assemblyv1.GetTraceRequest{TraceId: trace.String()})
+		timed("get", func() error {
+			r, err := h.server.GetTrace(b.Context(), &assemblyv1.GetTraceRequest{TraceId: trace.String()})
 			require.Equal(b, uint32(spans), r.GetSummary().GetSpanCount())
 			return err
 		})
-		bench.close()
+		h.close()
 	}
 	for name, d := range took {
 		b.ReportMetric(float64(d.Milliseconds())/float64(b.N), name+"-ms")
@@ -234,12 +231,11 @@ func BenchmarkHugeTrace(b *testing.B) {
 	}
 }
 
-// BenchmarkOpenTraces is what open traces of 8 spans take beside the bytes of the spans, what they cost each collection of garbage, and how long a
-// search among them takes.
+// BenchmarkOpenTraces measures memory overhead, GC cost and search time with a million open traces.
 func BenchmarkOpenTraces(b *testing.B) {
 	const batches = 1_000_000 / benchTraces
 	for range b.N {
-		bench, l := newBench(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoad(b)
+		h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoadGenerator(b)
 		var before, after runtime.MemStats
 		runtime.GC()
 		runtime.ReadMemStats(&before)
@@ -247,7 +243,7 @@ func BenchmarkOpenTraces(b *testing.B) {
 		for n := range batches {
 			p := l.next(n)
 			bytes += cap(p)
-			require.NoError(b, bench.Push(b.Context(), handoff.Batch{
+			require.NoError(b, h.Push(b.Context(), handoff.Batch{
 				Sender: "a", Position: uint64(n + 1), Items: benchSpans, Signal: handoffv1.Signal_SIGNAL_TRACES, Payload: p, Done: func() {},
 			}))
 		}
@@ -260,10 +256,10 @@ func BenchmarkOpenTraces(b *testing.B) {
 		b.ReportMetric(collecting.Seconds()*1000, "GC-CPU-ms")
 		b.ReportMetric(took.Seconds()*1000, "GC-ms")
 		start = time.Now()
-		found, err := bench.server.SearchTraces(b.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
+		found, err := h.server.SearchTraces(b.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
 		require.NoError(b, err)
 		require.Len(b, found.GetTraces(), 20)
 		b.ReportMetric(time.Since(start).Seconds()*1000, "search-ms")
-		bench.close()
+		h.close()
 	}
 }

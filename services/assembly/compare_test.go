@@ -13,32 +13,34 @@ import (
 	"google.golang.org/grpc/status"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// failingNode stores so many traces a second apart. Every third goes to node-3, where it is slow and fails.
-func failingNode(b *bench, traces int) {
+// failingNode stores traces one second apart. Every third runs on node-3, is slow and fails.
+func failingNode(h *harness, traces int) {
 	for n := range traces {
 		node, took := fmt.Sprint("node-", n%3+1), 20
 		if n%3 == 2 {
 			took = 70
 		}
 		at := 1000 * n
-		query := span(uint64(n+1), 2, 1, "SELECT", calling, at+10, at+10+took)
+		query := NewSpan(uint64(n+1), 2, 1, "SELECT", KindClient, at+10, at+10+took)
 		if n%3 == 2 {
-			query = failing(query, "no disk")
+			query = WithError(query, "no disk")
 		}
-		db := from("db", with(query, text("query.id", fmt.Sprint(n))))
-		db.Resource.Attributes = append(db.Resource.Attributes, text("host.name", node))
-		b.push(uint64(n+1), from("front", span(uint64(n+1), 1, 0, "GET", serving, at, at+20+took)), db)
+		db := ServiceSpans("db", WithAttrs(query, StringAttr("query.id", fmt.Sprint(n))))
+		db.Resource.Attributes = append(db.Resource.Attributes, StringAttr("host.name", node))
+		h.push(uint64(n+1), ServiceSpans("front", NewSpan(uint64(n+1), 1, 0, "GET", KindServer, at, at+20+took)), db)
 	}
-	b.wait(3 * time.Second)
+	h.wait(3 * time.Second)
 }
 
-func TestTheSelectedTracesAreComparedWithTheOthersOfTheirTime(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	failingNode(b, 90)
-	resp, err := b.server.CompareTraces(context.Background(), &assemblyv1.CompareTracesRequest{
+func TestCompareWithDefaultBaseline(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
+	resp, err := h.server.CompareTraces(context.Background(), &assemblyv1.CompareTracesRequest{
 		Selected: &assemblyv1.SearchTracesRequest{Service: "db", Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR},
 	})
 	require.NoError(t, err)
@@ -60,12 +62,12 @@ func TestTheSelectedTracesAreComparedWithTheOthersOfTheirTime(t *testing.T) {
 	require.Empty(t, resp.GetCalls())
 }
 
-func TestABaselineIsWhatIsAskedFor(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	failingNode(b, 60)
+func TestCompareWithExplicitBaseline(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 60)
 	compare := func(req *assemblyv1.CompareTracesRequest) *assemblyv1.CompareTracesResponse {
-		resp, err := b.server.CompareTraces(context.Background(), req)
+		resp, err := h.server.CompareTraces(context.Background(), req)
 		require.NoError(t, err)
 		return resp
 	}
@@ -82,27 +84,27 @@ func TestABaselineIsWhatIsAskedFor(t *testing.T) {
 		[]any{resp.GetSelected().GetTraces(), resp.GetBaseline().GetTraces(), resp.GetSelected().GetMore(), resp.GetBaseline().GetMore()})
 }
 
-func TestOthersAreSpreadOverTheTimeOfTheSelected(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	failingNode(b, 90)
-	q := Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
-	selected, err := b.choose(context.Background(), q, 500, nil)
+func TestBaselineIsStratifiedByTime(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
+	q := tracestore.Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
+	selected, err := h.querier.Select(context.Background(), q, 500, nil)
 	require.NoError(t, err)
-	others, err := b.beside(context.Background(), Query{}, selected, 20)
+	others, err := h.querier.SelectBaseline(context.Background(), tracestore.Query{}, selected, 20)
 	require.NoError(t, err)
-	require.Len(t, others.traces, 19, "nothing came after the last that failed")
-	require.True(t, others.more)
-	for i, o := range others.traces {
-		require.InDelta(t, 88-4.5*float64(i), o.start.Sub(t0()).Seconds(), 4)
+	require.Len(t, others.Traces, 19, "no trace follows the last failure")
+	require.True(t, others.More)
+	for i, o := range others.Traces {
+		require.InDelta(t, 88-4.5*float64(i), o.Start.Sub(BaseTime()).Seconds(), 4)
 	}
 }
 
-func TestBottlenecksSetTheSlowAgainstTheRest(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	failingNode(b, 90)
-	resp, err := b.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3})
+func TestBottlenecksCompareSlowTraces(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	failingNode(h, 90)
+	resp, err := h.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3})
 	require.NoError(t, err)
 	require.Equal(t, []any{uint32(90), uint32(30), 90 * time.Millisecond},
 		[]any{resp.GetTraces().GetTraces(), resp.GetSlow().GetTraces(), resp.GetSlowDuration().AsDuration()})
@@ -110,29 +112,29 @@ func TestBottlenecksSetTheSlowAgainstTheRest(t *testing.T) {
 	require.Equal(t, "SELECT", first.GetOperation())
 	require.InDelta(t, 7./9, first.GetSlowShare(), 1e-9)
 	require.InDelta(t, 0.5, first.GetRestShare(), 1e-9)
-	require.InDelta(t, first.GetDifference(), first.GetLow(), 1e-6, "all are alike")
+	require.InDelta(t, first.GetDifference(), first.GetLow(), 1e-6, "zero variance")
 	require.Equal(t, []time.Duration{70 * time.Millisecond, 20 * time.Millisecond}, []time.Duration{first.GetSlowTime().AsDuration(), first.GetRestTime().AsDuration()})
 
 	named := func(least float64) (names []string) {
-		resp, err := b.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3, MinShare: &least})
+		resp, err := h.server.GetBottlenecks(context.Background(), &assemblyv1.GetBottlenecksRequest{Slowest: 1. / 3, MinShare: &least})
 		require.NoError(t, err)
-		for _, b := range resp.GetBottlenecks() {
-			names = append(names, b.GetOperation())
+		for _, h := range resp.GetBottlenecks() {
+			names = append(names, h.GetOperation())
 		}
 		return names
 	}
 	require.Greater(t, len(named(0)), 1)
-	require.Equal(t, []string{"SELECT"}, named(0.7), "of the slow ones")
+	require.Equal(t, []string{"SELECT"}, named(0.7), "the share among slow traces qualifies")
 	require.Empty(t, named(0.9))
 }
 
-func TestTwoTracesAreComparedByTheirSpans(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	b.push(1, fanOut(1, 10)...)
-	b.push(2, fanOut(2, 60)...)
-	b.wait(3 * time.Second)
-	resp, err := b.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: traceOf(2).String()})
+func TestCompareTwoTraces(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, fanOut(1, 10)...)
+	h.push(2, fanOut(2, 60)...)
+	h.wait(3 * time.Second)
+	resp, err := h.server.CompareTwoTraces(context.Background(), &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.NoError(t, err)
 	require.Equal(t, []time.Duration{100 * time.Millisecond, 140 * time.Millisecond}, []time.Duration{resp.GetDuration().AsDuration(), resp.GetOtherDuration().AsDuration()})
 	sum := resp.GetOtherGap().AsDuration() - resp.GetGap().AsDuration()
@@ -145,33 +147,33 @@ func TestTwoTracesAreComparedByTheirSpans(t *testing.T) {
 		[]any{last.GetOperation(), last.GetKind(), last.GetDepth(), last.GetSpanId(), last.GetOtherSpanId()})
 }
 
-func TestFaultyComparisonsNameTheirFields(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
+func TestCompareValidatesRequests(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
 	ctx := context.Background()
-	_, err := b.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
+	_, err := h.server.CompareTraces(ctx, &assemblyv1.CompareTracesRequest{
 		Selected: &assemblyv1.SearchTracesRequest{Status: 9}, Baseline: &assemblyv1.SearchTracesRequest{Attribute: []string{"x"}}, MaxTraces: -1,
 	})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	for _, field := range []string{"selected.status", "baseline.attribute[0]", "max_traces: -1, want 1 to 5000"} {
+	for _, field := range []string{"selected.status", "baseline.attribute[0]", "max_traces: must be between 1 and 5000, got -1"} {
 		require.ErrorContains(t, err, field)
 	}
 	for _, share := range []float64{-0.1, 1, math.NaN()} {
-		_, err = b.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{Slowest: share})
+		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{Slowest: share})
 		require.ErrorContains(t, err, "slowest: ")
 	}
 	for _, share := range []float64{-0.1, 1.1, math.NaN()} {
-		_, err = b.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
+		_, err = h.server.GetBottlenecks(ctx, &assemblyv1.GetBottlenecksRequest{MinShare: &share})
 		require.ErrorContains(t, err, "min_share: ")
 	}
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: "7"})
+	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: "7"})
 	require.ErrorContains(t, err, "other_trace_id")
-	_, err = b.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: traceOf(1).String(), OtherTraceId: traceOf(2).String()})
+	_, err = h.server.CompareTwoTraces(ctx, &assemblyv1.CompareTwoTracesRequest{TraceId: TraceID(1).String(), OtherTraceId: TraceID(2).String()})
 	require.Equal(t, codes.NotFound, status.Code(err))
-	resp, err := b.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
+	resp, err := h.server.CompareTraces(ctx, new(assemblyv1.CompareTracesRequest))
 	require.NoError(t, err)
 	require.Zero(t, resp.GetCompared())
-	none, err := b.server.GetBottlenecks(ctx, new(assemblyv1.GetBottlenecksRequest))
+	none, err := h.server.GetBottlenecks(ctx, new(assemblyv1.GetBottlenecksRequest))
 	require.NoError(t, err)
 	require.Empty(t, none.GetBottlenecks())
 }

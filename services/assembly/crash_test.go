@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -13,210 +12,194 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"pgregory.net/rapid"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// log is the durable log of a sender of batches: what is not done is pushed again after a crash of the receiver.
-type log struct {
+// simSender models a sender's WAL, which replays unacknowledged batches after a receiver crash.
+type simSender struct {
 	name    string
-	batches []sent
-	pushed  int // batches that the running receiver has been given, or need not be given
+	batches []simBatch
+	pushed  int // batches pushed or skipped since the last restart
 }
 
-type sent struct {
-	payload []byte
-	spans   []*tracev1.Span
-	broken  bool
-	done    bool
-	known   bool // the sender remembers, over a crash, that it is done
+type simBatch struct {
+	payload      []byte
+	spans        []*tracev1.Span
+	malformed    bool
+	done         bool
+	ackPersisted bool // the sender persisted the acknowledgement
 }
 
-// world is a service with senders, and what is true of the spans they sent.
-type world struct {
-	*bench
-	t    *rapid.T
-	logs []*log
-	full *brokenStore // of the running service
-	// fickle senders may push something else after a crash.
-	fickle bool
+// simulation drives a service with random senders and faults.
+type simulation struct {
+	*harness
+	t       *rapid.T
+	senders []*simSender
+	// mutateReplays lets senders change batches after a crash.
+	mutateReplays bool
 }
 
-// Positions are rising with gaps, as the batches of other signals leave them.
-func position(i int) uint64 { return uint64(i+1) * 3 }
+// walPosition leaves gaps between positions, as batches of other signals do.
+func walPosition(i int) uint64 { return uint64(i+1) * 3 }
 
-// draw makes a random batch of a sender.
-func (w *world) draw(l *log) (s sent) {
-	for range rapid.IntRange(1, 6).Draw(w.t, "spans") {
-		trace := rapid.Uint64Range(1, 8).Draw(w.t, "trace")
-		n := rapid.Uint64Range(1, 6).Draw(w.t, "span")
-		s.spans = append(s.spans, span(trace, n, n-1, fmt.Sprint("op", n), tracev1.Span_SpanKind(n%3+1), int(n), 20-int(n)))
+// draw generates a batch.
+func (sim *simulation) draw(l *simSender) (s simBatch) {
+	for range rapid.IntRange(1, 6).Draw(sim.t, "spans") {
+		trace := rapid.Uint64Range(1, 8).Draw(sim.t, "trace")
+		n := rapid.Uint64Range(1, 6).Draw(sim.t, "span")
+		s.spans = append(s.spans, NewSpan(trace, n, n-1, fmt.Sprint("op", n), tracev1.Span_SpanKind(n%3+1), int(n), 20-int(n)))
 	}
-	s.payload = payload(w.t, from("svc-"+l.name, s.spans...))
-	if s.broken = rapid.IntRange(0, 9).Draw(w.t, "broken") == 0; s.broken {
+	s.payload = EncodeRequest(sim.t, ServiceSpans("svc-"+l.name, s.spans...))
+	if s.malformed = rapid.IntRange(0, 9).Draw(sim.t, "broken") == 0; s.malformed {
 		s.payload = s.payload[:len(s.payload)-1]
 	}
 	return s
 }
 
-// push gives the next batch of a log to the service, if it takes it.
-func (w *world) push(l *log) {
-	for l.pushed < len(l.batches) && l.batches[l.pushed].known {
+// push offers the sender's next batch.
+func (sim *simulation) push(l *simSender) {
+	for l.pushed < len(l.batches) && l.batches[l.pushed].ackPersisted {
 		l.pushed++
 	}
 	if l.pushed == len(l.batches) {
 		return
 	}
-	if w.give(l, l.pushed) {
+	if sim.tryPush(l, l.pushed) {
 		l.pushed++
 	}
 }
 
-// repeat gives the service a batch that it was given before.
-func (w *world) repeat(l *log) {
+// repeat pushes an earlier batch again.
+func (sim *simulation) repeat(l *simSender) {
 	if l.pushed > 0 {
-		w.give(l, rapid.IntRange(0, l.pushed-1).Draw(w.t, "again"))
+		sim.tryPush(l, rapid.IntRange(0, l.pushed-1).Draw(sim.t, "again"))
 	}
 }
 
-// give tells whether the service takes a batch.
-func (w *world) give(l *log, i int) bool {
+// tryPush reports whether the service accepted the batch.
+func (sim *simulation) tryPush(l *simSender, i int) bool {
 	ctx, cancel := context.WithCancel(context.Background())
-	cancel() // does not wait
-	err := w.Push(ctx, handoff.Batch{
-		Sender: l.name, Position: position(i), Items: len(l.batches[i].spans), Signal: handoffv1.Signal_SIGNAL_TRACES,
+	cancel() // never block
+	err := sim.Push(ctx, handoff.Batch{
+		Sender: l.name, Position: walPosition(i), Items: len(l.batches[i].spans), Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Payload: l.batches[i].payload, Done: func() { l.batches[i].done = true },
 	})
 	if err != nil {
-		require.ErrorIs(w.t, err, context.Canceled)
+		require.ErrorIs(sim.t, err, context.Canceled)
 	}
 	return err == nil
 }
 
-// pass lets time go by; sampling may be away, and the disk full.
-func (w *world) pass() {
-	w.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(w.t, "ms")) * time.Millisecond)
-	if err := w.settle(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
-		require.NoError(w.t, err)
+// advance moves the clock and flushes, tolerating injected faults.
+func (sim *simulation) advance() {
+	sim.clock.advance(time.Duration(rapid.IntRange(0, 4000).Draw(sim.t, "ms")) * time.Millisecond)
+	if err := sim.flusher.Flush(context.Background()); !errors.Is(err, errDown) && !errors.Is(err, errDisk) {
+		require.NoError(sim.t, err)
 	}
 }
 
-// furnish gives the running service a store whose disk can be full.
-func (w *world) furnish() {
-	w.full = &brokenStore{Store: w.store}
-	w.Service.store = w.full
-}
-
-// restart crashes the service; every sender begins anew with what it does not know to be done.
-func (w *world) restart() {
-	w.crash(rapid.IntRange(0, 100).Draw(w.t, "unsynced"))
-	w.furnish()
-	for _, l := range w.logs {
+// restart crashes the service and rewinds each sender to its persisted acknowledgements.
+func (sim *simulation) restart() {
+	sim.crash(rapid.IntRange(0, 100).Draw(sim.t, "unsynced"))
+	for _, l := range sim.senders {
 		l.pushed = 0
 		for i := range l.batches {
 			b := &l.batches[i]
-			b.known = b.done && (b.known || rapid.Bool().Draw(w.t, "known"))
-			if w.fickle && !b.known && rapid.Bool().Draw(w.t, "changed") {
-				*b = w.draw(l)
+			b.ackPersisted = b.done && (b.ackPersisted || rapid.Bool().Draw(sim.t, "known"))
+			if sim.mutateReplays && !b.ackPersisted && rapid.Bool().Draw(sim.t, "changed") {
+				*b = sim.draw(l)
 			}
 		}
 	}
 }
 
-// TestTheLedgerIsExactOverCrashes draws histories of batches with copies, late spans, crashes, repeated pushes and
-// times without sampling or room on the disk, and checks that the ledger balances at every moment, and at the end that every span is in
-// its kept trace once, or was dropped with it.
-func TestTheLedgerIsExactOverCrashes(t *testing.T) {
+// The histories mix duplicates, late spans, crashes, retries, sampling outages and disk errors. The
+// ledger must always balance, and each span must end up stored once or dropped with its trace.
+func TestLedgerIsExactAcrossCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(t)
-		w.live()
-		w.finish()
+		sim := newSimulation(t)
+		sim.run()
+		sim.finish()
 	})
 }
 
-func newWorld(t *rapid.T) *world {
-	w := &world{t: t, logs: []*log{{name: "a"}, {name: "b"}}}
-	w.bench = newBench(t, func(c *Config) { c.MaxTraceSpans = 5 })
-	w.furnish()
-	w.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
-	w.voter.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
-	return w
+func newSimulation(t *rapid.T) *simulation {
+	sim := &simulation{t: t, senders: []*simSender{{name: "a"}, {name: "b"}}}
+	sim.harness = newHarness(t, func(c *Config) { c.MaxTraceSpans = 5 })
+	sim.block = rapid.SampledFrom([]int{1, 1000, 0}).Draw(t, "block")
+	sim.sampler.drop = func(t id.Trace) bool { return t[15]%2 == 0 }
+	return sim
 }
 
-// live draws a history.
-func (w *world) live() {
-	one := func(do func(*log)) func(*rapid.T) {
-		return func(t *rapid.T) { do(rapid.SampledFrom(w.logs).Draw(t, "log")) }
+// run executes a random history.
+func (sim *simulation) run() {
+	one := func(do func(*simSender)) func(*rapid.T) {
+		return func(t *rapid.T) { do(rapid.SampledFrom(sim.senders).Draw(t, "log")) }
 	}
-	w.t.Repeat(map[string]func(*rapid.T){
-		"write":  one(func(l *log) { l.batches = append(l.batches, w.draw(l)) }),
-		"push":   one(w.push),
-		"push2":  one(w.push),
-		"again":  one(w.repeat),
-		"pass":   func(*rapid.T) { w.pass() },
-		"crash":  func(*rapid.T) { w.restart() },
-		"full":   func(*rapid.T) { w.full.down = !w.full.down },
-		"outage": func(*rapid.T) { w.voter.down = !w.voter.down },
-		"":       func(*rapid.T) { w.balanced(); w.counted() },
+	sim.t.Repeat(map[string]func(*rapid.T){
+		"write":  one(func(l *simSender) { l.batches = append(l.batches, sim.draw(l)) }),
+		"push":   one(sim.push),
+		"push2":  one(sim.push),
+		"again":  one(sim.repeat),
+		"pass":   func(*rapid.T) { sim.advance() },
+		"crash":  func(*rapid.T) { sim.restart() },
+		"full":   func(*rapid.T) { sim.faulty.down = !sim.faulty.down },
+		"outage": func(*rapid.T) { sim.sampler.down = !sim.sampler.down },
+		"":       func(*rapid.T) { sim.checkLedger(); sim.checkPending() },
 	})
 }
 
-// counted checks that pending spans are where the ledger says: in the shards and on the waiting list.
-func (w *world) counted() {
-	n := uint64(0)
-	count := func(t *trace) {
-		for _, p := range t.parts {
-			n += p.spans
+// checkPending compares the ledger's pending count with the buffered spans.
+func (sim *simulation) checkPending() {
+	n := sim.Service.live.OpenSpans() + sim.ledger.Balance().Malformed
+	for _, t := range sim.Service.live.Waiting() {
+		if t.State != control.StateCreate {
+			continue // accounted for, but its commit failed
+		}
+		for _, p := range t.Parts {
+			n += p.Spans
 		}
 	}
-	for i := range w.shards {
-		for at := range w.shards[i].index.all() {
-			count(w.shards[i].slots.look(at, new(trace)))
-		}
-	}
-	for _, t := range w.waiting {
-		if w.settler.stuck == nil || !slices.Contains(w.settler.stuck.traces, t) {
-			count(t)
-		}
-	}
-	for _, b := range w.accounts.lost {
-		n += b.pending
-	}
-	require.Equal(w.t, n, w.ledger().GetPending())
+	require.Equal(sim.t, n, sim.ledgerSnapshot().GetPending())
 }
 
-// drain pushes all that there is, and waits until it is settled.
-func (w *world) drain() *assemblyv1.GetLedgerResponse {
-	w.voter.down, w.full.down = false, false
-	w.clock.advance(askPauseMax)
-	for _, l := range w.logs {
+// drain pushes and flushes all remaining batches.
+func (sim *simulation) drain() *assemblyv1.GetLedgerResponse {
+	sim.sampler.down, sim.faulty.down = false, false
+	sim.clock.advance(decision.MaxBackoff)
+	for _, l := range sim.senders {
 		for l.pushed < len(l.batches) {
-			w.push(l)
+			sim.push(l)
 		}
 	}
-	w.wait(time.Minute)
-	ledger := w.balanced()
-	require.Zero(w.t, ledger.GetPending())
-	for _, l := range w.logs {
+	sim.wait(time.Minute)
+	ledger := sim.checkLedger()
+	require.Zero(sim.t, ledger.GetPending())
+	for _, l := range sim.senders {
 		for i := range l.batches {
-			require.True(w.t, l.batches[i].done)
+			require.True(sim.t, l.batches[i].done)
 		}
 	}
-	w.reopened(ledger.String())
+	sim.checkAfterCrash(ledger.String())
 	return ledger
 }
 
-// finish drains and compares with what was sent.
-func (w *world) finish() {
-	defer w.close()
-	ledger := w.drain()
+// finish drains the senders and compares the store with their input.
+func (sim *simulation) finish() {
+	defer sim.close()
+	ledger := sim.drain()
 	sent, malformed, copies := uint64(0), uint64(0), make(map[uint64]map[string]uint64)
-	for _, l := range w.logs {
+	for _, l := range sim.senders {
 		for i := range l.batches {
-			if l.batches[i].broken {
+			if l.batches[i].malformed {
 				sent += uint64(len(l.batches[i].spans))
 				malformed += uint64(len(l.batches[i].spans))
 				continue
@@ -227,29 +210,29 @@ func (w *world) finish() {
 				if copies[trace] == nil {
 					copies[trace] = make(map[string]uint64)
 				}
-				copies[trace][nameOf("svc-"+l.name, s)]++
+				copies[trace][spanIdentity("svc-"+l.name, s)]++
 			}
 		}
 	}
-	require.Equal(w.t, sent, ledger.GetReceived())
-	require.Equal(w.t, malformed, droppedFor(ledger, reasonMalformed))
+	require.Equal(sim.t, sent, ledger.GetReceived())
+	require.Equal(sim.t, malformed, droppedFor(ledger, checkpoint.ReasonMalformed))
 	kept := uint64(0)
 	for trace, spans := range copies {
-		got, err := w.trace(trace)
-		if traceOf(trace).String()[31]%2 == 0 {
-			require.ErrorContains(w.t, err, "dropped")
+		got, err := sim.trace(trace)
+		if TraceID(trace).String()[31]%2 == 0 {
+			require.ErrorContains(sim.t, err, "dropped")
 			continue
 		}
-		require.NoError(w.t, err)
+		require.NoError(sim.t, err)
 		stored := spansOf(got)
-		require.Len(w.t, stored, len(spans))
+		require.Len(sim.t, stored, len(spans))
 		for s, n := range stored {
-			require.Equal(w.t, 1, n, "a span is visible once")
-			require.Contains(w.t, spans, s)
+			require.Equal(sim.t, 1, n, "a span is visible once")
+			require.Contains(sim.t, spans, s)
 		}
 		kept += uint64(len(spans))
 	}
-	require.Equal(w.t, kept, ledger.GetKept())
+	require.Equal(sim.t, kept, ledger.GetKept())
 }
 
 func droppedFor(l *assemblyv1.GetLedgerResponse, reason string) uint64 {
@@ -261,83 +244,87 @@ func droppedFor(l *assemblyv1.GetLedgerResponse, reason string) uint64 {
 	return 0
 }
 
-// reopened checks that a last crash changes nothing.
-func (w *world) reopened(want string) {
-	w.crash()
-	require.Equal(w.t, want, w.balanced().String())
+// checkAfterCrash verifies that a final crash does not change the ledger.
+func (sim *simulation) checkAfterCrash(want string) {
+	sim.crash()
+	require.Equal(sim.t, want, sim.checkLedger().String())
 }
 
-func TestASenderThatSkipsDoneBatchesDoesNotUpsetTheLedger(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	b.push(1, from("cart", span(1, 2, 1, "open", serving, 0, 10)))
-	b.push(2, shop(2)...)
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(4), b.balanced().GetKept())
-	b.crash()
-	require.Equal(t, uint64(4), b.balanced().GetReceived())
-	b.push(3, shop(4)...)
-	b.wait(3 * time.Second)
-	require.Equal(t, uint64(8), b.balanced().GetKept())
-	require.Equal(t, uint64(8), b.balanced().GetReceived(), "what was not pushed again was never received")
-	b.crash()
-	require.Equal(t, uint64(8), b.balanced().GetReceived())
+func TestLedgerToleratesSkippedBatches(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("cart", NewSpan(1, 2, 1, "open", KindServer, 0, 10)))
+	h.push(2, ShopTrace(2)...)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
+	h.crash()
+	require.Equal(t, uint64(4), h.checkLedger().GetReceived())
+	h.push(3, ShopTrace(4)...)
+	h.wait(3 * time.Second)
+	require.Equal(t, uint64(8), h.checkLedger().GetKept())
+	require.Equal(t, uint64(8), h.checkLedger().GetReceived(), "a batch that is not replayed is not counted")
+	h.crash()
+	require.Equal(t, uint64(8), h.checkLedger().GetReceived())
 }
 
-func TestADeadlineCountsFromTheReceiptAlsoAfterACrash(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	received := b.clock.read()
+func TestMaxWaitSurvivesCrash(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	received := h.clock.read()
 	push := func(trace uint64) {
-		require.NoError(t, b.Push(t.Context(), handoff.Batch{
+		require.NoError(t, h.Push(t.Context(), handoff.Batch{
 			Sender: "a", Position: trace, Items: 1, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: received, Done: func() {},
-			Payload: payload(t, from("cart", span(trace, 2, 1, "no root ever comes", serving, 0, 10))),
+			Payload: EncodeRequest(t, ServiceSpans("cart", NewSpan(trace, 2, 1, "orphan", KindServer, 0, 10))),
 		}))
 	}
 	push(1)
-	b.wait(b.cfg.Deadline - 3*time.Second)
-	b.crash()
+	h.wait(h.cfg.TraceMaxWait - 3*time.Second)
+	h.crash()
 	push(1)
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(1), b.balanced().GetTracesOpen())
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(1), b.balanced().GetTracesKept(), "a second after the deadline")
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesOpen())
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesKept(), "a second after the deadline")
 
-	received = b.clock.read().Add(-time.Hour)
+	received = h.clock.read().Add(-time.Hour)
 	push(2)
-	b.wait(time.Second)
-	require.Equal(t, uint64(1), b.balanced().GetTracesOpen(), "its other spans may come right behind")
-	b.wait(2 * time.Second)
-	require.Equal(t, uint64(2), b.balanced().GetTracesKept())
+	h.wait(time.Second)
+	require.Equal(t, uint64(1), h.checkLedger().GetTracesOpen(), "an overdue trace waits for its other batches")
+	h.wait(2 * time.Second)
+	require.Equal(t, uint64(2), h.checkLedger().GetTracesKept())
 }
 
-func TestADisabledDiskStopsTheAccountsAndLosesNothing(t *testing.T) {
-	b := newBench(t)
-	defer b.close()
-	broken := &brokenStore{Store: b.store}
-	b.Service.store = broken
-	done := b.push(1, shop(7)...)
-	broken.down = true
-	b.clock.advance(3 * time.Second)
-	require.ErrorIs(t, b.settle(context.Background()), errDisk)
+func TestDiskErrorDelaysAcknowledgement(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	done := h.push(1, ShopTrace(7)...)
+	h.faulty.down = true
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(context.Background()), errDisk)
 	require.False(t, *done)
-	broken.down = false
-	b.wait(time.Second)
+	h.faulty.down = false
+	h.wait(time.Second)
 	require.True(t, *done)
-	require.Equal(t, uint64(4), b.balanced().GetKept())
+	require.Equal(t, uint64(4), h.checkLedger().GetKept())
 }
 
-// brokenStore refuses commits while it is down.
-type brokenStore struct {
-	Store
-	down bool
+// faultyStore fails commits while it is down, and records the largest commit.
+type faultyStore struct {
+	tracestore.Store
+	down                bool
+	maxTraces, maxBytes int
 }
 
 var errDisk = errors.New("disk is full")
 
-func (s *brokenStore) Commit(c *Commit) error {
+func (s *faultyStore) Commit(c *tracestore.Commit) error {
 	if s.down {
 		return errDisk
 	}
+	size := 0
+	for _, f := range c.Fragments {
+		size += len(f.Spans.Request)
+	}
+	s.maxTraces, s.maxBytes = max(s.maxTraces, len(c.Fragments)), max(s.maxBytes, size)
 	return s.Store.Commit(c)
 }

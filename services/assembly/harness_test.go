@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -13,77 +12,74 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
-	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
-	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
-	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
-	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
-
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// T0 is when tests begin.
-func t0() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
-
-// clock is moved by tests.
-type clock struct {
+// fakeClock advances only when the test moves it.
+type fakeClock struct {
 	mu  sync.Mutex // guards now
 	now time.Time
 }
 
-func (c *clock) read() time.Time {
+func (c *fakeClock) read() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-func (c *clock) advance(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
 }
 
-// voter is a sampling service whose first decision stands. What drop says was dropped before it was asked.
-type voter struct {
-	mu        sync.Mutex // guards all
-	policies  *samplingv1.PolicySet
-	drop      func(id.Trace) bool
-	decisions map[id.Trace]*samplingv1.Decision
-	proposals []*samplingv1.Proposals
-	reports   []*samplingv1.ReportTrafficRequest
-	forgotten map[id.Trace]bool
-	part      float64 // of the budgets
-	down      bool
-	// agrees lets every proposal stand, at no cost.
-	agrees bool
+// fakeSampler is a first-writer-wins sampling service. Traces that match drop are treated as
+// already dropped.
+type fakeSampler struct {
+	mu          sync.Mutex // guards all fields
+	policies    *samplingv1.PolicySet
+	drop        func(id.Trace) bool
+	decisions   map[id.Trace]*samplingv1.Decision
+	proposals   []*samplingv1.Proposals
+	reports     []*samplingv1.ReportTrafficRequest
+	expired     map[id.Trace]bool
+	budgetShare float64 // this replica's share of the budgets
+	down        bool
+	// acceptAll accepts proposals without recording them, for benchmarks.
+	acceptAll bool
 }
 
-// unwanted marks parts of a trace for the policy that drops.
+// unwanted marks a trace for the drop policy.
 func unwanted(parts ...*tracev1.ResourceSpans) []*tracev1.ResourceSpans {
 	parts[0].GetScopeSpans()[0].GetSpans()[0].TraceState = "unwanted=1"
 	return parts
 }
 
-func newVoter() *voter {
-	return &voter{
+func newFakeSampler() *fakeSampler {
+	return &fakeSampler{
 		drop:      func(id.Trace) bool { return false },
-		decisions: make(map[id.Trace]*samplingv1.Decision), forgotten: make(map[id.Trace]bool),
+		decisions: make(map[id.Trace]*samplingv1.Decision), expired: make(map[id.Trace]bool),
 		policies: &samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{
 			{Name: "all", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}},
 			{
@@ -96,37 +92,37 @@ func newVoter() *voter {
 
 var errDown = errors.New("no leader")
 
-func (v *voter) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	if v.agrees {
-		return &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, nil
+	if s.acceptAll {
+		return &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, nil
 	}
-	resp, q := &samplingv1.DecideResponse{Epoch: v.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
+	resp, q := &samplingv1.DecideResponse{Epoch: s.policies.GetEpoch()}, proto.CloneOf(in.GetProposals())
 	if n := len(q.GetOutcomeIndexes()); q.GetEpoch() == 0 || len(q.GetTraceIds()) != 16*n || len(q.GetStartSeconds()) != n {
 		return nil, status.Errorf(codes.InvalidArgument, "epoch %d, %d outcomes, %d bytes of ids", q.GetEpoch(), n, len(q.GetTraceIds()))
 	}
-	v.proposals = append(v.proposals, q)
+	s.proposals = append(s.proposals, q)
 	for i, at := range q.GetOutcomeIndexes() {
 		t, o := id.Trace(q.GetTraceIds()[16*i:]), q.GetOutcomes()[at]
-		was := v.decisions[t]
-		if was == nil && v.drop(t) {
-			was = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Reason: "no policy matched"}
+		prev := s.decisions[t]
+		if prev == nil && s.drop(t) {
+			prev = &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_DROP, Reason: "no policy matched"}
 		}
-		if was == nil && v.forgotten[t] {
+		if prev == nil && s.expired[t] {
 			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_FORGOTTEN}})
 			continue
 		}
-		upgrade := q.GetKind() == samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE && was.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
-		if was != nil && !upgrade {
-			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: was})
-			v.decisions[t] = was
+		upgrade := q.GetKind() == samplingv1.ProposalKind_PROPOSAL_KIND_UPGRADE && prev.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
+		if prev != nil && !upgrade {
+			resp.Earlier = append(resp.Earlier, &samplingv1.EarlierDecision{Index: uint32(i), Decision: prev})
+			s.decisions[t] = prev
 			continue
 		}
-		v.decisions[t] = &samplingv1.Decision{
+		s.decisions[t] = &samplingv1.Decision{
 			TraceId: t.String(), Verdict: o.GetVerdict(), Policy: o.GetPolicy(), Reason: o.GetReason(), Threshold: o.GetThreshold(), Upgraded: upgrade,
 			Completeness: o.GetCompleteness(),
 		}
@@ -134,13 +130,13 @@ func (v *voter) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grp
 	return resp, nil
 }
 
-func (v *voter) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
+func (s *fakeSampler) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDecisionsRequest, _ ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	resp := new(samplingv1.BatchGetDecisionsResponse)
 	for _, text := range in.GetTraceIds() {
 		t, _ := id.ParseTrace(text)
-		if d := v.decisions[t]; d != nil {
+		if d := s.decisions[t]; d != nil {
 			resp.Decisions = append(resp.Decisions, d)
 		} else {
 			resp.UnknownTraceIds = append(resp.UnknownTraceIds, text)
@@ -149,78 +145,81 @@ func (v *voter) BatchGetDecisions(_ context.Context, in *samplingv1.BatchGetDeci
 	return resp, nil
 }
 
-func (v *voter) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(v.policies)}, nil
+	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(s.policies)}, nil
 }
 
-func (v *voter) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.down {
+func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTrafficRequest, _ ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
 		return nil, errDown
 	}
-	v.reports = append(v.reports, proto.CloneOf(in))
-	return &samplingv1.ReportTrafficResponse{Epoch: v.policies.GetEpoch(), BudgetPart: v.part}, nil
+	s.reports = append(s.reports, proto.CloneOf(in))
+	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetPart: s.budgetShare}, nil
 }
 
-// watcher is an anomaly service that remembers points.
-type watcher struct {
-	mu     sync.Mutex // guards all
+// fakeAnomaly records the points and metrics that it receives.
+type fakeAnomaly struct {
+	mu     sync.Mutex // guards all fields
 	points []*anomalyv1.Point
 	down   bool
-	// store has the metrics, if it is there.
-	store   *metricstore.Store
-	now     func() time.Time
-	refused int
+	// store is optional.
+	store    *metricstore.Store
+	now      func() time.Time
+	rejected int
 }
 
-func (w *watcher) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.down {
+func (a *fakeAnomaly) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.down {
 		return nil, errDown
 	}
-	w.points = append(w.points, in.GetPoints()...)
+	a.points = append(a.points, in.GetPoints()...)
 	return &anomalyv1.ObserveResponse{Accepted: uint32(len(in.GetPoints()))}, nil
 }
 
-// bench is a service on a disk that can crash, with its surroundings.
-type bench struct {
-	t     require.TestingT
-	cfg   Config
-	clock *clock
-	voter *voter
-	watch *watcher
-	disk  *vfs.MemFS
-	dir   string // on the disk of the machine, if what is done there is to be measured
-	meter metric.Meter
-	// segment and block are the sizes of those in the store; 0: the usual ones.
+// harness runs a service on a crashable in-memory disk with fake dependencies.
+type harness struct {
+	t       require.TestingT
+	cfg     Config
+	clock   *fakeClock
+	sampler *fakeSampler
+	anomaly *fakeAnomaly
+	disk    *vfs.MemFS
+	dir     string // real directory, for benchmarks
+	meter   metric.Meter
+	// The store sizes in bytes; 0 selects the defaults.
 	segment uint64
 	block   int
-	// tenant is whose the batches are.
+	// tenant labels pushed batches.
 	tenant string
-	// node is what it is called among members, which are reached by dial.
+	// These are set for members of a cluster.
 	node    string
-	members Members
+	members fanout.Members
 	dial    func(string) (grpc.ClientConnInterface, func() error, error)
 	*Service
-	server *server
+	querier *query.Querier
+	engine  *embedded.Store
+	faulty  *faultyStore // wraps engine
+	log     *slog.Logger
 }
 
-func newBench(t require.TestingT, change ...func(*Config)) *bench {
-	b := &bench{
-		t: t, cfg: settings.Defaults[Config](), clock: &clock{now: t0().Add(10 * time.Second)}, voter: newVoter(),
-		watch: new(watcher), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{},
+func newHarness(t require.TestingT, change ...func(*Config)) *harness {
+	b := &harness{
+		t: t, cfg: settings.Defaults[Config](), clock: &fakeClock{now: BaseTime().Add(10 * time.Second)}, sampler: newFakeSampler(),
+		anomaly: new(fakeAnomaly), disk: vfs.NewCrashableMem(), segment: 2000, block: 1, meter: noop.Meter{}, log: slog.New(slog.DiscardHandler),
 	}
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
 	}
-	b.cfg.Quiet, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the scripts of the tests are written in these times
+	b.cfg.TraceIdleTimeout, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the tests assume these values
 	for _, c := range change {
 		c(&b.cfg)
 	}
@@ -228,41 +227,42 @@ func newBench(t require.TestingT, change ...func(*Config)) *bench {
 	return b
 }
 
-func (b *bench) start() {
-	fs := vfs.FS(b.disk)
-	if b.dir != "" {
+func (h *harness) start() {
+	fs := vfs.FS(h.disk)
+	if h.dir != "" {
 		fs = vfs.Default
 	}
-	store, err := openDisk(fs, filepath.Join(b.dir, "traces"), diskOptions{SegmentBytes: b.segment, BlockBytes: b.block, Log: slog.New(slog.DiscardHandler)})
-	require.NoError(b.t, err)
-	b.Service, err = build(b.cfg, Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: b.meter, Now: b.clock.read, Sampling: b.voter, Anomaly: b.watch, Series: b.watch,
-		Node: b.node, Members: b.members, Dial: b.dial,
-	}, store)
-	require.NoError(b.t, err)
-	b.server = &server{service: b.Service}
+	store, err := embedded.Open(fs, filepath.Join(h.dir, "traces"), embedded.Options{SegmentBytes: h.segment, BlockBytes: h.block, Log: h.log})
+	require.NoError(h.t, err)
+	h.engine, h.faulty = store, &faultyStore{Store: store}
+	h.Service, err = newWithStore(h.cfg, Deps{
+		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
+		Node: h.node, Members: h.members, Dial: h.dial,
+	}, h.faulty)
+	require.NoError(h.t, err)
+	h.querier = query.New(h.local, h.peers)
 }
 
-// crash loses what is in memory and what was not synced, but for so many percent of it, and starts again.
-func (b *bench) crash(unsynced ...int) {
-	disk := b.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
-	require.NoError(b.t, b.store.Close())
-	b.disk = disk
-	b.start()
+// crash restarts the service, keeping only the given percentage of unsynced data (default 0).
+func (h *harness) crash(unsynced ...int) {
+	disk := h.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
+	require.NoError(h.t, h.store.Close())
+	h.disk = disk
+	h.start()
 }
 
-func (b *bench) close() { require.NoError(b.t, b.store.Close()) }
+func (h *harness) close() { require.NoError(h.t, h.store.Close()) }
 
-// wait lets time pass and settles what is due.
-func (b *bench) wait(d time.Duration) {
+// wait advances the clock, flushing every second.
+func (h *harness) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
-		b.clock.advance(min(d, time.Second))
-		require.NoError(b.t, b.settle(context.Background()))
+		h.clock.advance(min(d, time.Second))
+		require.NoError(h.t, h.flusher.Flush(context.Background()))
 	}
 }
 
-// push takes a request in, as the batch at a position, and tells when it is done.
-func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
+// push pushes a batch and returns a flag that is set when it is acknowledged.
+func (h *harness) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 	done := new(bool)
 	n := 0
 	for _, r := range spans {
@@ -270,86 +270,9 @@ func (b *bench) push(position uint64, spans ...*tracev1.ResourceSpans) *bool {
 			n += len(s.GetSpans())
 		}
 	}
-	require.NoError(b.t, b.Push(context.Background(), handoff.Batch{
-		Sender: "ingestion-1", Position: position, Items: n, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: b.clock.read(), Tenant: b.tenant,
-		Payload: payload(b.t, spans...), Done: func() { *done = true },
+	require.NoError(h.t, h.Push(context.Background(), handoff.Batch{
+		Sender: "ingestion-1", Position: position, Items: n, Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: h.clock.read(), Tenant: h.tenant,
+		Payload: EncodeRequest(h.t, spans...), Done: func() { *done = true },
 	}))
 	return done
-}
-
-func payload(t require.TestingT, spans ...*tracev1.ResourceSpans) []byte {
-	p, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: spans})
-	require.NoError(t, err)
-	return p
-}
-
-// from puts spans under a service.
-func from(service string, spans ...*tracev1.Span) *tracev1.ResourceSpans {
-	return &tracev1.ResourceSpans{
-		Resource:   &resourcev1.Resource{Attributes: []*commonv1.KeyValue{text("service.name", service)}},
-		ScopeSpans: []*tracev1.ScopeSpans{{Spans: spans}},
-	}
-}
-
-func text(key, value string) *commonv1.KeyValue {
-	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
-}
-
-func traceOf(n uint64) (t id.Trace) {
-	binary.BigEndian.PutUint64(t[8:], n)
-	t[0] = 1
-	return t
-}
-
-// span makes a span from small numbers; times are ms from t0.
-func span(trace, n, parent uint64, name string, kind tracev1.Span_SpanKind, from, to int) *tracev1.Span {
-	t := traceOf(trace)
-	s := &tracev1.Span{
-		TraceId: t[:], SpanId: binary.BigEndian.AppendUint64(nil, n), Name: name, Kind: kind,
-		StartTimeUnixNano: uint64(t0().Add(time.Duration(from) * time.Millisecond).UnixNano()),
-		EndTimeUnixNano:   uint64(t0().Add(time.Duration(to) * time.Millisecond).UnixNano()),
-	}
-	if parent != 0 {
-		s.ParentSpanId = binary.BigEndian.AppendUint64(nil, parent)
-	}
-	return s
-}
-
-func failing(s *tracev1.Span, message string) *tracev1.Span {
-	s.Status = &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: message}
-	return s
-}
-
-func with(s *tracev1.Span, attrs ...*commonv1.KeyValue) *tracev1.Span {
-	s.Attributes = append(s.Attributes, attrs...)
-	return s
-}
-
-const (
-	internal = tracev1.Span_SPAN_KIND_INTERNAL
-	serving  = tracev1.Span_SPAN_KIND_SERVER
-	calling  = tracev1.Span_SPAN_KIND_CLIENT
-	sending  = tracev1.Span_SPAN_KIND_PRODUCER
-	taking   = tracev1.Span_SPAN_KIND_CONSUMER
-)
-
-// shop is a trace of three services and a database.
-func shop(trace uint64) []*tracev1.ResourceSpans {
-	return []*tracev1.ResourceSpans{
-		from("front", span(trace, 1, 0, "GET /", serving, 0, 100), span(trace, 2, 1, "call cart", calling, 10, 80)),
-		from("cart", span(trace, 3, 2, "cart.get", serving, 20, 70),
-			with(span(trace, 4, 3, "SELECT", calling, 30, 60), text("db.system.name", "postgresql"), text("server.address", "orders"))),
-	}
-}
-
-// shopAt is shop, so many ms later.
-func shopAt(trace uint64, ms int) []*tracev1.ResourceSpans {
-	parts := shop(trace)
-	for _, r := range parts {
-		for _, s := range r.GetScopeSpans()[0].GetSpans() {
-			s.StartTimeUnixNano += uint64(ms) * 1e6
-			s.EndTimeUnixNano += uint64(ms) * 1e6
-		}
-	}
-	return parts
 }

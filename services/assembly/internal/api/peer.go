@@ -1,0 +1,192 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rpc"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/red"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// peerServer implements PeerService from local data only.
+type peerServer struct {
+	assemblyv1.UnimplementedPeerServiceServer
+	node  string
+	local *query.Local
+}
+
+// NewPeerServer returns the PeerService of the replica named node.
+func NewPeerServer(node string, local *query.Local) assemblyv1.PeerServiceServer {
+	return &peerServer{node: node, local: local}
+}
+
+const (
+	// maxPeerTraceIDs bounds the trace IDs in a peer request.
+	maxPeerTraceIDs = 1000
+	// maxPartBytes is the size at which a response is truncated. The caller requests the rest.
+	maxPartBytes = 32 << 20
+)
+
+func (srv *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesRequest) (*assemblyv1.ReadTracesResponse, error) {
+	traces, err := parseTraceIDs(req.GetTraceIds())
+	if err != nil {
+		return nil, err
+	}
+	read := srv.local.Trace
+	if req.GetStored() {
+		read = srv.local.StoredTrace
+	}
+	resp := &assemblyv1.ReadTracesResponse{Node: srv.node}
+	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
+		part, err := query.EncodePart(read(traces[len(resp.Parts)]))
+		if err != nil {
+			return nil, toStatus(err)
+		}
+		for _, spans := range part.GetSpans() {
+			bytes += len(spans)
+		}
+		resp.Parts = append(resp.Parts, part)
+	}
+	return resp, nil
+}
+
+// parseTraceIDs validates binary trace IDs.
+func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
+	if len(ids) > maxPeerTraceIDs {
+		return nil, rpc.InvalidArgument("trace_ids", fmt.Sprintf("must have at most %d elements, got %d", maxPeerTraceIDs, len(ids)))
+	}
+	traces := make([]id.Trace, len(ids))
+	for i, b := range ids {
+		if len(b) != len(traces[i]) {
+			return nil, rpc.InvalidArgument(fmt.Sprintf("trace_ids[%d]", i), fmt.Sprintf("must be %d bytes, got %d", len(traces[i]), len(b)))
+		}
+		traces[i] = id.Trace(b)
+	}
+	return traces, nil
+}
+
+func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
+	traces, err := parseTraceIDs(req.GetTraceIds())
+	if err != nil {
+		return nil, err
+	}
+	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
+	err = srv.local.StartTimes(traces, func(i int, start int64) {
+		resp.Places = append(resp.Places, &assemblyv1.TracePlace{Index: uint32(i), Start: start})
+	})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return resp, nil
+}
+
+func (srv *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsRequest) (*assemblyv1.SearchRowsResponse, error) {
+	q, violations := parseQuery(req.GetTraces())
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	q.Cursor = string(req.GetCursor())
+	page, err := srv.local.Store.Search(q)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	resp := &assemblyv1.SearchRowsResponse{Node: srv.node, Cursor: []byte(page.Cursor)}
+	for _, summary := range page.Traces {
+		summary.Outline = nil // only needed for aggregation
+		b, err := model.AppendSummary(nil, summary)
+		if err != nil {
+			return nil, toStatus(err)
+		}
+		resp.Rows = append(resp.Rows, b)
+	}
+	return resp, nil
+}
+
+func (srv *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenRequest) (*assemblyv1.SearchOpenResponse, error) {
+	q, violations := parseQuery(req.GetTraces())
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	found, more := srv.local.Live.Search(&q)
+	resp := &assemblyv1.SearchOpenResponse{Node: srv.node, More: more}
+	for _, at := range found {
+		resp.Places = append(resp.Places, &assemblyv1.OpenPlace{TraceId: at.ID[:], Start: at.Start})
+	}
+	return resp, nil
+}
+
+func (srv *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTracesRequest) (*assemblyv1.TallyTracesResponse, error) {
+	q, by, _, err := parseAggregation(req.GetTraces())
+	if err != nil {
+		return nil, err
+	}
+	table, err := srv.local.Store.Aggregate(ctx, q, by)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	groups, other := table.Top(tracestore.MaxAggregateGroups)
+	resp := &assemblyv1.TallyTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
+	for _, r := range groups {
+		resp.Groups = append(resp.Groups, query.EncodeGroup(r.Key, r.Group))
+	}
+	return resp, nil
+}
+
+func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
+	resp := &assemblyv1.ReadFiguresResponse{Node: srv.node}
+	var r red.Reading
+	if end := req.GetStepEnd(); end != nil {
+		step, complete := srv.local.SpanMetrics.Step(end.AsTime())
+		r, resp.Partial = step.Reading, !complete
+	} else {
+		window, err := parseWindow(req.GetWindow(), srv.local.Now())
+		if err != nil {
+			return nil, err
+		}
+		r = srv.local.SpanMetrics.Stats(window, req.GetService())
+	}
+	for i := range r.Nodes {
+		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Figures)
+		m.Kind, m.Last = query.NodeKind(r.Nodes[i].Kind), r.Nodes[i].Last
+		resp.Services = append(resp.Services, m)
+	}
+	for i := range r.Operations {
+		m := query.EncodeStats(r.Operations[i].Name, &r.Operations[i].Figures)
+		m.WaitsByDesign = r.Operations[i].WaitsByDesign
+		resp.Operations = append(resp.Operations, m)
+	}
+	for i := range r.Edges {
+		m := query.EncodeStats(r.Edges[i].Server, &r.Edges[i].Figures)
+		m.Client = r.Edges[i].Client
+		resp.Edges = append(resp.Edges, m)
+	}
+	return resp, nil
+}
+
+func (srv *peerServer) ReadCounts(context.Context, *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
+	return &assemblyv1.ReadCountsResponse{Node: srv.node, Ledger: srv.local.Ledger(), Quality: srv.local.Quality()}, nil
+}
+
+func (srv *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
+	all, err := srv.local.Faults()
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &assemblyv1.ReadFaultsResponse{Node: srv.node, Faults: all}, nil
+}
+
+func (srv *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
+	if req.GetTenant() == "" {
+		return nil, rpc.InvalidArgument("tenant", "must not be empty")
+	}
+	n, err := srv.local.Store.Delete(ctx, srv.local.Now(), req.GetTenant())
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &assemblyv1.DeleteSpansResponse{Node: srv.node, Traces: uint64(n)}, nil
+}

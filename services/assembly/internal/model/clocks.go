@@ -1,0 +1,63 @@
+package model
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/trace/clocks"
+	"github.com/triflow/triflow/pkg/trace/skew"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+)
+
+// Clocks returns the clock offsets recorded for the hosts of the trace.
+func (ts *TraceSummary) Clocks() clocks.Clocks {
+	all := make(clocks.Clocks)
+	for _, c := range ts.Proto.GetClocks() {
+		all[c.GetHost()] = skew.Offset{Standing: skew.Standing(max(c.GetStanding(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
+	}
+	return all
+}
+
+// ClockTrace returns the spans with their hosts, for clock skew analysis.
+func (tv *TraceView) ClockTrace() *clocks.Trace {
+	return &clocks.Trace{Spans: tv.spans, Tree: tv.Tree, Host: func(i int32) []byte { return clocks.Host(tv.Request(i), tv.Entries[i].Resource) }}
+}
+
+// Align corrects the span tree for clock skew and returns the server spans whose offset was
+// guessed.
+func (tv *TraceView) Align(c clocks.Clocks) (guessed []int32) {
+	tv.Tree, guessed = c.Align(tv.ClockTrace())
+	return guessed
+}
+
+// SetClocks records the clock offsets of the trace and corrects its start and duration where the
+// skew is certain. The offsets in stored, which may be nil, win unless they cover fewer hosts,
+// because they were estimated closer to the time of the trace.
+func (ts *TraceSummary) SetClocks(estimator *skew.Book, stored *TraceSummary, tv *TraceView, now time.Time) {
+	ts.Proto.Clocks = nil
+	for _, r := range clocks.Read(estimator, tv.ClockTrace(), now) {
+		ts.Proto.Clocks = append(ts.Proto.Clocks, ClockOffset(r.Host, r.Offset))
+	}
+	if stored != nil && len(stored.Proto.GetClocks()) >= len(ts.Proto.GetClocks()) {
+		ts.Proto.Clocks = stored.Proto.GetClocks()
+	}
+	ts.CorrectTimes(tv)
+}
+
+// CorrectTimes adjusts the start and duration for the recorded clock offsets.
+func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
+	if t, _ := ts.Clocks().Align(tv.ClockTrace()); t != tv.Tree {
+		ts.Proto.StartTime, ts.Proto.Duration = timestamppb.New(Time(t.Start)), durationpb.New(Duration(t.End-t.Start))
+	}
+}
+
+// ClockOffset converts an offset to its protobuf form.
+func ClockOffset(host string, o skew.Offset) *assemblyv1.ClockOffset {
+	m := &assemblyv1.ClockOffset{Host: host, Standing: assemblyv1.ClockStanding(o.Standing + 1)}
+	if o.Standing == skew.Known {
+		m.Lower, m.Upper = durationpb.New(o.Lower), durationpb.New(o.Upper)
+	}
+	return m
+}

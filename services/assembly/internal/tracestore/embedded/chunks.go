@@ -1,0 +1,181 @@
+package embedded
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// chunkBuilder converts fragments to block store chunks, reusing its buffers.
+type chunkBuilder struct {
+	all   []blockstore.Piece
+	bytes []byte
+	terms []uint64
+	view  otlp.Traces
+	text  []byte
+	// resources caches the index terms of encoded resources, which many traces share.
+	resources map[string][]uint64
+}
+
+// Limits of the resource cache, which is cleared when full.
+const maxCachedResources, maxCachedResourceBytes = 1000, 4 << 10
+
+// maxIdleBytes is the largest buffer kept between commits.
+const maxIdleBytes = 32 << 20
+
+// reset discards all chunks and frees oversized buffers.
+func (b *chunkBuilder) reset() {
+	clear(b.all)
+	b.all, b.bytes, b.terms = b.all[:0], b.bytes[:0], b.terms[:0]
+	if cap(b.bytes) > maxIdleBytes {
+		b.bytes, b.terms, b.view.Spans = nil, nil, nil
+	}
+}
+
+// add appends the chunk of f. Its index terms also cover the earlier spans of the trace.
+func (b *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error {
+	from, terms := len(b.bytes), len(b.terms)
+	b.bytes = model.AppendChunk(b.bytes, &f.Spans, chunkKind(f, earlier))
+	known := !f.Summary.MoreGroups
+	if known {
+		b.groups(f.Summary.Groups)
+		for _, t := range f.Summary.Tenants {
+			b.terms = append(b.terms, blockstore.Term(termTenant, []byte(t), nil))
+		}
+		for _, spans := range append(earlier, f.Spans) {
+			if err := b.attributes(&spans); err != nil {
+				return fmt.Errorf("index trace %s: %w", f.Trace, err)
+			}
+		}
+	}
+	chunk := blockstore.Piece{
+		ID: f.Trace, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
+		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
+	}
+	if known {
+		chunk.Terms = b.terms[terms:len(b.terms):len(b.terms)]
+	}
+	b.all = append(b.all, chunk)
+	return nil
+}
+
+func chunkKind(f *tracestore.Fragment, earlier []model.Spans) model.ChunkKind {
+	switch {
+	case f.ReplacesSome:
+		return model.ChunkReplace
+	case len(earlier) > 0:
+		return model.ChunkAppend
+	}
+	return model.ChunkComplete
+}
+
+// readUnflushed returns the chunks of the partial block.
+func (s *Store) readUnflushed() (all []blockstore.Piece, err error) {
+	err = scanPrefix(s.db, []byte{prefixUnflushed}, func(_, value []byte) error {
+		p, err := blockstore.ParsePiece(value)
+		all, s.hasUnflushed = append(all, p), true
+		return err
+	})
+	return all, err
+}
+
+// Kinds of index terms.
+const (
+	termService uint64 = iota + 1
+	termOperation
+	termServiceOperation
+	termFailed // by service; the empty service means any
+	termAttribute
+	termTenant
+)
+
+func (b *chunkBuilder) groups(groups []model.Group) {
+	for _, g := range groups {
+		service, operation := []byte(g.Service), []byte(g.Operation)
+		b.terms = append(b.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termServiceOperation, service, operation))
+		if g.Failed {
+			b.terms = append(b.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
+		}
+	}
+}
+
+// attributes indexes span, resource and event attributes.
+func (b *chunkBuilder) attributes(spans *model.Spans) error {
+	b.view.Spans = slices.Grow(b.view.Spans[:0], spans.Count())
+	if err := b.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
+		return err
+	}
+	for i := range b.view.Resources {
+		b.resource(int32(i))
+	}
+	for i := range b.view.Spans {
+		s := &b.view.Spans[i]
+		for key, value := range b.view.SpanAttrs(s) {
+			b.attribute(key, value)
+		}
+		if s.Events == 0 {
+			continue
+		}
+		for e := range b.view.Events(s) {
+			for key, value := range b.view.DetailAttrs(e) {
+				b.attribute(key, value)
+			}
+		}
+	}
+	return nil
+}
+
+// resource indexes the attributes of resource i.
+func (b *chunkBuilder) resource(i int32) {
+	bytes := b.view.BytesOf(b.view.Resources[i].Self)
+	if known, ok := b.resources[string(bytes)]; ok {
+		b.terms = append(b.terms, known...)
+		return
+	}
+	from := len(b.terms)
+	for key, value := range b.view.ResourceAttrs(i) {
+		b.attribute(key, value)
+	}
+	if len(bytes) > maxCachedResourceBytes {
+		return
+	}
+	if b.resources == nil || len(b.resources) == maxCachedResources {
+		b.resources = make(map[string][]uint64)
+	}
+	b.resources[string(bytes)] = slices.Clone(b.terms[from:])
+}
+
+func (b *chunkBuilder) attribute(key []byte, v otlp.Value) {
+	text, ok := v.Chars()
+	if !ok {
+		b.text = v.AppendText(b.text[:0])
+		text = b.text
+	}
+	b.terms = append(b.terms, blockstore.Term(termAttribute, key, text))
+}
+
+// queryTerms returns the index terms that a matching trace must have.
+func queryTerms(q *tracestore.Query) []uint64 {
+	service, operation := []byte(q.Service), []byte(q.Operation)
+	var all []uint64
+	switch {
+	case q.Service != "" && q.Operation != "":
+		all = append(all, blockstore.Term(termServiceOperation, service, operation))
+	case q.Service != "":
+		all = append(all, blockstore.Term(termService, service, nil))
+	case q.Operation != "":
+		all = append(all, blockstore.Term(termOperation, nil, operation))
+	}
+	if q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
+		all = append(all, blockstore.Term(termFailed, service, nil))
+	}
+	for _, a := range q.Attributes {
+		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
+	}
+	return all
+}

@@ -1,0 +1,184 @@
+package embedded
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// maxSearchScan bounds the traces and blocks that one Search call examines.
+const maxSearchScan = 50_000
+
+// Search implements tracestore.Store. It scans candidate blocks, newest first.
+func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
+	db, done, err := s.acquire()
+	if err != nil {
+		return tracestore.Page{}, err
+	}
+	defer done()
+	bounds, err := blockQuery(&q)
+	if err != nil {
+		return tracestore.Page{}, err
+	}
+	s.publishMu.RLock()
+	snapshot := db.NewSnapshot()
+	s.publishMu.RUnlock()
+	defer snapshot.Close()
+	search := newSearcher(s, snapshot, &q)
+	hits, next, err := s.spans.Search(bounds, search.accept)
+	if err != nil {
+		return tracestore.Page{}, fmt.Errorf("search: %w", err)
+	}
+	all := make([]*traceRecord, len(hits))
+	for i, h := range hits {
+		if all[i], err = readRecord(snapshot, h.Start, h.ID); err != nil {
+			return tracestore.Page{}, fmt.Errorf("search: %w", err)
+		}
+		page.Traces = append(page.Traces, all[i].summary)
+	}
+	s.flagCorrupt(all)
+	if next != nil {
+		page.Cursor = tracestore.FormatCursor(*next)
+	}
+	return page, nil
+}
+
+// unboundedQuery matches all chunks.
+func unboundedQuery() blockstore.Query {
+	q := blockstore.All()
+	q.Effort = maxSearchScan
+	return q
+}
+
+// blockQuery translates q for the block store.
+func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
+	in := unboundedQuery()
+	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), queryTerms(q), q.Limit
+	if q.MaxDuration > 0 {
+		in.MaxDuration = int64(q.MaxDuration)
+	}
+	if !q.From.IsZero() {
+		in.MinStart = blockstore.UnixNano(q.From)
+	}
+	if !q.Until.IsZero() {
+		in.MaxStart = blockstore.UnixNano(q.Until.Add(-1))
+	}
+	after, err := tracestore.ParseCursor(q.Cursor)
+	in.After = after
+	return in, err
+}
+
+// searcher is the state of one search.
+type searcher struct {
+	store    *Store
+	snapshot pebble.Reader
+	query    *tracestore.Query
+	// literals holds the possible encodings of each attribute value. A match contains one of each.
+	literals [][][]byte
+	// Reused for each chunk.
+	summary summaryView
+	view    otlp.Traces
+}
+
+func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
+	l := searcher{store: s, snapshot: snapshot, query: q}
+	for _, a := range q.Attributes {
+		if encodings := otlp.Literals(a.Value); encodings != nil {
+			l.literals = append(l.literals, encodings)
+		}
+	}
+	return l
+}
+
+// lacksLiteral reports whether a complete chunk lacks a queried value. This check is about 20 times
+// cheaper than reading the summary and scanning the spans.
+func (sr *searcher) lacksLiteral(h *blockstore.Hit) (bool, error) {
+	if len(sr.literals) == 0 {
+		return false, nil
+	}
+	data, err := h.Data()
+	if err != nil || !model.IsCompleteChunk(data) {
+		return false, err
+	}
+	return slices.ContainsFunc(sr.literals, func(encodings [][]byte) bool {
+		return !slices.ContainsFunc(encodings, func(f []byte) bool { return bytes.Contains(data, f) })
+	}), nil
+}
+
+// accept reports whether h is the newest chunk of a matching trace.
+func (sr *searcher) accept(h *blockstore.Hit) (bool, error) {
+	match, checkSpans, err := sr.matchSummary(h)
+	if !match || !checkSpans {
+		return match, err
+	}
+	spans, err := sr.spans(h)
+	if err != nil {
+		return false, err
+	}
+	return sr.spansMatch(spans)
+}
+
+// matchSummary applies summaryView.matches if h is the newest chunk of its trace. Afterwards only
+// the detached fields of the summary are valid.
+func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err error) {
+	if absent, err := sr.lacksLiteral(h); absent || err != nil {
+		return false, false, err
+	}
+	err = get(sr.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
+		if err := sr.summary.parse(h.Start, v); err != nil {
+			return err
+		}
+		if sr.summary.locations[len(sr.summary.locations)-1] == h.Place {
+			match, checkSpans = sr.summary.matches(sr.query)
+			sr.summary.detach()
+		}
+		return nil
+	})
+	if errors.Is(err, tracestore.ErrNotFound) {
+		return false, false, nil
+	}
+	return match, checkSpans, err
+}
+
+// spans reads the trace whose newest chunk is h.
+func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
+	data, err := h.Data()
+	if err != nil {
+		return nil, err
+	}
+	newest, kind, err := model.ParseChunk(data)
+	if err != nil {
+		return nil, err
+	}
+	all, _, err := sr.store.readChunks(sr.summary.locations[:len(sr.summary.locations)-1])
+	if all = append(all, newest); err == nil && kind == model.ChunkReplace {
+		all, _, err = model.Deduplicate(all)
+	}
+	return all, err
+}
+
+// spansMatch evaluates the conditions that the summary cannot decide.
+func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
+	v, seen := &sr.view, sr.query.Matcher()
+	for _, spans := range all {
+		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
+			return false, err
+		}
+		for i := range v.Spans {
+			service := ""
+			if sr.query.Service != "" {
+				service = v.Service(v.Spans[i].Resource)
+			}
+			seen.Add(v, &v.Spans[i], service)
+		}
+	}
+	return seen.Matches(), nil
+}

@@ -1,0 +1,141 @@
+package embedded
+
+import (
+	"math"
+	"time"
+
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/codec"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// summaryView is a reusable zero-copy view of a stored summary.
+type summaryView struct {
+	locations []blockstore.Place
+	start     int64 // Unix ns
+	duration  int64 // ns
+	errors    uint64
+	// weight is the adjusted count.
+	weight          float64
+	root, operation []byte
+	services        [][]byte
+	groups          []groupView
+	more            bool
+	tenants         [][]byte
+	outline         []byte
+
+	names []byte // buffer for detach
+}
+
+// detach copies the root's names. Afterwards they, the numbers and the locations outlive the Pebble
+// value.
+func (v *summaryView) detach() {
+	n := len(v.root)
+	v.names = append(append(v.names[:0], v.root...), v.operation...)
+	v.root, v.operation = v.names[:n:n], v.names[n:]
+}
+
+type groupView struct {
+	service, operation []byte
+	failed             bool
+}
+
+// parse decodes a value written by appendRecord.
+func (v *summaryView) parse(start int64, value []byte) error {
+	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], tenants: v.tenants[:0], names: v.names, start: start}
+	r := codec.Reader{Buf: value}
+	v.locations = readLocations(&r, v.locations)
+	version := r.Byte()
+	r.Failed = !v.parseProto(r.Bytes()) || r.Failed
+	for n := min(r.Uvarint(), model.MaxGroups); n > 0 && !r.Failed; n-- {
+		v.groups = append(v.groups, groupView{r.Bytes(), r.Bytes(), r.Bool()})
+	}
+	v.more = r.Bool()
+	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
+		v.tenants = append(v.tenants, r.Bytes())
+	}
+	v.outline = r.Bytes()
+	v.weight = max(v.weight, 1)
+	if r.Failed || len(v.locations) == 0 || version != model.SummaryVersion {
+		return model.ErrCorruptSummary
+	}
+	return nil
+}
+
+// Protobuf tags of TraceSummary and Duration: field number × 8 + wire type.
+const (
+	summaryRoot, summaryOperation, summaryDuration = 2<<3 | codec.WireBytes, 3<<3 | codec.WireBytes, 5<<3 | codec.WireBytes
+	summaryErrors, summaryServices, summaryWeight  = 7<<3 | codec.WireVarint, 8<<3 | codec.WireBytes, 13<<3 | codec.WireFixed64
+	durationSeconds, durationNanos                 = 1<<3 | codec.WireVarint, 2<<3 | codec.WireVarint
+)
+
+// parseProto decodes the searchable fields of an assemblyv1.TraceSummary.
+func (v *summaryView) parseProto(m []byte) (ok bool) {
+	r := codec.Reader{Buf: m}
+	for len(r.Buf) > 0 {
+		tag, number, text := r.Field()
+		switch tag {
+		case summaryRoot:
+			v.root = text
+		case summaryOperation:
+			v.operation = text
+		case summaryServices:
+			v.services = append(v.services, text)
+		case summaryErrors:
+			v.errors = number
+		case summaryWeight:
+			v.weight = math.Float64frombits(number)
+		case summaryDuration:
+			for d := (codec.Reader{Buf: text}); len(d.Buf) > 0; {
+				switch tag, number, _ := d.Field(); tag {
+				case durationSeconds:
+					v.duration += int64(number) * int64(time.Second)
+				case durationNanos:
+					v.duration += int64(number)
+				}
+			}
+		}
+	}
+	return !r.Failed
+}
+
+// matches reports whether the summary may match q, and whether the spans must be read to confirm
+// it.
+func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
+	if !q.MatchesTimes(v.start, time.Duration(v.duration)) || q.Service != "" && !contains(v.services, q.Service) {
+		return false, false
+	}
+	hasOperation, failed := q.Operation == "", false
+	for i := range v.groups {
+		g := &v.groups[i]
+		if q.Service != "" && string(g.service) != q.Service {
+			continue
+		}
+		failed = failed || g.failed
+		hasOperation = hasOperation || string(g.operation) == q.Operation
+	}
+	if q.Service == "" {
+		failed = v.errors > 0
+	}
+	inconclusive := v.more && (!hasOperation || q.Service != "" && !failed && q.Status != 0)
+	switch {
+	case !hasOperation && !v.more:
+		return false, false
+	case !inconclusive && q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR && !failed:
+		return false, false
+	case q.Status == assemblyv1.StatusFilter_STATUS_FILTER_OK && failed:
+		return false, false
+	}
+	return true, inconclusive || len(q.Attributes) > 0
+}
+
+func contains(texts [][]byte, text string) bool {
+	for _, t := range texts {
+		if string(t) == text {
+			return true
+		}
+	}
+	return false
+}
