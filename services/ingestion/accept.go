@@ -11,97 +11,97 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 )
 
-// sampleBytes is how much of a refused item is shown.
+// sampleBytes limits the sample kept of a rejected item.
 const sampleBytes = 4096
 
-// outcome is what a request that could be read is answered with.
-type outcome struct {
-	refused int
-	message string
+// exportResult is the response to a request that was accepted fully or in part.
+type exportResult struct {
+	rejected int
+	message  string
 }
 
-// accept checks a request and makes it durable.
-func (in *intake) accept(ctx context.Context, signal otlp.Signal, b *buffer, marks []otlp.Mark, f format) (outcome, *refusal) {
-	s, st := in.s, in.stream
+// accept validates a request and appends its valid items to the WAL.
+func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buffer, marks []otlp.Mark, f format) (exportResult, *rejection) {
+	s, st := req.s, req.stream
 	if s.draining.Load() {
-		return outcome{}, in.turnAway(refuse(draining, "the server is going down"))
+		return exportResult{}, req.rejectUnparsed(rejectf(draining, "server is shutting down"))
 	}
 	r, _ := s.requests.Get().(*otlp.Request)
 	if r == nil {
 		r = new(otlp.Request)
 	}
 	defer func() {
-		r.Bytes = nil // it goes back to its own pool
+		r.Bytes = nil // owned by the buffer pool
 		s.requests.Put(r)
 	}()
-	if err := r.Scan(signal, b.bytes, marks); err != nil {
-		return outcome{}, in.turnAway(notScanned(err))
+	if err := r.Scan(signal, b.Bytes, marks); err != nil {
+		return exportResult{}, req.rejectUnparsed(parseRejection(err))
 	}
-	if no := in.store(ctx, r, b); no != nil {
-		in.note(r, no.word)
-		return outcome{}, no
+	if rej := req.store(ctx, r, b); rej != nil {
+		req.recordSender(r, rej.reason)
+		return exportResult{}, rej
 	}
-	in.note(r, "")
-	s.notary.offer(in.admit.Tenant(), r, b, f)
+	req.recordSender(r, "")
+	s.attestor.Offer(req.ticket.Tenant(), r, b, f)
 	if r.Refused > 0 {
-		for _, fault := range r.Refusals() {
-			st.refused.add(fault.Fault.String(), fault.Items)
-			in.admit.Refuse(reasonOf(fault.Fault.String()), fault.Items)
+		for _, invalid := range r.Refusals() {
+			st.rejected.add(invalid.Fault.String(), invalid.Items)
+			req.ticket.Reject(reasonOf(invalid.Fault.String()), invalid.Items)
 		}
 	}
-	return outcome{refused: r.Refused, message: r.Message(f == otlpJSON)}, nil
+	return exportResult{rejected: r.Refused, message: r.Message(f == otlpJSON)}, nil
 }
 
-// store makes durable what is kept of a request.
-func (in *intake) store(ctx context.Context, r *otlp.Request, b *buffer) *refusal {
+// store charges the tenant's rate limits and appends the valid items to the WAL.
+func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer) *rejection {
 	items := r.Items - r.Refused
 	if items == 0 {
 		return nil
 	}
-	now := in.s.deps.Now()
-	if no := notAdmitted(in.admit.Charge(now, items, len(b.bytes))); no != nil {
-		return in.refuse(no, items)
+	now := req.s.deps.Now()
+	if rej := admissionRejection(req.ticket.Charge(now, items, len(b.Bytes))); rej != nil {
+		return req.reject(rej, items)
 	}
 	kept := r.Kept()
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	if err := in.stream.append(ctx, now, in.admit.Tenant(), items, b, kept); err != nil {
-		return in.refuse(notAppended(err), items)
+	if err := req.stream.append(ctx, now, req.ticket.Tenant(), items, b, kept); err != nil {
+		return req.reject(walRejection(err), items)
 	}
-	in.admit.Accept(items, len(kept))
+	req.ticket.Accept(items, len(kept))
 	return nil
 }
 
-// note writes a request that was read into the book of senders, and reports what it showed; refused is why all of it was
-// refused, if it was.
-func (in *intake) note(r *otlp.Request, refused string) {
-	now := in.s.deps.Now()
-	b := arrival.Batch{Tenant: in.admit.Tenant(), Address: in.address, Credential: in.credential, Request: r, Refused: refused}
+// recordSender updates the sender statistics and reports the faults they reveal. reason is empty
+// unless the entire request was rejected.
+func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
+	now := req.s.deps.Now()
+	b := senderstats.Batch{Tenant: req.ticket.Tenant(), Address: req.address, Credential: req.credential, Request: r, Rejected: reason}
 	if r.Refused > 0 {
 		b.Item = func(f otlp.Refusal) string {
 			return string(otlp.AppendItemJSON(nil, r.MessageAt(f.Item), r.Bytes[f.Item.Off:f.Item.Off+f.Item.Len], sampleBytes))
 		}
 	}
-	for _, f := range in.s.senders.Record(now, b) {
-		in.s.faults.Report(now, f)
+	for _, f := range req.s.senders.Record(now, b) {
+		req.s.faults.Report(now, f)
 	}
 }
 
 // protobuf is the ExportTraceServiceResponse; those of the other signals have the same numbers.
-func (o outcome) protobuf() []byte {
-	if o.refused == 0 && o.message == "" {
+func (o exportResult) protobuf() []byte {
+	if o.rejected == 0 && o.message == "" {
 		return []byte{}
 	}
-	p := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(o.refused))
+	p := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(o.rejected))
 	p = protowire.AppendString(protowire.AppendTag(p, 2, protowire.BytesType), o.message)
 	return protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), p)
 }
 
-func (o outcome) json(signal otlp.Signal) []byte {
-	if o.refused == 0 && o.message == "" {
+func (o exportResult) json(signal otlp.Signal) []byte {
+	if o.rejected == 0 && o.message == "" {
 		return []byte("{}")
 	}
-	message, _ := json.Marshal(o.message) // a string always can be
+	message, _ := json.Marshal(o.message) // cannot fail for a string
 	name := [...]string{"rejectedSpans", "rejectedLogRecords", "rejectedDataPoints"}[signal]
-	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, o.refused, message)
+	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, o.rejected, message)
 }

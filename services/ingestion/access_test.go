@@ -26,12 +26,12 @@ import (
 )
 
 const (
-	sending = "sending-0123456789abcdef"
-	reading = "reading-0123456789abcdef"
+	sendToken = "sending-0123456789abcdef"
+	readToken = "reading-0123456789abcdef"
 )
 
-// secured is a service with TLS and tokens, and what clients need to trust it.
-func secured(t *testing.T, to *sink) (*running, *tls.Config) {
+// startSecure starts a receiver with TLS and token authentication, and returns a client TLS config.
+func startSecure(t *testing.T, to *sink) (*testService, *tls.Config) {
 	dir := t.TempDir()
 	a := authority.New(t, "acme")
 	a.Issue(dir, "triflow")
@@ -39,26 +39,26 @@ func secured(t *testing.T, to *sink) (*running, *tls.Config) {
 		sum := sha256.Sum256([]byte(token))
 		return hex.EncodeToString(sum[:])
 	}
-	authority.Write(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sending)+"}, {name: b, role: read, sha256: "+hashed(reading)+"}]"))
+	authority.Write(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sendToken)+"}, {name: b, role: read, sha256: "+hashed(readToken)+"}]"))
 	control, err := auth.New(auth.Config{
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), File: filepath.Join(dir, "access.yaml"),
 	}, auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AddCert(a.Cert)
-	return startWith(t, small(), t.TempDir(), to, noop.Meter{}, func(d *Deps) { d.Access = control }), trust
+	return startWith(t, smallConfig(), t.TempDir(), to, noop.Meter{}, func(d *Deps) { d.Access = control }), trust
 }
 
-func TestOverTLSATokenSaysWhoSends(t *testing.T) {
+func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r, trust := secured(t, to)
+	close(to.Open)
+	r, trust := startSecure(t, to)
 	g, h := r.Addrs()
 	conn, err := grpc.NewClient("passthrough:///"+g.String(), grpc.WithTransportCredentials(credentials.NewTLS(trust)))
 	require.NoError(t, err)
 	defer conn.Close()
 	big := span(1)
-	big.Name = strings.Repeat("x", 60_000) // several records of TLS
+	big.Name = strings.Repeat("x", 60_000) // spans several TLS records
 	export := map[string]func(header map[string]string) codes.Code{
 		"gRPC": func(header map[string]string) codes.Code {
 			var out []byte
@@ -66,8 +66,8 @@ func TestOverTLSATokenSaysWhoSends(t *testing.T) {
 			return status.Code(conn.Invoke(ctx, traceExport, request(t, big), &out, grpc.ForceCodecV2(raw{})))
 		},
 	}
-	for protocol, second := range map[string]bool{"HTTP/1.1": false, "HTTP/2.0": true} {
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: second}}
+	for protocol, useHTTP2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2.0": true} {
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: useHTTP2}}
 		defer client.CloseIdleConnections()
 		export[protocol] = func(header map[string]string) codes.Code {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+h.String()+"/v1/traces", bytes.NewReader(request(t, big)))
@@ -86,30 +86,30 @@ func TestOverTLSATokenSaysWhoSends(t *testing.T) {
 	}
 	for protocol, send := range export {
 		for want, headers := range map[codes.Code][]map[string]string{
-			codes.OK:               {{"authorization": "Bearer " + sending}, {"authorization": "Bearer " + sending, "x-scope-orgid": "acme"}},
+			codes.OK:               {{"authorization": "Bearer " + sendToken}, {"authorization": "Bearer " + sendToken, "x-scope-orgid": "acme"}},
 			codes.Unauthenticated:  {{}, {"x-scope-orgid": "acme"}, {"authorization": "Bearer wrong"}},
-			codes.PermissionDenied: {{"authorization": "Bearer " + sending, "x-scope-orgid": "other"}, {"authorization": "Bearer " + reading}},
+			codes.PermissionDenied: {{"authorization": "Bearer " + sendToken, "x-scope-orgid": "other"}, {"authorization": "Bearer " + readToken}},
 		} {
 			for _, header := range headers {
 				require.Equal(t, want, send(header), "%s %v", protocol, header)
 				if want == codes.OK {
-					require.Equal(t, "acme", (<-to.got).Tenant)
+					require.Equal(t, "acme", (<-to.Got).Tenant)
 				}
 			}
 		}
 	}
 	refused := map[string]uint64{}
-	for _, c := range r.streams[0].ledger().GetRefused() {
+	for _, c := range r.streams[0].Ledger().GetRefused() {
 		refused[c.GetReason()] = c.GetItems()
 	}
 	require.Equal(t, map[string]uint64{"unauthenticated": 9, "forbidden": 6}, refused)
-	require.Empty(t, to.got)
+	require.Empty(t, to.Got)
 }
 
-func TestWhoSpeaksPlainTextToADoorWithTLSIsNotServed(t *testing.T) {
-	r, _ := secured(t, newSink())
-	_, err := r.call(t, request(t, span(1))) // by a client without TLS
+func TestTLSListenerRejectsPlaintext(t *testing.T) {
+	r, _ := startSecure(t, newSink())
+	_, err := r.Export(t, request(t, span(1))) // plaintext client
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	resp, _ := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
+	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
 	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
 }

@@ -10,156 +10,155 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// account tells what became of each item of a log on the way to one destination, once. It counts an item when the mark of
-// the destination has passed it, so that what is done and what became of it are always the same items:
+// ledger records the outcome of every WAL item for one destination. An item is counted when the
+// destination's checkpoint passes it, so the total and its breakdown always cover the same items.
+// For each batch the order of calls is begin, record, optionally reject, then Release.
 //
-//	begin ─ note: its fates ─ (refuse) ─ Release: the mark moves, and its fates count
-//
-// Many goroutines may use it.
+// It is safe for concurrent use.
 type account struct {
 	cursor
-	mark   func() wal.MarkStats
-	passed func(last time.Time) // is told when the latest of what was released came; it may be nil
-	before uint64               // items done before the start
+	checkpoint  func() wal.MarkStats
+	onRelease   func(last time.Time) // optional; gets the receive time of the newest released batch
+	doneAtStart uint64               // items done before this process started
 
-	moving sync.Mutex // held while the mark moves, and what it passed is counted
+	releaseMu sync.Mutex // serializes advancing the checkpoint and counting
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	done      uint64     // items
-	fates     pipeline.Fates
-	missing   uint64 // of those done: refused, passed over, or lost on disk
-	delivered uint64 // that were told of
-	under     []underway
+	counts    pipeline.Fates
+	missing   uint64 // done, but rejected, skipped or lost on disk
+	delivered uint64 // highest value reported so far
+	pending   []pendingBatch
 }
 
-// underway is a request that is not done, by position.
-type underway struct {
-	position, total uint64 // total counts the items up to and with it
+// pendingBatch is a batch that the checkpoint has not passed yet.
+type pendingBatch struct {
+	position, total uint64 // total is the cumulative item count, this batch included
 	at              time.Time
-	fates           pipeline.Fates // none until they are known
+	counts          pipeline.Fates // zero until recorded
 }
 
-func newAccount(c cursor, mark func() wal.MarkStats) *account {
-	before := mark().ReleasedTotal
-	return &account{cursor: c, mark: mark, before: before, done: before}
+func newLedger(c cursor, checkpoint func() wal.MarkStats) *account {
+	before := checkpoint().ReleasedTotal
+	return &account{cursor: c, checkpoint: checkpoint, doneAtStart: before, done: before}
 }
 
-// begin notes that b is on its way. Positions rise; one that comes again changes nothing.
-func (a *account) begin(b handoff.Batch) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if n := len(a.under); n == 0 || a.under[n-1].position < b.Position {
-		a.under = append(a.under, underway{position: b.Position, total: b.TotalItems, at: b.ReceiveTime})
+// begin registers b as pending. Positions must increase; a repeated position is ignored.
+func (l *account) begin(b handoff.Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := len(l.pending); n == 0 || l.pending[n-1].position < b.Position {
+		l.pending = append(l.pending, pendingBatch{position: b.Position, total: b.TotalItems, at: b.ReceiveTime})
 	}
 }
 
-// note says what becomes of the items of a request, before it is done.
-func (a *account) note(position uint64, f pipeline.Fates) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if u := a.find(position); u != nil {
-		u.fates = f
+// record sets the item counts of a pending batch.
+func (l *account) record(position uint64, f pipeline.Fates) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if u := l.find(position); u != nil {
+		u.counts = f
 	}
 }
 
-// refuse says that the destination has refused for good what was led to it of a request.
-func (a *account) refuse(position uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if u := a.find(position); u != nil {
-		f := &u.fates
+// reject counts the routed items of a batch as dropped after a permanent error.
+func (l *account) reject(position uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if u := l.find(position); u != nil {
+		f := &u.counts
 		f.Dropped, f.Led, f.Copied = f.Dropped+f.Led-f.Copied, 0, 0
 	}
 }
 
-func (a *account) find(position uint64) *underway {
-	for i := len(a.under) - 1; i >= 0; i-- {
-		if a.under[i].position == position {
-			return &a.under[i]
+func (l *account) find(position uint64) *pendingBatch {
+	for i := len(l.pending) - 1; i >= 0; i-- {
+		if l.pending[i].position == position {
+			return &l.pending[i]
 		}
 	}
 	return nil
 }
 
-// Release implements cursor.
-func (a *account) Release(position uint64) error {
-	a.moving.Lock()
-	defer a.moving.Unlock()
-	err := a.cursor.Release(position)
-	a.settle()
+// Release implements queue.Cursor.
+func (l *account) Release(position uint64) error {
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	err := l.cursor.Release(position)
+	l.countReleased()
 	return err
 }
 
-// skip passes over everything up to position; what is still on its way may arrive nonetheless. It tells how many items
-// that were.
-func (a *account) skip(position uint64) (items uint64, err error) {
-	a.moving.Lock()
-	defer a.moving.Unlock()
-	a.mu.Lock()
-	before := a.done
-	for i := range a.under {
-		if a.under[i].position <= position {
-			a.under[i].fates = pipeline.Fates{}
+// skip advances the checkpoint to position and returns the number of items skipped. Batches in
+// flight may still be delivered.
+func (l *account) skip(position uint64) (items uint64, err error) {
+	l.releaseMu.Lock()
+	defer l.releaseMu.Unlock()
+	l.mu.Lock()
+	before := l.done
+	for i := range l.pending {
+		if l.pending[i].position <= position {
+			l.pending[i].counts = pipeline.Fates{}
 		}
 	}
-	a.mu.Unlock()
-	err = a.cursor.Release(position)
-	a.settle()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.done - before, err
+	l.mu.Unlock()
+	err = l.cursor.Release(position)
+	l.countReleased()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.done - before, err
 }
 
-// settle counts what the mark has passed; moving is held.
-func (a *account) settle() {
-	mark := a.mark()
-	a.mu.Lock()
+// countReleased counts the batches that the checkpoint has passed. releaseMu must be held.
+func (l *account) countReleased() {
+	checkpoint := l.checkpoint()
+	l.mu.Lock()
 	n := 0
-	for ; n < len(a.under) && a.under[n].position <= mark.Released; n++ {
-		a.count(a.under[n].total, a.under[n].fates)
+	for ; n < len(l.pending) && l.pending[n].position <= checkpoint.Released; n++ {
+		l.count(l.pending[n].total, l.pending[n].counts)
 	}
-	a.count(mark.ReleasedTotal, pipeline.Fates{})
+	l.count(checkpoint.ReleasedTotal, pipeline.Fates{})
 	var last time.Time
 	if n > 0 {
-		last = a.under[n-1].at
+		last = l.pending[n-1].at
 	}
-	a.under = append(a.under[:0], a.under[n:]...)
-	a.mu.Unlock()
-	if n > 0 && a.passed != nil {
-		a.passed(last)
+	l.pending = append(l.pending[:0], l.pending[n:]...)
+	l.mu.Unlock()
+	if n > 0 && l.onRelease != nil {
+		l.onRelease(last)
 	}
 }
 
-// count moves on to total items; those that have no fate are missing. mu is held.
-func (a *account) count(total uint64, f pipeline.Fates) {
-	if total <= a.done {
+// count advances done to total. Items that f does not cover are missing. mu must be held.
+func (l *account) count(total uint64, f pipeline.Fates) {
+	if total <= l.done {
 		return
 	}
-	items := total - a.done
-	if f.Items() > items { // that cannot be
+	items := total - l.done
+	if f.Items() > items { // inconsistent counts
 		f = pipeline.Fates{}
 	}
-	a.fates.Add(f)
-	a.missing += items - f.Items()
-	a.done = total
+	l.counts.Add(f)
+	l.missing += items - f.Items()
+	l.done = total
 }
 
-// items are how many are done.
-func (a *account) items() uint64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.done
+// doneItems returns the number of items that the checkpoint has passed.
+func (l *account) doneItems() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.done
 }
 
-// destination fills in how far the destination is. refused are the items that it did not take of what it was led, as far
-// as that is known only in sum; what it has acknowledged once is not taken back for them.
-func (a *account) destination(d *ingestionv1.Destination, refused uint64) {
-	mark := a.mark()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.delivered = max(a.delivered, a.fates.Led-min(a.fates.Led, refused))
-	d.Done, d.DoneBefore, d.Delivered = a.done, a.before, a.delivered
-	d.BehindItems, d.BehindBytes = mark.ReleasedTotal+mark.Weight-min(a.done, mark.ReleasedTotal+mark.Weight), uint64(mark.Bytes)
-	d.Filtered, d.Aggregated, d.Elsewhere, d.Copied = a.fates.Filtered, a.fates.Joined, a.fates.Elsewhere, a.fates.Copied
-	d.Dropped = a.fates.Dropped + a.missing + a.fates.Led - a.delivered
+// fillStatus sets the counters of d. rejected is the exporter's total of rejected items, which
+// cannot be attributed to batches; it never makes the delivered count decrease.
+func (l *account) fillStatus(d *ingestionv1.Destination, rejected uint64) {
+	checkpoint := l.checkpoint()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.delivered = max(l.delivered, l.counts.Led-min(l.counts.Led, rejected))
+	d.Done, d.DoneBefore, d.Delivered = l.done, l.doneAtStart, l.delivered
+	d.BehindItems, d.BehindBytes = checkpoint.ReleasedTotal+checkpoint.Weight-min(l.done, checkpoint.ReleasedTotal+checkpoint.Weight), uint64(checkpoint.Bytes)
+	d.Filtered, d.Aggregated, d.Elsewhere, d.Copied = l.counts.Filtered, l.counts.Joined, l.counts.Elsewhere, l.counts.Copied
+	d.Dropped = l.counts.Dropped + l.missing + l.counts.Led - l.delivered
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAPageOfAnAllowedOriginMaySend(t *testing.T) {
+func TestCORS(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	cfg := small()
+	close(to.Open)
+	cfg := smallConfig()
 	cfg.CORSOrigins = []string{"https://*.shop.example"}
 	r := start(t, cfg, t.TempDir(), to)
 	for origin, allowed := range map[string]string{"https://www.shop.example": "https://www.shop.example", "https://other.example": ""} {
-		ask, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, r.url+"/v1/traces", nil)
+		preflight, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, r.URL+"/v1/traces", nil)
 		require.NoError(t, err)
-		ask.Header.Set("Origin", origin)
-		ask.Header.Set("Access-Control-Request-Method", http.MethodPost)
-		ask.Header.Set("Access-Control-Request-Headers", "content-type,traceparent")
-		resp, err := http.DefaultClient.Do(ask)
+		preflight.Header.Set("Origin", origin)
+		preflight.Header.Set("Access-Control-Request-Method", http.MethodPost)
+		preflight.Header.Set("Access-Control-Request-Headers", "content-type,traceparent")
+		resp, err := http.DefaultClient.Do(preflight)
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, allowed, resp.Header.Get("Access-Control-Allow-Origin"))
@@ -28,7 +28,7 @@ func TestAPageOfAnAllowedOriginMaySend(t *testing.T) {
 			require.Equal(t, "content-type,traceparent", resp.Header.Get("Access-Control-Allow-Headers"))
 		}
 
-		send, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.url+"/v1/traces", bytes.NewReader(request(t, span(1))))
+		send, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.URL+"/v1/traces", bytes.NewReader(request(t, span(1))))
 		require.NoError(t, err)
 		send.Header.Set("Origin", origin)
 		send.Header.Set("Content-Type", typeProtobuf)
@@ -36,26 +36,26 @@ func TestAPageOfAnAllowedOriginMaySend(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, allowed, resp.Header.Get("Access-Control-Allow-Origin"))
-		<-to.got
+		<-to.Got
 	}
-	plain := start(t, small(), t.TempDir(), to)
-	resp, _ := plain.post(t, http.MethodOptions, "/v1/traces", typeProtobuf, "", nil)
+	plain := start(t, smallConfig(), t.TempDir(), to)
+	resp, _ := plain.Do(t, http.MethodOptions, "/v1/traces", typeProtobuf, "", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, resp.StatusCode)
 }
 
-func TestHTTP2WithoutTLSIsServed(t *testing.T) {
+func TestUnencryptedHTTP2(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	var p http.Protocols
 	p.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: &p}
 	defer transport.CloseIdleConnections()
 	client := http.Client{Transport: transport}
-	resp, err := client.Post(r.url+"/v1/traces", typeProtobuf, bytes.NewReader(request(t, span(1))))
+	resp, err := client.Post(r.URL+"/v1/traces", typeProtobuf, bytes.NewReader(request(t, span(1))))
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, 2, resp.ProtoMajor)
 	require.Equal(t, http.StatusOK, resp.StatusCode)
-	<-to.got
+	<-to.Got
 }

@@ -7,85 +7,86 @@ import (
 )
 
 const (
-	smallestBuffer = 12 // power of two
-	largestBuffer  = 26 // above the 32 MiB that a request may have, doubled once
+	minClass = 12 // size classes are powers of two
+	maxClass = 26 // twice the largest allowed request
 )
 
-// buffer holds the bytes of a request. Those who share it each free it once; the last one gives the memory back.
+// Buffer is a reference-counted byte slice. The last Release returns it to its pool.
 type buffer struct {
-	bytes []byte
+	Bytes []byte
 	refs  atomic.Int32
-	home  *buffers
+	pool  *buffers
 }
 
-// buffers keeps memory that was used: a fresh page costs a fault and zeroing, which is more than all that is done to the
-// bytes in it. Many goroutines may use it.
+// Pool recycles buffers, because faulting in and zeroing new pages costs more than processing a
+// request. It is safe for concurrent use.
 type buffers struct {
-	limit int64 // bytes that are kept
+	MaxIdleBytes int64 // maximum total size of idle buffers
 
-	mu   sync.Mutex // guards what follows
-	kept int64
-	free [largestBuffer + 1][]*buffer // by power of two
-	gone func([]byte)                 // when set, sees what is freed
+	mu        sync.Mutex // guards the fields below
+	idleBytes int64
+	free      [maxClass + 1][]*buffer // by size class
+	OnFree    func([]byte)            // optional test hook, called on the last Release
 }
 
-// get gives an empty buffer with room for at least n bytes, owned by the caller.
-func (p *buffers) get(n int) *buffer {
-	class := max(bits.Len(uint(max(n, 1)-1)), smallestBuffer)
-	if class > largestBuffer {
-		return p.own(&buffer{bytes: make([]byte, 0, n), home: p})
+// Get returns an empty buffer with capacity for at least n bytes. The caller must release it.
+func (p *buffers) Get(n int) *buffer {
+	class := max(bits.Len(uint(max(n, 1)-1)), minClass)
+	if class > maxClass {
+		return p.acquire(&buffer{Bytes: make([]byte, 0, n), pool: p})
 	}
 	p.mu.Lock()
 	if last := len(p.free[class]) - 1; last >= 0 {
 		b := p.free[class][last]
 		p.free[class][last] = nil
 		p.free[class] = p.free[class][:last]
-		p.kept -= 1 << class
+		p.idleBytes -= 1 << class
 		p.mu.Unlock()
-		return p.own(b)
+		return p.acquire(b)
 	}
 	p.mu.Unlock()
-	return p.own(&buffer{bytes: make([]byte, 0, 1<<class), home: p})
+	return p.acquire(&buffer{Bytes: make([]byte, 0, 1<<class), pool: p})
 }
 
-func (p *buffers) own(b *buffer) *buffer {
+func (p *buffers) acquire(b *buffer) *buffer {
 	b.refs.Store(1)
 	return b
 }
 
-// share makes one more owner.
-func (b *buffer) share() *buffer {
+// Retain adds a reference and returns b.
+func (b *buffer) Retain() *buffer {
 	b.refs.Add(1)
 	return b
 }
 
-// release ends the caller's ownership; nil is fine.
-func (b *buffer) release() {
+// Release drops a reference. It does nothing if b is nil.
+func (b *buffer) Release() {
 	if b == nil || b.refs.Add(-1) > 0 {
 		return
 	}
-	p, size := b.home, int64(cap(b.bytes))
+	p, size := b.pool, int64(cap(b.Bytes))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gone != nil {
-		p.gone(b.bytes)
+	if p.OnFree != nil {
+		p.OnFree(b.Bytes)
 	}
-	b.bytes = b.bytes[:0]
+	b.Bytes = b.Bytes[:0]
 	class := bits.Len64(uint64(size)) - 1
-	if p.kept+size > p.limit || size != 1<<class || class < smallestBuffer || class > largestBuffer {
+	if p.idleBytes+size > p.MaxIdleBytes || size != 1<<class || class < minClass || class > maxClass {
 		return
 	}
-	p.kept += size
+	p.idleBytes += size
 	p.free[class] = append(p.free[class], b)
 }
 
-// grow gives b with room for n more bytes: itself, or another that it was copied to.
-func (b *buffer) grow(n int) *buffer {
-	if cap(b.bytes)-len(b.bytes) >= n {
+// Grow returns a buffer with the contents of b and capacity for n more bytes. If that requires a
+// copy, it releases b.
+func (b *buffer) Grow(n int) *buffer {
+	if cap(b.Bytes)-len(b.Bytes) >= n {
 		return b
 	}
-	to := b.home.get(len(b.bytes) + n)
-	to.bytes = append(to.bytes, b.bytes...)
-	b.release()
-	return to
+	grown := b.pool.Get(len(b.Bytes) + n)
+	grown.Bytes = append(grown.Bytes, b.Bytes...)
+	b.Release()
+	return grown
 }

@@ -6,54 +6,55 @@ import (
 	"slices"
 )
 
-// crew has links at work, each in a goroutine. One goroutine uses it.
-type crew struct {
-	working map[*link]*worker
-	failed  chan error // of a link that did not end because it was told to
+// routeWorkers runs one goroutine per route. It is not safe for concurrent use.
+type routeWorkers struct {
+	running map[*link]*worker
+	failed  chan error // receives the first route error
 }
 
 type worker struct {
-	stop  context.CancelFunc
-	ended chan struct{} // closed
+	stop context.CancelFunc
+	done chan struct{} // closed when the goroutine exits
 }
 
-func newCrew() *crew { return &crew{working: map[*link]*worker{}, failed: make(chan error, 1)} }
+func newRouteWorkers() *routeWorkers {
+	return &routeWorkers{running: map[*link]*worker{}, failed: make(chan error, 1)}
+}
 
-// employ puts those of the links to work that are not, until ctx ends or they are dismissed.
-func (c *crew) employ(ctx context.Context, links []*link) {
-	for _, l := range links {
-		if c.working[l] != nil {
+// start runs each route that is not running yet, until ctx is canceled or the route is stopped.
+func (ws *routeWorkers) start(ctx context.Context, routes []*link) {
+	for _, rt := range routes {
+		if ws.running[rt] != nil {
 			continue
 		}
 		ctx, stop := context.WithCancel(ctx)
-		w := &worker{stop: stop, ended: make(chan struct{})}
-		c.working[l] = w
+		w := &worker{stop: stop, done: make(chan struct{})}
+		ws.running[rt] = w
 		go func() {
-			defer close(w.ended)
-			if err := l.run(ctx); err != nil {
+			defer close(w.done)
+			if err := rt.run(ctx); err != nil {
 				select {
-				case c.failed <- err:
-				default: // one is enough to end the service
+				case ws.failed <- err:
+				default: // one error is enough to stop the service
 				}
 			}
 		}()
 	}
 }
 
-// dismiss ends the work of links, all at a time, and waits for as long as they have to finish.
-func (c *crew) dismiss(links []*link) {
-	for _, l := range links {
-		if w := c.working[l]; w != nil {
+// stop cancels the routes and waits for them to drain.
+func (ws *routeWorkers) stop(routes []*link) {
+	for _, rt := range routes {
+		if w := ws.running[rt]; w != nil {
 			w.stop()
 		}
 	}
-	for _, l := range links {
-		if w := c.working[l]; w != nil {
-			<-w.ended
-			delete(c.working, l)
+	for _, rt := range routes {
+		if w := ws.running[rt]; w != nil {
+			<-w.done
+			delete(ws.running, rt)
 		}
 	}
 }
 
-// close ends the work of all.
-func (c *crew) close() { c.dismiss(slices.Collect(maps.Keys(c.working))) }
+func (ws *routeWorkers) stopAll() { ws.stop(slices.Collect(maps.Keys(ws.running))) }

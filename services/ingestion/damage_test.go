@@ -13,7 +13,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-func TestDamageCostsWhatItHitAndIsShown(t *testing.T) {
+func TestWALCorruptionLosesOnlyAffectedRecords(t *testing.T) {
 	for _, c := range []struct {
 		hit        []int
 		lost, torn int64
@@ -24,9 +24,9 @@ func TestDamageCostsWhatItHitAndIsShown(t *testing.T) {
 		{[]int{0, 1, 2}, 6, 1},
 	} {
 		dir := t.TempDir()
-		r := start(t, small(), dir, newSink())
+		r := start(t, smallConfig(), dir, newSink())
 		for n := range 3 {
-			_, err := r.call(t, request(t, named(n), named(n)))
+			_, err := r.Export(t, request(t, recordSpan(n), recordSpan(n)))
 			require.NoError(t, err)
 		}
 		r.stop()
@@ -36,30 +36,30 @@ func TestDamageCostsWhatItHitAndIsShown(t *testing.T) {
 			b, err := os.ReadFile(name)
 			require.NoError(t, err)
 			for _, n := range c.hit {
-				b = bytes.ReplaceAll(b, []byte(named(n).GetName()), []byte("damaged"))
+				b = bytes.ReplaceAll(b, []byte(recordSpan(n).GetName()), []byte("damaged"))
 			}
 			require.NoError(t, os.WriteFile(name, b, 0o600))
 		}
 		to := newSink()
-		close(to.open)
+		close(to.Open)
 		reader := sdkmetric.NewManualReader()
-		r = startWith(t, small(), dir, to, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
+		r = startWith(t, smallConfig(), dir, to, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
 		for range 3 - len(c.hit) {
-			<-to.got
+			<-to.Got
 		}
-		_, err = r.call(t, request(t, span(1), span(2)))
+		_, err = r.Export(t, request(t, span(1), span(2)))
 		require.NoError(t, err)
-		<-to.got
-		require.Eventually(t, func() bool { return ledger(t, r.Service).GetDone() == 8 }, 10*time.Second, time.Millisecond)
-		require.EqualValues(t, 8, ledger(t, r.Service).GetAccepted())
-		require.Zero(t, ledger(t, r.Service).GetBacklog(), "what is lost is waited for no more")
-		require.Equal(t, c.lost, shown(t, reader, "wal.lost"))
-		require.Equal(t, c.torn, shown(t, reader, "wal.torn"))
+		<-to.Got
+		require.Eventually(t, func() bool { return traceLedger(t, r.Service).GetDone() == 8 }, 10*time.Second, time.Millisecond)
+		require.EqualValues(t, 8, traceLedger(t, r.Service).GetAccepted())
+		require.Zero(t, traceLedger(t, r.Service).GetBacklog(), "lost items are not backlog")
+		require.Equal(t, c.lost, traceMetric(t, reader, "wal.lost"))
+		require.Equal(t, c.torn, traceMetric(t, reader, "wal.torn"))
 		r.stop()
 	}
 }
 
-func named(n int) *tracev1.Span {
+func recordSpan(n int) *tracev1.Span {
 	s := span(1)
 	s.Name = "record" + strconv.Itoa(n)
 	return s

@@ -15,22 +15,22 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// guarded is a backend that gives on what its requests say of themselves.
-type guarded struct {
-	backend
-	said chan metadata.MD
+// metadataBackend also records request metadata.
+type metadataBackend struct {
+	traceBackend
+	headers chan metadata.MD
 }
 
-func (g *guarded) Export(ctx context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
+func (g *metadataBackend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	if len(r.GetResourceSpans()) > 0 {
 		md, _ := metadata.FromIncomingContext(ctx)
-		g.said <- md
+		g.headers <- md
 	}
-	return g.backend.Export(ctx, r)
+	return g.traceBackend.Export(ctx, r)
 }
 
-func TestADestinationGetsItsSecretAndTheTenantAndSmallRequestsJoined(t *testing.T) {
-	g := &guarded{backend: backend{got: make(chan *tracev1.Span, 100)}, said: make(chan metadata.MD, 100)}
+func TestDestinationHeadersAndMerging(t *testing.T) {
+	g := &metadataBackend{traceBackend: traceBackend{got: make(chan *tracev1.Span, 100)}, headers: make(chan metadata.MD, 100)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	server := grpc.NewServer()
@@ -41,8 +41,8 @@ func TestADestinationGetsItsSecretAndTheTenantAndSmallRequestsJoined(t *testing.
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("hunter2\n"), 0o600))
 	to := newSink()
-	close(to.open)
-	r := start(t, routed(t, fmt.Sprintf(`
+	close(to.Open)
+	r := start(t, routesConfig(t, fmt.Sprintf(`
 destinations:
   - name: mirror
     tenant_header: X-Tenant
@@ -56,13 +56,13 @@ pipelines:
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "acme")
 	for i := range byte(3) {
 		var out []byte
-		require.NoError(t, r.conn.Invoke(ctx, traceExport, request(t, called("GET /cart", i+1)), &out, grpc.ForceCodecV2(raw{})))
+		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, namedSpan("GET /cart", i+1)), &out, grpc.ForceCodecV2(raw{})))
 	}
 	for range 3 {
 		require.Equal(t, "GET /cart", (<-g.got).GetName())
 	}
-	md := <-g.said
-	require.Empty(t, g.said, "they came as one")
+	md := <-g.headers
+	require.Empty(t, g.headers, "the requests were merged")
 	require.Equal(t, []string{"Bearer hunter2"}, md.Get("authorization"))
 	require.Equal(t, []string{"acme"}, md.Get("x-tenant"))
 }

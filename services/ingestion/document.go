@@ -17,45 +17,44 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// watcher follows documents; sampling gives them.
+// DocumentWatcher is the part of the sampling API that streams document versions.
 type watcher interface {
 	WatchDocuments(ctx context.Context, in *samplingv1.WatchDocumentsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[samplingv1.WatchDocumentsResponse], error)
 }
 
 const (
-	// documentPrefix marks a setting that is in a document.
-	documentPrefix = "document:"
-	// documentPause is between a watch that ended and the next.
-	documentPause = time.Second
+	// documentPrefix distinguishes a document name from a file path.
+	documentPrefix  = "document:"
+	watchRetryDelay = time.Second
 )
 
-// errUnknown says that no version of a document is known yet.
-var errUnknown = errors.New("no version is known yet")
+var errNoVersion = errors.New("no version received yet")
 
-// document is a source: one of the versioned documents that sampling keeps, so that all collectors change at once. The version in
-// force is kept in a file, for a start without sampling. Many goroutines may use it.
+// document is a source backed by a versioned document of the sampling service, so that all
+// instances change together. The active version is cached on disk for starting while sampling is
+// unavailable. It is safe for concurrent use.
 type document struct {
-	name string
-	file string
-	from watcher
-	log  *slog.Logger
+	name   string
+	file   string
+	client watcher
+	log    *slog.Logger
 
 	mu     sync.Mutex // guards latest
 	latest *samplingv1.Document
 }
 
-// openDocument makes the source of a setting, with the version that was in force last.
+// openDocument returns a source initialized from the cached version, if any.
 func openDocument(name, setting string, deps Deps) (*document, error) {
 	if name == "" || deps.Documents == nil {
-		return nil, fmt.Errorf("%s: %q, want a file, or the name of a document where there are some", setting, documentPrefix+name)
+		return nil, fmt.Errorf("%s: %q requires a document name and a connection to the sampling service", setting, documentPrefix+name)
 	}
-	d := &document{name: name, file: filepath.Join(deps.Dir, setting+".document"), from: deps.Documents, log: deps.Log}
+	d := &document{name: name, file: filepath.Join(deps.Dir, setting+".document"), client: deps.Documents, log: deps.Log}
 	text, err := os.ReadFile(d.file)
-	kept := &samplingv1.Document{}
-	if err = errors.Join(err, proto.Unmarshal(text, kept)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		d.log.Warn("kept version not read", "document", name, "error", err) // sampling has it too
-	} else if kept.GetName() == name { // or another document was in force then
-		d.latest = kept
+	cached := &samplingv1.Document{}
+	if err = errors.Join(err, proto.Unmarshal(text, cached)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		d.log.Warn("failed to read cached document", "document", name, "error", err) // the watch fetches it again
+	} else if cached.GetName() == name { // the cache may hold a previously configured document
+		d.latest = cached
 	}
 	return d, nil
 }
@@ -67,15 +66,15 @@ func (d *document) read() (text []byte, version string, err error) {
 	defer d.mu.Unlock()
 	switch {
 	case d.latest == nil:
-		return nil, "", errUnknown
+		return nil, "", errNoVersion
 	case d.latest.GetDeleted():
-		return nil, "", fmt.Errorf("version %d deletes it, want a text", d.latest.GetVersion())
+		return nil, "", fmt.Errorf("document was deleted in version %d", d.latest.GetVersion())
 	}
 	return []byte(d.latest.GetContent()), strconv.FormatUint(d.latest.GetVersion(), 10), nil
 }
 
-// keep writes down the version that is in force, unless there is a newer one already, which is about to be tried.
-func (d *document) keep(version string) {
+// commit writes down the version that is in force, unless there is a newer one already, which is about to be tried.
+func (d *document) commit(version string) {
 	d.mu.Lock()
 	latest := d.latest
 	d.mu.Unlock()
@@ -84,19 +83,19 @@ func (d *document) keep(version string) {
 	}
 	text, err := proto.Marshal(latest)
 	if err = errors.Join(err, replaceFile(d.file, text)); err != nil {
-		d.log.Warn("version not kept for a start without sampling", "document", d.name, "version", version, "error", err)
+		d.log.Warn("failed to cache document", "document", d.name, "version", version, "error", err)
 	}
 }
 
-// follow takes in each new version until ctx ends.
-func (d *document) follow(ctx context.Context) error {
+// run watches the document until ctx is canceled, reconnecting after errors.
+func (d *document) run(ctx context.Context) error {
 	for {
 		err := d.watch(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(documentPause):
-			d.log.Debug("document watched again", "document", d.name, "error", err)
+		case <-time.After(watchRetryDelay):
+			d.log.Debug("restarting document watch", "document", d.name, "error", err)
 		}
 	}
 }
@@ -104,7 +103,7 @@ func (d *document) follow(ctx context.Context) error {
 func (d *document) watch(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	changes, err := d.from.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: d.name})
+	changes, err := d.client.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: d.name})
 	if err != nil {
 		return err
 	}
@@ -113,13 +112,13 @@ func (d *document) watch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.learn(change.GetDocument())
+		d.update(change.GetDocument())
 	}
 }
 
-// learn takes in a version, unless it is older than what is known: each watch may be answered by another voter, and one that is behind
-// begins with what it has.
-func (d *document) learn(next *samplingv1.Document) {
+// update stores next unless it is older than the latest version. That can happen when a new watch
+// is served by a lagging voter.
+func (d *document) update(next *samplingv1.Document) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if next.GetName() == d.name && !next.GetUpdateTime().AsTime().Before(d.latest.GetUpdateTime().AsTime()) {

@@ -15,99 +15,101 @@ import (
 
 const (
 	recordVersion = 3
-	trailerBytes  = 14 // without the tenant
+	trailerBytes  = 14 // excluding the tenant
 )
 
-// cursor says how far a destination has come in a log.
+// Cursor tracks how far a consumer has processed the WAL.
 type cursor interface {
 	Released() uint64
 	Release(position uint64) error
 }
 
-// follower reads the log of a stream for one destination: from memory what is new, from disk what is not. One goroutine
-// uses it, but for Read.
+// Reader reads a queue for one consumer, from the tail cache if possible and otherwise from disk.
+// It implements handoff.Source. Calls to Next must not overlap.
 type follower struct {
-	stream *stream
-	cursor cursor
-	leads  bool           // it is the owner's of the signal
-	skipTo *atomic.Uint64 // position up to which nothing is read any more; nil reads all
-	reader *wal.Reader
-	next   uint64  // position that reader gives next
-	room   *buffer // for what reader gives next; may be nil
-	near   bool    // total is known, so that it may go on in memory
-	total  uint64  // items up to the last entry, or all when there was none
+	stream     *stream
+	cursor     cursor
+	primary    bool           // appends are throttled while this reader lags
+	skipTo     *atomic.Uint64 // positions up to this one are skipped
+	reader     *wal.Reader
+	next       uint64  // next position of reader
+	spare      *buffer // buffer for the next record from disk; may be nil
+	totalKnown bool    // required for reading from the tail cache
+	total      uint64  // cumulative item count of the last entry
 
-	rereading sync.Mutex // guards what follows
-	again     *wal.Reader
+	rereadMu sync.Mutex // guards the fields below
+	rereader *wal.Reader
 }
 
 // Next implements handoff.Source.
 func (f *follower) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	if f.skipTo != nil && f.skipTo.Load() > after {
-		after, f.near = f.skipTo.Load(), false
+		after, f.totalKnown = f.skipTo.Load(), false
 	}
-	if s, ok := f.take(ctx, after+1); ok {
-		f.total += uint64(s.items) // no position is left out between what memory holds
+	if s, ok := f.fromTail(ctx, after+1); ok {
+		f.total += uint64(s.items) // positions are consecutive
 		return handoff.Entry{
 			Position: s.position, Total: f.total, Items: s.items, ReceiveTime: s.at, Tenant: s.tenant,
-			Payload: s.payload, Digest: s.digest, Free: s.buffer.release,
+			Payload: s.payload, Digest: s.digest, Free: s.buffer.Release,
 		}, nil
 	}
 	if f.reader == nil || f.next != after+1 {
 		f.reader = f.stream.log.Reader(after + 1)
-		f.reader.Room = f.memory
+		f.reader.Room = f.allocate
 	}
-	r, err := f.reader.Next(ctx)
+	rec, err := f.reader.Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
 		return handoff.Entry{}, handoff.ErrEnded
 	}
 	if err != nil {
 		return handoff.Entry{}, err
 	}
-	f.next, f.total, f.near = r.Position+1, r.Total, true
-	e := handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight)}
-	e.Fault = decode(r.Data, &e)
-	e.Free, f.room = f.room.release, nil
+	f.next, f.total, f.totalKnown = rec.Position+1, rec.Total, true
+	e := handoff.Entry{Position: rec.Position, Total: rec.Total, Items: int(rec.Weight)}
+	e.Fault = decodeRecord(rec.Data, &e)
+	e.Free, f.spare = f.spare.Release, nil
 	return e, nil
 }
 
-// take gives the record at a position if memory holds it. That does not tell how many items were before: the disk does.
-func (f *follower) take(ctx context.Context, position uint64) (slot, bool) {
-	if !f.near {
+// fromTail returns the record at position if it is cached. The cache has no cumulative item counts,
+// so it is only usable once total is known.
+func (f *follower) fromTail(ctx context.Context, position uint64) (slot, bool) {
+	if !f.totalKnown {
 		return slot{}, false
 	}
-	return f.stream.tail.take(ctx, position, f.leads)
+	return f.stream.tail.take(ctx, position, f.primary)
 }
 
-// memory gives room for a record in memory of requests, which is used again: who falls behind would pay for fresh pages besides.
-func (f *follower) memory(n int) []byte {
-	if f.room == nil || cap(f.room.bytes) < n {
-		f.room.release()
-		f.room = f.stream.door.buffers.get(n)
+// allocate provides pooled memory for a record read from disk, so that a lagging reader does not
+// also pay for page faults.
+func (f *follower) allocate(n int) []byte {
+	if f.spare == nil || cap(f.spare.Bytes) < n {
+		f.spare.Release()
+		f.spare = f.stream.door.buffers.Get(n)
 	}
-	return f.room.bytes[:n]
+	return f.spare.Bytes[:n]
 }
 
-// Read implements handoff.Source. It is for what was sent and did not arrive, one record after the other.
+// Read implements handoff.Source. It rereads a record for retransmission.
 func (f *follower) Read(ctx context.Context, position uint64) ([]byte, error) {
-	f.rereading.Lock()
-	defer f.rereading.Unlock()
-	if f.again == nil {
-		f.again = f.stream.log.Reader(position)
+	f.rereadMu.Lock()
+	defer f.rereadMu.Unlock()
+	if f.rereader == nil {
+		f.rereader = f.stream.log.Reader(position)
 	}
-	f.again.Seek(position)
-	r, err := f.again.Next(ctx)
+	f.rereader.Seek(position)
+	rec, err := f.rereader.Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
 		return nil, handoff.ErrEnded
 	}
 	if err != nil {
 		return nil, err
 	}
-	if r.Position != position {
-		return nil, fmt.Errorf("read record %d again: it cannot be read any more", position)
+	if rec.Position != position {
+		return nil, fmt.Errorf("WAL record %d is no longer readable", position)
 	}
 	var e handoff.Entry
-	if err := decode(r.Data, &e); err != nil {
+	if err := decodeRecord(rec.Data, &e); err != nil {
 		return nil, err
 	}
 	return e.Payload, nil
@@ -119,8 +121,8 @@ func (f *follower) Released() uint64 { return f.cursor.Released() }
 // Release implements handoff.Source.
 func (f *follower) Release(position uint64) error { return f.cursor.Release(position) }
 
-// encode is the trailer of a record; it goes into b.
-func encode(b []byte, at time.Time, items int, tenant string) []byte {
+// appendTrailer appends a record's metadata to b. See the package comment for the layout.
+func appendTrailer(b []byte, at time.Time, items int, tenant string) []byte {
 	b = append(b, tenant...)
 	b = append(b, byte(len(tenant)))
 	b = binary.LittleEndian.AppendUint32(b, uint32(items))
@@ -128,14 +130,14 @@ func encode(b []byte, at time.Time, items int, tenant string) []byte {
 	return append(b, recordVersion)
 }
 
-// decode takes a record apart. Versions 1 and 2 began with a header, and with their number, with which no protobuf begins.
-func decode(record []byte, e *handoff.Entry) error {
+// decodeRecord sets the payload, tenant and receive time of e. The payload aliases record.
+func decodeRecord(record []byte, e *handoff.Entry) error {
 	n := len(record)
 	switch {
 	case n > 0 && (record[0] == 1 || record[0] == 2):
 		return decodeHeader(record, e)
 	case n < trailerBytes || record[n-1] != recordVersion || n < trailerBytes+int(record[n-trailerBytes]):
-		return fmt.Errorf("decode record of %d bytes: want version 1 to %d and all of its fields", n, recordVersion)
+		return fmt.Errorf("WAL record of %d bytes is truncated or not version %d", n, recordVersion)
 	}
 	end := n - trailerBytes
 	start := end - int(record[end])

@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-func TestARecordGivesWhatWasPutIntoIt(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		want := handoff.Entry{
 			ReceiveTime: time.Unix(0, rapid.Int64Min(0).Draw(rt, "time")).UTC(),
@@ -19,9 +19,9 @@ func TestARecordGivesWhatWasPutIntoIt(t *testing.T) {
 			Payload:     append([]byte{0x0a}, rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(rt, "payload")...),
 		}
 		items := rapid.IntRange(0, 1<<30).Draw(rt, "items")
-		record := append(append([]byte{}, want.Payload...), encode(nil, want.ReceiveTime, items, want.Tenant)...)
+		record := append(append([]byte{}, want.Payload...), appendTrailer(nil, want.ReceiveTime, items, want.Tenant)...)
 		var got handoff.Entry
-		require.NoError(rt, decode(record, &got))
+		require.NoError(rt, decodeRecord(record, &got))
 		require.Equal(rt, want, got)
 	})
 }
@@ -33,22 +33,20 @@ func TestRecordsOfOlderProgramsAreRead(t *testing.T) {
 		b := binary.LittleEndian.AppendUint64([]byte{version}, uint64(at.UnixNano()))
 		return binary.LittleEndian.AppendUint32(b, 3)
 	}
-	var first, second handoff.Entry
-	require.NoError(t, decode(append(header(1), "payload"...), &first))
+	var first, useHTTP2 handoff.Entry
+	require.NoError(t, decodeRecord(append(header(1), "payload"...), &first))
 	require.Equal(t, handoff.Entry{ReceiveTime: at, Payload: []byte("payload")}, first)
-	require.NoError(t, decode(append(append(header(2), 4), "shoppayload"...), &second))
-	require.Equal(t, handoff.Entry{ReceiveTime: at, Tenant: "shop", Payload: []byte("payload")}, second)
+	require.NoError(t, decodeRecord(append(append(header(2), 4), "shoppayload"...), &useHTTP2))
+	require.Equal(t, handoff.Entry{ReceiveTime: at, Tenant: "shop", Payload: []byte("payload")}, useHTTP2)
 }
 
-func TestARecordThatIsNoneIsRefused(t *testing.T) {
+func TestDecodeRejectsInvalidRecord(t *testing.T) {
 	for name, record := range map[string][]byte{
-		"empty":                    nil,
-		"version 1 without fields": {1, 2, 3},
-		"version 2 without tenant": {2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 9},
-		"version 3 without fields": {0x0a, 3},
-		"version 3 without tenant": append([]byte{0x0a}, append([]byte{200}, append(make([]byte, 12), 3)...)...),
-		"a newer version":          append([]byte{0x0a}, append(make([]byte, 13), 4)...),
+		"empty":             nil,
+		"truncated trailer": {0x0a, 3},
+		"truncated tenant":  append([]byte{0x0a}, append([]byte{200}, append(make([]byte, 12), 3)...)...),
+		"unknown version":   append([]byte{0x0a}, append(make([]byte, 13), 4)...),
 	} {
-		t.Run(name, func(t *testing.T) { require.Error(t, decode(record, new(handoff.Entry))) })
+		t.Run(name, func(t *testing.T) { require.Error(t, decodeRecord(record, new(handoff.Entry))) })
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/triflow/triflow/pkg/translator/zipkin"
 )
 
-// format is how a request is written.
+// format is the encoding of a request body.
 type format uint8
 
 const (
 	otlpProtobuf format = iota
 	otlpJSON
-	zipkinJSON // a list of spans of Zipkin v2
+	zipkinJSON // Zipkin v2 span list
 )
 
 const (
@@ -23,27 +23,25 @@ const (
 	typeJSON     = "application/json"
 )
 
-// zipkinPath is where clients of Zipkin send spans.
 const zipkinPath = "/api/v2/spans"
 
-// formatOf is the format of a request by its head; false when it is none that is known. The answer is in that format.
+// formatOf returns the format of a request and its response, and whether it is supported.
 func formatOf(r *http.Request) (format, bool) {
-	kind := r.Header.Get("Content-Type")
-	if kind != typeProtobuf && kind != typeJSON { // parameters, letter case, or another
-		kind, _, _ = mime.ParseMediaType(kind)
+	mediaType := r.Header.Get("Content-Type")
+	if mediaType != typeProtobuf && mediaType != typeJSON { // slow path: parameters or different case
+		mediaType, _, _ = mime.ParseMediaType(mediaType)
 	}
 	switch {
 	case r.URL.Path == zipkinPath:
-		return zipkinJSON, kind == typeJSON
-	case kind == typeProtobuf:
+		return zipkinJSON, mediaType == typeJSON
+	case mediaType == typeProtobuf:
 		return otlpProtobuf, true
-	case kind == typeJSON:
+	case mediaType == typeJSON:
 		return otlpJSON, true
 	}
 	return otlpProtobuf, false
 }
 
-// contentType is how an answer in f calls itself.
 func (f format) contentType() string {
 	if f == otlpProtobuf {
 		return typeProtobuf
@@ -51,15 +49,15 @@ func (f format) contentType() string {
 	return typeJSON
 }
 
-// types are those that a client may send where it sends f.
-func (f format) types() string {
+// allowedTypes lists the content types that the endpoint of f accepts.
+func (f format) allowedTypes() string {
 	if f == zipkinJSON {
 		return typeJSON
 	}
 	return typeProtobuf + " or " + typeJSON
 }
 
-// transcode turns a body in f, which is not protobuf, into a request in protobuf; see otlp.Transcode.
+// transcode converts a JSON body to OTLP protobuf. See otlp.Transcode.
 func (f format) transcode(dst []byte, s otlp.Signal, body []byte, limit int) ([]byte, []otlp.Mark, error) {
 	if f == zipkinJSON {
 		return zipkin.Transcode(dst, body, limit)
@@ -67,11 +65,11 @@ func (f format) transcode(dst []byte, s otlp.Signal, body []byte, limit int) ([]
 	return otlp.Transcode(dst, s, body, limit)
 }
 
-// encodings are those of a request over HTTP, but for identity.
+// encodings lists the supported compression algorithms.
 var encodings = [...]string{"gzip", "zstd"}
 
-// encodingIn gives how the body of r is packed, nothing if it is not.
-func encodingIn(r *http.Request) string {
+// contentEncoding returns the compression of the body, or "" if there is none.
+func contentEncoding(r *http.Request) string {
 	e := strings.ToLower(strings.TrimSpace(r.Header.Get("Content-Encoding")))
 	if e == "identity" {
 		return ""

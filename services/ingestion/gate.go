@@ -21,20 +21,20 @@ const (
 )
 
 // openGate makes the gate, which limits nobody yet.
-func openGate(cfg Config, deps Deps) (*admit.Gate, error) {
-	return admit.New(admit.Settings{
-		Bytes: cfg.InFlightBytes, Reserve: max(reserve, min(0.5, float64(cfg.MaxBytes)/float64(cfg.InFlightBytes))), Threshold: cfg.ShedFrom,
+func openGate(cfg Config, deps Deps) (*admission.Controller, error) {
+	return admission.New(admission.Settings{
+		Bytes: cfg.InFlightBytes, Reserve: max(reserve, min(0.5, float64(cfg.MaxBytes)/float64(cfg.InFlightBytes))), Threshold: cfg.LoadShedThreshold,
 		Tenants: cfg.Tenants, Burst: burst, Random: deps.Rand,
 	})
 }
 
 // limit puts the limits of tenants in force that a text says.
 func (s *Service) limit(text []byte) error {
-	limits, err := admit.ParseLimits(text)
+	limits, err := admission.ParseLimits(text)
 	if err != nil {
 		return err
 	}
-	return s.gate.SetLimits(s.deps.Now(), limits)
+	return s.admission.SetLimits(s.deps.Now(), limits)
 }
 
 // watch tells the gate how full the logs are, and reports what only time shows, until ctx ends.
@@ -52,17 +52,17 @@ func (s *Service) watch(ctx context.Context) error {
 			leaving := float64(mark.Released-before[i].Released) * bytesOf(mark) / watchEvery.Seconds()
 			before[i] = mark
 			size := float64(s.cfg.WALBytes)
-			s.gate.SetBacklog(st.signal, min(1, float64(behind)/size), leaving/size)
+			s.admission.SetBacklog(st.signal, min(1, float64(behind)/size), leaving/size)
 		}
 		for _, st := range s.streams {
-			for _, l := range st.links() {
-				l.catchUp()
+			for _, l := range st.Routes() {
+				l.trimBacklog()
 			}
 		}
 		now := s.deps.Now()
 		if s.rates.due(now) { // to draw the graph takes long when there are many senders
-			_, edges := s.flow()
-			s.rates.of(now, edges)
+			_, edges := s.dataFlow()
+			s.rates.update(now, edges)
 		}
 		for _, f := range s.senders.Expire(now) {
 			s.faults.Report(now, f)

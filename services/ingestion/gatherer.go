@@ -8,46 +8,48 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/gather"
 )
 
-// gatherBytes bounds what waits in the gatherer of a link.
-const gatherBytes = 16 << 20
+// maxBatcherBytes limits the payloads that one batcher holds.
+const maxBatcherBytes = 16 << 20
 
-// gatherer holds requests for a link until those that belong together are there.
-type gatherer struct {
-	link *link
-	bag  *gather.Bag // of the goroutine of run
-	now  func() time.Time
-	in   chan handoff.Batch // without a buffer: what push gave away the bag has
-	end  chan struct{}      // closed when run has
+// batcher groups a route's requests by tenant and time window so that they can be aggregated.
+type batcher struct {
+	route  *link
+	buffer *batching.Buffer // owned by run
+	now    func() time.Time
+	in     chan handoff.Batch // unbuffered, so a completed push is in the buffer
+	done   chan struct{}      // closed when run returns
 }
 
-func newGatherer(length time.Duration, now func() time.Time, l *link) *gatherer {
-	return &gatherer{
-		link: l, bag: gather.New(gather.Limits{Window: length, Bytes: gatherBytes}), now: now,
-		in: make(chan handoff.Batch), end: make(chan struct{}),
+func newBatcher(window time.Duration, now func() time.Time, rt *link) *batcher {
+	return &batcher{
+		route: rt, buffer: batching.New(batching.Limits{Window: window, Bytes: maxBatcherBytes}), now: now,
+		in: make(chan handoff.Batch), done: make(chan struct{}),
 	}
 }
 
-// push takes b over. It waits while the link is busy, until ctx ends, and returns handoff.ErrStopped after the end of run.
-func (g *gatherer) push(ctx context.Context, b handoff.Batch) error {
+// push takes ownership of b, blocking while the route is busy. It returns handoff.ErrStopped after
+// run has returned.
+func (bt *batcher) push(ctx context.Context, b handoff.Batch) error {
 	select {
-	case g.in <- b:
+	case bt.in <- b:
 		return nil
-	case <-g.end:
+	case <-bt.done:
 		return handoff.ErrStopped
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// run passes on what is due, and from ending on all that there is, until ctx ends. What it has then is not done.
-func (g *gatherer) run(ctx context.Context, ending <-chan struct{}) {
-	defer close(g.end)
+// run exports groups as they become due, or immediately once draining is closed. Batches still
+// buffered when ctx is canceled remain unacknowledged.
+func (bt *batcher) run(ctx context.Context, draining <-chan struct{}) {
+	defer close(bt.done)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for until := gather.Due; ; {
-		all, wait := g.bag.Next(g.now(), until)
-		if all != nil {
-			if !g.pass(ctx, all) {
+	for mode := batching.Due; ; {
+		batches, wait := bt.buffer.Next(bt.now(), mode)
+		if batches != nil {
+			if !bt.flush(ctx, batches) {
 				return
 			}
 			continue
@@ -56,37 +58,38 @@ func (g *gatherer) run(ctx context.Context, ending <-chan struct{}) {
 			timer.Reset(wait)
 		}
 		select {
-		case b := <-g.in:
-			g.bag.Add(b, g.now())
+		case b := <-bt.in:
+			bt.buffer.Add(b, bt.now())
 		case <-timer.C:
-		case <-ending:
-			until, ending = gather.Empty, nil
+		case <-draining:
+			mode, draining = batching.Drain, nil
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// pass is false when ctx or the exporter has ended. What goes by different pipelines is not joined.
-func (g *gatherer) pass(ctx context.Context, all []handoff.Batch) bool {
-	for _, part := range g.link.passage.plan.split(all) {
-		if !g.one(ctx, part) {
+// flush exports batches, split by pipeline version. It returns false if ctx is canceled or the
+// exporter has stopped.
+func (bt *batcher) flush(ctx context.Context, batches []handoff.Batch) bool {
+	for _, part := range bt.route.runner.history.split(batches) {
+		if !bt.export(ctx, part) {
 			return false
 		}
 	}
 	return true
 }
 
-func (g *gatherer) one(ctx context.Context, all []handoff.Batch) bool {
-	err := g.link.pass(ctx, all)
+func (bt *batcher) export(ctx context.Context, batches []handoff.Batch) bool {
+	err := bt.route.export(ctx, batches)
 	if err == nil {
 		return true
 	}
 	if !handoff.IsFinal(err) {
 		return false
 	}
-	g.link.stream.door.deps.Log.Error("batches refused for good", "destination", g.link.name, "position", all[0].Position, "batches", len(all), "error", err)
-	for _, b := range all {
+	bt.route.stream.door.deps.Log.Error("batches rejected permanently", "destination", bt.route.Name, "position", batches[0].Position, "batches", len(batches), "error", err)
+	for _, b := range batches {
 		b.Done()
 	}
 	return true

@@ -32,10 +32,10 @@ func (s *Service) grpcServer() *unary.Server {
 }
 
 // fromGRPC is the intake of a call to a stream, nil for none.
-func (s *Service) fromGRPC(h *unary.Head, to *stream) intake {
-	return intake{s: s, stream: to, sender: sender{
+func (s *Service) fromGRPC(h *unary.Head, to *stream) exportRequest {
+	return exportRequest{s: s, stream: to, sender: sender{
 		tenant: h.Get(s.tenantHeader), address: hostOf(h.Peer),
-		credential: fingerprint(h.Get("authorization")), agent: h.Get("user-agent"),
+		credential: fingerprint(h.Get("authorization")), userAgent: h.Get("user-agent"),
 	}}
 }
 
@@ -47,23 +47,23 @@ func (s *Service) stray(h *unary.Head, err error) {
 		to.requests.Add(1)
 	}
 	in := s.fromGRPC(h, to)
-	in.tenant = s.named(in.tenant)
-	_ = in.turnAway(notSpoken(err))
+	in.tenant = s.unverifiedTenant(in.tenant)
+	_ = in.rejectUnparsed(notSpoken(err))
 }
 
 // call is an export request over gRPC. It implements unary.Call.
 type call struct {
-	intake
+	exportRequest
 	got   *buffer
 	start time.Time
 }
 
 // newCall lets a request in. The first with a token of an issuer waits for it, for 3 s at most, and the connection with it.
 func newCall(s *Service, signal otlp.Signal, h *unary.Head) (_ unary.Call, err error) {
-	c := &call{start: time.Now(), intake: s.fromGRPC(h, s.streams[signal])}
+	c := &call{start: time.Now(), exportRequest: s.fromGRPC(h, s.streams[signal])}
 	defer c.guard(&err)
-	if no := c.begin(context.Background(), h.Get("authorization")); no != nil {
-		return nil, c.done(context.Background(), c.turnAway(no))
+	if rej := c.begin(context.Background(), h.Get("authorization")); rej != nil {
+		return nil, c.done(context.Background(), c.rejectUnparsed(rej))
 	}
 	return c, nil
 }
@@ -71,7 +71,7 @@ func newCall(s *Service, signal otlp.Signal, h *unary.Head) (_ unary.Call, err e
 // guard is deferred around what serves a call: a panic costs that call.
 func (c *call) guard(err *error) {
 	if fault := recover(); fault != nil {
-		*err = c.done(context.Background(), c.panicked(overGRPC, fault))
+		*err = c.done(context.Background(), c.rejectPanic(overGRPC, fault))
 	}
 }
 
@@ -80,61 +80,61 @@ func (c *call) Room(left int) (_ []byte, err error) {
 	defer c.guard(&err)
 	have := 0
 	if c.got != nil {
-		have = len(c.got.bytes)
+		have = len(c.got.Bytes)
 	}
-	n := min(left, max(trustedBytes, have))
-	if no := c.take(int64(n)); no != nil {
-		return nil, c.done(context.Background(), c.turnAway(no))
+	n := min(left, max(maxPreallocBytes, have))
+	if rej := c.reserve(int64(n)); rej != nil {
+		return nil, c.done(context.Background(), c.rejectUnparsed(rej))
 	}
 	if c.got == nil {
-		c.got = c.s.buffers.get(n)
+		c.got = c.s.buffers.Get(n)
 	}
-	c.got = c.got.grow(n)
-	c.got.bytes = c.got.bytes[:have+n]
-	return c.got.bytes[have:], nil
+	c.got = c.got.Grow(n)
+	c.got.Bytes = c.got.Bytes[:have+n]
+	return c.got.Bytes[have:], nil
 }
 
 // Serve implements unary.Call.
 func (c *call) Serve(ctx context.Context, encoding string) (_ []byte, err error) {
 	defer c.guard(&err)
 	defer c.free() // also after a panic
-	out, no := c.serve(ctx, encoding)
-	if err := c.done(ctx, no); err != nil {
+	out, rej := c.serve(ctx, encoding)
+	if err := c.done(ctx, rej); err != nil {
 		return nil, err
 	}
 	return out.protobuf(), nil
 }
 
-func (c *call) serve(ctx context.Context, encoding string) (outcome, *refusal) {
+func (c *call) serve(ctx context.Context, encoding string) (exportResult, *rejection) {
 	if c.got == nil {
-		c.got = c.s.buffers.get(0)
+		c.got = c.s.buffers.Get(0)
 	}
 	if encoding != "" {
-		b, no := c.unpack(encoding, c.got.bytes)
-		c.got.release()
-		if c.got = b; no != nil {
-			return outcome{}, c.turnAway(no)
+		b, rej := c.decompress(encoding, c.got.Bytes)
+		c.got.Release()
+		if c.got = b; rej != nil {
+			return exportResult{}, c.rejectUnparsed(rej)
 		}
 	}
 	return c.accept(ctx, c.stream.signal, c.got, nil, otlpProtobuf)
 }
 
 // Abort implements unary.Call.
-func (c *call) Abort(err error) { _ = c.done(context.Background(), c.turnAway(notRead(err))) }
+func (c *call) Abort(err error) { _ = c.done(context.Background(), c.rejectUnparsed(notRead(err))) }
 
 // done ends the request and notes what became of it, which is the error of a refusal.
-func (c *call) done(ctx context.Context, no *refusal) error {
+func (c *call) done(ctx context.Context, rej *rejection) error {
 	c.free()
-	c.s.metrics.served(ctx, overGRPC, c.stream.signal, time.Since(c.start), no)
-	if no != nil {
-		return no
+	c.s.metrics.record(ctx, overGRPC, c.stream.signal, time.Since(c.start), rej)
+	if rej != nil {
+		return rej
 	}
 	return nil
 }
 
 // free gives back what the request holds. It may be called again.
 func (c *call) free() {
-	c.got.release()
+	c.got.Release()
 	c.got = nil
 	c.end()
 }

@@ -20,43 +20,43 @@ import (
 	"github.com/triflow/triflow/pkg/unary"
 )
 
-func TestManyBombsAtOnceStayWithinTheCeilingAndAreRefused(t *testing.T) {
+func TestConcurrentDecompressionStaysWithinMemoryLimit(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	bomb := make([]byte, 16*r.cfg.MaxBytes)
 	peak := make(chan int64)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		var most int64
+		var highest int64
 		for ctx.Err() == nil {
-			most = max(most, r.gate.Held())
+			highest = max(highest, r.admission.InFlightBytes())
 		}
-		peak <- most
+		peak <- highest
 	}()
 	var wg sync.WaitGroup
 	for range 32 {
 		wg.Go(func() {
 			var out []byte
-			err := r.conn.Invoke(ctx, traceExport, bomb, &out, grpc.UseCompressor(gzip.Name), grpc.ForceCodecV2(raw{}))
+			err := r.Conn.Invoke(ctx, traceExport, bomb, &out, grpc.UseCompressor(gzip.Name), grpc.ForceCodecV2(raw{}))
 			switch code := status.Code(err); code {
 			case codes.ResourceExhausted, codes.Unavailable:
 			default:
-				t.Errorf("bomb was answered with %s, want ResourceExhausted or Unavailable", code)
+				t.Errorf("got %s, want ResourceExhausted or Unavailable", code)
 			}
 		})
 	}
 	wg.Wait()
 	cancel()
 	require.LessOrEqual(t, <-peak, r.cfg.InFlightBytes)
-	require.Zero(t, r.gate.Held())
-	r.served(t)
+	require.Zero(t, r.admission.InFlightBytes())
+	r.RequireServing(t)
 }
 
 // begun sends the first half of a message as a tenant, and gives what it is answered, once it is.
 func (w *wire) begun(t *testing.T, ctx context.Context, tenant string, length int) <-chan http.Header {
 	out, in := io.Pipe()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.at+traceExport, out)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL+traceExport, out)
 	require.NoError(t, err)
 	req.Header.Set("Content-Type", "application/grpc")
 	req.Header.Set("X-Scope-OrgID", tenant)
@@ -77,8 +77,8 @@ func (w *wire) begun(t *testing.T, ctx context.Context, tenant string, length in
 
 func TestCallsThatStopSendingHoldUpNeitherHTTPNorOtherTenants(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	w := newWire(t, r)
 	ctx, cancel := context.WithCancel(t.Context())
 	var calls []<-chan http.Header
@@ -86,14 +86,14 @@ func TestCallsThatStopSendingHoldUpNeitherHTTPNorOtherTenants(t *testing.T) {
 	for range 2 * r.cfg.InFlightBytes / int64(r.cfg.MaxBytes) { // twice what there is room for
 		calls = append(calls, w.begun(t, ctx, "stalled", r.cfg.MaxBytes))
 	}
-	require.Eventually(t, func() bool { return r.gate.Held() > r.cfg.InFlightBytes/2 }, 10*time.Second, time.Millisecond)
-	resp, body := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
+	require.Eventually(t, func() bool { return r.admission.InFlightBytes() > r.cfg.InFlightBytes/2 }, 10*time.Second, time.Millisecond)
+	resp, body := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
 	require.Equal(t, http.StatusOK, resp.StatusCode, body)
-	<-to.got
+	<-to.Got
 	var out []byte
 	quiet := metadata.AppendToOutgoingContext(t.Context(), r.cfg.TenantHeader, "quiet")
-	require.NoError(t, r.conn.Invoke(quiet, traceExport, request(t, span(1)), &out, grpc.ForceCodecV2(raw{})))
-	<-to.got
+	require.NoError(t, r.Conn.Invoke(quiet, traceExport, request(t, span(1)), &out, grpc.ForceCodecV2(raw{})))
+	<-to.Got
 	cancel()
 	for _, c := range calls {
 		if h, answered := <-c; answered {
@@ -102,12 +102,12 @@ func TestCallsThatStopSendingHoldUpNeitherHTTPNorOtherTenants(t *testing.T) {
 		}
 	}
 	require.Positive(t, refused)
-	require.Eventually(t, func() bool { return r.gate.Held() == 0 }, 10*time.Second, time.Millisecond)
-	r.served(t)
+	require.Eventually(t, func() bool { return r.admission.InFlightBytes() == 0 }, 10*time.Second, time.Millisecond)
+	r.RequireServing(t)
 }
 
 func TestAMessageThatDidNotComeWholeIsCountedAndGivesItsMemoryBack(t *testing.T) {
-	r := start(t, small(), t.TempDir(), newSink())
+	r := start(t, smallConfig(), t.TempDir(), newSink())
 	for _, c := range []struct {
 		code codes.Code
 		word string
@@ -123,15 +123,15 @@ func TestAMessageThatDidNotComeWholeIsCountedAndGivesItsMemoryBack(t *testing.T)
 		room, err := call.Room(100)
 		require.NoError(t, err)
 		require.Len(t, room, 100)
-		require.EqualValues(t, 100, r.gate.Held())
+		require.EqualValues(t, 100, r.admission.InFlightBytes())
 		call.Abort(status.Error(c.code, "it did not come"))
-		require.Zero(t, r.gate.Held())
-		require.EqualValues(t, 1, r.streams[0].refused.items[c.word], c.word)
+		require.Zero(t, r.admission.InFlightBytes())
+		require.EqualValues(t, 1, r.streams[0].rejected.items[c.word], c.word)
 	}
 }
 
 func TestTheMemoryOfAMessageIsCountedAsItGrows(t *testing.T) {
-	cfg := small()
+	cfg := smallConfig()
 	cfg.MaxBytes, cfg.InFlightBytes, cfg.SegmentBytes, cfg.WALBytes = 8<<20, 16<<20, 9<<20, 18<<20
 	r := start(t, cfg, t.TempDir(), newSink())
 	call, err := newCall(r.Service, 0, &unary.Head{})
@@ -142,12 +142,12 @@ func TestTheMemoryOfAMessageIsCountedAsItGrows(t *testing.T) {
 		require.NoError(t, err)
 		got = append(got, len(room))
 		left -= len(room)
-		require.EqualValues(t, 5<<20-left, r.gate.Held())
+		require.EqualValues(t, 5<<20-left, r.admission.InFlightBytes())
 	}
 	require.Equal(t, []int{1 << 20, 1 << 20, 2 << 20, 1 << 20}, got)
 
-	leave := r.crowd(t)
-	defer leave()
+	release := r.crowd(t)
+	defer release()
 	_, err = call.Room(1 << 20)
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.IsType(t, &errdetails.RetryInfo{}, status.Convert(err).Details()[0])

@@ -34,91 +34,97 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// A Redis client that was closed while its server was away notices within a second.
+	// A Redis client closed during an outage keeps dialing for up to a second.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"))
 }
 
-// raw is a codec of clients that leaves messages the bytes they are.
+// RawCodec is a gRPC client codec for messages that are already encoded.
 type raw struct{}
 
+// Name implements encoding.CodecV2.
 func (raw) Name() string { return "proto" }
 
+// Marshal implements encoding.CodecV2.
 func (raw) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
 }
 
+// Unmarshal implements encoding.CodecV2.
 func (raw) Unmarshal(data mem.BufferSlice, v any) error {
 	*v.(*[]byte) = data.Materialize()
 	return nil
 }
 
+// TraceExport is the gRPC method that exports traces.
 const traceExport = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 
-// exports are the methods, by signal.
+// ExportMethods lists the gRPC export methods by signal.
 var exports = [3]string{
 	traceExport,
 	"/opentelemetry.proto.collector.logs.v1.LogsService/Export",
 	"/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
 }
 
-// sink is a receiver that gives on what it gets; it takes nothing while open is not closed.
+// Sink is a consumer that sends batches to Got. It blocks until Open is closed.
 type sink struct {
-	open chan struct{}
-	got  chan handoff.Batch
+	Open chan struct{}
+	Got  chan handoff.Batch
 }
 
-func newSink() *sink { return &sink{open: make(chan struct{}), got: make(chan handoff.Batch, 4096)} }
+// NewSink returns a blocked Sink.
+func newSink() *sink { return &sink{Open: make(chan struct{}), Got: make(chan handoff.Batch, 4096)} }
 
+// Push implements handoff.Consumer.
 func (s *sink) Push(ctx context.Context, b handoff.Batch) error {
 	select {
-	case <-s.open:
+	case <-s.Open:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	b.Payload = bytes.Clone(b.Payload) // it is looked at after Done
-	s.got <- b
+	b.Payload = bytes.Clone(b.Payload) // tests read it after Done
+	s.Got <- b
 	b.Done()
 	return nil
 }
 
-func small() Config {
+func smallConfig() Config {
 	c := settings.Defaults[Config]()
 	c.GRPC, c.HTTP = "127.0.0.1:0", "127.0.0.1:0"
 	c.MaxBytes, c.InFlightBytes, c.SegmentBytes, c.WALBytes = 1<<16, 1<<20, 1<<17, 1<<18
 	return c
 }
 
-func roomy() Config {
-	c := small()
+func largeWALConfig() Config {
+	c := smallConfig()
 	c.SegmentBytes, c.WALBytes = 4<<20, 64<<20
 	return c
 }
 
-type running struct {
+type testService struct {
 	*Service
-	traces *sink
-	conn   *grpc.ClientConn
-	url    string
-	stop   func()
+	Sink *sink
+	Conn *grpc.ClientConn
+	URL  string
+	stop func()
 }
 
-func start(t testing.TB, cfg Config, dir string, to *sink) *running {
+func start(t testing.TB, cfg Config, dir string, to *sink) *testService {
 	return startWith(t, cfg, dir, to, noop.Meter{})
 }
 
-func startWith(t testing.TB, cfg Config, dir string, to *sink, meter metric.Meter, change ...func(*Deps)) *running {
-	return startTo(t, cfg, dir, to, to, meter, change...)
+func startWith(t testing.TB, cfg Config, dir string, to *sink, meter metric.Meter, change ...func(*Deps)) *testService {
+	return startWithConsumer(t, cfg, dir, to, to, meter, change...)
 }
 
-// startTo is start with an owner of the traces that may lead to the sink, which gets all else.
-func startTo(t testing.TB, cfg Config, dir string, traces handoff.Receiver, to *sink, meter metric.Meter, change ...func(*Deps)) *running {
+// startWithConsumer sends traces to their own consumer and the other signals to the sink.
+func startWithConsumer(t testing.TB, cfg Config, dir string, traces handoff.Receiver, to *sink, meter metric.Meter, change ...func(*Deps)) *testService {
 	deps := Deps{Log: slog.New(slog.DiscardHandler), Meter: meter, Now: time.Now, Rand: rand.Float64, Dir: dir, Traces: traces, Logs: to, Metrics: to, Dial: dial}
 	for _, c := range change {
 		c(&deps)
 	}
 	s, err := New(cfg, deps)
 	require.NoError(t, err)
-	s.buffers.gone = func(b []byte) { // whoever still reads is found out
+	s.buffers.OnFree = func(b []byte) { // whoever still reads is found out
 		for i := range b {
 			b[i] = 0xff
 		}
@@ -136,10 +142,9 @@ func startTo(t testing.TB, cfg Config, dir string, traces handoff.Receiver, to *
 		require.NoError(t, <-ended)
 	})
 	t.Cleanup(stop)
-	return &running{Service: s, traces: to, conn: conn, url: "http://" + h.String(), stop: stop}
+	return &testService{Service: s, Sink: to, Conn: conn, URL: "http://" + h.String(), stop: stop}
 }
 
-// dial connects to the RPC address of another collector.
 func dial(address string) (grpc.ClientConnInterface, func() error, error) {
 	conn, err := rpc.Dial("passthrough:///"+address, time.Minute)
 	if err != nil {
@@ -148,16 +153,19 @@ func dial(address string) (grpc.ClientConnInterface, func() error, error) {
 	return conn, conn.Close, nil
 }
 
+// Span returns a span whose IDs repeat the byte n.
 func span(n byte) *tracev1.Span {
 	return &tracev1.Span{TraceId: bytes.Repeat([]byte{n}, 16), SpanId: bytes.Repeat([]byte{n}, 8), Name: "GET /cart"}
 }
 
+// Request returns an encoded export request.
 func request(t testing.TB, spans ...*tracev1.Span) []byte {
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: spans}}}}})
 	require.NoError(t, err)
 	return b
 }
 
+// Gzip compresses b with gzip.
 func packed(t testing.TB, b []byte) []byte {
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
@@ -167,7 +175,7 @@ func packed(t testing.TB, b []byte) []byte {
 	return out.Bytes()
 }
 
-// packedBy packs b by an encoding.
+// Compress compresses b with gzip or zstd.
 func packedBy(t testing.TB, encoding string, b []byte) []byte {
 	if encoding == "gzip" {
 		return packed(t, b)
@@ -178,8 +186,9 @@ func packedBy(t testing.TB, encoding string, b []byte) []byte {
 	return z.EncodeAll(b, nil)
 }
 
-func (r *running) post(t testing.TB, method, path, kind, encoding string, b []byte) (*http.Response, string) {
-	req, err := http.NewRequestWithContext(t.Context(), method, r.url+path, bytes.NewReader(b))
+// Do sends an HTTP request and returns the response and its body.
+func (r *testService) Do(t testing.TB, method, path, kind, encoding string, b []byte) (*http.Response, string) {
+	req, err := http.NewRequestWithContext(t.Context(), method, r.URL+path, bytes.NewReader(b))
 	require.NoError(t, err)
 	req.Header.Set("Content-Type", kind)
 	if encoding != "" {
@@ -193,33 +202,33 @@ func (r *running) post(t testing.TB, method, path, kind, encoding string, b []by
 	return resp, strings.ToValidUTF8(string(body), "")
 }
 
-// call exports over gRPC.
-func (r *running) call(t testing.TB, b []byte, opts ...grpc.CallOption) ([]byte, error) {
+// Export sends an encoded trace request over gRPC.
+func (r *testService) Export(t testing.TB, b []byte, opts ...grpc.CallOption) ([]byte, error) {
 	var out []byte
-	err := r.conn.Invoke(t.Context(), traceExport, b, &out, append(opts, grpc.ForceCodecV2(raw{}))...)
+	err := r.Conn.Invoke(t.Context(), traceExport, b, &out, append(opts, grpc.ForceCodecV2(raw{}))...)
 	return out, err
 }
 
-// served shows that a good request is taken now.
-func (r *running) served(t testing.TB) {
+// RequireServing checks that a valid request reaches the sink over both transports.
+func (r *testService) RequireServing(t testing.TB) {
 	t.Helper()
-	out, err := r.call(t, request(t, span(1)))
+	out, err := r.Export(t, request(t, span(1)))
 	require.NoError(t, err)
 	require.Empty(t, out)
-	resp, body := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
+	resp, body := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
 	require.Equal(t, http.StatusOK, resp.StatusCode, body)
 	for range 2 {
-		require.Equal(t, 1, (<-r.traces.got).Items)
+		require.Equal(t, 1, (<-r.Sink.Got).Items)
 	}
 }
 
-// crowd takes all the memory for requests, by many tenants, until leave.
-func (r *running) crowd(t testing.TB) (leave func()) {
-	var all []*admit.Request
+// ExhaustMemory reserves all request memory, across many tenants, until release is called.
+func (r *testService) crowd(t testing.TB) (release func()) {
+	var all []*admission.Request
 	for i := range 64 {
-		in, v := r.gate.Begin(time.Now(), "crowd-"+strconv.Itoa(i), otlp.SignalTraces)
-		require.NotEqual(t, admit.Malformed, v.Reason)
-		for !v.Refused() {
+		in, v := r.admission.Begin(time.Now(), "crowd-"+strconv.Itoa(i), otlp.SignalTraces)
+		require.NotEqual(t, admission.Malformed, v.Reason)
+		for !v.Rejected() {
 			v = in.Reserve(time.Now(), 512)
 		}
 		all = append(all, &in)

@@ -18,22 +18,21 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 )
 
-// httpServer serves HTTP/1.1 and HTTP/2, each with and without TLS.
+// httpServer returns a server for HTTP/1.1 and HTTP/2, with or without TLS.
 func (s *Service) httpServer() *http.Server {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
-		Handler: s.forBrowsers(s), Protocols: &protocols,
+		Handler: s.withCORS(s), Protocols: &protocols,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 1000, MaxReadFrameSize: 1 << 16},
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 	}
 }
 
-// forBrowsers lets pages of the configured origins send.
-func (s *Service) forBrowsers(h http.Handler) http.Handler {
+func (s *Service) withCORS(h http.Handler) http.Handler {
 	if len(s.cfg.CORSOrigins) == 0 {
 		return h
 	}
@@ -43,27 +42,27 @@ func (s *Service) forBrowsers(h http.Handler) http.Handler {
 	}).Handler(h)
 }
 
-// ServeHTTP takes OTLP over HTTP, and spans of Zipkin.
+// ServeHTTP handles OTLP/HTTP and Zipkin requests.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	form, _ := formatOf(r)
-	signal, known := signalAt(r.URL.Path)
+	f, _ := formatOf(r)
+	signal, known := signalForPath(r.URL.Path)
 	if !known {
-		in := s.fromHTTP(r, nil)
-		in.tenant = s.named(in.tenant)
-		fail(w, form, in.turnAway(refuse(wrongPath, "path %q, want /v1/traces, /v1/logs, /v1/metrics or %s", r.URL.Path, zipkinPath)))
+		req := s.newHTTPRequest(r, nil)
+		req.tenant = s.unverifiedTenant(req.tenant)
+		writeRejection(w, f, req.rejectUnparsed(rejectf(wrongPath, "unknown path %q: use /v1/traces, /v1/logs, /v1/metrics or %s", r.URL.Path, zipkinPath)))
 		return
 	}
 	start := time.Now()
-	out, no := s.post(r, signal)
-	s.metrics.served(r.Context(), overHTTP, signal, time.Since(start), no)
-	if no != nil {
-		fail(w, form, no)
+	out, rej := s.exportHTTP(r, signal)
+	s.metrics.record(r.Context(), overHTTP, signal, time.Since(start), rej)
+	if rej != nil {
+		writeRejection(w, f, rej)
 		return
 	}
-	accepted(w, form, signal, out)
+	writeResult(w, f, signal, out)
 }
 
-func signalAt(path string) (otlp.Signal, bool) {
+func signalForPath(path string) (otlp.Signal, bool) {
 	switch path {
 	case "/v1/traces", zipkinPath:
 		return otlp.SignalTraces, true
@@ -75,77 +74,76 @@ func signalAt(path string) (otlp.Signal, bool) {
 	return 0, false
 }
 
-// fromHTTP is the intake of a request to a stream, nil for none.
-func (s *Service) fromHTTP(r *http.Request, to *stream) intake {
-	return intake{s: s, stream: to, sender: sender{
+func (s *Service) newHTTPRequest(r *http.Request, to *stream) exportRequest {
+	return exportRequest{s: s, stream: to, sender: sender{
 		tenant: r.Header.Get(s.cfg.TenantHeader), address: hostOf(r.RemoteAddr),
-		credential: fingerprint(r.Header.Get("Authorization")), agent: r.UserAgent(),
+		credential: fingerprint(r.Header.Get("Authorization")), userAgent: r.UserAgent(),
 	}}
 }
 
-func (s *Service) post(r *http.Request, signal otlp.Signal) (_ outcome, no *refusal) {
-	in := s.fromHTTP(r, s.streams[signal])
-	defer in.end()
+func (s *Service) exportHTTP(r *http.Request, signal otlp.Signal) (_ exportResult, rej *rejection) {
+	req := s.newHTTPRequest(r, s.streams[signal])
+	defer req.end()
 	defer func() {
-		if fault := recover(); fault != nil {
-			no = in.panicked(overHTTP, fault)
+		if recovered := recover(); recovered != nil {
+			rej = req.rejectPanic(overHTTP, recovered)
 		}
 	}()
-	if no := in.begin(r.Context(), r.Header.Get("Authorization")); no != nil {
-		return outcome{}, in.turnAway(no)
+	if rej := req.begin(r.Context(), r.Header.Get("Authorization")); rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
 	}
-	form, no := in.unsupported(r)
-	if no != nil {
-		return outcome{}, in.turnAway(no)
+	f, rej := req.checkHeaders(r)
+	if rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
 	}
-	b, no := in.body(r)
-	defer func() { b.release() }()
-	if no != nil {
-		return outcome{}, in.turnAway(no)
+	b, rej := req.readBody(r)
+	defer func() { b.Release() }()
+	if rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
 	}
 	var marks []otlp.Mark
-	if form != otlpProtobuf {
+	if f != otlpProtobuf {
 		var out *buffer
-		out, marks, no = in.fromJSON(form, signal, b)
-		b.release()
+		out, marks, rej = req.transcode(f, signal, b)
+		b.Release()
 		b = out
-		if no != nil {
-			return outcome{}, in.turnAway(no)
+		if rej != nil {
+			return exportResult{}, req.rejectUnparsed(rej)
 		}
 	}
-	return in.accept(r.Context(), signal, b, marks, form)
+	return req.accept(r.Context(), signal, b, marks, f)
 }
 
-// unsupported refuses by the head of a request.
-func (in *intake) unsupported(r *http.Request) (format, *refusal) {
-	form, known := formatOf(r)
-	encoding := encodingIn(r)
+// checkHeaders validates the method and headers and returns the body's format.
+func (req *exportRequest) checkHeaders(r *http.Request) (format, *rejection) {
+	f, known := formatOf(r)
+	encoding := contentEncoding(r)
 	switch {
 	case r.Method != http.MethodPost:
-		return form, refuse(wrongMethod, "method %s, want POST", r.Method)
+		return f, rejectf(wrongMethod, "method must be POST, got %s", r.Method)
 	case !known:
-		return form, refuse(wrongType, "content-type %q, want %s", r.Header.Get("Content-Type"), form.types())
+		return f, rejectf(wrongType, "content-type must be %s, got %q", f.allowedTypes(), r.Header.Get("Content-Type"))
 	case encoding != "" && !slices.Contains(encodings[:], encoding):
-		return form, refuse(wrongType, "content-encoding %q, want %s or none", encoding, strings.Join(encodings[:], ", "))
-	case r.ContentLength > int64(in.s.cfg.MaxBytes):
-		return form, overLimit(in.s.cfg.MaxBytes)
+		return f, rejectf(wrongType, "unsupported content-encoding %q (supported: %s)", encoding, strings.Join(encodings[:], ", "))
+	case r.ContentLength > int64(req.s.cfg.MaxBytes):
+		return f, sizeRejection(req.s.cfg.MaxBytes)
 	}
-	return form, nil
+	return f, nil
 }
 
-// body reads and unpacks a request. What was read belongs to the caller, also after a refusal.
-func (in *intake) body(r *http.Request) (*buffer, *refusal) {
-	b, no := in.fill("read body", r.Body, r.ContentLength)
-	encoding := encodingIn(r)
-	if no != nil || encoding == "" {
-		return b, no
+// readBody reads and decompresses the body. The caller must release the buffer, even on rejection.
+func (req *exportRequest) readBody(r *http.Request) (*buffer, *rejection) {
+	b, rej := req.readAll("read body", r.Body, r.ContentLength)
+	encoding := contentEncoding(r)
+	if rej != nil || encoding == "" {
+		return b, rej
 	}
-	defer b.release()
-	return in.unpack(encoding, b.bytes)
+	defer b.Release()
+	return req.decompress(encoding, b.Bytes)
 }
 
-// accepted answers a request that was taken. Zipkin says no more than that.
-func accepted(w http.ResponseWriter, f format, signal otlp.Signal, out outcome) {
+// writeResult writes a success response. Zipkin responses have no body.
+func writeResult(w http.ResponseWriter, f format, signal otlp.Signal, out exportResult) {
 	if f == zipkinJSON {
 		w.WriteHeader(http.StatusAccepted)
 		return
@@ -158,8 +156,7 @@ func accepted(w http.ResponseWriter, f format, signal otlp.Signal, out outcome) 
 	_, _ = w.Write(out.protobuf())
 }
 
-// fail answers a refusal.
-func fail(w http.ResponseWriter, f format, r *refusal) {
+func writeRejection(w http.ResponseWriter, f format, r *rejection) {
 	if r.retryable() {
 		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(r.delay.Seconds()))))
 	}
@@ -169,16 +166,16 @@ func fail(w http.ResponseWriter, f format, r *refusal) {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", auth.Challenge)
 	}
-	answer(w, f, r.http, r.GRPCStatus())
+	writeStatus(w, f, r.http, r.GRPCStatus())
 }
 
-// answer writes a google.rpc.Status in the format of the request.
-func answer(w http.ResponseWriter, f format, code int, st *status.Status) {
+// writeStatus writes a google.rpc.Status in the format of the request.
+func writeStatus(w http.ResponseWriter, f format, code int, st *status.Status) {
 	marshal := proto.Marshal
 	if f != otlpProtobuf {
 		marshal = protojson.Marshal
 	}
-	b, _ := marshal(st.Proto()) // a status always can be
+	b, _ := marshal(st.Proto()) // cannot fail for a status
 	w.Header().Set("Content-Type", f.contentType())
 	w.WriteHeader(code)
 	_, _ = w.Write(b)

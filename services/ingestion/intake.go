@@ -21,99 +21,102 @@ import (
 )
 
 const (
-	// firstBytes is what a request of unknown length starts with; it doubles from there.
-	firstBytes = 32 << 10
-	// trustedBytes is how much is set aside at once for a client that says its request is that long.
-	trustedBytes = 1 << 20
-	// zstdWindow is the most that a zstd frame may look back, the least that a decoder has to grant (RFC 8878 §3.1.1.1.2).
-	zstdWindow = 8 << 20
+	// initialBufferBytes is the first allocation for a body of unknown length.
+	initialBufferBytes = 32 << 10
+	// maxPreallocBytes limits the memory reserved on the strength of a declared length alone.
+	maxPreallocBytes = 1 << 20
+	// maxZstdWindow is the window size that RFC 8878 §3.1.1.1.2 recommends decoders support.
+	maxZstdWindow = 8 << 20
 )
 
-// intake is an export request on its way in. One goroutine uses it.
-type intake struct {
+// exportRequest is the state of one request on either transport. It is not safe for concurrent use.
+type exportRequest struct {
 	s      *Service
-	stream *stream // nil if the request names no signal
-	admit  admit.Request
+	stream *stream // nil if the path matches no signal
+	ticket admission.Request
 	sender
 }
 
-// sender is what a request says of who sends it, before it is read.
+// sender identifies a client from its connection and headers.
 type sender struct {
-	tenant     string // as the sender calls it, until it is let in; empty if nobody can say
-	address    string // of the peer, without its port
-	credential string // what may be shown of it
-	agent      string // the program
+	tenant     string // unverified until begin; empty if unknown
+	address    string // host without port
+	credential string // fingerprint of the Authorization header
+	userAgent  string
 }
 
-// begin lets a request in, by its header of authorization; it is to be ended, also after a refusal.
-func (in *intake) begin(ctx context.Context, authorization string) *refusal {
-	in.stream.requests.Add(1)
-	claimed := in.tenant
-	in.tenant = "" // until somebody vouches for it
-	tenant, err := in.s.deps.Access.Sender(ctx, authorization, claimed)
+// begin authenticates and admits the request. The caller must call end, even on rejection.
+func (req *exportRequest) begin(ctx context.Context, authorization string) *rejection {
+	req.stream.requests.Add(1)
+	claimed := req.tenant
+	req.tenant = "" // unknown until authenticated
+	tenant, err := req.s.deps.Access.Sender(ctx, authorization, claimed)
 	if err != nil {
-		return notLetIn(err)
+		return authRejection(err)
 	}
-	in.tenant = cmp.Or(tenant, defaultTenant)
-	var v admit.Verdict
-	in.admit, v = in.s.gate.Begin(in.s.deps.Now(), in.tenant, in.stream.signal)
-	return notAdmitted(v)
+	req.tenant = cmp.Or(tenant, defaultTenant)
+	var v admission.Verdict
+	req.ticket, v = req.s.admission.Begin(req.s.deps.Now(), req.tenant, req.stream.signal)
+	return admissionRejection(v)
 }
 
-// named is the tenant that a request counts for which is not let in. Where tokens say who one is, anybody could name another's.
-func (s *Service) named(tenant string) string {
+// unverifiedTenant returns the tenant to which an unauthenticated request is attributed. With
+// authentication enabled that is none, because the header could be forged.
+func (s *Service) unverifiedTenant(tenant string) string {
 	if s.deps.Access.Guards() {
 		return ""
 	}
 	return cmp.Or(tenant, defaultTenant)
 }
 
-// take counts n more bytes as held.
-func (in *intake) take(n int64) *refusal { return notAdmitted(in.admit.Reserve(in.s.deps.Now(), n)) }
-
-// end gives back what is held.
-func (in *intake) end() { in.admit.End(in.s.deps.Now()) }
-
-// turnAway refuses a request that was not read, and gives no.
-func (in *intake) turnAway(no *refusal) *refusal {
-	u := arrival.Unread{
-		Tenant: cmp.Or(in.admit.Tenant(), in.tenant), Address: in.address, Credential: in.credential, Agent: in.agent,
-		Reason: no.word, Path: no.field, Text: no.text,
-	}
-	if in.stream != nil {
-		u.Signal = signalOf(in.stream.signal)
-	}
-	in.s.senders.TurnedAway(in.s.deps.Now(), u)
-	return in.refuse(no, 1)
+// reserve charges n bytes to the in-flight memory limit.
+func (req *exportRequest) reserve(n int64) *rejection {
+	return admissionRejection(req.ticket.Reserve(req.s.deps.Now(), n))
 }
 
-// panicked refuses a request that found a fault of ours, which costs nobody else.
-func (in *intake) panicked(over transport, fault any) *refusal {
-	in.s.deps.Log.Error("request panicked", "network.transport", over.String(), "exception.message", fmt.Sprint(fault), "exception.stacktrace", string(debug.Stack()))
-	return in.turnAway(refuse(internal, "internal fault, see the log of the server"))
+// end releases all reserved memory. It is idempotent.
+func (req *exportRequest) end() { req.ticket.End(req.s.deps.Now()) }
+
+// rejectUnparsed counts the rejection of a request whose items are unknown, and returns rej.
+func (req *exportRequest) rejectUnparsed(rej *rejection) *rejection {
+	u := senderstats.Unparsed{
+		Tenant: cmp.Or(req.ticket.Tenant(), req.tenant), Address: req.address, Credential: req.credential, Agent: req.userAgent,
+		Reason: rej.reason, Path: rej.field, Text: rej.text,
+	}
+	if req.stream != nil {
+		u.Signal = signalOf(req.stream.signal)
+	}
+	req.s.senders.RecordUnparsed(req.s.deps.Now(), u)
+	return req.reject(rej, 1)
 }
 
-// refuse counts items as refused for the reason of no, and gives no. What a client may send again costs it nothing.
-func (in *intake) refuse(no *refusal, items int) *refusal {
-	if in.stream != nil {
-		in.stream.refused.add(no.word, items)
+// rejectPanic logs a recovered panic and rejects the request that caused it.
+func (req *exportRequest) rejectPanic(via transport, recovered any) *rejection {
+	req.s.deps.Log.Error("request panicked", "network.transport", via.String(), "exception.message", fmt.Sprint(recovered), "exception.stacktrace", string(debug.Stack()))
+	return req.rejectUnparsed(rejectf(internal, "internal error; see the server log"))
+}
+
+// reject counts items as rejected and returns rej. Retryable rejections refund rate limit tokens.
+func (req *exportRequest) reject(rej *rejection, items int) *rejection {
+	if req.stream != nil {
+		req.stream.rejected.add(rej.reason, items)
 	} else {
-		in.s.strays.add(no.word, items)
+		req.s.unrouted.add(rej.reason, items)
 	}
-	switch reason := reasonOf(no.word); {
-	case no.counted, in.tenant == "":
-	case in.admit.Tenant() == "": // it was not let in, or has ended
-		in.s.gate.Refuse(in.s.deps.Now(), in.tenant, reason, items)
+	switch reason := reasonOf(rej.reason); {
+	case rej.counted, req.tenant == "":
+	case req.ticket.Tenant() == "": // not admitted, or already ended
+		req.s.admission.Reject(req.s.deps.Now(), req.tenant, reason, items)
 	default:
-		in.admit.Refuse(reason, items)
+		req.ticket.Reject(reason, items)
 	}
-	if no.retryable() {
-		in.admit.Refund()
+	if rej.retryable() {
+		req.ticket.Refund()
 	}
-	return no
+	return rej
 }
 
-// fingerprint is what may be shown of an Authorization header: enough to tell it from others, too little to use.
+// fingerprint returns a short hash of an Authorization header that is safe to display.
 func fingerprint(authorization string) string {
 	if authorization == "" {
 		return ""
@@ -122,125 +125,123 @@ func fingerprint(authorization string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// reasonOf is a word as the gate knows it.
-func reasonOf(word string) admit.Reason {
-	r, known := admit.ReasonOf(word)
+func reasonOf(name string) admission.Reason {
+	r, known := admission.ParseReason(name)
 	if !known {
-		return admit.Malformed
+		return admission.Malformed
 	}
 	return r
 }
 
-// fill reads all of from, at most MaxBytes, and counts the bytes as they come. length is what the client promises, or
-// negative; doing says what reading is, if it fails. What was read belongs to the caller, also after a refusal.
-func (in *intake) fill(doing string, from io.Reader, length int64) (*buffer, *refusal) {
-	counted := int64(firstBytes)
+// readAll reads up to MaxBytes from src, reserving memory as the buffer grows. length is the
+// declared size or negative, and op names the operation in errors. The caller must release the
+// buffer, even on rejection.
+func (req *exportRequest) readAll(op string, src io.Reader, length int64) (*buffer, *rejection) {
+	reserved := int64(initialBufferBytes)
 	if length >= 0 {
-		counted = min(length+1, trustedBytes) // one more shows the end without another read
+		reserved = min(length+1, maxPreallocBytes) // the extra byte detects EOF without growing
 	}
-	if no := in.take(counted); no != nil {
-		return nil, no
+	if rej := req.reserve(reserved); rej != nil {
+		return nil, rej
 	}
-	for b := in.s.buffers.get(int(counted)); ; {
-		if int64(len(b.bytes)) == counted {
-			if no := in.take(counted); no != nil {
-				return b, no
+	for b := req.s.buffers.Get(int(reserved)); ; {
+		if int64(len(b.Bytes)) == reserved {
+			if rej := req.reserve(reserved); rej != nil {
+				return b, rej
 			}
-			b = b.grow(int(counted))
-			counted *= 2
+			b = b.Grow(int(reserved))
+			reserved *= 2
 		}
-		n, err := from.Read(b.bytes[len(b.bytes):counted])
-		b.bytes = b.bytes[:len(b.bytes)+n]
+		n, err := src.Read(b.Bytes[len(b.Bytes):reserved])
+		b.Bytes = b.Bytes[:len(b.Bytes)+n]
 		switch {
-		case len(b.bytes) > in.s.cfg.MaxBytes:
-			return b, overLimit(in.s.cfg.MaxBytes)
+		case len(b.Bytes) > req.s.cfg.MaxBytes:
+			return b, sizeRejection(req.s.cfg.MaxBytes)
 		case errors.Is(err, io.EOF):
 			return b, nil
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return b, refuse(late, "%s: it did not come in time", doing)
+			return b, rejectf(timedOut, "%s: timed out", op)
 		case err != nil:
-			return b, refuse(malformed, "%s: %v", doing, err)
+			return b, rejectf(malformed, "%s: %v", op, err)
 		}
 	}
 }
 
-// unpack gives what packed holds by an encoding that unpackers know.
-func (in *intake) unpack(encoding string, packed []byte) (*buffer, *refusal) {
-	if len(packed) == 0 { // zstd takes that for no frames
-		return nil, refuse(malformed, "unpack %s: %v", encoding, io.ErrUnexpectedEOF)
+// decompress decodes gzip or zstd under the same limits as readAll.
+func (req *exportRequest) decompress(encoding string, compressed []byte) (*buffer, *rejection) {
+	if len(compressed) == 0 { // the zstd decoder accepts empty input
+		return nil, rejectf(malformed, "decompress %s: %v", encoding, io.ErrUnexpectedEOF)
 	}
-	u := in.s.unpackers.get()
-	defer in.s.unpackers.put(u)
-	from := bytes.NewReader(packed) // inflating from anything else costs twice as much
+	u := req.s.decompressors.get()
+	defer req.s.decompressors.put(u)
+	src := bytes.NewReader(compressed) // gzip has a fast path for *bytes.Reader
 	var err error
 	var out io.Reader
 	if encoding == "zstd" {
-		size := window(packed)
-		if size > zstdWindow {
-			return nil, refuse(malformed, "unpack zstd: window of %d bytes, want at most %d", size, zstdWindow)
+		size := zstdWindowSize(compressed)
+		if size > maxZstdWindow {
+			return nil, rejectf(malformed, "decompress zstd: window of %d bytes exceeds the limit of %d", size, maxZstdWindow)
 		}
-		if no := in.take(int64(size)); no != nil {
-			return nil, no
+		if rej := req.reserve(int64(size)); rej != nil {
+			return nil, rej
 		}
-		out, err = u.zstd, u.zstd.Reset(from)
+		out, err = u.zstd, u.zstd.Reset(src)
 	} else {
-		out, err = &u.gzip, u.gzip.Reset(from)
+		out, err = &u.gzip, u.gzip.Reset(src)
 	}
 	if err != nil {
-		return nil, refuse(malformed, "unpack %s: %v", encoding, err)
+		return nil, rejectf(malformed, "decompress %s: %v", encoding, err)
 	}
-	return in.fill("unpack "+encoding, out, -1)
+	return req.readAll("decompress "+encoding, out, -1)
 }
 
-// window is how much a decoder keeps for a zstd frame.
-func window(packed []byte) uint64 {
+// zstdWindowSize returns the window size of the first frame.
+func zstdWindowSize(compressed []byte) uint64 {
 	var h zstd.Header
-	if h.Decode(packed) != nil {
-		return 0 // the decoder says what is wrong
+	if h.Decode(compressed) != nil {
+		return 0 // the decoder reports the error
 	}
 	return h.WindowSize
 }
 
-// unpacker unpacks one request at a time.
-type unpacker struct {
+type decompressor struct {
 	gzip gzip.Reader
 	zstd *zstd.Decoder
 }
 
-// unpackers are as many as may work at a time, so that their windows are bounded as well.
-type unpackers chan *unpacker
+// decompressorPool limits concurrent decompression, and with it the memory of decoder windows.
+type decompressorPool chan *decompressor
 
-// newUnpackers makes n.
-func newUnpackers(n int) (unpackers, error) {
-	all := make(unpackers, n)
+func newDecompressorPool(n int) (decompressorPool, error) {
+	all := make(decompressorPool, n)
 	for range n {
-		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
+		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxZstdWindow))
 		if err != nil {
 			return nil, err
 		}
-		all <- &unpacker{zstd: z}
+		all <- &decompressor{zstd: z}
 	}
 	return all, nil
 }
 
-func (u unpackers) get() *unpacker  { return <-u }
-func (u unpackers) put(p *unpacker) { u <- p }
+func (u decompressorPool) get() *decompressor  { return <-u }
+func (u decompressorPool) put(p *decompressor) { u <- p }
 
-// fromJSON turns body into protobuf, which is counted as well. It may be longer than body: a number of one digit takes
-// 8 bytes.
-func (in *intake) fromJSON(f format, signal otlp.Signal, body *buffer) (*buffer, []otlp.Mark, *refusal) {
-	size := int64(len(body.bytes))
-	if no := in.take(size); no != nil {
-		return nil, nil, no
+// transcode converts a JSON body to protobuf and reserves memory for the result, which can be
+// larger: a one-digit number may take 8 bytes.
+func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer) (*buffer, []otlp.Mark, *rejection) {
+	size := int64(len(body.Bytes))
+	if rej := req.reserve(size); rej != nil {
+		return nil, nil, rej
 	}
-	out := in.s.buffers.get(len(body.bytes))
-	b, marks, err := f.transcode(out.bytes, signal, body.bytes, in.s.cfg.MaxBytes)
+	out := req.s.buffers.Get(len(body.Bytes))
+	b, marks, err := f.transcode(out.Bytes, signal, body.Bytes, req.s.cfg.MaxBytes)
 	switch {
 	case errors.Is(err, otlp.ErrTooLarge):
-		return out, nil, refuse(tooLarge, "%v", err)
+		return out, nil, rejectf(tooLarge, "%v", err)
 	case err != nil:
-		return out, nil, refuse(malformed, "%v", err)
+		return out, nil, rejectf(malformed, "%v", err)
 	}
-	out.bytes = b
-	return out, marks, in.take(max(int64(cap(b))-size, 0))
+	out.Bytes = b
+	return out, marks, req.reserve(max(int64(cap(b))-size, 0))
 }

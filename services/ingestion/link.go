@@ -18,140 +18,140 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )
 
-// link is the way of a stream to one destination beside the owner of its signal. It follows the log by a mark of its own,
-// so that a destination that is down holds nobody up.
+// Route exports one signal to one external destination. It has its own WAL checkpoint, so an
+// unavailable destination does not block the others.
 type link struct {
-	stream   *stream
-	name     string
-	to       destination
-	window   time.Duration // of the longest aggregate on the way; 0 is none
-	account  *account
-	passage  *passage
-	gatherer *gatherer // nil without a window
-	exporter *export.Exporter
-	mark     *wal.Mark
-	follower *follower
-	pump     *handoff.Pump
-	behind   int64         // bytes that it may be
-	skipTo   atomic.Uint64 // position up to which nothing is read any more
-	led      atomic.Uint64 // items that exporters took, and their bytes
-	bytes    atomic.Uint64
-	earlier  tally // of links that this one has replaced
+	stream          *stream
+	Name            string
+	config          destination
+	window          time.Duration // longest aggregation window; 0 if none
+	ledger          *account
+	runner          *pipelineRunner
+	batcher         *batcher // nil if window is 0
+	exporter        *export.Exporter
+	checkpoint      *wal.Mark
+	reader          *follower
+	dispatcher      *handoff.Pump
+	maxBacklogBytes int64
+	skipTo          atomic.Uint64
+	sentItems       atomic.Uint64 // accepted by the exporter
+	sentBytes       atomic.Uint64
+	prevFailures    failureCounts // carried over from replaced routes
 }
 
-// tally counts what exporters did not get rid of at once.
-type tally struct{ refused, retries uint64 }
+type failureCounts struct{ rejected, retries uint64 }
 
-// newLink makes a link to a destination, which does nothing yet.
-func (s *stream) newLink(to destination, window time.Duration) (_ *link, err error) {
+// newRoute creates a route. It must be attached before it runs.
+func (s *stream) newRoute(dest destination, window time.Duration) (_ *link, err error) {
 	deps := s.door.deps
-	l := &link{stream: s, name: to.Name, to: to, window: window, behind: to.MaxBehindBytes}
-	if l.behind == 0 {
-		l.behind = min(s.door.cfg.WALBytes/2, s.door.cfg.mostBehind())
+	rt := &link{stream: s, Name: dest.Name, config: dest, window: window, maxBacklogBytes: dest.MaxBacklogBytes}
+	if rt.maxBacklogBytes == 0 {
+		rt.maxBacklogBytes = min(s.door.cfg.WALBytes/2, s.door.cfg.backlogLimit())
 	}
-	l.exporter, err = export.New(to.config(s.signal), export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv, OnFault: func(f export.Finding) {
+	rt.exporter, err = export.New(dest.exportConfig(s.signal), export.Deps{Now: deps.Now, Rand: deps.Rand, Log: deps.Log, LookupEnv: deps.LookupEnv, OnFault: func(f export.Finding) {
 		s.door.faults.Report(deps.Now(), fault.Finding{Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Items: f.Items, Text: f.Text})
 	}})
 	if err != nil {
 		return nil, err
 	}
-	l.follower = &follower{stream: s, skipTo: &l.skipTo}
-	l.pump, err = handoff.NewPump(handoff.PumpConfig{Sender: s.sender(), Signal: signalOf(s.signal), Receiver: l, Logger: deps.Log, Log: l.follower})
-	return l, err
+	rt.reader = &follower{stream: s, skipTo: &rt.skipTo}
+	rt.dispatcher, err = handoff.NewPump(handoff.PumpConfig{Sender: s.senderID(), Signal: signalOf(s.signal), Receiver: rt, Logger: deps.Log, Log: rt.reader})
+	return rt, err
 }
 
-// begin makes the link ready to follow the log from its mark on. It goes on with the counts of the one that it replaces, if any.
-func (l *link) begin(before *link) {
-	s, now := l.stream, l.stream.door.deps.Now
-	if before == nil {
-		l.account = newAccount(l.mark, l.mark.Stats)
+// attach connects the route to its checkpoint. It continues the counters of prev, the route it
+// replaces, which may be nil.
+func (rt *link) attach(prev *link) {
+	s, now := rt.stream, rt.stream.door.deps.Now
+	if prev == nil {
+		rt.ledger = newLedger(rt.checkpoint, rt.checkpoint.Stats)
 	} else {
-		l.account, l.earlier = before.account, before.tally()
-		l.led.Store(before.led.Load())
-		l.bytes.Store(before.bytes.Load())
+		rt.ledger, rt.prevFailures = prev.ledger, prev.failures()
+		rt.sentItems.Store(prev.sentItems.Load())
+		rt.sentBytes.Store(prev.sentBytes.Load())
 	}
-	l.passage = &passage{signal: s.signal, plan: &s.plan, to: l.name, most: l.to.Split.bounds(), account: l.account, now: now}
-	if l.window > 0 {
-		l.gatherer = newGatherer(l.window, now, l)
+	rt.runner = &pipelineRunner{signal: s.signal, history: &s.history, destination: rt.Name, bounds: rt.config.Split.bounds(), ledger: rt.ledger, now: now}
+	if rt.window > 0 {
+		rt.batcher = newBatcher(rt.window, now, rt)
 	}
-	l.follower.cursor = l.account
+	rt.reader.cursor = rt.ledger
 }
 
-// Push exports what the pipelines lead to the destination; see handoff.Receiver.
-func (l *link) Push(ctx context.Context, b handoff.Batch) error {
-	l.account.begin(b)
-	if l.gatherer != nil {
-		return l.gatherer.push(ctx, b)
+// Push implements handoff.Consumer.
+func (rt *link) Push(ctx context.Context, b handoff.Batch) error {
+	rt.ledger.begin(b)
+	if rt.batcher != nil {
+		return rt.batcher.push(ctx, b)
 	}
-	return l.pass(ctx, []handoff.Batch{b})
+	return rt.export(ctx, []handoff.Batch{b})
 }
 
-// pass exports what one edition of the pipelines makes of requests.
-func (l *link) pass(ctx context.Context, all []handoff.Batch) error {
-	return l.passage.push(ctx, all, taken{l.exporter, l})
+// export runs batches of one pipeline version through the pipelines and exports the result.
+func (rt *link) export(ctx context.Context, batches []handoff.Batch) error {
+	return rt.runner.push(ctx, batches, countingConsumer{rt.exporter, rt})
 }
 
-// taken counts what a receiver takes for a link.
-type taken struct {
+// countingConsumer counts the items and bytes that a route's exporter accepts.
+type countingConsumer struct {
 	handoff.Receiver
-	link *link
+	route *link
 }
 
-func (t taken) Push(ctx context.Context, b handoff.Batch) error {
+func (t countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
 	err := t.Receiver.Push(ctx, b)
 	if err == nil {
-		t.link.led.Add(uint64(b.Items))
-		t.link.bytes.Add(uint64(len(b.Payload)))
+		t.route.sentItems.Add(uint64(b.Items))
+		t.route.sentBytes.Add(uint64(len(b.Payload)))
 	}
 	return err
 }
 
-// run exports until ctx ends. What is under way then has as long as the pump waits for it.
-func (l *link) run(ctx context.Context) error {
+// run exports until ctx is canceled. The exporter keeps running while the dispatcher drains.
+func (rt *link) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	work, stop := context.WithCancel(context.WithoutCancel(ctx))
+	exportCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer cancel()
-		_ = l.exporter.Run(work) // it ends with work
+		_ = rt.exporter.Run(exportCtx) // returns when exportCtx is canceled
 	})
-	if l.gatherer != nil {
-		wg.Go(func() { l.gatherer.run(work, ctx.Done()) })
+	if rt.batcher != nil {
+		wg.Go(func() { rt.batcher.run(exportCtx, ctx.Done()) })
 	}
-	err := l.pump.Run(ctx)
+	err := rt.dispatcher.Run(ctx)
 	stop()
 	wg.Wait()
 	return err
 }
 
-// catchUp passes over the oldest of what a destination lacks, if that is too much.
-func (l *link) catchUp() {
-	before := l.mark.Stats()
-	if before.Bytes <= l.behind {
+// trimBacklog skips the oldest records if the destination's backlog exceeds its limit.
+func (rt *link) trimBacklog() {
+	prev := rt.checkpoint.Stats()
+	if prev.Bytes <= rt.maxBacklogBytes {
 		return
 	}
-	position := l.stream.log.Within(l.behind)
-	l.skipTo.Store(position)
-	items, err := l.account.skip(position)
-	l.stream.door.faults.Report(l.stream.door.deps.Now(), fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION, Kind: fault.Gap, Subject: l.name, Signal: signalOf(l.stream.signal), Items: items,
-		Text: fmt.Sprintf("%d bytes behind, want at most %d: the oldest %d items were passed over", before.Bytes, l.behind, items),
+	position := rt.stream.log.Within(rt.maxBacklogBytes)
+	rt.skipTo.Store(position)
+	items, err := rt.ledger.skip(position)
+	rt.stream.door.faults.Report(rt.stream.door.deps.Now(), fault.Finding{
+		Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION, Kind: fault.Gap, Subject: rt.Name, Signal: signalOf(rt.stream.signal), Items: items,
+		Text: fmt.Sprintf("backlog of %d bytes exceeds the limit of %d: skipped the oldest %d items", prev.Bytes, rt.maxBacklogBytes, items),
 	})
 	if err != nil {
-		l.stream.door.deps.Log.Warn("log not released", "destination", l.name, "error", err)
+		rt.stream.door.deps.Log.Warn("failed to advance WAL checkpoint", "destination", rt.Name, "error", err)
 	}
 }
 
-// destination tells how far the link has come.
-func (l *link) destination() *ingestionv1.Destination {
-	so := l.tally()
-	d := &ingestionv1.Destination{Name: l.name, Signal: signalOf(l.stream.signal), Retries: so.retries}
-	l.account.destination(d, so.refused)
-	for _, e := range l.exporter.Stats().Endpoints {
+// Status returns the destination's delivery progress and endpoint health.
+func (rt *link) Status() *ingestionv1.Destination {
+	failures := rt.failures()
+	d := &ingestionv1.Destination{Name: rt.Name, Signal: signalOf(rt.stream.signal), Retries: failures.retries}
+	rt.ledger.fillStatus(d, failures.rejected)
+	for _, e := range rt.exporter.Stats().Endpoints {
 		out := &ingestionv1.Endpoint{
-			Address: e.Address, Priority: int32(e.Priority), Healthy: e.Healthy, Breaker: stateOf(e.Breaker), InFlight: uint32(e.InFlight),
+			Address: e.Address, Priority: int32(e.Priority), Healthy: e.Healthy, Breaker: breakerState(e.Breaker), InFlight: uint32(e.InFlight),
 			Sent: e.Sent, Failed: e.Failed, LastError: e.LastError,
 		}
 		if e.Latency > 0 {
@@ -168,18 +168,18 @@ func (l *link) destination() *ingestionv1.Destination {
 	return d
 }
 
-// tally counts what was refused and tried again on this way since start.
-func (l *link) tally() tally {
-	stats, t := l.exporter.Stats(), l.earlier
-	t.retries += stats.Retries + l.pump.Stats().Retries
-	t.refused += stats.Rejected
+// failures returns the rejections and retries since the process started.
+func (rt *link) failures() failureCounts {
+	stats, t := rt.exporter.Stats(), rt.prevFailures
+	t.retries += stats.Retries + rt.dispatcher.Stats().Retries
+	t.rejected += stats.Rejected
 	for _, n := range stats.Dropped {
-		t.refused += n
+		t.rejected += n
 	}
 	return t
 }
 
-func stateOf(s breaker.State) ingestionv1.BreakerState {
+func breakerState(s breaker.State) ingestionv1.BreakerState {
 	switch s {
 	case breaker.Closed:
 		return ingestionv1.BreakerState_BREAKER_STATE_CLOSED

@@ -12,21 +12,21 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-// shown is the value of an instrument for traces, or the count of a histogram, with the given other attributes.
-func shown(t *testing.T, from sdkmetric.Reader, name string, with ...string) int64 {
-	return shownOf(t, from, "traces", name, with...)
+// traceMetric is signalMetric for traces.
+func traceMetric(t *testing.T, from sdkmetric.Reader, name string, attrs ...string) int64 {
+	return signalMetric(t, from, "traces", name, attrs...)
 }
 
-// shownOf is shown for another signal.
-func shownOf(t *testing.T, from sdkmetric.Reader, signal, name string, with ...string) int64 {
-	return shownBy(t, from, name, append([]string{"signal", signal}, with...)...)
+// signalMetric is metricValue with a signal attribute.
+func signalMetric(t *testing.T, from sdkmetric.Reader, signal, name string, attrs ...string) int64 {
+	return metricValue(t, from, name, append([]string{"signal", signal}, attrs...)...)
 }
 
-// shownBy is shown for attributes that name no signal.
-func shownBy(t *testing.T, from sdkmetric.Reader, name string, with ...string) int64 {
+// metricValue returns the value, or histogram count, of the series with the given attributes.
+func metricValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...string) int64 {
 	var want []attribute.KeyValue
-	for i := 0; i < len(with); i += 2 {
-		want = append(want, attribute.String(with[i], with[i+1]))
+	for i := 0; i < len(attrs); i += 2 {
+		want = append(want, attribute.String(attrs[i], attrs[i+1]))
 	}
 	set := attribute.NewSet(want...)
 	var all metricdata.ResourceMetrics
@@ -61,49 +61,48 @@ func shownBy(t *testing.T, from sdkmetric.Reader, name string, with ...string) i
 	return 0
 }
 
-func TestTheMetricsTellWhatTheLedgerTells(t *testing.T) {
+func TestMetricsMatchLedger(t *testing.T) {
 	to := newSink()
-	close(to.open)
+	close(to.Open)
 	reader := sdkmetric.NewManualReader()
 	meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
-	r := startWith(t, small(), t.TempDir(), to, meter)
-	r.served(t)
-	faulty := request(t, span(1), &tracev1.Span{TraceId: []byte{1}}, &tracev1.Span{TraceId: []byte{1}})
-	_, err := r.call(t, faulty)
+	r := startWith(t, smallConfig(), t.TempDir(), to, meter)
+	r.RequireServing(t)
+	invalid := request(t, span(1), &tracev1.Span{TraceId: []byte{1}}, &tracev1.Span{TraceId: []byte{1}})
+	_, err := r.Export(t, invalid)
 	require.NoError(t, err)
-	<-to.got
-	_, err = r.call(t, []byte{0xff})
+	<-to.Got
+	_, err = r.Export(t, []byte{0xff})
 	require.Error(t, err)
-	_, err = r.call(t, make([]byte, r.cfg.MaxBytes+1))
+	_, err = r.Export(t, make([]byte, r.cfg.MaxBytes+1))
 	require.Error(t, err)
 	for _, method := range []string{http.MethodGet, http.MethodPut} {
-		r.post(t, method, "/v1/traces", typeJSON, "", nil)
+		r.Do(t, method, "/v1/traces", typeJSON, "", nil)
 	}
-	leave := r.crowd(t)
-	_, err = r.call(t, faulty)
+	release := r.crowd(t)
+	_, err = r.Export(t, invalid)
 	require.Error(t, err)
-	leave()
+	release()
 	r.draining.Store(true)
-	r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", faulty)
+	r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", invalid)
 
 	want := map[string]uint64{"trace_id": 2, "malformed": 1, "too_large": 1, "unsupported": 2, "overload": 1, "draining": 1}
-	require.Eventually(t, func() bool { // gRPC answers before its error is counted
-		return shown(t, reader, "request.duration", "transport", "grpc", "code", "ResourceExhausted") == 1
+	require.Eventually(t, func() bool { // a push is counted after the sink has the batch
+		return traceMetric(t, reader, "dispatch.pushed") == 3
 	}, 10*time.Second, time.Millisecond)
-	l := ledger(t, r.Service)
+	l := traceLedger(t, r.Service)
 	got := map[string]uint64{}
 	for _, c := range l.GetRefused() {
 		got[c.GetReason()] = c.GetItems()
-		require.EqualValues(t, c.GetItems(), shown(t, reader, "refused", "reason", c.GetReason()))
+		require.EqualValues(t, c.GetItems(), traceMetric(t, reader, "rejected", "reason", c.GetReason()))
 	}
 	require.Equal(t, want, got)
 	require.EqualValues(t, 9, l.GetRequests())
-	require.EqualValues(t, 9, shown(t, reader, "requests"))
-	require.EqualValues(t, 3, shown(t, reader, "accepted"))
-	require.EqualValues(t, l.GetWalBytes(), shown(t, reader, "wal.size"))
-	require.EqualValues(t, 3, shown(t, reader, "pump.pushed"))
-	require.Zero(t, shown(t, reader, "wal.damaged"))
-	require.Zero(t, shown(t, reader, "wal.aside.size"))
+	require.EqualValues(t, 9, traceMetric(t, reader, "requests"))
+	require.EqualValues(t, 3, traceMetric(t, reader, "accepted"))
+	require.EqualValues(t, l.GetWalBytes(), traceMetric(t, reader, "wal.size"))
+	require.Zero(t, traceMetric(t, reader, "wal.corrupt"))
+	require.Zero(t, traceMetric(t, reader, "wal.quarantine.size"))
 	for _, c := range []struct {
 		transport, code string
 		count           int64
@@ -116,6 +115,6 @@ func TestTheMetricsTellWhatTheLedgerTells(t *testing.T) {
 		{"http", "Unimplemented", 2},
 		{"http", "Unavailable", 1},
 	} {
-		require.Equal(t, c.count, shown(t, reader, "request.duration", "transport", c.transport, "code", c.code), c)
+		require.Equal(t, c.count, traceMetric(t, reader, "request.duration", "transport", c.transport, "code", c.code), c)
 	}
 }

@@ -15,40 +15,40 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// assembler tells what became of spans, and how good the data of traces is; assembly does.
+// AssemblyClient is the part of the assembly API that reports trace quality and span outcomes.
 type assembler interface {
 	ListQuality(ctx context.Context, in *assemblyv1.ListQualityRequest, opts ...grpc.CallOption) (*assemblyv1.ListQualityResponse, error)
 	GetLedger(ctx context.Context, in *assemblyv1.GetLedgerRequest, opts ...grpc.CallOption) (*assemblyv1.GetLedgerResponse, error)
 }
 
-// configurer tells whom it configures; sampling does.
+// SamplingClient is the part of the sampling API that lists the agents it configures.
 type configurer interface {
 	ListAgents(ctx context.Context, in *samplingv1.ListAgentsRequest, opts ...grpc.CallOption) (*samplingv1.ListAgentsResponse, error)
 }
 
 const (
-	neighboursEvery   = 10 * time.Second
-	neighboursTimeout = 5 * time.Second
+	peerPollInterval = 10 * time.Second
+	peerTimeout      = 5 * time.Second
 )
 
-// neighbours is what other services tell of telemetry before it came here and after it left. Many goroutines may use it.
-type neighbours struct{ latest atomic.Pointer[told] }
+// peerServices caches statistics from assembly and sampling. It is safe for concurrent use.
+type peerServices struct{ latest atomic.Pointer[peerStats] }
 
-// told is what they said last; what nobody answered is not known any more.
-type told struct {
+// peerStats is the result of one poll. A failed call leaves its field empty.
+type peerStats struct {
 	traces map[string]*assemblyv1.TraceQuality // by service
-	ledger *assemblyv1.GetLedgerResponse       // nil if it is not known
-	agents *samplingv1.ListAgentsResponse      // likewise
+	ledger *assemblyv1.GetLedgerResponse
+	agents *samplingv1.ListAgentsResponse
 }
 
-func (n *neighbours) told() *told { return cmp.Or(n.latest.Load(), &told{}) }
+func (n *peerServices) stats() *peerStats { return cmp.Or(n.latest.Load(), &peerStats{}) }
 
-// follow asks again and again until ctx ends.
-func (n *neighbours) follow(ctx context.Context, deps Deps) error {
-	tick := time.NewTicker(neighboursEvery)
+// run polls until ctx is canceled.
+func (n *peerServices) run(ctx context.Context, deps Deps) error {
+	tick := time.NewTicker(peerPollInterval)
 	defer tick.Stop()
 	for {
-		n.latest.Store(ask(ctx, deps))
+		n.latest.Store(pollPeers(ctx, deps))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -57,10 +57,10 @@ func (n *neighbours) follow(ctx context.Context, deps Deps) error {
 	}
 }
 
-func ask(ctx context.Context, deps Deps) *told {
-	ctx, cancel := context.WithTimeout(ctx, neighboursTimeout)
+func pollPeers(ctx context.Context, deps Deps) *peerStats {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	t := &told{traces: map[string]*assemblyv1.TraceQuality{}}
+	t := &peerStats{traces: map[string]*assemblyv1.TraceQuality{}}
 	if deps.Assembly != nil {
 		if got, err := deps.Assembly.ListQuality(ctx, &assemblyv1.ListQualityRequest{}); err == nil {
 			for _, q := range got.GetServices() {
@@ -79,14 +79,14 @@ func ask(ctx context.Context, deps Deps) *told {
 	return t
 }
 
-// draw adds to the graph what it does not know by itself.
-func (t *told) draw(g *graph) {
+// addTo adds sampling outcomes and remote configuration to the graph.
+func (t *peerStats) addTo(g *graph) {
 	if t.ledger != nil {
-		t.sampled(g)
+		t.addSampling(g)
 	}
 	const remote, opamp = "configuration/remote-sampling", "configuration/opamp"
 	for _, s := range t.agents.GetRemoteSamplers() {
-		g.reverse(remote, "remote sampling", s.GetService(), s.GetAnswers())
+		g.addConfigEdge(remote, "remote sampling", s.GetService(), s.GetAnswers())
 	}
 	configured := map[string]uint64{}
 	for _, a := range t.agents.GetAgents() {
@@ -95,12 +95,12 @@ func (t *told) draw(g *graph) {
 		}
 	}
 	for service, agents := range configured {
-		g.reverse(opamp, "OpAMP", service, agents)
+		g.addConfigEdge(opamp, "OpAMP", service, agents)
 	}
 }
 
-// sampled draws what assembly made of spans, over the life of its store: it is a stage then.
-func (t *told) sampled(g *graph) {
+// addSampling turns assembly from a sink into a stage and adds its lifetime span counts.
+func (t *peerStats) addSampling(g *graph) {
 	const assembly = "sink/assembly"
 	for _, n := range g.nodes {
 		if n.GetId() == assembly {
@@ -108,7 +108,7 @@ func (t *told) sampled(g *graph) {
 		}
 	}
 	out := func(id, name string, spans uint64) {
-		g.node(id, ingestionv1.FlowRole_FLOW_ROLE_SINK, name)
+		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_SINK, name)
 		e := edge(assembly, id, otlp.SignalTraces, spans, 0)
 		e.Transform, e.Effect = ingestionv1.FlowTransform_FLOW_TRANSFORM_SAMPLE, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY
 		e.Whole = true
@@ -127,19 +127,19 @@ func (t *told) sampled(g *graph) {
 	}
 }
 
-// reverse draws configuration on its way to a service, if there is room for the service.
-func (g *graph) reverse(from, name, service string, times uint64) {
+// addConfigEdge adds a reverse edge for configuration sent to a service, subject to maxProducers.
+func (g *graph) addConfigEdge(from, name, service string, count uint64) {
 	id := "producer/" + service
 	if !g.known[id] {
-		if g.producers >= mostProducers {
+		if g.producers >= maxProducers {
 			return
 		}
 		g.producers++
-		g.node(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, service)
+		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, service)
 	}
-	g.node(from, ingestionv1.FlowRole_FLOW_ROLE_STAGE, name)
+	g.addNode(from, ingestionv1.FlowRole_FLOW_ROLE_STAGE, name)
 	g.edges = append(g.edges, &ingestionv1.FlowEdge{
-		From: from, To: id, Items: times, Type: ingestionv1.FlowType_FLOW_TYPE_EVENT,
+		From: from, To: id, Items: count, Type: ingestionv1.FlowType_FLOW_TYPE_EVENT,
 		Effect: ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS, Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_REVERSE, Whole: true,
 	})
 }

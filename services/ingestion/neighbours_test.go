@@ -14,21 +14,20 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// fleet is whom sampling configures.
-type fleet struct{ list samplingv1.ListAgentsResponse }
+type fakeSampling struct{ list samplingv1.ListAgentsResponse }
 
-func (f *fleet) ListAgents(context.Context, *samplingv1.ListAgentsRequest, ...grpc.CallOption) (*samplingv1.ListAgentsResponse, error) {
+func (f *fakeSampling) ListAgents(context.Context, *samplingv1.ListAgentsRequest, ...grpc.CallOption) (*samplingv1.ListAgentsResponse, error) {
 	return &f.list, nil
 }
 
-func TestTheDataFlowGoesOnBehindAssemblyAndBackToThoseWhoAreConfigured(t *testing.T) {
+func TestDataFlowIncludesPeerServices(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := startTo(t, small(), t.TempDir(), to, to, noop.Meter{}, func(d *Deps) {
-		d.Assembly = &seen{ledger: assemblyv1.GetLedgerResponse{Kept: 10, Forwarded: 4, Dropped: []*assemblyv1.DroppedCount{
+	close(to.Open)
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, noop.Meter{}, func(d *Deps) {
+		d.Assembly = &fakeAssembly{ledger: assemblyv1.GetLedgerResponse{Kept: 10, Forwarded: 4, Dropped: []*assemblyv1.DroppedCount{
 			{Reason: "late_sampled_out", Spans: 1}, {Reason: "malformed", Spans: 5}, {Reason: "sampled_out", Spans: 89},
 		}}}
-		d.Sampling = &fleet{samplingv1.ListAgentsResponse{
+		d.Sampling = &fakeSampling{samplingv1.ListAgentsResponse{
 			Agents: []*samplingv1.Agent{
 				{InstanceId: "01", Attributes: map[string]string{"service.name": "collector"}, Documents: []string{"agent.collector"}},
 				{InstanceId: "02", Attributes: map[string]string{"service.name": "collector"}, Documents: []string{"agent.collector"}},
@@ -37,12 +36,12 @@ func TestTheDataFlowGoesOnBehindAssemblyAndBackToThoseWhoAreConfigured(t *testin
 			RemoteSamplers: []*samplingv1.RemoteSampler{{Service: "unknown_service", Answers: 7}},
 		}}
 	})
-	r.served(t)
-	require.Eventually(t, func() bool { return r.neighbours.latest.Load() != nil }, 10*time.Second, time.Millisecond)
+	r.RequireServing(t)
+	require.Eventually(t, func() bool { return r.peers.latest.Load() != nil }, 10*time.Second, time.Millisecond)
 	flow, err := (&server{s: r.Service}).GetDataFlow(t.Context(), nil)
 	require.NoError(t, err)
 
-	roles, ways := map[string]ingestionv1.FlowRole{}, map[string]uint64{}
+	roles, edges := map[string]ingestionv1.FlowRole{}, map[string]uint64{}
 	for _, n := range flow.GetNodes() {
 		require.NotContains(t, roles, n.GetId())
 		roles[n.GetId()] = n.GetRole()
@@ -51,13 +50,13 @@ func TestTheDataFlowGoesOnBehindAssemblyAndBackToThoseWhoAreConfigured(t *testin
 		require.Contains(t, roles, e.GetFrom())
 		require.Contains(t, roles, e.GetTo())
 		if e.GetTransform() == ingestionv1.FlowTransform_FLOW_TRANSFORM_SAMPLE || e.GetDirection() == ingestionv1.FlowDirection_FLOW_DIRECTION_REVERSE {
-			ways[e.GetFrom()+" "+e.GetTo()] = e.GetItems()
+			edges[e.GetFrom()+" "+e.GetTo()] = e.GetItems()
 		}
 	}
 	require.Equal(t, map[string]uint64{
 		"sink/assembly assembly/kept": 10, "sink/assembly assembly/sampled-out": 90, "sink/assembly assembly/forwarded": 4,
 		"configuration/remote-sampling producer/unknown_service": 7, "configuration/opamp producer/collector": 2,
-	}, ways)
+	}, edges)
 	require.Equal(t, ingestionv1.FlowRole_FLOW_ROLE_STAGE, roles["sink/assembly"])
 	require.Equal(t, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, roles["producer/collector"])
 }

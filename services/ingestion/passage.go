@@ -11,68 +11,73 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// passage leads requests through the pipelines of a signal to one destination. A request passes once, however often what
-// comes of it has to be pushed, so that every count of the pipelines is exact. One goroutine uses it.
-type passage struct {
-	signal  otlp.Signal
-	plan    *plan
-	to      string
-	most    otlp.Bounds // of a request that is pushed
-	account *account
-	now     func() time.Time
+// pipelineRunner runs a signal's pipelines for one destination. Each batch is processed once even
+// if pushing the output is retried, which keeps pipeline counters exact. It is not safe for
+// concurrent use.
+type pipelineRunner struct {
+	signal      otlp.Signal
+	history     *versionHistory
+	destination string
+	bounds      otlp.Bounds // size limits of an output batch
+	ledger      *account
+	now         func() time.Time
 
-	position uint64          // of the last request that passed
-	open     []handoff.Batch // what came of it and is still to be pushed
+	position uint64          // last batch processed
+	pending  []handoff.Batch // output that has not been pushed yet
 	out      pipeline.Output
 }
 
-// push sends on what leads from requests to the destination: all of one tenant, in their order, which pass as one and go
-// by one edition of the pipelines. They are done when all that came of them is. The error is that of the receiver; a push
-// that follows it, of the same requests, goes on where it ended. What cannot be read is refused for good.
-func (p *passage) push(ctx context.Context, all []handoff.Batch, to handoff.Receiver) error {
-	if last := all[len(all)-1].Position; p.position != last {
-		if err := p.pass(all); err != nil {
-			for _, b := range all {
-				p.account.refuse(b.Position)
+// push processes batches as one unit and pushes the output to consumer. The batches must be in
+// order and share a tenant and a pipeline version. They are acknowledged when all output is.
+//
+// After a consumer error, calling push with the same batches resumes where it stopped. Undecodable
+// input is a permanent error.
+func (p *pipelineRunner) push(ctx context.Context, batches []handoff.Batch, consumer handoff.Receiver) error {
+	if last := batches[len(batches)-1].Position; p.position != last {
+		if err := p.process(batches); err != nil {
+			for _, b := range batches {
+				p.ledger.reject(b.Position)
 			}
-			return handoff.Final(fmt.Errorf("pass batch %d through the pipelines: %w", last, err))
+			return handoff.Final(fmt.Errorf("run pipelines on batch %d: %w", last, err))
 		}
 		p.position = last
 	}
-	for len(p.open) > 0 {
-		if err := to.Push(ctx, p.open[0]); err != nil {
+	for len(p.pending) > 0 {
+		if err := consumer.Push(ctx, p.pending[0]); err != nil {
 			return err
 		}
-		p.open[0] = handoff.Batch{} // it is gone
-		p.open = p.open[1:]
+		p.pending[0] = handoff.Batch{} // release the payload
+		p.pending = p.pending[1:]
 	}
 	return nil
 }
 
-// set gives the pipelines of the request at a position; nil if there are none.
-func (p *passage) set(position uint64) *pipeline.Set { return p.plan.at(position).sets[p.to] }
+// pipelinesAt returns the pipelines for a WAL position, or nil if there are none.
+func (p *pipelineRunner) pipelinesAt(position uint64) *pipeline.Set {
+	return p.history.at(position).sets[p.destination]
+}
 
-// pass makes of requests what is to be pushed.
-func (p *passage) pass(all []handoff.Batch) error {
-	b, done := all[len(all)-1], all[0].Done
-	in := pipeline.Input{Signal: p.signal, Payload: b.Payload, Items: b.Items, Tenant: b.Tenant, To: p.to}
-	if len(all) > 1 {
-		b.ReceiveTime = all[0].ReceiveTime
-		if err := join(all, &in); err != nil {
+// process runs the pipelines and stores their output in p.pending.
+func (p *pipelineRunner) process(batches []handoff.Batch) error {
+	b, done := batches[len(batches)-1], batches[0].Done
+	in := pipeline.Input{Signal: p.signal, Payload: b.Payload, Items: b.Items, Tenant: b.Tenant, To: p.destination}
+	if len(batches) > 1 {
+		b.ReceiveTime = batches[0].ReceiveTime
+		if err := merge(batches, &in); err != nil {
 			return err
 		}
 		done = func() {
-			for _, b := range all {
+			for _, b := range batches {
 				b.Done()
 			}
 		}
 	}
-	set := p.set(b.Position)
-	if set == nil { // the destination came later, and a crash or the disk kept its mark from moving past this
-		for _, b := range all {
-			p.account.note(b.Position, pipeline.Fates{Elsewhere: uint64(b.Items)})
+	set := p.pipelinesAt(b.Position)
+	if set == nil { // the batch predates the destination, whose initial checkpoint was not persisted
+		for _, b := range batches {
+			p.ledger.record(b.Position, pipeline.Fates{Elsewhere: uint64(b.Items)})
 		}
-		p.open = p.open[:0]
+		p.pending = p.pending[:0]
 		done()
 		return nil
 	}
@@ -81,21 +86,21 @@ func (p *passage) pass(all []handoff.Batch) error {
 	if err := set.Run(in, &p.out); err != nil {
 		return err
 	}
-	for i, b := range all {
-		p.account.note(b.Position, p.out.Fates[i])
+	for i, b := range batches {
+		p.ledger.record(b.Position, p.out.Fates[i])
 	}
 	parts, err := p.split()
 	if err != nil {
 		return err
 	}
-	p.open = slices.Grow(p.open[:0], len(parts))
+	p.pending = slices.Grow(p.pending[:0], len(parts))
 	b.Done = handoff.After(len(parts), done)
-	if len(parts) > 0 && (len(all) > 1 || len(parts[0].Bytes) != len(b.Payload) || &parts[0].Bytes[0] != &b.Payload[0]) {
-		b.Own, b.Read, b.Digest = nil, nil, 0 // the log has another payload
+	if len(parts) > 0 && (len(batches) > 1 || len(parts[0].Bytes) != len(b.Payload) || &parts[0].Bytes[0] != &b.Payload[0]) {
+		b.Own, b.Read, b.Digest = nil, nil, 0 // the payload no longer matches the WAL record
 	}
 	for _, part := range parts {
 		b.Payload, b.Items = part.Bytes, part.Items
-		p.open = append(p.open, b)
+		p.pending = append(p.pending, b)
 	}
 	if len(parts) == 0 {
 		done()
@@ -103,11 +108,11 @@ func (p *passage) pass(all []handoff.Batch) error {
 	return nil
 }
 
-// join makes one request of several.
-func join(all []handoff.Batch, in *pipeline.Input) (err error) {
-	payloads := make([][]byte, len(all))
-	in.Requests, in.Items = make([]int, len(all)), 0
-	for i, b := range all {
+// merge combines the payloads of batches into in.
+func merge(batches []handoff.Batch, in *pipeline.Input) (err error) {
+	payloads := make([][]byte, len(batches))
+	in.Requests, in.Items = make([]int, len(batches)), 0
+	for i, b := range batches {
 		payloads[i], in.Requests[i] = b.Payload, b.Items
 		in.Items += b.Items
 	}
@@ -115,18 +120,18 @@ func join(all []handoff.Batch, in *pipeline.Input) (err error) {
 	return err
 }
 
-// split gives what came out of the pipelines in requests that are not too large.
-func (p *passage) split() (parts []otlp.Part, err error) {
+// split divides the pipeline output into parts within p.bounds.
+func (p *pipelineRunner) split() (parts []otlp.Part, err error) {
 	for _, part := range p.out.Parts {
-		if (p.most.Items == 0 || part.Items <= p.most.Items) && (p.most.Bytes == 0 || len(part.Payload) <= p.most.Bytes) {
+		if (p.bounds.Items == 0 || part.Items <= p.bounds.Items) && (p.bounds.Bytes == 0 || len(part.Payload) <= p.bounds.Bytes) {
 			parts = append(parts, otlp.Part{Bytes: part.Payload, Items: part.Items})
 			continue
 		}
-		some, err := otlp.Split(p.signal, part.Payload, p.most)
+		pieces, err := otlp.Split(p.signal, part.Payload, p.bounds)
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, some...)
+		parts = append(parts, pieces...)
 	}
 	return parts, nil
 }

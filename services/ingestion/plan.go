@@ -13,88 +13,89 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// mostEditions is how many editions of the pipelines are kept for who is behind; beyond, what the oldest were for goes by the next.
-const mostEditions = 32
+// maxVersions limits the history. Records of an evicted version use the oldest remaining one.
+const maxVersions = 32
 
-// edition is the pipelines of a signal as they are from a position of its log on.
-type edition struct {
+// pipelineVersion holds the pipelines that apply to a signal from a WAL position onward.
+type pipelineVersion struct {
 	from   uint64
-	routes *routes
-	sets   map[string]*pipeline.Set // by destination, so that each who runs them counts alone; none without pipelines
+	config *routes
+	sets   map[string]*pipeline.Set // one per destination, for separate counters; may be empty
 }
 
-// plan says by which edition a request goes. All who follow the log ask it, so that a request goes by the same one on its way to
-// each destination, however far one is behind: else what one edition leads here and the next one there could go to neither. A file keeps the
-// editions, so that this holds over a restart. Many goroutines may use it.
-type plan struct {
-	file  string // none if it is empty
-	logID uint64 // of the log that the positions are of
-	tell  *slog.Logger
+// versionHistory maps WAL positions to pipeline versions. All destinations must process a record
+// with the same version, however far they lag: otherwise a record that one version routes to A and
+// the next to B could reach neither. The history is persisted across restarts. It is safe for
+// concurrent use.
+type versionHistory struct {
+	file  string // empty disables persistence
+	walID uint64 // WAL that the positions refer to
+	log   *slog.Logger
 
-	mu      sync.Mutex // guards what follows
-	reached uint64     // the highest position that was asked for
-	all     []*edition // by position; not empty once the routes are known
+	mu       sync.Mutex         // guards the fields below
+	reached  uint64             // highest position looked up
+	versions []*pipelineVersion // ordered by position; not empty once routes are loaded
 }
 
-// kept is what the file has.
-type kept struct {
-	Log      uint64        `json:"log"`
-	Editions []keptEdition `json:"editions"`
+// historyFile is the on-disk form of a versionHistory.
+type historyFile struct {
+	WALID    uint64         `json:"wal_id"`
+	Versions []savedVersion `json:"versions"`
 }
 
-type keptEdition struct {
+type savedVersion struct {
 	From         uint64   `json:"from"`
 	Destinations []string `json:"destinations"`
-	Pipelines    string   `json:"pipelines"` // of all signals
-	Passes       bool     `json:"passes"`    // whether there is one of this signal
+	Pipelines    string   `json:"pipelines"` // YAML, for all signals
+	Enabled      bool     `json:"enabled"`   // whether this signal has a pipeline
 }
 
-// restore takes up the editions of the process before: what the log holds, up to its last position, goes by them.
-func (p *plan) restore(last uint64, signal otlp.Signal, lookup lookup) {
-	text, err := os.ReadFile(p.file)
+// restore loads the persisted history, which applies to WAL positions up to last.
+func (h *versionHistory) restore(last uint64, signal otlp.Signal, lookup lookupFunc) {
+	text, err := os.ReadFile(h.file)
 	if errors.Is(err, os.ErrNotExist) {
 		return
 	}
-	var k kept
+	var file historyFile
 	if err == nil {
-		err = json.Unmarshal(text, &k)
+		err = json.Unmarshal(text, &file)
 	}
-	if err == nil && k.Log != p.logID {
-		return // that log is gone
+	if err == nil && file.WALID != h.walID {
+		return // the WAL was replaced
 	}
-	for _, of := range k.Editions {
-		r := &routes{text: []byte(of.Pipelines), names: of.Destinations, lookup: lookup}
-		r.signals[signal] = of.Passes
-		e, fault := r.edition(signal)
-		if fault != nil {
-			err = errors.Join(err, fault)
+	for _, saved := range file.Versions {
+		r := &routes{pipelinesYAML: []byte(saved.Pipelines), names: saved.Destinations, lookup: lookup}
+		r.hasPipelines[signal] = saved.Enabled
+		e, compileErr := r.compile(signal)
+		if compileErr != nil {
+			err = errors.Join(err, compileErr)
 			continue
 		}
-		e.from, p.reached = of.From, last
-		p.all = append(p.all, e)
+		e.from, h.reached = saved.From, last
+		h.versions = append(h.versions, e)
 	}
 	if err != nil {
-		p.tell.Warn("pipelines before the start cannot be used any more: what is in the log goes by others", "signal", signal.String(), "error", err)
+		h.log.Warn("failed to restore pipeline history; existing WAL records may use other pipelines", "signal", signal.String(), "error", err)
 	}
 }
 
-// keep writes down the editions. It is called with the lock held, since nothing may go by one that a restart would not know; that takes a
-// moment, and only when the pipelines change.
-func (p *plan) keep() {
-	if p.file == "" {
+// save persists the history. mu must be held so that no record uses a version before it is on disk.
+// It only runs when the pipelines change.
+func (h *versionHistory) save() {
+	if h.file == "" {
 		return
 	}
-	k := kept{Log: p.logID}
-	for _, e := range p.all {
-		k.Editions = append(k.Editions, keptEdition{e.from, e.routes.names, string(e.routes.text), len(e.sets) > 0})
+	file := historyFile{WALID: h.walID}
+	for _, e := range h.versions {
+		file.Versions = append(file.Versions, savedVersion{e.from, e.config.names, string(e.config.pipelinesYAML), len(e.sets) > 0})
 	}
-	text, err := json.Marshal(k)
-	if err = errors.Join(err, replaceFile(p.file, text)); err != nil {
-		p.tell.Warn("pipelines not kept for the next start", "error", err)
+	text, err := json.Marshal(file)
+	if err = errors.Join(err, replaceFile(h.file, text)); err != nil {
+		h.log.Warn("failed to save pipeline history", "error", err)
 	}
 }
 
-// replaceFile writes a file anew; a crash leaves the text before or the new one.
+// Write replaces the named file. After a crash it has either the old or the new contents.
 func replaceFile(name string, text []byte) error {
 	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -107,59 +108,60 @@ func replaceFile(name string, text []byte) error {
 	return os.Rename(name+".new", name)
 }
 
-// at gives the edition of the request at a position.
-func (p *plan) at(position uint64) *edition {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.reached = max(p.reached, position)
-	for _, e := range slices.Backward(p.all) {
+// at returns the version for a WAL position.
+func (h *versionHistory) at(position uint64) *pipelineVersion {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reached = max(h.reached, position)
+	for _, e := range slices.Backward(h.versions) {
 		if e.from <= position {
 			return e
 		}
 	}
-	return p.all[0] // the edition that it was for is one too many
+	return h.versions[0] // its version was evicted
 }
 
-// newest gives the edition for what comes; nil before the first.
-func (p *plan) newest() *edition {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.all) == 0 {
+// newest returns the latest version, or nil if there is none.
+func (h *versionHistory) newest() *pipelineVersion {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.versions) == 0 {
 		return nil
 	}
-	return p.all[len(p.all)-1]
+	return h.versions[len(h.versions)-1]
 }
 
-// sets are the pipelines of the newest edition, by destination.
-func (p *plan) sets() map[string]*pipeline.Set {
-	if e := p.newest(); e != nil {
+// sets returns the latest pipelines by destination.
+func (h *versionHistory) sets() map[string]*pipeline.Set {
+	if e := h.newest(); e != nil {
 		return e.sets
 	}
 	return nil
 }
 
-// change makes e the edition of all requests that nobody asked for yet. All destinations are past a position.
-func (p *plan) change(e *edition, past uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.all) > 0 {
-		e.from = p.reached + 1
+// add activates e for all positions not looked up yet. It evicts versions that end at or before
+// released, the lowest checkpoint.
+func (h *versionHistory) add(e *pipelineVersion, released uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.versions) > 0 {
+		e.from = h.reached + 1
 	}
-	p.all = append(p.all, e)
-	for len(p.all) > 1 && (p.all[1].from <= past+1 || len(p.all) > mostEditions) {
-		p.all = p.all[1:]
+	h.versions = append(h.versions, e)
+	for len(h.versions) > 1 && (h.versions[1].from <= released+1 || len(h.versions) > maxVersions) {
+		h.versions = h.versions[1:]
 	}
-	p.keep()
+	h.save()
 }
 
-// split parts requests, which are by position, where another edition begins.
-func (p *plan) split(all []handoff.Batch) (parts [][]handoff.Batch) {
-	for len(all) > 0 {
-		e, n := p.at(all[0].Position), 1
-		for n < len(all) && p.at(all[n].Position) == e {
+// split divides batches, ordered by position, at version boundaries.
+func (h *versionHistory) split(batches []handoff.Batch) (parts [][]handoff.Batch) {
+	for len(batches) > 0 {
+		e, n := h.at(batches[0].Position), 1
+		for n < len(batches) && h.at(batches[n].Position) == e {
 			n++
 		}
-		parts, all = append(parts, all[:n]), all[n:]
+		parts, batches = append(parts, batches[:n]), batches[n:]
 	}
 	return parts
 }

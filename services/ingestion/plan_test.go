@@ -9,53 +9,53 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-func TestARequestGoesByOneEditionWhoeverAsksAndWhenever(t *testing.T) {
+func TestPositionKeepsItsVersion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := &plan{}
-		p.change(&edition{}, 0)
-		went := map[uint64]*edition{}
-		followers := make([]uint64, 3) // the position that each asked for last
+		p := &versionHistory{}
+		p.add(&pipelineVersion{}, 0)
+		versions := map[uint64]*pipelineVersion{}
+		readers := make([]uint64, 3) // last position of each reader
 		changes, reached := 0, uint64(0)
 		t.Repeat(map[string]func(*rapid.T){
-			"ask": func(t *rapid.T) {
-				who := rapid.IntRange(0, len(followers)-1).Draw(t, "who")
-				followers[who] = max(1, followers[who]+rapid.Uint64Range(0, 3).Draw(t, "step"))
-				got := p.at(followers[who])
-				if before := went[followers[who]]; before != nil {
+			"lookup": func(t *rapid.T) {
+				reader := rapid.IntRange(0, len(readers)-1).Draw(t, "reader")
+				readers[reader] = max(1, readers[reader]+rapid.Uint64Range(0, 3).Draw(t, "step"))
+				got := p.at(readers[reader])
+				if before := versions[readers[reader]]; before != nil {
 					require.Same(t, before, got)
 				}
-				if followers[who] > reached {
-					require.Same(t, p.newest(), got, "what nobody has begun with goes by the newest")
+				if readers[reader] > reached {
+					require.Same(t, p.newest(), got, "new positions use the newest version")
 				}
-				went[followers[who]], reached = got, max(reached, followers[who])
+				versions[readers[reader]], reached = got, max(reached, readers[reader])
 			},
 			"change": func(t *rapid.T) {
-				if changes++; changes < mostEditions {
-					past := min(followers[0], followers[1], followers[2])
-					p.change(&edition{}, max(past, 1)-1) // what they have asked for last they may ask for again
+				if changes++; changes < maxVersions {
+					released := min(readers[0], readers[1], readers[2])
+					p.add(&pipelineVersion{}, max(released, 1)-1) // a reader may retry its last position
 				}
 			},
 		})
 	})
 }
 
-func TestEditionsThatNobodyNeedsAreLetGoAndTheirNumberIsBounded(t *testing.T) {
-	p := &plan{}
+func TestHistoryIsBounded(t *testing.T) {
+	p := &versionHistory{}
 	for i := range uint64(100) {
-		p.change(&edition{}, 0)
+		p.add(&pipelineVersion{}, 0)
 		p.at(i + 1)
 	}
-	require.Len(t, p.all, mostEditions)
-	require.Same(t, p.all[0], p.at(1), "who is too far behind goes by the oldest that is left")
-	p.change(&edition{}, 100)
-	require.Len(t, p.all, 1)
+	require.Len(t, p.versions, maxVersions)
+	require.Same(t, p.versions[0], p.at(1), "evicted positions use the oldest remaining version")
+	p.add(&pipelineVersion{}, 100)
+	require.Len(t, p.versions, 1)
 }
 
-func TestRequestsThatAreGatheredArePartedWhereThePipelinesChanged(t *testing.T) {
-	p := &plan{}
-	p.change(&edition{}, 0)
+func TestSplitAtVersionBoundary(t *testing.T) {
+	p := &versionHistory{}
+	p.add(&pipelineVersion{}, 0)
 	p.at(4)
-	p.change(&edition{}, 0)
+	p.add(&pipelineVersion{}, 0)
 	all := make([]handoff.Batch, 4)
 	for i := range all {
 		all[i].Position = uint64(2*i + 1)

@@ -16,22 +16,21 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// seen is what assembly has seen of traces.
-type seen struct {
+type fakeAssembly struct {
 	quality []*assemblyv1.TraceQuality
 	ledger  assemblyv1.GetLedgerResponse
 }
 
-func (s *seen) ListQuality(context.Context, *assemblyv1.ListQualityRequest, ...grpc.CallOption) (*assemblyv1.ListQualityResponse, error) {
+func (s *fakeAssembly) ListQuality(context.Context, *assemblyv1.ListQualityRequest, ...grpc.CallOption) (*assemblyv1.ListQualityResponse, error) {
 	return &assemblyv1.ListQualityResponse{Services: s.quality}, nil
 }
 
-func (s *seen) GetLedger(context.Context, *assemblyv1.GetLedgerRequest, ...grpc.CallOption) (*assemblyv1.GetLedgerResponse, error) {
+func (s *fakeAssembly) GetLedger(context.Context, *assemblyv1.GetLedgerRequest, ...grpc.CallOption) (*assemblyv1.GetLedgerResponse, error) {
 	return &s.ledger, nil
 }
 
-func figure(t *testing.T, from sdkmetric.Reader, name string, with ...attribute.KeyValue) (float64, bool) {
-	set := attribute.NewSet(with...)
+func gaugeValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...attribute.KeyValue) (float64, bool) {
+	set := attribute.NewSet(attrs...)
 	var all metricdata.ResourceMetrics
 	require.NoError(t, from.Collect(t.Context(), &all))
 	for _, scope := range all.ScopeMetrics {
@@ -49,15 +48,15 @@ func figure(t *testing.T, from sdkmetric.Reader, name string, with ...attribute.
 	return 0, false
 }
 
-func TestTheQualityOfAServiceThatNumbersNothingIsKnownFromItsTraces(t *testing.T) {
+func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	reader, meters := metered()
-	r := startTo(t, small(), t.TempDir(), to, to, meters.Meter("test"), func(d *Deps) {
-		d.Assembly = &seen{quality: []*assemblyv1.TraceQuality{{Service: "unknown_service", Traces: 8, Incomplete: 2, Inconsistent: 1}}}
+	close(to.Open)
+	reader, meters := newMeter()
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, meters.Meter("test"), func(d *Deps) {
+		d.Assembly = &fakeAssembly{quality: []*assemblyv1.TraceQuality{{Service: "unknown_service", Traces: 8, Incomplete: 2, Inconsistent: 1}}}
 	})
-	r.served(t)
-	_, err := r.call(t, []byte{0xff})
+	r.RequireServing(t)
+	_, err := r.Export(t, []byte{0xff})
 	require.Error(t, err)
 	var q *ingestionv1.ServiceQuality
 	require.Eventually(t, func() bool {
@@ -71,11 +70,11 @@ func TestTheQualityOfAServiceThatNumbersNothingIsKnownFromItsTraces(t *testing.T
 	require.EqualValues(t, 2, q.GetItems())
 	require.InDelta(t, 6./8, q.GetQuality().GetCompleteness(), 1e-9)
 	require.InDelta(t, 7./8, q.GetQuality().GetConsistency(), 1e-9)
-	require.Zero(t, q.GetQuality().GetAccuracy(), "its spans have no times")
+	require.Zero(t, q.GetQuality().GetAccuracy(), "the spans have no timestamps")
 
-	of := []attribute.KeyValue{attribute.String("service", "unknown_service"), attribute.String("signal", "traces")}
+	attrs := []attribute.KeyValue{attribute.String("service", "unknown_service"), attribute.String("signal", "traces")}
 	for name, want := range map[string]float64{"completeness": 6. / 8, "consistency": 7. / 8, "accuracy": 0} {
-		got, known := figure(t, reader, "quality", append(of, attribute.String("figure", name))...)
+		got, known := gaugeValue(t, reader, "quality", append(attrs, attribute.String("dimension", name))...)
 		require.True(t, known)
 		require.InDelta(t, want, got, 1e-9)
 	}
@@ -83,20 +82,20 @@ func TestTheQualityOfAServiceThatNumbersNothingIsKnownFromItsTraces(t *testing.T
 	senders, err := (&server{s: r.Service}).ListSenders(t.Context(), &ingestionv1.ListSendersRequest{})
 	require.NoError(t, err)
 	require.Len(t, senders.GetSenders(), 2)
-	require.Nil(t, senders.GetSenders()[0].GetQuality().Completeness, "nobody knows what the request that was not read belonged to")
+	require.Nil(t, senders.GetSenders()[0].GetQuality().Completeness, "an unparsed request belongs to no service")
 	require.InDelta(t, 6./8, senders.GetSenders()[1].GetQuality().GetCompleteness(), 1e-9)
 }
 
-func TestWhatNobodyKnowsOfQualityIsAbsent(t *testing.T) {
+func TestUnknownQualityIsOmitted(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	reader, meters := metered()
-	r := startWith(t, small(), t.TempDir(), to, meters.Meter("test"))
-	r.served(t)
+	close(to.Open)
+	reader, meters := newMeter()
+	r := startWith(t, smallConfig(), t.TempDir(), to, meters.Meter("test"))
+	r.RequireServing(t)
 	list, err := (&server{s: r.Service}).ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Service: "unknown_service"})
 	require.NoError(t, err)
 	require.Nil(t, list.GetServices()[0].GetQuality().Completeness)
 	require.Nil(t, list.GetServices()[0].GetQuality().Consistency)
-	_, known := figure(t, reader, "quality", attribute.String("service", "unknown_service"), attribute.String("signal", "traces"), attribute.String("figure", "completeness"))
+	_, known := gaugeValue(t, reader, "quality", attribute.String("service", "unknown_service"), attribute.String("signal", "traces"), attribute.String("dimension", "completeness"))
 	require.False(t, known)
 }

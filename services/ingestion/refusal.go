@@ -20,60 +20,59 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-// retryAfter is the pause asked of a client that comes while there is no room.
-const retryAfter = time.Second
+// defaultRetryDelay applies when there is no better estimate.
+const defaultRetryDelay = time.Second
 
-// class is a way in which a whole request is refused: its word in the ledger and the metrics, and what the client gets.
-type class struct {
-	word string
-	grpc codes.Code
-	http int
+// rejectionClass pairs the reason shown in the ledger and metrics with its status codes.
+type rejectionClass struct {
+	reason string
+	grpc   codes.Code
+	http   int
 }
 
-// The classes. Those of HTTP 429 and 503 ask the client to come again.
+// Classes with HTTP status 429 or 503 are retryable.
 var (
-	malformed   = class{"malformed", codes.InvalidArgument, http.StatusBadRequest}
-	tooLarge    = class{"too_large", codes.ResourceExhausted, http.StatusRequestEntityTooLarge}
-	wrongPath   = class{"unsupported", codes.NotFound, http.StatusNotFound}
-	wrongMethod = class{"unsupported", codes.Unimplemented, http.StatusMethodNotAllowed}
-	wrongType   = class{"unsupported", codes.InvalidArgument, http.StatusUnsupportedMediaType}
-	rate        = class{"rate", codes.ResourceExhausted, http.StatusTooManyRequests}
-	overload    = class{"overload", codes.Unavailable, http.StatusServiceUnavailable}
-	full        = class{"full", codes.Unavailable, http.StatusServiceUnavailable}
-	draining    = class{"draining", codes.Unavailable, http.StatusServiceUnavailable}
-	notStored   = class{"not_stored", codes.Unavailable, http.StatusServiceUnavailable}
-	late        = class{"deadline", codes.DeadlineExceeded, http.StatusServiceUnavailable}
-	internal    = class{"internal", codes.Internal, http.StatusInternalServerError}
-	canceled    = class{"canceled", codes.Canceled, http.StatusServiceUnavailable}
-	stranger    = class{"unauthenticated", codes.Unauthenticated, http.StatusUnauthorized}
-	unvouched   = class{"unauthenticated", codes.Unavailable, http.StatusServiceUnavailable}
-	forbidden   = class{"forbidden", codes.PermissionDenied, http.StatusForbidden}
+	malformed       = rejectionClass{"malformed", codes.InvalidArgument, http.StatusBadRequest}
+	tooLarge        = rejectionClass{"too_large", codes.ResourceExhausted, http.StatusRequestEntityTooLarge}
+	wrongPath       = rejectionClass{"unsupported", codes.NotFound, http.StatusNotFound}
+	wrongMethod     = rejectionClass{"unsupported", codes.Unimplemented, http.StatusMethodNotAllowed}
+	wrongType       = rejectionClass{"unsupported", codes.InvalidArgument, http.StatusUnsupportedMediaType}
+	rateLimited     = rejectionClass{"rate", codes.ResourceExhausted, http.StatusTooManyRequests}
+	overload        = rejectionClass{"overload", codes.Unavailable, http.StatusServiceUnavailable}
+	walFull         = rejectionClass{"full", codes.Unavailable, http.StatusServiceUnavailable}
+	draining        = rejectionClass{"draining", codes.Unavailable, http.StatusServiceUnavailable}
+	notStored       = rejectionClass{"not_stored", codes.Unavailable, http.StatusServiceUnavailable}
+	timedOut        = rejectionClass{"deadline", codes.DeadlineExceeded, http.StatusServiceUnavailable}
+	internal        = rejectionClass{"internal", codes.Internal, http.StatusInternalServerError}
+	canceled        = rejectionClass{"canceled", codes.Canceled, http.StatusServiceUnavailable}
+	unauthenticated = rejectionClass{"unauthenticated", codes.Unauthenticated, http.StatusUnauthorized}
+	authUnavailable = rejectionClass{"unauthenticated", codes.Unavailable, http.StatusServiceUnavailable}
+	forbidden       = rejectionClass{"forbidden", codes.PermissionDenied, http.StatusForbidden}
 )
 
-// refusal is the error of a request that is refused as a whole.
-type refusal struct {
-	class
-	field string // path of the faulty field, if it is one
+// rejection is the error for a request that is rejected entirely.
+type rejection struct {
+	rejectionClass
+	field string // path of the invalid field, if any
 	text  string
-	delay time.Duration // before the client may come again, if it may
+	delay time.Duration // used only if retryable
 
-	counted bool // for the tenant
+	counted bool // already counted by the admission controller
 }
 
-func refuse(k class, format string, args ...any) *refusal {
-	return &refusal{class: k, text: fmt.Sprintf(format, args...), delay: retryAfter}
+func rejectf(k rejectionClass, format string, args ...any) *rejection {
+	return &rejection{rejectionClass: k, text: fmt.Sprintf(format, args...), delay: defaultRetryDelay}
 }
 
-// retryable tells that the same request may be taken later.
-func (r *refusal) retryable() bool {
+func (r *rejection) retryable() bool {
 	return r.http == http.StatusServiceUnavailable || r.http == http.StatusTooManyRequests
 }
 
 // Error implements error.
-func (r *refusal) Error() string { return r.text }
+func (r *rejection) Error() string { return r.text }
 
-// GRPCStatus is what gRPC answers with, on either transport.
-func (r *refusal) GRPCStatus() *status.Status {
+// GRPCStatus returns the status sent to the client on either transport.
+func (r *rejection) GRPCStatus() *status.Status {
 	switch {
 	case r.field != "":
 		return status.Convert(rpc.InvalidArgument(r.field, r.text))
@@ -83,37 +82,37 @@ func (r *refusal) GRPCStatus() *status.Status {
 	return status.New(r.grpc, r.text)
 }
 
-// notLetIn refuses who may not send, which is counted for no tenant: anybody can name one.
-func notLetIn(err error) *refusal {
+func authRejection(err error) *rejection {
 	k := forbidden
 	switch status.Code(err) {
 	case codes.Unauthenticated:
-		k = stranger
+		k = unauthenticated
 	case codes.Unavailable:
-		k = unvouched
+		k = authUnavailable
 	}
-	return refuse(k, "%v", err)
+	return rejectf(k, "%v", err)
 }
 
-// notAdmitted refuses what the gate refused.
-func notAdmitted(v admit.Verdict) *refusal {
+// admissionRejection converts a verdict. It returns nil if the request was admitted.
+func admissionRejection(v admission.Verdict) *rejection {
 	k := overload
 	switch v.Reason {
-	case admit.Admitted:
+	case admission.Admitted:
 		return nil
-	case admit.Rate:
-		k = rate
-	case admit.Malformed:
+	case admission.Rate:
+		k = rateLimited
+	case admission.Malformed:
 		k = malformed
 	}
-	return &refusal{class: k, text: v.String(), delay: v.Wait, counted: true}
+	return &rejection{rejectionClass: k, text: v.String(), delay: v.Wait, counted: true}
 }
 
-func overLimit(bytes int) *refusal { return refuse(tooLarge, "request is larger than %d bytes", bytes) }
+func sizeRejection(bytes int) *rejection {
+	return rejectf(tooLarge, "request is larger than %d bytes", bytes)
+}
 
-// notScanned refuses what otlp could not read.
-func notScanned(err error) *refusal {
-	r := refuse(malformed, "%v", err)
+func parseRejection(err error) *rejection {
+	r := rejectf(malformed, "%v", err)
 	var bad *otlp.Malformed
 	if errors.As(err, &bad) {
 		r.field = bad.Path
@@ -121,39 +120,38 @@ func notScanned(err error) *refusal {
 	return r
 }
 
-// notAppended refuses what the log did not take.
-func notAppended(err error) *refusal {
+func walRejection(err error) *rejection {
 	switch {
 	case errors.Is(err, wal.ErrTooLarge):
-		return refuse(tooLarge, "%v", err)
+		return rejectf(tooLarge, "%v", err)
 	case errors.Is(err, wal.ErrFull):
-		return refuse(full, "request not stored: %v", err)
+		return rejectf(walFull, "request not stored: %v", err)
 	case errors.Is(err, wal.ErrClosed):
-		return refuse(draining, "request not stored: %v", err)
+		return rejectf(draining, "request not stored: %v", err)
 	case errors.Is(err, context.Canceled):
-		return refuse(canceled, "request not stored: %v", err)
+		return rejectf(canceled, "request not stored: %v", err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return refuse(late, "request not stored: %v", err)
+		return rejectf(timedOut, "request not stored: %v", err)
 	}
-	return refuse(notStored, "request not stored: %v", err)
+	return rejectf(notStored, "request not stored: %v", err)
 }
 
 // notSpoken refuses a call that no method was asked about. The client is answered by then: this is for the ledger.
-func notSpoken(err error) *refusal {
+func notSpoken(err error) *rejection {
 	k := wrongMethod
 	if status.Code(err) == codes.ResourceExhausted {
 		k = tooLarge
 	}
-	return refuse(k, "%s", status.Convert(err).Message())
+	return rejectf(k, "%s", status.Convert(err).Message())
 }
 
-// refusals are items by the reason for which they were refused. The zero value is ready; many goroutines may use it.
-type refusals struct {
+// rejectionCounts counts items by reason. The zero value is ready for concurrent use.
+type rejectionCounts struct {
 	mu    sync.Mutex // guards items
 	items map[string]uint64
 }
 
-func (r *refusals) add(reason string, items int) {
+func (r *rejectionCounts) add(reason string, items int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.items == nil {
@@ -162,8 +160,8 @@ func (r *refusals) add(reason string, items int) {
 	r.items[reason] += uint64(items)
 }
 
-// list is by reason.
-func (r *refusals) list() (all []*ingestionv1.RefusedCount) {
+// list returns the counts sorted by reason.
+func (r *rejectionCounts) list() (all []*ingestionv1.RefusedCount) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, reason := range slices.Sorted(maps.Keys(r.items)) {
@@ -173,7 +171,7 @@ func (r *refusals) list() (all []*ingestionv1.RefusedCount) {
 }
 
 // notRead refuses a message that did not come over gRPC as it should. The client is answered by then: this is for the ledger.
-func notRead(err error) *refusal {
+func notRead(err error) *rejection {
 	k := malformed
 	switch status.Code(err) {
 	case codes.ResourceExhausted:
@@ -181,9 +179,9 @@ func notRead(err error) *refusal {
 	case codes.Canceled:
 		k = canceled
 	case codes.DeadlineExceeded:
-		k = late
+		k = timedOut
 	case codes.Unavailable:
 		k = overload
 	}
-	return refuse(k, "read message: %s", status.Convert(err).Message())
+	return rejectf(k, "read message: %s", status.Convert(err).Message())
 }

@@ -11,40 +11,39 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )
 
-// mostFaults is how many faults are remembered.
-const mostFaults = 1000
+// maxFaults is the capacity of the fault registry.
+const maxFaults = 1000
 
-// openFaults makes the registry that all detectors report to; a fault that was not known is a line in the log.
-func openFaults(deps Deps) *fault.Registry {
-	return fault.NewRegistry(mostFaults, func(f fault.Finding, first bool) {
+// newFaultRegistry returns a registry that logs the first occurrence of each fault.
+func newFaultRegistry(deps Deps) *fault.Registry {
+	return fault.NewRegistry(maxFaults, func(f fault.Finding, first bool) {
 		if first {
-			deps.Log.Warn("fault found", "fault.class", f.Class.String(), "fault.kind", f.Kind, "fault.subject", f.Subject,
+			deps.Log.Warn("fault detected", "fault.class", f.Class.String(), "fault.kind", f.Kind, "fault.subject", f.Subject,
 				"signal", f.Signal.String(), "exception.message", f.Text)
 		}
 	})
 }
 
-// notTaken reports that the owner of the signal did not take a batch.
-func (s *stream) notTaken(b handoff.Batch, err error) {
+// reportPushError records that the consuming service did not accept a batch.
+func (s *stream) reportPushError(b handoff.Batch, err error) {
 	f := fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_CRASH, Kind: fault.Unreachable, Text: fmt.Sprintf("batch not taken: %v", err),
+		Class: ingestionv1.FaultClass_FAULT_CLASS_CRASH, Kind: fault.Unreachable, Text: fmt.Sprintf("failed to deliver batch: %v", err),
 	}
 	if handoff.IsFinal(err) {
 		f = fault.Finding{
-			Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Refused, Items: uint64(b.Items),
-			Text: fmt.Sprintf("batch refused for good: %v", err),
+			Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Rejected, Items: uint64(b.Items),
+			Text: fmt.Sprintf("batch rejected permanently: %v", err),
 		}
 	}
 	s.report(f)
 }
 
-// remote is a receiver in another process. It takes batches while nobody hears it, and tells of that otherwise.
-type remote interface {
+// remoteConsumer is a consumer in another process. It reports delivery errors asynchronously.
+type remoteConsumer interface {
 	OnFault(func(handoff.Fault))
 }
 
-// astray reports what went wrong on the way to a receiver in another process.
-func (s *stream) astray(found handoff.Fault) {
+func (s *stream) reportRemoteFault(found handoff.Fault) {
 	f := fault.Finding{Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION, Items: found.Items, Text: found.Text}
 	switch found.Kind {
 	case handoff.Unreachable:
@@ -58,26 +57,26 @@ func (s *stream) astray(found handoff.Fault) {
 	case handoff.Corrupt:
 		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Digest
 	case handoff.Refused:
-		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Refused
+		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Rejected
 	}
 	s.report(f)
 }
 
-// report fills in whom a fault of the owner of the signal is about.
+// report attributes f to the consuming service and records it.
 func (s *stream) report(f fault.Finding) {
-	f.Subject, f.Signal = s.owner(), signalOf(s.signal)
+	f.Subject, f.Signal = s.ServiceName(), signalOf(s.signal)
 	s.door.faults.Report(s.door.deps.Now(), f)
 }
 
-// owner is the service that a signal belongs to.
-func (s *stream) owner() string { return [...]string{"assembly", "logs", "anomaly"}[s.signal] }
+// ServiceName returns the name of the service that consumes the signal.
+func (s *stream) ServiceName() string { return [...]string{"assembly", "logs", "anomaly"}[s.signal] }
 
-// destination tells how far the owner of the signal has come.
-func (s *stream) destination() *ingestionv1.Destination {
-	d := &ingestionv1.Destination{Name: s.owner(), Signal: signalOf(s.signal), Retries: s.pump.Stats().Retries}
-	s.account.destination(d, 0)
-	if apart, is := s.receiver.(several); is {
-		for _, m := range apart.Known() {
+// Status returns the delivery progress of the consuming service.
+func (s *stream) Status() *ingestionv1.Destination {
+	d := &ingestionv1.Destination{Name: s.ServiceName(), Signal: signalOf(s.signal), Retries: s.dispatcher.Stats().Retries}
+	s.ledger.fillStatus(d, 0)
+	if partitioned, ok := s.consumer.(partitionedConsumer); ok {
+		for _, m := range partitioned.Known() {
 			e := &ingestionv1.Endpoint{
 				Address: m.Address, Healthy: m.Healthy, InFlight: uint32(m.Open), LastError: m.LastError,
 				Shares: uint32(m.Shares), AllShares: partition.Shares,
@@ -91,5 +90,5 @@ func (s *stream) destination() *ingestionv1.Destination {
 	return d
 }
 
-// several is a receiver that leads to all processes of a role.
-type several interface{ Known() []partition.Member }
+// partitionedConsumer distributes batches over the instances of a service.
+type partitionedConsumer interface{ Known() []partition.Member }

@@ -10,39 +10,38 @@ import (
 	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
-// change is what a signal is about to go by: all that can fail is made before anything changes.
-type change struct {
+// update is a prepared configuration change for one stream. Only prepare can fail.
+type update struct {
 	*stream
-	edition *edition
-	links   []*link  // all that there will be, those that stay included
-	marks   []string // that were made for it
+	version *pipelineVersion
+	next    []*link  // all routes after the update, including unchanged ones
+	created []string // checkpoints created by prepare
 }
 
-// reroute leads all signals by other routes, from the next request on that nobody has begun with. The error tells what cannot be made;
-// nothing has changed then.
-func (s *Service) reroute(r *routes) (err error) {
-	var changes []*change
+// Apply activates r for all records that no destination has started on. On error nothing changes.
+func (s *Service) Apply(r *routes) (err error) {
+	var updates []*update
 	defer func() {
-		for _, c := range changes {
+		for _, u := range updates {
 			if err != nil {
-				err = errors.Join(err, c.discard())
+				err = errors.Join(err, u.rollback())
 			}
 		}
 	}()
 	for _, st := range s.streams {
-		c := &change{stream: st}
-		changes = append(changes, c)
-		if err := c.prepare(r); err != nil {
+		u := &update{stream: st}
+		updates = append(updates, u)
+		if err := u.prepare(r); err != nil {
 			return fmt.Errorf("%s: %w", st.signal, err)
 		}
 	}
-	var gone []*link
-	for _, c := range changes {
-		gone = append(gone, c.leaving()...)
+	var obsolete []*link
+	for _, u := range updates {
+		obsolete = append(obsolete, u.obsoleteRoutes()...)
 	}
-	s.crew.dismiss(gone)
-	for _, c := range changes {
-		c.commit()
+	s.workers.stop(obsolete)
+	for _, u := range updates {
+		u.commit()
 	}
 	select {
 	case <-s.routed:
@@ -52,127 +51,125 @@ func (s *Service) reroute(r *routes) (err error) {
 	return nil
 }
 
-// prepare makes what r has and the stream has not.
-func (c *change) prepare(r *routes) (err error) {
-	if c.edition = c.plan.newest(); c.edition == nil || !c.edition.routes.alike(r) {
-		if c.edition, err = r.edition(c.signal); err != nil {
+// prepare creates the pipelines, routes and checkpoints that r adds to the stream.
+func (u *update) prepare(r *routes) (err error) {
+	if u.version = u.history.newest(); u.version == nil || !u.version.config.samePipelines(r) {
+		if u.version, err = r.compile(u.signal); err != nil {
 			return err
 		}
 	}
-	for _, to := range r.links(c.signal) {
-		window := c.edition.sets[to.Name].Window(c.signal, to.Name)
-		l := c.link(to.Name)
-		if l == nil || l.window != window || !reflect.DeepEqual(l.to, to) {
-			if l, err = c.newLink(to, window); err != nil {
-				return fmt.Errorf("destination %s: %w", to.Name, err)
+	for _, dest := range r.destinationsFor(u.signal) {
+		window := u.version.sets[dest.Name].Window(u.signal, dest.Name)
+		rt := u.route(dest.Name)
+		if rt == nil || rt.window != window || !reflect.DeepEqual(rt.config, dest) {
+			if rt, err = u.newRoute(dest, window); err != nil {
+				return fmt.Errorf("destination %s: %w", dest.Name, err)
 			}
 		}
-		if c.links = append(c.links, l); l.mark != nil {
+		if u.next = append(u.next, rt); rt.checkpoint != nil {
 			continue
 		}
-		if !c.marked(to.Name) {
-			c.marks = append(c.marks, to.Name)
+		if !u.hasCheckpoint(dest.Name) {
+			u.created = append(u.created, dest.Name)
 		}
-		if l.mark, err = c.log.Mark(to.Name); err != nil {
-			return fmt.Errorf("destination %s: %w", to.Name, err)
+		if rt.checkpoint, err = u.log.Mark(dest.Name); err != nil {
+			return fmt.Errorf("destination %s: %w", dest.Name, err)
 		}
 	}
 	return nil
 }
 
-// alike tells whether the pipelines of o are the same.
-func (r *routes) alike(o *routes) bool {
-	return string(r.text) == string(o.text) && slices.Equal(r.names, o.names)
+func (r *routes) samePipelines(o *routes) bool {
+	return string(r.pipelinesYAML) == string(o.pipelinesYAML) && slices.Equal(r.names, o.names)
 }
 
-// marked tells whether the log knows how far a destination has come.
-func (s *stream) marked(name string) bool {
+func (s *stream) hasCheckpoint(name string) bool {
 	return slices.ContainsFunc(s.log.Marks(), func(m wal.MarkStats) bool { return m.Name == name })
 }
 
-// past is the position that all destinations are past.
-func (s *stream) past() uint64 {
-	marks := s.log.Marks()
-	past := marks[0].Released
-	for _, m := range marks {
-		past = min(past, m.Released)
+// minCheckpoint returns the position that all destinations have passed.
+func (s *stream) minCheckpoint() uint64 {
+	checkpoints := s.log.Marks()
+	released := checkpoints[0].Released
+	for _, m := range checkpoints {
+		released = min(released, m.Released)
 	}
-	return past
+	return released
 }
 
-// links are the ways to destinations beside the owner of the signal. They are replaced, never changed.
-func (s *stream) links() []*link {
-	if all := s.others.Load(); all != nil {
+// Routes returns the routes to external destinations. The caller must not modify the slice.
+func (s *stream) Routes() []*link {
+	if all := s.routes.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// link gives that to a destination; nil if there is none.
-func (s *stream) link(name string) *link {
-	for _, l := range s.links() {
-		if l.name == name {
-			return l
+// route returns the route to the named destination, or nil.
+func (s *stream) route(name string) *link {
+	for _, rt := range s.Routes() {
+		if rt.Name == name {
+			return rt
 		}
 	}
 	return nil
 }
 
-// leaving are the links that end, or are replaced.
-func (c *change) leaving() []*link {
-	return slices.DeleteFunc(slices.Clone(c.stream.links()), func(l *link) bool { return slices.Contains(c.links, l) })
+// obsoleteRoutes returns the routes that the update removes or replaces.
+func (u *update) obsoleteRoutes() []*link {
+	return slices.DeleteFunc(slices.Clone(u.stream.Routes()), func(rt *link) bool { return slices.Contains(u.next, rt) })
 }
 
-// commit puts the change in force. What leaves has ended its work.
-func (c *change) commit() {
-	before := c.stream.links()
-	c.forget()
-	if c.edition != c.plan.newest() {
-		c.plan.change(c.edition, c.past())
+// commit activates the update. Obsolete routes must have stopped.
+func (u *update) commit() {
+	before := u.stream.Routes()
+	u.removeCheckpoints()
+	if u.version != u.history.newest() {
+		u.history.add(u.version, u.minCheckpoint())
 	}
-	for _, l := range c.links {
-		if slices.Contains(before, l) {
+	for _, rt := range u.next {
+		if slices.Contains(before, rt) {
 			continue
 		}
-		if slices.Contains(c.marks, l.name) && c.edition.from > 0 {
-			c.tell(l.name, l.mark.Release(c.edition.from-1)) // what came before goes by pipelines that do not know it
+		if slices.Contains(u.created, rt.Name) && u.version.from > 0 {
+			u.logCheckpointError(rt.Name, rt.checkpoint.Release(u.version.from-1)) // skip records that predate the destination
 		}
-		l.begin(c.link(l.name))
+		rt.attach(u.route(rt.Name))
 	}
-	c.others.Store(&c.links)
-	c.tail.share(1 + len(c.links))
+	u.routes.Store(&u.next)
+	u.tail.setReaders(1 + len(u.next))
 }
 
-// forget lets go of how far destinations had come that are configured no more.
-func (c *change) forget() {
-	for _, m := range c.log.Marks()[1:] {
-		if slices.ContainsFunc(c.links, func(l *link) bool { return l.name == m.Name }) {
+// removeCheckpoints deletes the checkpoints of destinations that are no longer configured.
+func (u *update) removeCheckpoints() {
+	for _, m := range u.log.Marks()[1:] {
+		if slices.ContainsFunc(u.next, func(rt *link) bool { return rt.Name == m.Name }) {
 			continue
 		}
-		c.door.deps.Log.Info("destination forgotten", "destination", m.Name, "signal", c.signal.String(), "behind_items", m.Weight)
-		c.tell(m.Name, c.log.Forget(m.Name))
+		u.door.deps.Log.Info("destination removed", "destination", m.Name, "signal", u.signal.String(), "backlog_items", m.Weight)
+		u.logCheckpointError(m.Name, u.log.Forget(m.Name))
 	}
 }
 
-// tell logs what a disk did not do; the next start does it again.
-func (c *change) tell(destination string, err error) {
+// logCheckpointError logs err, if any. The next start repeats the operation.
+func (u *update) logCheckpointError(destination string, err error) {
 	if err != nil {
-		c.door.deps.Log.Warn("log not released", "destination", destination, "signal", c.signal.String(), "error", err)
+		u.door.deps.Log.Warn("failed to update WAL checkpoint", "destination", destination, "signal", u.signal.String(), "error", err)
 	}
 }
 
-// discard frees what was made for a change that does not come.
-func (c *change) discard() error {
+// rollback releases the resources that prepare created.
+func (u *update) rollback() error {
 	var errs []error
-	ended, end := context.WithCancel(context.Background())
-	end()
-	for _, l := range c.links {
-		if !slices.Contains(c.stream.links(), l) {
-			errs = append(errs, l.exporter.Run(ended))
+	canceledCtx, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, rt := range u.next {
+		if !slices.Contains(u.stream.Routes(), rt) {
+			errs = append(errs, rt.exporter.Run(canceledCtx))
 		}
 	}
-	for _, name := range c.marks {
-		errs = append(errs, c.log.Forget(name))
+	for _, name := range u.created {
+		errs = append(errs, u.log.Forget(name))
 	}
 	return errors.Join(errs...)
 }

@@ -15,70 +15,69 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// routes is what the file of ingestion.routes says: pipelines, and the OTLP backends that they may lead to beside our own
-// services.
+// Config is the parsed ingestion.routes setting: pipelines and external OTLP destinations. The zero
+// value sends everything unmodified to the consuming services.
 type routes struct {
 	Destinations []destination `yaml:"destinations"`
 	Pipelines    yaml.Node     `yaml:"pipelines"`
 
-	signals [3]bool // that have pipelines
-	text    []byte  // of the pipelines
-	names   []string
-	lookup  lookup
+	hasPipelines  [3]bool // by signal
+	pipelinesYAML []byte
+	names         []string
+	lookup        lookupFunc
 }
 
-// lookup gives the value of a variable.
-type lookup = func(name string) (value string, ok bool)
+type lookupFunc = func(name string) (value string, ok bool)
 
-// destination is a set of OTLP backends that stand in for one another.
+// destination is a group of interchangeable OTLP endpoints.
 type destination struct {
 	export.Config `yaml:",inline"`
-	// MaxBehindBytes is how far it may fall behind in each log before the oldest is passed over; 0 is half of the log.
-	MaxBehindBytes int64 `yaml:"max_behind_bytes"`
-	// Split bounds what one request to it has.
-	Split split `yaml:"split"`
+	// MaxBacklogBytes is the backlog per signal above which the oldest records are skipped. It
+	// defaults to half the WAL size.
+	MaxBacklogBytes int64       `yaml:"max_backlog_bytes"`
+	Split           splitConfig `yaml:"split"`
 }
 
-// split is how large a request may be; one that is larger is cut up. With 0 items there is no such bound, 0 bytes are
-// defaultSplit.
-type split struct {
+// splitConfig limits the size of an exported request. Zero Items means unlimited, and zero Bytes
+// means defaultSplitBytes.
+type splitConfig struct {
 	Items int `yaml:"items"`
 	Bytes int `yaml:"bytes"`
 }
 
 const (
-	// defaultSplit is what servers of gRPC take by default.
-	defaultSplit = 4 << 20
-	leastSplit   = 1 << 10
+	// defaultSplitBytes is the default message size limit of gRPC servers.
+	defaultSplitBytes = 4 << 20
+	minSplitBytes     = 1 << 10
 )
 
-func (s split) faults(path string) (faults []error) {
+func (s splitConfig) validate(path string) (errs []error) {
 	if s.Items < 0 {
-		faults = append(faults, fmt.Errorf("%s.items: %d, want 0 or more", path, s.Items))
+		errs = append(errs, fmt.Errorf("%s.items must not be negative, got %d", path, s.Items))
 	}
-	if s.Bytes != 0 && s.Bytes < leastSplit {
-		faults = append(faults, fmt.Errorf("%s.bytes: %d, want 0 or at least %d", path, s.Bytes, leastSplit))
+	if s.Bytes != 0 && s.Bytes < minSplitBytes {
+		errs = append(errs, fmt.Errorf("%s.bytes must be 0 or at least %d, got %d", path, minSplitBytes, s.Bytes))
 	}
-	return faults
+	return errs
 }
 
-func (s split) bounds() otlp.Bounds {
-	return otlp.Bounds{Items: s.Items, Bytes: cmp.Or(s.Bytes, defaultSplit)}
+func (s splitConfig) bounds() otlp.Bounds {
+	return otlp.Bounds{Items: s.Items, Bytes: cmp.Or(s.Bytes, defaultSplitBytes)}
 }
 
-// routes reads a text, or gives every fault of it.
-func (s *Service) routes(text []byte) (*routes, error) {
-	r, err := parseRoutes(text, s.deps.LookupEnv)
-	for i, to := range r.destinations() {
-		if to.MaxBehindBytes > s.cfg.mostBehind() {
-			err = errors.Join(err, fmt.Errorf("destinations[%d].max_behind_bytes: %d, want at most %d, from where on requests would be refused for its sake",
-				i, to.MaxBehindBytes, s.cfg.mostBehind()))
+// Parse parses and validates a routes file. The error lists every problem.
+func (s *Service) Parse(text []byte) (*routes, error) {
+	r, err := parseConfig(text, s.deps.LookupEnv)
+	for i, dest := range r.destinations() {
+		if dest.MaxBacklogBytes > s.cfg.backlogLimit() {
+			err = errors.Join(err, fmt.Errorf("destinations[%d].max_backlog_bytes must be at most %d to stay below the load shedding threshold, got %d",
+				i, s.cfg.backlogLimit(), dest.MaxBacklogBytes))
 		}
 	}
 	return r, err
 }
 
-// destinations gives those of r, which may be nil.
+// destinations returns nil if r is nil.
 func (r *routes) destinations() []destination {
 	if r == nil {
 		return nil
@@ -86,88 +85,87 @@ func (r *routes) destinations() []destination {
 	return r.Destinations
 }
 
-// mostBehind is how many bytes a destination may be behind before the log sheds load.
-func (c *Config) mostBehind() int64 { return int64(0.9 * c.ShedFrom * float64(c.WALBytes)) }
+// backlogLimit returns the largest backlog, in bytes, that does not cause load shedding.
+func (c *Config) backlogLimit() int64 { return int64(0.9 * c.LoadShedThreshold * float64(c.WALBytes)) }
 
-func parseRoutes(text []byte, lookup lookup) (*routes, error) {
+func parseConfig(text []byte, lookup lookupFunc) (*routes, error) {
 	r := &routes{lookup: lookup}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(r); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	var faults []error
-	for i, to := range r.Destinations {
+	var errs []error
+	for i, dest := range r.Destinations {
 		path := fmt.Sprintf("destinations[%d]", i)
-		if to.Name == pipeline.Service || slices.Contains(r.names, to.Name) {
-			faults = append(faults, fmt.Errorf("%s.name: %q, want one that nobody else has", path, to.Name))
+		if dest.Name == pipeline.Service || slices.Contains(r.names, dest.Name) {
+			errs = append(errs, fmt.Errorf("%s.name %q is already in use", path, dest.Name))
 		}
-		if to.MaxBehindBytes < 0 {
-			faults = append(faults, fmt.Errorf("%s.max_behind_bytes: %d, want 0 or more", path, to.MaxBehindBytes))
+		if dest.MaxBacklogBytes < 0 {
+			errs = append(errs, fmt.Errorf("%s.max_backlog_bytes must not be negative, got %d", path, dest.MaxBacklogBytes))
 		}
-		faults = append(faults, to.Split.faults(path+".split")...)
-		if err := to.config(otlp.SignalTraces).Validate(); err != nil {
-			faults = append(faults, fmt.Errorf("%s: %w", path, err))
+		errs = append(errs, dest.Split.validate(path+".split")...)
+		if err := dest.exportConfig(otlp.SignalTraces).Validate(); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", path, err))
 		}
-		r.names = append(r.names, to.Name)
+		r.names = append(r.names, dest.Name)
 	}
 	var err error
 	if r.Pipelines.IsZero() {
-		return r, errors.Join(faults...)
+		return r, errors.Join(errs...)
 	}
-	if r.text, err = yaml.Marshal(map[string]*yaml.Node{"pipelines": &r.Pipelines}); err != nil {
-		return nil, errors.Join(append(faults, err)...)
+	if r.pipelinesYAML, err = yaml.Marshal(map[string]*yaml.Node{"pipelines": &r.Pipelines}); err != nil {
+		return nil, errors.Join(append(errs, err)...)
 	}
-	if _, err := pipeline.Load(r.text, r.names, r.lookup); err != nil {
-		return nil, errors.Join(append(faults, err)...)
+	if _, err := pipeline.Load(r.pipelinesYAML, r.names, r.lookup); err != nil {
+		return nil, errors.Join(append(errs, err)...)
 	}
-	var of []struct {
+	var pipelines []struct {
 		Signal string `yaml:"signal"`
 	}
-	faults = append(faults, r.Pipelines.Decode(&of))
-	for _, p := range of {
-		for s := range r.signals {
-			r.signals[s] = r.signals[s] || otlp.Signal(s).String() == p.Signal
+	errs = append(errs, r.Pipelines.Decode(&pipelines))
+	for _, p := range pipelines {
+		for s := range r.hasPipelines {
+			r.hasPipelines[s] = r.hasPipelines[s] || otlp.Signal(s).String() == p.Signal
 		}
 	}
-	return r, errors.Join(faults...)
+	return r, errors.Join(errs...)
 }
 
-// edition compiles the pipelines of a signal, for each destination anew.
-func (r *routes) edition(signal otlp.Signal) (*edition, error) {
-	e := &edition{routes: r, sets: map[string]*pipeline.Set{}}
-	if !r.signals[signal] {
+// compile builds a separate pipeline set for each destination of a signal.
+func (r *routes) compile(signal otlp.Signal) (*pipelineVersion, error) {
+	e := &pipelineVersion{config: r, sets: map[string]*pipeline.Set{}}
+	if !r.hasPipelines[signal] {
 		return e, nil
 	}
-	for _, to := range append([]string{pipeline.Service}, r.names...) {
-		set, err := pipeline.Load(r.text, r.names, r.lookup)
+	for _, dest := range append([]string{pipeline.Service}, r.names...) {
+		set, err := pipeline.Load(r.pipelinesYAML, r.names, r.lookup)
 		if err != nil {
 			return nil, err
 		}
-		e.sets[to] = set
+		e.sets[dest] = set
 	}
 	return e, nil
 }
 
-// links are the destinations beside its owner that a signal may go to.
-func (r *routes) links(signal otlp.Signal) []destination {
-	if !r.signals[signal] {
+// destinationsFor returns the external destinations that a signal can be routed to.
+func (r *routes) destinationsFor(signal otlp.Signal) []destination {
+	if !r.hasPipelines[signal] {
 		return nil
 	}
 	return r.Destinations
 }
 
-// config is how the destination takes a signal.
-func (d destination) config(signal otlp.Signal) export.Config {
+func (d destination) exportConfig(signal otlp.Signal) export.Config {
 	c := d.Config
 	c.Signal = signalOf(signal)
-	// Nothing is joined to more than it would be split at.
-	c.Join.Items, c.Join.Bytes = lesser(c.Join.Items, d.Split.Items), lesser(c.Join.Bytes, d.Split.Bytes)
+	// Merged requests must stay within the split limits.
+	c.Join.Items, c.Join.Bytes = minLimit(c.Join.Items, d.Split.Items), minLimit(c.Join.Bytes, d.Split.Bytes)
 	return c
 }
 
-// lesser is the lesser of two bounds, of which 0 is none.
-func lesser(a, b int) int {
+// minLimit returns the smaller of two limits, where 0 means unlimited.
+func minLimit(a, b int) int {
 	switch {
 	case a == 0:
 		return b

@@ -22,13 +22,13 @@ import (
 	"github.com/triflow/triflow/internal/loopback"
 )
 
-// backend is an OTLP backend that gives on the spans that it gets.
-type backend struct {
+// traceBackend is an OTLP server that records spans.
+type traceBackend struct {
 	collectorv1.UnimplementedTraceServiceServer
 	got chan *tracev1.Span
 }
 
-func (b *backend) Export(_ context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
+func (b *traceBackend) Export(_ context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	for _, rs := range r.GetResourceSpans() {
 		for _, ss := range rs.GetScopeSpans() {
 			for _, s := range ss.GetSpans() {
@@ -39,8 +39,8 @@ func (b *backend) Export(_ context.Context, r *collectorv1.ExportTraceServiceReq
 	return &collectorv1.ExportTraceServiceResponse{}, nil
 }
 
-// serve runs the backend on a port until stop; the same address can be taken again.
-func (b *backend) serve(t *testing.T, address string) (stop func()) {
+// serve listens on address until stop is called.
+func (b *traceBackend) serve(t *testing.T, address string) (stop func()) {
 	l, err := net.Listen("tcp", address)
 	require.NoError(t, err)
 	g := grpc.NewServer()
@@ -62,50 +62,50 @@ pipelines:
       - route: {when: 'tenant == "acme"', to: [service, mirror]}
 `
 
-func routed(t *testing.T, text string) Config {
-	cfg := small()
+func routesConfig(t *testing.T, text string) Config {
+	cfg := largeWALConfig()
 	cfg.Routes = filepath.Join(t.TempDir(), "routes.yaml")
 	require.NoError(t, os.WriteFile(cfg.Routes, []byte(text), 0o600))
 	return cfg
 }
 
-func called(name string, n byte) *tracev1.Span {
+func namedSpan(name string, n byte) *tracev1.Span {
 	s := span(n)
 	s.Name = name
 	return s
 }
 
-func TestPipelinesDropAndLeadToOtherBackendsAndWhatTheyMissedComesAfterARestart(t *testing.T) {
-	mirror := &backend{got: make(chan *tracev1.Span, 100)}
+func TestRoutingResumesAfterRestart(t *testing.T) {
+	mirror := &traceBackend{got: make(chan *tracev1.Span, 100)}
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
 	at := "127.0.0.1:" + ports[0]
 	stop := mirror.serve(t, at)
 	defer func() { stop() }()
-	cfg, dir := routed(t, fmt.Sprintf(routesText, at)), t.TempDir()
+	cfg, dir := routesConfig(t, fmt.Sprintf(routesText, at)), t.TempDir()
 	to := newSink()
-	close(to.open)
+	close(to.Open)
 	r := start(t, cfg, dir, to)
-	send := func(r *running, tenant string, spans ...*tracev1.Span) {
+	send := func(r *testService, tenant string, spans ...*tracev1.Span) {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", tenant)
 		var out []byte
-		require.NoError(t, r.conn.Invoke(ctx, traceExport, request(t, spans...), &out, grpc.ForceCodecV2(raw{})))
+		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, spans...), &out, grpc.ForceCodecV2(raw{})))
 	}
-	send(r, "acme", called("GET /healthz", 1), called("GET /cart", 2))
-	send(r, "globex", called("GET /cart", 3))
-	send(r, "acme", called("GET /healthz", 4))
-	send(r, "acme", called("GET /pay", 5))
+	send(r, "acme", namedSpan("GET /healthz", 1), namedSpan("GET /cart", 2))
+	send(r, "globex", namedSpan("GET /cart", 3))
+	send(r, "acme", namedSpan("GET /healthz", 4))
+	send(r, "acme", namedSpan("GET /pay", 5))
 	require.ElementsMatch(t, []string{"GET /cart", "GET /pay"}, []string{(<-mirror.got).GetName(), (<-mirror.got).GetName()},
-		"globex's is not led there")
+		"only acme is mirrored")
 	for range 3 {
-		require.Equal(t, 1, (<-to.got).Items)
+		require.Equal(t, 1, (<-to.Got).Items)
 	}
-	require.Eventually(t, func() bool { return ledger(t, r.Service).GetDone() == 5 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return traceLedger(t, r.Service).GetDone() == 5 }, 10*time.Second, time.Millisecond)
 
-	require.Eventually(t, func() bool { return r.streams[0].links()[0].mark.Stats().Weight == 0 }, 10*time.Second, time.Millisecond)
-	stop() // the backend is down, and our own service is served as before
-	send(r, "acme", called("GET /late", 6))
-	require.Equal(t, 1, (<-to.got).Items)
+	require.Eventually(t, func() bool { return r.streams[0].Routes()[0].checkpoint.Stats().Weight == 0 }, 10*time.Second, time.Millisecond)
+	stop() // a backend outage must not affect the consuming service
+	send(r, "acme", namedSpan("GET /late", 6))
+	require.Equal(t, 1, (<-to.Got).Items)
 	list, err := (&server{s: r.Service}).ListDestinations(t.Context(), nil)
 	require.NoError(t, err)
 	require.Len(t, list.GetDestinations(), 4)
@@ -121,21 +121,21 @@ func TestPipelinesDropAndLeadToOtherBackendsAndWhatTheyMissedComesAfterARestart(
 	require.NotEmpty(t, flow.GetEdges())
 	r.stop()
 
-	cfg.Routes = "" // who is configured no more does not hold up the log
+	cfg.Routes = "" // removing a destination removes its checkpoint
 	r = start(t, cfg, dir, to)
 	require.Len(t, r.streams[0].log.Marks(), 1)
 }
 
-func TestADestinationThatIsTooFarBehindIsPassedOverAndTold(t *testing.T) {
-	text := strings.Replace(fmt.Sprintf(routesText, "127.0.0.1:1"), "    endpoints", "    max_behind_bytes: 1000\n    endpoints", 1)
+func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
+	text := strings.Replace(fmt.Sprintf(routesText, "127.0.0.1:1"), "    endpoints", "    max_backlog_bytes: 1000\n    endpoints", 1)
 	to := newSink()
-	close(to.open)
-	r := start(t, routed(t, text), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, routesConfig(t, text), t.TempDir(), to)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "acme")
 	for i := range 200 {
 		var out []byte
-		require.NoError(t, r.conn.Invoke(ctx, traceExport, request(t, called("GET /"+strings.Repeat("x", 1000), byte(i+1))), &out, grpc.ForceCodecV2(raw{})))
-		<-to.got
+		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, namedSpan("GET /"+strings.Repeat("x", 1000), byte(i+1))), &out, grpc.ForceCodecV2(raw{})))
+		<-to.Got
 	}
 	var last *ingestionv1.Destination
 	require.Eventually(t, func() bool {
@@ -144,15 +144,13 @@ func TestADestinationThatIsTooFarBehindIsPassedOverAndTold(t *testing.T) {
 		last = list.GetDestinations()[3]
 		return last.GetDropped() > 100
 	}, 20*time.Second, 10*time.Millisecond)
-	faults, err := (&server{s: r.Service}).ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION})
-	require.NoError(t, err)
-	require.Equal(t, "mirror", faults.GetFaults()[0].GetSubject())
+	require.Equal(t, "mirror", r.waitForFault(t, ingestionv1.FaultClass_FAULT_CLASS_OMISSION).GetSubject())
 }
 
-func TestAFileOfRoutesWithFaultsIsRefusedWithEachOfThem(t *testing.T) {
+func TestInvalidRoutesListAllErrors(t *testing.T) {
 	for text, wants := range map[string][]string{
-		"destinations: [{name: service, endpoints: [{url: x}], max_behind_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: 'item.nam == 1'}}]}]": {
-			"destinations[0].name", "destinations[0].max_behind_bytes: -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",
+		"destinations: [{name: service, endpoints: [{url: x}], max_backlog_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: 'item.nam == 1'}}]}]": {
+			"destinations[0].name", "destinations[0].max_backlog_bytes must not be negative, got -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",
 		},
 		"colour: 3": {"colour"},
 		"destinations: [{name: a, compression: lzma, tenant_header: 'a b', join: {items: -1, linger: -1s}, endpoints: [{url: 'https://a', tls: {insecure_skip_verify: true}}, {url: 'https://b', secrets: {Authorization: {prefix: a}}}]}]": {
@@ -160,11 +158,11 @@ func TestAFileOfRoutesWithFaultsIsRefusedWithEachOfThem(t *testing.T) {
 			"endpoints[0].tls.insecure_skip_verify: true, want", "endpoints[1].secrets.Authorization.env and file",
 		},
 		"destinations: [{name: a, endpoints: [{url: 'grpc://a:1'}], split: {items: -1, bytes: 10}}]": {
-			"destinations[0].split.items: -1, want 0 or more", "destinations[0].split.bytes: 10, want 0 or at least 1024",
+			"destinations[0].split.items must not be negative, got -1", "destinations[0].split.bytes must be 0 or at least 1024, got 10",
 		},
 		"pipelines: [{name: a, signal: traces, stages: [{route: {to: [nowhere]}}]}]": {"nowhere"},
 	} {
-		_, err := New(routed(t, text), Deps{Rand: rand.Float64, Now: time.Now})
+		_, err := New(routesConfig(t, text), Deps{Rand: rand.Float64, Now: time.Now})
 		for _, want := range wants {
 			require.ErrorContains(t, err, want)
 		}

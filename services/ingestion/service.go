@@ -25,29 +25,30 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )
 
-// Deps is what the service is given.
+// Deps holds the dependencies of the service.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the service's own folder; it exists.
+	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Rand gives numbers in [0,1), to many goroutines at a time; it spreads what overload drops and when clients return.
+	// Rand returns numbers in [0, 1) for load shedding and jitter. It must be safe for concurrent
+	// use.
 	Rand func() float64
-	// LookupEnv gives the variables that the file of routes names; without it none is set.
+	// LookupEnv resolves environment variables in the routes file. Optional.
 	LookupEnv func(name string) (value string, ok bool)
-	// Access says who may send, as which tenant, and gives the listeners; nil is open.
+	// Auth provides TLS listeners and authenticates senders. Nil disables both.
 	Access *auth.Control
-	// Traces, Logs and Metrics own the signals.
+	// Traces, Logs and Metrics are the consuming services.
 	Traces, Logs, Metrics handoff.Receiver
-	// Assembly tells what became of spans and how good traces are, Sampling whom it configures; without them less is known.
+	// Assembly and Sampling add detail to the quality and data flow APIs. Optional.
 	Assembly assembler
 	Sampling configurer
-	// Redis divides the limits of tenants among all ingestions that use it; without it they hold for each one by itself.
+	// Redis makes tenant limits global. Without it they apply per instance.
 	Redis *redis.Client
-	// Documents gives those that settings name; without it they can only name files.
+	// Documents is required for settings of the form document:NAME.
 	Documents watcher
-	// Dial makes the connection to the RPC address of another collector, and what closes it; unused without witness-peers.
+	// Dial connects to an attestation peer and returns a function that closes the connection.
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
 }
 
@@ -60,27 +61,27 @@ const drainTime = 2 * time.Second
 
 // Service is the front door.
 type Service struct {
-	cfg          Config
-	deps         Deps
-	tenantHeader string // in lower case, as HTTP/2 has it
-	metrics      *metrics
-	streams      [3]*stream // by signal
-	strays       refusals   // of requests that name no signal
-	crew         *crew
-	routed       chan struct{} // closed once the routes are known
-	settings     []*setting
-	gate         *admit.Gate
-	faults       *fault.Registry
-	senders      *arrival.Book
-	notary       *notary
-	rates        rates
-	neighbours   neighbours
-	buffers      *buffers
-	unpackers    unpackers
-	requests     sync.Pool // of *otlp.Request
-	draining     atomic.Bool
-	grpcAt       net.Listener
-	httpAt       net.Listener
+	cfg           Config
+	deps          Deps
+	tenantHeader  string // in lower case, as HTTP/2 has it
+	metrics       *requestMetrics
+	streams       [3]*stream      // by signal
+	unrouted      rejectionCounts // of requests that name no signal
+	workers       *routeWorkers
+	routed        chan struct{} // closed once the routes are known
+	settings      []*setting
+	admission     *admission.Controller
+	faults        *fault.Registry
+	senders       *senderstats.Tracker
+	attestor      *notary
+	rates         edgeRates
+	peers         peerServices
+	buffers       *buffers
+	decompressors decompressorPool
+	requests      sync.Pool // of *otlp.Request
+	draining      atomic.Bool
+	grpcAt        net.Listener
+	httpAt        net.Listener
 }
 
 // New opens the logs and listens, but serves nothing until Run, which must be called to close them again.
@@ -88,19 +89,19 @@ func New(cfg Config, deps Deps) (_ *Service, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: cfg, deps: deps, tenantHeader: strings.ToLower(cfg.TenantHeader), buffers: &buffers{limit: cfg.InFlightBytes / 4}, crew: newCrew(), routed: make(chan struct{}), faults: openFaults(deps), senders: arrival.NewBook(arrival.DefaultLimits())}
+	s := &Service{cfg: cfg, deps: deps, tenantHeader: strings.ToLower(cfg.TenantHeader), buffers: &buffers{MaxIdleBytes: cfg.InFlightBytes / 4}, workers: newRouteWorkers(), routed: make(chan struct{}), faults: newFaultRegistry(deps), senders: senderstats.NewTracker(senderstats.DefaultLimits())}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.gate, err = openGate(cfg, deps); err != nil {
+	if s.admission, err = openGate(cfg, deps); err != nil {
 		return nil, err
 	}
 	if err = s.openSetting("ingestion.limits", cfg.Limits, s.limit); err != nil {
 		return nil, err
 	}
-	if s.unpackers, err = newUnpackers(2 * runtime.GOMAXPROCS(0)); err != nil {
+	if s.decompressors, err = newDecompressorPool(2 * runtime.GOMAXPROCS(0)); err != nil {
 		return nil, fmt.Errorf("make unpackers: %w", err)
 	}
 	if s.grpcAt, err = deps.Access.Listen(cfg.GRPC); err != nil {
@@ -112,7 +113,7 @@ func New(cfg Config, deps Deps) (_ *Service, err error) {
 	if err := s.openStreams(); err != nil {
 		return nil, err
 	}
-	if s.notary, err = openNotary(s); err != nil {
+	if s.attestor, err = openNotary(s); err != nil {
 		return nil, err
 	}
 	if s.metrics, err = newMetrics(deps.Meter, s); err != nil { // last, since it shows all of them
@@ -128,7 +129,7 @@ func (s *Service) openStreams() error {
 		first = &routes{}
 	}
 	err := s.openSetting("ingestion.routes", s.cfg.Routes, func(text []byte) error {
-		r, err := s.routes(text)
+		r, err := s.Parse(text)
 		if err != nil {
 			return err
 		}
@@ -136,7 +137,7 @@ func (s *Service) openStreams() error {
 			first = r
 			return nil
 		}
-		return s.reroute(r)
+		return s.Apply(r)
 	})
 	for i, to := range []handoff.Receiver{s.deps.Traces, s.deps.Logs, s.deps.Metrics} {
 		if err != nil {
@@ -147,7 +148,7 @@ func (s *Service) openStreams() error {
 	if err != nil || first == nil {
 		return err
 	}
-	return s.reroute(first)
+	return s.Apply(first)
 }
 
 // Addrs gives the addresses that New listens on.
@@ -192,17 +193,17 @@ func (s *Service) Run(ctx context.Context) error {
 	})
 	run(&pumps, func() error { return s.watch(pumping) })
 	if s.deps.Redis != nil {
-		run(&pumps, func() error { return newSharer(s.deps, s.gate).run(pumping) })
+		run(&pumps, func() error { return newSharer(s.deps, s.admission).Run(pumping) })
 	}
 	run(&pumps, func() error { return s.follow(pumping) })
 	for _, set := range s.settings {
-		if d, is := set.from.(*document); is {
-			run(&pumps, func() error { return d.follow(pumping) })
+		if d, ok := set.source.(*document); ok {
+			run(&pumps, func() error { return d.run(pumping) })
 		}
 	}
-	run(&pumps, func() error { return s.neighbours.follow(pumping, s.deps) })
-	if s.notary != nil {
-		run(&pumps, func() error { return s.notary.run(pumping) })
+	run(&pumps, func() error { return s.peers.run(pumping, s.deps) })
+	if s.attestor != nil {
+		run(&pumps, func() error { return s.attestor.Run(pumping) })
 	}
 	for _, st := range s.streams {
 		run(&pumps, func() error { return s.handOn(pumping, st) })
@@ -221,7 +222,7 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) handOn(ctx context.Context, st *stream) error {
 	select {
 	case <-s.routed:
-		return st.pump.Run(ctx)
+		return st.dispatcher.Run(ctx)
 	case <-ctx.Done():
 		return nil
 	}
@@ -237,15 +238,15 @@ func (s *Service) finish(h *http.Server) {
 
 func (s *Service) close() error {
 	var errs []error
-	for range len(s.unpackers) {
-		s.unpackers.get().zstd.Close()
+	for range len(s.decompressors) {
+		s.decompressors.get().zstd.Close()
 	}
 	for _, l := range []net.Listener{s.grpcAt, s.httpAt} {
 		if l != nil {
 			_ = l.Close() // closed already if it was served
 		}
 	}
-	errs = append(errs, s.notary.close())
+	errs = append(errs, s.attestor.Close())
 	for _, st := range s.streams {
 		if st != nil {
 			st.tail.clear()

@@ -22,40 +22,40 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-func ledger(t *testing.T, s *Service) *ingestionv1.SignalLedger {
+func traceLedger(t *testing.T, s *Service) *ingestionv1.SignalLedger {
 	out, err := (&server{s: s}).GetLedger(t.Context(), nil)
 	require.NoError(t, err)
 	return out.GetSignals()[0]
 }
 
-func TestAnSDKExportsOverGRPC(t *testing.T) {
+func TestSDKExportOverGRPC(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
-	exporter, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithGRPCConn(r.conn), otlptracegrpc.WithCompressor("gzip"))
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
+	exporter, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithGRPCConn(r.Conn), otlptracegrpc.WithCompressor("gzip"))
 	require.NoError(t, err)
 	p := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter))
 	_, sp := p.Tracer("test").Start(t.Context(), "GET /cart")
 	sp.End()
 	require.NoError(t, p.Shutdown(t.Context()))
-	b := <-to.got
+	b := <-to.Got
 	require.Equal(t, 1, b.Items)
 	require.Regexp(t, "^ingestion/traces/[0-9a-f]{16}$", b.Sender)
 	require.True(t, bytes.Contains(b.Payload, []byte("GET /cart")))
 }
 
-// Positions begin at 1 again in a new log, and receivers pass over those that they have had from the same sender.
-func TestANewLogIsAnotherSenderUnderTheSameName(t *testing.T) {
-	cfg := small()
+// A new WAL restarts at position 1, which consumers would discard as duplicates of the same sender.
+func TestNewWALChangesSenderID(t *testing.T) {
+	cfg := smallConfig()
 	cfg.Name = strings.Repeat("n", 100)
 	sender := func(dir string) string {
 		to := newSink()
-		close(to.open)
+		close(to.Open)
 		r := start(t, cfg, dir, to)
 		defer r.stop()
-		_, err := r.call(t, request(t, span(1)))
+		_, err := r.Export(t, request(t, span(1)))
 		require.NoError(t, err)
-		return (<-to.got).Sender
+		return (<-to.Got).Sender
 	}
 	dir := t.TempDir()
 	first := sender(dir)
@@ -63,96 +63,96 @@ func TestANewLogIsAnotherSenderUnderTheSameName(t *testing.T) {
 	require.NotEqual(t, first, sender(t.TempDir()), "after the volume was lost")
 }
 
-func TestWhatWasNotHandedOnComesAfterARestartAndTheLedgerStays(t *testing.T) {
-	dir, shut := t.TempDir(), newSink()
-	r := start(t, small(), dir, shut)
+func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
+	dir, blocked := t.TempDir(), newSink()
+	r := start(t, smallConfig(), dir, blocked)
 	for range 3 {
-		_, err := r.call(t, request(t, span(1), span(2)))
+		_, err := r.Export(t, request(t, span(1), span(2)))
 		require.NoError(t, err)
 	}
-	l := ledger(t, r.Service)
+	l := traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 	r.stop()
 
 	to := newSink()
-	r = start(t, small(), dir, to)
-	l = ledger(t, r.Service)
+	r = start(t, smallConfig(), dir, to)
+	l = traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
-	close(to.open)
+	close(to.Open)
 	for i := range 3 {
-		require.EqualValues(t, 2*i+2, (<-to.got).TotalItems)
+		require.EqualValues(t, 2*i+2, (<-to.Got).TotalItems)
 	}
 	r.stop()
 
-	r = start(t, small(), dir, newSink())
-	l = ledger(t, r.Service)
+	r = start(t, smallConfig(), dir, newSink())
+	l = traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 6, 0}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 }
 
-func TestAFullLogAsksToComeBackAndRecovers(t *testing.T) {
+func TestFullWALIsRetryable(t *testing.T) {
 	to := newSink()
-	r := start(t, small(), t.TempDir(), to)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	big := request(t, &tracev1.Span{TraceId: span(1).TraceId, SpanId: span(1).SpanId, Name: string(bytes.Repeat([]byte("x"), 60_000))})
 	var err error
 	for err == nil {
-		_, err = r.call(t, big)
+		_, err = r.Export(t, big)
 	}
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.IsType(t, &errdetails.RetryInfo{}, status.Convert(err).Details()[0])
-	resp, _ := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", big)
+	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", big)
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 	require.Equal(t, "1", resp.Header.Get("Retry-After"))
-	close(to.open)
-	require.Eventually(t, func() bool { _, err := r.call(t, big); return err == nil }, 10*time.Second, 10*time.Millisecond)
+	close(to.Open)
+	require.Eventually(t, func() bool { _, err := r.Export(t, big); return err == nil }, 10*time.Second, 10*time.Millisecond)
 }
 
-func TestNothingIsTakenAboveTheCeilingOrWhileGoingDown(t *testing.T) {
+func TestRejectsWhenOverloadedOrDraining(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
-	leave := r.crowd(t)
-	_, err := r.call(t, request(t, span(1)))
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
+	release := r.crowd(t)
+	_, err := r.Export(t, request(t, span(1)))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	resp, _ := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
+	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-	leave()
-	r.served(t)
+	release()
+	r.RequireServing(t)
 	r.draining.Store(true)
 	require.Error(t, r.Ready())
-	_, err = r.call(t, request(t, span(1)))
+	_, err = r.Export(t, request(t, span(1)))
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
-func TestAnEndBeforeTheBeginningIsNoError(t *testing.T) {
+func TestRunWithCanceledContext(t *testing.T) {
 	to := newSink()
-	s, err := New(small(), Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to})
+	s, err := New(smallConfig(), Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.NoError(t, s.Run(ctx))
 }
 
-func TestAPortThatIsTakenIsNamed(t *testing.T) {
-	r := start(t, small(), t.TempDir(), newSink())
-	cfg := small()
+func TestAddressInUse(t *testing.T) {
+	r := start(t, smallConfig(), t.TempDir(), newSink())
+	cfg := smallConfig()
 	_, at := r.Addrs()
 	cfg.HTTP = at.String()
-	_, err := New(cfg, Deps{Log: r.deps.Log, Meter: r.deps.Meter, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: r.traces, Logs: r.traces, Metrics: r.traces})
+	_, err := New(cfg, Deps{Log: r.deps.Log, Meter: r.deps.Meter, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: r.Sink, Logs: r.Sink, Metrics: r.Sink})
 	require.ErrorContains(t, err, at.String())
 }
 
-func TestEveryFaultOfTheConfigIsNamed(t *testing.T) {
+func TestValidateListsAllErrors(t *testing.T) {
 	err := Config{}.Validate()
-	for _, name := range []string{"name", "grpc", "http", "max_bytes", "segment_bytes"} {
+	for _, name := range []string{"name", "grpc", "http", "max-bytes", "segment-bytes"} {
 		require.ErrorContains(t, err, "ingestion."+name)
 	}
 }
 
-func BenchmarkExportOf512Spans(b *testing.B) {
-	cfg := small()
+func BenchmarkExport512Spans(b *testing.B) {
+	cfg := smallConfig()
 	cfg.MaxBytes, cfg.InFlightBytes, cfg.SegmentBytes, cfg.WALBytes = 16<<20, 256<<20, 64<<20, 1<<30
 	to := newSink()
-	close(to.open)
+	close(to.Open)
 	r := start(b, cfg, b.TempDir(), to)
 	spans := make([]*tracev1.Span, 512)
 	for i := range spans {
@@ -162,8 +162,8 @@ func BenchmarkExportOf512Spans(b *testing.B) {
 	body := request(b, spans...)
 	b.SetBytes(int64(len(body)))
 	for b.Loop() {
-		_, err := r.call(b, body)
+		_, err := r.Export(b, body)
 		require.NoError(b, err)
-		<-to.got
+		<-to.Got
 	}
 }

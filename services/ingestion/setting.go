@@ -18,43 +18,44 @@ import (
 )
 
 const (
-	// settingsEvery is how often settings are looked at.
+	// PollInterval is how often Reload should be called.
 	settingsEvery = 500 * time.Millisecond
-	// looksToRetry is after how many looks a text is tried again that could not be used: what it needs may have come, such as a certificate.
-	looksToRetry = 20
-	// mostFaultText is how much is told of what is wrong with a text, in bytes.
-	mostFaultText = 16 << 10
+	// pollsPerRetry is the number of polls after which rejected content is retried. A file it
+	// refers to, such as a certificate, may have appeared.
+	pollsPerRetry = 20
+	// maxErrorBytes limits the error text in a setting's status.
+	maxErrorBytes = 16 << 10
 )
 
-// setting is a text that may change while the service runs. One that cannot be used leaves what is in force as it is. One
-// goroutine looks; many may ask for the state.
+// Setting is a reloadable piece of configuration. Invalid content leaves the active version in
+// place. Calls to Reload must not overlap; the other methods are safe for concurrent use.
 type setting struct {
-	name string // such as ingestion.routes
-	from source
-	use  func(text []byte) error // puts a text in force, all of it or nothing
+	name   string // for example, ingestion.routes
+	source source
+	apply  func(text []byte) error // must change nothing on error
 
-	text    []byte // in force; nil before the first
-	version string // of it
-	seen    []byte // at the last look
-	refused []byte // tried last, if it could not be used
-	why     error  // of that
-	looks   int    // since then
+	active   []byte // nil until a version is applied
+	version  string
+	lastSeen []byte // content at the previous poll
+	rejected []byte // content that last failed to apply
+	applyErr error
+	polls    int // since the last attempt to apply
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	state   *ingestionv1.LiveSetting
 	changes uint64
 }
 
-// source gives a text as it is now, and what tells its versions apart.
+// source provides the current content of a setting and its version.
 type source interface {
 	fmt.Stringer
 	read() (text []byte, version string, err error)
-	// keep hears which version is in force.
-	keep(version string)
+	// commit is called when the version returned by the last read becomes active.
+	commit(version string)
 }
 
-// file is a source. It is read each time, since it is small: so neither a link that leads elsewhere, as those of ConfigMaps, nor a
-// change within a tick of the file system's clock is missed.
+// file is a source that rereads a small file on every poll. Unlike comparing modification times,
+// this detects ConfigMap symlink swaps and changes within one timestamp tick.
 type file string
 
 func (f file) String() string { return string(f) }
@@ -65,80 +66,80 @@ func (f file) read() (text []byte, version string, err error) {
 	return text, hex.EncodeToString(sum[:6]), err
 }
 
-func (f file) keep(string) {}
+func (f file) commit(string) {}
 
 // openSetting puts the text in force that there is, and follows it. A place is a file or a document; without one there is no such
 // setting. Only a document may still be unknown, or faulty.
-func (s *Service) openSetting(name, place string, use func([]byte) error) (err error) {
+func (s *Service) openSetting(name, place string, apply func([]byte) error) (err error) {
 	if place == "" {
 		return nil
 	}
-	set := &setting{name: name, from: file(place), use: use}
-	if title, is := strings.CutPrefix(place, documentPrefix); is {
-		if set.from, err = openDocument(title, name, s.deps); err != nil {
+	set := &setting{name: name, source: file(place), apply: apply}
+	if title, ok := strings.CutPrefix(place, documentPrefix); ok {
+		if set.source, err = openDocument(title, name, s.deps); err != nil {
 			return err
 		}
 	}
-	_, isFile := set.from.(file)
-	if err = set.try(); err != nil && isFile { // of a document there may be a better version
+	_, isFile := set.source.(file)
+	if err = set.poll(); err != nil && isFile { // of a document there may be a better version
 		return err
 	}
-	set.note(s.deps, err)
+	set.publish(s.deps, err)
 	s.settings = append(s.settings, set)
 	return nil
 }
 
-// try puts what the source says in force, if that is something else than before. The error tells why it cannot be used. A text is used when
-// it is there at two looks in a row: a file that is being written has a part of it, which may look sound.
-func (s *setting) try() error {
-	text, version, err := s.from.read()
+// poll applies the source's content if it has changed. A change must be seen on two consecutive
+// polls, because a partially written file may be valid.
+func (s *setting) poll() error {
+	text, version, err := s.source.read()
 	if err != nil {
-		return fmt.Errorf("read %s: %s: %w", s.name, s.from, err)
+		return fmt.Errorf("read %s: %s: %w", s.name, s.source, err)
 	}
-	stays := s.text == nil || bytes.Equal(text, s.seen)
-	s.seen = text
-	s.looks++
+	stable := s.active == nil || bytes.Equal(text, s.lastSeen)
+	s.lastSeen = text
+	s.polls++
 	switch {
-	case s.text != nil && bytes.Equal(text, s.text):
-		s.refused, s.why, s.version = nil, nil, version
-	case stays && (s.why == nil || !bytes.Equal(text, s.refused) || s.looks >= looksToRetry):
-		s.refused, s.why, s.looks = text, s.use(text), 0
-		if s.why == nil {
-			s.refused, s.text, s.version = nil, append([]byte{}, text...), version
-			s.from.keep(version)
+	case s.active != nil && bytes.Equal(text, s.active):
+		s.rejected, s.applyErr, s.version = nil, nil, version
+	case stable && (s.applyErr == nil || !bytes.Equal(text, s.rejected) || s.polls >= pollsPerRetry):
+		s.rejected, s.applyErr, s.polls = text, s.apply(text), 0
+		if s.applyErr == nil {
+			s.rejected, s.active, s.version = nil, append([]byte{}, text...), version
+			s.source.commit(version)
 		}
 	}
-	if s.why != nil {
-		return fmt.Errorf("%s: %s: %w", s.name, s.from, s.why)
+	if s.applyErr != nil {
+		return fmt.Errorf("%s: %s: %w", s.name, s.source, s.applyErr)
 	}
 	return nil
 }
 
-// note tells how a look at the source went.
-func (s *setting) note(deps Deps, err error) {
+// publish updates the status with the result of a poll.
+func (s *setting) publish(deps Deps, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now, before := timestamppb.New(deps.Now()), s.state
-	next := &ingestionv1.LiveSetting{Name: s.name, Source: s.from.String(), Version: s.version, InForceTime: now}
-	if s.text == nil || before.GetVersion() == next.GetVersion() {
-		next.InForceTime = before.GetInForceTime()
-	} else if before != nil {
+	now, prev := timestamppb.New(deps.Now()), s.state
+	next := &ingestionv1.LiveSetting{Name: s.name, Source: s.source.String(), Version: s.version, InForceTime: now}
+	if s.active == nil || prev.GetVersion() == next.GetVersion() {
+		next.InForceTime = prev.GetInForceTime()
+	} else if prev != nil {
 		s.changes++
-		deps.Log.Info("setting changed", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion())
+		deps.Log.Info("configuration reloaded", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion())
 	}
 	if err != nil {
-		next.Fault, next.FaultTime = strings.ToValidUTF8(fmt.Sprintf("%.*s", mostFaultText, err), ""), now
-		if next.GetFault() == before.GetFault() {
-			next.FaultTime = before.GetFaultTime()
+		next.Fault, next.FaultTime = strings.ToValidUTF8(fmt.Sprintf("%.*s", maxErrorBytes, err), ""), now
+		if next.GetFault() == prev.GetFault() {
+			next.FaultTime = prev.GetFaultTime()
 		} else {
-			deps.Log.Warn("setting not changed", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion(), "error", next.GetFault())
+			deps.Log.Warn("failed to reload configuration", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion(), "error", next.GetFault())
 		}
 	}
 	s.state = next
 }
 
-// told gives the state and how often the text has changed.
-func (s *setting) told() (state *ingestionv1.LiveSetting, changes uint64) {
+// Status returns the current state and the number of changes applied since startup.
+func (s *setting) Status() (state *ingestionv1.LiveSetting, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return proto.CloneOf(s.state), s.changes
@@ -146,19 +147,19 @@ func (s *setting) told() (state *ingestionv1.LiveSetting, changes uint64) {
 
 // follow keeps the links at work, and what is in force as the settings say, until ctx ends.
 func (s *Service) follow(ctx context.Context) error {
-	defer s.crew.close()
+	defer s.workers.stopAll()
 	tick := time.NewTicker(settingsEvery)
 	defer tick.Stop()
 	for {
 		for _, set := range s.settings {
-			set.note(s.deps, set.try())
+			set.publish(s.deps, set.poll())
 		}
 		for _, st := range s.streams {
-			s.crew.employ(ctx, st.links())
+			s.workers.start(ctx, st.Routes())
 		}
 		select {
 		case <-tick.C:
-		case err := <-s.crew.failed:
+		case err := <-s.workers.failed:
 			return err
 		case <-ctx.Done():
 			return nil

@@ -10,35 +10,35 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
 
-// sharer keeps the gate at its share of what tenants may send to all ingestions together. One goroutine uses it.
+// QuotaSyncer keeps an admission controller at its share of the cluster-wide tenant rate limits.
 type sharer struct {
-	gate      *admit.Gate
-	quota     *quota.Divider
-	log       *slog.Logger
-	now       func() time.Time
-	last      time.Time // turn
-	processes int       // when Redis answered last
-	alone     bool      // Redis did not answer
+	controller *admission.Controller
+	quota      *quota.Divider
+	log        *slog.Logger
+	now        func() time.Time
+	lastSync   time.Time
+	processes  int  // as of the last successful sync
+	degraded   bool // the last sync failed
 }
 
-func newSharer(deps Deps, gate *admit.Gate) *sharer {
-	life := fmt.Sprintf("%x", uint64(deps.Rand()*(1<<53))) // names this process, and no earlier one
-	return &sharer{gate: gate, quota: quota.New(deps.Redis, life), log: deps.Log, now: deps.Now, last: deps.Now(), processes: 1}
+func newSharer(deps Deps, controller *admission.Controller) *sharer {
+	id := fmt.Sprintf("%x", uint64(deps.Rand()*(1<<53))) // unique per process start
+	return &sharer{controller: controller, quota: quota.New(deps.Redis, id), log: deps.Log, now: deps.Now, lastSync: deps.Now(), processes: 1}
 }
 
-// run takes turns until ctx ends.
-func (s *sharer) run(ctx context.Context) error {
-	tick := time.NewTicker(admit.Turn)
+// Run synchronizes periodically until ctx is canceled.
+func (s *sharer) Run(ctx context.Context) error {
+	tick := time.NewTicker(admission.SyncInterval)
 	defer tick.Stop()
 	for {
-		err := s.turn(ctx)
-		switch alone := err != nil && ctx.Err() == nil; {
-		case alone && !s.alone:
-			s.log.Warn("each ingestion limits tenants by its last share while Redis is away", "error", err)
-			s.alone = true
-		case err == nil && s.alone:
-			s.log.Info("all ingestions limit tenants together again")
-			s.alone = false
+		err := s.sync(ctx)
+		switch degraded := err != nil && ctx.Err() == nil; {
+		case degraded && !s.degraded:
+			s.log.Warn("Redis is unavailable; enforcing tenant limits locally", "error", err)
+			s.degraded = true
+		case err == nil && s.degraded:
+			s.log.Info("Redis is available again; enforcing tenant limits globally")
+			s.degraded = false
 		}
 		select {
 		case <-tick.C:
@@ -48,16 +48,16 @@ func (s *sharer) run(ctx context.Context) error {
 	}
 }
 
-// turn claims a share of each allowance. Without an answer the shares stay, and are an even part at least: who had little
-// could not get more otherwise.
-func (s *sharer) turn(ctx context.Context) error {
+// sync claims a share of each allowance. If Redis fails, shares are kept but raised to at least an
+// equal split, since a small share could not grow otherwise.
+func (s *sharer) sync(ctx context.Context) error {
 	now := s.now()
-	passed := max(now.Sub(s.last), admit.Turn).Seconds()
-	s.last = now
-	allowances := s.gate.Claims(now)
+	elapsed := max(now.Sub(s.lastSync), admission.SyncInterval).Seconds()
+	s.lastSync = now
+	allowances := s.controller.Claims(now)
 	claims := make([]quota.Claim, len(allowances))
 	for i, a := range allowances {
-		claims[i] = quota.Claim{Name: a.Tenant + "/" + a.Of, Rate: a.Rate, Asked: a.Asked() / passed}
+		claims[i] = quota.Claim{Name: a.Tenant + "/" + a.Resource, Rate: a.Rate, Demand: a.TakeDemand() / elapsed}
 	}
 	shares, processes, err := s.quota.Divide(ctx, claims)
 	if err != nil {
@@ -70,6 +70,6 @@ func (s *sharer) turn(ctx context.Context) error {
 		a.Grant(now, shares[i])
 	}
 	s.processes = processes
-	s.gate.Divide(now, processes)
+	s.controller.SetInstances(now, processes)
 	return nil
 }

@@ -14,17 +14,15 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-// startRedis runs a server until the test ends or it is stopped.
+// StartRedis runs a Redis server until the test ends or stop is called.
 func startRedis(t *testing.T) (rdb *redis.Client, stop func()) {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("NOT TESTED: redis-server is not installed (apt-get install redis-server)")
-	}
+	path := testenv.Program(t, "redis-server")
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
 	server := exec.Command(path, "--port", ports[0], "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
@@ -33,7 +31,7 @@ func startRedis(t *testing.T) (rdb *redis.Client, stop func()) {
 	stop = func() {
 		if server.ProcessState == nil {
 			require.NoError(t, server.Process.Kill())
-			_ = server.Wait() // it was killed
+			_ = server.Wait() // reports the kill signal
 		}
 	}
 	t.Cleanup(func() {
@@ -44,33 +42,33 @@ func startRedis(t *testing.T) (rdb *redis.Client, stop func()) {
 	return rdb, stop
 }
 
-// convoy is gates that limit tenants together, with a clock that moves as requests come.
-type convoy struct {
+// cluster is a set of admission controllers with global limits and a simulated clock.
+type cluster struct {
 	t       *testing.T
-	sharers []*sharer
+	syncers []*sharer
 	now     time.Time
 	steps   int
 }
 
-// tenantRate is how many items a tenant may send per second.
+// tenantRate is the global limit in items per second.
 const tenantRate = 10_000
 
-func newConvoy(t *testing.T, rdb *redis.Client, gates int) *convoy {
-	c := &convoy{t: t, now: time.Unix(1_800_000_000, 0)}
+func newCluster(t *testing.T, rdb *redis.Client, instances int) *cluster {
+	c := &cluster{t: t, now: time.Unix(1_800_000_000, 0)}
 	deps := Deps{Log: slog.New(slog.DiscardHandler), Rand: rand.Float64, Redis: rdb, Now: func() time.Time { return c.now }}
-	for range gates {
-		gate, err := admit.New(admit.Settings{
+	for range instances {
+		controller, err := admission.New(admission.Settings{
 			Bytes: 1 << 20, Reserve: 0.1, Threshold: 0.8, Tenants: 10, Burst: burst, Random: rand.Float64,
-			Limits: admit.Limits{Default: admit.Limit{ItemsPerSecond: tenantRate}},
+			Limits: admission.Limits{Default: admission.Limit{ItemsPerSecond: tenantRate}},
 		})
 		require.NoError(t, err)
-		c.sharers = append(c.sharers, newSharer(deps, gate))
+		c.syncers = append(c.syncers, newSharer(deps, controller))
 	}
 	return c
 }
 
-// send offers each gate as many items per second for a while, in requests of 50, and gives how many per second it let in.
-func (c *convoy) send(seconds int, offered ...int) []float64 {
+// send offers each controller the given items per second and returns the admitted rates.
+func (c *cluster) send(seconds int, offered ...int) []float64 {
 	c.t.Helper()
 	const step, request = 10 * time.Millisecond, 50
 	admitted := make([]float64, len(offered))
@@ -78,14 +76,14 @@ func (c *convoy) send(seconds int, offered ...int) []float64 {
 	for range int(time.Duration(seconds) * time.Second / step) {
 		c.steps++
 		c.now = c.now.Add(step)
-		for i, s := range c.sharers {
-			if c.steps%int(admit.Turn/step) == 7*i { // each has its turn at another time
-				_ = s.turn(c.t.Context()) // without Redis it fails
+		for i, s := range c.syncers {
+			if c.steps%int(admission.SyncInterval/step) == 7*i { // stagger the instances
+				_ = s.sync(c.t.Context()) // fails during the simulated outage
 			}
 			for owed[i] += float64(offered[i]) * step.Seconds(); owed[i] >= request; owed[i] -= request {
-				r, v := s.gate.Begin(c.now, "acme", otlp.SignalTraces)
-				require.False(c.t, v.Refused())
-				if !r.Charge(c.now, request, 0).Refused() {
+				r, v := s.controller.Begin(c.now, "acme", otlp.SignalTraces)
+				require.False(c.t, v.Rejected())
+				if !r.Charge(c.now, request, 0).Rejected() {
 					admitted[i] += request
 				}
 				r.End(c.now)
@@ -105,75 +103,75 @@ func sumOf(all []float64) (sum float64) {
 	return sum
 }
 
-func TestIngestionsTogetherAdmitTheRateOfATenant(t *testing.T) {
+func TestIntegrationGlobalRateLimit(t *testing.T) {
 	rdb, _ := startRedis(t)
-	c := newConvoy(t, rdb, 2)
+	c := newCluster(t, rdb, 2)
 	c.send(1, 0, 0)
-	const much, seconds = 3 * tenantRate, 10
-	most := tenantRate * burst.Seconds()
+	const heavy, seconds = 3 * tenantRate, 10
+	limit := tenantRate * burst.Seconds()
 	total := 0.0
 	for i, load := range []struct {
 		offered, want [2]int
-		comes         bool // to an ingestion where the tenant was silent
+		joins         bool // the tenant starts using an instance
 	}{
-		{[2]int{much, 0}, [2]int{tenantRate, 0}, false},
-		{[2]int{0, much}, [2]int{0, tenantRate}, true},
-		{[2]int{much, much}, [2]int{tenantRate / 2, tenantRate / 2}, true},
-		{[2]int{tenantRate / 5, much}, [2]int{tenantRate / 5, tenantRate * 4 / 5}, false},
-		{[2]int{much, tenantRate / 10}, [2]int{tenantRate * 9 / 10, tenantRate / 10}, false},
+		{[2]int{heavy, 0}, [2]int{tenantRate, 0}, false},
+		{[2]int{0, heavy}, [2]int{0, tenantRate}, true},
+		{[2]int{heavy, heavy}, [2]int{tenantRate / 2, tenantRate / 2}, true},
+		{[2]int{tenantRate / 5, heavy}, [2]int{tenantRate / 5, tenantRate * 4 / 5}, false},
+		{[2]int{heavy, tenantRate / 10}, [2]int{tenantRate * 9 / 10, tenantRate / 10}, false},
 		{[2]int{tenantRate / 2, tenantRate / 4}, [2]int{tenantRate / 2, tenantRate / 4}, false},
 	} {
 		moving := sumOf(c.send(seconds, load.offered[0], load.offered[1]))
 		steady := c.send(seconds, load.offered[0], load.offered[1])
-		t.Logf("%d: offered %v, admitted %.0f while it moved, %.0f then", i, load.offered, moving, steady)
+		t.Logf("%d: offered %v, admitted %.0f while rebalancing and %.0f afterwards", i, load.offered, moving, steady)
 		total += seconds * (moving + sumOf(steady))
 		require.GreaterOrEqual(t, moving, 0.7*float64(load.want[0]+load.want[1]))
-		for gate, want := range load.want {
-			require.InDelta(t, want, steady[gate], 0.02*tenantRate)
+		for controller, want := range load.want {
+			require.InDelta(t, want, steady[controller], 0.02*tenantRate)
 		}
-		most += 2 * seconds * tenantRate
-		if load.comes {
-			most += tenantRate / 2 * (burst + 2*admit.Turn).Seconds() // an even part, until the other has given it back
+		limit += 2 * seconds * tenantRate
+		if load.joins {
+			limit += tenantRate / 2 * (burst + 2*admission.SyncInterval).Seconds() // temporary overshoot by an equal share
 		}
-		require.LessOrEqual(t, total, most)
+		require.LessOrEqual(t, total, limit)
 	}
 }
 
-func TestWhileRedisIsAwayEachIngestionHasItsLastShareOrAnEvenPart(t *testing.T) {
+func TestIntegrationSharesDuringRedisOutage(t *testing.T) {
 	rdb, stop := startRedis(t)
-	c := newConvoy(t, rdb, 2)
-	const much = 3 * tenantRate
-	c.send(5, much, tenantRate/100)
+	c := newCluster(t, rdb, 2)
+	const heavy = 3 * tenantRate
+	c.send(5, heavy, tenantRate/100)
 	stop()
-	c.send(2, much, much) // what was saved
-	got := c.send(2, much, much)
-	require.InDelta(t, tenantRate, got[0], 0.02*tenantRate, "its last share")
-	require.InDelta(t, tenantRate/2, got[1], 0.02*tenantRate, "an even part, though it had less before")
+	c.send(2, heavy, heavy) // drain the burst
+	got := c.send(2, heavy, heavy)
+	require.InDelta(t, tenantRate, got[0], 0.02*tenantRate, "keeps its last share")
+	require.InDelta(t, tenantRate/2, got[1], 0.02*tenantRate, "is raised to an equal share")
 }
 
-func TestATenantThatComesToAnotherIngestionFindsAnEvenPartThere(t *testing.T) {
+func TestIntegrationNewTenantGetsEqualShare(t *testing.T) {
 	rdb, _ := startRedis(t)
-	c := newConvoy(t, rdb, 3)
+	c := newCluster(t, rdb, 3)
 	c.send(1, 0, 0, 0)
-	for _, s := range c.sharers {
-		r, v := s.gate.Begin(c.now, "new", otlp.SignalTraces)
-		require.False(t, v.Refused())
-		require.False(t, r.Charge(c.now, 2*tenantRate/3-1, 0).Refused(), "what two seconds bring it")
-		require.True(t, r.Charge(c.now, 2, 0).Refused())
+	for _, s := range c.syncers {
+		r, v := s.controller.Begin(c.now, "new", otlp.SignalTraces)
+		require.False(t, v.Rejected())
+		require.False(t, r.Charge(c.now, 2*tenantRate/3-1, 0).Rejected(), "two seconds of burst")
+		require.True(t, r.Charge(c.now, 2, 0).Rejected())
 	}
 }
 
-func TestIngestionsThatRunLimitTenantsTogether(t *testing.T) {
+func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
 	rdb, _ := startRedis(t)
-	reader, meters := metered()
+	reader, meters := newMeter()
 	share := func(d *Deps) { d.Redis = rdb }
 	limit := func() float64 {
-		v, _ := figure(t, reader, "tenant.limit", attribute.String("tenant", "acme"), attribute.String("of", "items"))
+		v, _ := gaugeValue(t, reader, "tenant.limit", attribute.String("tenant", "acme"), attribute.String("resource", "items"))
 		return v
 	}
-	r := startWith(t, limited(t, "tenants: {acme: {items_per_second: 100}}"), t.TempDir(), newSink(), meters.Meter("test"), share)
+	r := startWith(t, limitsConfig(t, "tenants: {acme: {items_per_second: 100}}"), t.TempDir(), newSink(), meters.Meter("test"), share)
 	require.InDelta(t, 100, limit(), 0)
-	startWith(t, small(), t.TempDir(), newSink(), noop.Meter{}, share)
+	startWith(t, smallConfig(), t.TempDir(), newSink(), noop.Meter{}, share)
 	require.Eventually(t, func() bool { return limit() == 50 }, 10*time.Second, time.Millisecond)
 	list, err := (&server{s: r.Service}).ListTenants(t.Context(), nil)
 	require.NoError(t, err)

@@ -20,10 +20,10 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestEverySignalComesInEveryWayAndIsTheSame(t *testing.T) {
+func TestAllSignalsAndEncodings(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	for _, c := range []struct {
 		signal             handoffv1.Signal
 		path, method, body string
@@ -50,59 +50,59 @@ func TestEverySignalComesInEveryWayAndIsTheSame(t *testing.T) {
 			if encoding != "" {
 				body = packedBy(t, encoding, body)
 			}
-			resp, text := r.post(t, http.MethodPost, c.path, typeJSON, encoding, body)
+			resp, text := r.Do(t, http.MethodPost, c.path, typeJSON, encoding, body)
 			require.Equal(t, http.StatusOK, resp.StatusCode, text)
 			require.Equal(t, "{}", text)
-			b := <-to.got
+			b := <-to.Got
 			require.Equal(t, c.signal, b.Signal)
 			require.Equal(t, 1, b.Items)
 			require.NoError(t, proto.Unmarshal(b.Payload, c.message))
 
 			var reply []byte
-			require.NoError(t, r.conn.Invoke(t.Context(), c.method, b.Payload, &reply, grpc.ForceCodecV2(raw{})))
+			require.NoError(t, r.Conn.Invoke(t.Context(), c.method, b.Payload, &reply, grpc.ForceCodecV2(raw{})))
 			require.Empty(t, reply)
-			require.Equal(t, b.Payload, (<-to.got).Payload)
+			require.Equal(t, b.Payload, (<-to.Got).Payload)
 		}
 	}
 }
 
-func TestTheLimitIsExact(t *testing.T) {
+func TestSizeLimitIsExact(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	good := request(t, span(1))
-	filled := func(size int) []byte { // by a field that OTLP does not know
+	filled := func(size int) []byte { // pads with an unknown field
 		b := protowire.AppendTag(bytes.Clone(good), 99, protowire.BytesType)
 		return protowire.AppendString(b, strings.Repeat("x", size-len(b)-3))
 	}
-	most := filled(r.cfg.MaxBytes)
-	require.Len(t, most, r.cfg.MaxBytes)
-	_, err := r.call(t, most)
+	largest := filled(r.cfg.MaxBytes)
+	require.Len(t, largest, r.cfg.MaxBytes)
+	_, err := r.Export(t, largest)
 	require.NoError(t, err)
-	_, err = r.call(t, filled(r.cfg.MaxBytes+1))
+	_, err = r.Export(t, filled(r.cfg.MaxBytes+1))
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
 	for size, code := range map[int]int{r.cfg.MaxBytes: 200, r.cfg.MaxBytes + 1: 413} {
-		for encoding, pack := range map[string]func(testing.TB, []byte) []byte{"": func(_ testing.TB, b []byte) []byte { return b }, "gzip": packed} {
-			resp, text := r.post(t, http.MethodPost, "/v1/traces", typeProtobuf, encoding, pack(t, filled(size)))
+		for encoding, compress := range map[string]func(testing.TB, []byte) []byte{"": func(_ testing.TB, b []byte) []byte { return b }, "gzip": packed} {
+			resp, text := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, encoding, compress(t, filled(size)))
 			require.Equal(t, code, resp.StatusCode, text)
 		}
 	}
-	require.EqualValues(t, 3, ledger(t, r.Service).GetRefused()[0].GetItems())
-	require.Equal(t, "too_large", ledger(t, r.Service).GetRefused()[0].GetReason())
-	require.Zero(t, r.gate.Held())
+	require.EqualValues(t, 3, traceLedger(t, r.Service).GetRefused()[0].GetItems())
+	require.Equal(t, "too_large", traceLedger(t, r.Service).GetRefused()[0].GetReason())
+	require.Zero(t, r.admission.InFlightBytes())
 }
 
-func TestATextThatIsNotUTF8IsMendedAndTold(t *testing.T) {
+func TestInvalidUTF8IsSanitized(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
-	out, err := r.call(t, bytes.Replace(request(t, span(1)), []byte("GET /cart"), []byte("GET /caf\xe9"), 1))
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
+	out, err := r.Export(t, bytes.Replace(request(t, span(1)), []byte("GET /cart"), []byte("GET /caf\xe9"), 1))
 	require.NoError(t, err)
 	var m tracesv1.ExportTraceServiceResponse
 	require.NoError(t, proto.Unmarshal(out, &m))
 	require.Zero(t, m.GetPartialSuccess().GetRejectedSpans())
 	require.Contains(t, m.GetPartialSuccess().GetErrorMessage(), "UTF-8")
 	var kept tracesv1.ExportTraceServiceRequest
-	require.NoError(t, proto.Unmarshal((<-to.got).Payload, &kept))
+	require.NoError(t, proto.Unmarshal((<-to.Got).Payload, &kept))
 	require.Equal(t, "GET /caf\ufffd", kept.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetName())
 }

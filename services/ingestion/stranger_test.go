@@ -20,11 +20,11 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-func TestWhoeverIsRefusedBeforeHeIsReadIsListedAndCountedForHisTenant(t *testing.T) {
-	reader, meters := metered()
-	r := startWith(t, small(), t.TempDir(), newSink(), meters.Meter("test"))
+func TestUnparsedRequestsAreAttributed(t *testing.T) {
+	reader, meters := newMeter()
+	r := startWith(t, smallConfig(), t.TempDir(), newSink(), meters.Meter("test"))
 	const traces, none = handoffv1.Signal_SIGNAL_TRACES, handoffv1.Signal_SIGNAL_UNSPECIFIED
-	overGRPC, overHTTP := newWire(t, r), &wire{at: r.url}
+	overGRPC, overHTTP := newWire(t, r), &wire{URL: r.URL}
 	for name, c := range map[string]struct {
 		via            *wire
 		method, path   string
@@ -47,8 +47,8 @@ func TestWhoeverIsRefusedBeforeHeIsReadIsListedAndCountedForHisTenant(t *testing
 		"grpc-header":   {overGRPC, "POST", traceExport, "application/grpc", "", nil, traces, "malformed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := shownOf(t, reader, signalWord(c.signal), "refused", "reason", c.reason)
-			req, err := http.NewRequestWithContext(t.Context(), c.method, c.via.at+c.path, bytes.NewReader(c.body))
+			before := signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason)
+			req, err := http.NewRequestWithContext(t.Context(), c.method, c.via.URL+c.path, bytes.NewReader(c.body))
 			require.NoError(t, err)
 			for header, value := range map[string]string{
 				"Content-Type": c.kind, "Content-Encoding": c.encoding, "Grpc-Encoding": c.encoding,
@@ -63,7 +63,7 @@ func TestWhoeverIsRefusedBeforeHeIsReadIsListedAndCountedForHisTenant(t *testing
 			require.NoError(t, resp.Body.Close())
 
 			var from *ingestionv1.Sender
-			require.Eventually(t, func() bool { // gRPC may answer before it counts
+			require.Eventually(t, func() bool { // grpc-go may respond before the request is counted
 				list, err := (&server{s: r.Service}).ListSenders(t.Context(), &ingestionv1.ListSendersRequest{Tenant: name})
 				require.NoError(t, err)
 				if len(list.GetSenders()) == 1 {
@@ -85,7 +85,7 @@ func TestWhoeverIsRefusedBeforeHeIsReadIsListedAndCountedForHisTenant(t *testing
 					require.EqualExportedValues(t, refused, one.GetRefused())
 				}
 			}
-			require.EqualValues(t, before+1, shownOf(t, reader, signalWord(c.signal), "refused", "reason", c.reason))
+			require.EqualValues(t, before+1, signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason))
 		})
 	}
 	all, err := (&server{s: r.Service}).GetLedger(t.Context(), nil)
@@ -93,24 +93,24 @@ func TestWhoeverIsRefusedBeforeHeIsReadIsListedAndCountedForHisTenant(t *testing
 	require.EqualExportedValues(t, []*ingestionv1.RefusedCount{{Reason: "unsupported", Items: 3}}, all.GetRefused())
 }
 
-func TestAPanicCostsItsRequestWhichIsAnsweredAndCounted(t *testing.T) {
+func TestPanicFailsOnlyItsRequest(t *testing.T) {
 	to := newSink()
-	s, err := New(small(), Deps{
+	s, err := New(smallConfig(), Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to,
-		Rand: func() float64 { panic("no luck") },
+		Rand: func() float64 { panic("injected") },
 	})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.close()) }()
 
-	answer := httptest.NewRecorder()
-	s.ServeHTTP(answer, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/traces", http.NoBody))
-	require.Equal(t, http.StatusInternalServerError, answer.Code)
-	var said status.Status
-	require.NoError(t, proto.Unmarshal(answer.Body.Bytes(), &said))
-	require.EqualValues(t, codes.Internal, said.GetCode())
-	require.Contains(t, said.GetMessage(), "internal fault")
+	resp := httptest.NewRecorder()
+	s.ServeHTTP(resp, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/traces", http.NoBody))
+	require.Equal(t, http.StatusInternalServerError, resp.Code)
+	var st status.Status
+	require.NoError(t, proto.Unmarshal(resp.Body.Bytes(), &st))
+	require.EqualValues(t, codes.Internal, st.GetCode())
+	require.Contains(t, st.GetMessage(), "internal error")
 
 	_, err = newCall(s, 0, &unary.Head{Peer: "10.0.0.1:4000"})
 	require.Equal(t, codes.Internal, grpcstatus.Code(err))
-	require.EqualExportedValues(t, []*ingestionv1.RefusedCount{{Reason: "internal", Items: 2}}, ledger(t, s).GetRefused())
+	require.EqualExportedValues(t, []*ingestionv1.RefusedCount{{Reason: "internal", Items: 2}}, traceLedger(t, s).GetRefused())
 }

@@ -6,184 +6,186 @@ import (
 	"time"
 )
 
-// paceTime is how long a sender is kept waiting, at most, for the one who hands on. Many senders have to wait for longer than few,
-// or they are faster than he is all the same.
-const paceTime = 50 * time.Millisecond
+// maxThrottle limits how long an append waits for the primary reader. With a shorter wait, many
+// concurrent senders still outrun the reader (decision 0020).
+const maxThrottle = 50 * time.Millisecond
 
-// paceReach is how many times what is in memory the leader may be behind and still be waited for.
-const paceReach = 4
+// maxThrottleLag is the lag, in multiples of the cache size, above which throttling stops.
+const maxThrottleLag = 4
 
-// tailSlots is how many of the newest records a tail knows of.
+// tailSlots is the maximum number of cached records.
 const tailSlots = 1 << 12
 
-// tail holds the newest records of a log in memory, for those who follow closely: they need not read from disk what was
-// written a moment ago. What is not in it any more is on disk. Many goroutines may use it.
-type tail struct {
+// tailCache holds the newest WAL records so that readers that keep up avoid the disk. It is safe
+// for concurrent use.
+type tailCache struct {
 	limit int64
 
-	mu        sync.Mutex // guards what follows
-	followers int        // who take each record once
-	slots     [tailSlots]slot
-	held      int64
-	least     uint64        // what is below is only on disk
-	last      uint64        // the highest position
-	moved     chan struct{} // closed at the next put
+	mu      sync.Mutex // guards the fields below
+	readers int        // each takes a record once
+	slots   [tailSlots]slot
+	held    int64
+	first   uint64        // lower positions are only on disk
+	last    uint64        // highest position seen
+	changed chan struct{} // closed by the next put
 
-	through uint64        // bytes that were ever put
-	led     uint64        // as through was when the record was put that the leader took last, as far as that is known
-	lead    uint64        // its position; 0 before the first
-	halted  bool          // the leader was waited for, and took nothing
-	near    chan struct{} // closed when the leader is near again; nil while nobody waits for that
+	offset          uint64        // cumulative bytes put
+	primaryOffset   uint64        // offset of the last cached record that the primary reader took
+	primaryPosition uint64        // 0 before the first read
+	stalled         bool          // the primary reader made no progress during a wait
+	caughtUp        chan struct{} // closed when the primary reader catches up; nil without waiters
 }
 
-// slot is a record; without a buffer it was let go.
+// slot is a cached record. Its buffer is nil after eviction.
 type slot struct {
 	position uint64
 	items    int
 	at       time.Time
 	tenant   string
-	payload  []byte // within the buffer
-	digest   uint32 // of it
+	payload  []byte // aliases buffer
+	digest   uint32
 	buffer   *buffer
-	taken    int    // by how many followers
-	through  uint64 // bytes put up to and with it
+	taken    int    // number of readers that took it
+	offset   uint64 // cumulative bytes put, this record included
 }
 
-// newTail makes a tail for what comes behind position.
-func newTail(position uint64, limit int64, followers int) *tail {
-	return &tail{limit: limit, followers: followers, least: position + 1, last: position, moved: make(chan struct{})}
+// newTailCache returns a cache for the records after position.
+func newTailCache(position uint64, limit int64, readers int) *tailCache {
+	return &tailCache{limit: limit, readers: readers, first: position + 1, last: position, changed: make(chan struct{})}
 }
 
-// share says how many follow from now on. Who finds a record gone that others have taken reads it from disk.
-func (t *tail) share(followers int) {
+// setReaders sets the number of takes after which a record is evicted.
+func (t *tailCache) setReaders(readers int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.followers = followers
+	t.readers = readers
 }
 
-// put takes in a record, which shares its buffer with the tail until all have taken it or it is too old. Records may
-// come in any order, each position once.
-func (t *tail) put(s slot) {
+// put caches a record, retaining its buffer until eviction. Records may arrive in any order, but
+// each position only once.
+func (t *tailCache) put(s slot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.last = max(t.last, s.position)
-	t.through += uint64(len(s.payload))
-	s.through = t.through
-	if here := &t.slots[s.position%tailSlots]; s.position >= t.least && here.position < s.position {
-		t.drop(here)
-		*here = s
+	t.offset += uint64(len(s.payload))
+	s.offset = t.offset
+	if cached := &t.slots[s.position%tailSlots]; s.position >= t.first && cached.position < s.position {
+		t.evict(cached)
+		*cached = s
 		t.held += int64(len(s.payload))
-		s.buffer.share()
+		s.buffer.Retain()
 	}
-	for ; t.held > t.limit && t.least <= t.last; t.least++ {
-		if old := &t.slots[t.least%tailSlots]; old.position == t.least {
-			t.drop(old)
+	for ; t.held > t.limit && t.first <= t.last; t.first++ {
+		if old := &t.slots[t.first%tailSlots]; old.position == t.first {
+			t.evict(old)
 		}
 	}
-	close(t.moved)
-	t.moved = make(chan struct{})
+	close(t.changed)
+	t.changed = make(chan struct{})
 }
 
-// drop lets the bytes of a slot go; mu is held.
-func (t *tail) drop(s *slot) {
+// evict releases a slot's buffer. mu must be held.
+func (t *tailCache) evict(s *slot) {
 	if s.buffer == nil {
 		return
 	}
 	t.held -= int64(len(s.payload))
-	s.buffer.release()
+	s.buffer.Release()
 	s.buffer, s.payload = nil, nil
 }
 
-// pace keeps a sender waiting for a moment while the leader, who hands on to the owner of the signal, is about to fall
-// behind what is in memory, or has just done so: from there on each record is read from disk, which takes it longer still, so that
-// it would not come back while the load lasts. A leader that does not get on, or is far behind, is not waited for.
-func (t *tail) pace(ctx context.Context) {
+// throttle briefly delays an append while the primary reader is about to fall out of the cache, or
+// just has. Reading from disk is slower, so under sustained load it would never catch up. A reader
+// that is stalled or far behind causes no delay.
+func (t *tailCache) throttle(ctx context.Context) {
 	t.mu.Lock()
-	lead := t.lead
-	if t.halted || t.limit == 0 || !t.behind(1, 4) || t.behind(paceReach, 1) {
+	position := t.primaryPosition
+	if t.stalled || t.limit == 0 || !t.lagExceeds(1, 4) || t.lagExceeds(maxThrottleLag, 1) {
 		t.mu.Unlock()
 		return
 	}
-	if t.near == nil {
-		t.near = make(chan struct{})
+	if t.caughtUp == nil {
+		t.caughtUp = make(chan struct{})
 	}
-	near := t.near
+	caughtUp := t.caughtUp
 	t.mu.Unlock()
-	over := time.NewTimer(paceTime)
-	defer over.Stop()
+	timer := time.NewTimer(maxThrottle)
+	defer timer.Stop()
 	select {
-	case <-near:
+	case <-caughtUp:
 	case <-ctx.Done():
-	case <-over.C:
+	case <-timer.C:
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.halted = t.lead == lead
+		t.stalled = t.primaryPosition == position
 	}
 }
 
-// behind tells that the leader has more before him than n/of of what memory holds, by bytes or by records; mu is held.
-func (t *tail) behind(n, of int64) bool {
-	return int64(t.through-t.led)*of > t.limit*n || int64(t.last)-int64(t.lead) > tailSlots*n/of
+// lagExceeds reports whether the primary reader lags by more than n/denom of the cache capacity, in
+// bytes or records. mu must be held.
+func (t *tailCache) lagExceeds(n, denom int64) bool {
+	return int64(t.offset-t.primaryOffset)*denom > t.limit*n || int64(t.last)-int64(t.primaryPosition) > tailSlots*n/denom
 }
 
-// follow notes that the leader takes the record at a position, which is in its slot or is not known any more; mu is held.
-func (t *tail) follow(position uint64, s *slot) {
-	t.lead, t.halted = position, false
+// advancePrimary records that the primary reader reached position, whose slot s may have been
+// reused. mu must be held.
+func (t *tailCache) advancePrimary(position uint64, s *slot) {
+	t.primaryPosition, t.stalled = position, false
 	if s.position == position {
-		t.led = max(t.led, s.through)
+		t.primaryOffset = max(t.primaryOffset, s.offset)
 	}
-	if t.near != nil && !t.behind(1, 8) {
-		close(t.near)
-		t.near = nil
+	if t.caughtUp != nil && !t.lagExceeds(1, 8) {
+		close(t.caughtUp)
+		t.caughtUp = nil
 	}
 }
 
-// take gives the record at a position, whose buffer is then the caller's to release, and waits for it until ctx ends.
-// False says that it is to be read from disk. leads tells that the caller is the leader.
-func (t *tail) take(ctx context.Context, position uint64, leads bool) (slot, bool) {
+// take waits for the record at position. The caller must release its buffer. It returns false if
+// the record must be read from disk or ctx is canceled.
+func (t *tailCache) take(ctx context.Context, position uint64, primary bool) (slot, bool) {
 	for {
-		s, found, moved := t.look(position, leads)
-		if found || moved == nil {
+		s, found, changed := t.tryTake(position, primary)
+		if found || changed == nil {
 			return s, found
 		}
 		select {
-		case <-moved:
+		case <-changed:
 		case <-ctx.Done():
 			return slot{}, false
 		}
 	}
 }
 
-// look is take without waiting; moved is nil when the record will not come any more. A position that was passed by a
-// quarter of the slots is not waited for: the disk knows.
-func (t *tail) look(position uint64, leads bool) (s slot, found bool, moved <-chan struct{}) {
+// tryTake is the non-blocking form of take. changed is nil if waiting is pointless: the record was
+// evicted, or is still missing after a quarter of the slots have passed it.
+func (t *tailCache) tryTake(position uint64, primary bool) (s slot, found bool, changed <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	here := &t.slots[position%tailSlots]
-	if leads && position <= t.last {
-		t.follow(position, here)
+	cached := &t.slots[position%tailSlots]
+	if primary && position <= t.last {
+		t.advancePrimary(position, cached)
 	}
 	switch {
-	case position < t.least, here.position > position, t.last > position+tailSlots/4 && here.position != position:
+	case position < t.first, cached.position > position, t.last > position+tailSlots/4 && cached.position != position:
 		return slot{}, false, nil
-	case here.position < position:
-		return slot{}, false, t.moved
-	case here.buffer == nil:
+	case cached.position < position:
+		return slot{}, false, t.changed
+	case cached.buffer == nil:
 		return slot{}, false, nil
 	}
-	s = *here
-	s.buffer.share()
-	if here.taken++; here.taken >= t.followers {
-		t.drop(here)
+	s = *cached
+	s.buffer.Retain()
+	if cached.taken++; cached.taken >= t.readers {
+		t.evict(cached)
 	}
 	return s, true, nil
 }
 
-// clear lets all go.
-func (t *tail) clear() {
+// clear evicts all records.
+func (t *tailCache) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.slots {
-		t.drop(&t.slots[i])
+		t.evict(&t.slots[i])
 	}
 }

@@ -16,39 +16,40 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/witness"
 )
 
-// Bounds of the requests that wait for their receipt; those beyond get none, and are counted.
+// Limits of the signing queue. Requests beyond them get no receipt and are counted as dropped.
 const (
-	mostQueued      = 1024
-	mostQueuedBytes = 32 << 20
+	maxQueued      = 1024
+	maxQueuedBytes = 32 << 20
 )
 
-// streamBytes is the length of the id that the SDK gives a stream.
-const streamBytes = 16
+// streamIDBytes is the length of an SDK stream ID.
+const streamIDBytes = 16
 
-// notary signs a receipt for each batch that the SDK numbered, shows it to the other collectors, and reports what
-// contradicts it. A service without peers has a nil one, which does nothing. Nobody waits for it: offer drops what it
-// cannot queue, and a peer that does not answer loses receipts.
+// Attestor signs a receipt for each batch with SDK sequence numbers, sends it to its peers and
+// reports contradictions. It never blocks ingestion: overflowing queues drop entries. A nil
+// Attestor is valid and means that attestation is disabled.
 type notary struct {
-	door   *Service
-	core   *witness.Witness
-	peers  map[string]*witnessPeer // by name
-	queue  chan numbered
-	held   atomic.Int64  // bytes of the buffers in queue
-	single chan struct{} // is taken while receipts of others are checked, which costs up to 0.1 ms each
+	door        *Service
+	store       *receipt.Store
+	peers       map[string]*peerClient // by name
+	queue       chan signRequest
+	queuedBytes atomic.Int64
+	verifySem   chan struct{} // serializes verification, which takes up to 0.1 ms per receipt
 
-	signed, dropped, passed, found, refused atomic.Uint64
+	signed, dropped, skipped, contradictions, rejected atomic.Uint64
 }
 
-// numbered is a request that waits for its receipt.
-type numbered struct {
-	batch  witness.Batch
+// signRequest is an entry of the signing queue.
+type signRequest struct {
+	batch  receipt.Batch
 	buffer *buffer
 }
 
-// openNotary reads the key and the peers; it is to be closed.
+// New loads the key and the peers file. It returns nil if cfg.PeersFile is empty. The caller must
+// close the Attestor.
 func openNotary(s *Service) (_ *notary, err error) {
 	if s.cfg.WitnessPeers == "" {
-		return nil, nil //nolint:nilnil // nothing to do is no fault
+		return nil, nil //nolint:nilnil // a nil Attestor is valid
 	}
 	signer, err := openSigner(s.cfg, s.deps)
 	if err != nil {
@@ -58,190 +59,192 @@ func openNotary(s *Service) (_ *notary, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &notary{
-		door: s, core: witness.New(signer, known.ring, s.cfg.WitnessBatches), peers: map[string]*witnessPeer{},
-		queue: make(chan numbered, mostQueued), single: make(chan struct{}, 1),
+	a := &notary{
+		door: s, store: receipt.NewStore(signer, known.ring, s.cfg.AttestationBatches), peers: map[string]*peerClient{},
+		queue: make(chan signRequest, maxQueued), verifySem: make(chan struct{}, 1),
 	}
 	for _, c := range known.others {
-		if n.peers[c.Name], err = n.openPeer(c); err != nil {
-			return nil, errors.Join(err, n.close())
+		if a.peers[c.Name], err = a.openPeer(c); err != nil {
+			return nil, errors.Join(err, a.Close())
 		}
 	}
-	if err := n.observe(s.deps.Meter); err != nil {
-		return nil, errors.Join(err, n.close())
+	if err := a.registerMetrics(s.deps.Meter); err != nil {
+		return nil, errors.Join(err, a.Close())
 	}
-	s.deps.Log.Info("signing receipts", "collector", signer.Collector(), "public_key", signer.PublicKey(), "peers", len(n.peers))
-	return n, nil
+	s.deps.Log.Info("signing receipts", "instance", signer.Instance(), "public_key", signer.PublicKey(), "peers", len(a.peers))
+	return a, nil
 }
 
-// offer takes a request that was taken in, if it is one that gets a receipt. It keeps nothing but the buffer, which it
-// shares, and does not wait.
-func (n *notary) offer(tenant string, r *otlp.Request, b *buffer, f format) {
-	if n == nil || r.Refused == r.Items {
+// Offer queues an accepted request for signing if it is exactly one SDK batch. b holds the bytes as
+// received and is retained. It is nil for a transcoded request, which gets no receipt. Offer does
+// not block.
+func (a *notary) Offer(tenant string, r *otlp.Request, b *buffer, f format) {
+	if a == nil || r.Refused == r.Items {
 		return
 	}
-	batch, numberedOnes := batchOf(tenant, r)
+	batch, markers := batchOf(tenant, r)
 	switch {
-	case numberedOnes == 0:
+	case markers == 0:
 		return
-	case numberedOnes > 1, batch == witness.Batch{}, f != otlpProtobuf:
-		n.passed.Add(1)
+	case markers > 1, batch == receipt.Batch{}, f != otlpProtobuf:
+		a.skipped.Add(1)
 		return
 	}
-	size := int64(cap(b.bytes))
-	if n.held.Add(size) <= mostQueuedBytes {
+	size := int64(cap(b.Bytes))
+	if a.queuedBytes.Add(size) <= maxQueuedBytes {
 		select {
-		case n.queue <- numbered{batch: batch, buffer: b.share()}:
+		case a.queue <- signRequest{batch: batch, buffer: b.Retain()}:
 			return
 		default:
-			b.release()
+			b.Release()
 		}
 	}
-	n.held.Add(-size)
-	n.dropped.Add(1)
+	a.queuedBytes.Add(-size)
+	a.dropped.Add(1)
 }
 
-// batchOf names the batch that a request is, and tells how many of the SDK's batches are in it. The name is empty if the
-// request is not exactly one, such as after a proxy that cut it up: then two collectors may honestly get other bytes.
-func batchOf(tenant string, r *otlp.Request) (b witness.Batch, numberedOnes int) {
+// batchOf identifies the SDK batch in r and returns the number of sequence markers. The batch is
+// zero unless r is exactly one batch: after a proxy splits or merges batches, honest instances may
+// receive different bytes.
+func batchOf(tenant string, r *otlp.Request) (b receipt.Batch, markers int) {
 	var from *otlp.Source
 	sources := r.Sources()
 	for i := range sources {
 		if marks := len(sources[i].Sequences); marks > 0 {
 			from = &sources[i]
-			numberedOnes += marks
+			markers += marks
 		}
 	}
-	if numberedOnes != 1 {
-		return witness.Batch{}, numberedOnes
+	if markers != 1 {
+		return receipt.Batch{}, markers
 	}
 	mark := from.Sequences[0]
-	stream := tenant + "/" + arrival.ServiceOf(from) + "/" + string(mark.Stream)
-	if len(mark.Stream) != streamBytes || len(stream) > witness.MaxName || mark.Count != uint64(r.Items) {
-		return witness.Batch{}, numberedOnes
+	stream := tenant + "/" + senderstats.ServiceOf(from) + "/" + string(mark.Stream)
+	if len(mark.Stream) != streamIDBytes || len(stream) > receipt.MaxName || mark.Count != uint64(r.Items) {
+		return receipt.Batch{}, markers
 	}
-	return witness.Batch{Stream: stream, Sequence: mark.First, Signal: signalOf(r.Signal)}, numberedOnes
+	return receipt.Batch{Stream: stream, Sequence: mark.First, Signal: signalOf(r.Signal)}, markers
 }
 
-// senderOf takes the name of a stream apart. No tenant has a slash.
-func senderOf(stream string) (tenant, service, id string) {
+// parseStream splits a stream name. Tenants cannot contain a slash.
+func parseStream(stream string) (tenant, service, id string) {
 	tenant, rest, _ := strings.Cut(stream, "/")
-	at := max(len(rest)-streamBytes, 0)
+	at := max(len(rest)-streamIDBytes, 0)
 	return tenant, strings.TrimSuffix(rest[:at], "/"), rest[at:]
 }
 
-// run signs and shows until ctx ends. What was not shown by then is forgotten.
-func (n *notary) run(ctx context.Context) error {
+// Run signs and sends receipts until ctx is canceled. Unsent receipts are discarded.
+func (a *notary) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for _, p := range n.peers {
+	for _, p := range a.peers {
 		wg.Go(func() { p.run(ctx) })
 	}
 	for {
 		select {
-		case q := <-n.queue:
-			n.sign(q)
+		case q := <-a.queue:
+			a.sign(q)
 		case <-ctx.Done():
-			for len(n.queue) > 0 {
-				(<-n.queue).buffer.release()
+			for len(a.queue) > 0 {
+				(<-a.queue).buffer.Release()
 			}
 			return nil
 		}
 	}
 }
 
-func (n *notary) sign(q numbered) {
-	digest := witness.Digest(sha256.Sum256(q.buffer.bytes))
-	n.held.Add(-int64(cap(q.buffer.bytes)))
-	q.buffer.release()
-	r, c, err := n.core.Sign(n.door.deps.Now(), q.batch, digest)
+func (a *notary) sign(q signRequest) {
+	digest := receipt.Digest(sha256.Sum256(q.buffer.Bytes))
+	a.queuedBytes.Add(-int64(cap(q.buffer.Bytes)))
+	q.buffer.Release()
+	r, c, err := a.store.Sign(a.door.deps.Now(), q.batch, digest)
 	if err != nil {
-		n.changed(q.batch, err)
+		a.reportChanged(q.batch, err)
 		return
 	}
-	n.signed.Add(1)
-	n.report(c)
-	for _, p := range n.peers {
-		p.add(r)
+	a.signed.Add(1)
+	a.report(c)
+	for _, p := range a.peers {
+		p.enqueue(r)
 	}
 }
 
-// changed reports a client that sent a batch again with other contents. The book of senders has counted the repetition.
-func (n *notary) changed(b witness.Batch, err error) {
-	tenant, service, _ := senderOf(b.Stream)
-	n.door.faults.Report(n.door.deps.Now(), fault.Finding{
+// reportChanged reports a client that resent a batch with different contents.
+func (a *notary) reportChanged(b receipt.Batch, err error) {
+	tenant, service, _ := parseStream(b.Stream)
+	a.door.faults.Report(a.door.deps.Now(), fault.Finding{
 		Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Digest, Subject: tenant + "/" + service, Signal: b.Signal, Text: err.Error(),
 	})
 }
 
-// report tells of a contradiction; nil is none.
-func (n *notary) report(c *witness.Contradiction) {
+// report records a contradiction. It does nothing if c is nil.
+func (a *notary) report(c *receipt.Contradiction) {
 	if c == nil {
 		return
 	}
-	n.found.Add(1)
+	a.contradictions.Add(1)
 	if c.First {
-		n.door.senders.Contradicted(senderOf(c.Batch.Stream))
+		a.door.senders.RecordContradiction(parseStream(c.Batch.Stream))
 	}
-	about := c.Suspects
-	if len(about) == 0 {
-		about = c.Collectors()
+	subjects := c.Suspects
+	if len(subjects) == 0 {
+		subjects = c.Instances()
 	}
-	n.door.faults.Report(n.door.deps.Now(), fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_BYZANTINE, Kind: fault.Contradiction, Subject: strings.Join(about, ", "), Signal: c.Batch.Signal,
+	a.door.faults.Report(a.door.deps.Now(), fault.Finding{
+		Class: ingestionv1.FaultClass_FAULT_CLASS_BYZANTINE, Kind: fault.Contradiction, Subject: strings.Join(subjects, ", "), Signal: c.Batch.Signal,
 		Text: c.String() + ". " + c.Evidence(),
 	})
 }
 
-// compare notes receipts that from shows, all or none, and gives the own ones that say something else. The error is a
-// *witness.RefusedError, or that of ctx.
-func (n *notary) compare(ctx context.Context, from string, receipts []witness.Receipt) ([]witness.Receipt, error) {
+// compare records all of a peer's receipts or none, and returns the local receipts that contradict
+// them. The error is a *receipt.VerifyError or the context's error.
+func (a *notary) compare(ctx context.Context, from string, receipts []receipt.Receipt) ([]receipt.Receipt, error) {
 	select {
-	case n.single <- struct{}{}:
-		defer func() { <-n.single }()
+	case a.verifySem <- struct{}{}:
+		defer func() { <-a.verifySem }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	found, err := n.core.See(receipts...)
+	found, err := a.store.Add(receipts...)
 	if err != nil {
-		n.forged(from, err)
+		a.reportForged(from, err)
 		return nil, err
 	}
 	for _, c := range found {
-		n.report(c)
+		a.report(c)
 	}
-	var against []witness.Receipt
+	var conflicting []receipt.Receipt
 	for _, r := range receipts {
-		if p := n.peers[r.Collector]; p != nil {
+		if p := a.peers[r.Instance]; p != nil {
 			p.received.Add(1)
 		}
-		against = append(against, n.core.Told(r)...)
+		conflicting = append(conflicting, a.store.Conflicting(r)...)
 	}
-	return against, nil
+	return conflicting, nil
 }
 
-// forged reports a receipt in the name of a known collector that it did not sign. Names that are not known are only
-// counted: whoever makes them up would fill the list of faults.
-func (n *notary) forged(from string, err error) {
-	n.refused.Add(1)
-	var no *witness.RefusedError
-	if !errors.As(err, &no) || !errors.Is(err, witness.ErrSignature) {
+// reportForged counts a failed verification. It is a fault only for a known instance, so that
+// invented names cannot fill the fault registry.
+func (a *notary) reportForged(from string, err error) {
+	a.rejected.Add(1)
+	var rej *receipt.VerifyError
+	if !errors.As(err, &rej) || !errors.Is(err, receipt.ErrSignature) {
 		return
 	}
-	n.door.faults.Report(n.door.deps.Now(), fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_BYZANTINE, Kind: fault.Refused, Subject: no.Receipt.Collector, Signal: no.Receipt.Signal,
-		Text: fmt.Sprintf("%v, shown by %s", err, from),
+	a.door.faults.Report(a.door.deps.Now(), fault.Finding{
+		Class: ingestionv1.FaultClass_FAULT_CLASS_BYZANTINE, Kind: fault.Rejected, Subject: rej.Receipt.Instance, Signal: rej.Receipt.Signal,
+		Text: fmt.Sprintf("%v, sent by %s", err, from),
 	})
 }
 
-// close ends the connections to the peers; nil is fine.
-func (n *notary) close() error {
-	if n == nil {
+// Close closes the connections to the peers.
+func (a *notary) Close() error {
+	if a == nil {
 		return nil
 	}
 	var errs []error
-	for _, p := range n.peers {
-		errs = append(errs, p.hangUp())
+	for _, p := range a.peers {
+		errs = append(errs, p.closeConn())
 	}
 	return errors.Join(errs...)
 }

@@ -19,90 +19,82 @@ import (
 )
 
 const (
-	// showEvery is how long receipts are gathered.
-	showEvery = 200 * time.Millisecond
-	// showLimit is how long a peer may take to compare them.
-	showLimit = 5 * time.Second
-	// mostShown is how many receipts a call has.
-	mostShown = 1000
-	// mostPending is how many receipts a peer may lack; then it loses the oldest.
-	mostPending = 10 * mostShown
-	// firstPause and longestPause bound for how long a peer that failed is left alone.
-	firstPause   = time.Second
-	longestPause = 30 * time.Second
+	sendInterval       = 200 * time.Millisecond
+	sendTimeout        = 5 * time.Second
+	maxReceiptsPerCall = 1000
+	// maxPending limits the unsent receipts per peer. The oldest are dropped first.
+	maxPending  = 10 * maxReceiptsPerCall
+	baseBackoff = time.Second
+	maxBackoff  = 30 * time.Second
 )
 
-// comparer is what a notary calls of another collector.
 type comparer interface {
 	Compare(ctx context.Context, in *ingestionv1.CompareRequest, opts ...grpc.CallOption) (*ingestionv1.CompareResponse, error)
 }
 
-// witnessPeer is another collector, and the receipts that it was not shown yet.
-type witnessPeer struct {
-	of      *notary
-	name    string
-	client  comparer
-	hangUp  func() error
-	breaker *breaker.Breaker
+// peerClient sends receipts to another ingestion instance.
+type peerClient struct {
+	attestor  *notary
+	name      string
+	client    comparer
+	closeConn func() error
+	breaker   *breaker.Breaker
 
-	sent, received, lost atomic.Uint64 // receipts that it was shown, that came in its name, and that it will not see
+	sent, received, lost atomic.Uint64 // receipt counts
 
 	mu      sync.Mutex // guards pending
-	pending []witness.Receipt
+	pending []receipt.Receipt
 }
 
-// openPeer makes the way to another collector; nothing is sent yet.
-func (n *notary) openPeer(c collector) (*witnessPeer, error) {
-	conn, hangUp, err := n.door.deps.Dial(c.Address)
+func (a *notary) openPeer(c instance) (*peerClient, error) {
+	conn, closeConn, err := a.door.deps.Dial(c.Address)
 	if err != nil {
-		return nil, fmt.Errorf("collector %s: %w", c.Name, err)
+		return nil, fmt.Errorf("connect to peer %s: %w", c.Name, err)
 	}
-	pause := func(times int) time.Duration { return pauseAfter(times, n.door.deps.Rand()) }
-	return &witnessPeer{
-		of: n, name: c.Name, client: ingestionv1.NewWitnessServiceClient(conn), hangUp: hangUp,
+	pause := func(failures int) time.Duration { return backoff(failures, a.door.deps.Rand()) }
+	return &peerClient{
+		attestor: a, name: c.Name, client: ingestionv1.NewWitnessServiceClient(conn), closeConn: closeConn,
 		breaker: breaker.New(breaker.Settings{Failures: 1, Wait: pause}),
 	}, nil
 }
 
-// pauseAfter is for how long a peer is left alone that failed so many times in a row, from 1: a share, 0 to 1, of what
-// doubles each time.
-func pauseAfter(times int, share float64) time.Duration {
-	most := min(float64(longestPause), float64(firstPause)*math.Pow(2, float64(times-1)))
-	return time.Duration(max(most*share, float64(firstPause)/10))
+// backoff returns the exponential delay after consecutive failures, scaled by jitter in [0, 1).
+func backoff(failures int, jitter float64) time.Duration {
+	ceiling := min(float64(maxBackoff), float64(baseBackoff)*math.Pow(2, float64(failures-1)))
+	return time.Duration(max(ceiling*jitter, float64(baseBackoff)/10))
 }
 
-// add has r shown with the next ones.
-func (p *witnessPeer) add(r witness.Receipt) {
+func (p *peerClient) enqueue(r receipt.Receipt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.pending) == mostPending {
-		p.pending = slices.Delete(p.pending, 0, mostShown)
-		p.lost.Add(mostShown)
+	if len(p.pending) == maxPending {
+		p.pending = slices.Delete(p.pending, 0, maxReceiptsPerCall)
+		p.lost.Add(maxReceiptsPerCall)
 	}
 	p.pending = append(p.pending, r)
 }
 
-// next takes out what is shown next.
-func (p *witnessPeer) next() []witness.Receipt {
+// dequeue removes and returns the receipts for one call.
+func (p *peerClient) dequeue() []receipt.Receipt {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	some := slices.Clone(p.pending[:min(len(p.pending), mostShown)])
-	p.pending = slices.Delete(p.pending, 0, len(some))
-	return some
+	receipts := slices.Clone(p.pending[:min(len(p.pending), maxReceiptsPerCall)])
+	p.pending = slices.Delete(p.pending, 0, len(receipts))
+	return receipts
 }
 
-// back puts in again what could not be shown, as far as there is room.
-func (p *witnessPeer) back(some []witness.Receipt) {
+// requeue puts unsent receipts back at the front, dropping the oldest on overflow.
+func (p *peerClient) requeue(receipts []receipt.Receipt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	over := max(len(some)+len(p.pending)-mostPending, 0)
-	p.lost.Add(uint64(over))
-	p.pending = slices.Insert(p.pending, 0, some[over:]...)
+	excess := max(len(receipts)+len(p.pending)-maxPending, 0)
+	p.lost.Add(uint64(excess))
+	p.pending = slices.Insert(p.pending, 0, receipts[excess:]...)
 }
 
-// run shows receipts until ctx ends.
-func (p *witnessPeer) run(ctx context.Context) {
-	tick := time.NewTicker(showEvery)
+// run sends receipts until ctx is canceled.
+func (p *peerClient) run(ctx context.Context) {
+	tick := time.NewTicker(sendInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -110,69 +102,69 @@ func (p *witnessPeer) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for p.show(ctx) {
+		for p.send(ctx) {
 		}
 	}
 }
 
-// show shows the peer what it lacks, at most one call of it, and tells whether to go on.
-func (p *witnessPeer) show(ctx context.Context) bool {
-	some := p.next()
-	if len(some) == 0 {
+// send makes at most one call and reports whether it succeeded.
+func (p *peerClient) send(ctx context.Context) bool {
+	receipts := p.dequeue()
+	if len(receipts) == 0 {
 		return false
 	}
-	permit, err := p.breaker.Allow(p.of.door.deps.Now())
+	permit, err := p.breaker.Allow(p.attestor.door.deps.Now())
 	if err != nil {
-		p.back(some)
+		p.requeue(receipts)
 		return false
 	}
 	request := &ingestionv1.CompareRequest{}
-	for _, r := range some {
+	for _, r := range receipts {
 		request.Receipts = append(request.Receipts, r.Proto())
 	}
-	call, cancel := context.WithTimeout(ctx, showLimit)
+	callCtx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	answer, err := p.client.Compare(call, request)
-	now := p.of.door.deps.Now()
+	resp, err := p.client.Compare(callCtx, request)
+	now := p.attestor.door.deps.Now()
 	switch {
 	case err == nil:
 		permit.Done(now, breaker.Success)
-		p.sent.Add(uint64(len(some)))
-		p.heed(answer, some)
+		p.sent.Add(uint64(len(receipts)))
+		p.handleResponse(resp, receipts)
 		return true
 	case ctx.Err() != nil:
 		permit.Done(now, breaker.Ignored)
-	case isFinal(err):
+	case isPermanent(err):
 		permit.Done(now, breaker.Failure)
-		p.lost.Add(uint64(len(some)))
-		p.report(ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Refused, "receipts were refused: %v", err)
+		p.lost.Add(uint64(len(receipts)))
+		p.report(ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Rejected, "peer rejected receipts: %v", err)
 	default:
 		permit.Done(now, breaker.Failure)
-		p.back(some)
-		p.report(ingestionv1.FaultClass_FAULT_CLASS_CRASH, fault.Unreachable, "receipts could not be shown: %v", err)
+		p.requeue(receipts)
+		p.report(ingestionv1.FaultClass_FAULT_CLASS_CRASH, fault.Unreachable, "failed to send receipts: %v", err)
 	}
 	return false
 }
 
-// heed notes what the peer holds against the receipts that it was shown.
-func (p *witnessPeer) heed(answer *ingestionv1.CompareResponse, shown []witness.Receipt) {
-	err := errors.New("more receipts than it was shown")
-	if len(answer.GetContradictions()) <= len(shown) {
-		var theirs []witness.Receipt
-		theirs, err = readReceipts(answer.GetContradictions())
+// handleResponse verifies and records the contradicting receipts that the peer returned.
+func (p *peerClient) handleResponse(resp *ingestionv1.CompareResponse, sent []receipt.Receipt) {
+	err := errors.New("peer returned more receipts than were sent")
+	if len(resp.GetContradictions()) <= len(sent) {
+		var theirs []receipt.Receipt
+		theirs, err = parseReceipts(resp.GetContradictions())
 		if err == nil {
-			var found []*witness.Contradiction
-			found, err = p.of.core.See(theirs...)
+			var found []*receipt.Contradiction
+			found, err = p.attestor.store.Add(theirs...)
 			for _, c := range found {
-				p.of.report(c)
+				p.attestor.report(c)
 			}
 		}
 	}
 	if err != nil {
-		p.report(ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Validation, "answer to receipts: %v", err)
+		p.report(ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Validation, "invalid response: %v", err)
 	}
 }
 
-func (p *witnessPeer) report(class ingestionv1.FaultClass, kind, format string, err error) {
-	p.of.door.faults.Report(p.of.door.deps.Now(), fault.Finding{Class: class, Kind: kind, Subject: p.name, Text: fmt.Sprintf(format, err)})
+func (p *peerClient) report(class ingestionv1.FaultClass, kind, format string, err error) {
+	p.attestor.door.faults.Report(p.attestor.door.deps.Now(), fault.Finding{Class: class, Kind: kind, Subject: p.name, Text: fmt.Sprintf(format, err)})
 }

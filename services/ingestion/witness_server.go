@@ -20,46 +20,46 @@ type witnessServer struct {
 }
 
 func (v *witnessServer) Compare(ctx context.Context, req *ingestionv1.CompareRequest) (*ingestionv1.CompareResponse, error) {
-	n := v.s.notary
-	if n == nil {
-		return nil, status.Error(codes.PermissionDenied, "no other collector is known here: ingestion.witness_peers is not set")
+	a := v.s.attestor
+	if a == nil {
+		return nil, status.Error(codes.PermissionDenied, "attestation is disabled: ingestion.attestation-peers is not set")
 	}
-	if came := len(req.GetReceipts()); came > mostShown {
-		return nil, rpc.InvalidArgument("receipts", fmt.Sprintf("%d, want at most %d", came, mostShown))
+	if count := len(req.GetReceipts()); count > maxReceiptsPerCall {
+		return nil, rpc.InvalidArgument("receipts", fmt.Sprintf("must have at most %d entries, got %d", maxReceiptsPerCall, count))
 	}
-	receipts, err := readReceipts(req.GetReceipts())
+	receipts, err := parseReceipts(req.GetReceipts())
 	if err != nil {
 		return nil, err
 	}
-	against, err := n.compare(ctx, peerOf(ctx), receipts)
-	var no *witness.RefusedError
+	conflicting, err := a.compare(ctx, peerHost(ctx), receipts)
+	var rej *receipt.VerifyError
 	switch {
-	case errors.As(err, &no):
+	case errors.As(err, &rej):
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	case err != nil:
 		return nil, status.FromContextError(err).Err()
 	}
 	out := &ingestionv1.CompareResponse{}
-	for _, r := range against {
+	for _, r := range conflicting {
 		out.Contradictions = append(out.Contradictions, r.Proto())
 	}
 	return out, nil
 }
 
-// readReceipts takes receipts from the wire; the error is INVALID_ARGUMENT and names each that cannot be one.
-func readReceipts(in []*ingestionv1.Receipt) ([]witness.Receipt, error) {
-	var faults rpc.Violations
-	out := make([]witness.Receipt, len(in))
+// parseReceipts converts receipts. The error is INVALID_ARGUMENT and lists every invalid one.
+func parseReceipts(in []*ingestionv1.Receipt) ([]receipt.Receipt, error) {
+	var errs rpc.Violations
+	out := make([]receipt.Receipt, len(in))
 	for i, m := range in {
 		var err error
-		out[i], err = witness.Read(m)
-		faults.Check(fmt.Sprintf("receipts[%d]", i), err)
+		out[i], err = receipt.FromProto(m)
+		errs.Check(fmt.Sprintf("receipts[%d]", i), err)
 	}
-	return out, faults.Err()
+	return out, errs.Err()
 }
 
-// isFinal tells that a peer gave an answer which the same receipts would get again.
-func isFinal(err error) bool {
+// isPermanent reports whether a retry would fail in the same way.
+func isPermanent(err error) bool {
 	switch status.Code(err) {
 	case codes.PermissionDenied, codes.InvalidArgument, codes.Unimplemented, codes.Unauthenticated:
 		return true
@@ -68,8 +68,7 @@ func isFinal(err error) bool {
 	}
 }
 
-// peerOf is the host that a call comes from.
-func peerOf(ctx context.Context) string {
+func peerHost(ctx context.Context) string {
 	p, ok := peer.FromContext(ctx)
 	if !ok {
 		return ""

@@ -16,149 +16,149 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/witness"
 )
 
-// keyType is the type of the PEM block of a key. No other program takes it for its own, nor do we take another's.
+// keyType is a dedicated PEM block type, which prevents sharing keys with other software.
 const keyType = "TRIFLOW RECEIPT KEY"
 
-// mostCollectors bounds the file of peers, and with it the memory for what they say.
-const mostCollectors = 64
+// maxInstances limits the peers file, and therefore the memory used for receipts.
+const maxInstances = 64
 
-// collector is one of those that compare receipts.
-type collector struct {
+// instance is an entry of the peers file.
+type instance struct {
 	Name      string `yaml:"name"`
 	Address   string `yaml:"address"`
 	PublicKey string `yaml:"public_key"`
 }
 
-// collectors are those that a file of peers names.
-type collectors struct {
-	ring   witness.Keyring // this one included
-	others []collector
+// peerSet is a parsed peers file.
+type peerSet struct {
+	ring   receipt.Keyring // includes the local instance
+	others []instance
 }
 
-// readPeers reads the file of peers, which may name this collector too, so that all can have the same file.
-func readPeers(path string, own *witness.Signer) (collectors, error) {
+// readPeers loads a peers file. It may list the local instance, so that all can share one file.
+func readPeers(path string, local *receipt.Signer) (peerSet, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return collectors{}, fmt.Errorf("read ingestion.witness_peers: %w", err)
+		return peerSet{}, fmt.Errorf("read ingestion.attestation-peers: %w", err)
 	}
-	known, err := parsePeers(text, own)
+	known, err := parsePeers(text, local)
 	if err != nil {
-		return collectors{}, fmt.Errorf("ingestion.witness_peers: %s: %w", path, err)
+		return peerSet{}, fmt.Errorf("ingestion.attestation-peers: %s: %w", path, err)
 	}
 	return known, nil
 }
 
-func parsePeers(text []byte, own *witness.Signer) (collectors, error) {
+func parsePeers(text []byte, local *receipt.Signer) (peerSet, error) {
 	var file struct {
-		Collectors []collector `yaml:"collectors"`
+		Instances []instance `yaml:"instances"`
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true)
 	if err := d.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
-		return collectors{}, err
+		return peerSet{}, err
 	}
-	if n := len(file.Collectors); n > mostCollectors {
-		return collectors{}, fmt.Errorf("collectors: %d, want at most %d", n, mostCollectors)
+	if n := len(file.Instances); n > maxInstances {
+		return peerSet{}, fmt.Errorf("instances must have at most %d entries, got %d", maxInstances, n)
 	}
-	var faults []error
-	var known collectors
-	keys, owners := map[string]string{own.Collector(): own.PublicKey()}, map[string]string{}
-	for i, c := range file.Collectors {
-		for _, err := range c.faults(own, owners) {
-			faults = append(faults, fmt.Errorf("collectors[%d].%w", i, err))
+	var errs []error
+	var known peerSet
+	keys, owners := map[string]string{local.Instance(): local.PublicKey()}, map[string]string{}
+	for i, c := range file.Instances {
+		for _, err := range c.validate(local, owners) {
+			errs = append(errs, fmt.Errorf("instances[%d].%w", i, err))
 		}
 		owners[c.PublicKey] = c.Name
-		if c.Name == own.Collector() {
+		if c.Name == local.Instance() {
 			continue
 		}
 		if keys[c.Name] != "" {
-			faults = append(faults, fmt.Errorf("collectors[%d].name: %q, want one that no other has", i, c.Name))
+			errs = append(errs, fmt.Errorf("instances[%d].name %q is already in use", i, c.Name))
 		}
 		keys[c.Name] = c.PublicKey
 		known.others = append(known.others, c)
 	}
 	if len(known.others) == 0 {
-		faults = append(faults, fmt.Errorf("collectors: none but %s, want at least one other", own.Collector()))
+		errs = append(errs, fmt.Errorf("instances must list at least one instance other than %s", local.Instance()))
 	}
-	if err := errors.Join(faults...); err != nil {
-		return collectors{}, err
+	if err := errors.Join(errs...); err != nil {
+		return peerSet{}, err
 	}
 	var err error
-	known.ring, err = witness.NewKeyring(keys)
+	known.ring, err = receipt.NewKeyring(keys)
 	return known, err
 }
 
-// faults are those of one entry, each beginning with its field; owners has the names of the keys before it.
-func (c collector) faults(own *witness.Signer, owners map[string]string) []error {
-	var faults []error
-	if _, err := witness.NewKeyring(map[string]string{c.Name: c.PublicKey}); err != nil {
-		faults = append(faults, fmt.Errorf("public_key: %w", err))
+// validate returns errors that start with a field name. owners maps earlier keys to their
+// instances.
+func (c instance) validate(local *receipt.Signer, owners map[string]string) []error {
+	var errs []error
+	if _, err := receipt.NewKeyring(map[string]string{c.Name: c.PublicKey}); err != nil {
+		errs = append(errs, fmt.Errorf("public_key: %w", err))
 	}
 	if owner, taken := owners[c.PublicKey]; taken {
-		faults = append(faults, fmt.Errorf("public_key: that of %q too, want one that no other has", owner))
+		errs = append(errs, fmt.Errorf("public_key is already used by %q", owner))
 	}
-	if c.Name == own.Collector() {
-		if c.PublicKey != own.PublicKey() {
-			faults = append(faults, fmt.Errorf("public_key: %s, but the key of this collector is %s", c.PublicKey, own.PublicKey()))
+	if c.Name == local.Instance() {
+		if c.PublicKey != local.PublicKey() {
+			errs = append(errs, fmt.Errorf("public_key %s does not match the local key %s", c.PublicKey, local.PublicKey()))
 		}
-		return faults
+		return errs
 	}
-	if c.PublicKey == own.PublicKey() {
-		faults = append(faults, errors.New("public_key: that of this collector, want one that no other has"))
+	if c.PublicKey == local.PublicKey() {
+		errs = append(errs, errors.New("public_key is already used by the local instance"))
 	}
 	if _, port, err := net.SplitHostPort(c.Address); err != nil || port == "" {
-		faults = append(faults, fmt.Errorf("address: %q, want host:port of its RPC", c.Address))
+		errs = append(errs, fmt.Errorf("address must be host:port, got %q", c.Address))
 	}
-	return faults
+	return errs
 }
 
-// openSigner reads the key that is configured, or the one in the folder of the service.
-func openSigner(cfg Config, deps Deps) (*witness.Signer, error) {
-	path := cfg.WitnessKey
+func openSigner(cfg Config, deps Deps) (*receipt.Signer, error) {
+	path := cfg.AttestationKey
 	if path == "" {
-		path = filepath.Join(deps.Dir, "witness.key")
+		path = filepath.Join(deps.Dir, "attestation.key")
 	}
-	seed, err := openKey(path)
+	seed, err := loadOrCreateKey(path)
 	if err != nil {
-		return nil, fmt.Errorf("ingestion.witness_key: %w", err)
+		return nil, fmt.Errorf("ingestion.attestation-key: %w", err)
 	}
-	return witness.NewSigner(cfg.Name, seed)
+	return receipt.NewSigner(cfg.Name, seed)
 }
 
-// WitnessKey gives the public key by which other collectors know the one with the key in the file; it makes the key if
-// there is no file.
+// PublicKey returns the base64 public key of a key file, creating the file if it is missing.
 func WitnessKey(path string) (public string, err error) {
-	seed, err := openKey(path)
+	seed, err := loadOrCreateKey(path)
 	if err != nil {
 		return "", err
 	}
-	signer, err := witness.NewSigner("any", seed)
+	signer, err := receipt.NewSigner("any", seed)
 	if err != nil {
 		return "", fmt.Errorf("key file %s: %w", path, err)
 	}
 	return signer.PublicKey(), nil
 }
 
-// openKey gives the seed in a key file, a new one if there is no file.
-func openKey(path string) ([]byte, error) {
+// loadOrCreateKey returns the Ed25519 seed in a key file.
+func loadOrCreateKey(path string) ([]byte, error) {
 	seed, err := readKey(path)
 	if !errors.Is(err, os.ErrNotExist) {
 		return seed, err
 	}
-	if err := makeKey(path); err != nil && !errors.Is(err, os.ErrExist) { // another process may be quicker
-		return nil, fmt.Errorf("make key file: %w", err)
+	if err := createKey(path); err != nil && !errors.Is(err, os.ErrExist) { // another process may have won the race
+		return nil, fmt.Errorf("create key file: %w", err)
 	}
 	return readKey(path)
 }
 
-// readKey refuses a file that others can read or change; a group may read it, as Kubernetes mounts secrets.
+// readKey rejects files with loose permissions. Group read access is allowed because Kubernetes
+// mounts secrets that way.
 func readKey(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
 	if mode := info.Mode().Perm(); mode&0o037 != 0 {
-		return nil, fmt.Errorf("key file %s: mode %04o, want one that nobody else may read, such as 0600", path, mode)
+		return nil, fmt.Errorf("key file %s: permissions %04o are too open, use 0600", path, mode)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -167,21 +167,21 @@ func readKey(path string) ([]byte, error) {
 	block, _ := pem.Decode(text)
 	switch {
 	case block == nil || block.Type != keyType:
-		return nil, fmt.Errorf("key file %s: no %s in it, want one made by `triflow witness-key`", path, keyType)
+		return nil, fmt.Errorf("key file %s: no %s block; create one with `triflow attestation-key`", path, keyType)
 	case len(block.Bytes) != ed25519.SeedSize:
-		return nil, fmt.Errorf("key file %s: %d bytes, want %d", path, len(block.Bytes), ed25519.SeedSize)
+		return nil, fmt.Errorf("key file %s: key must be %d bytes, got %d", path, ed25519.SeedSize, len(block.Bytes))
 	}
 	return block.Bytes, nil
 }
 
-// makeKey writes a new key, whole or not at all, and never over another; the error is os.ErrExist then. It is drawn from
-// the system, unlike all other chance, since nobody may guess it.
-func makeKey(path string) (err error) {
+// createKey atomically writes a new key from the system's secure random source. It returns
+// os.ErrExist instead of overwriting a file.
+func createKey(path string) (err error) {
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".witness-key-*") // with mode 0600
+	f, err := os.CreateTemp(filepath.Dir(path), ".attestation-key-*") // mode 0600
 	if err != nil {
 		return err
 	}

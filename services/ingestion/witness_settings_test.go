@@ -13,8 +13,8 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/witness"
 )
 
-func TestAKeyIsMadeOnceAndNobodyElseMayReadIt(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "witness.key")
+func TestConcurrentKeyCreation(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "attestation.key")
 	var wg sync.WaitGroup
 	made := make([]string, 4)
 	for i := range made {
@@ -34,21 +34,21 @@ func TestAKeyIsMadeOnceAndNobodyElseMayReadIt(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), info.Mode())
 	left, err := os.ReadDir(filepath.Dir(path))
 	require.NoError(t, err)
-	require.Len(t, left, 1, "nothing half made stays")
+	require.Len(t, left, 1, "no temporary files remain")
 }
 
-func TestAKeyFileThatIsNoneIsRefused(t *testing.T) {
+func TestKeyFileValidation(t *testing.T) {
 	const block = "-----BEGIN %s-----\n%s\n-----END %[1]s-----\n"
 	for name, test := range map[string]struct {
 		text string
 		mode os.FileMode
 		want string
 	}{
-		"open to all":    {fmt.Sprintf(block, keyType, strings.Repeat("A", 43)+"="), 0o644, "mode 0644, want one that nobody else may read"},
-		"another's key":  {fmt.Sprintf(block, "PRIVATE KEY", strings.Repeat("A", 43)+"="), 0o600, "no TRIFLOW RECEIPT KEY in it"},
-		"empty":          {"", 0o600, "no TRIFLOW RECEIPT KEY in it"},
-		"short":          {fmt.Sprintf(block, keyType, "AAAA"), 0o600, "3 bytes, want 32"},
-		"read by groups": {fmt.Sprintf(block, keyType, strings.Repeat("A", 43)+"="), 0o440, ""},
+		"world-readable": {fmt.Sprintf(block, keyType, strings.Repeat("A", 43)+"="), 0o644, "permissions 0644 are too open"},
+		"other key type": {fmt.Sprintf(block, "PRIVATE KEY", strings.Repeat("A", 43)+"="), 0o600, "no TRIFLOW RECEIPT KEY block"},
+		"empty":          {"", 0o600, "no TRIFLOW RECEIPT KEY block"},
+		"short":          {fmt.Sprintf(block, keyType, "AAAA"), 0o600, "must be 32 bytes, got 3"},
+		"group-readable": {fmt.Sprintf(block, keyType, strings.Repeat("A", 43)+"="), 0o440, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "key")
@@ -67,25 +67,25 @@ func TestAKeyFileThatIsNoneIsRefused(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestEveryFaultOfAFileOfPeersIsNamed(t *testing.T) {
-	own, err := witness.NewSigner("a", []byte(strings.Repeat("a", 32)))
+func TestPeersFileValidation(t *testing.T) {
+	own, err := receipt.NewSigner("a", []byte(strings.Repeat("a", 32)))
 	require.NoError(t, err)
-	other, err := witness.NewSigner("b", []byte(strings.Repeat("b", 32)))
+	other, err := receipt.NewSigner("b", []byte(strings.Repeat("b", 32)))
 	require.NoError(t, err)
 	b := fmt.Sprintf("{name: b, address: 'b:7401', public_key: '%s'}", other.PublicKey())
 	for text, wants := range map[string][]string{
-		"":                        {"collectors: none but a, want at least one other"},
-		"peers: []":               {"peers"},
-		"collectors: [" + b + "]": nil,
-		"collectors: [{name: b, address: b}]": {
-			`collectors[0].public_key: key of collector "b": 0 bytes, want 32`, `collectors[0].address: "b", want host:port`,
+		"":                       {"at least one instance other than a"},
+		"peers: []":              {"peers"},
+		"instances: [" + b + "]": nil,
+		"instances: [{name: b, address: b}]": {
+			`instances[0].public_key: key of instance "b" must be 32 bytes, got 0`, `instances[0].address must be host:port, got "b"`,
 		},
-		"collectors: [" + b + ", {name: c, address: 'c:1', public_key: '" + other.PublicKey() + "'}]": {`collectors[1].public_key: that of "b" too`},
-		"collectors: [" + b + "," + b + "]":                                              {`collectors[1].name: "b", want one that no other has`},
-		"collectors: [{name: a, public_key: '" + own.PublicKey() + "'}, " + b + "]":      nil,
-		"collectors: [{name: a, public_key: '" + other.PublicKey() + "'}]":               {"collectors[0].public_key: " + other.PublicKey() + ", but the key of this collector is " + own.PublicKey()},
-		"collectors: [{name: c, address: 'c:1', public_key: '" + own.PublicKey() + "'}]": {"that of this collector, want one that no other has"},
-		"collectors: [" + strings.Repeat(b+",", 65) + "]":                                {"collectors: 65, want at most 64"},
+		"instances: [" + b + ", {name: c, address: 'c:1', public_key: '" + other.PublicKey() + "'}]": {`instances[1].public_key is already used by "b"`},
+		"instances: [" + b + "," + b + "]":                                              {`instances[1].name "b" is already in use`},
+		"instances: [{name: a, public_key: '" + own.PublicKey() + "'}, " + b + "]":      nil,
+		"instances: [{name: a, public_key: '" + other.PublicKey() + "'}]":               {"instances[0].public_key " + other.PublicKey() + " does not match the local key " + own.PublicKey()},
+		"instances: [{name: c, address: 'c:1', public_key: '" + own.PublicKey() + "'}]": {"already used by the local instance"},
+		"instances: [" + strings.Repeat(b+",", 65) + "]":                                {"at most 64 entries, got 65"},
 	} {
 		known, err := parsePeers([]byte(text), own)
 		if len(wants) == 0 {
@@ -98,15 +98,15 @@ func TestEveryFaultOfAFileOfPeersIsNamed(t *testing.T) {
 	}
 }
 
-func TestAServiceWhosePeersCannotBeReadDoesNotStart(t *testing.T) {
-	cfg := small()
+func TestInvalidAttestationConfig(t *testing.T) {
+	cfg := smallConfig()
 	cfg.WitnessPeers = filepath.Join(t.TempDir(), "peers.yaml")
 	deps := Deps{Dir: t.TempDir(), Dial: dial}
 	_, err := openNotary(&Service{cfg: cfg, deps: deps})
-	require.ErrorContains(t, err, "read ingestion.witness_peers")
-	cfg.WitnessKey = t.TempDir()
+	require.ErrorContains(t, err, "read ingestion.attestation-peers")
+	cfg.AttestationKey = t.TempDir()
 	_, err = openNotary(&Service{cfg: cfg, deps: deps})
-	require.ErrorContains(t, err, "ingestion.witness_key")
-	cfg.WitnessBatches = 1
-	require.ErrorContains(t, cfg.Validate(), "ingestion.witness_batches: 1, want 1000 to 1000000")
+	require.ErrorContains(t, err, "ingestion.attestation-key")
+	cfg.AttestationBatches = 1
+	require.ErrorContains(t, cfg.Validate(), "ingestion.attestation-batches must be between 1000 and 1000000, got 1")
 }

@@ -13,49 +13,48 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// observe shows what the notary counts.
-func (n *notary) observe(m metric.Meter) error {
-	var faults []error
+func (a *notary) registerMetrics(m metric.Meter) error {
+	var errs []error
 	var all []metric.Observable
 	counter := func(name, unit, help string) metric.Int64ObservableCounter {
-		c, err := m.Int64ObservableCounter("triflow.ingestion.witness."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		faults, all = append(faults, err), append(all, c)
+		c, err := m.Int64ObservableCounter("triflow.ingestion.attestation."+name, metric.WithUnit(unit), metric.WithDescription(help))
+		errs, all = append(errs, err), append(all, c)
 		return c
 	}
-	signed := counter("signed", "{receipt}", "Receipts given for batches that the SDK numbered.")
-	dropped := counter("dropped", "{batch}", "Batches without a receipt because too many were waiting for theirs.")
-	passed := counter("passed", "{request}", "Requests with numbered batches that get no receipt: cut up, joined, in JSON, or with too long a name.")
-	found := counter("contradictions", "{contradiction}", "Receipts that contradict others.")
-	refused := counter("refused", "{call}", "Calls with a receipt that is not signed by a known collector.")
-	stale := counter("stale", "{receipt}", "Receipts that are older than what is remembered of their collector.")
-	sent := counter("sent", "{receipt}", "Receipts that a peer has compared, by peer.")
-	received := counter("received", "{receipt}", "Receipts that came in the name of a peer, by peer.")
-	lost := counter("lost", "{receipt}", "Receipts that a peer will not see, because it refused them or was away for too long, by peer.")
+	signed := counter("signed", "{receipt}", "Receipts signed.")
+	dropped := counter("dropped", "{batch}", "Batches not signed because the signing queue was full.")
+	skipped := counter("skipped", "{request}", "Requests with sequence numbers that cannot be signed: split, merged, JSON-encoded, or with an overlong stream name.")
+	found := counter("contradictions", "{contradiction}", "Contradictions found between receipts.")
+	rejected := counter("rejected", "{call}", "Calls rejected because a receipt was not signed by a known instance.")
+	stale := counter("stale", "{receipt}", "Receipts ignored because they are older than the retained window.")
+	sent := counter("sent", "{receipt}", "Receipts sent, by peer.")
+	received := counter("received", "{receipt}", "Receipts received, by signing peer.")
+	lost := counter("lost", "{receipt}", "Receipts not delivered because the peer rejected them or its queue overflowed, by peer.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		o.ObserveInt64(signed, int64(n.signed.Load()))
-		o.ObserveInt64(dropped, int64(n.dropped.Load()))
-		o.ObserveInt64(passed, int64(n.passed.Load()))
-		o.ObserveInt64(found, int64(n.found.Load()))
-		o.ObserveInt64(refused, int64(n.refused.Load()))
-		_, old := n.core.Counts()
+		o.ObserveInt64(signed, int64(a.signed.Load()))
+		o.ObserveInt64(dropped, int64(a.dropped.Load()))
+		o.ObserveInt64(skipped, int64(a.skipped.Load()))
+		o.ObserveInt64(found, int64(a.contradictions.Load()))
+		o.ObserveInt64(rejected, int64(a.rejected.Load()))
+		_, old := a.store.Counts()
 		o.ObserveInt64(stale, int64(old))
-		for name, p := range n.peers {
-			of := metric.WithAttributeSet(attribute.NewSet(attribute.String("peer", name)))
-			o.ObserveInt64(sent, int64(p.sent.Load()), of)
-			o.ObserveInt64(received, int64(p.received.Load()), of)
-			o.ObserveInt64(lost, int64(p.lost.Load()), of)
+		for name, p := range a.peers {
+			attrs := metric.WithAttributeSet(attribute.NewSet(attribute.String("peer", name)))
+			o.ObserveInt64(sent, int64(p.sent.Load()), attrs)
+			o.ObserveInt64(received, int64(p.received.Load()), attrs)
+			o.ObserveInt64(lost, int64(p.lost.Load()), attrs)
 		}
 		return nil
 	}, all...)
-	if err := errors.Join(append(faults, err)...); err != nil {
-		return fmt.Errorf("make instruments of the witness: %w", err)
+	if err := errors.Join(append(errs, err)...); err != nil {
+		return fmt.Errorf("create attestation metrics: %w", err)
 	}
 	return nil
 }
 
-// flow gives the other collectors and the receipts that go to and fro; nil gives nothing.
-func (n *notary) flow() (nodes []*ingestionv1.FlowNode, edges []*ingestionv1.FlowEdge) {
-	if n == nil {
+// DataFlow returns the peers and the receipt traffic between them, for the data flow graph.
+func (a *notary) DataFlow() (nodes []*ingestionv1.FlowNode, edges []*ingestionv1.FlowEdge) {
+	if a == nil {
 		return nil, nil
 	}
 	lateral := func(from, to string, receipts uint64) *ingestionv1.FlowEdge {
@@ -65,10 +64,10 @@ func (n *notary) flow() (nodes []*ingestionv1.FlowNode, edges []*ingestionv1.Flo
 		}
 	}
 	id := func(name string) string { return "collector/" + name }
-	own := id(n.door.cfg.Name)
-	nodes = append(nodes, node(own, ingestionv1.FlowRole_FLOW_ROLE_STAGE, n.door.cfg.Name))
-	for _, name := range slices.Sorted(maps.Keys(n.peers)) {
-		p := n.peers[name]
+	own := id(a.door.cfg.Name)
+	nodes = append(nodes, node(own, ingestionv1.FlowRole_FLOW_ROLE_STAGE, a.door.cfg.Name))
+	for _, name := range slices.Sorted(maps.Keys(a.peers)) {
+		p := a.peers[name]
 		nodes = append(nodes, node(id(name), ingestionv1.FlowRole_FLOW_ROLE_STAGE, name))
 		edges = append(edges, lateral(own, id(name), p.sent.Load()), lateral(id(name), own, p.received.Load()))
 	}

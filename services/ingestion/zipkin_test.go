@@ -20,16 +20,16 @@ const zipkinSpans = `[
 	{"traceId":"5af7183fb1d4cf5f","id":"352bff9a74ca9ad2","parentId":"6b221d5bc9e6496c","kind":"CLIENT","localEndpoint":{"serviceName":"frontend"}}
 ]`
 
-func TestSpansOfZipkinComeInAsOTLP(t *testing.T) {
+func TestZipkinIsConvertedToOTLP(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	body := []byte(zipkinSpans)
 	for encoding, b := range map[string][]byte{"": body, "gzip": packed(t, body)} {
-		resp, text := r.post(t, http.MethodPost, zipkinPath, typeJSON+"; charset=utf-8", encoding, b)
+		resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON+"; charset=utf-8", encoding, b)
 		require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
 		require.Empty(t, text)
-		got := <-to.got
+		got := <-to.Got
 		require.Equal(t, 2, got.Items)
 		var m collectorv1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(got.Payload, &m))
@@ -38,26 +38,26 @@ func TestSpansOfZipkinComeInAsOTLP(t *testing.T) {
 		require.Equal(t, "out of stock", span.GetStatus().GetMessage())
 		require.EqualValues(t, 1431000, span.GetEndTimeUnixNano()-span.GetStartTimeUnixNano())
 	}
-	resp, text := r.post(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(`[]`))
+	resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(`[]`))
 	require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
-	require.Zero(t, r.gate.Held())
+	require.Zero(t, r.admission.InFlightBytes())
 }
 
-func TestAFaultySpanOfZipkinIsRefusedAlone(t *testing.T) {
+func TestInvalidZipkinSpanIsRejectedIndividually(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
-	resp, text := r.post(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(strings.Replace(zipkinSpans, "352bff9a74ca9ad2", "none", 1)))
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
+	resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(strings.Replace(zipkinSpans, "352bff9a74ca9ad2", "none", 1)))
 	require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
-	require.Equal(t, 1, (<-to.got).Items)
-	require.EqualValues(t, 1, ledger(t, r.Service).GetAccepted())
-	require.Equal(t, map[string]uint64{"span_id": 1}, r.streams[0].refused.items)
+	require.Equal(t, 1, (<-to.Got).Items)
+	require.EqualValues(t, 1, traceLedger(t, r.Service).GetAccepted())
+	require.Equal(t, map[string]uint64{"span_id": 1}, r.streams[0].rejected.items)
 }
 
-func TestARequestOfZipkinThatIsRefusedGetsItsCodeAndTheNextGoodOneIsServed(t *testing.T) {
+func TestMalformedZipkinRequests(t *testing.T) {
 	to := newSink()
-	close(to.open)
-	r := start(t, small(), t.TempDir(), to)
+	close(to.Open)
+	r := start(t, smallConfig(), t.TempDir(), to)
 	large := `[{"traceId":"1","id":"1","name":"` + strings.Repeat("x", r.cfg.MaxBytes) + `"}]`
 	grows := `[` + strings.Repeat(`{},`, r.cfg.MaxBytes/8) + `{}]`
 	require.Less(t, len(grows), r.cfg.MaxBytes)
@@ -68,20 +68,20 @@ func TestARequestOfZipkinThatIsRefusedGetsItsCodeAndTheNextGoodOneIsServed(t *te
 		text                               string
 	}{
 		{"empty", "POST", typeJSON, "", "", 400, codes.InvalidArgument, "ends early"},
-		{"cut off", "POST", typeJSON, "", zipkinSpans[:200], 400, codes.InvalidArgument, "[0]"},
+		{"truncated", "POST", typeJSON, "", zipkinSpans[:200], 400, codes.InvalidArgument, "[0]"},
 		{"an object", "POST", typeJSON, "", `{"resourceSpans":[]}`, 400, codes.InvalidArgument, "an object, want an array of spans at byte 0"},
 		{"deep", "POST", typeJSON, "", strings.Repeat(`[`, 9999), 400, codes.InvalidArgument, "nested deeper"},
-		{"no gzip", "POST", typeJSON, "gzip", zipkinSpans, 400, codes.InvalidArgument, "gzip"},
+		{"invalid gzip", "POST", typeJSON, "gzip", zipkinSpans, 400, codes.InvalidArgument, "gzip"},
 		{"large", "POST", typeJSON, "", large, 413, codes.ResourceExhausted, "65536"},
 		{"bomb", "POST", typeJSON, "gzip", string(packed(t, []byte(large))), 413, codes.ResourceExhausted, "65536"},
 		{"grows", "POST", typeJSON, "", grows, 413, codes.ResourceExhausted, "as protobuf"},
-		{"GET", "GET", typeJSON, "", "", 405, codes.Unimplemented, "want POST"},
-		{"protobuf", "POST", typeProtobuf, "", "", 415, codes.InvalidArgument, "want application/json"},
-		{"thrift", "POST", "application/x-thrift", "", "", 415, codes.InvalidArgument, "want application/json"},
+		{"GET", "GET", typeJSON, "", "", 405, codes.Unimplemented, "must be POST"},
+		{"protobuf", "POST", typeProtobuf, "", "", 415, codes.InvalidArgument, "must be application/json"},
+		{"thrift", "POST", "application/x-thrift", "", "", 415, codes.InvalidArgument, "must be application/json"},
 		{"brotli", "POST", typeJSON, "br", "", 415, codes.InvalidArgument, "content-encoding"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			resp, body := r.post(t, c.method, zipkinPath, c.kind, c.encoding, []byte(c.body))
+			resp, body := r.Do(t, c.method, zipkinPath, c.kind, c.encoding, []byte(c.body))
 			require.Equal(t, c.http, resp.StatusCode, body)
 			require.Equal(t, typeJSON, resp.Header.Get("Content-Type"))
 			var st rpcstatus.Status
@@ -89,8 +89,8 @@ func TestARequestOfZipkinThatIsRefusedGetsItsCodeAndTheNextGoodOneIsServed(t *te
 			require.NoError(t, protojson.Unmarshal([]byte(body), &st))
 			require.Equal(t, c.grpc, codes.Code(st.GetCode()))
 			require.Contains(t, st.GetMessage(), c.text)
-			r.served(t)
+			r.RequireServing(t)
 		})
 	}
-	require.Zero(t, r.gate.Held())
+	require.Zero(t, r.admission.InFlightBytes())
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"time"
@@ -7,75 +7,75 @@ import (
 )
 
 const (
-	// Turn is how often the caller is to claim and grant the shares of allowances, where several processes have them together.
-	Turn = 500 * time.Millisecond
-	// settled is how long it takes until a share has followed what is asked: the others give back, and it is taken.
-	settled = 3 * Turn
-	// silence is after how long a tenant claims no shares any more.
-	silence = 10 * time.Second
-	// leastShare is the part of a rate that a process has at least, since no bucket is without a rate.
-	leastShare = 1e-6
+	// SyncInterval is how often callers should claim and grant shares of global limits.
+	SyncInterval = 500 * time.Millisecond
+	// rebalanceTime is how long a share takes to follow demand: other instances release it first.
+	rebalanceTime = 3 * SyncInterval
+	// idleTimeout is the inactivity after which a tenant stops claiming shares.
+	idleTimeout = 10 * time.Second
+	// minShare is the smallest fraction of a rate that an instance keeps. Rates must be positive.
+	minShare = 1e-6
 )
 
-// Allowance is a rate of a tenant, which several processes may have together. The gate admits by its own share of it.
+// Allowance is one rate limit of a tenant. It may be shared by several instances, each of which
+// enforces its own share.
 type Allowance struct {
 	Tenant string
-	// Of is what is counted: requests, items or bytes.
-	Of string
-	// Rate of all processes together, per second.
+	// Resource is "requests", "items" or "bytes".
+	Resource string
+	// Rate is the global limit per second.
 	Rate float64
 
-	bucket *bucket.Bucket
-	burst  time.Duration
+	limiter *bucket.Bucket
+	burst   time.Duration
 }
 
-// Asked tells how much requests have asked for since it was called last, whether they got it or not.
-func (a Allowance) Asked() float64 { return a.bucket.Asked() }
+// TakeDemand returns the tokens requested since the previous call, granted or not.
+func (a Allowance) TakeDemand() float64 { return a.limiter.Asked() }
 
-// Share is what the gate admits by, per second.
-func (a Allowance) Share() float64 { return a.bucket.Rate() }
+// Share returns the local limit per second.
+func (a Allowance) Share() float64 { return a.limiter.Rate() }
 
-// Grant makes the gate admit by a share from now on. What was saved up stays, as far as the share allows.
+// Grant sets the local limit. Accumulated tokens are kept, up to the new burst.
 func (a Allowance) Grant(now time.Time, share float64) {
-	share = max(share, a.Rate*leastShare)
-	a.bucket.SetRate(now, share, burstOf(share, a.burst))
+	share = max(share, a.Rate*minShare)
+	a.limiter.SetRate(now, share, burstOf(share, a.burst))
 }
 
-// Claims gives the allowances to claim a share of: those of all tenants but the silent ones, which have an even part
-// until they come again. So they cost nothing, and find what they may send.
-func (g *Gate) Claims(now time.Time) (all []Allowance) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, t := range g.tenants {
-		claims := now.Sub(t.seen) < silence
+// Claims returns the allowances of active tenants. Idle tenants revert to an equal share, which
+// needs no coordination.
+func (ctrl *Controller) Claims(now time.Time) (all []Allowance) {
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	for _, t := range ctrl.tenants {
+		claims := now.Sub(t.lastSeen) < idleTimeout
 		if claims {
-			all = append(all, t.allowances(g.set.Burst)...)
-		} else if t.claims {
-			g.part(now, t)
+			all = append(all, t.allowances(ctrl.settings.Burst)...)
+		} else if t.claiming {
+			ctrl.grantEqualShare(now, t)
 		}
-		t.claims = claims
+		t.claiming = claims
 	}
 	return all
 }
 
-// Divide tells among how many processes allowances are divided; 1 until it is called.
-func (g *Gate) Divide(now time.Time, processes int) {
-	if g.processes.Swap(int64(processes)) == int64(processes) {
+// SetInstances sets the number of instances that share the limits. The default is 1.
+func (ctrl *Controller) SetInstances(now time.Time, instances int) {
+	if ctrl.instances.Swap(int64(instances)) == int64(instances) {
 		return
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, t := range g.tenants {
-		if !t.claims {
-			g.part(now, t)
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	for _, t := range ctrl.tenants {
+		if !t.claiming {
+			ctrl.grantEqualShare(now, t)
 		}
 	}
 }
 
-// part gives a tenant an even part of its allowances.
-func (g *Gate) part(now time.Time, t *tenant) {
-	for _, a := range t.allowances(g.set.Burst) {
-		a.Grant(now, a.Rate/float64(g.processes.Load()))
+func (ctrl *Controller) grantEqualShare(now time.Time, t *tenant) {
+	for _, a := range t.allowances(ctrl.settings.Burst) {
+		a.Grant(now, a.Rate/float64(ctrl.instances.Load()))
 	}
 }
 
@@ -85,24 +85,24 @@ func (t *tenant) allowances(burst time.Duration) (all []Allowance) {
 		{t.name, "items", t.limit.ItemsPerSecond, t.items, burst},
 		{t.name, "bytes", t.limit.BytesPerSecond, t.bytes, burst},
 	} {
-		if a.bucket != nil {
+		if a.limiter != nil {
 			all = append(all, a)
 		}
 	}
 	return all
 }
 
-// until is how long to wait for a rate of which the bucket of this process says wait. Where it has less than an even
-// part, it gets as much once that is asked for.
-func (g *Gate) until(wait time.Duration, b *bucket.Bucket, rate float64) time.Duration {
+// retryDelay adjusts the wait computed by the local limiter. A share below an equal split grows
+// after rebalancing, so the client can retry sooner.
+func (ctrl *Controller) retryDelay(wait time.Duration, b *bucket.Bucket, rate float64) time.Duration {
 	if wait == 0 {
 		return 0
 	}
-	even := rate / float64(g.processes.Load())
+	even := rate / float64(ctrl.instances.Load())
 	share := b.Rate()
 	if share >= even {
 		return wait
 	}
-	then := time.Duration(float64(wait) * (share / even))
-	return then + min(settled, wait-then)
+	rebalanced := time.Duration(float64(wait) * (share / even))
+	return rebalanced + min(rebalanceTime, wait-rebalanced)
 }

@@ -11,15 +11,16 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-// busy is a gate with limits of each kind, and a function that takes a request through it and says whether it got in.
-func busy(t require.TestingT) (*admit.Gate, func(now time.Time, tenant string) bool) {
-	set := settings()
-	set.Bytes, set.Random = 1<<28, rand.Float64
-	set.Limits.Default = admit.Limit{RequestsPerSecond: 1e9, ItemsPerSecond: 1e12, BytesPerSecond: 1e15}
-	g := gate(t, set)
-	return g, func(now time.Time, tenant string) bool {
-		r, no := g.Begin(now, tenant, otlp.SignalTraces)
-		if no.Refused() || r.Reserve(now, 32<<10).Refused() || r.Charge(now, 512, 30000).Refused() {
+// newWorkload returns a controller with all limits set, and a function that runs one request and
+// reports whether it was admitted.
+func newWorkload(t require.TestingT) (*admission.Controller, func(now time.Time, tenant string) bool) {
+	cfg := settings()
+	cfg.Bytes, cfg.Random = 1<<28, rand.Float64
+	cfg.Limits.Default = admission.Limit{RequestsPerSecond: 1e9, ItemsPerSecond: 1e12, BytesPerSecond: 1e15}
+	ctrl := newController(t, cfg)
+	return ctrl, func(now time.Time, tenant string) bool {
+		r, verdict := ctrl.Begin(now, tenant, otlp.SignalTraces)
+		if verdict.Rejected() || r.Reserve(now, 32<<10).Rejected() || r.Charge(now, 512, 30000).Rejected() {
 			r.End(now)
 			return false
 		}
@@ -29,15 +30,15 @@ func busy(t require.TestingT) (*admit.Gate, func(now time.Time, tenant string) b
 	}
 }
 
-func TestToAdmitAndToRefuseAllocatesNothing(t *testing.T) {
-	g, take := busy(t)
+func TestAdmissionDoesNotAllocate(t *testing.T) {
+	ctrl, take := newWorkload(t)
 	now := start
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		now = now.Add(time.Millisecond)
 		require.True(t, take(now, "acme"))
 	}))
 	for _, signal := range []otlp.Signal{otlp.SignalTraces, otlp.SignalLogs, otlp.SignalMetrics} {
-		g.SetBacklog(signal, 1, 0)
+		ctrl.SetBacklog(signal, 1, 0)
 	}
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		require.False(t, take(now, "acme"))
@@ -45,7 +46,7 @@ func TestToAdmitAndToRefuseAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkAdmit(b *testing.B) {
-	_, take := busy(b)
+	_, take := newWorkload(b)
 	now := start
 	b.ReportAllocs()
 	for b.Loop() {
@@ -55,7 +56,7 @@ func BenchmarkAdmit(b *testing.B) {
 }
 
 func BenchmarkAdmitParallel(b *testing.B) {
-	_, take := busy(b)
+	_, take := newWorkload(b)
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		now := start
@@ -66,10 +67,10 @@ func BenchmarkAdmitParallel(b *testing.B) {
 	})
 }
 
-func BenchmarkRefuse(b *testing.B) {
-	g, take := busy(b)
+func BenchmarkReject(b *testing.B) {
+	ctrl, take := newWorkload(b)
 	take(start, "acme")
-	g.SetBacklog(otlp.SignalTraces, 1, 0)
+	ctrl.SetBacklog(otlp.SignalTraces, 1, 0)
 	b.ReportAllocs()
 	for b.Loop() {
 		take(start, "acme")

@@ -11,65 +11,65 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-func TestATenantWhoseLimitStaysKeepsItsFillOverAChange(t *testing.T) {
-	set := settings()
-	set.Limits.Tenants = map[string]admit.Limit{
+func TestUnchangedLimitKeepsTokens(t *testing.T) {
+	cfg := settings()
+	cfg.Limits.Tenants = map[string]admission.Limit{
 		"same": {RequestsPerSecond: 1}, "other-rate": {RequestsPerSecond: 1, ItemsPerSecond: 5}, "more": {RequestsPerSecond: 1}, "free": {RequestsPerSecond: 1},
 	}
-	g := gate(t, set)
-	for name := range set.Limits.Tenants {
-		begin(t, g, start, name).End(start)
+	ctrl := newController(t, cfg)
+	for name := range cfg.Limits.Tenants {
+		begin(t, ctrl, start, name).End(start)
 	}
-	require.NoError(t, g.SetLimits(start, admit.Limits{Tenants: map[string]admit.Limit{
+	require.NoError(t, ctrl.SetLimits(start, admission.Limits{Tenants: map[string]admission.Limit{
 		"same": {RequestsPerSecond: 1}, "other-rate": {RequestsPerSecond: 1, ItemsPerSecond: 6}, "more": {RequestsPerSecond: 2}, "new": {RequestsPerSecond: 3},
 	}}))
-	for name, refused := range map[string]bool{"same": true, "other-rate": true, "more": false, "free": false} {
-		_, no := g.Begin(start, name, otlp.SignalTraces)
-		require.Equal(t, refused, no.Refused(), name)
+	for name, rejected := range map[string]bool{"same": true, "other-rate": true, "more": false, "free": false} {
+		_, verdict := ctrl.Begin(start, name, otlp.SignalTraces)
+		require.Equal(t, rejected, verdict.Rejected(), name)
 	}
-	require.InDelta(t, 3, usage(t, g, "new").Limit.RequestsPerSecond, 0)
+	require.InDelta(t, 3, usage(t, ctrl, "new").Limit.RequestsPerSecond, 0)
 }
 
-func TestWhatARequestTookGoesBackWhereItWasTaken(t *testing.T) {
-	g := limited(admit.Limit{ItemsPerSecond: 10})
-	r := begin(t, g, start, "acme")
-	require.False(t, r.Charge(start, 10, 0).Refused())
-	require.NoError(t, g.SetLimits(start, admit.Limits{Tenants: map[string]admit.Limit{"acme": {ItemsPerSecond: 5}}}))
-	next := begin(t, g, start, "acme")
-	require.False(t, next.Charge(start, 5, 0).Refused())
+func TestRefundGoesToOriginalLimiter(t *testing.T) {
+	ctrl := limited(admission.Limit{ItemsPerSecond: 10})
+	r := begin(t, ctrl, start, "acme")
+	require.False(t, r.Charge(start, 10, 0).Rejected())
+	require.NoError(t, ctrl.SetLimits(start, admission.Limits{Tenants: map[string]admission.Limit{"acme": {ItemsPerSecond: 5}}}))
+	next := begin(t, ctrl, start, "acme")
+	require.False(t, next.Charge(start, 5, 0).Rejected())
 	r.Refund()
-	require.True(t, next.Charge(start, 1, 0).Refused(), "the new bucket got nothing of the old one")
+	require.True(t, next.Charge(start, 1, 0).Rejected(), "the new limiter gets no refund")
 }
 
-func TestLimitsWithAFaultChangeNothing(t *testing.T) {
-	g := limited(admit.Limit{ItemsPerSecond: 10})
-	require.ErrorContains(t, g.SetLimits(start, admit.Limits{Default: admit.Limit{Weight: -1}}), "default.weight: -1, want 0 or more")
-	require.InDelta(t, 10, usage(t, g, "acme").Limit.ItemsPerSecond, 0)
+func TestInvalidLimitsAreNotApplied(t *testing.T) {
+	ctrl := limited(admission.Limit{ItemsPerSecond: 10})
+	require.ErrorContains(t, ctrl.SetLimits(start, admission.Limits{Default: admission.Limit{Weight: -1}}), "default.weight must not be negative, got -1")
+	require.InDelta(t, 10, usage(t, ctrl, "acme").Limit.ItemsPerSecond, 0)
 }
 
-func TestSharesFollowTheWeightsAtOnce(t *testing.T) {
-	g := gate(t, settings())
+func TestWeightChangeAppliesImmediately(t *testing.T) {
+	ctrl := newController(t, settings())
 	for _, name := range []string{"a", "b"} {
-		require.False(t, begin(t, g, start, name).Reserve(start, 10).Refused())
+		require.False(t, begin(t, ctrl, start, name).Reserve(start, 10).Rejected())
 	}
-	require.EqualValues(t, 320, usage(t, g, "a").Share)
-	require.NoError(t, g.SetLimits(start, admit.Limits{Tenants: map[string]admit.Limit{"a": {Weight: 3}}}))
-	require.EqualValues(t, 480, usage(t, g, "a").Share)
-	require.EqualValues(t, 160, usage(t, g, "b").Share)
+	require.EqualValues(t, 320, usage(t, ctrl, "a").Share)
+	require.NoError(t, ctrl.SetLimits(start, admission.Limits{Tenants: map[string]admission.Limit{"a": {Weight: 3}}}))
+	require.EqualValues(t, 480, usage(t, ctrl, "a").Share)
+	require.EqualValues(t, 160, usage(t, ctrl, "b").Share)
 }
 
-func TestTenantsStayBoundedWhenManyLoseTheirLimits(t *testing.T) {
-	set := settings()
-	set.Tenants = 3
-	g := gate(t, set)
+func TestTenantsStayBoundedAcrossReloads(t *testing.T) {
+	cfg := settings()
+	cfg.Tenants = 3
+	ctrl := newController(t, cfg)
 	for round := range 5 {
-		limits := admit.Limits{Tenants: map[string]admit.Limit{}}
+		limits := admission.Limits{Tenants: map[string]admission.Limit{}}
 		for i := range 10 {
-			limits.Tenants[fmt.Sprintf("t-%d-%d", round, i)] = admit.Limit{}
+			limits.Tenants[fmt.Sprintf("t-%d-%d", round, i)] = admission.Limit{}
 		}
-		require.NoError(t, g.SetLimits(start, limits))
-		require.LessOrEqual(t, len(g.Usage(start)), 3+10+1)
+		require.NoError(t, ctrl.SetLimits(start, limits))
+		require.LessOrEqual(t, len(ctrl.Usage(start)), 3+10+1)
 	}
-	begin(t, g, start.Add(time.Second), "new").End(start)
-	require.Equal(t, "new", begin(t, g, start, "new").Tenant())
+	begin(t, ctrl, start.Add(time.Second), "new").End(start)
+	require.Equal(t, "new", begin(t, ctrl, start, "new").Tenant())
 }

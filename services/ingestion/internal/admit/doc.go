@@ -1,55 +1,49 @@
-// Package admit decides which requests come in when not all can. It reads no clock and does no I/O; many goroutines may
-// use one Gate.
+// Package admission implements per-tenant rate limits, fair sharing of request memory, and load
+// shedding. It does no I/O and takes the time as an argument.
 //
-//	          ┌ name ┐   ┌ room, log, requests/s ┐   ┌ room, as bytes come ┐   ┌ items/s, bytes/s ┐
-//	request ─►│Begin │──►│         Begin         │──►│       Reserve       │──►│      Charge      │──► log, End
-//	          └──────┘   └───────────────────────┘   └─────────────────────┘   └──────────────────┘
-//	           malformed       overload, rate               overload                   rate
+// A request goes through these calls:
 //
-// # Rates
+//	Begin    tenant name, memory and WAL utilization, requests per second
+//	Reserve  memory, repeatedly as the body arrives
+//	Charge   items and bytes per second
+//	End      releases the memory
 //
-// Each tenant has token buckets for requests, items and bytes. One rule for giving back: who is told to come again has
-// paid nothing. The gate does that for what it refuses itself; for what is refused later the caller calls Refund. What
-// the client must not send again, such as a malformed request, is paid for.
+// # Rate limits
 //
-// Several processes may have the rates of a tenant together. Each then admits by its share, which the caller claims and
-// grants in turns. A tenant that is new to a process, or silent for long, has an even part there.
+// Each tenant has token buckets for requests, items and bytes. A retryable rejection costs no
+// tokens: the controller refunds its own rejections, and the caller calls Refund for later ones.
+// Permanent rejections, such as malformed requests, are charged.
 //
-// # Room
+// Several instances can share a limit. Each enforces its own share, which the caller claims and
+// grants periodically. New and idle tenants get an equal share.
 //
-// Bytes of requests that are being served cannot be taken back from a noisy tenant when a quiet one comes; so some are
-// kept for it. Of the limit, a share (Settings.Reserve) is for tenants within their share alone, the rest is the room:
+// # Memory
 //
-//	0                              t·room              room              limit
-//	├───────────────────────────────┼───────────────────┼─────────────────┤
-//	  everybody                       p = (u − t)/(1 − t)  only who is
-//	                                  for who is above     within its share
-//	                                  the fair level
+// Memory in use cannot be reclaimed from a noisy tenant, so a fraction (Settings.Reserve) is set
+// aside for tenants within their guaranteed share. The rest is the shared pool. With threshold t
+// and pool utilization u:
 //
-// u is what is held by all, as a share of the room. The share of a tenant is t·room·w/W, its weight among those that
-// hold anything. The fair level is max-min (Bertsekas and Gallager, Data Networks §6.5.2): λ with Σ min(held, λ·w) = t·room,
-// so that who needs less than its share leaves the rest to the others. A lone tenant thus has the whole room, and no tenant
-// is asked to shrink while there is room for all.
+//	u ≤ t      all requests are admitted
+//	t < u < 1  tenants above the fair level are rejected with probability (u − t)/(1 − t)
+//	u ≥ 1      only tenants within their guaranteed share are admitted
 //
-// Invariants, of which the last is what a quiet tenant lives on:
+// The guaranteed share is t·pool·w/W, where w is the tenant's weight and W the total weight of
+// tenants that hold memory. The fair level is the max-min level λ with Σ min(held, λ·w) = t·pool
+// (Bertsekas and Gallager, Data Networks §6.5.2), so unused shares go to other tenants and a single
+// tenant can use the entire pool.
 //
-//	held ≤ limit
-//	a tenant gets bytes above its share only while all hold at most the room then
-//	so tenants within their shares find at least limit − room free besides what they hold themselves
+// Total memory never exceeds the limit, and a tenant grows beyond its share only within the pool.
+// The reserve therefore always remains for tenants within their shares. Each request draws one
+// random number, so calling Reserve more often does not make rejection more likely.
 //
-// They have more than that as soon as what the others hold above their shares has been served, since nothing is added to it.
+// # WAL backlog
 //
-// A request draws its luck once, however often it asks for room; so a request in many pieces is not refused more often.
-//
-// # Logs
-//
-// Behind the gate is a log for each signal. Its fill works like u, for that signal alone, so that the full log of one
-// signal costs the others nothing. Who put little into it of late, below the max-min level of t times all that came,
-// is left alone.
+// WAL utilization sheds load by the same formula, separately for each signal. Tenants whose recent
+// volume is below the max-min level of t times the total are exempt.
 //
 // # Tenants
 //
-// Their number is bounded: tenants with limits of their own always have a place, the others as long as there are places;
-// the one that was idle for longest makes room for a new one. Without an idle one the new one is accounted under Other.
-// Counts of a tenant that made room go to Other, so that sums stay right.
-package admit
+// Tenants with explicit limits are always tracked. The others are bounded: a new tenant evicts the
+// least recently used idle one, or is counted as Other if none is idle. The counters of evicted
+// tenants move to Other, which preserves the totals.
+package admission

@@ -1,17 +1,17 @@
-package admit
+package admission
 
 import (
 	"math"
 	"time"
 )
 
-// demand is what one tenant has or wants of something that is shared.
+// demand is one tenant's use of a shared resource.
 type demand struct {
 	amount, weight float64
 }
 
-// fairLevel gives the max-min level λ, with Σ min(amount, λ·weight) = capacity; infinite if there is enough for all. Each
-// round settles those that need less than an equal part of what is left, and raises λ by what they leave.
+// fairLevel returns the max-min level λ with Σ min(amount, λ·weight) = capacity, or +Inf if all
+// demands fit. Each round satisfies the demands below λ and redistributes the remainder.
 func fairLevel(capacity float64, demands []demand) float64 {
 	level := 0.0
 	for {
@@ -34,35 +34,35 @@ func fairLevel(capacity float64, demands []demand) float64 {
 	}
 }
 
-// drop is the probability of being dropped at utilisation u, from 0 at threshold t to 1 at 1.
-func drop(u, t float64) float64 { return min(1, max(0, (u-t)/(1-t))) }
+// shedProbability rises linearly from 0 at threshold t to 1 at utilization u = 1.
+func shedProbability(u, t float64) float64 { return min(1, max(0, (u-t)/(1-t))) }
 
-// flow is an amount per second over the last one to two slices.
-type flow struct {
-	since         time.Time // begin of the slice
-	before, slice float64   // amount in the slice before and in this one
+// rateMeter estimates a rate over the current and previous intervals.
+type rateMeter struct {
+	since             time.Time // start of the current interval
+	previous, current float64
 }
 
-// sliceTime is long against a request and short against an overload.
-const sliceTime = time.Second
+// meterInterval is longer than a typical request and shorter than an overload.
+const meterInterval = time.Second
 
-func (f *flow) add(now time.Time, amount float64) {
-	f.turn(now)
-	f.slice += amount
+func (f *rateMeter) add(now time.Time, amount float64) {
+	f.rotate(now)
+	f.current += amount
 }
 
-func (f *flow) perSecond(now time.Time) float64 {
-	f.turn(now)
-	passed := max(0, now.Sub(f.since))
-	return (f.before + f.slice) / (sliceTime + passed).Seconds()
+func (f *rateMeter) perSecond(now time.Time) float64 {
+	f.rotate(now)
+	elapsed := max(0, now.Sub(f.since))
+	return (f.previous + f.current) / (meterInterval + elapsed).Seconds()
 }
 
-func (f *flow) turn(now time.Time) {
-	switch passed := now.Sub(f.since); {
-	case passed < sliceTime:
-	case passed < 2*sliceTime:
-		*f = flow{since: f.since.Add(sliceTime), before: f.slice}
+func (f *rateMeter) rotate(now time.Time) {
+	switch elapsed := now.Sub(f.since); {
+	case elapsed < meterInterval:
+	case elapsed < 2*meterInterval:
+		*f = rateMeter{since: f.since.Add(meterInterval), previous: f.current}
 	default:
-		*f = flow{since: now}
+		*f = rateMeter{since: now}
 	}
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"math"
@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestWhoNeedsLessLeavesTheRestToTheOthers(t *testing.T) {
+func TestFairLevel(t *testing.T) {
 	for _, c := range []struct {
 		capacity float64
 		demands  []demand
@@ -27,7 +27,7 @@ func TestWhoNeedsLessLeavesTheRestToTheOthers(t *testing.T) {
 	}
 }
 
-func TestTheFairLevelUsesUpTheCapacity(t *testing.T) {
+func TestFairLevelUsesFullCapacity(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var demands []demand
 		all := 0.0
@@ -44,8 +44,8 @@ func TestTheFairLevelUsesUpTheCapacity(t *testing.T) {
 	})
 }
 
-func TestAFlowForgetsWhatWasLongAgo(t *testing.T) {
-	var f flow
+func TestRateMeterExpires(t *testing.T) {
+	var f rateMeter
 	now := time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC)
 	require.Zero(t, f.perSecond(now))
 	for range 30 {
@@ -53,20 +53,20 @@ func TestAFlowForgetsWhatWasLongAgo(t *testing.T) {
 		now = now.Add(100 * time.Millisecond)
 	}
 	require.InDelta(t, 100, f.perSecond(now), 1)
-	require.InDelta(t, 100, f.perSecond(now.Add(-time.Hour)), 100, "a clock that goes back is no reason to forget")
+	require.InDelta(t, 100, f.perSecond(now.Add(-time.Hour)), 100, "a backward clock step keeps the estimate")
 	require.Zero(t, f.perSecond(now.Add(2*time.Second)))
 }
 
-func TestADelayStaysInItsBoundsAndIsSpread(t *testing.T) {
+func TestRetryDelayBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		excess, rate := rapid.Float64Range(-1e12, 1e12).Draw(t, "excess"), rapid.Float64Range(0, 1e12).Draw(t, "rate")
 		wait := drainWait(excess, rate)
-		told := spreadOut(wait, rapid.Float64Range(0, 0.999999).Draw(t, "luck"))
-		require.GreaterOrEqual(t, told, minWait)
-		require.LessOrEqual(t, told, maxWait)
-		require.GreaterOrEqual(t, told, wait)
+		jittered := addJitter(wait, rapid.Float64Range(0, 0.999999).Draw(t, "random"))
+		require.GreaterOrEqual(t, jittered, minWait)
+		require.LessOrEqual(t, jittered, maxWait)
+		require.GreaterOrEqual(t, jittered, wait)
 	})
 	require.Equal(t, 2*time.Second, drainWait(200, 100))
-	require.Equal(t, 3*time.Second, spreadOut(2*time.Second, 1))
-	require.Equal(t, time.Duration(math.MaxInt64), spreadOut(math.MaxInt64, 0.9), "it does not overflow")
+	require.Equal(t, 3*time.Second, addJitter(2*time.Second, 1))
+	require.Equal(t, time.Duration(math.MaxInt64), addJitter(math.MaxInt64, 0.9), "must not overflow")
 }

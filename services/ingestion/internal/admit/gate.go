@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"container/list"
@@ -13,218 +13,217 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Gate admits requests. Many goroutines may use it; nothing blocks.
-type Gate struct {
-	set  Settings
-	room float64 // bytes that are for everybody
-	fair float64 // bytes of the room below which nobody is dropped
+// Controller admits or rejects requests without blocking. It is safe for concurrent use.
+type Controller struct {
+	settings       Settings
+	poolBytes      float64 // memory available to all tenants
+	thresholdBytes float64 // usage below which nothing is shed
 
-	processes atomic.Int64 // that have the allowances together
+	instances atomic.Int64 // instances that share the limits
 
-	mu      sync.Mutex // guards what follows and what is in a tenant; never held across a call out
+	mu      sync.Mutex // guards the fields below and all tenants
 	tenants map[string]*tenant
 	other   *tenant
-	idlest  *list.List // of tenants that can be evicted, who was silent for longest first
+	lru     *list.List // evictable tenants, least recently used first
 
-	held    int64     // bytes of all requests
-	holders []*tenant // those with held > 0
-	weight  float64   // of holders
-	level   float64   // fair level of bytes held per weight, as it was when stale fewer bytes had come and gone
-	stale   float64
-	drained flow // bytes given back
+	held     int64     // bytes reserved by all requests
+	holders  []*tenant // tenants with held > 0
+	weight   float64   // total weight of holders
+	level    float64   // cached fair level, in bytes per unit of weight
+	turnover float64   // bytes reserved or released since level was computed
+	drained  rateMeter // bytes released
 
-	logs     [signals]log
-	turned   time.Time // when the turn began
-	demands  []demand  // room for fairLevel's argument
-	inFlight []demand  // likewise
+	wals        [numSignals]walState
+	periodStart time.Time
+	demands     []demand // scratch space for rotate
+	inFlight    []demand // scratch space for fairLevel
 }
 
-// log is what is known of the log of one signal.
-type log struct {
-	u, drain float64 // utilisation, and how much it sinks per second by what leaves
-	level    float64 // fair level of bytes accepted in a turn per weight
+// walState is the backlog of one signal.
+type walState struct {
+	utilization, drainRate float64 // drainRate is in utilization per second
+	level                  float64 // fair level, in bytes per period and unit of weight
 }
 
-// turnTime is how long what a tenant put into a log is remembered: in this turn and the next.
-const turnTime = 5 * time.Second
+// Accepted bytes count toward a tenant's recent volume for one to two usagePeriods.
+const usagePeriod = 5 * time.Second
 
-// New gives a gate with nothing in flight, or every fault of set.
-func New(set Settings) (*Gate, error) {
-	if err := set.Validate(); err != nil {
-		return nil, fmt.Errorf("make gate: %w", err)
+// New validates the settings and returns a Controller.
+func New(cfg Settings) (*Controller, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, fmt.Errorf("invalid admission settings: %w", err)
 	}
-	room := float64(set.Bytes) * (1 - set.Reserve)
-	g := &Gate{
-		set: set, room: room, fair: set.Threshold * room,
-		tenants: map[string]*tenant{}, idlest: list.New(), stale: math.Inf(1),
+	pool := float64(cfg.Bytes) * (1 - cfg.Reserve)
+	ctrl := &Controller{
+		settings: cfg, poolBytes: pool, thresholdBytes: cfg.Threshold * pool,
+		tenants: map[string]*tenant{}, lru: list.New(), turnover: math.Inf(1),
 	}
-	g.processes.Store(1)
-	for _, name := range slices.Sorted(maps.Keys(set.Limits.Tenants)) {
-		g.add(time.Time{}, name)
+	ctrl.instances.Store(1)
+	for _, name := range slices.Sorted(maps.Keys(cfg.Limits.Tenants)) {
+		ctrl.add(time.Time{}, name)
 	}
-	if g.other = g.tenants[Other]; g.other == nil {
-		g.other = g.add(time.Time{}, Other)
+	if ctrl.other = ctrl.tenants[Other]; ctrl.other == nil {
+		ctrl.other = ctrl.add(time.Time{}, Other)
 	}
-	return g, nil
+	return ctrl, nil
 }
 
-// SetBacklog tells how full the log of a signal is, u from 0 to 1, and how much of it leaves per second, 0 if that is
-// not known. It stays so until it is told again.
-func (g *Gate) SetBacklog(signal otlp.Signal, u, drainPerSecond float64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.logs[signal].u, g.logs[signal].drain = u, drainPerSecond
+// SetBacklog sets a signal's WAL utilization u, from 0 to 1, and the fraction of the WAL drained
+// per second (0 if unknown).
+func (ctrl *Controller) SetBacklog(signal otlp.Signal, u, drainPerSecond float64) {
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	ctrl.wals[signal].utilization, ctrl.wals[signal].drainRate = u, drainPerSecond
 }
 
-// Held is how many bytes all requests hold.
-func (g *Gate) Held() int64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.held
+// InFlightBytes returns the memory reserved by all requests.
+func (ctrl *Controller) InFlightBytes() int64 {
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	return ctrl.held
 }
 
-// Begin lets a request of a tenant in, of which nothing is known yet. The request must be ended, whatever becomes of it;
-// one that was refused need not be.
-func (g *Gate) Begin(now time.Time, name string, signal otlp.Signal) (Request, Verdict) {
-	luck := g.set.Random()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	t := g.find(now, name)
+// Begin admits a request before its body is read. If it is admitted, the caller must call End.
+func (ctrl *Controller) Begin(now time.Time, name string, signal otlp.Signal) (Request, Verdict) {
+	random := ctrl.settings.Random()
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	t := ctrl.find(now, name)
 	if t == nil {
-		g.other.refused[Malformed]++
-		return Request{}, Verdict{Reason: Malformed, Tenant: name, limit: nameLimit, came: float64(len(name))}
+		ctrl.other.rejected[Malformed]++
+		return Request{}, Verdict{Reason: Malformed, Tenant: name, limit: nameLimit, actual: float64(len(name))}
 	}
-	g.turn(now)
-	v := g.pressed(now, t, signal, luck)
-	if !v.Refused() {
-		v = g.crowded(now, t, 0, luck)
+	ctrl.rotate(now)
+	v := ctrl.checkBacklog(now, t, signal, random)
+	if !v.Rejected() {
+		v = ctrl.checkMemory(now, t, 0, random)
 	}
-	if !v.Refused() {
-		v = g.takeRequest(now, t, luck)
+	if !v.Rejected() {
+		v = ctrl.takeRequest(now, t, random)
 	}
-	if v.Refused() {
-		t.refused[v.Reason]++
+	if v.Rejected() {
+		t.rejected[v.Reason]++
 		return Request{}, v
 	}
 	t.open++
-	return Request{gate: g, tenant: t, rates: t.rates, signal: signal, luck: luck, requests: 1}, Verdict{}
+	return Request{controller: ctrl, tenant: t, rates: t.rates, signal: signal, random: random, requests: 1}, Verdict{}
 }
 
-func (g *Gate) takeRequest(now time.Time, t *tenant, luck float64) Verdict {
+func (ctrl *Controller) takeRequest(now time.Time, t *tenant, random float64) Verdict {
 	wait, ok := t.requests.Take(now, 1)
 	if ok {
 		return Verdict{}
 	}
 	return Verdict{
-		Reason: Rate, Wait: spreadOut(g.until(wait, t.requests, t.limit.RequestsPerSecond), luck), Tenant: t.name,
-		limit: requestLimit, came: 1, of: t.limit.RequestsPerSecond,
+		Reason: Rate, Wait: addJitter(ctrl.retryDelay(wait, t.requests, t.limit.RequestsPerSecond), random), Tenant: t.name,
+		limit: requestLimit, actual: 1, allowed: t.limit.RequestsPerSecond,
 	}
 }
 
-// crowded refuses n bytes more of a tenant, if there is no room for them.
-func (g *Gate) crowded(now time.Time, t *tenant, n int64, luck float64) Verdict {
-	all, own := float64(g.held+n), float64(t.held+n)
-	if g.held+n > g.set.Bytes {
+// checkMemory decides whether a tenant may reserve n more bytes.
+func (ctrl *Controller) checkMemory(now time.Time, t *tenant, n int64, random float64) Verdict {
+	all, own := float64(ctrl.held+n), float64(t.held+n)
+	if ctrl.held+n > ctrl.settings.Bytes {
 		return Verdict{
-			Reason: Overload, Tenant: t.name, limit: roomLimit, came: all, of: float64(g.set.Bytes),
-			Wait: spreadOut(drainWait(all-float64(g.set.Bytes), g.drained.perSecond(now)), luck),
+			Reason: Overload, Tenant: t.name, limit: memoryLimit, actual: all, allowed: float64(ctrl.settings.Bytes),
+			Wait: addJitter(drainWait(all-float64(ctrl.settings.Bytes), ctrl.drained.perSecond(now)), random),
 		}
 	}
-	p := drop(all/g.room, g.set.Threshold)
-	if luck >= p || own <= g.share(t) || p < 1 && own <= g.fairLevel()*t.limit.Weight {
+	p := shedProbability(all/ctrl.poolBytes, ctrl.settings.Threshold)
+	if random >= p || own <= ctrl.share(t) || p < 1 && own <= ctrl.fairLevel()*t.limit.Weight {
 		return Verdict{}
 	}
-	return Verdict{ // luck is even in [0,p) now
-		Reason: Overload, Tenant: t.name, limit: shareLimit, came: own, of: g.share(t),
-		Wait: spreadOut(drainWait(all-g.fair, g.drained.perSecond(now)), luck/p),
+	return Verdict{ // random is uniform in [0, p) here
+		Reason: Overload, Tenant: t.name, limit: shareLimit, actual: own, allowed: ctrl.share(t),
+		Wait: addJitter(drainWait(all-ctrl.thresholdBytes, ctrl.drained.perSecond(now)), random/p),
 	}
 }
 
-// pressed refuses a request that would go to a log that is too full for it.
-func (g *Gate) pressed(now time.Time, t *tenant, signal otlp.Signal, luck float64) Verdict {
-	l := &g.logs[signal]
-	p := drop(l.u, g.set.Threshold)
-	if luck >= p || max(t.before[signal], t.recent[signal]) <= l.level*t.limit.Weight {
+// checkBacklog sheds load according to WAL utilization.
+func (ctrl *Controller) checkBacklog(now time.Time, t *tenant, signal otlp.Signal, random float64) Verdict {
+	l := &ctrl.wals[signal]
+	p := shedProbability(l.utilization, ctrl.settings.Threshold)
+	if random >= p || max(t.previous[signal], t.current[signal]) <= l.level*t.limit.Weight {
 		return Verdict{}
 	}
 	return Verdict{
-		Reason: Overload, Tenant: t.name, limit: logLimit, signal: signal, came: l.u, of: g.set.Threshold,
-		Wait: spreadOut(drainWait(l.u-g.set.Threshold, l.drain), luck/p),
+		Reason: Overload, Tenant: t.name, limit: walLimit, signal: signal, actual: l.utilization, allowed: ctrl.settings.Threshold,
+		Wait: addJitter(drainWait(l.utilization-ctrl.settings.Threshold, l.drainRate), random/p),
 	}
 }
 
-// share is what a tenant may hold whatever others want.
-func (g *Gate) share(t *tenant) float64 {
-	weight := g.weight
+// share returns the memory guaranteed to a tenant.
+func (ctrl *Controller) share(t *tenant) float64 {
+	weight := ctrl.weight
 	if t.held == 0 {
 		weight += t.limit.Weight
 	}
-	return g.fair * t.limit.Weight / weight
+	return ctrl.thresholdBytes * t.limit.Weight / weight
 }
 
-// grain is the part of the room that may come and go before the fair level is made anew, so that to admit a request
-// costs the same however many hold something.
-const grain = 1.0 / 64
+// recomputeFraction is the memory turnover after which the fair level is recomputed. Caching it
+// amortizes the cost of having many tenants.
+const recomputeFraction = 1.0 / 64
 
-// fairLevel is the max-min level of bytes held.
-func (g *Gate) fairLevel() float64 {
-	if g.stale > grain*g.fair {
-		g.inFlight = g.inFlight[:0]
-		for _, t := range g.holders {
-			g.inFlight = append(g.inFlight, demand{float64(t.held), t.limit.Weight})
+// fairLevel returns the max-min level of reserved memory.
+func (ctrl *Controller) fairLevel() float64 {
+	if ctrl.turnover > recomputeFraction*ctrl.thresholdBytes {
+		ctrl.inFlight = ctrl.inFlight[:0]
+		for _, t := range ctrl.holders {
+			ctrl.inFlight = append(ctrl.inFlight, demand{float64(t.held), t.limit.Weight})
 		}
-		g.level, g.stale = fairLevel(g.fair, g.inFlight), 0
+		ctrl.level, ctrl.turnover = fairLevel(ctrl.thresholdBytes, ctrl.inFlight), 0
 	}
-	return g.level
+	return ctrl.level
 }
 
-// hold adds n bytes to what a tenant holds, or takes them away.
-func (g *Gate) hold(t *tenant, n int64) {
+// hold adds n, which may be negative, to a tenant's reserved bytes.
+func (ctrl *Controller) hold(t *tenant, n int64) {
 	before := t.held
 	t.held += n
-	g.held += n
-	g.stale += float64(max(n, -n))
+	ctrl.held += n
+	ctrl.turnover += float64(max(n, -n))
 	switch {
 	case before == 0 && t.held > 0:
-		t.seat = len(g.holders)
-		g.holders = append(g.holders, t)
-		g.weight += t.limit.Weight
+		t.holderIndex = len(ctrl.holders)
+		ctrl.holders = append(ctrl.holders, t)
+		ctrl.weight += t.limit.Weight
 	case before > 0 && t.held == 0:
-		last := len(g.holders) - 1
-		g.holders[t.seat] = g.holders[last]
-		g.holders[t.seat].seat = t.seat
-		g.holders[last] = nil
-		g.holders = g.holders[:last]
-		g.weight -= t.limit.Weight
+		last := len(ctrl.holders) - 1
+		ctrl.holders[t.holderIndex] = ctrl.holders[last]
+		ctrl.holders[t.holderIndex].holderIndex = t.holderIndex
+		ctrl.holders[last] = nil
+		ctrl.holders = ctrl.holders[:last]
+		ctrl.weight -= t.limit.Weight
 		if last == 0 {
-			g.weight = 0 // what rounding left
+			ctrl.weight = 0 // discard rounding error
 		}
 	}
 }
 
-// turn begins a new turn when it is time, which makes the fair levels of the logs from the turn before.
-func (g *Gate) turn(now time.Time) {
-	passed := now.Sub(g.turned)
-	if passed < turnTime {
+// rotate starts a new period if one is due, and derives the WAL fair levels from the last one.
+func (ctrl *Controller) rotate(now time.Time) {
+	elapsed := now.Sub(ctrl.periodStart)
+	if elapsed < usagePeriod {
 		return
 	}
-	g.turned = now
-	for s := range signals {
-		g.demands = g.demands[:0]
+	ctrl.periodStart = now
+	for s := range numSignals {
+		ctrl.demands = ctrl.demands[:0]
 		sum := 0.0
-		for _, t := range g.tenants {
-			t.before[s], t.recent[s] = t.recent[s], 0
-			if passed >= 2*turnTime {
-				t.before[s] = 0
+		for _, t := range ctrl.tenants {
+			t.previous[s], t.current[s] = t.current[s], 0
+			if elapsed >= 2*usagePeriod {
+				t.previous[s] = 0
 			}
-			if t.before[s] > 0 {
-				g.demands = append(g.demands, demand{t.before[s], t.limit.Weight})
-				sum += t.before[s]
+			if t.previous[s] > 0 {
+				ctrl.demands = append(ctrl.demands, demand{t.previous[s], t.limit.Weight})
+				sum += t.previous[s]
 			}
 		}
-		g.logs[s].level = 0
+		ctrl.wals[s].level = 0
 		if sum > 0 {
-			g.logs[s].level = fairLevel(g.set.Threshold*sum, g.demands)
+			ctrl.wals[s].level = fairLevel(ctrl.settings.Threshold*sum, ctrl.demands)
 		}
 	}
 }

@@ -14,172 +14,172 @@ import (
 
 var start = time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC)
 
-// settings have a limit of 1000 bytes, of which 800 are for everybody and 640 below the threshold.
-func settings() admit.Settings {
-	return admit.Settings{
+// settings returns a limit of 1000 bytes, with a pool of 800 and shedding from 640.
+func settings() admission.Settings {
+	return admission.Settings{
 		Bytes: 1000, Reserve: 0.2, Threshold: 0.8, Tenants: 10, Burst: time.Second,
-		Random: func() float64 { return 0 }, // whoever can be dropped is
+		Random: func() float64 { return 0 }, // shed whenever the probability is positive
 	}
 }
 
-func gate(t require.TestingT, set admit.Settings) *admit.Gate {
-	g, err := admit.New(set)
+func newController(t require.TestingT, cfg admission.Settings) *admission.Controller {
+	ctrl, err := admission.New(cfg)
 	require.NoError(t, err)
-	return g
+	return ctrl
 }
 
-func begin(t require.TestingT, g *admit.Gate, now time.Time, tenant string) *admit.Request {
-	r, no := g.Begin(now, tenant, otlp.SignalTraces)
-	require.False(t, no.Refused(), "%s", no)
+func begin(t require.TestingT, ctrl *admission.Controller, now time.Time, tenant string) *admission.Request {
+	r, verdict := ctrl.Begin(now, tenant, otlp.SignalTraces)
+	require.False(t, verdict.Rejected(), "%s", verdict)
 	return &r
 }
 
-func usage(t require.TestingT, g *admit.Gate, tenant string) admit.Usage {
-	for _, u := range g.Usage(start) {
+func usage(t require.TestingT, ctrl *admission.Controller, tenant string) admission.Usage {
+	for _, u := range ctrl.Usage(start) {
 		if u.Name == tenant {
 			return u
 		}
 	}
 	require.FailNow(t, "no tenant "+tenant)
-	return admit.Usage{}
+	return admission.Usage{}
 }
 
-func limited(l admit.Limit) *admit.Gate {
-	set := settings()
-	set.Limits.Tenants = map[string]admit.Limit{"acme": l}
-	g, _ := admit.New(set)
-	return g
+func limited(l admission.Limit) *admission.Controller {
+	cfg := settings()
+	cfg.Limits.Tenants = map[string]admission.Limit{"acme": l}
+	ctrl, _ := admission.New(cfg)
+	return ctrl
 }
 
-func TestEveryFaultOfTheSettingsIsNamedAtOnce(t *testing.T) {
-	_, err := admit.New(admit.Settings{Limits: admit.Limits{Default: admit.Limit{Weight: -1}, Tenants: map[string]admit.Limit{"a b": {}}}})
+func TestSettingsValidation(t *testing.T) {
+	_, err := admission.New(admission.Settings{Limits: admission.Limits{Default: admission.Limit{Weight: -1}, Tenants: map[string]admission.Limit{"a b": {}}}})
 	require.EqualError(t, err, strings.Join([]string{
-		"make gate: bytes: 0, want at least 1",
-		"reserve: 0, want above 0 and below 1",
-		"threshold: 0, want above 0 and below 1",
-		"tenants: 0, want at least 1",
-		"burst: 0s, want above 0",
-		"random: none, want a source",
-		"default.weight: -1, want 0 or more",
-		`tenants: name "a b", want 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
+		"invalid admission settings: bytes must be at least 1, got 0",
+		"reserve must be in (0, 1), got 0",
+		"threshold must be in (0, 1), got 0",
+		"tenants must be at least 1, got 0",
+		"burst must be positive, got 0s",
+		"random is required",
+		"default.weight must not be negative, got -1",
+		`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
 	}, "\n"))
 }
 
-func TestARateThatIsExceededSaysWhatCameAndWhenToComeAgain(t *testing.T) {
+func TestRateLimitVerdict(t *testing.T) {
 	for _, c := range []struct {
-		limit        admit.Limit
+		limit        admission.Limit
 		items, bytes int
 		text         string
 		wait         time.Duration
 	}{
-		{admit.Limit{RequestsPerSecond: 0.5}, 1, 1, "tenant acme: one request more, want at most 0.5 requests per second; come again in 2s", 2 * time.Second},
-		{admit.Limit{ItemsPerSecond: 100}, 60, 1, "tenant acme: 60 items more, want at most 100 items per second; come again in 200ms", 200 * time.Millisecond},
-		{admit.Limit{BytesPerSecond: 1000}, 1, 1000, "tenant acme: 1000 bytes more, want at most 1000 bytes per second; come again in 1s", time.Second},
+		{admission.Limit{RequestsPerSecond: 0.5}, 1, 1, "tenant acme: exceeded the limit of 0.5 requests per second; retry in 2s", 2 * time.Second},
+		{admission.Limit{ItemsPerSecond: 100}, 60, 1, "tenant acme: 60 more items would exceed the limit of 100 items per second; retry in 200ms", 200 * time.Millisecond},
+		{admission.Limit{BytesPerSecond: 1000}, 1, 1000, "tenant acme: 1000 more bytes would exceed the limit of 1000 bytes per second; retry in 1s", time.Second},
 	} {
-		g := limited(c.limit)
-		r := begin(t, g, start, "acme")
-		require.False(t, r.Charge(start, c.items, c.bytes).Refused())
+		ctrl := limited(c.limit)
+		r := begin(t, ctrl, start, "acme")
+		require.False(t, r.Charge(start, c.items, c.bytes).Rejected())
 		r.End(start)
-		again, no := g.Begin(start, "acme", otlp.SignalTraces)
-		if !no.Refused() {
-			no = again.Charge(start, c.items, c.bytes)
+		again, verdict := ctrl.Begin(start, "acme", otlp.SignalTraces)
+		if !verdict.Rejected() {
+			verdict = again.Charge(start, c.items, c.bytes)
 		}
 		again.End(start)
-		require.Equal(t, admit.Rate, no.Reason)
-		require.Equal(t, c.text, no.String())
-		require.Equal(t, c.wait, no.Wait)
-		r = begin(t, g, start.Add(no.Wait), "acme")
-		require.False(t, r.Charge(start.Add(no.Wait), c.items, c.bytes).Refused())
+		require.Equal(t, admission.Rate, verdict.Reason)
+		require.Equal(t, c.text, verdict.String())
+		require.Equal(t, c.wait, verdict.Wait)
+		r = begin(t, ctrl, start.Add(verdict.Wait), "acme")
+		require.False(t, r.Charge(start.Add(verdict.Wait), c.items, c.bytes).Rejected())
 	}
 }
 
-func TestWhoIsToldToComeAgainHasPaidNothing(t *testing.T) {
-	limit := admit.Limit{RequestsPerSecond: 1, ItemsPerSecond: 10, BytesPerSecond: 100}
-	refusals := map[string]func(*admit.Gate, *admit.Request){
-		"items": func(g *admit.Gate, r *admit.Request) {
-			require.True(t, r.Charge(start, 11, 5).Refused() || r.Charge(start, 1, 1).Refused())
+func TestRetryableRejectionIsRefunded(t *testing.T) {
+	limit := admission.Limit{RequestsPerSecond: 1, ItemsPerSecond: 10, BytesPerSecond: 100}
+	rejections := map[string]func(*admission.Controller, *admission.Request){
+		"items": func(ctrl *admission.Controller, r *admission.Request) {
+			require.True(t, r.Charge(start, 11, 5).Rejected() || r.Charge(start, 1, 1).Rejected())
 		},
-		"room": func(_ *admit.Gate, r *admit.Request) {
-			require.Equal(t, admit.Overload, r.Reserve(start, 1001).Reason)
+		"memory": func(_ *admission.Controller, r *admission.Request) {
+			require.Equal(t, admission.Overload, r.Reserve(start, 1001).Reason)
 		},
-		"log": func(_ *admit.Gate, r *admit.Request) {
-			require.False(t, r.Charge(start, 10, 100).Refused())
+		"WAL": func(_ *admission.Controller, r *admission.Request) {
+			require.False(t, r.Charge(start, 10, 100).Rejected())
 			r.Refund()
 			r.Refund()
 		},
 	}
-	for name, refuse := range refusals {
+	for name, reject := range rejections {
 		t.Run(name, func(t *testing.T) {
-			g := limited(limit)
-			r := begin(t, g, start, "acme")
-			refuse(g, r)
+			ctrl := limited(limit)
+			r := begin(t, ctrl, start, "acme")
+			reject(ctrl, r)
 			r.End(start)
-			r = begin(t, g, start, "acme")
-			require.False(t, r.Charge(start, 10, 100).Refused())
+			r = begin(t, ctrl, start, "acme")
+			require.False(t, r.Charge(start, 10, 100).Rejected())
 			r.End(start)
 		})
 	}
-	t.Run("what is not to come again is paid for", func(t *testing.T) {
-		g := limited(limit)
-		r := begin(t, g, start, "acme")
-		r.Refuse(admit.Malformed, 1)
+	t.Run("permanent rejection is charged", func(t *testing.T) {
+		ctrl := limited(limit)
+		r := begin(t, ctrl, start, "acme")
+		r.Reject(admission.Malformed, 1)
 		r.End(start)
-		_, no := g.Begin(start, "acme", otlp.SignalTraces)
-		require.Equal(t, admit.Rate, no.Reason)
+		_, verdict := ctrl.Begin(start, "acme", otlp.SignalTraces)
+		require.Equal(t, admission.Rate, verdict.Reason)
 	})
 }
 
-func TestARequestEndsOnce(t *testing.T) {
-	g := gate(t, settings())
-	a, b := begin(t, g, start, "a"), begin(t, g, start, "b")
-	require.False(t, a.Reserve(start, 100).Refused())
-	require.False(t, b.Reserve(start, 50).Refused())
-	require.EqualValues(t, 150, g.Held())
+func TestEndIsIdempotent(t *testing.T) {
+	ctrl := newController(t, settings())
+	a, b := begin(t, ctrl, start, "a"), begin(t, ctrl, start, "b")
+	require.False(t, a.Reserve(start, 100).Rejected())
+	require.False(t, b.Reserve(start, 50).Rejected())
+	require.EqualValues(t, 150, ctrl.InFlightBytes())
 	a.End(start)
 	a.End(start)
 	a.Accept(5, 5)
-	a.Refuse(admit.Rate, 5)
+	a.Reject(admission.Rate, 5)
 	a.Refund()
-	require.EqualValues(t, 50, g.Held())
-	require.Equal(t, "tenant : request has ended; come again in 1s", a.Reserve(start, 1).String())
-	require.True(t, a.Charge(start, 1, 1).Refused())
-	require.Zero(t, usage(t, g, "a").Accepted)
+	require.EqualValues(t, 50, ctrl.InFlightBytes())
+	require.Equal(t, "tenant : request has ended; retry in 1s", a.Reserve(start, 1).String())
+	require.True(t, a.Charge(start, 1, 1).Rejected())
+	require.Zero(t, usage(t, ctrl, "a").Accepted)
 	b.End(start)
-	require.Zero(t, g.Held())
+	require.Zero(t, ctrl.InFlightBytes())
 }
 
-func TestALoneTenantHasTheRoomAndTheRestIsKept(t *testing.T) {
-	set := settings()
-	set.Random = func() float64 { return 0.999 }
-	g := gate(t, set)
-	r := begin(t, g, start, "noisy")
-	require.False(t, r.Reserve(start, 799).Refused())
-	no := r.Reserve(start, 2)
-	require.Equal(t, "tenant noisy: its requests in flight would hold 801 bytes, want at most 640 while others need room; come again in 1.5s", no.String())
-	quiet := begin(t, g, start, "quiet")
-	require.False(t, quiet.Reserve(start, 201).Refused())
-	no = quiet.Reserve(start, 1)
-	require.Contains(t, no.String(), "tenant quiet: requests in flight of all tenants would hold 1001 bytes, want at most 1000")
+func TestSingleTenantCannotUseReserve(t *testing.T) {
+	cfg := settings()
+	cfg.Random = func() float64 { return 0.999 }
+	ctrl := newController(t, cfg)
+	r := begin(t, ctrl, start, "noisy")
+	require.False(t, r.Reserve(start, 799).Rejected())
+	verdict := r.Reserve(start, 2)
+	require.Equal(t, "tenant noisy: 801 in-flight bytes would exceed the tenant's share of 640; retry in 1.5s", verdict.String())
+	quiet := begin(t, ctrl, start, "quiet")
+	require.False(t, quiet.Reserve(start, 201).Rejected())
+	verdict = quiet.Reserve(start, 1)
+	require.Contains(t, verdict.String(), "tenant quiet: 1001 in-flight bytes would exceed the server limit of 1000")
 }
 
-func TestTheChanceToBeDroppedRisesFromTheThresholdToFull(t *testing.T) {
+func TestShedProbability(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, u := range []float64{0.5, 0.8, 0.85, 0.9, 0.95, 0.99} {
-		set, lucky := settings(), true
-		set.Bytes = 1e6
-		set.Random = func() float64 {
-			if lucky {
+		cfg, neverShed := settings(), true
+		cfg.Bytes = 1e6
+		cfg.Random = func() float64 {
+			if neverShed {
 				return 0.999
 			}
 			return random.Float64()
 		}
-		g := gate(t, set)
-		require.False(t, begin(t, g, start, "a").Reserve(start, int64(u*8e5)).Refused())
-		lucky = false
+		ctrl := newController(t, cfg)
+		require.False(t, begin(t, ctrl, start, "a").Reserve(start, int64(u*8e5)).Rejected())
+		neverShed = false
 		dropped := 0
 		for range 10000 {
-			next, no := g.Begin(start, "a", otlp.SignalTraces)
-			if no.Refused() {
+			next, verdict := ctrl.Begin(start, "a", otlp.SignalTraces)
+			if verdict.Rejected() {
 				dropped++
 			}
 			next.End(start)
@@ -188,52 +188,52 @@ func TestTheChanceToBeDroppedRisesFromTheThresholdToFull(t *testing.T) {
 	}
 }
 
-func TestAFullLogShedsItsSignalAndWhoFillsIt(t *testing.T) {
-	g := gate(t, settings())
+func TestBacklogShedsOnlyNoisyTenantAndSignal(t *testing.T) {
+	ctrl := newController(t, settings())
 	put := func(now time.Time, tenant string, size int) {
-		r, no := g.Begin(now, tenant, otlp.SignalLogs)
-		require.False(t, no.Refused())
+		r, verdict := ctrl.Begin(now, tenant, otlp.SignalLogs)
+		require.False(t, verdict.Rejected())
 		r.Accept(1, size)
 		r.End(now)
 	}
 	put(start, "noisy", 1e6)
 	put(start, "quiet", 1e3)
 	now := start.Add(5 * time.Second)
-	g.SetBacklog(otlp.SignalLogs, 0.9, 0.05)
-	_, no := g.Begin(now, "noisy", otlp.SignalLogs)
-	require.Equal(t, "tenant noisy: log of logs is 90 % full, want at most 80 %; come again in 2s", no.String())
+	ctrl.SetBacklog(otlp.SignalLogs, 0.9, 0.05)
+	_, verdict := ctrl.Begin(now, "noisy", otlp.SignalLogs)
+	require.Equal(t, "tenant noisy: logs WAL is 90% full, above the threshold of 80%; retry in 2s", verdict.String())
 	put(now, "quiet", 1e3)
-	r, no := g.Begin(now, "noisy", otlp.SignalTraces)
-	require.False(t, no.Refused(), "the logs' log costs traces nothing")
+	r, verdict := ctrl.Begin(now, "noisy", otlp.SignalTraces)
+	require.False(t, verdict.Rejected(), "traces are unaffected")
 	r.End(now)
-	g.SetBacklog(otlp.SignalLogs, 0.5, 0)
+	ctrl.SetBacklog(otlp.SignalLogs, 0.5, 0)
 	put(now, "noisy", 1)
 }
 
-func TestALoneTenantIsDroppedForAFullLogToo(t *testing.T) {
-	g := gate(t, settings())
+func TestBacklogShedsSingleTenant(t *testing.T) {
+	ctrl := newController(t, settings())
 	now := start
 	for range 20 {
-		r, no := g.Begin(now, "only", otlp.SignalTraces)
-		require.False(t, no.Refused())
+		r, verdict := ctrl.Begin(now, "only", otlp.SignalTraces)
+		require.False(t, verdict.Rejected())
 		r.Accept(10, 1000)
 		r.End(now)
 		now = now.Add(time.Second)
 	}
-	g.SetBacklog(otlp.SignalTraces, 0.81, 0)
-	_, no := g.Begin(now, "only", otlp.SignalTraces)
-	require.Equal(t, admit.Overload, no.Reason)
+	ctrl.SetBacklog(otlp.SignalTraces, 0.81, 0)
+	_, verdict := ctrl.Begin(now, "only", otlp.SignalTraces)
+	require.Equal(t, admission.Overload, verdict.Reason)
 }
 
-func TestReasonsAreTheWordsOfTheContract(t *testing.T) {
-	for _, word := range strings.Split("trace_id span_id parent_id utf8 depth count buckets value time malformed too_large "+
+func TestParseReason(t *testing.T) {
+	for _, name := range strings.Split("trace_id span_id parent_id utf8 depth count buckets value time malformed too_large "+
 		"unsupported rate overload full draining not_stored deadline canceled", " ") {
-		r, known := admit.ReasonOf(word)
-		require.True(t, known, word)
-		require.Equal(t, word, r.String())
+		r, known := admission.ParseReason(name)
+		require.True(t, known, name)
+		require.Equal(t, name, r.String())
 	}
-	for _, word := range []string{"", "admitted", "bored"} {
-		_, known := admit.ReasonOf(word)
+	for _, name := range []string{"", "admitted", "bored"} {
+		_, known := admission.ParseReason(name)
 		require.False(t, known)
 	}
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"errors"
@@ -10,28 +10,28 @@ import (
 	"github.com/triflow/triflow/pkg/bucket"
 )
 
-// Limit is what one tenant may send. A rate of 0 is none.
+// Limit holds the rate limits of one tenant. Zero means unlimited.
 type Limit struct {
 	RequestsPerSecond float64
 	ItemsPerSecond    float64
 	BytesPerSecond    float64
-	// Weight is its part of the room beside that of others, above 0; 0 is 1.
+	// Weight is the tenant's relative share under overload. Zero means 1.
 	Weight float64
 }
 
-// Limits has the limits by name, and those of everybody else.
+// Limits holds the default limit and per-tenant overrides.
 type Limits struct {
 	Default Limit
 	Tenants map[string]Limit
 }
 
-// most bounds every value, so that sums and products stay finite.
-const most = 1e18
+// maxValue keeps sums and products of limits finite.
+const maxValue = 1e18
 
-// field is one of a Limit: its name in files and where it is.
+// field maps a YAML key to a field of Limit.
 type field struct {
 	name string
-	of   func(*Limit) *float64
+	ptr  func(*Limit) *float64
 }
 
 var fields = [...]field{
@@ -41,48 +41,47 @@ var fields = [...]field{
 	{"weight", func(l *Limit) *float64 { return &l.Weight }},
 }
 
-// Validate names every value that is out of its range, and every name that no tenant can have.
+// Validate returns an error that lists every invalid value and tenant name.
 func (l Limits) Validate() error {
-	faults := l.Default.faults("default")
+	errs := l.Default.validate("default")
 	for _, name := range slices.Sorted(maps.Keys(l.Tenants)) {
 		if err := checkName(name); err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
-		faults = append(faults, l.Tenants[name].faults("tenants."+name)...)
+		errs = append(errs, l.Tenants[name].validate("tenants."+name)...)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-func (l Limit) faults(path string) (faults []error) {
+func (l Limit) validate(path string) (errs []error) {
 	for _, f := range fields {
-		if err := f.check(path, *f.of(&l)); err != nil {
-			faults = append(faults, err)
+		if err := f.check(path, *f.ptr(&l)); err != nil {
+			errs = append(errs, err)
 		}
 	}
-	return faults
+	return errs
 }
 
 func (f field) check(path string, v float64) error {
 	switch {
-	case !(v >= 0): // also not NaN
-		return fmt.Errorf("%s.%s: %v, want 0 or more", path, f.name, v)
-	case v > most:
-		return fmt.Errorf("%s.%s: %v, want at most %v", path, f.name, v, most)
+	case !(v >= 0): // also catches NaN
+		return fmt.Errorf("%s.%s must not be negative, got %v", path, f.name, v)
+	case v > maxValue:
+		return fmt.Errorf("%s.%s must be at most %v, got %v", path, f.name, maxValue, v)
 	}
 	return nil
 }
 
 func checkName(name string) error {
 	if !validName(name) {
-		return fmt.Errorf("tenants: name %q, want %s", name, wantName)
+		return fmt.Errorf("tenants: name %q must be %s", name, nameRule)
 	}
 	return nil
 }
 
-// of gives the limit of a tenant.
-func (l Limits) of(name string) Limit {
-	limit, own := l.Tenants[name]
-	if !own {
+func (l Limits) forTenant(name string) Limit {
+	limit, explicit := l.Tenants[name]
+	if !explicit {
 		limit = l.Default
 	}
 	if limit.Weight == 0 {
@@ -102,9 +101,9 @@ func newBucket(rate float64, burst time.Duration) *bucket.Bucket {
 // burstOf is what a bucket holds: a token at least.
 func burstOf(rate float64, burst time.Duration) float64 { return max(1, rate*burst.Seconds()) }
 
-const wantName = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -"
+const nameRule = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -"
 
-// validName says whether a tenant may be called so. A name is also a label of metrics and part of paths.
+// validName reports whether name is safe to use in metric labels and paths.
 func validName(name string) bool {
 	if len(name) < 1 || len(name) > 64 {
 		return false

@@ -9,10 +9,10 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-func TestATenantHasWhatItSaysAndElseTheDefault(t *testing.T) {
-	want := admit.Limits{
-		Default: admit.Limit{ItemsPerSecond: 1e5, BytesPerSecond: 7},
-		Tenants: map[string]admit.Limit{
+func TestTenantsInheritDefaults(t *testing.T) {
+	want := admission.Limits{
+		Default: admission.Limit{ItemsPerSecond: 1e5, BytesPerSecond: 7},
+		Tenants: map[string]admission.Limit{
 			"acme":  {RequestsPerSecond: 10, ItemsPerSecond: 5e4, BytesPerSecond: 2e7, Weight: 2},
 			"slow":  {RequestsPerSecond: 0.1, ItemsPerSecond: 1e5, BytesPerSecond: 7},
 			"free":  {},
@@ -20,7 +20,7 @@ func TestATenantHasWhatItSaysAndElseTheDefault(t *testing.T) {
 		},
 	}
 	for name, text := range map[string]string{
-		"YAML, whatever comes first": `
+		"YAML with default last": `
 tenants:
   acme: {requests_per_second: 10, items_per_second: 5e4, bytes_per_second: 2e7, weight: 2}
   slow: {requests_per_second: 0.1}
@@ -35,49 +35,49 @@ default:
 			"free": {"items_per_second": 0, "bytes_per_second": 0}, "plain": {}}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := admit.ParseLimits([]byte(strings.ReplaceAll(text, "\t", " ")))
+			got, err := admission.ParseLimits([]byte(strings.ReplaceAll(text, "\t", " ")))
 			require.NoError(t, err)
 			require.Equal(t, want, got)
 		})
 	}
 }
 
-func TestAnEmptyFileLimitsNothing(t *testing.T) {
+func TestEmptyFileIsUnlimited(t *testing.T) {
 	for _, text := range []string{"", "\n# nothing\n", "{}", "---\n", "tenants:\ndefault:\n"} {
-		l, err := admit.ParseLimits([]byte(text))
+		l, err := admission.ParseLimits([]byte(text))
 		require.NoError(t, err, "%q", text)
 		require.Zero(t, l.Default)
 		require.Empty(t, l.Tenants)
 	}
 }
 
-func TestEveryFaultOfTheFileIsNamedAtOnce(t *testing.T) {
+func TestParseListsAllErrors(t *testing.T) {
 	for text, want := range map[string][]string{
 		"tenants: {acme: {items_per_second: -1, spans: 3, weight: heavy}, b: 7}\nfoo: 1": {
-			`tenants.acme.items_per_second: -1, want 0 or more`,
-			`tenants.acme.spans: no such field, want requests_per_second, items_per_second, bytes_per_second or weight`,
-			`tenants.acme.weight: "heavy", want a number`,
-			`tenants.b: "7", want a mapping`,
-			`foo: no such field, want default or tenants`,
+			`tenants.acme.items_per_second must not be negative, got -1`,
+			`tenants.acme.spans: unknown field, expected requests_per_second, items_per_second, bytes_per_second or weight`,
+			`tenants.acme.weight must be a number, got "heavy"`,
+			`tenants.b must be a mapping, got "7"`,
+			`foo: unknown field, expected default or tenants`,
 		},
 		"tenants: {a: {weight: .nan}, b: {bytes_per_second: .inf}, c: {weight: 1, weight: 2}, c: {}}": {
-			`tenants.a.weight: NaN, want 0 or more`,
-			`tenants.b.bytes_per_second: +Inf, want at most 1e+18`,
-			`tenants.c: weight comes twice, want it once`,
-			`tenants: c comes twice, want it once`,
+			`tenants.a.weight must not be negative, got NaN`,
+			`tenants.b.bytes_per_second must be at most 1e+18, got +Inf`,
+			`tenants.c: duplicate key weight`,
+			`tenants: duplicate key c`,
 		},
 		"tenants: {'a b': {}, [1]: {}}": {
-			`tenants: name "a b", want 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
-			`tenants: a list as a key, want a name`,
+			`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
+			`tenants: key must be a string, got a list`,
 		},
-		"default: &d {weight: 1}\ntenants: {a: *d}": {`tenants.a: an alias, want a mapping`},
-		"default: {weight: '2'}":                    {`default.weight: "2", want a number`},
-		"default: {weight: {}}":                     {`default.weight: a mapping, want a number`},
-		"- 1":                                       {`limits: a list, want a mapping`},
-		"{}\n---\n{}":                               {`limits: more than one document, want one`},
+		"default: &d {weight: 1}\ntenants: {a: *d}": {`tenants.a must be a mapping, got an alias`},
+		"default: {weight: '2'}":                    {`default.weight must be a number, got "2"`},
+		"default: {weight: {}}":                     {`default.weight must be a number, got a mapping`},
+		"- 1":                                       {`limits must be a mapping, got a list`},
+		"{}\n---\n{}":                               {`limits must be a single YAML document`},
 		"{":                                         {`limits: yaml: line 1: did not find expected node content`},
 	} {
-		_, err := admit.ParseLimits([]byte(text))
+		_, err := admission.ParseLimits([]byte(text))
 		require.Error(t, err, text)
 		require.ElementsMatch(t, want, strings.Split(err.Error(), "\n"), text)
 	}
@@ -91,13 +91,13 @@ func FuzzParseLimits(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		l, err := admit.ParseLimits(b)
+		l, err := admission.ParseLimits(b)
 		if err != nil {
-			require.Zero(t, l, "limits beside a fault")
+			require.Zero(t, l, "no limits are returned with an error")
 			return
 		}
-		set := settings()
-		set.Limits = l
-		gate(t, set) // what can be read can be used
+		cfg := settings()
+		cfg.Limits = l
+		newController(t, cfg) // parsed limits must be valid
 	})
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"time"
@@ -6,16 +6,16 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Request is one that was let in. One goroutine uses it at a time, and it is not to be copied, which go vet sees. After
-// End, and as the zero value, it takes nothing and gives nothing back.
+// Request is an admitted request. It must not be copied or used concurrently. The zero value
+// behaves like a request that has ended.
 type Request struct {
 	_ noCopy
 
-	gate   *Gate // nil once it has ended
-	tenant *tenant
-	rates  *rates // as they were when it was let in
-	signal otlp.Signal
-	luck   float64 // drawn once, so that asking often makes no refusal likelier
+	controller *Controller // nil after End
+	tenant     *tenant
+	rates      *rates // as of admission
+	signal     otlp.Signal
+	random     float64 // drawn once per request
 
 	held                   int64
 	requests, items, bytes int // tokens taken
@@ -27,46 +27,46 @@ type noCopy struct{}
 func (*noCopy) Lock()   {}
 func (*noCopy) Unlock() {}
 
-// Tenant is whom the request is accounted to.
+// Tenant returns the tenant that the request is counted under, or "" after End.
 func (r *Request) Tenant() string {
-	if r.gate == nil {
+	if r.controller == nil {
 		return ""
 	}
 	return r.tenant.name
 }
 
-// Reserve counts n bytes more of memory, before it is taken, or refuses the request; what it holds already stays counted
-// until End.
+// Reserve accounts for n more bytes before they are allocated. Earlier reservations last until End,
+// even on rejection.
 func (r *Request) Reserve(now time.Time, n int64) Verdict {
-	if r.gate == nil {
-		return Verdict{Reason: Overload, Wait: unknownWait, limit: ended}
+	if r.controller == nil {
+		return Verdict{Reason: Overload, Wait: defaultWait, limit: ended}
 	}
 	if n <= 0 {
 		return Verdict{}
 	}
-	g := r.gate
-	g.mu.Lock()
-	v := g.crowded(now, r.tenant, n, r.luck)
-	if v.Refused() {
-		r.tenant.refused[v.Reason]++ // how many items are in it is not known yet
+	ctrl := r.controller
+	ctrl.mu.Lock()
+	v := ctrl.checkMemory(now, r.tenant, n, r.random)
+	if v.Rejected() {
+		r.tenant.rejected[v.Reason]++ // the item count is not known yet
 	} else {
-		g.hold(r.tenant, n)
+		ctrl.hold(r.tenant, n)
 		r.held += n
 	}
-	g.mu.Unlock()
-	if v.Refused() {
+	ctrl.mu.Unlock()
+	if v.Rejected() {
 		r.Refund()
 	}
 	return v
 }
 
-// Charge takes what the request turned out to be from the tenant's rates, all of it, or refuses the request.
+// Charge takes tokens from both the item and byte limits, or rejects the request and takes none.
 func (r *Request) Charge(now time.Time, items, bytes int) Verdict {
-	if r.gate == nil {
-		return Verdict{Reason: Overload, Wait: unknownWait, limit: ended}
+	if r.controller == nil {
+		return Verdict{Reason: Overload, Wait: defaultWait, limit: ended}
 	}
-	forItems, okItems := r.rates.items.Take(now, items)
-	forBytes, okBytes := r.rates.bytes.Take(now, bytes)
+	itemsWait, okItems := r.rates.items.Take(now, items)
+	bytesWait, okBytes := r.rates.bytes.Take(now, bytes)
 	if okItems {
 		r.items += items
 	}
@@ -77,21 +77,20 @@ func (r *Request) Charge(now time.Time, items, bytes int) Verdict {
 		return Verdict{}
 	}
 	r.Refund()
-	r.Refuse(Rate, items)
-	forItems = r.gate.until(forItems, r.rates.items, r.rates.limit.ItemsPerSecond)
-	forBytes = r.gate.until(forBytes, r.rates.bytes, r.rates.limit.BytesPerSecond)
-	v := Verdict{Reason: Rate, Tenant: r.tenant.name, limit: itemLimit, came: float64(items), of: r.rates.limit.ItemsPerSecond}
-	if forBytes > forItems {
-		v.limit, v.came, v.of = byteLimit, float64(bytes), r.rates.limit.BytesPerSecond
+	r.Reject(Rate, items)
+	itemsWait = r.controller.retryDelay(itemsWait, r.rates.items, r.rates.limit.ItemsPerSecond)
+	bytesWait = r.controller.retryDelay(bytesWait, r.rates.bytes, r.rates.limit.BytesPerSecond)
+	v := Verdict{Reason: Rate, Tenant: r.tenant.name, limit: itemLimit, actual: float64(items), allowed: r.rates.limit.ItemsPerSecond}
+	if bytesWait > itemsWait {
+		v.limit, v.actual, v.allowed = byteLimit, float64(bytes), r.rates.limit.BytesPerSecond
 	}
-	v.Wait = spreadOut(max(forItems, forBytes), r.luck)
+	v.Wait = addJitter(max(itemsWait, bytesWait), r.random)
 	return v
 }
 
-// Refund gives back what the request took of the tenant's rates. The caller does it when it tells the client to come
-// again; the gate has done it for what it refused itself.
+// Refund returns the request's tokens. Call it for retryable rejections made outside this package.
 func (r *Request) Refund() {
-	if r.gate == nil {
+	if r.controller == nil {
 		return
 	}
 	r.rates.requests.Return(r.requests)
@@ -100,50 +99,50 @@ func (r *Request) Refund() {
 	r.requests, r.items, r.bytes = 0, 0, 0
 }
 
-// Accept counts items that are durable, and size, the bytes that they take in the log.
+// Accept counts items written to the WAL, and their size in bytes.
 func (r *Request) Accept(items, size int) {
-	if r.gate == nil {
+	if r.controller == nil {
 		return
 	}
-	r.gate.mu.Lock()
-	defer r.gate.mu.Unlock()
+	r.controller.mu.Lock()
+	defer r.controller.mu.Unlock()
 	r.tenant.accepted += uint64(max(0, items))
-	r.tenant.recent[r.signal] += float64(max(0, size))
+	r.tenant.current[r.signal] += float64(max(0, size))
 }
 
-// Refuse counts items that the caller refused; the gate has counted what it refused itself.
-func (r *Request) Refuse(reason Reason, items int) {
-	if r.gate == nil {
+// Reject counts items that the caller rejected. The controller counts its own rejections.
+func (r *Request) Reject(reason Reason, items int) {
+	if r.controller == nil {
 		return
 	}
-	r.gate.mu.Lock()
-	defer r.gate.mu.Unlock()
-	r.tenant.refused[reason] += uint64(max(0, items))
+	r.controller.mu.Lock()
+	defer r.controller.mu.Unlock()
+	r.tenant.rejected[reason] += uint64(max(0, items))
 }
 
-// Refuse counts items of a tenant that were refused outside of a request that is let in.
-func (g *Gate) Refuse(now time.Time, name string, reason Reason, items int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	t := g.find(now, name)
+// Reject counts rejected items that belong to no admitted request.
+func (ctrl *Controller) Reject(now time.Time, name string, reason Reason, items int) {
+	ctrl.mu.Lock()
+	defer ctrl.mu.Unlock()
+	t := ctrl.find(now, name)
 	if t == nil {
-		t = g.other
+		t = ctrl.other
 	}
-	t.refused[reason] += uint64(max(0, items))
+	t.rejected[reason] += uint64(max(0, items))
 }
 
-// End gives back the memory. It may be called again.
+// End releases the reserved memory. It is idempotent.
 func (r *Request) End(now time.Time) {
-	if r.gate == nil {
+	if r.controller == nil {
 		return
 	}
-	r.gate.mu.Lock()
-	defer r.gate.mu.Unlock()
+	r.controller.mu.Lock()
+	defer r.controller.mu.Unlock()
 	r.tenant.open--
 	if r.held > 0 {
-		r.gate.hold(r.tenant, -r.held)
-		r.gate.drained.add(now, float64(r.held))
+		r.controller.hold(r.tenant, -r.held)
+		r.controller.drained.add(now, float64(r.held))
 		r.held = 0
 	}
-	r.gate = nil
+	r.controller = nil
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"errors"
@@ -6,38 +6,38 @@ import (
 	"time"
 )
 
-// Settings are what a Gate works by.
+// Settings configures a Controller.
 type Settings struct {
-	// Bytes is the most that all requests being served may hold.
+	// Bytes is the memory limit for all in-flight requests.
 	Bytes int64
-	// Reserve is the share of Bytes that only tenants within their share may take, above 0 and below 1. It should have
-	// room for the largest request.
+	// Reserve is the fraction of Bytes, in (0, 1), set aside for tenants within their share. It
+	// should fit the largest request.
 	Reserve float64
-	// Threshold is the utilisation t from which requests are dropped with p = (u − t)/(1 − t), above 0 and below 1.
+	// Threshold is the utilization, in (0, 1), at which load shedding starts.
 	Threshold float64
-	// Tenants is how many tenants without limits of their own are told apart, at least 1.
+	// Tenants is the maximum number of tracked tenants without explicit limits.
 	Tenants int
-	// Burst is for how long a tenant may save up what its rates bring, above 0. A bucket holds one token at least.
+	// Burst is how long unused tokens accumulate. A bucket holds at least one token.
 	Burst time.Duration
-	// Limits are those of each tenant.
+	// Limits are the initial tenant limits.
 	Limits Limits
-	// Random gives numbers in [0,1), to many goroutines at a time.
+	// Random returns numbers in [0, 1). It must be safe for concurrent use.
 	Random func() float64
 }
 
-// Validate names every setting that is out of its range.
+// Validate returns an error that lists every invalid field.
 func (s Settings) Validate() error {
-	var faults []error
-	want := func(ok bool, format string, args ...any) {
+	var errs []error
+	check := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf(format, args...))
+			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(s.Bytes > 0, "bytes: %d, want at least 1", s.Bytes)
-	want(s.Reserve > 0 && s.Reserve < 1, "reserve: %v, want above 0 and below 1", s.Reserve)
-	want(s.Threshold > 0 && s.Threshold < 1, "threshold: %v, want above 0 and below 1", s.Threshold)
-	want(s.Tenants > 0, "tenants: %d, want at least 1", s.Tenants)
-	want(s.Burst > 0, "burst: %s, want above 0", s.Burst)
-	want(s.Random != nil, "random: none, want a source")
-	return errors.Join(append(faults, s.Limits.Validate())...)
+	check(s.Bytes > 0, "bytes must be at least 1, got %d", s.Bytes)
+	check(s.Reserve > 0 && s.Reserve < 1, "reserve must be in (0, 1), got %v", s.Reserve)
+	check(s.Threshold > 0 && s.Threshold < 1, "threshold must be in (0, 1), got %v", s.Threshold)
+	check(s.Tenants > 0, "tenants must be at least 1, got %d", s.Tenants)
+	check(s.Burst > 0, "burst must be positive, got %s", s.Burst)
+	check(s.Random != nil, "random is required")
+	return errors.Join(append(errs, s.Limits.Validate())...)
 }

@@ -13,23 +13,23 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-// simulation is a front door in virtual time: requests that are let in are served one after the other, at a number of
-// bytes per second.
+// simulation models a server in virtual time that processes admitted requests sequentially at a
+// fixed byte rate.
 type simulation struct {
-	gate   *admit.Gate
+	gate   *admission.Controller
 	random *rand.Rand
 	rate   float64
 	now    time.Duration
-	free   time.Duration // when all that was let in is served
+	idleAt time.Duration // when the queue becomes empty
 	todo   events
 	loads  map[string]*load
 }
 
-// load is what became of a tenant's requests.
+// load holds the results of one tenant.
 type load struct {
-	came, in, refused int
-	bytes             int64 // let in
-	longest           time.Duration
+	offered, admitted, rejected int
+	bytes                       int64 // admitted
+	longest                     time.Duration
 }
 
 type event struct {
@@ -51,11 +51,11 @@ func (e *events) Pop() any {
 
 const mebi = 1 << 20
 
-// simulate has 1 MiB of memory, of which 0.8 MiB is for everybody, and serves 10 MiB/s.
-func simulate(t *testing.T, seed uint64, limits admit.Limits) *simulation {
+// simulate creates a server with 1 MiB of memory, a 0.8 MiB pool and a throughput of 10 MiB/s.
+func simulate(t *testing.T, seed uint64, limits admission.Limits) *simulation {
 	random := rand.New(rand.NewPCG(seed, 0))
 	return &simulation{
-		gate: gate(t, admit.Settings{
+		gate: newController(t, admission.Settings{
 			Bytes: mebi, Reserve: 0.2, Threshold: 0.8, Tenants: 100, Burst: time.Second, Limits: limits, Random: random.Float64,
 		}),
 		random: random, rate: 10 * mebi, loads: map[string]*load{},
@@ -79,36 +79,36 @@ func (s *simulation) load(tenant string) *load {
 	return s.loads[tenant]
 }
 
-// send is a request of a size, in two pieces. It says what it was refused with.
-func (s *simulation) send(tenant string, size int64) admit.Verdict {
+// send submits one request, reserving its memory in two steps.
+func (s *simulation) send(tenant string, size int64) admission.Verdict {
 	now, l := start.Add(s.now), s.load(tenant)
-	l.came++
-	r, no := s.gate.Begin(now, tenant, otlp.SignalTraces)
+	l.offered++
+	r, verdict := s.gate.Begin(now, tenant, otlp.SignalTraces)
 	for _, n := range []int64{size / 2, size - size/2} {
-		if !no.Refused() {
-			no = r.Reserve(now, n)
+		if !verdict.Rejected() {
+			verdict = r.Reserve(now, n)
 		}
 	}
-	if !no.Refused() {
-		no = r.Charge(now, 1, int(size))
+	if !verdict.Rejected() {
+		verdict = r.Charge(now, 1, int(size))
 	}
-	if no.Refused() {
+	if verdict.Rejected() {
 		r.End(now)
-		l.refused++
-		return no
+		l.rejected++
+		return verdict
 	}
-	l.in++
+	l.admitted++
 	l.bytes += size
-	s.free = max(s.free, s.now) + time.Duration(float64(size)/s.rate*1e9)
-	l.longest = max(l.longest, s.free-s.now)
-	s.at(s.free, func() {
+	s.idleAt = max(s.idleAt, s.now) + time.Duration(float64(size)/s.rate*1e9)
+	l.longest = max(l.longest, s.idleAt-s.now)
+	s.at(s.idleAt, func() {
 		r.Accept(1, int(size))
 		r.End(start.Add(s.now))
 	})
-	return no
+	return verdict
 }
 
-// offer has a tenant send requests of up to a size, by chance, so many bytes per second, without ever waiting.
+// offer generates open-loop Poisson traffic at rate bytes per second.
 func (s *simulation) offer(tenant string, from, to time.Duration, size, rate int64) {
 	var next func()
 	next = func() {
@@ -121,11 +121,11 @@ func (s *simulation) offer(tenant string, from, to time.Duration, size, rate int
 	s.at(from, next)
 }
 
-func TestAQuietTenantIsNeverRefusedWhileANoisyOneOffersAHundredTimesItsShare(t *testing.T) {
+func TestQuietTenantsAreIsolated(t *testing.T) {
 	for seed := range uint64(4) {
-		s := simulate(t, seed, admit.Limits{})
+		s := simulate(t, seed, admission.Limits{})
 		s.offer("noisy", 0, time.Second, 8<<10, 1000*mebi)
-		// Each holds some 0.09 s of its rate, and bursts of that stay below its share of 160 KiB.
+		// Each holds about 0.09 s of traffic, so its bursts stay below its 160 KiB share.
 		s.offer("quiet0", 300*time.Millisecond, time.Second, 16<<10, mebi/2)
 		s.offer("quiet1", 500*time.Millisecond, time.Second, 4<<10, mebi/2)
 		s.offer("quiet2", 700*time.Millisecond, time.Second, 32<<10, mebi/4)
@@ -134,19 +134,19 @@ func TestAQuietTenantIsNeverRefusedWhileANoisyOneOffersAHundredTimesItsShare(t *
 		for name, l := range s.loads {
 			sum += l.bytes
 			if name == "noisy" {
-				require.Greater(t, l.refused, 90*l.in)
+				require.Greater(t, l.rejected, 90*l.admitted)
 				continue
 			}
-			require.Zero(t, l.refused, "%s, seed %d, of %d", name, seed, l.came)
-			require.NotZero(t, l.came)
+			require.Zero(t, l.rejected, "%s, seed %d, of %d", name, seed, l.offered)
+			require.NotZero(t, l.offered)
 		}
 		require.Greater(t, sum, int64(9*mebi), "the server was idle")
-		require.Zero(t, s.gate.Held())
+		require.Zero(t, s.gate.InFlightBytes())
 	}
 }
 
-func TestMemoryThatIsFullOfANoisyTenantComesToTheOthersByTheirWeights(t *testing.T) {
-	s := simulate(t, 1, admit.Limits{Tenants: map[string]admit.Limit{"heavy": {Weight: 2}}})
+func TestThroughputFollowsWeights(t *testing.T) {
+	s := simulate(t, 1, admission.Limits{Tenants: map[string]admission.Limit{"heavy": {Weight: 2}}})
 	s.offer("noisy", 0, 4*time.Second, 8<<10, 200*mebi)
 	before := int64(0)
 	s.at(time.Second, func() { before = s.load("noisy").bytes })
@@ -155,34 +155,34 @@ func TestMemoryThatIsFullOfANoisyTenantComesToTheOthersByTheirWeights(t *testing
 	s.run()
 	noisy, heavy, light := s.load("noisy").bytes-before, s.load("heavy").bytes, s.load("light").bytes
 	t.Logf("noisy %d KiB, heavy %d KiB, light %d KiB", noisy>>10, heavy>>10, light>>10)
-	// 7.5 and 15 MiB were exact; the part of the room above the threshold goes to who asks most.
+	// Exact shares would be 7.5 and 15 MiB, but memory above the threshold favors the noisy tenant.
 	require.Greater(t, light, int64(5*mebi))
 	require.Greater(t, heavy, int64(11*mebi))
 	require.Less(t, noisy, int64(14*mebi))
 }
 
-func TestWhoNeedsLessThanItsShareIsNotDroppedForTheNoisy(t *testing.T) {
-	s := simulate(t, 1, admit.Limits{})
+func TestUnusedSharesAreRedistributed(t *testing.T) {
+	s := simulate(t, 1, admission.Limits{})
 	s.offer("noisy", 0, 3*time.Second, 8<<10, 200*mebi)
 	for i := range 8 {
 		s.offer(fmt.Sprint("small", i), 500*time.Millisecond, 3*time.Second, 2<<10, mebi/20)
 	}
-	// A tenth of the room for each were equal. The medium one needs three times that, and the small ones leave it.
+	// The medium tenant needs three times an equal share, which the small tenants leave unused.
 	s.offer("medium", 500*time.Millisecond, 3*time.Second, 4<<10, 3*mebi)
 	s.run()
 	medium := s.load("medium")
-	require.Less(t, medium.refused, medium.came/20, "of %d", medium.came)
+	require.Less(t, medium.rejected, medium.offered/20, "of %d", medium.offered)
 }
 
-// client sends its requests one after the other and waits as it is told.
+// client sends requests sequentially and honors retry delays.
 func (s *simulation) client(tenant string, from time.Duration, requests int, size int64, tries *[]int, done *time.Duration) {
 	try := 0
 	var next func()
 	next = func() {
-		no := s.send(tenant, size)
+		verdict := s.send(tenant, size)
 		try++
-		if no.Refused() {
-			s.at(s.now+no.Wait, next)
+		if verdict.Rejected() {
+			s.at(s.now+verdict.Wait, next)
 			return
 		}
 		*tries = append(*tries, try)
@@ -195,36 +195,36 @@ func (s *simulation) client(tenant string, from time.Duration, requests int, siz
 	s.at(from, next)
 }
 
-func TestAClientThatFollowsTheDelaysGetsEverythingInAfterTheOverload(t *testing.T) {
+func TestRetriesSucceedAfterOverload(t *testing.T) {
 	for seed := range uint64(5) {
-		s := simulate(t, seed, admit.Limits{})
+		s := simulate(t, seed, admission.Limits{})
 		var tries []int
 		var done time.Duration
-		for i := range 200 { // 200 · 50 · 8 KiB = 78 MiB at once, and 100 MiB/s of others that never wait, for 5 s
+		for i := range 200 { // a 78 MiB burst, competing with 100 MiB/s for 5 s
 			s.client(fmt.Sprint("t", i%3), time.Duration(i)*time.Millisecond, 50, 8<<10, &tries, &done)
 		}
 		s.offer("t0", 0, 5*time.Second, 8<<10, 100*mebi)
 		s.run()
-		require.Len(t, tries, 200*50, "all got in")
+		require.Len(t, tries, 200*50, "all requests were admitted")
 		sum := 0
 		for _, n := range tries {
 			sum += n
 		}
-		t.Logf("seed %d: done after %s, %.2f tries a request", seed, done, float64(sum)/float64(len(tries)))
-		require.Less(t, done, 30*time.Second, "what was served meanwhile took at least 8 s")
-		require.Less(t, sum, 4*len(tries), "clients came again in vain")
+		t.Logf("seed %d: done after %s, %.2f attempts per request", seed, done, float64(sum)/float64(len(tries)))
+		require.Less(t, done, 30*time.Second, "processing alone takes at least 8 s")
+		require.Less(t, sum, 4*len(tries), "too many retries")
 	}
 }
 
-func TestAClientThatFollowsTheDelaysOfARateGetsThroughAtTheRate(t *testing.T) {
-	limits := admit.Limits{Default: admit.Limit{RequestsPerSecond: 20, ItemsPerSecond: 15, BytesPerSecond: 1e6}}
+func TestRetryingClientAchievesRateLimit(t *testing.T) {
+	limits := admission.Limits{Default: admission.Limit{RequestsPerSecond: 20, ItemsPerSecond: 15, BytesPerSecond: 1e6}}
 	s := simulate(t, 1, limits)
 	var tries []int
 	var done time.Duration
 	s.client("acme", 0, 150, 1000, &tries, &done)
 	s.run()
 	require.Len(t, tries, 150)
-	// 150 items less the burst of 15 at 15 a second are 9 s; the spread adds up to a half.
+	// (150 items − burst of 15) at 15 per second take 9 s. Jitter adds up to 50%.
 	require.Greater(t, done, 8900*time.Millisecond)
 	require.Less(t, done, 14*time.Second)
 }

@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"container/list"
@@ -6,76 +6,76 @@ import (
 	"time"
 )
 
-// Other is the tenant that those are accounted under for whom there is no place.
+// Other is the tenant under which untracked and evicted tenants are counted.
 const Other = "other"
 
-// signals is how many kinds of telemetry there are.
-const signals = 3
+const numSignals = 3
 
-// tenant is the account of one tenant. All but the buckets is guarded by Gate.mu.
+// tenant is the state of one tenant, guarded by Controller.mu except for the limiters.
 type tenant struct {
 	name string
 	*rates
 
-	seen   time.Time // when it came last
-	claims bool      // whether it has claimed shares of its allowances since
+	lastSeen time.Time
+	claiming bool // whether it currently claims shares of its allowances
 
-	place *list.Element // in Gate.idlest; nil for one that always has a place
-	open  int           // requests begun and not ended
-	held  int64         // bytes of them
-	seat  int           // index in Gate.holders while held > 0
+	lruEntry    *list.Element // nil if not evictable
+	open        int           // in-flight requests
+	held        int64         // reserved bytes
+	holderIndex int           // index in Controller.holders while held > 0
 
-	before, recent [signals]float64 // bytes accepted in the turn before and in this one
-	accepted       uint64
-	refused        [len(words)]uint64
+	previous, current [numSignals]float64 // bytes accepted per usagePeriod
+	accepted          uint64
+	rejected          [len(reasonNames)]uint64
 }
 
-// find gives the account of a tenant, a new one if there is a place; nil for a name that no tenant can have.
-func (g *Gate) find(now time.Time, name string) *tenant {
-	if t := g.tenants[name]; t != nil {
-		if t.place != nil {
-			g.idlest.MoveToBack(t.place)
+// find returns the named tenant, adding it or falling back to Other. It returns nil for an invalid
+// name.
+func (ctrl *Controller) find(now time.Time, name string) *tenant {
+	if t := ctrl.tenants[name]; t != nil {
+		if t.lruEntry != nil {
+			ctrl.lru.MoveToBack(t.lruEntry)
 		}
-		t.seen = now
+		t.lastSeen = now
 		return t
 	}
 	if !validName(name) {
 		return nil
 	}
-	for g.idlest.Len() >= g.set.Tenants { // more than that only after limits were taken away
-		if !g.evict(now) {
-			g.other.seen = now
-			return g.other
+	for ctrl.lru.Len() >= ctrl.settings.Tenants { // can exceed the limit after a reload removes overrides
+		if !ctrl.evict(now) {
+			ctrl.other.lastSeen = now
+			return ctrl.other
 		}
 	}
-	t := g.add(now, strings.Clone(name)) // name may be part of something large
-	t.place = g.idlest.PushBack(t)
+	t := ctrl.add(now, strings.Clone(name)) // name may alias a large buffer
+	t.lruEntry = ctrl.lru.PushBack(t)
 	return t
 }
 
-func (g *Gate) add(now time.Time, name string) *tenant {
-	t := &tenant{name: name, seen: now, rates: newRates(g.set.Limits.of(name), g.set.Burst, &rates{})}
-	g.part(now, t)
-	g.tenants[name] = t
+func (ctrl *Controller) add(now time.Time, name string) *tenant {
+	t := &tenant{name: name, lastSeen: now, rates: newRates(ctrl.settings.Limits.forTenant(name), ctrl.settings.Burst, &rates{})}
+	ctrl.grantEqualShare(now, t)
+	ctrl.tenants[name] = t
 	return t
 }
 
-// looks is how many tenants evict looks at, so that names made up by the thousand cost little.
-const looks = 16
+// maxEvictionScan bounds the cost of a flood of new tenant names.
+const maxEvictionScan = 16
 
-// evict makes a place if one of those that were silent for longest is idle: nothing would be different for it had it
-// never come.
-func (g *Gate) evict(now time.Time) bool {
-	e := g.idlest.Front()
-	for range looks {
+// evict removes a least recently used tenant with no requests in flight and full buckets. It
+// reports whether it found one.
+func (ctrl *Controller) evict(now time.Time) bool {
+	e := ctrl.lru.Front()
+	for range maxEvictionScan {
 		if e == nil {
 			return false
 		}
 		t := e.Value.(*tenant)
 		if t.open == 0 && t.requests.Full(now) && t.items.Full(now) && t.bytes.Full(now) {
-			g.idlest.Remove(e)
-			delete(g.tenants, t.name)
-			g.other.inherit(t)
+			ctrl.lru.Remove(e)
+			delete(ctrl.tenants, t.name)
+			ctrl.other.inherit(t)
 			return true
 		}
 		e = e.Next()
@@ -83,10 +83,10 @@ func (g *Gate) evict(now time.Time) bool {
 	return false
 }
 
-// inherit adds the counts of one that made room.
+// inherit adds the counters of an evicted tenant.
 func (t *tenant) inherit(from *tenant) {
 	t.accepted += from.accepted
-	for r, n := range from.refused {
-		t.refused[r] += n
+	for r, n := range from.rejected {
+		t.rejected[r] += n
 	}
 }

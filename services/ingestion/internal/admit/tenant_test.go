@@ -12,56 +12,56 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/admit"
 )
 
-func TestANameThatNoTenantCanHaveIsMalformed(t *testing.T) {
-	g := gate(t, settings())
+func TestInvalidTenantName(t *testing.T) {
+	ctrl := newController(t, settings())
 	for _, name := range []string{"", "a b", "a/b", "ä", "a\n", strings.Repeat("a", 65)} {
-		r, no := g.Begin(start, name, otlp.SignalTraces)
-		require.Equal(t, admit.Malformed, no.Reason, "%q", name)
-		require.Zero(t, no.Wait, "it must not come again")
-		require.Contains(t, no.String(), "want 1 to 64 characters")
-		r.End(start) // the zero request ends
+		r, verdict := ctrl.Begin(start, name, otlp.SignalTraces)
+		require.Equal(t, admission.Malformed, verdict.Reason, "%q", name)
+		require.Zero(t, verdict.Wait, "must not be retryable")
+		require.Contains(t, verdict.String(), "must be 1 to 64 characters")
+		r.End(start) // safe on the zero value
 	}
-	begin(t, g, start, strings.Repeat("a", 64)).End(start)
+	begin(t, ctrl, start, strings.Repeat("a", 64)).End(start)
 }
 
-func TestTenantsAreBoundedAndTheIdleMakeRoom(t *testing.T) {
-	set := settings()
-	set.Tenants = 3
-	set.Limits.Tenants = map[string]admit.Limit{"own": {Weight: 2}}
-	g := gate(t, set)
-	var open []*admit.Request
+func TestIdleTenantsAreEvicted(t *testing.T) {
+	cfg := settings()
+	cfg.Tenants = 3
+	cfg.Limits.Tenants = map[string]admission.Limit{"own": {Weight: 2}}
+	ctrl := newController(t, cfg)
+	var open []*admission.Request
 	for i := range 3 {
-		open = append(open, begin(t, g, start, fmt.Sprint("t", i)))
+		open = append(open, begin(t, ctrl, start, fmt.Sprint("t", i)))
 	}
-	require.Equal(t, "own", begin(t, g, start, "own").Tenant(), "it always has a place")
-	require.Equal(t, admit.Other, begin(t, g, start, "late").Tenant(), "all are busy")
+	require.Equal(t, "own", begin(t, ctrl, start, "own").Tenant(), "tenants with explicit limits are always tracked")
+	require.Equal(t, admission.Other, begin(t, ctrl, start, "late").Tenant(), "no tenant is idle")
 	open[1].Accept(7, 7)
-	open[1].Refuse(admit.Overload, 2)
+	open[1].Reject(admission.Overload, 2)
 	open[1].End(start)
-	require.Equal(t, "late", begin(t, g, start, "late").Tenant())
-	other := usage(t, g, admit.Other)
-	require.EqualValues(t, 7, other.Accepted, "its counts go to other")
-	require.Equal(t, []admit.Count{{Reason: admit.Overload, Items: 2}}, other.Refused)
-	require.Len(t, g.Usage(start), 5)
+	require.Equal(t, "late", begin(t, ctrl, start, "late").Tenant())
+	other := usage(t, ctrl, admission.Other)
+	require.EqualValues(t, 7, other.Accepted, "evicted counters move to other")
+	require.Equal(t, []admission.Count{{Reason: admission.Overload, Items: 2}}, other.Rejected)
+	require.Len(t, ctrl.Usage(start), 5)
 }
 
-func TestATenantWithoutItsTokensIsNotForgotten(t *testing.T) {
-	set := settings()
-	set.Tenants, set.Limits.Default = 1, admit.Limit{RequestsPerSecond: 1}
-	g := gate(t, set)
-	begin(t, g, start, "a").End(start)
-	require.Equal(t, admit.Other, begin(t, g, start, "b").Tenant(), "a would come back with a full bucket")
-	require.Equal(t, "b", begin(t, g, start.Add(time.Second), "b").Tenant())
+func TestThrottledTenantIsNotEvicted(t *testing.T) {
+	cfg := settings()
+	cfg.Tenants, cfg.Limits.Default = 1, admission.Limit{RequestsPerSecond: 1}
+	ctrl := newController(t, cfg)
+	begin(t, ctrl, start, "a").End(start)
+	require.Equal(t, admission.Other, begin(t, ctrl, start, "b").Tenant(), "evicting a would reset its bucket")
+	require.Equal(t, "b", begin(t, ctrl, start.Add(time.Second), "b").Tenant())
 }
 
-func TestUsageTellsTheBusiestFirst(t *testing.T) {
-	g := gate(t, settings())
+func TestUsageIsSortedByVolume(t *testing.T) {
+	ctrl := newController(t, settings())
 	for i, name := range []string{"a", "b", "c"} {
-		r := begin(t, g, start, name)
-		require.False(t, r.Reserve(start, 10).Refused())
+		r := begin(t, ctrl, start, name)
+		require.False(t, r.Reserve(start, 10).Rejected())
 		r.Accept(i, 100*i)
 	}
-	all := g.Usage(start)
-	require.Equal(t, []string{"c", "b", "a", admit.Other}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
-	require.Equal(t, admit.Usage{Name: "c", Limit: admit.Limit{Weight: 1}, InFlight: 10, Share: 213, Accepted: 2, Recent: 200}, all[0])
+	all := ctrl.Usage(start)
+	require.Equal(t, []string{"c", "b", "a", admission.Other}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
+	require.Equal(t, admission.Usage{Name: "c", Limit: admission.Limit{Weight: 1}, InFlight: 10, Share: 213, Accepted: 2, Recent: 200}, all[0])
 }

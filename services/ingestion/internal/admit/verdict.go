@@ -1,4 +1,4 @@
-package admit
+package admission
 
 import (
 	"fmt"
@@ -8,10 +8,10 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// Reason says why something is refused. The set is closed: that of RefusedCount in the contract.
+// Reason is the cause of a rejection. The values match the reasons in the protobuf API.
 type Reason uint8
 
-// The reasons that the gate itself refuses for. ReasonOf knows those of others.
+// Reasons that the controller produces. ParseReason also knows those of its callers.
 const (
 	Admitted Reason = iota
 	Malformed
@@ -19,23 +19,22 @@ const (
 	Overload
 )
 
-// words has the word for each reason, Admitted's for people only.
-var words = [...]string{
+var reasonNames = [...]string{
 	"admitted", "malformed", "rate", "overload",
 	"too_large", "unsupported", "full", "draining", "not_stored", "deadline", "canceled", "internal",
 	"trace_id", "span_id", "parent_id", "utf8", "depth", "count", "buckets", "value", "time",
 }
 
-// String gives the word for r.
-func (r Reason) String() string { return words[r] }
+// String returns the name of r.
+func (r Reason) String() string { return reasonNames[r] }
 
-// ReasonOf gives the reason that a word stands for.
-func ReasonOf(word string) (Reason, bool) {
-	i := slices.Index(words[1:], word)
+// ParseReason returns the rejection reason with the given name.
+func ParseReason(name string) (Reason, bool) {
+	i := slices.Index(reasonNames[1:], name)
 	return Reason(i + 1), i >= 0
 }
 
-// limit is what a request came up against.
+// limit identifies the check that rejected a request.
 type limit uint8
 
 const (
@@ -44,76 +43,76 @@ const (
 	requestLimit
 	itemLimit
 	byteLimit
-	roomLimit
+	memoryLimit
 	shareLimit
-	logLimit
+	walLimit
 	ended
 )
 
-// Verdict is the answer on a request, or on more of it. It is made without formatting anything, so that to refuse is
-// cheap; String tells a person.
+// Verdict is an admission decision. Formatting is deferred to String, so rejecting does not
+// allocate.
 type Verdict struct {
 	Reason Reason
-	// Wait is what to tell the client before it comes again, spread so that clients do not come together; 0 for a
-	// request that must not come again.
+	// Wait is the retry delay, including jitter. It is 0 for a permanent rejection.
 	Wait time.Duration
-	// Tenant is whom it is accounted to.
+	// Tenant is the tenant that the request is counted under.
 	Tenant string
 
-	limit    limit
-	signal   otlp.Signal
-	came, of float64 // what came, and the limit
+	limit           limit
+	signal          otlp.Signal
+	actual, allowed float64
 }
 
-// Refused says whether to stop here.
-func (v Verdict) Refused() bool { return v.Reason != Admitted }
+// Rejected reports whether the request was rejected.
+func (v Verdict) Rejected() bool { return v.Reason != Admitted }
 
-// String names the tenant, what came and the limit.
+// String describes the verdict for the client.
 func (v Verdict) String() string {
-	var what string
+	var detail string
 	switch v.limit {
 	case nameLimit:
-		return fmt.Sprintf("tenant: %d bytes %.64q, want %s", int(v.came), v.Tenant, wantName)
+		return fmt.Sprintf("tenant must be %s, got %.64q (%d bytes)", nameRule, v.Tenant, int(v.actual))
 	case requestLimit:
-		what = fmt.Sprintf("one request more, want at most %g requests per second", v.of)
+		detail = fmt.Sprintf("exceeded the limit of %g requests per second", v.allowed)
 	case itemLimit:
-		what = fmt.Sprintf("%.0f items more, want at most %g items per second", v.came, v.of)
+		detail = fmt.Sprintf("%.0f more items would exceed the limit of %g items per second", v.actual, v.allowed)
 	case byteLimit:
-		what = fmt.Sprintf("%.0f bytes more, want at most %g bytes per second", v.came, v.of)
-	case roomLimit:
-		what = fmt.Sprintf("requests in flight of all tenants would hold %.0f bytes, want at most %.0f", v.came, v.of)
+		detail = fmt.Sprintf("%.0f more bytes would exceed the limit of %g bytes per second", v.actual, v.allowed)
+	case memoryLimit:
+		detail = fmt.Sprintf("%.0f in-flight bytes would exceed the server limit of %.0f", v.actual, v.allowed)
 	case shareLimit:
-		what = fmt.Sprintf("its requests in flight would hold %.0f bytes, want at most %.0f while others need room", v.came, v.of)
-	case logLimit:
-		what = fmt.Sprintf("log of %s is %.0f %% full, want at most %.0f %%", v.signal, 100*v.came, 100*v.of)
+		detail = fmt.Sprintf("%.0f in-flight bytes would exceed the tenant's share of %.0f", v.actual, v.allowed)
+	case walLimit:
+		detail = fmt.Sprintf("%s WAL is %.0f%% full, above the threshold of %.0f%%", v.signal, 100*v.actual, 100*v.allowed)
 	case ended:
-		what = "request has ended"
+		detail = "request has ended"
 	default:
-		return words[v.Reason]
+		return reasonNames[v.Reason]
 	}
-	return fmt.Sprintf("tenant %s: %s; come again in %s", v.Tenant, what, v.Wait.Round(time.Millisecond))
+	return fmt.Sprintf("tenant %s: %s; retry in %s", v.Tenant, detail, v.Wait.Round(time.Millisecond))
 }
 
 const (
 	minWait = 100 * time.Millisecond
 	maxWait = 30 * time.Second
-	// unknownWait is told while nothing has drained that an estimate could be made from.
-	unknownWait = time.Second
-	// spread is how much longer than needed a client may be told to wait.
-	spread = 0.5
+	// defaultWait applies while the drain rate is unknown.
+	defaultWait = time.Second
+	// maxJitter is the largest fraction added to a retry delay.
+	maxJitter = 0.5
 )
 
-// drainWait is how long excess takes to drain at a rate per second, at least minWait and with its spread at most maxWait.
+// drainWait returns the time to drain excess at rate per second, clamped so that it stays between
+// minWait and maxWait after jitter.
 func drainWait(excess, rate float64) time.Duration {
 	if !(rate > 0) {
-		return unknownWait
+		return defaultWait
 	}
-	const most = float64(maxWait) / (1 + spread)
-	return time.Duration(min(max(excess/rate*float64(time.Second), float64(minWait)), most))
+	const longest = float64(maxWait) / (1 + maxJitter)
+	return time.Duration(min(max(excess/rate*float64(time.Second), float64(minWait)), longest))
 }
 
-// spreadOut adds up to half of wait, by luck in [0,1).
-func spreadOut(wait time.Duration, luck float64) time.Duration {
-	longer := wait + time.Duration(spread*luck*float64(wait))
+// addJitter extends wait in proportion to random, which is in [0, 1).
+func addJitter(wait time.Duration, random float64) time.Duration {
+	longer := wait + time.Duration(maxJitter*random*float64(wait))
 	return max(wait, longer) // the sum may overflow
 }

@@ -19,49 +19,49 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 )
 
-func TestARowSaysWhoSends(t *testing.T) {
-	b := rows(10)
-	r := from("cart", span(start), span(start))
-	r.Resource.Attributes = append(r.Resource.Attributes, text("telemetry.sdk.language", "go"),
-		text("telemetry.sdk.name", "opentelemetry"), text("telemetry.sdk.version", "1.47.0"))
-	in := arrival.Batch{Tenant: "acme", Address: "10.0.0.1", Credential: "1a2b3c4d", Request: request(t, r, r)}
+func TestSenderFields(t *testing.T) {
+	b := newTracker(10)
+	r := resourceSpans("cart", span(start), span(start))
+	r.Resource.Attributes = append(r.Resource.Attributes, stringAttr("telemetry.sdk.language", "go"),
+		stringAttr("telemetry.sdk.name", "opentelemetry"), stringAttr("telemetry.sdk.version", "1.47.0"))
+	in := senderstats.Batch{Tenant: "acme", Address: "10.0.0.1", Credential: "1a2b3c4d", Request: request(t, r, r)}
 	require.Empty(t, b.Record(start, in))
 	require.Empty(t, b.Record(start.Add(time.Minute), in))
 	require.Empty(t, b.Record(start.Add(time.Second), in), "the clock was set back")
 
-	s := only(t, b, start)
+	s := onlySender(t, b, start)
 	require.Equal(t, handoffv1.Signal_SIGNAL_TRACES, s.GetSignal())
 	require.Equal(t, []string{"acme", "cart", "go opentelemetry 1.47.0", "10.0.0.1", "1a2b3c4d"},
 		[]string{s.GetTenant(), s.GetService(), s.GetSdk(), s.GetAddress(), s.GetCredential()})
 	require.True(t, s.GetFirstTime().AsTime().Equal(start))
 	require.True(t, s.GetLastTime().AsTime().Equal(start.Add(time.Minute)))
-	require.EqualValues(t, 3, s.GetBatches(), "two sources in one request are one batch of the sender")
+	require.EqualValues(t, 3, s.GetBatches(), "a request counts as one batch per sender")
 	require.EqualValues(t, 12, s.GetAccepted())
 	require.Empty(t, s.GetRefused())
 	require.Nil(t, s.GetSample())
 }
 
-func TestSendersAreToldApart(t *testing.T) {
-	attribute := func(key, value string) func(*arrival.Batch) {
-		return func(b *arrival.Batch) {
-			r := from("cart", span(start))
-			r.Resource.Attributes = append(r.Resource.Attributes, text(key, value))
+func TestSenderIdentity(t *testing.T) {
+	attribute := func(key, value string) func(*senderstats.Batch) {
+		return func(b *senderstats.Batch) {
+			r := resourceSpans("cart", span(start))
+			r.Resource.Attributes = append(r.Resource.Attributes, stringAttr(key, value))
 			b.Request = request(t, r)
 		}
 	}
-	for name, change := range map[string]func(*arrival.Batch){
-		"tenant":     func(b *arrival.Batch) { b.Tenant = "other" },
-		"address":    func(b *arrival.Batch) { b.Address = "10.0.0.2" },
-		"credential": func(b *arrival.Batch) { b.Credential = "1" },
-		"joint":      func(b *arrival.Batch) { b.Tenant, b.Address = "default1", "0.0.0.1" },
-		"service":    func(b *arrival.Batch) { b.Request = request(t, from("stock", span(start))) },
-		"language":   attribute("telemetry.sdk.language", "go"),
-		"sdk":        attribute("telemetry.sdk.name", "go"),
-		"version":    attribute("telemetry.sdk.version", "go"),
+	for name, change := range map[string]func(*senderstats.Batch){
+		"tenant":         func(b *senderstats.Batch) { b.Tenant = "other" },
+		"address":        func(b *senderstats.Batch) { b.Address = "10.0.0.2" },
+		"credential":     func(b *senderstats.Batch) { b.Credential = "1" },
+		"field boundary": func(b *senderstats.Batch) { b.Tenant, b.Address = "default1", "0.0.0.1" },
+		"service":        func(b *senderstats.Batch) { b.Request = request(t, resourceSpans("stock", span(start))) },
+		"language":       attribute("telemetry.sdk.language", "go"),
+		"sdk":            attribute("telemetry.sdk.name", "go"),
+		"version":        attribute("telemetry.sdk.version", "go"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := rows(10)
-			in := batch(t, from("cart", span(start)))
+			b := newTracker(10)
+			in := batch(t, resourceSpans("cart", span(start)))
 			b.Record(start, in)
 			change(&in)
 			b.Record(start, in)
@@ -70,35 +70,35 @@ func TestSendersAreToldApart(t *testing.T) {
 	}
 }
 
-func TestWhoDoesNotSayItsServiceIsUnknown(t *testing.T) {
-	b := rows(10)
+func TestMissingServiceName(t *testing.T) {
+	b := newTracker(10)
 	b.Record(start, batch(t, &tracev1.ResourceSpans{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{span(start)}}}}))
-	b.Record(start, batch(t, from("unknown_service", span(start))))
-	b.Record(start, batch(t, from("empty")))
-	require.Equal(t, "unknown_service", only(t, b, start).GetService())
+	b.Record(start, batch(t, resourceSpans("unknown_service", span(start))))
+	b.Record(start, batch(t, resourceSpans("empty")))
+	require.Equal(t, "unknown_service", onlySender(t, b, start).GetService())
 }
 
-func TestALongNameIsCutBetweenCharacters(t *testing.T) {
-	b := rows(10)
-	b.Record(start, batch(t, from(strings.Repeat("é", 127)+"aé and more", span(start))))
-	b.Record(start, batch(t, from(strings.Repeat("é", 127)+"aé or less", span(start))))
-	require.Equal(t, strings.Repeat("é", 127)+"a", only(t, b, start).GetService())
+func TestLongNameIsTruncated(t *testing.T) {
+	b := newTracker(10)
+	b.Record(start, batch(t, resourceSpans(strings.Repeat("é", 127)+"aé and more", span(start))))
+	b.Record(start, batch(t, resourceSpans(strings.Repeat("é", 127)+"aé or less", span(start))))
+	require.Equal(t, strings.Repeat("é", 127)+"a", onlySender(t, b, start).GetService())
 }
 
-func TestTheSenderThatWasSilentForLongestIsForgotten(t *testing.T) {
-	b := rows(2)
+func TestLeastRecentSenderIsEvicted(t *testing.T) {
+	b := newTracker(2)
 	for i, service := range []string{"a", "b", "a", "c"} {
-		b.Record(start.Add(time.Duration(i)*time.Second), batch(t, from(service, span(start))))
+		b.Record(start.Add(time.Duration(i)*time.Second), batch(t, resourceSpans(service, span(start))))
 	}
 	require.Equal(t, []string{"c", "a"}, services(senders(t, b, start)))
-	require.EqualValues(t, 1, b.Forgotten())
+	require.EqualValues(t, 1, b.Evicted())
 }
 
-func TestWhatIsRefusedIsCountedShownAndFound(t *testing.T) {
-	b := rows(10)
+func TestRejectedItemsAreReported(t *testing.T) {
+	b := newTracker(10)
 	bad := &tracev1.Span{TraceId: []byte("short"), SpanId: []byte("01234567")}
 	worse := &tracev1.Span{TraceId: []byte("0123456789abcdef")}
-	in := batch(t, from("cart", span(start), bad, worse, bad), from("stock", span(start)))
+	in := batch(t, resourceSpans("cart", span(start), bad, worse, bad), resourceSpans("stock", span(start)))
 	in.Item = func(r otlp.Refusal) string { return r.Fault.String() + strings.Repeat("x", 5000) }
 	found := b.Record(start, in)
 
@@ -125,48 +125,48 @@ func TestWhatIsRefusedIsCountedShownAndFound(t *testing.T) {
 	}, found[1])
 }
 
-func TestOfManyFaultySourcesTheRestIsOnlyCounted(t *testing.T) {
-	b := rows(100)
+func TestSamplesPerRequestAreBounded(t *testing.T) {
+	b := newTracker(100)
 	var sources []*tracev1.ResourceSpans
 	for i := range 50 {
-		sources = append(sources, from(label(i), span(start), &tracev1.Span{TraceId: []byte("short"), SpanId: []byte("01234567")}))
+		sources = append(sources, resourceSpans(label(i), span(start), &tracev1.Span{TraceId: []byte("short"), SpanId: []byte("01234567")}))
 	}
 	require.Len(t, b.Record(start, batch(t, sources...)), 50)
-	shown := 0
+	samples := 0
 	for _, s := range senders(t, b, start) {
 		require.Len(t, s.GetRefused(), 1)
 		require.Equal(t, "trace_id", s.GetRefused()[0].GetReason())
 		if s.GetSample() != nil {
-			shown++
+			samples++
 		}
 	}
-	require.Equal(t, 4, shown)
+	require.Equal(t, 4, samples)
 }
 
-func TestARequestThatIsRefusedSaysNothingOfLagsAndStreams(t *testing.T) {
-	b := rows(10)
-	in := batch(t, numbered(1, 5))
-	in.Refused = "rate"
+func TestRejectedRequestSkipsLagAndSequence(t *testing.T) {
+	b := newTracker(10)
+	in := batch(t, sequenced(1, 5))
+	in.Rejected = "rate"
 	require.Empty(t, b.Record(start, in))
-	in.Refused = ""
-	require.Empty(t, b.Record(start, in), "it came again, and is no duplicate")
+	in.Rejected = ""
+	require.Empty(t, b.Record(start, in), "the retry is not a duplicate")
 
-	s := only(t, b, start)
+	s := onlySender(t, b, start)
 	require.EqualValues(t, 5, s.GetAccepted())
 	require.Equal(t, "rate", s.GetRefused()[0].GetReason())
 	require.EqualValues(t, 5, s.GetRefused()[0].GetItems())
 	require.EqualValues(t, 5, s.GetLag().GetItems())
-	require.InDelta(t, 1, s.GetQuality().GetAccuracy(), 0, "the items themselves are good")
+	require.InDelta(t, 1, s.GetQuality().GetAccuracy(), 0, "the items are valid")
 }
 
-func TestEveryItemIsAcceptedOrRefusedOnce(t *testing.T) {
+func TestItemsAreCountedOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := rows(100)
+		b := newTracker(100)
 		var good, bad uint64
 		for range rapid.IntRange(1, 5).Draw(t, "batches") {
 			var sources []*tracev1.ResourceSpans
 			for range rapid.IntRange(0, 8).Draw(t, "sources") {
-				r := from(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "service"))
+				r := resourceSpans(rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "service"))
 				for range rapid.IntRange(0, 5).Draw(t, "spans") {
 					s := span(start)
 					if rapid.Bool().Draw(t, "bad") {
@@ -181,32 +181,32 @@ func TestEveryItemIsAcceptedOrRefusedOnce(t *testing.T) {
 			}
 			b.Record(start, batch(t, sources...))
 		}
-		var accepted, refused uint64
+		var accepted, rejected uint64
 		for _, s := range senders(t, b, start) {
 			accepted += s.GetAccepted()
 			for _, r := range s.GetRefused() {
-				refused += r.GetItems()
+				rejected += r.GetItems()
 			}
 		}
 		require.Equal(t, good, accepted)
-		require.Equal(t, bad, refused)
+		require.Equal(t, bad, rejected)
 	})
 }
 
-func TestManyMayRecordAndReadAtOnce(t *testing.T) {
-	b := rows(20)
+func TestConcurrentUse(t *testing.T) {
+	b := newTracker(20)
 	const workers, batches = 8, 100
 	var wg sync.WaitGroup
 	for w := range workers {
 		wg.Go(func() {
-			in := batch(t, from(label(w), span(start)), from("shared", span(start)))
+			in := batch(t, resourceSpans(label(w), span(start)), resourceSpans("shared", span(start)))
 			for range batches {
 				b.Record(start, in)
-				b.Done(handoffv1.Signal_SIGNAL_TRACES, time.Second)
+				b.RecordDelivery(handoffv1.Signal_SIGNAL_TRACES, time.Second)
 			}
-			b.Figures(start)
+			b.ServiceStats(start)
 			b.Expire(start)
-			_, _, err := b.List(start, arrival.Query{Limit: 3})
+			_, _, err := b.List(start, senderstats.Query{Limit: 3})
 			require.NoError(t, err)
 		})
 	}
@@ -220,21 +220,21 @@ func TestManyMayRecordAndReadAtOnce(t *testing.T) {
 	}
 }
 
-// manySources gives a request as a collector before us sends it.
-func manySources(t require.TestingT, n int) arrival.Batch {
+// manySources returns a request with n resources, as an OpenTelemetry Collector would send.
+func manySources(t require.TestingT, n int) senderstats.Batch {
 	var sources []*tracev1.ResourceSpans
 	for i := range n {
-		r := from(label(i), span(start), span(start), span(start))
+		r := resourceSpans(label(i), span(start), span(start), span(start))
 		r.Resource = &resourcev1.Resource{Attributes: append([]*commonv1.KeyValue{
-			text("telemetry.sdk.language", "go"), text("telemetry.sdk.name", "opentelemetry"), text("telemetry.sdk.version", "1.47.0"),
+			stringAttr("telemetry.sdk.language", "go"), stringAttr("telemetry.sdk.name", "opentelemetry"), stringAttr("telemetry.sdk.version", "1.47.0"),
 		}, r.GetResource().GetAttributes()...)}
 		sources = append(sources, r)
 	}
 	return batch(t, sources...)
 }
 
-func TestAKnownSenderCostsNoMemory(t *testing.T) {
-	b := rows(1000)
+func TestKnownSenderDoesNotAllocate(t *testing.T) {
+	b := newTracker(1000)
 	in := manySources(t, 100)
 	in.Request.Sources()[0].Sequences = []otlp.Sequence{{Stream: []byte(stream), First: 1, Count: 3}}
 	b.Record(start, in)
@@ -247,21 +247,21 @@ func TestAKnownSenderCostsNoMemory(t *testing.T) {
 }
 
 func BenchmarkRecord(b *testing.B) {
-	book := rows(5000)
+	tracker := newTracker(5000)
 	in := manySources(b, 1000)
-	book.Record(start, in)
+	tracker.Record(start, in)
 	b.ReportAllocs()
 	for b.Loop() {
-		book.Record(start, in)
+		tracker.Record(start, in)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/1000, "ns/source")
 }
 
-func BenchmarkFigures(b *testing.B) {
-	book := rows(5000)
-	book.Record(start, manySources(b, 5000))
+func BenchmarkServiceStats(b *testing.B) {
+	tracker := newTracker(5000)
+	tracker.Record(start, manySources(b, 5000))
 	b.ReportAllocs()
 	for b.Loop() {
-		book.Figures(start)
+		tracker.ServiceStats(start)
 	}
 }

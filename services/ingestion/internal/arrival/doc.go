@@ -1,26 +1,21 @@
-// Package arrival keeps book of who sends: one row for each signal, tenant, service, SDK, address and credential, with
-// what it sent, what was refused of it, how late its items come and how good they are.
+// Package senderstats tracks volume, rejections, lag and data quality per sender. A sender is a
+// combination of signal, tenant, service, SDK, address and credential. For requests rejected before
+// parsing, the service is unknown and the user agent replaces the SDK.
 //
-// Who sends requests that are refused before they are read has a row as well, by signal, tenant, address, credential and
-// user agent, of an unknown service.
+// Both kinds of sender are kept in bounded LRU tables. Client-supplied strings are truncated, so
+// senders that differ only beyond the limit are merged.
 //
-// A bounded number of rows of either kind is kept; the one that was silent for longest is forgotten. Texts from outside are cut to a
-// bound: two senders that differ only beyond it are one.
+// Quality has four dimensions. All but timeliness are cumulative, and unknown values are omitted.
 //
-// The four figures of quality, since start but for the third; one that nothing is known of is absent, and the service may know more
-// of traces:
+//	completeness  received / (received + missing) sequence numbers
+//	accuracy      1 − (invalid + implausible items) / items
+//	timeliness    median lag of the last 1 to 2 minutes + mean delivery delay
+//	consistency   1 − (duplicate + contradicted batches) / batches with sequence numbers
 //
-//	completeness   numbers received / (received + missing), for streams that the SDK numbers; package sequence judges
-//	accuracy       1 − (faulty + impossible items) / items
-//	timeliness     median lag of the last one to two minutes + the mean delay from arrival to done
-//	consistency    1 − batches that came again or that another collector contradicts / batches, of those
-//	               that are numbered
+// Lag is the time from an item's timestamp to its arrival. For each resource in a request, one item
+// is counted at the earliest time, one at the latest and the rest at the mean. The quantile error
+// is therefore at most the spread within a request plus 1/16 of the value. Lags are clamped to
+// between 131 µs and 9.8 h. Future timestamps count as zero lag, and as a fault from one second.
 //
-// Lag is from the time of an item to its arrival. Of each source of a request the earliest and the latest time are
-// known and the mean of all: one item counts at each bound and all others at the mean. So the quantiles are off by no
-// more than the spread of the items in one request, and by 1/16 of the value, half the width of a bucket. They cover
-// 131 µs to 9.8 h; what is outside counts at the bound. An item from the future has lag 0 and is counted as ahead;
-// by a second or more it is a fault.
-//
-// The package reads no clock, does no I/O and starts no goroutine. A Book is safe for many goroutines.
-package arrival
+// The package does no I/O and takes the time as an argument. A Tracker is safe for concurrent use.
+package senderstats

@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"fmt"
@@ -12,56 +12,56 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/sequence"
 )
 
-// refusal is items that are refused for one reason, and what a sample is made of.
-type refusal struct {
+// rejection describes the items rejected for one reason, with an optional sample.
+type rejection struct {
 	reason, path, text, item string
 	items                    int
 }
 
-// explained bounds the sources of a request whose refusals are told in detail: to find a path takes a walk through the
-// request, and whoever sends the faults chooses how many there are.
-const explained = 4
+// maxExplained limits the sources per request that get detailed rejections. Each requires a pass
+// over the request, and the client controls their number.
+const maxExplained = 4
 
-// explain tells by source what is refused. Of the sources beyond the bound all counts as their first fault, and nothing
-// is shown.
-func explain(b *Batch) map[int][]refusal {
+// explain returns rejections by source index. Beyond maxExplained, a source's items are counted
+// under its first reason, without a sample.
+func explain(b *Batch) map[int][]rejection {
 	if b.Request.Refused == 0 {
 		return nil
 	}
-	all := map[int][]refusal{}
+	all := map[int][]rejection{}
 	for i, s := range b.Request.Sources() {
 		switch {
 		case s.Refused == 0:
-		case len(all) < explained:
+		case len(all) < maxExplained:
 			for _, f := range b.Request.RefusalsOf(i) {
-				all[i] = append(all[i], b.show(f))
+				all[i] = append(all[i], b.describe(f))
 			}
 		default:
-			all[i] = []refusal{{reason: s.Fault.String(), items: s.Refused}}
+			all[i] = []rejection{{reason: s.Fault.String(), items: s.Refused}}
 		}
 	}
 	return all
 }
 
-func (b *Batch) show(f otlp.Refusal) refusal {
-	r := refusal{reason: f.Fault.String(), path: clip(f.Path, maxText), text: clip(f.Text, maxText), items: f.Items}
+func (b *Batch) describe(f otlp.Refusal) rejection {
+	r := rejection{reason: f.Fault.String(), path: truncate(f.Path, maxText), text: truncate(f.Text, maxText), items: f.Items}
 	if b.Item != nil {
-		r.item = clip(b.Item(f), maxItem)
+		r.item = truncate(b.Item(f), maxItem)
 	}
 	return r
 }
 
-// note counts a refusal, and keeps it as the sample if it is told in detail.
-func (r *row) note(now time.Time, f refusal) fault.Finding {
-	r.refuse(f.reason, f.items)
+// recordRejection counts f and keeps its sample, if any.
+func (r *row) recordRejection(now time.Time, f rejection) fault.Finding {
+	r.countRejected(f.reason, f.items)
 	if f.path == "" {
-		return r.finding(fault.Validation, uint64(f.items), fmt.Sprintf("%d items with a fault of %s", f.items, f.reason))
+		return r.finding(fault.Validation, uint64(f.items), fmt.Sprintf("%d invalid items (reason: %s)", f.items, f.reason))
 	}
 	r.sample = &ingestionv1.RefusedItem{Time: timestamppb.New(now), Reason: f.reason, Path: f.path, Text: f.text, Item: f.item}
 	return r.finding(fault.Validation, uint64(f.items), f.path+": "+f.text)
 }
 
-// findings adds what a stream showed.
+// findings converts sequence findings to faults and appends them to found.
 func (r *row) findings(found []fault.Finding, k streamKey, f sequence.Findings) []fault.Finding {
 	add := func(kind string, items uint64, format string, args ...any) {
 		text := fmt.Sprintf("stream %q: ", string(k.stream[:])) + fmt.Sprintf(format, args...)
@@ -71,18 +71,18 @@ func (r *row) findings(found []fault.Finding, k streamKey, f sequence.Findings) 
 		add(fault.Gap, f.Gap, "%d spans are missing", f.Gap)
 	}
 	if f.Resyncs > 0 {
-		add(fault.Gap, 0, "its numbers jumped, and what lies between is not known")
+		add(fault.Gap, 0, "sequence numbers jumped; the number of missing spans is unknown")
 	}
 	if f.Duplicate > 0 {
-		add(fault.Duplicate, f.Duplicate, "%d spans came again", f.Duplicate)
+		add(fault.Duplicate, f.Duplicate, "%d duplicate spans", f.Duplicate)
 	}
 	if f.Reordered > 0 {
-		add(fault.Reordering, f.Received, "a batch with %d new spans was overtaken", f.Received)
+		add(fault.Reordering, f.Received, "a batch with %d new spans arrived out of order", f.Received)
 	}
 	return found
 }
 
-// finding is a fault of r. Its subject is tenant/service, whatever the address: a fault that lasts is one.
+// finding returns a fault of r. The subject omits the address so that replicas share one entry.
 func (r *row) finding(kind string, items uint64, text string) fault.Finding {
 	class := ingestionv1.FaultClass_FAULT_CLASS_OMISSION
 	switch kind {

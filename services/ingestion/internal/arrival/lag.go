@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"math"
@@ -10,38 +10,38 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// A bucket is an eighth of an octave: lags with the same highest bit and the same three bits behind it.
+// The histogram is log-linear, with eight buckets per power of two.
 const (
-	fine    = 3
-	lowest  = 17 // the first octave begins at 2^17 ns
-	octaves = 28
-	buckets = octaves<<fine + 1 // the last is for all that is longer
-	shortest,
-	longest = 1 << lowest, 1 << (lowest + octaves)
+	subBucketBits = 3
+	minExponent   = 17 // buckets start at 2^17 ns
+	octaves       = 28
+	buckets       = octaves<<subBucketBits + 1 // includes an overflow bucket
+	minLag,
+	maxLag = 1 << minExponent, 1 << (minExponent + octaves)
 )
 
-// histogram counts items by lag. A count that does not fit stays at the highest number.
+// histogram counts items by lag. Counts saturate.
 type histogram [buckets]uint32
 
-// bucket of a lag in ns; the first also takes what is shorter.
+// bucket returns the index for a lag in nanoseconds.
 func bucket(lag uint64) int {
 	switch {
-	case lag < shortest:
+	case lag < minLag:
 		return 0
-	case lag >= longest:
+	case lag >= maxLag:
 		return buckets - 1
 	}
 	octave := bits.Len64(lag) - 1
-	return (octave-lowest)<<fine + int(lag>>(octave-fine)&(1<<fine-1))
+	return (octave-minExponent)<<subBucketBits + int(lag>>(octave-subBucketBits)&(1<<subBucketBits-1))
 }
 
-// middle of a bucket in ns; for the last one its lower bound.
-func middle(i int) time.Duration {
+// midpoint returns the center of a bucket, or the lower bound of the overflow bucket.
+func midpoint(i int) time.Duration {
 	if i == buckets-1 {
-		return longest
+		return maxLag
 	}
-	width := uint64(1) << (lowest + i>>fine - fine)
-	low := uint64(1<<fine+i&(1<<fine-1)) * width
+	width := uint64(1) << (minExponent + i>>subBucketBits - subBucketBits)
+	low := uint64(1<<subBucketBits+i&(1<<subBucketBits-1)) * width
 	return time.Duration(low + width/2)
 }
 
@@ -64,20 +64,20 @@ func (h *histogram) items() (n uint64) {
 	return n
 }
 
-// quantile gives the lag that a share q of the items, above 0 to 1, do not exceed; false without items.
+// quantile returns the q-quantile for q in (0, 1], or false if h is empty.
 func (h *histogram) quantile(q float64) (time.Duration, bool) {
 	items := h.items()
 	rank := uint64(math.Ceil(q * float64(items)))
 	for i, n := range h {
 		if n > 0 && uint64(n) >= rank {
-			return middle(i), true
+			return midpoint(i), true
 		}
 		rank -= min(rank, uint64(n))
 	}
 	return 0, false
 }
 
-// proto gives the distribution; nil without items.
+// proto returns nil if h is empty.
 func (h *histogram) proto() *ingestionv1.Lag {
 	p50, known := h.quantile(0.5)
 	if !known {
@@ -87,29 +87,29 @@ func (h *histogram) proto() *ingestionv1.Lag {
 	return &ingestionv1.Lag{P50: durationpb.New(p50), P99: durationpb.New(p99), Items: h.items()}
 }
 
-// window is the lags of the present minute and of the one before it.
+// window holds the histograms of the current and previous minutes.
 type window struct {
-	minutes [2]int64 // since 1970: what the histograms are of
-	halves  [2]histogram
+	minutes    [2]int64 // Unix minute of each histogram
+	histograms [2]histogram
 }
 
-// at gives the histogram of the minute of now.
+// at returns the histogram for the current minute.
 func (w *window) at(now time.Time) *histogram {
 	minute := now.Unix() / 60
-	half := minute & 1
-	if w.minutes[half] != minute {
-		w.minutes[half] = minute
-		w.halves[half] = histogram{}
+	i := minute & 1
+	if w.minutes[i] != minute {
+		w.minutes[i] = minute
+		w.histograms[i] = histogram{}
 	}
-	return &w.halves[half]
+	return &w.histograms[i]
 }
 
-// into adds what is not too old to h.
-func (w *window) into(h *histogram, now time.Time) {
+// mergeInto adds the unexpired histograms to h.
+func (w *window) mergeInto(h *histogram, now time.Time) {
 	minute := now.Unix() / 60
-	for half, of := range w.minutes {
-		if of == minute || of == minute-1 {
-			h.merge(&w.halves[half])
+	for i, m := range w.minutes {
+		if m == minute || m == minute-1 {
+			h.merge(&w.histograms[i])
 		}
 	}
 }

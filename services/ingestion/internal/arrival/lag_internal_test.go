@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"slices"
@@ -9,18 +9,18 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestEveryBucketHoldsItsMiddleAndStandsInOrder(t *testing.T) {
+func TestBucketMidpoints(t *testing.T) {
 	for i := range buckets {
-		require.Equal(t, i, bucket(uint64(middle(i))))
-		require.True(t, i == 0 || middle(i) > middle(i-1))
+		require.Equal(t, i, bucket(uint64(midpoint(i))))
+		require.True(t, i == 0 || midpoint(i) > midpoint(i-1))
 	}
 	require.Zero(t, bucket(0))
 	require.Equal(t, buckets-1, bucket(1<<63))
 }
 
-func TestAQuantileIsOffByASixteenthAtMost(t *testing.T) {
+func TestQuantileErrorBound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		lags := rapid.SliceOfN(rapid.Uint64Range(shortest, longest-1), 1, 200).Draw(t, "lags")
+		lags := rapid.SliceOfN(rapid.Uint64Range(minLag, maxLag-1), 1, 200).Draw(t, "lags")
 		q := rapid.Float64Range(0.01, 1).Draw(t, "q")
 		var h histogram
 		for _, lag := range lags {
@@ -37,26 +37,26 @@ func TestAQuantileIsOffByASixteenthAtMost(t *testing.T) {
 	})
 }
 
-func TestAnEmptyHistogramSaysNothing(t *testing.T) {
+func TestEmptyHistogram(t *testing.T) {
 	var h histogram
 	_, known := h.quantile(0.5)
 	require.False(t, known)
 	require.Nil(t, h.proto())
 }
 
-func TestACountStaysAtTheHighestNumber(t *testing.T) {
+func TestCountsSaturate(t *testing.T) {
 	var h histogram
 	h.add(3, 1<<40)
 	h.add(3, 1)
 	require.EqualValues(t, 1<<32-1, h.items())
 }
 
-func TestAWindowForgetsAfterOneToTwoMinutes(t *testing.T) {
+func TestWindowExpires(t *testing.T) {
 	start := time.Unix(60_000, 0)
 	var w window
 	count := func(after time.Duration) uint64 {
 		var h histogram
-		w.into(&h, start.Add(after))
+		w.mergeInto(&h, start.Add(after))
 		return h.items()
 	}
 	w.at(start).add(0, 1)

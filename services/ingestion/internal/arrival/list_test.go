@@ -12,22 +12,22 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 )
 
-func TestAFilterSelectsSenders(t *testing.T) {
-	b := rows(10)
-	in := batch(t, from("cart", span(start)), from("stock", span(start)))
+func TestListFilters(t *testing.T) {
+	b := newTracker(10)
+	in := batch(t, resourceSpans("cart", span(start)), resourceSpans("stock", span(start)))
 	b.Record(start, in)
 	in.Tenant = "acme"
 	b.Record(start, in)
 	for name, test := range map[string]struct {
-		query arrival.Query
+		query senderstats.Query
 		want  int
 	}{
-		"all":     {arrival.Query{}, 4},
-		"signal":  {arrival.Query{Signal: handoffv1.Signal_SIGNAL_TRACES}, 4},
-		"other":   {arrival.Query{Signal: handoffv1.Signal_SIGNAL_LOGS}, 0},
-		"tenant":  {arrival.Query{Tenant: "acme"}, 2},
-		"service": {arrival.Query{Service: "cart"}, 2},
-		"both":    {arrival.Query{Service: "cart", Tenant: "default"}, 1},
+		"all":     {senderstats.Query{}, 4},
+		"signal":  {senderstats.Query{Signal: handoffv1.Signal_SIGNAL_TRACES}, 4},
+		"other":   {senderstats.Query{Signal: handoffv1.Signal_SIGNAL_LOGS}, 0},
+		"tenant":  {senderstats.Query{Tenant: "acme"}, 2},
+		"service": {senderstats.Query{Service: "cart"}, 2},
+		"both":    {senderstats.Query{Service: "cart", Tenant: "default"}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.query.Limit = 100
@@ -39,17 +39,17 @@ func TestAFilterSelectsSenders(t *testing.T) {
 	}
 }
 
-func TestWhoPagesSeesEverySenderOnceWhileAllOfThemSend(t *testing.T) {
+func TestPaginationIsStable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const n = 20
-		b := rows(n)
-		send := func(i int, now time.Time) { b.Record(now, batch(t, from(label(i), span(start)))) }
+		b := newTracker(n)
+		send := func(i int, now time.Time) { b.Record(now, batch(t, resourceSpans(label(i), span(start)))) }
 		var want []string
 		for i := range n {
 			send(i, start)
 			want = append([]string{label(i)}, want...)
 		}
-		q := arrival.Query{Limit: rapid.IntRange(1, n+1).Draw(t, "limit")}
+		q := senderstats.Query{Limit: rapid.IntRange(1, n+1).Draw(t, "limit")}
 		var got []string
 		for {
 			page, next, err := b.List(start, q)
@@ -66,21 +66,21 @@ func TestWhoPagesSeesEverySenderOnceWhileAllOfThemSend(t *testing.T) {
 	})
 }
 
-func TestACursorThatIsNotKnownIsAnError(t *testing.T) {
-	b := rows(10)
-	b.Record(start, batch(t, []*tracev1.ResourceSpans{from("a", span(start)), from("b", span(start))}...))
-	_, old, err := b.List(start, arrival.Query{Limit: 1})
+func TestInvalidCursor(t *testing.T) {
+	b := newTracker(10)
+	b.Record(start, batch(t, []*tracev1.ResourceSpans{resourceSpans("a", span(start)), resourceSpans("b", span(start))}...))
+	_, old, err := b.List(start, senderstats.Query{Limit: 1})
 	require.NoError(t, err)
 	for range 15 {
-		_, _, err = b.List(start, arrival.Query{Limit: 1})
+		_, _, err = b.List(start, senderstats.Query{Limit: 1})
 		require.NoError(t, err)
 	}
-	_, _, err = b.List(start, arrival.Query{Limit: 1, Cursor: old})
+	_, _, err = b.List(start, senderstats.Query{Limit: 1, Cursor: old})
 	require.NoError(t, err)
-	_, _, err = b.List(start, arrival.Query{Limit: 1})
+	_, _, err = b.List(start, senderstats.Query{Limit: 1})
 	require.NoError(t, err)
 	for _, cursor := range []string{old, "x", "-1.0", "0.0", "99.1", "17.2", "17.-1"} {
-		_, _, err = b.List(start, arrival.Query{Limit: 1, Cursor: cursor})
-		require.ErrorIs(t, err, arrival.ErrCursor, cursor)
+		_, _, err = b.List(start, senderstats.Query{Limit: 1, Cursor: cursor})
+		require.ErrorIs(t, err, senderstats.ErrCursor, cursor)
 	}
 }

@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"cmp"
@@ -11,48 +11,48 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/sequence"
 )
 
-// tally is what is counted of a sender.
-type tally struct {
+// counters holds the cumulative counts of a sender.
+type counters struct {
 	batches, items, accepted uint64
-	bytes                    uint64 // of what was accepted
-	faulty, impossible       uint64 // items
-	ahead                    uint64 // items from the future
-	numbered                 uint64 // batches of the SDK
-	repeated, contradicted   uint64 // those of them that brought nothing new, or are something else elsewhere
+	bytes                    uint64 // accepted bytes
+	invalid, implausible     uint64 // items
+	ahead                    uint64 // items with future timestamps
+	sequenced                uint64 // batches with sequence numbers
+	repeated, contradicted   uint64 // subsets of sequenced
 	sequence.Findings
 }
 
-func (t *tally) add(u *tally) {
-	t.batches += u.batches
-	t.items += u.items
-	t.accepted += u.accepted
-	t.bytes += u.bytes
-	t.faulty += u.faulty
-	t.impossible += u.impossible
-	t.ahead += u.ahead
-	t.numbered += u.numbered
-	t.repeated += u.repeated
-	t.contradicted += u.contradicted
-	t.Findings.Add(u.Findings)
+func (c *counters) add(u *counters) {
+	c.batches += u.batches
+	c.items += u.items
+	c.accepted += u.accepted
+	c.bytes += u.bytes
+	c.invalid += u.invalid
+	c.implausible += u.implausible
+	c.ahead += u.ahead
+	c.sequenced += u.sequenced
+	c.repeated += u.repeated
+	c.contradicted += u.contradicted
+	c.Findings.Add(u.Findings)
 }
 
-// quality gives the figures that are known. done is the mean delay from arrival to done.
-func (t *tally) quality(lags *histogram, done mean) *ingestionv1.Quality {
+// quality computes the known dimensions. delivery is the mean delivery delay.
+func (c *counters) quality(lags *histogram, delivery ewma) *ingestionv1.Quality {
 	q := &ingestionv1.Quality{}
-	if share, known := t.Completeness(); known {
+	if share, known := c.Completeness(); known {
 		q.Completeness = &share
 	}
-	q.Accuracy = rest(t.faulty+t.impossible, t.items)
-	q.Consistency = rest(t.repeated+t.contradicted, t.numbered)
-	if median, known := lags.quantile(0.5); known && done.known {
-		seconds := median.Seconds() + done.seconds
+	q.Accuracy = complement(c.invalid+c.implausible, c.items)
+	q.Consistency = complement(c.repeated+c.contradicted, c.sequenced)
+	if median, known := lags.quantile(0.5); known && delivery.known {
+		seconds := median.Seconds() + delivery.seconds
 		q.TimelinessSeconds = &seconds
 	}
 	return q
 }
 
-// rest is the share of all that is not part; nil if there is nothing.
-func rest(part, all uint64) *float64 {
+// complement returns 1 − part/all, or nil if all is 0.
+func complement(part, all uint64) *float64 {
 	if all == 0 {
 		return nil
 	}
@@ -60,13 +60,13 @@ func rest(part, all uint64) *float64 {
 	return &share
 }
 
-// mean is one that forgets: the latest value counts an eighth.
-type mean struct {
+// ewma is an exponentially weighted moving average with α = 1/8.
+type ewma struct {
 	known   bool
 	seconds float64
 }
 
-func (m *mean) note(d time.Duration) {
+func (m *ewma) add(d time.Duration) {
 	if s := d.Seconds(); m.known {
 		m.seconds += (s - m.seconds) / 8
 	} else {
@@ -74,76 +74,75 @@ func (m *mean) note(d time.Duration) {
 	}
 }
 
-// Figures are those of one service and signal, over all rows.
-type Figures struct {
+// ServiceStats aggregates all senders of one service and signal.
+type ServiceStats struct {
 	Signal  handoffv1.Signal
 	Service string
-	// Batches, Items and Accepted count since the rows were opened, Ahead the items from the future. Bytes are those of the
-	// resources that items were accepted of.
+	// The counters cover the senders still tracked. Ahead counts items with future timestamps, and
+	// Bytes the size of accepted resources.
 	Batches, Items, Accepted, Ahead, Bytes uint64
-	// Lag is nil if nothing came in the last minutes.
+	// Lag is nil without recent items.
 	Lag     *ingestionv1.Lag
 	Quality *ingestionv1.Quality
 }
 
-type subject struct {
+type serviceKey struct {
 	signal  handoffv1.Signal
 	service string
 }
 
-// together is how many rows are added up under one lock.
-const together = 256
+// rowsPerLock limits how long aggregation blocks Record.
+const rowsPerLock = 256
 
-// sum is the rows of a subject taken together.
 type sum struct {
-	tally
+	counters
 	lags histogram
 }
 
-// Figures gives the figures of all services, by signal and name. It takes some µs for each row; whoever records meanwhile
-// waits for 256 rows at most.
-func (b *Book) Figures(now time.Time) []Figures {
-	sums, done := b.sums(now)
-	keys := slices.SortedFunc(maps.Keys(sums), func(x, y subject) int {
+// ServiceStats returns statistics sorted by signal and service. It takes a few microseconds per
+// sender.
+func (tr *Tracker) ServiceStats(now time.Time) []ServiceStats {
+	sums, delivery := tr.sums(now)
+	keys := slices.SortedFunc(maps.Keys(sums), func(x, y serviceKey) int {
 		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service))
 	})
-	all := make([]Figures, len(keys))
+	all := make([]ServiceStats, len(keys))
 	for i, k := range keys {
 		s := sums[k]
-		all[i] = Figures{
+		all[i] = ServiceStats{
 			Signal: k.signal, Service: k.service, Batches: s.batches, Items: s.items, Accepted: s.accepted, Ahead: s.ahead, Bytes: s.bytes,
-			Lag: s.lags.proto(), Quality: s.quality(&s.lags, done[k.signal]),
+			Lag: s.lags.proto(), Quality: s.quality(&s.lags, delivery[k.signal]),
 		}
 	}
 	return all
 }
 
-func (b *Book) sums(now time.Time) (map[subject]*sum, map[handoffv1.Signal]mean) {
-	rows, done := b.all()
-	sums := map[subject]*sum{}
-	for some := range slices.Chunk(rows, together) {
-		b.addUp(sums, some, now)
+func (tr *Tracker) sums(now time.Time) (map[serviceKey]*sum, map[handoffv1.Signal]ewma) {
+	rows, delivery := tr.snapshot()
+	sums := map[serviceKey]*sum{}
+	for chunk := range slices.Chunk(rows, rowsPerLock) {
+		tr.accumulate(sums, chunk, now)
 	}
-	return sums, done
+	return sums, delivery
 }
 
-func (b *Book) all() ([]*row, map[handoffv1.Signal]mean) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.services.rows(), maps.Clone(b.done)
+func (tr *Tracker) snapshot() ([]*row, map[handoffv1.Signal]ewma) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.services.rows(), maps.Clone(tr.delivery)
 }
 
-func (b *Book) addUp(sums map[subject]*sum, rows []*row, now time.Time) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Time) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
 	for _, r := range rows {
-		k := subject{r.signal, r.service}
+		k := serviceKey{r.signal, r.service}
 		s := sums[k]
 		if s == nil {
 			s = &sum{}
 			sums[k] = s
 		}
-		s.add(&r.tally)
-		r.lags.into(&s.lags, now)
+		s.add(&r.counters)
+		r.lags.mergeInto(&s.lags, now)
 	}
 }

@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"encoding/binary"
@@ -14,17 +14,17 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// unknown is the service of a resource that does not say one, as the semantic conventions have it.
-const unknown = "unknown_service"
+// unknownService is the default service name in the OpenTelemetry semantic conventions.
+const unknownService = "unknown_service"
 
-// Bounds of texts, in bytes.
+// String length limits, in bytes.
 const (
 	maxName = 256
 	maxText = 1024
 	maxItem = 4096
 )
 
-// row is a sender.
+// row holds the statistics of one sender.
 type row struct {
 	key         string
 	signal      handoffv1.Signal
@@ -34,21 +34,21 @@ type row struct {
 	address     string
 	credential  string
 	first, last time.Time
-	batch       uint64 // the latest one that is counted
-	tally
-	refused map[string]uint64 // items by reason; nil with none
-	sample  *ingestionv1.RefusedItem
-	lags    window
+	batch       uint64 // number of the last batch counted
+	counters
+	rejected map[string]uint64 // items by reason; allocated lazily
+	sample   *ingestionv1.RefusedItem
+	lags     window
 }
 
-// appendKey adds what tells a sender from all others to key.
+// appendKey appends the identity of a sender to key.
 func appendKey(key []byte, b *Batch, s *otlp.Source) []byte {
 	key = append(key, byte(b.Request.Signal))
 	key = appendText(key, b.Tenant)
 	key = appendText(key, b.Address)
 	key = appendText(key, b.Credential)
 	if len(s.Service) == 0 {
-		key = appendText(key, unknown)
+		key = appendText(key, unknownService)
 	} else {
 		key = appendText(key, s.Service)
 	}
@@ -57,43 +57,44 @@ func appendKey(key []byte, b *Batch, s *otlp.Source) []byte {
 	return appendText(key, s.SDKVersion)
 }
 
-// appendText adds what counts of a text, with its length before it so that no two lists of texts look alike.
+// appendText appends truncated text with a length prefix, which keeps keys unambiguous.
 func appendText[T string | []byte](key []byte, text T) []byte {
 	text = text[:min(len(text), maxName)]
 	key = binary.BigEndian.AppendUint16(key, uint16(len(text)))
 	return append(key, text...)
 }
 
-// newRow makes the row of a sender that came for the first time. It keeps nothing of the request.
+// newRow creates a row, copying all strings out of the request.
 func newRow(key string, now time.Time, b *Batch, s *otlp.Source) *row {
 	r := &row{
 		key: key, signal: signalOf(b.Request), first: now, last: now,
-		tenant: clip(b.Tenant, maxName), address: clip(b.Address, maxName), credential: clip(b.Credential, maxName),
+		tenant: truncate(b.Tenant, maxName), address: truncate(b.Address, maxName), credential: truncate(b.Credential, maxName),
 		service: ServiceOf(s),
 	}
 	var sdk []string
 	for _, part := range [][]byte{s.SDKLanguage, s.SDKName, s.SDKVersion} {
 		if len(part) > 0 {
-			sdk = append(sdk, clip(string(part), maxName))
+			sdk = append(sdk, truncate(string(part), maxName))
 		}
 	}
 	r.sdk = strings.Join(sdk, " ")
 	return r
 }
 
-// ServiceOf is what the book calls the service of a source.
+// ServiceOf returns the service name under which a source is tracked.
 func ServiceOf(s *otlp.Source) string {
 	if len(s.Service) == 0 {
-		return unknown
+		return unknownService
 	}
-	return clip(string(s.Service), maxName)
+	return truncate(string(s.Service), maxName)
 }
 
-// clocksDiffer is from how far in the future on an item shows that clocks differ: those that are kept in step are nearer by far.
-const clocksDiffer = time.Second
+// maxClockSkew is far above the error of synchronized clocks.
+const maxClockSkew = time.Second
 
-// measure counts the lags of a source that arrived now. It tells how many of its items lie so far in the future that it is a fault.
-func (r *row) measure(now time.Time, s *otlp.Source) (future uint64) {
+// recordLag records the lags of a source. It returns the number of items at least maxClockSkew in
+// the future.
+func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
 	if s.Timed == 0 {
 		return 0
 	}
@@ -101,7 +102,7 @@ func (r *row) measure(now time.Time, s *otlp.Source) (future uint64) {
 	add := func(at, items uint64) {
 		if at > arrived {
 			r.ahead += items
-			if at-arrived >= uint64(clocksDiffer) {
+			if at-arrived >= uint64(maxClockSkew) {
 				future += items
 			}
 			at = arrived
@@ -120,46 +121,43 @@ func (r *row) measure(now time.Time, s *otlp.Source) (future uint64) {
 	return future
 }
 
-// came counts a batch, once.
-func (r *row) came(batch uint64) {
+// countBatch counts a batch once, however many of its sources belong to r.
+func (r *row) countBatch(batch uint64) {
 	if r.batch != batch {
 		r.batch = batch
 		r.batches++
 	}
 }
 
-// refuse counts items that were refused.
-func (r *row) refuse(reason string, items int) {
-	if r.refused == nil {
-		r.refused = map[string]uint64{}
+func (r *row) countRejected(reason string, items int) {
+	if r.rejected == nil {
+		r.rejected = map[string]uint64{}
 	}
-	r.refused[reason] += uint64(items)
+	r.rejected[reason] += uint64(items)
 }
 
-// proto gives the row for the wire.
-func (r *row) proto(now time.Time, done mean) *ingestionv1.Sender {
+func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 	var lags histogram
-	r.lags.into(&lags, now)
+	r.lags.mergeInto(&lags, now)
 	s := &ingestionv1.Sender{
 		Signal: r.signal, Tenant: r.tenant, Service: r.service, Sdk: r.sdk, Address: r.address, Credential: r.credential,
 		FirstTime: timestamppb.New(r.first), LastTime: timestamppb.New(r.last),
-		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, done), Ahead: r.ahead,
+		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), Ahead: r.ahead,
 	}
-	for _, reason := range slices.Sorted(maps.Keys(r.refused)) {
-		s.Refused = append(s.Refused, &ingestionv1.RefusedCount{Reason: reason, Items: r.refused[reason]})
+	for _, reason := range slices.Sorted(maps.Keys(r.rejected)) {
+		s.Refused = append(s.Refused, &ingestionv1.RefusedCount{Reason: reason, Items: r.rejected[reason]})
 	}
 	return s
 }
 
-// clip cuts s to n bytes of whole characters, and keeps nothing of what is beyond.
-func clip(s string, n int) string {
+// truncate returns at most n bytes of valid UTF-8, without retaining the rest of s.
+func truncate(s string, n int) string {
 	if len(s) > n {
 		s = strings.Clone(s[:n])
 	}
 	return strings.ToValidUTF8(s, "")
 }
 
-// signalOf gives the word of the contracts for the signal of a request.
 func signalOf(r *otlp.Request) handoffv1.Signal {
 	switch r.Signal {
 	case otlp.SignalTraces:

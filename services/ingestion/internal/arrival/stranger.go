@@ -1,4 +1,4 @@
-package arrival
+package senderstats
 
 import (
 	"cmp"
@@ -10,55 +10,54 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// Unread is a request that was refused before anybody knew what is in it.
-type Unread struct {
-	// Signal is unspecified if the request named none.
+// Unparsed describes a request that was rejected before its items were parsed.
+type Unparsed struct {
+	// Signal is unspecified for an unknown path or method.
 	Signal handoffv1.Signal
 	Tenant string
-	// Address, Credential and Agent are all that is known of who sent it. Agent is its User-Agent.
+	// Agent is the User-Agent header. See Batch for Address and Credential.
 	Address, Credential, Agent string
-	// Reason is a word of the ledger; Path leads to the faulty field, if it is one, and Text tells a person.
+	// Reason is the rejection reason, Path the invalid field if any, and Text the error message.
 	Reason, Path, Text string
 }
 
-// noAgent stands for a client that does not say what it is.
 const noAgent = "no user agent"
 
-// TurnedAway notes that a request was refused now. Its sender has a row beside those of services, since nobody knows which one
-// it is; what such rows there are cannot push out the others.
-func (b *Book) TurnedAway(now time.Time, u Unread) {
-	agent := clip(cmp.Or(u.Agent, noAgent), maxName)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.key = append(b.key[:0], byte(u.Signal))
+// RecordUnparsed records a rejected request. Its sender goes into a separate table, so that invalid
+// traffic cannot evict known services.
+func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
+	agent := truncate(cmp.Or(u.Agent, noAgent), maxName)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.key = append(t.key[:0], byte(u.Signal))
 	for _, text := range []string{u.Tenant, u.Address, u.Credential, agent} {
-		b.key = appendText(b.key, text)
+		t.key = appendText(t.key, text)
 	}
-	r := b.strangers.find(now, b.key)
+	r := t.unidentified.find(now, t.key)
 	if r == nil {
-		r = b.strangers.put(&row{
-			key: string(b.key), signal: u.Signal, first: now, last: now, service: unknown, sdk: agent,
-			tenant: clip(u.Tenant, maxName), address: clip(u.Address, maxName), credential: clip(u.Credential, maxName),
+		r = t.unidentified.put(&row{
+			key: string(t.key), signal: u.Signal, first: now, last: now, service: unknownService, sdk: agent,
+			tenant: truncate(u.Tenant, maxName), address: truncate(u.Address, maxName), credential: truncate(u.Credential, maxName),
 		})
 	}
-	b.batches++
-	r.came(b.batches)
-	r.refuse(u.Reason, 1)
+	t.batches++
+	r.countBatch(t.batches)
+	r.countRejected(u.Reason, 1)
 	r.sample = &ingestionv1.RefusedItem{
-		Time: timestamppb.New(now), Reason: u.Reason, Path: clip(u.Path, maxText), Text: clip(u.Text, maxText),
+		Time: timestamppb.New(now), Reason: u.Reason, Path: truncate(u.Path, maxText), Text: truncate(u.Text, maxText),
 	}
 }
 
-// latest are the rows of both shelves, the latest first; b.mu is held.
-func (b *Book) latest() []*row {
-	services, strangers := b.services.rows(), b.strangers.rows()
-	all := make([]*row, 0, len(services)+len(strangers))
-	for len(services) > 0 && len(strangers) > 0 {
+// recentRows merges both tables, most recent first. mu must be held.
+func (t *Tracker) recentRows() []*row {
+	services, unidentified := t.services.rows(), t.unidentified.rows()
+	all := make([]*row, 0, len(services)+len(unidentified))
+	for len(services) > 0 && len(unidentified) > 0 {
 		from := &services
-		if strangers[0].batch > services[0].batch {
-			from = &strangers
+		if unidentified[0].batch > services[0].batch {
+			from = &unidentified
 		}
 		all, *from = append(all, (*from)[0]), (*from)[1:]
 	}
-	return append(append(all, services...), strangers...)
+	return append(append(all, services...), unidentified...)
 }

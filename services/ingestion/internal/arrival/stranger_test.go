@@ -11,18 +11,18 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 )
 
-func TestThoseWhoAreTurnedAwayStandAmongTheSendersAndPushOutNone(t *testing.T) {
-	limits := arrival.DefaultLimits()
-	limits.Rows, limits.Strangers = 2, 2
-	b := arrival.NewBook(limits)
-	b.Record(start, batch(t, from("cart", span(start))))
+func TestUnidentifiedSendersDoNotEvictServices(t *testing.T) {
+	limits := senderstats.DefaultLimits()
+	limits.Rows, limits.Unidentified = 2, 2
+	b := senderstats.NewTracker(limits)
+	b.Record(start, batch(t, resourceSpans("cart", span(start))))
 	for i := range 5 {
-		b.TurnedAway(start.Add(time.Duration(i)*time.Second), arrival.Unread{
+		b.RecordUnparsed(start.Add(time.Duration(i)*time.Second), senderstats.Unparsed{
 			Signal: handoffv1.Signal_SIGNAL_TRACES, Tenant: "default", Address: fmt.Sprintf("10.0.0.%d", i), Reason: "malformed", Text: "cut off",
 		})
 	}
-	b.Record(start, batch(t, from("stock", span(start))))
-	b.TurnedAway(start.Add(time.Minute), arrival.Unread{
+	b.Record(start, batch(t, resourceSpans("stock", span(start))))
+	b.RecordUnparsed(start.Add(time.Minute), senderstats.Unparsed{
 		Signal: handoffv1.Signal_SIGNAL_TRACES, Tenant: "default", Address: "10.0.0.3", Reason: "rate", Text: "too much",
 	})
 
@@ -34,6 +34,6 @@ func TestThoseWhoAreTurnedAwayStandAmongTheSendersAndPushOutNone(t *testing.T) {
 	require.Len(t, again.GetRefused(), 2)
 	require.Equal(t, "too much", again.GetSample().GetText())
 	require.True(t, again.GetLastTime().AsTime().Equal(start.Add(time.Minute)))
-	require.EqualValues(t, 3, b.Forgotten())
-	require.Len(t, b.Figures(start), 2, "nobody knows which services the others are")
+	require.EqualValues(t, 3, b.Evicted())
+	require.Len(t, b.ServiceStats(start), 2, "unidentified senders have no service statistics")
 }

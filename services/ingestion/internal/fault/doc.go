@@ -1,9 +1,8 @@
-// Package fault remembers what the fault detectors found. It merges what is found again, so that a fault that lasts is
-// one row with a count, and it is what ListFaults reads.
+// Package fault stores the findings of the fault detectors for the ListFaults API.
 //
-// A detector reports a Finding; class, kind, subject and signal say which Fault it is. A bounded number of faults is kept;
-// the one that was silent for longest goes first. Texts from outside are cut to a bound: two subjects that differ only
-// beyond it are one fault.
+// Findings with the same class, kind, subject and signal are merged into one Fault with a count.
+// The registry is bounded and evicts the least recently reported fault. Strings are truncated, so
+// subjects that differ only beyond the limit are merged.
 //
-// The package reads no clock and writes no log. A Registry is safe for many goroutines.
+// The package does no I/O and takes the time as an argument. A Registry is safe for concurrent use.
 package fault

@@ -9,22 +9,22 @@ import (
 
 // Query selects a page of faults.
 type Query struct {
-	// Class is unspecified for all.
+	// Class is an optional filter.
 	Class ingestionv1.FaultClass
-	// Cursor is what the page before gave as its next; "" is the first page.
+	// Cursor comes from the previous page. It is empty for the first page.
 	Cursor string
-	// Limit of the rows, at least 1.
+	// Limit is the page size, at least 1.
 	Limit int
 }
 
-// List gives a page of faults, the latest first, and the cursor of the next page, "" on the last. A fault that is found
-// again while someone pages moves to the front: he sees each fault at most once, and all that stayed where they were.
-// The error says that the cursor is none of List.
+// List returns a page of faults, newest first, and the next cursor ("" on the last page). A fault
+// reported again during pagination moves to the front and may be missed, but none is listed twice.
+// List fails only for an invalid cursor.
 func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 	below := ^uint64(0)
 	if q.Cursor != "" {
 		if below, err = strconv.ParseUint(q.Cursor, 10, 64); err != nil {
-			return nil, "", fmt.Errorf("cursor %q: want the number of a report", q.Cursor)
+			return nil, "", fmt.Errorf("invalid cursor %q", q.Cursor)
 		}
 	}
 	r.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
-// The kinds of fault; the set is closed.
+// Fault kinds, as they appear in the API.
 const (
 	Unreachable   = "unreachable"
 	Gap           = "gap"
@@ -21,67 +21,67 @@ const (
 	Clock         = "clock"
 	Validation    = "validation"
 	Digest        = "digest"
-	Refused       = "refused"
+	Rejected      = "refused"
 	Contradiction = "contradiction"
 )
 
-// Bounds of the texts of a finding, in bytes.
+// String length limits, in bytes.
 const (
 	MaxSubject = 256
 	MaxText    = 1024
 )
 
-// Finding is what a detector found once.
+// Finding is a single detection.
 type Finding struct {
 	Class ingestionv1.FaultClass
-	// Kind is one of the constants.
+	// Kind is one of the fault kinds above.
 	Kind string
-	// Subject is the sender, destination or collector that it is about.
+	// Subject is the affected sender, destination or ingestion instance.
 	Subject string
-	// Signal is unspecified if it is about no signal.
+	// Signal is optional.
 	Signal handoffv1.Signal
-	// Items that it cost.
+	// Items is the number of items affected.
 	Items uint64
-	// Text tells it to a person.
+	// Text is a human-readable description.
 	Text string
 }
 
-// Fault is a finding and all the earlier ones of the same class, kind, subject and signal.
+// Fault merges the findings with the same class, kind, subject and signal.
 type Fault struct {
-	// Finding is the latest one; its Items are the sum of all.
+	// Finding is the latest finding, except that Items is cumulative.
 	Finding
 	First, Last time.Time
-	// Count of the findings.
+	// Count is the number of findings.
 	Count uint64
 
-	rank uint64 // rises with every report: the order of the list
+	rank uint64 // number of the latest report; the sort key
 }
 
-// OnReport hears of every finding. first tells that no such fault was remembered: it is worth a line in the log, where
-// the repetitions are only counted. It is called by whoever reports, and must not wait.
+// OnReport is called synchronously for every finding and must not block. first reports whether the
+// finding created a new Fault.
 type OnReport func(f Finding, first bool)
 
 // Registry holds the latest faults.
 type Registry struct {
-	faults   int
+	capacity int
 	onReport OnReport
 
-	mu        sync.Mutex // guards all below
-	known     map[identity]*list.Element
-	recent    *list.List // of *Fault, the latest first
-	counts    map[Detector]Count
-	reports   uint64
-	forgotten uint64
+	mu      sync.Mutex // guards the fields below
+	known   map[identity]*list.Element
+	recent  *list.List // of *Fault, newest first
+	counts  map[Detector]Count
+	reports uint64
+	evicted uint64
 }
 
-// Detector tells findings apart by what found them, whomever they are about.
+// Detector groups findings regardless of their subject.
 type Detector struct {
 	Class  ingestionv1.FaultClass
 	Kind   string
 	Signal handoffv1.Signal
 }
 
-// Count is how much a detector has found since start.
+// Count holds the cumulative totals of a Detector.
 type Count struct{ Findings, Items uint64 }
 
 type identity struct {
@@ -90,34 +90,34 @@ type identity struct {
 	kind, subject string
 }
 
-// NewRegistry makes a registry of at most as many faults, at least 1. onReport may be nil.
-func NewRegistry(faults int, onReport OnReport) *Registry {
-	return &Registry{faults: faults, onReport: onReport, known: map[identity]*list.Element{}, recent: list.New(), counts: map[Detector]Count{}}
+// NewRegistry returns a registry with the given capacity, at least 1. onReport may be nil.
+func NewRegistry(capacity int, onReport OnReport) *Registry {
+	return &Registry{capacity: capacity, onReport: onReport, known: map[identity]*list.Element{}, recent: list.New(), counts: map[Detector]Count{}}
 }
 
-// Report notes that f was found now.
+// Report records a finding.
 func (r *Registry) Report(now time.Time, f Finding) {
-	f.Kind = clip(f.Kind, MaxSubject)
-	f.Subject = clip(f.Subject, MaxSubject)
-	f.Text = clip(f.Text, MaxText)
-	first := r.note(now, f)
+	f.Kind = truncate(f.Kind, MaxSubject)
+	f.Subject = truncate(f.Subject, MaxSubject)
+	f.Text = truncate(f.Text, MaxText)
+	first := r.record(now, f)
 	if r.onReport != nil {
 		r.onReport(f, first)
 	}
 }
 
-func (r *Registry) note(now time.Time, f Finding) (first bool) {
+func (r *Registry) record(now time.Time, f Finding) (first bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reports++
-	by := Detector{f.Class, f.Kind, f.Signal}
-	count := r.counts[by]
-	r.counts[by] = Count{count.Findings + 1, count.Items + f.Items}
+	detector := Detector{f.Class, f.Kind, f.Signal}
+	count := r.counts[detector]
+	r.counts[detector] = Count{count.Findings + 1, count.Items + f.Items}
 	key := identity{f.Class, f.Signal, f.Kind, f.Subject}
 	e, ok := r.known[key]
 	if !ok {
-		if len(r.known) >= r.faults {
-			r.forgetOldest()
+		if len(r.known) >= r.capacity {
+			r.evictOldest()
 		}
 		r.known[key] = r.recent.PushFront(&Fault{Finding: f, First: now, Last: now, Count: 1, rank: r.reports})
 		return true
@@ -128,34 +128,34 @@ func (r *Registry) note(now time.Time, f Finding) (first bool) {
 	known.Finding = f
 	known.Count++
 	known.rank = r.reports
-	if now.After(known.Last) { // a clock that was set back changes nothing
+	if now.After(known.Last) { // ignore backward clock steps
 		known.Last = now
 	}
 	return false
 }
 
-func (r *Registry) forgetOldest() {
+func (r *Registry) evictOldest() {
 	f := r.recent.Remove(r.recent.Back()).(*Fault)
 	delete(r.known, identity{f.Class, f.Signal, f.Kind, f.Subject})
-	r.forgotten++
+	r.evicted++
 }
 
-// Counts gives what each detector has found, also of faults that were forgotten.
+// Counts returns the totals by detector, including evicted faults.
 func (r *Registry) Counts() map[Detector]Count {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.counts)
 }
 
-// Forgotten counts the faults that had to go because there were too many.
-func (r *Registry) Forgotten() uint64 {
+// Evicted returns the number of faults evicted so far.
+func (r *Registry) Evicted() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.forgotten
+	return r.evicted
 }
 
-// clip cuts s to n bytes of whole characters, and keeps nothing of what is beyond.
-func clip(s string, n int) string {
+// truncate returns at most n bytes of valid UTF-8, without retaining the rest of s.
+func truncate(s string, n int) string {
 	if len(s) > n {
 		s = strings.Clone(s[:n])
 	}

@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	omission  = ingestionv1.FaultClass_FAULT_CLASS_OMISSION
-	crash     = ingestionv1.FaultClass_FAULT_CLASS_CRASH
-	anyClass  = ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED
-	ofTraces  = handoffv1.Signal_SIGNAL_TRACES
-	ofMetrics = handoffv1.Signal_SIGNAL_METRICS
+	omission = ingestionv1.FaultClass_FAULT_CLASS_OMISSION
+	crash    = ingestionv1.FaultClass_FAULT_CLASS_CRASH
+	anyClass = ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED
+	traces   = handoffv1.Signal_SIGNAL_TRACES
+	metrics  = handoffv1.Signal_SIGNAL_METRICS
 )
 
 var start = time.Unix(1_800_000_000, 0)
 
 func gap(subject string) fault.Finding {
-	return fault.Finding{Class: omission, Kind: fault.Gap, Subject: subject, Signal: ofTraces, Items: 10, Text: "10 of " + subject}
+	return fault.Finding{Class: omission, Kind: fault.Gap, Subject: subject, Signal: traces, Items: 10, Text: "10 of " + subject}
 }
 
 func list(t require.TestingT, r *fault.Registry, q fault.Query) ([]fault.Fault, string) {
@@ -45,7 +45,7 @@ func subjects(page []fault.Fault) []string {
 	return all
 }
 
-func TestWhatIsFoundAgainIsOneFault(t *testing.T) {
+func TestRepeatedFindingsAreMerged(t *testing.T) {
 	r := fault.NewRegistry(10, nil)
 	r.Report(start, gap("cart"))
 	again := gap("cart")
@@ -64,14 +64,14 @@ func TestWhatIsFoundAgainIsOneFault(t *testing.T) {
 	require.Equal(t, "10 of cart", f.Text)
 }
 
-func TestClassKindSubjectAndSignalTellFaultsApart(t *testing.T) {
+func TestFaultIdentity(t *testing.T) {
 	r := fault.NewRegistry(10, nil)
 	for _, change := range []func(*fault.Finding){
 		func(*fault.Finding) {},
 		func(f *fault.Finding) { f.Class = crash },
 		func(f *fault.Finding) { f.Kind = fault.Reordering },
 		func(f *fault.Finding) { f.Subject = "stock" },
-		func(f *fault.Finding) { f.Signal = ofMetrics },
+		func(f *fault.Finding) { f.Signal = metrics },
 	} {
 		f := gap("cart")
 		change(&f)
@@ -83,30 +83,30 @@ func TestClassKindSubjectAndSignalTellFaultsApart(t *testing.T) {
 	require.Len(t, some, 1)
 }
 
-func TestTheFaultThatWasSilentForLongestGoes(t *testing.T) {
+func TestOldestFaultIsEvicted(t *testing.T) {
 	r := fault.NewRegistry(2, nil)
 	for _, subject := range []string{"a", "b", "a", "c"} {
 		r.Report(start, gap(subject))
 	}
 	page, _ := list(t, r, fault.Query{Limit: 10})
 	require.Equal(t, []string{"c", "a"}, subjects(page))
-	require.EqualValues(t, 1, r.Forgotten())
+	require.EqualValues(t, 1, r.Evicted())
 }
 
-func TestTheHookHearsWhatIsNew(t *testing.T) {
-	var heard []string
+func TestOnReport(t *testing.T) {
+	var calls []string
 	var r *fault.Registry
 	r = fault.NewRegistry(1, func(f fault.Finding, first bool) {
-		heard = append(heard, fmt.Sprint(f.Subject, " ", first))
-		list(t, r, fault.Query{Limit: 1}) // nothing is locked
+		calls = append(calls, fmt.Sprint(f.Subject, " ", first))
+		list(t, r, fault.Query{Limit: 1}) // the callback runs without the lock
 	})
 	for _, subject := range []string{"a", "a", "b", "a"} {
 		r.Report(start, gap(subject))
 	}
-	require.Equal(t, []string{"a true", "a false", "b true", "a true"}, heard)
+	require.Equal(t, []string{"a true", "a false", "b true", "a true"}, calls)
 }
 
-func TestTextsAreCutAtACharacter(t *testing.T) {
+func TestTruncationKeepsValidUTF8(t *testing.T) {
 	r := fault.NewRegistry(1, nil)
 	f := gap("a" + strings.Repeat("ü", 1000))
 	f.Text = "\xff" + strings.Repeat("ü", 1000)
@@ -117,21 +117,21 @@ func TestTextsAreCutAtACharacter(t *testing.T) {
 	require.LessOrEqual(t, len(page[0].Text), fault.MaxText)
 }
 
-func TestACursorOfSomethingElseIsAnError(t *testing.T) {
+func TestInvalidCursor(t *testing.T) {
 	_, _, err := fault.NewRegistry(1, nil).List(fault.Query{Cursor: "x", Limit: 1})
-	require.EqualError(t, err, `cursor "x": want the number of a report`)
+	require.EqualError(t, err, `invalid cursor "x"`)
 }
 
-func TestWhoPagesSeesEachFaultOnceAndAllThatStayed(t *testing.T) {
+func TestPaginationDuringReports(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := fault.NewRegistry(20, nil)
 		names := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
 		for _, name := range rapid.SliceOfN(names, 1, 30).Draw(t, "before") {
 			r.Report(start, gap(name))
 		}
-		whole, _ := list(t, r, fault.Query{Limit: 100})
+		initial, _ := list(t, r, fault.Query{Limit: 100})
 		stayed := map[string]bool{}
-		for _, f := range whole {
+		for _, f := range initial {
 			stayed[f.Subject] = true
 		}
 		seen := map[string]int{}
@@ -153,7 +153,7 @@ func TestWhoPagesSeesEachFaultOnceAndAllThatStayed(t *testing.T) {
 	})
 }
 
-func TestManyMayReportAtOnce(t *testing.T) {
+func TestConcurrentReports(t *testing.T) {
 	var firsts, all int
 	var mu sync.Mutex
 	r := fault.NewRegistry(8, func(_ fault.Finding, first bool) {

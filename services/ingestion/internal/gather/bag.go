@@ -1,13 +1,10 @@
-// Package gather decides which requests of a log pass the pipelines together, so that an aggregate has more than one to
-// work on.
+// Package batching groups requests by tenant and time window, so that pipelines can aggregate
+// across requests.
 //
-// A bundle has the requests of one tenant that came within a window after the first of them. It is given out when the
-// window is over, when it is full, or when all bundles together are: the oldest goes first then. What goes in comes out,
-// once, each tenant's in order.
-//
-// Invariants. After Next gave nothing, the bag holds at most Limits.Bytes, and nothing for longer than Limits.Window. It
-// reads no clock.
-package gather
+// A group is ready when its window, which starts with its first request, has elapsed. If the size
+// limit is exceeded, the oldest groups become ready early. Every request is returned exactly once,
+// in order within its tenant. After Next returns no batches, the buffer is within both Limits.
+package batching
 
 import (
 	"slices"
@@ -16,78 +13,78 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-// Limits bound a bag. Both are more than 0.
+// Limits bounds a Buffer. Both values must be positive.
 type Limits struct {
-	// Window is how long a request waits for others.
+	// Window is the maximum time a request is held.
 	Window time.Duration
-	// Bytes of the payloads that it holds.
+	// Bytes is the maximum total payload size.
 	Bytes int
 }
 
-// Bag holds requests. It must come from New. One goroutine uses it.
-type Bag struct {
+// Buffer holds requests until their group is ready. It is not safe for concurrent use.
+type Buffer struct {
 	limits Limits
-	open   []*bundle // the oldest first, of different tenants
-	full   []*bundle
-	bytes  int // of those that are open
+	open   []*group // one per tenant, oldest first
+	ready  []*group
+	bytes  int // size of the open groups
 }
 
-type bundle struct {
+type group struct {
 	tenant  string
 	batches []handoff.Batch
 	bytes   int
 	due     time.Time
 }
 
-// New makes an empty bag.
-func New(l Limits) *Bag { return &Bag{limits: l} }
+// New returns an empty Buffer.
+func New(l Limits) *Buffer { return &Buffer{limits: l} }
 
-// Add takes b over.
-func (g *Bag) Add(b handoff.Batch, now time.Time) {
-	i := slices.IndexFunc(g.open, func(o *bundle) bool { return o.tenant == b.Tenant })
+// Add takes ownership of b.
+func (buf *Buffer) Add(b handoff.Batch, now time.Time) {
+	i := slices.IndexFunc(buf.open, func(o *group) bool { return o.tenant == b.Tenant })
 	if i < 0 {
-		i = len(g.open)
-		g.open = append(g.open, &bundle{tenant: b.Tenant, due: now.Add(g.limits.Window)})
+		i = len(buf.open)
+		buf.open = append(buf.open, &group{tenant: b.Tenant, due: now.Add(buf.limits.Window)})
 	}
-	o := g.open[i]
+	o := buf.open[i]
 	o.batches = append(o.batches, b)
 	o.bytes += len(b.Payload)
-	g.bytes += len(b.Payload)
-	for g.bytes > g.limits.Bytes {
-		g.close()
+	buf.bytes += len(b.Payload)
+	for buf.bytes > buf.limits.Bytes {
+		buf.closeOldest()
 	}
 }
 
-// close ends the oldest bundle.
-func (g *Bag) close() {
-	g.full = append(g.full, g.open[0])
-	g.bytes -= g.open[0].bytes
-	g.open = slices.Delete(g.open, 0, 1)
+func (buf *Buffer) closeOldest() {
+	buf.ready = append(buf.ready, buf.open[0])
+	buf.bytes -= buf.open[0].bytes
+	buf.open = slices.Delete(buf.open, 0, 1)
 }
 
-// Until says how far Next goes.
-type Until uint8
+// Mode selects the groups that Next returns.
+type Mode uint8
 
-// What Next may give.
+// Modes of Next.
 const (
-	// Due is what has waited for long enough.
-	Due Until = iota
-	// Empty is all that there is.
-	Empty
+	// Due returns only groups that are ready.
+	Due Mode = iota
+	// Drain returns all groups.
+	Drain
 )
 
-// Next gives the requests that go next, or none and how long until there are, if nothing else comes; 0 is for ever.
-func (g *Bag) Next(now time.Time, until Until) (batches []handoff.Batch, wait time.Duration) {
-	if len(g.full) == 0 && len(g.open) > 0 && (until == Empty || !g.open[0].due.After(now)) {
-		g.close()
+// Next removes and returns the next group. If none is ready it returns the time until one will be,
+// or 0 if the buffer is empty.
+func (buf *Buffer) Next(now time.Time, mode Mode) (batches []handoff.Batch, wait time.Duration) {
+	if len(buf.ready) == 0 && len(buf.open) > 0 && (mode == Drain || !buf.open[0].due.After(now)) {
+		buf.closeOldest()
 	}
 	switch {
-	case len(g.full) > 0:
-		batches = g.full[0].batches
-		g.full = slices.Delete(g.full, 0, 1)
+	case len(buf.ready) > 0:
+		batches = buf.ready[0].batches
+		buf.ready = slices.Delete(buf.ready, 0, 1)
 		return batches, 0
-	case len(g.open) > 0:
-		return nil, g.open[0].due.Sub(now)
+	case len(buf.open) > 0:
+		return nil, buf.open[0].due.Sub(now)
 	}
 	return nil, 0
 }

@@ -11,28 +11,28 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/gather"
 )
 
-func TestEveryRequestComesOutOnceInTheOrderOfItsTenantAndInTime(t *testing.T) {
+func TestBufferInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		limits := gather.Limits{Window: 10 * time.Second, Bytes: rapid.IntRange(1, 300).Draw(t, "bytes")}
-		g := gather.New(limits)
+		limits := batching.Limits{Window: 10 * time.Second, Bytes: rapid.IntRange(1, 300).Draw(t, "bytes")}
+		buf := batching.New(limits)
 		now := time.Unix(1e9, 0)
-		came, last := map[uint64]handoff.Batch{}, map[string]uint64{}
+		pending, last := map[uint64]handoff.Batch{}, map[string]uint64{}
 		added, held := uint64(0), 0
-		take := func(t *rapid.T, until gather.Until) {
+		take := func(t *rapid.T, mode batching.Mode) {
 			for {
-				batches, wait := g.Next(now, until)
+				batches, wait := buf.Next(now, mode)
 				if batches == nil {
 					require.LessOrEqual(t, held, limits.Bytes)
-					require.Equal(t, len(came) > 0, wait > 0)
+					require.Equal(t, len(pending) > 0, wait > 0)
 					require.LessOrEqual(t, wait, limits.Window)
 					return
 				}
 				for _, b := range batches {
 					require.Equal(t, batches[0].Tenant, b.Tenant)
-					require.Contains(t, came, b.Position)
+					require.Contains(t, pending, b.Position)
 					require.Less(t, last[b.Tenant], b.Position)
 					require.LessOrEqual(t, b.ReceiveTime.Sub(batches[0].ReceiveTime), limits.Window)
-					delete(came, b.Position)
+					delete(pending, b.Position)
 					last[b.Tenant] = b.Position
 					held -= len(b.Payload)
 				}
@@ -45,20 +45,20 @@ func TestEveryRequestComesOutOnceInTheOrderOfItsTenantAndInTime(t *testing.T) {
 					Position: added, Tenant: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "tenant"), ReceiveTime: now,
 					Payload: make([]byte, rapid.IntRange(1, 100).Draw(t, "size")),
 				}
-				came[added] = b
+				pending[added] = b
 				held += len(b.Payload)
-				g.Add(b, now)
-				take(t, gather.Due)
+				buf.Add(b, now)
+				take(t, batching.Due)
 			},
 			"wait": func(t *rapid.T) {
 				now = now.Add(time.Duration(rapid.IntRange(1, 12).Draw(t, "seconds")) * time.Second)
-				take(t, gather.Due)
-				for _, b := range came {
+				take(t, batching.Due)
+				for _, b := range pending {
 					require.Less(t, now.Sub(b.ReceiveTime), limits.Window)
 				}
 			},
 		})
-		take(t, gather.Empty)
-		require.Empty(t, came)
+		take(t, batching.Drain)
+		require.Empty(t, pending)
 	})
 }

@@ -40,7 +40,7 @@ func startRedis(t *testing.T) *redis.Client {
 	return rdb
 }
 
-// claim gives the share of a process in one rate.
+// claim returns the share of one process.
 func claim(t *testing.T, rdb *redis.Client, process string, c quota.Claim) float64 {
 	t.Helper()
 	shares, _, err := quota.New(rdb, process).Divide(t.Context(), []quota.Claim{c})
@@ -49,20 +49,20 @@ func claim(t *testing.T, rdb *redis.Client, process string, c quota.Claim) float
 	return shares[0]
 }
 
-func TestSharesFollowWhatIsAskedFor(t *testing.T) {
+func TestIntegrationSharesFollowDemand(t *testing.T) {
 	rdb := startRedis(t)
-	for name, c := range map[string]struct{ asked, want []float64 }{
-		"nobody asks":                          {[]float64{0, 0}, []float64{50, 50}},
-		"there is enough for all":              {[]float64{10, 50}, []float64{30, 70}},
-		"one asks for all":                     {[]float64{0, 500}, []float64{0, 100}},
-		"all ask for more than there is":       {[]float64{500, 900, 500, 500}, []float64{25, 25, 25, 25}},
-		"who wants little has it, others even": {[]float64{10, 500, 60}, []float64{10, 45, 45}},
+	for name, c := range map[string]struct{ demand, want []float64 }{
+		"no demand":                 {[]float64{0, 0}, []float64{50, 50}},
+		"below the limit":           {[]float64{10, 50}, []float64{30, 70}},
+		"one busy process":          {[]float64{0, 500}, []float64{0, 100}},
+		"all overloaded":            {[]float64{500, 900, 500, 500}, []float64{25, 25, 25, 25}},
+		"small demand is met first": {[]float64{10, 500, 60}, []float64{10, 45, 45}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			shares := make([]float64, len(c.asked))
-			for range 3 { // turns: who is new takes part, who has too much gives back, and it is taken
-				for i, asked := range c.asked {
-					shares[i] = claim(t, rdb, string(rune('a'+i)), quota.Claim{Name: t.Name(), Rate: 100, Asked: asked})
+			shares := make([]float64, len(c.demand))
+			for range 3 { // rounds: join, release, acquire
+				for i, demand := range c.demand {
+					shares[i] = claim(t, rdb, string(rune('a'+i)), quota.Claim{Name: t.Name(), Rate: 100, Demand: demand})
 				}
 			}
 			require.InDeltaSlice(t, c.want, shares, 1e-9)
@@ -70,15 +70,15 @@ func TestSharesFollowWhatIsAskedFor(t *testing.T) {
 	}
 }
 
-func TestTogetherTheyHaveTheRateAtMostOnceNobodyIsNew(t *testing.T) {
+func TestIntegrationSharesStayWithinRate(t *testing.T) {
 	const rate, rounding = 1000.0, 1e-9
 	rdb, run := startRedis(t), 0
 	rapid.Check(t, func(rt *rapid.T) {
 		run++
 		shares := map[string]float64{}
-		turn := func(process string) (others float64) {
-			asked := rapid.Float64Range(0, 3*rate).Draw(rt, "asked")
-			shares[process] = claim(t, rdb, process, quota.Claim{Name: fmt.Sprint(t.Name(), run), Rate: rate, Asked: asked})
+		renew := func(process string) (others float64) {
+			demand := rapid.Float64Range(0, 3*rate).Draw(rt, "asked")
+			shares[process] = claim(t, rdb, process, quota.Claim{Name: fmt.Sprint(t.Name(), run), Rate: rate, Demand: demand})
 			for name, s := range shares {
 				if name != process {
 					others += s
@@ -88,24 +88,24 @@ func TestTogetherTheyHaveTheRateAtMostOnceNobodyIsNew(t *testing.T) {
 		}
 		for _, process := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d"}), 1, 30).Draw(rt, "turns") {
 			_, known := shares[process]
-			most := max(0, rate-turn(process))
+			limit := max(0, rate-renew(process))
 			if !known {
-				most = max(most, rate/float64(len(shares)))
+				limit = max(limit, rate/float64(len(shares)))
 			}
-			require.LessOrEqual(rt, shares[process], most+rounding)
+			require.LessOrEqual(rt, shares[process], limit+rounding)
 		}
 		for process := range maps.Clone(shares) {
-			turn(process)
+			renew(process)
 		}
 		for process := range maps.Clone(shares) {
-			require.LessOrEqual(rt, turn(process)+shares[process], rate+rounding)
+			require.LessOrEqual(rt, renew(process)+shares[process], rate+rounding)
 		}
 	})
 }
 
-func TestWhoDoesNotClaimAnyMoreLosesHisShare(t *testing.T) {
+func TestIntegrationShareExpires(t *testing.T) {
 	rdb := startRedis(t)
-	c := quota.Claim{Name: "acme/items", Rate: 100, Asked: 200}
+	c := quota.Claim{Name: "acme/items", Rate: 100, Demand: 200}
 	claim(t, rdb, "gone", c)
 	require.InDelta(t, 50, claim(t, rdb, "here", c), 0)
 	require.Eventually(t, func() bool {
@@ -114,10 +114,10 @@ func TestWhoDoesNotClaimAnyMoreLosesHisShare(t *testing.T) {
 	}, 20*time.Second, 50*time.Millisecond)
 	ttl, err := rdb.TTL(t.Context(), "triflow:quota:acme/items").Result()
 	require.NoError(t, err)
-	require.Positive(t, ttl, "what nobody claims goes")
+	require.Positive(t, ttl, "unused keys expire")
 }
 
-func TestProcessesAreCountedThoughTheyClaimNothing(t *testing.T) {
+func TestIntegrationIdleProcessesAreCounted(t *testing.T) {
 	rdb := startRedis(t)
 	for i, process := range []string{"a", "b", "c"} {
 		shares, processes, err := quota.New(rdb, process).Divide(t.Context(), nil)
@@ -127,7 +127,7 @@ func TestProcessesAreCountedThoughTheyClaimNothing(t *testing.T) {
 	}
 }
 
-func TestThousandsOfRatesAreDividedInOneTurn(t *testing.T) {
+func TestIntegrationManyClaims(t *testing.T) {
 	rdb := startRedis(t)
 	var claims []quota.Claim
 	var want []float64
@@ -140,15 +140,15 @@ func TestThousandsOfRatesAreDividedInOneTurn(t *testing.T) {
 	require.Equal(t, want, shares)
 }
 
-func TestWithoutRedisThereIsAnError(t *testing.T) {
+func TestRedisUnreachable(t *testing.T) {
 	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, DialerRetries: 1})
 	defer func() { require.NoError(t, rdb.Close()) }()
 	_, _, err := quota.New(rdb, "a").Divide(t.Context(), []quota.Claim{{Name: "acme/items", Rate: 1}})
 	require.ErrorContains(t, err, "divide 1 rates: ")
 }
 
-func TestARedisThatHangsIsAnError(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections wait to be accepted
+func TestRedisTimeout(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	require.NoError(t, err)
 	rdb := redis.NewClient(&redis.Options{Addr: silent.Addr().String(), MaxRetries: -1})
 	defer func() {

@@ -11,24 +11,23 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/sequence"
 )
 
-// model judges a stream with a fact for every single number.
+// model is a reference implementation that stores every number.
 type model struct {
-	limits  sequence.Limits
-	came    map[uint64]bool
-	missing map[uint64]*passed
-	top     uint64
-	batches uint64
+	limits   sequence.Limits
+	received map[uint64]bool
+	missing  map[uint64]*skippedNumber
+	top      uint64
+	batches  uint64
 }
 
-// passed is a number that was passed over.
-type passed struct {
+type skippedNumber struct {
 	at    time.Time
 	batch uint64
 	lost  bool
 }
 
 func newModel(limits sequence.Limits) *model {
-	return &model{limits: limits, came: map[uint64]bool{}, missing: map[uint64]*passed{}}
+	return &model{limits: limits, received: map[uint64]bool{}, missing: map[uint64]*skippedNumber{}}
 }
 
 func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings) {
@@ -39,19 +38,19 @@ func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings
 	for n := first; n < first+count; n++ {
 		hole := m.missing[n]
 		switch {
-		case m.came[n]:
+		case m.received[n]:
 			f.Duplicate++
 			continue
 		case hole != nil && hole.lost:
 			f.Recovered++
 		}
 		f.Received++
-		m.came[n] = true
+		m.received[n] = true
 		delete(m.missing, n)
 		late = late || hole != nil
 		for ; m.top < n; m.top++ {
-			if !m.came[m.top+1] {
-				m.missing[m.top+1] = &passed{at: now, batch: m.batches - 1}
+			if !m.received[m.top+1] {
+				m.missing[m.top+1] = &skippedNumber{at: now, batch: m.batches - 1}
 			}
 		}
 	}
@@ -67,12 +66,12 @@ func (m *model) observe(now time.Time, first, count uint64) (f sequence.Findings
 	return f
 }
 
-func TestATrackerFindsWhatAModelOfEveryNumberFinds(t *testing.T) {
+func TestTrackerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limits := sequence.Limits{
 			Batches: rapid.Uint64Range(1, 6).Draw(t, "batches"),
 			Wait:    time.Duration(rapid.IntRange(1, 20).Draw(t, "wait")) * time.Second,
-			Jump:    1000, Young: 1000, Holes: 1000,
+			MaxJump: 1000, MaxInitialGap: 1000, Holes: 1000,
 		}
 		tracker, m := sequence.NewTracker(limits), newModel(limits)
 		now := start
@@ -85,24 +84,24 @@ func TestATrackerFindsWhatAModelOfEveryNumberFinds(t *testing.T) {
 			all.Add(got)
 		}
 		all.Add(tracker.Expire(now.Add(limits.Wait)))
-		require.EqualValues(t, len(m.came), all.Received)
-		require.Equal(t, m.top-uint64(len(m.came)), all.Missing(), "in the end all that did not come is missing")
+		require.EqualValues(t, len(m.received), all.Received)
+		require.Equal(t, m.top-uint64(len(m.received)), all.Missing(), "every number not received is eventually missing")
 	})
 }
 
-// judge holds for a stream of any numbers whatever: each number of a batch is accounted for once, what is called new
-// is new and what is called a duplicate is one, until the stream begins anew.
-func judge(t require.TestingT, limits sequence.Limits, batches [][2]uint64) {
+// checkInvariants verifies, up to the first resync, that each number is counted once and is never
+// misreported as new or duplicate.
+func checkInvariants(t require.TestingT, limits sequence.Limits, batches [][2]uint64) {
 	tracker := sequence.NewTracker(limits)
 	var all sequence.Findings
-	came := map[uint64]bool{}
+	received := map[uint64]bool{}
 	for i, b := range batches {
 		first, count := b[0], b[1]
 		f := tracker.Observe(start.Add(time.Duration(i)*time.Second), first, count)
 		all.Add(f)
 		require.LessOrEqual(t, all.Recovered, all.Gap)
 		require.LessOrEqual(t, f.Recovered, f.Received)
-		if f.Strange > 0 {
+		if f.Implausible > 0 {
 			require.Zero(t, f.Received+f.Duplicate+f.Old+f.Reordered+f.Resyncs)
 			continue
 		}
@@ -112,23 +111,23 @@ func judge(t require.TestingT, limits sequence.Limits, batches [][2]uint64) {
 		}
 		var fresh uint64
 		for n := first; n-first < count; n++ {
-			if !came[n] {
+			if !received[n] {
 				fresh++
 			}
-			came[n] = true
+			received[n] = true
 		}
 		require.LessOrEqual(t, f.Received, fresh)
 		require.LessOrEqual(t, f.Duplicate, count-fresh)
 	}
 }
 
-func TestFewHolesNeverMakeAClaimThatIsWrong(t *testing.T) {
+func TestInvariantsWithFewHoles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		limits := sequence.Limits{Batches: 4, Wait: 5 * time.Second, Jump: 30, Young: rapid.Uint64Range(0, 10).Draw(t, "young"), Holes: rapid.IntRange(1, 4).Draw(t, "holes")}
+		limits := sequence.Limits{Batches: 4, Wait: 5 * time.Second, MaxJump: 30, MaxInitialGap: rapid.Uint64Range(0, 10).Draw(t, "young"), Holes: rapid.IntRange(1, 4).Draw(t, "holes")}
 		batches := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) [2]uint64 {
 			return [2]uint64{rapid.Uint64Range(0, 90).Draw(t, "first"), rapid.Uint64Range(0, 35).Draw(t, "count")}
 		}), 1, 50).Draw(t, "batches")
-		judge(t, limits, batches)
+		checkInvariants(t, limits, batches)
 	})
 }
 
@@ -145,6 +144,6 @@ func FuzzObserve(f *testing.F) {
 			}
 			batches = append(batches, [2]uint64{first, count})
 		}
-		judge(t, strict(), batches)
+		checkInvariants(t, strict(), batches)
 	})
 }

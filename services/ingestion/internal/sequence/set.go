@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// Set follows many streams. It holds a bounded number of them; the one that was silent for longest goes first, and its
-// open holes count as lost. K names a stream: two tenants that call a stream the same must differ in K. O is whom the
-// stream came from last, so that what only time shows is told of someone.
+// Set tracks a bounded number of streams. It evicts the least recently used, whose open holes count
+// as lost. K identifies a stream and must include the tenant. O is the stream's latest sender, to
+// which timed-out gaps are attributed.
 //
-// A Set is safe for many goroutines.
+// A Set is safe for concurrent use.
 type Set[K comparable, O any] struct {
 	limits  Limits
 	streams int
 
-	mu     sync.Mutex // guards all below
-	first  time.Time  // of all batches
+	mu     sync.Mutex // guards the fields below
+	first  time.Time  // time of the first batch
 	known  map[K]*list.Element
-	recent *list.List // of *stream[K, O], the latest first
+	recent *list.List // of *stream[K, O], most recent first
 	totals Totals
 }
 
@@ -28,27 +28,27 @@ type stream[K comparable, O any] struct {
 	tracker Tracker
 }
 
-// Totals are the findings of all streams since start.
+// Totals holds the cumulative findings of all streams.
 type Totals struct {
 	Findings
-	// Streams that are followed, and that were forgotten because there were too many.
-	Streams   int
-	Forgotten uint64
+	// Streams is the number currently tracked.
+	Streams int
+	Evicted uint64
 }
 
-// Late is what time showed of a stream.
-type Late[K comparable, O any] struct {
+// Expired holds the timed-out gaps of one stream.
+type Expired[K comparable, O any] struct {
 	Key   K
 	Owner O
 	Findings
 }
 
-// NewSet makes a set that follows at most as many streams, at least 1.
+// NewSet returns a Set with capacity for the given number of streams, at least 1.
 func NewSet[K comparable, O any](limits Limits, streams int) *Set[K, O] {
 	return &Set[K, O]{limits: limits, streams: streams, known: map[K]*list.Element{}, recent: list.New()}
 }
 
-// Observe notes that a batch with count numbers from first on came from owner in the stream of key.
+// Observe records a batch of count numbers starting at first.
 func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) Findings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,10 +57,10 @@ func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) 
 		s.recent.MoveToFront(e)
 	} else {
 		if len(s.known) >= s.streams {
-			s.totals.Forgotten++
-			s.forget(s.recent.Back())
+			s.totals.Evicted++
+			s.remove(s.recent.Back())
 		}
-		e = s.recent.PushFront(&stream[K, O]{key: key, tracker: Tracker{limits: s.fresh(now)}})
+		e = s.recent.PushFront(&stream[K, O]{key: key, tracker: Tracker{limits: s.newStreamLimits(now)}})
 		s.known[key] = e
 	}
 	st := e.Value.(*stream[K, O])
@@ -70,36 +70,36 @@ func (s *Set[K, O]) Observe(now time.Time, key K, owner O, first, count uint64) 
 	return f
 }
 
-// fresh are the limits of a stream that was not known. It may be older than it seems: a set that has just begun, or has
-// forgotten streams, claims nothing of what came before. mu is held.
-func (s *Set[K, O]) fresh(now time.Time) Limits {
+// newStreamLimits disables initial gaps if the set is new or has evicted streams, because the
+// stream's start may have been received earlier. mu must be held.
+func (s *Set[K, O]) newStreamLimits(now time.Time) Limits {
 	if s.first.IsZero() {
 		s.first = now
 	}
 	l := s.limits
-	if s.totals.Forgotten > 0 || now.Sub(s.first) < l.Wait {
-		l.Young = 0
+	if s.totals.Evicted > 0 || now.Sub(s.first) < l.Wait {
+		l.MaxInitialGap = 0
 	}
 	return l
 }
 
-// Expire finds what is lost because time went by. To be called every few seconds.
-func (s *Set[K, O]) Expire(now time.Time) []Late[K, O] {
+// Expire returns the gaps that have timed out. Call it at least every few seconds.
+func (s *Set[K, O]) Expire(now time.Time) []Expired[K, O] {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var late []Late[K, O]
+	var expired []Expired[K, O]
 	for e := s.recent.Front(); e != nil; e = e.Next() {
 		st := e.Value.(*stream[K, O])
 		if f := st.tracker.Expire(now); f.Gap > 0 {
-			late = append(late, Late[K, O]{st.key, st.owner, f})
+			expired = append(expired, Expired[K, O]{st.key, st.owner, f})
 			s.totals.Add(f)
 		}
 	}
-	return late
+	return expired
 }
 
-// Owner gives whom a stream came from last; false if it is not followed.
-func (s *Set[K, O]) Owner(key K) (owner O, followed bool) {
+// Owner returns the latest sender of a stream and whether the stream is tracked.
+func (s *Set[K, O]) Owner(key K) (owner O, tracked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e, ok := s.known[key]
@@ -109,22 +109,22 @@ func (s *Set[K, O]) Owner(key K) (owner O, followed bool) {
 	return e.Value.(*stream[K, O]).owner, true
 }
 
-// Forget ends a stream: what comes under its key is a new one. Its open holes count as lost.
-func (s *Set[K, O]) Forget(key K) {
+// Remove stops tracking a stream. Its open holes count as lost.
+func (s *Set[K, O]) Remove(key K) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e, ok := s.known[key]; ok {
-		s.forget(e)
+		s.remove(e)
 	}
 }
 
-func (s *Set[K, O]) forget(e *list.Element) {
+func (s *Set[K, O]) remove(e *list.Element) {
 	st := s.recent.Remove(e).(*stream[K, O])
 	delete(s.known, st.key)
-	s.totals.Add(Findings{Gap: st.tracker.giveUp()})
+	s.totals.Add(Findings{Gap: st.tracker.dropAll()})
 }
 
-// Totals gives the sums of all streams.
+// Totals returns the cumulative findings.
 func (s *Set[K, O]) Totals() Totals {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 
 type key struct{ tenant, stream string }
 
-func TestStreamsAreJudgedApart(t *testing.T) {
+func TestStreamsAreIndependent(t *testing.T) {
 	s := sequence.NewSet[key, string](strict(), 10)
 	a, b := key{"a", "1f"}, key{"b", "1f"}
 	require.Equal(t, sequence.Findings{Received: 5}, s.Observe(start, a, "", 1, 5))
@@ -21,43 +21,43 @@ func TestStreamsAreJudgedApart(t *testing.T) {
 
 	require.Empty(t, s.Expire(start))
 	late := s.Expire(start.Add(time.Minute))
-	require.Equal(t, []sequence.Late[key, string]{{Key: a, Owner: "its latest sender", Findings: sequence.Findings{Gap: 2}}}, late)
-	require.Empty(t, s.Expire(start.Add(time.Hour)), "what is lost is told once")
+	require.Equal(t, []sequence.Expired[key, string]{{Key: a, Owner: "its latest sender", Findings: sequence.Findings{Gap: 2}}}, late)
+	require.Empty(t, s.Expire(start.Add(time.Hour)), "a gap is reported once")
 	require.Equal(t, sequence.Totals{Findings: sequence.Findings{Received: 11, Gap: 2}, Streams: 2}, s.Totals())
 }
 
-func TestAStreamBelongsToWhoSentLast(t *testing.T) {
+func TestOwnerIsLatestSender(t *testing.T) {
 	s := sequence.NewSet[string, string](strict(), 2)
 	s.Observe(start, "a", "first", 1, 1)
 	s.Observe(start, "a", "second", 2, 1)
-	owner, followed := s.Owner("a")
-	require.True(t, followed)
+	owner, tracked := s.Owner("a")
+	require.True(t, tracked)
 	require.Equal(t, "second", owner)
-	_, followed = s.Owner("b")
-	require.False(t, followed)
+	_, tracked = s.Owner("b")
+	require.False(t, tracked)
 }
 
-func TestTheStreamThatWasSilentForLongestGoes(t *testing.T) {
+func TestLeastRecentStreamIsEvicted(t *testing.T) {
 	s := sequence.NewSet[string, string](strict(), 2)
 	s.Observe(start, "a", "", 1, 1)
 	s.Observe(start, "a", "", 4, 1)
 	s.Observe(start, "b", "", 1, 1)
 	s.Observe(start, "c", "", 1, 1)
-	require.Equal(t, sequence.Totals{Findings: sequence.Findings{Received: 4, Gap: 2}, Streams: 2, Forgotten: 1}, s.Totals(),
+	require.Equal(t, sequence.Totals{Findings: sequence.Findings{Received: 4, Gap: 2}, Streams: 2, Evicted: 1}, s.Totals(),
 		"the open hole of a counts as lost")
 	require.Equal(t, sequence.Findings{Duplicate: 1}, s.Observe(start, "b", "", 1, 1))
-	require.Equal(t, sequence.Findings{Received: 1}, s.Observe(start, "a", "", 5, 1), "joined anew")
+	require.Equal(t, sequence.Findings{Received: 1}, s.Observe(start, "a", "", 5, 1), "tracked as a new stream")
 }
 
-func TestAStreamThatIsKnownToBeginAnewIsNoDuplicate(t *testing.T) {
+func TestRemovedStreamRestarts(t *testing.T) {
 	s := sequence.NewSet[string, string](strict(), 2)
 	s.Observe(start, "a", "", 1, 5)
-	s.Forget("a")
-	s.Forget("unknown")
+	s.Remove("a")
+	s.Remove("unknown")
 	require.Equal(t, sequence.Findings{Received: 5}, s.Observe(start, "a", "", 1, 5))
 }
 
-func TestManyMayObserveAtOnce(t *testing.T) {
+func TestConcurrentObserve(t *testing.T) {
 	s := sequence.NewSet[int, string](sequence.DefaultLimits(), 100)
 	const senders, batches = 8, 500
 	var wg sync.WaitGroup
@@ -65,7 +65,7 @@ func TestManyMayObserveAtOnce(t *testing.T) {
 		wg.Go(func() {
 			for i := range uint64(batches) {
 				s.Observe(start, sender, "", i*10+1, 10)
-				s.Observe(start, -1, "", uint64(sender)*batches+i+1, 1) // one stream over all of them
+				s.Observe(start, -1, "", uint64(sender)*batches+i+1, 1) // shared by all senders
 			}
 			s.Expire(start)
 			s.Totals()
@@ -73,7 +73,7 @@ func TestManyMayObserveAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 	totals := s.Totals()
-	require.EqualValues(t, senders*batches*11, totals.Received+totals.Old, "each number once, and none twice")
+	require.EqualValues(t, senders*batches*11, totals.Received+totals.Old, "each number is counted once")
 	require.Equal(t, senders+1, totals.Streams)
 }
 
@@ -89,16 +89,16 @@ func BenchmarkObserve(b *testing.B) {
 	}
 }
 
-func TestASetThatHasJustBegunDoesNotKnowWhatCameBefore(t *testing.T) {
+func TestNoInitialGapAfterStartOrEviction(t *testing.T) {
 	limits := sequence.DefaultLimits()
 	s := sequence.NewSet[string, string](limits, 2)
-	s.Observe(start, "a", "", 101, 100) // it was sent to the set before this one
+	s.Observe(start, "a", "", 101, 100) // 1 to 100 may have arrived before a restart
 	later := start.Add(limits.Wait)
 	s.Observe(later, "b", "", 101, 100)
 	late := s.Expire(later.Add(limits.Wait))
 	require.Len(t, late, 1)
 	require.Equal(t, "b", late[0].Key)
 	require.EqualValues(t, 100, late[0].Gap)
-	s.Observe(later, "c", "", 101, 100) // a stream is forgotten for it, which it may be
+	s.Observe(later, "c", "", 101, 100) // causes an eviction
 	require.Empty(t, s.Expire(later.Add(2*limits.Wait)))
 }

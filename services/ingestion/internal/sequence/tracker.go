@@ -6,41 +6,41 @@ import (
 	"time"
 )
 
-// Limits say how a stream is judged. All are at least 1 but Young.
+// Limits configures gap detection. All values except MaxInitialGap must be positive.
 type Limits struct {
-	// Batches that overtake one before its numbers are lost.
+	// Batches is the number of later batches after which a hole is lost.
 	Batches uint64
-	// Wait is how long a number may be late before it is lost, also in a stream that fell silent.
+	// Wait is the time after which a hole is lost, even in an idle stream.
 	Wait time.Duration
-	// Jump is the most numbers that a batch is believed to skip, or to cover.
-	Jump uint64
-	// Young is the most numbers that are held to be missing before the first batch of a stream. 0 claims nothing, and so
-	// does a Set within Wait of its first batch, whose streams may be older than itself.
-	Young uint64
-	// Holes of a stream that are remembered.
+	// MaxJump is the largest plausible range that a batch skips or covers.
+	MaxJump uint64
+	// MaxInitialGap is the largest range before a stream's first batch that counts as missing. A
+	// Set treats it as 0 within Wait of its own first batch.
+	MaxInitialGap uint64
+	// Holes is the maximum number of holes per stream.
 	Holes int
 }
 
-// DefaultLimits suit the batches of an SDK, which has 512 spans in a batch and tries for a minute to send it.
+// DefaultLimits suits an SDK that sends batches of 512 spans and retries for one minute.
 func DefaultLimits() Limits {
-	return Limits{Batches: 64, Wait: time.Minute, Jump: 1 << 32, Young: 512, Holes: 32}
+	return Limits{Batches: 64, Wait: time.Minute, MaxJump: 1 << 32, MaxInitialGap: 512, Holes: 32}
 }
 
-// Findings are what one or more batches showed.
+// Findings summarizes one or more batches.
 type Findings struct {
-	// Received are numbers that came for the first time, Recovered those of them that were lost before.
+	// Received counts new numbers. Recovered is the subset previously reported as lost.
 	Received, Recovered uint64
-	// Gap are numbers that are lost as of now.
+	// Gap counts numbers newly declared lost.
 	Gap uint64
-	// Duplicate are numbers that came before, Old those of which that is not known any more.
+	// Duplicate counts repeated numbers, and Old those below the tracked range.
 	Duplicate, Old uint64
-	// Reordered are batches that brought something new after a later batch, Strange those that were not believed.
-	Reordered, Strange uint64
-	// Resyncs are fresh starts at numbers far away.
+	// Reordered counts batches that filled a hole, and Implausible those that were ignored.
+	Reordered, Implausible uint64
+	// Resyncs counts confirmed jumps.
 	Resyncs uint64
 }
 
-// Add sums up. A sum that does not fit stays at the highest number.
+// Add adds g to f. The sums saturate.
 func (f *Findings) Add(g Findings) {
 	f.Received = add(f.Received, g.Received)
 	f.Recovered = add(f.Recovered, g.Recovered)
@@ -48,14 +48,14 @@ func (f *Findings) Add(g Findings) {
 	f.Duplicate = add(f.Duplicate, g.Duplicate)
 	f.Old = add(f.Old, g.Old)
 	f.Reordered = add(f.Reordered, g.Reordered)
-	f.Strange = add(f.Strange, g.Strange)
+	f.Implausible = add(f.Implausible, g.Implausible)
 	f.Resyncs = add(f.Resyncs, g.Resyncs)
 }
 
-// Missing are the numbers that were lost and did not come since.
+// Missing returns the count of numbers lost and not recovered.
 func (f Findings) Missing() uint64 { return f.Gap - min(f.Gap, f.Recovered) }
 
-// Completeness is received/(received+missing), 0 to 1; false if nothing is known.
+// Completeness returns received/(received+missing), or false if both are 0.
 func (f Findings) Completeness() (float64, bool) {
 	all := float64(f.Received) + float64(f.Missing())
 	if all == 0 {
@@ -64,8 +64,8 @@ func (f Findings) Completeness() (float64, bool) {
 	return float64(f.Received) / all, true
 }
 
-// Repeats tells that a batch brought nothing but numbers that came before.
-func (f Findings) Repeats() bool { return f.Received == 0 && f.Duplicate > 0 }
+// IsDuplicate reports whether a batch had duplicates and no new numbers.
+func (f Findings) IsDuplicate() bool { return f.Received == 0 && f.Duplicate > 0 }
 
 func add(a, b uint64) uint64 {
 	if a > math.MaxUint64-b {
@@ -74,76 +74,76 @@ func add(a, b uint64) uint64 {
 	return a + b
 }
 
-// hole is numbers that were passed over, first to last.
+// hole is an inclusive range of skipped numbers.
 type hole struct {
 	first, last uint64
-	at          int64  // when it was passed over, Unix ns
-	batch       uint64 // how many batches had come before
+	at          int64  // creation time in Unix nanoseconds
+	batch       uint64 // batch count at creation
 }
 
-// Tracker follows one stream. It must come from NewTracker.
+// Tracker tracks one stream. Create one with NewTracker.
 type Tracker struct {
 	limits  Limits
 	started bool
-	floor   uint64 // numbers at or below it are not judged
-	top     uint64 // the highest number that came
-	holes   []hole // above floor and below top, rising
-	lost    int    // as many of the first holes are lost
-	batches uint64 // believed
-	next    uint64 // where a batch goes on from one that was not believed; 0 is nowhere
+	floor   uint64 // numbers up to floor are untracked
+	top     uint64 // highest number received
+	holes   []hole // between floor and top, ascending
+	lost    int    // holes[:lost] have been reported
+	batches uint64 // plausible batches seen
+	next    uint64 // number that would confirm a jump; 0 if none
 }
 
-// NewTracker makes a tracker that has seen nothing.
+// NewTracker returns an empty Tracker.
 func NewTracker(limits Limits) *Tracker { return &Tracker{limits: limits} }
 
-// Observe notes that a batch with count numbers from first on came. The count 0 shows nothing.
+// Observe records a batch of count numbers starting at first. A count of 0 only expires holes.
 func (t *Tracker) Observe(now time.Time, first, count uint64) Findings {
 	last := first + count - 1
 	var f Findings
 	switch {
 	case count == 0:
-	case first == 0 || last < first || count > t.limits.Jump:
-		f.Strange++
+	case first == 0 || last < first || count > t.limits.MaxJump:
+		f.Implausible++
 	case !t.started:
 		t.begin(first)
-		t.take(&f, now, first, last)
-	case !t.far(first, last):
-		t.take(&f, now, first, last)
+		t.record(&f, now, first, last)
+	case !t.isJump(first, last):
+		t.record(&f, now, first, last)
 	case first != t.next:
 		t.next = last + 1
-		f.Strange++
+		f.Implausible++
 	default:
-		f.Gap += t.giveUp()
+		f.Gap += t.dropAll()
 		f.Resyncs++
 		t.floor, t.top = first-1, first-1
-		t.take(&f, now, first, last)
+		t.record(&f, now, first, last)
 	}
-	f.Gap += t.due(now)
+	f.Gap += t.expireHoles(now)
 	return f
 }
 
-// Expire finds what is lost because time went by.
-func (t *Tracker) Expire(now time.Time) Findings { return Findings{Gap: t.due(now)} }
+// Expire returns the gaps that have timed out.
+func (t *Tracker) Expire(now time.Time) Findings { return Findings{Gap: t.expireHoles(now)} }
 
-// begin places the tracker before the first batch of its stream.
+// begin initializes the tracker from the first batch.
 func (t *Tracker) begin(first uint64) {
 	t.started = true
-	if first-1 > t.limits.Young {
+	if first-1 > t.limits.MaxInitialGap {
 		t.floor, t.top = first-1, first-1
 	}
 }
 
-// far tells that a batch is too far away to belong to the stream.
-func (t *Tracker) far(first, last uint64) bool {
-	return first > t.top && first-t.top-1 > t.limits.Jump || last < t.floor && t.floor-last > t.limits.Jump
+// isJump reports whether a batch is more than MaxJump from the tracked range.
+func (t *Tracker) isJump(first, last uint64) bool {
+	return first > t.top && first-t.top-1 > t.limits.MaxJump || last < t.floor && t.floor-last > t.limits.MaxJump
 }
 
-// take notes a batch that is believed.
-func (t *Tracker) take(f *Findings, now time.Time, first, last uint64) {
+// record adds a plausible batch.
+func (t *Tracker) record(f *Findings, now time.Time, first, last uint64) {
 	t.batches++
 	t.next = 0
 	if first <= t.top {
-		t.takeLate(f, first, min(last, t.top))
+		t.recordLate(f, first, min(last, t.top))
 	}
 	if last > t.top {
 		if first > t.top+1 {
@@ -153,12 +153,12 @@ func (t *Tracker) take(f *Findings, now time.Time, first, last uint64) {
 		t.top = last
 	}
 	for len(t.holes) > t.limits.Holes {
-		f.Gap += t.drop()
+		f.Gap += t.dropLowest()
 	}
 }
 
-// takeLate notes numbers up to the top.
-func (t *Tracker) takeLate(f *Findings, first, last uint64) {
+// recordLate adds numbers at or below top.
+func (t *Tracker) recordLate(f *Findings, first, last uint64) {
 	if first <= t.floor {
 		f.Old += min(last, t.floor) - first + 1
 		first = t.floor + 1
@@ -175,7 +175,7 @@ func (t *Tracker) takeLate(f *Findings, first, last uint64) {
 	}
 }
 
-// fill takes numbers out of the holes and counts them. What is left of a hole keeps its age.
+// fill removes a range from the holes. The remainder of a hole keeps its age.
 func (t *Tracker) fill(first, last uint64) (filled, recovered uint64) {
 	at, _ := slices.BinarySearchFunc(t.holes, first, func(h hole, n uint64) int {
 		if h.last < n {
@@ -209,8 +209,8 @@ func (t *Tracker) fill(first, last uint64) (filled, recovered uint64) {
 	return filled, recovered
 }
 
-// due makes holes lost that were open for long enough, and counts their numbers.
-func (t *Tracker) due(now time.Time) (gap uint64) {
+// expireHoles marks overdue holes as lost and returns their total size.
+func (t *Tracker) expireHoles(now time.Time) (gap uint64) {
 	for t.lost < len(t.holes) {
 		h := t.holes[t.lost]
 		if t.batches-h.batch < t.limits.Batches && now.UnixNano()-h.at < int64(t.limits.Wait) {
@@ -222,8 +222,8 @@ func (t *Tracker) due(now time.Time) (gap uint64) {
 	return gap
 }
 
-// drop forgets the lowest hole and gives the numbers that are lost with it.
-func (t *Tracker) drop() (gap uint64) {
+// dropLowest removes the lowest hole and returns its size, unless it was already lost.
+func (t *Tracker) dropLowest() (gap uint64) {
 	h := t.holes[0]
 	if t.lost > 0 {
 		t.lost--
@@ -235,10 +235,10 @@ func (t *Tracker) drop() (gap uint64) {
 	return gap
 }
 
-// giveUp forgets all holes and gives the numbers that are lost with them.
-func (t *Tracker) giveUp() (gap uint64) {
+// dropAll removes all holes and returns the count of newly lost numbers.
+func (t *Tracker) dropAll() (gap uint64) {
 	for len(t.holes) > 0 {
-		gap += t.drop()
+		gap += t.dropLowest()
 	}
 	return gap
 }

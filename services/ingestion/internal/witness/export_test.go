@@ -1,8 +1,8 @@
-package witness
+package receipt
 
-// Remembers tells whether something is remembered that a collector says of a batch.
-func (w *Witness) Remembers(collector string, b Batch) bool {
+// Has reports whether a receipt of the instance for b is retained.
+func (w *Store) Has(instance string, b Batch) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.of(collector, b)) > 0
+	return len(w.receipts(instance, b)) > 0
 }

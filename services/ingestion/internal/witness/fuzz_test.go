@@ -10,9 +10,9 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/witness"
 )
 
-// FuzzRead reads whatever comes from the wire: it is refused, or it says the same when it is written again.
-func FuzzRead(f *testing.F) {
-	good, err := proto.Marshal(says(f, "a", batch(1), "x").Proto())
+// FuzzFromProto checks that every accepted message survives a round trip.
+func FuzzFromProto(f *testing.F) {
+	good, err := proto.Marshal(sign(f, "a", batch(1), "x").Proto())
 	require.NoError(f, err)
 	f.Add(good)
 	f.Add(good[:len(good)-3])
@@ -22,13 +22,13 @@ func FuzzRead(f *testing.F) {
 		if proto.Unmarshal(b, &m) != nil {
 			return
 		}
-		r, err := witness.Read(&m)
+		r, err := receipt.FromProto(&m)
 		if err != nil {
 			return
 		}
-		again, err := witness.Read(r.Proto())
+		again, err := receipt.FromProto(r.Proto())
 		require.NoError(t, err)
 		require.Equal(t, r, again)
-		require.Error(t, ring(t, "b").Verify(r), "nobody knows the key of b but b")
+		require.Error(t, ring(t, "b").Verify(r), "the input cannot have b's signature")
 	})
 }

@@ -1,4 +1,4 @@
-package witness
+package receipt
 
 import (
 	"crypto/ed25519"
@@ -9,89 +9,88 @@ import (
 	"slices"
 )
 
-// Errors of a receipt that proves nothing.
+// Verification errors.
 var (
-	ErrCollector = errors.New("collector is not known")
-	ErrSignature = errors.New("signature is not that of the collector")
+	ErrUnknownInstance = errors.New("unknown instance")
+	ErrSignature       = errors.New("invalid signature")
 )
 
-// RefusedError says which of several receipts proves nothing, and why.
-type RefusedError struct {
+// VerifyError identifies the receipt that failed verification.
+type VerifyError struct {
 	Index   int
 	Receipt Receipt
 	err     error
 }
 
-// Error names the receipt.
-func (e *RefusedError) Error() string { return fmt.Sprintf("receipts[%d]: %v", e.Index, e.err) }
+// Error implements error.
+func (e *VerifyError) Error() string { return fmt.Sprintf("receipts[%d]: %v", e.Index, e.err) }
 
-// Unwrap gives ErrCollector or ErrSignature.
-func (e *RefusedError) Unwrap() error { return e.err }
+// Unwrap returns an error that wraps ErrUnknownInstance or ErrSignature.
+func (e *VerifyError) Unwrap() error { return e.err }
 
-// Signer signs the receipts of one collector.
+// Signer signs the receipts of one instance.
 type Signer struct {
-	collector string
-	key       ed25519.PrivateKey
+	instance string
+	key      ed25519.PrivateKey
 }
 
-// NewSigner makes the signer of a collector from the seed of its key, 32 bytes that nobody else has.
-func NewSigner(collector string, seed []byte) (*Signer, error) {
-	if n := len(collector); n == 0 || n > MaxName {
-		return nil, fmt.Errorf("collector: %d bytes, want 1 to %d", n, MaxName)
+// NewSigner returns a Signer for a secret 32-byte Ed25519 seed.
+func NewSigner(instance string, seed []byte) (*Signer, error) {
+	if n := len(instance); n == 0 || n > MaxName {
+		return nil, fmt.Errorf("instance name must be 1 to %d bytes, got %d", MaxName, n)
 	}
 	if len(seed) != ed25519.SeedSize {
-		return nil, fmt.Errorf("seed: %d bytes, want %d", len(seed), ed25519.SeedSize)
+		return nil, fmt.Errorf("seed must be %d bytes, got %d", ed25519.SeedSize, len(seed))
 	}
-	return &Signer{collector: collector, key: ed25519.NewKeyFromSeed(seed)}, nil
+	return &Signer{instance: instance, key: ed25519.NewKeyFromSeed(seed)}, nil
 }
 
-// Collector is the name in the receipts.
-func (s *Signer) Collector() string { return s.collector }
+// Instance returns the name that appears in receipts.
+func (s *Signer) Instance() string { return s.instance }
 
-// PublicKey is the text that the other collectors must know, base64.
+// PublicKey returns the base64-encoded public key.
 func (s *Signer) PublicKey() string {
 	return base64.StdEncoding.EncodeToString(s.key.Public().(ed25519.PublicKey))
 }
 
-// sign gives a receipt. Only Witness.Sign calls it, because a batch must not get two.
+// sign must only be called by Store.Sign, which ensures one receipt per batch.
 func (s *Signer) sign(b Batch, d Digest, at int64) Receipt {
-	r := Receipt{Collector: s.collector, Batch: b, Digest: d, Time: at}
+	r := Receipt{Instance: s.instance, Batch: b, Digest: d, Time: at}
 	copy(r.Signature[:], ed25519.Sign(s.key, r.message()))
 	return r
 }
 
-// Keyring knows the public keys of collectors. It does not change.
+// Keyring is an immutable set of public keys.
 type Keyring struct{ keys map[string]ed25519.PublicKey }
 
-// NewKeyring reads public keys, base64 as PublicKey gives them, by the name of the collector. The error tells every
-// fault.
+// NewKeyring parses base64 public keys by instance name. The error lists every invalid entry.
 func NewKeyring(keys map[string]string) (Keyring, error) {
 	k := Keyring{keys: make(map[string]ed25519.PublicKey, len(keys))}
-	var faults []error
+	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		key, err := base64.StdEncoding.DecodeString(keys[name])
 		switch {
 		case len(name) == 0 || len(name) > MaxName:
-			faults = append(faults, fmt.Errorf("collector %q: %d bytes, want 1 to %d", name, len(name), MaxName))
+			errs = append(errs, fmt.Errorf("instance name %q must be 1 to %d bytes", name, MaxName))
 		case err != nil:
-			faults = append(faults, fmt.Errorf("key of collector %q: %w", name, err))
+			errs = append(errs, fmt.Errorf("key of instance %q: %w", name, err))
 		case len(key) != ed25519.PublicKeySize:
-			faults = append(faults, fmt.Errorf("key of collector %q: %d bytes, want %d", name, len(key), ed25519.PublicKeySize))
+			errs = append(errs, fmt.Errorf("key of instance %q must be %d bytes, got %d", name, ed25519.PublicKeySize, len(key)))
 		default:
 			k.keys[name] = key
 		}
 	}
-	return k, errors.Join(faults...)
+	return k, errors.Join(errs...)
 }
 
-// Verify checks a signature. The errors are ErrCollector and ErrSignature.
+// Verify checks the signature of r. The error wraps ErrUnknownInstance or ErrSignature.
 func (k Keyring) Verify(r Receipt) error {
-	key, known := k.keys[r.Collector]
+	key, known := k.keys[r.Instance]
 	if !known {
-		return fmt.Errorf("receipt of %q: %w", r.Collector, ErrCollector)
+		return fmt.Errorf("receipt of %q: %w", r.Instance, ErrUnknownInstance)
 	}
 	if !ed25519.Verify(key, r.message(), r.Signature[:]) {
-		return fmt.Errorf("receipt of %q for batch %d of %q: %w", r.Collector, r.Sequence, r.Stream, ErrSignature)
+		return fmt.Errorf("receipt of %q for batch %d of %q: %w", r.Instance, r.Sequence, r.Stream, ErrSignature)
 	}
 	return nil
 }

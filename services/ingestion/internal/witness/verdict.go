@@ -1,4 +1,4 @@
-package witness
+package receipt
 
 import (
 	"bytes"
@@ -10,27 +10,28 @@ import (
 	"time"
 )
 
-// quorum is the fewest known collectors among whom a majority says who lies.
-const quorum = 3
+// minInstances is the smallest cluster in which a majority can identify a suspect.
+const minInstances = 3
 
-// Contradiction is the proof that the receipts of a batch cannot all be true.
+// Contradiction is a set of conflicting receipts for one batch.
 type Contradiction struct {
 	Batch Batch
-	// Receipts are all that is known of the batch, by collector and digest; at most two of a collector.
+	// Receipts is sorted by instance and digest, with at most two per instance.
 	Receipts []Receipt
-	// Suspects are those who are held to lie, by name. Without any it is a tie between Collectors.
+	// Suspects lists the instances considered faulty, sorted. It is empty for a tie.
 	Suspects []string
-	// Equivocal are the suspects that signed two digests themselves.
-	Equivocal []string
-	// Agreed is how many of the Known collectors vouch for the digest that most vouch for. Who is equivocal has no vote.
+	// Equivocators lists the suspects that signed two digests.
+	Equivocators []string
+	// Agreed is the number of votes for the leading digest, out of Known instances. Equivocators
+	// have no vote.
 	Agreed, Known int
-	// First tells that the other receipts agreed until the latest one came.
+	// First reports whether the receipts agreed before the latest one was added.
 	First bool
 }
 
-// judge tells what the receipts of one batch say together, latest included, of so many collectors that are known. Nil
-// says that they agree. What it tells depends on what they are and not on their order, but for First.
-func judge(latest Receipt, receipts []Receipt, known int) *Contradiction {
+// evaluate compares the receipts of one batch, which include latest, and returns nil if they agree.
+// known is the cluster size. Only First depends on the order of arrival.
+func evaluate(latest Receipt, receipts []Receipt, known int) *Contradiction {
 	if agree(receipts) {
 		return nil
 	}
@@ -45,11 +46,11 @@ func judge(latest Receipt, receipts []Receipt, known int) *Contradiction {
 			c.Agreed, first = votes[r.Digest], r.Digest
 		}
 	}
-	c.Suspects = slices.Clone(c.Equivocal)
-	if c.Known >= quorum && 2*c.Agreed > c.Known {
+	c.Suspects = slices.Clone(c.Equivocators)
+	if c.Known >= minInstances && 2*c.Agreed > c.Known {
 		for _, r := range voters {
 			if r.Digest != first {
-				c.Suspects = append(c.Suspects, r.Collector)
+				c.Suspects = append(c.Suspects, r.Instance)
 			}
 		}
 	}
@@ -61,14 +62,14 @@ func agree(receipts []Receipt) bool {
 	return !slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Digest != receipts[0].Digest })
 }
 
-// voters gives the receipts of those who signed one digest, and notes who signed two.
+// voters returns the receipts of instances that signed one digest, and fills in Equivocators.
 func (c *Contradiction) voters() []Receipt {
 	var one []Receipt
 	for _, r := range c.Receipts {
 		switch last := len(one) - 1; {
-		case last >= 0 && one[last].Collector == r.Collector:
+		case last >= 0 && one[last].Instance == r.Instance:
 			one = one[:last]
-			c.Equivocal = append(c.Equivocal, r.Collector)
+			c.Equivocators = append(c.Equivocators, r.Instance)
 		default:
 			one = append(one, r)
 		}
@@ -77,40 +78,39 @@ func (c *Contradiction) voters() []Receipt {
 }
 
 func compare(a, b Receipt) int {
-	return cmp.Or(cmp.Compare(a.Collector, b.Collector), bytes.Compare(a.Digest[:], b.Digest[:]))
+	return cmp.Or(cmp.Compare(a.Instance, b.Instance), bytes.Compare(a.Digest[:], b.Digest[:]))
 }
 
-// Collectors are all who vouch for something, by name.
-func (c *Contradiction) Collectors() []string {
+// Instances returns the sorted names of all signers.
+func (c *Contradiction) Instances() []string {
 	var names []string
 	for _, r := range c.Receipts {
-		names = append(names, r.Collector)
+		names = append(names, r.Instance)
 	}
 	return slices.Compact(names)
 }
 
-// shown is how many receipts Evidence gives at most.
-const shown = 3
+// maxEvidence limits the receipts that Evidence includes.
+const maxEvidence = 3
 
-// Evidence gives what a third party needs to check it with the public keys: one receipt for each digest, with its
-// signature. The text is bounded.
+// Evidence formats one signed receipt per digest, for verification by a third party.
 func (c *Contradiction) Evidence() string {
 	var b strings.Builder
-	var told []Digest
+	var included []Digest
 	for _, r := range c.Receipts {
-		if slices.Contains(told, r.Digest) || len(told) == shown {
+		if slices.Contains(included, r.Digest) || len(included) == maxEvidence {
 			continue
 		}
-		if told = append(told, r.Digest); len(told) > 1 {
+		if included = append(included, r.Digest); len(included) > 1 {
 			b.WriteString("; ")
 		}
 		fmt.Fprintf(&b, "%s at %s: sha256 %x, signed %s",
-			r.Collector, time.Unix(0, r.Time).UTC().Format(time.RFC3339Nano), r.Digest, base64.StdEncoding.EncodeToString(r.Signature[:]))
+			r.Instance, time.Unix(0, r.Time).UTC().Format(time.RFC3339Nano), r.Digest, base64.StdEncoding.EncodeToString(r.Signature[:]))
 	}
 	return b.String()
 }
 
-// String tells it to a person.
+// String returns a human-readable summary.
 func (c *Contradiction) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "batch %d of %s: ", c.Batch.Sequence, c.Batch.Stream)
@@ -118,12 +118,12 @@ func (c *Contradiction) String() string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		fmt.Fprintf(&b, "%s vouches for %x", r.Collector, r.Digest[:4])
+		fmt.Fprintf(&b, "%s signed %x", r.Instance, r.Digest[:4])
 	}
 	switch {
 	case len(c.Suspects) == 0:
-		b.WriteString("; nobody can tell who is right")
-	case len(c.Equivocal) == len(c.Suspects):
+		b.WriteString("; no majority")
+	case len(c.Equivocators) == len(c.Suspects):
 		fmt.Fprintf(&b, "; %s signed both", strings.Join(c.Suspects, " and "))
 	default:
 		fmt.Fprintf(&b, "; %d of %d agree against %s", c.Agreed, c.Known, strings.Join(c.Suspects, " and "))

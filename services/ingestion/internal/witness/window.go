@@ -1,88 +1,86 @@
-package witness
+package receipt
 
 import "container/heap"
 
-// window is what is remembered of one collector: the batches that it signed last by its own clock, at most size of them.
+// window retains the latest size batches of one instance, by signing time.
 //
-// Invariant: a receipt that was ever taken is in known, or not later than floor. So nothing that is shown again changes
-// anything, and what is remembered does not depend on the order in which receipts are shown.
+// Invariant: every receipt ever added is in known or no later than floor. Replays and arrival order
+// therefore do not affect the contents.
 type window struct {
 	size  int
-	known map[Batch]*word
+	known map[Batch]*entry
 	order byTime
-	floor int64 // the latest receipt that was forgotten
+	floor int64 // time of the newest evicted receipt
 }
 
-// word is what a collector says of a batch.
-type word struct {
+// entry holds one instance's receipts for one batch.
+type entry struct {
 	receipts []Receipt // one, or two with different digests
-	latest   int64     // time of the latest receipt that was shown
-	at       int       // in window.order
+	latest   int64     // newest signing time seen
+	index    int       // in window.order
 }
 
-// note is how a window took a receipt.
-type note uint8
+type addResult uint8
 
 const (
-	again note = iota // it says nothing new
-	stale             // it is older than what is remembered
-	fresh             // it is remembered
+	duplicate addResult = iota // no new information
+	stale                      // older than the window
+	added
 )
 
-// take remembers a receipt.
-func (w *window) take(r Receipt) note {
+func (w *window) add(r Receipt) addResult {
 	known := w.known[r.Batch]
 	switch {
 	case known != nil && known.receipts[0].Digest == r.Digest && r.Time <= known.latest:
-		return again
+		return duplicate
 	case r.Time <= w.floor:
 		return stale
 	case known == nil:
-		return w.open(r)
+		return w.insert(r)
 	}
 	if r.Time > known.latest {
 		known.latest = r.Time
-		heap.Fix(&w.order, known.at)
+		heap.Fix(&w.order, known.index)
 	}
-	// Two are proof enough, more would be without bound.
+	// Two digests prove equivocation. Keeping more would allow unbounded growth.
 	if len(known.receipts) == 2 || known.receipts[0].Digest == r.Digest {
-		return again
+		return duplicate
 	}
 	known.receipts = append(known.receipts, r)
-	return fresh
+	return added
 }
 
-// open remembers a batch that was not known, and forgets the oldest one if there are too many.
-func (w *window) open(r Receipt) note {
-	opened := &word{receipts: []Receipt{r}, latest: r.Time}
-	w.known[r.Batch] = opened
-	heap.Push(&w.order, opened)
+// insert adds a new batch and evicts the oldest if the window is full.
+func (w *window) insert(r Receipt) addResult {
+	e := &entry{receipts: []Receipt{r}, latest: r.Time}
+	w.known[r.Batch] = e
+	heap.Push(&w.order, e)
 	if len(w.order) > w.size {
-		oldest := heap.Pop(&w.order).(*word)
+		oldest := heap.Pop(&w.order).(*entry)
 		delete(w.known, oldest.receipts[0].Batch)
 		w.floor = oldest.latest
-		if oldest == opened {
+		if oldest == e {
 			return stale
 		}
 	}
-	return fresh
+	return added
 }
 
-// byTime is a heap with the word that is the oldest by its latest receipt first.
-type byTime []*word
+// byTime is a min-heap ordered by entry.latest.
+type byTime []*entry
 
 func (b byTime) Len() int           { return len(b) }
 func (b byTime) Less(i, j int) bool { return b[i].latest < b[j].latest }
 
 func (b byTime) Swap(i, j int) {
 	b[i], b[j] = b[j], b[i]
-	b[i].at, b[j].at = i, j
+	b[i].index, b[j].index = i, j
 }
 
 // Push implements heap.Interface.
 func (b *byTime) Push(x any) {
-	w := x.(*word)
-	w.at = len(*b)
+	w := x.(*entry)
+	w.index = len(*b)
 	*b = append(*b, w)
 }
 

@@ -1,4 +1,4 @@
-package witness
+package receipt
 
 import (
 	"errors"
@@ -7,104 +7,102 @@ import (
 	"time"
 )
 
-// ErrChanged says that a batch came again with other bytes than the first time.
-var ErrChanged = errors.New("batch was sent again with other contents")
+// ErrChanged is returned by Sign for a batch already signed with another digest.
+var ErrChanged = errors.New("batch was resent with different contents")
 
-// Witness compares receipts.
-type Witness struct {
-	signer     *Signer
-	ring       Keyring
-	batches    int
-	collectors int // that are known, this one included
+// Store retains recent receipts in memory and finds contradictions among them.
+type Store struct {
+	signer    *Signer
+	ring      Keyring
+	batches   int
+	instances int // cluster size, including this instance
 
-	mu      sync.Mutex         // guards all below
-	windows map[string]*window // by collector
-	last    int64              // the latest time that was signed
+	mu      sync.Mutex         // guards the fields below
+	windows map[string]*window // by instance
+	last    int64              // latest signing time
 	stale   uint64
 }
 
-// New makes a witness that signs with signer, believes the collectors of ring, and remembers so many batches, at least
-// 1, of each of them. signer may be nil if Sign is not called.
-func New(signer *Signer, ring Keyring, batches int) *Witness {
-	w := &Witness{signer: signer, ring: ring, batches: batches, windows: map[string]*window{}}
-	w.collectors = len(ring.keys)
-	if signer != nil && ring.keys[signer.collector] == nil {
-		w.collectors++
+// NewStore returns a Store that trusts the keys in ring and retains the given number of batches, at
+// least 1, per instance. signer is only required by Sign and Conflicting.
+func NewStore(signer *Signer, ring Keyring, batches int) *Store {
+	s := &Store{signer: signer, ring: ring, batches: batches, windows: map[string]*window{}}
+	s.instances = len(ring.keys)
+	if signer != nil && ring.keys[signer.instance] == nil {
+		s.instances++
 	}
-	return w
+	return s
 }
 
-// Sign gives this collector's receipt for a batch that came now, the same one each time, and what contradicts it of
-// what was seen before. The error is ErrChanged if the batch was signed before with another digest. It takes some 50 µs.
-func (w *Witness) Sign(now time.Time, b Batch, d Digest) (Receipt, *Contradiction, error) {
-	first, at, known := w.begin(now, b)
+// Sign returns the local receipt for a batch and any new contradiction. Signing again returns the
+// same receipt, or ErrChanged if the digest differs. It takes about 50 µs.
+func (s *Store) Sign(now time.Time, b Batch, d Digest) (Receipt, *Contradiction, error) {
+	first, at, known := s.begin(now, b)
 	if known {
-		return once(first, d)
+		return checkUnchanged(first, d)
 	}
-	r := w.signer.sign(b, d, at)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if first, known := w.own(b); known { // by another goroutine in the meantime
-		return once(first, d)
+	r := s.signer.sign(b, d, at)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first, known := s.localReceipt(b); known { // signed concurrently
+		return checkUnchanged(first, d)
 	}
-	return r, w.note(r), nil
+	return r, s.record(r), nil
 }
 
-func once(r Receipt, d Digest) (Receipt, *Contradiction, error) {
+func checkUnchanged(r Receipt, d Digest) (Receipt, *Contradiction, error) {
 	if r.Digest != d {
 		return Receipt{}, nil, fmt.Errorf("batch %d of %q: %w", r.Sequence, r.Stream, ErrChanged)
 	}
 	return r, nil, nil
 }
 
-// begin gives the receipt of a batch that was signed before, or else the time to sign it with.
-func (w *Witness) begin(now time.Time, b Batch) (r Receipt, at int64, known bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if r, known = w.own(b); known {
+// begin returns the existing receipt for b, or the signing time for a new one.
+func (s *Store) begin(now time.Time, b Batch) (r Receipt, at int64, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r, known = s.localReceipt(b); known {
 		return r, 0, true
 	}
-	w.last = max(now.UnixNano(), w.last+1) // a clock that was set back is not followed
-	return Receipt{}, w.last, false
+	s.last = max(now.UnixNano(), s.last+1) // monotonic despite clock steps
+	return Receipt{}, s.last, false
 }
 
-// own finds this collector's receipt of a batch.
-func (w *Witness) own(b Batch) (Receipt, bool) {
-	if win := w.windows[w.signer.collector]; win != nil && win.known[b] != nil {
+func (s *Store) localReceipt(b Batch) (Receipt, bool) {
+	if win := s.windows[s.signer.instance]; win != nil && win.known[b] != nil {
 		return win.known[b].receipts[0], true
 	}
 	return Receipt{}, false
 }
 
-// See notes receipts of any collectors, all or none of them. It gives the contradictions in those batches of which one of
-// the receipts says something new; so a third receipt may tell more of a tie that was found before. The error is a
-// *RefusedError around ErrCollector or ErrSignature; such a receipt proves nothing. It takes some 0.1 ms for
-// each receipt that is not known yet, for the signature.
-func (w *Witness) See(receipts ...Receipt) ([]*Contradiction, error) {
+// Add verifies and stores receipts. It returns a contradiction for each receipt that adds to a
+// conflict, so a third receipt may resolve an earlier tie. If any receipt is invalid it stores none
+// and returns a *VerifyError. Verifying a new receipt takes about 0.1 ms.
+func (s *Store) Add(receipts ...Receipt) ([]*Contradiction, error) {
 	for i, r := range receipts {
-		if w.knows(r) {
+		if s.contains(r) {
 			continue
 		}
-		if err := w.ring.Verify(r); err != nil {
-			return nil, &RefusedError{Index: i, Receipt: r, err: err}
+		if err := s.ring.Verify(r); err != nil {
+			return nil, &VerifyError{Index: i, Receipt: r, err: err}
 		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	var found []*Contradiction
 	for _, r := range receipts {
-		if c := w.note(r); c != nil {
+		if c := s.record(r); c != nil {
 			found = append(found, c)
 		}
 	}
 	return found, nil
 }
 
-// knows tells whether this very receipt, signature included, is remembered.
-func (w *Witness) knows(r Receipt) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, known := range w.of(r.Collector, r.Batch) {
+// contains reports whether an identical receipt is retained.
+func (s *Store) contains(r Receipt) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, known := range s.receipts(r.Instance, r.Batch) {
 		if known == r {
 			return true
 		}
@@ -112,59 +110,58 @@ func (w *Witness) knows(r Receipt) bool {
 	return false
 }
 
-// of gives what a collector says of a batch.
-func (w *Witness) of(collector string, b Batch) []Receipt {
-	if win := w.windows[collector]; win != nil && win.known[b] != nil {
+func (s *Store) receipts(instance string, b Batch) []Receipt {
+	if win := s.windows[instance]; win != nil && win.known[b] != nil {
 		return win.known[b].receipts
 	}
 	return nil
 }
 
-// note remembers a receipt whose signature is right, and judges its batch if it says something new.
-func (w *Witness) note(r Receipt) *Contradiction {
-	win := w.windows[r.Collector]
+// record stores a verified receipt and, if it is new, evaluates its batch. mu must be held.
+func (s *Store) record(r Receipt) *Contradiction {
+	win := s.windows[r.Instance]
 	if win == nil {
-		win = &window{size: w.batches, known: map[Batch]*word{}}
-		w.windows[r.Collector] = win
+		win = &window{size: s.batches, known: map[Batch]*entry{}}
+		s.windows[r.Instance] = win
 	}
-	if w.signer != nil && r.Collector == w.signer.collector {
-		w.last = max(w.last, r.Time) // it may be one from before a restart
+	if s.signer != nil && r.Instance == s.signer.instance {
+		s.last = max(s.last, r.Time) // r may predate a restart
 	}
-	switch win.take(r) {
-	case again:
+	switch win.add(r) {
+	case duplicate:
 		return nil
 	case stale:
-		w.stale++
+		s.stale++
 		return nil
-	case fresh:
+	case added:
 	}
 	var all []Receipt
-	for name := range w.windows {
-		all = append(all, w.of(name, r.Batch)...)
+	for name := range s.windows {
+		all = append(all, s.receipts(name, r.Batch)...)
 	}
-	return judge(r, all, w.collectors)
+	return evaluate(r, all, s.instances)
 }
 
-// Told gives what this collector says of a batch against r: what it answers to who showed it r.
-func (w *Witness) Told(r Receipt) []Receipt {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var against []Receipt
-	for _, own := range w.of(w.signer.collector, r.Batch) {
+// Conflicting returns the local receipts that contradict r.
+func (s *Store) Conflicting(r Receipt) []Receipt {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var conflicting []Receipt
+	for _, own := range s.receipts(s.signer.instance, r.Batch) {
 		if own.Digest != r.Digest {
-			against = append(against, own)
+			conflicting = append(conflicting, own)
 		}
 	}
-	return against
+	return conflicting
 }
 
-// Counts tells how many batches are remembered, summed over the collectors that vouch for them, and how many receipts
-// were passed over since start because they were older than those.
-func (w *Witness) Counts() (batches int, stale uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, win := range w.windows {
+// Counts returns the number of retained batches over all instances, and the number of receipts
+// ignored as too old.
+func (s *Store) Counts() (batches int, stale uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, win := range s.windows {
 		batches += len(win.known)
 	}
-	return batches, w.stale
+	return batches, s.stale
 }
