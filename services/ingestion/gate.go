@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/storage/wal"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 // defaultTenant is who sends without a tenant's name.

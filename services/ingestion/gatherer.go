@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/services/ingestion/internal/gather"
+	"github.com/triflow/triflow/services/ingestion/internal/batching"
 )
 
 // maxBatcherBytes limits the payloads that one batcher holds.

@@ -16,8 +16,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 const (

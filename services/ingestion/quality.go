@@ -6,7 +6,7 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 // fillQuality estimates the missing fields of q from assembled traces. Values derived from SDK

@@ -9,9 +9,9 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 type server struct {

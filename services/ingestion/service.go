@@ -20,9 +20,9 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 // Deps holds the dependencies of the service.

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
 

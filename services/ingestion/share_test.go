@@ -16,7 +16,7 @@ import (
 	"github.com/triflow/triflow/internal/loopback"
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 // StartRedis runs a Redis server until the test ends or stop is called.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 // Limits of the signing queue. Requests beyond them get no receipt and are counted as dropped.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 type witnessServer struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 // signReceipt signs a receipt with the key derived from seed.

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 // keyType is a dedicated PEM block type, which prevents sharing keys with other software.

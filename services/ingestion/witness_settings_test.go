@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 func TestConcurrentKeyCreation(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"github.com/triflow/triflow/internal/loopback"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 // SDKStream is the stream ID that SequencedSpans uses.

@@ -1,4 +1,4 @@
-package arrival_test
+package senderstats_test
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 func TestUnidentifiedSendersDoNotEvictServices(t *testing.T) {

@@ -1,4 +1,4 @@
-package arrival_test
+package senderstats_test
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 func TestListFilters(t *testing.T) {

@@ -1,4 +1,4 @@
-package arrival_test
+package senderstats_test
 
 import (
 	"strings"
@@ -15,8 +15,8 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 func TestSenderFields(t *testing.T) {

@@ -1,4 +1,4 @@
-package gather_test
+package batching_test
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/services/ingestion/internal/gather"
+	"github.com/triflow/triflow/services/ingestion/internal/batching"
 )
 
 func TestBufferInvariants(t *testing.T) {

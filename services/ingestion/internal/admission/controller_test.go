@@ -1,4 +1,4 @@
-package admit_test
+package admission_test
 
 import (
 	"math/rand/v2"
@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 var start = time.Date(2026, 11, 25, 0, 0, 0, 0, time.UTC)

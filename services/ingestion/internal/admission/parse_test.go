@@ -1,4 +1,4 @@
-package admit_test
+package admission_test
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 func TestTenantsInheritDefaults(t *testing.T) {

@@ -1,4 +1,4 @@
-package admit_test
+package admission_test
 
 import (
 	"container/heap"
@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 // simulation models a server in virtual time that processes admitted requests sequentially at a

@@ -1,4 +1,4 @@
-package admit_test
+package admission_test
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/admit"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
 )
 
 func TestInvalidTenantName(t *testing.T) {

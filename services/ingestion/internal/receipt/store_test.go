@@ -1,4 +1,4 @@
-package witness_test
+package receipt_test
 
 import (
 	"crypto/sha256"
@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 func digest(text string) receipt.Digest { return sha256.Sum256([]byte(text)) }

@@ -1,4 +1,4 @@
-package witness_test
+package receipt_test
 
 import (
 	"testing"
@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 // FuzzFromProto checks that every accepted message survives a round trip.

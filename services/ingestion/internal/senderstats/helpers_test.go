@@ -1,4 +1,4 @@
-package arrival_test
+package senderstats_test
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/arrival"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 var start = time.Unix(1_800_000_000, 0) // on a minute boundary

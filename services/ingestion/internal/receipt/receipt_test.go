@@ -1,4 +1,4 @@
-package witness_test
+package receipt_test
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-	"github.com/triflow/triflow/services/ingestion/internal/witness"
+	"github.com/triflow/triflow/services/ingestion/internal/receipt"
 )
 
 func TestSignedBytesAreStable(t *testing.T) {
