@@ -39,6 +39,8 @@ type document struct {
 	client watcher
 	log    *slog.Logger
 
+	lastRead *samplingv1.Document // only used by read and commit, which never overlap
+
 	mu     sync.Mutex // guards latest
 	latest *samplingv1.Document
 }
@@ -64,6 +66,7 @@ func (d *document) String() string { return documentPrefix + d.name }
 func (d *document) read() (text []byte, version string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.lastRead = d.latest
 	switch {
 	case d.latest == nil:
 		return nil, "", errNoVersion
@@ -73,17 +76,12 @@ func (d *document) read() (text []byte, version string, err error) {
 	return []byte(d.latest.GetContent()), strconv.FormatUint(d.latest.GetVersion(), 10), nil
 }
 
-// commit writes down the version that is in force, unless there is a newer one already, which is about to be tried.
-func (d *document) commit(version string) {
-	d.mu.Lock()
-	latest := d.latest
-	d.mu.Unlock()
-	if strconv.FormatUint(latest.GetVersion(), 10) != version {
-		return
-	}
-	text, err := proto.Marshal(latest)
-	if err = errors.Join(err, replaceFile(d.file, text)); err != nil {
-		d.log.Warn("failed to cache document", "document", d.name, "version", version, "error", err)
+// commit caches the version that was applied. A newer one may have arrived since, but it could be
+// invalid.
+func (d *document) commit() {
+	data, err := proto.Marshal(d.lastRead)
+	if err = errors.Join(err, replaceFile(d.file, data)); err != nil {
+		d.log.Warn("failed to cache document", "document", d.name, "version", d.lastRead.GetVersion(), "error", err)
 	}
 }
 

@@ -44,6 +44,11 @@ func (l *documentServer) put(name, content string) {
 }
 
 func (l *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
+	select {
+	case <-l.down:
+		return status.Error(codes.Unavailable, "outage")
+	default:
+	}
 	for sent := uint64(0); ; {
 		l.mu.Lock()
 		d, updated := l.all[in.GetPrefix()], l.updated
@@ -145,4 +150,19 @@ func TestDocumentRequiresSamplingService(t *testing.T) {
 	cfg.Limits = "document:tenants"
 	_, err := New(cfg, Deps{Rand: rand.Float64})
 	require.ErrorContains(t, err, `ingestion.limits: "document:tenants" requires a document name and a connection`)
+}
+
+func TestAppliedVersionIsCachedDespiteNewerVersion(t *testing.T) {
+	d := &document{name: "routes", file: filepath.Join(t.TempDir(), "cache")}
+	d.update(&samplingv1.Document{Name: "routes", Version: 1})
+	s := &setting{source: d, apply: func([]byte) error {
+		d.update(&samplingv1.Document{Name: "routes", Version: 2, Deleted: true})
+		return nil
+	}}
+	require.NoError(t, s.poll())
+	data, err := os.ReadFile(d.file)
+	require.NoError(t, err)
+	var cached samplingv1.Document
+	require.NoError(t, proto.Unmarshal(data, &cached))
+	require.EqualValues(t, 1, cached.GetVersion())
 }

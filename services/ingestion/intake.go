@@ -86,8 +86,10 @@ func (req *exportRequest) rejectUnparsed(rej *rejection) *rejection {
 	if req.stream != nil {
 		u.Signal = signalOf(req.stream.signal)
 	}
+	// Count first, so that a listed sender is always reflected in the counters.
+	rej = req.reject(rej, 1)
 	req.s.senders.RecordUnparsed(req.s.deps.Now(), u)
-	return req.reject(rej, 1)
+	return rej
 }
 
 // rejectPanic logs a recovered panic and rejects the request that caused it.

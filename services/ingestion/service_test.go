@@ -91,7 +91,8 @@ func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
 
 func TestFullWALIsRetryable(t *testing.T) {
 	to := newSink()
-	r := start(t, smallConfig(), t.TempDir(), to)
+	// Disable load shedding, whose retry delay has jitter.
+	r := startWith(t, smallConfig(), t.TempDir(), to, noop.Meter{}, func(d *Deps) { d.Rand = func() float64 { return 0.999 } })
 	big := request(t, &tracev1.Span{TraceId: span(1).TraceId, SpanId: span(1).SpanId, Name: string(bytes.Repeat([]byte("x"), 60_000))})
 	var err error
 	for err == nil {

@@ -51,7 +51,7 @@ type source interface {
 	fmt.Stringer
 	read() (text []byte, version string, err error)
 	// commit is called when the version returned by the last read becomes active.
-	commit(version string)
+	commit()
 }
 
 // file is a source that rereads a small file on every poll. Unlike comparing modification times,
@@ -66,7 +66,7 @@ func (f file) read() (text []byte, version string, err error) {
 	return text, hex.EncodeToString(sum[:6]), err
 }
 
-func (f file) commit(string) {}
+func (f file) commit() {}
 
 // openSetting puts the text in force that there is, and follows it. A place is a file or a document; without one there is no such
 // setting. Only a document may still be unknown, or faulty.
@@ -106,7 +106,7 @@ func (s *setting) poll() error {
 		s.rejected, s.applyErr, s.polls = text, s.apply(text), 0
 		if s.applyErr == nil {
 			s.rejected, s.active, s.version = nil, append([]byte{}, text...), version
-			s.source.commit(version)
+			s.source.commit()
 		}
 	}
 	if s.applyErr != nil {

@@ -225,7 +225,7 @@ func (l *scriptedSource) read() (text []byte, version string, err error) {
 	return text, "", nil
 }
 
-func (*scriptedSource) commit(string) {}
+func (*scriptedSource) commit() {}
 
 func TestPartialWriteIsNotApplied(t *testing.T) {
 	var used []string

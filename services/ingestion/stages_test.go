@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
@@ -159,7 +160,7 @@ pipelines:
 	}
 	require.Equal(t, []uint64{5, 3, 1, 1, 0, 0}, snapshot(all[1]))
 	require.Equal(t, []uint64{5, 2, 1, 1, 1, 0}, snapshot(all[3]))
-	require.Equal(t, map[string]uint64{
+	want := map[string]uint64{
 		"producer/unknown_service received/logs": 5,
 		"received/logs pipeline/tidy/0":          5,
 		"pipeline/tidy/0 dropped":                1,
@@ -170,7 +171,9 @@ pipelines:
 		"pipeline/tidy/1 pipeline/tidy/2":        2,
 		"pipeline/tidy/2 aggregated":             1,
 		"pipeline/tidy/2 sink/logs":              1,
-	}, r.edgeItems(t))
+	}
+	// An edge is counted after Push returns, which may be after the acknowledgment.
+	require.EventuallyWithT(t, func(t *assert.CollectT) { require.Equal(t, want, r.edgeItems(t)) }, 10*time.Second, time.Millisecond)
 }
 
 func TestDocumentedRoutesAreValid(t *testing.T) {

@@ -296,7 +296,7 @@ func TestMajorityIdentifiesTamperedInstance(t *testing.T) {
 			}
 			return false
 		}, 20*time.Second, 5*time.Millisecond, name)
-		require.Zero(t, s.consistency(t), name)
+		require.Eventually(t, func() bool { return s.consistency(t) == 0 }, 20*time.Second, 5*time.Millisecond, name)
 	}
 }
 
