@@ -133,31 +133,12 @@ func appendTrailer(b []byte, at time.Time, items int, tenant string) []byte {
 // decodeRecord sets the payload, tenant and receive time of e. The payload aliases record.
 func decodeRecord(record []byte, e *handoff.Entry) error {
 	n := len(record)
-	switch {
-	case n > 0 && (record[0] == 1 || record[0] == 2):
-		return decodeHeader(record, e)
-	case n < trailerBytes || record[n-1] != recordVersion || n < trailerBytes+int(record[n-trailerBytes]):
+	if n < trailerBytes || record[n-1] != recordVersion || n < trailerBytes+int(record[n-trailerBytes]) {
 		return fmt.Errorf("WAL record of %d bytes is truncated or not version %d", n, recordVersion)
 	}
 	end := n - trailerBytes
 	start := end - int(record[end])
 	e.Payload, e.Tenant = record[:start:start], string(record[start:end])
 	e.ReceiveTime = time.Unix(0, int64(binary.LittleEndian.Uint64(record[n-9:]))).UTC()
-	return nil
-}
-
-// decodeHeader is decode for the versions that had a header; the first had no tenant.
-func decodeHeader(record []byte, e *handoff.Entry) error {
-	const tenantAt = trailerBytes - 1
-	switch {
-	case len(record) >= tenantAt && record[0] == 1:
-		e.Payload = record[tenantAt:]
-	case len(record) >= trailerBytes && record[0] == 2 && len(record) >= trailerBytes+int(record[tenantAt]):
-		end := trailerBytes + int(record[tenantAt])
-		e.Tenant, e.Payload = string(record[trailerBytes:end]), record[end:]
-	default:
-		return fmt.Errorf("decode record of %d bytes: want all fields of version %d", len(record), record[0])
-	}
-	e.ReceiveTime = time.Unix(0, int64(binary.LittleEndian.Uint64(record[1:]))).UTC()
 	return nil
 }

@@ -1,7 +1,6 @@
 package ingestion
 
 import (
-	"encoding/binary"
 	"testing"
 	"time"
 
@@ -24,20 +23,6 @@ func TestRecordRoundTrip(t *testing.T) {
 		require.NoError(rt, decodeRecord(record, &got))
 		require.Equal(rt, want, got)
 	})
-}
-
-// TestRecordsOfOlderProgramsAreRead has the layouts of versions 1 and 2.
-func TestRecordsOfOlderProgramsAreRead(t *testing.T) {
-	at := time.Unix(7, 8).UTC()
-	header := func(version byte) []byte {
-		b := binary.LittleEndian.AppendUint64([]byte{version}, uint64(at.UnixNano()))
-		return binary.LittleEndian.AppendUint32(b, 3)
-	}
-	var first, useHTTP2 handoff.Entry
-	require.NoError(t, decodeRecord(append(header(1), "payload"...), &first))
-	require.Equal(t, handoff.Entry{ReceiveTime: at, Payload: []byte("payload")}, first)
-	require.NoError(t, decodeRecord(append(append(header(2), 4), "shoppayload"...), &useHTTP2))
-	require.Equal(t, handoff.Entry{ReceiveTime: at, Tenant: "shop", Payload: []byte("payload")}, useHTTP2)
 }
 
 func TestDecodeRejectsInvalidRecord(t *testing.T) {
