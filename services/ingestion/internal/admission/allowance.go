@@ -2,8 +2,6 @@ package admission
 
 import (
 	"time"
-
-	"github.com/triflow/triflow/pkg/bucket"
 )
 
 const (
@@ -26,20 +24,20 @@ type Allowance struct {
 	// Rate is the global limit per second.
 	Rate float64
 
-	limiter *bucket.Bucket
+	limiter *limiter
 	burst   time.Duration
 }
 
 // TakeDemand returns the tokens requested since the previous call, granted or not.
-func (a Allowance) TakeDemand() float64 { return a.limiter.Asked() }
+func (a Allowance) TakeDemand() float64 { return a.limiter.takeDemand() }
 
 // Share returns the local limit per second.
-func (a Allowance) Share() float64 { return a.limiter.Rate() }
+func (a Allowance) Share() float64 { return a.limiter.perSecond() }
 
 // Grant sets the local limit. Accumulated tokens are kept, up to the new burst.
 func (a Allowance) Grant(now time.Time, share float64) {
 	share = max(share, a.Rate*minShare)
-	a.limiter.SetRate(now, share, burstOf(share, a.burst))
+	a.limiter.setRate(now, share, a.burst)
 }
 
 // Claims returns the allowances of active tenants. Idle tenants revert to an equal share, which
@@ -94,12 +92,12 @@ func (t *tenant) allowances(burst time.Duration) (all []Allowance) {
 
 // retryDelay adjusts the wait computed by the local limiter. A share below an equal split grows
 // after rebalancing, so the client can retry sooner.
-func (ctrl *Controller) retryDelay(wait time.Duration, b *bucket.Bucket, rate float64) time.Duration {
+func (ctrl *Controller) retryDelay(wait time.Duration, b *limiter, rate float64) time.Duration {
 	if wait == 0 {
 		return 0
 	}
 	even := rate / float64(ctrl.instances.Load())
-	share := b.Rate()
+	share := b.perSecond()
 	if share >= even {
 		return wait
 	}

@@ -110,7 +110,7 @@ func (ctrl *Controller) Begin(now time.Time, name string, signal otlp.Signal) (R
 }
 
 func (ctrl *Controller) takeRequest(now time.Time, t *tenant, random float64) Verdict {
-	wait, ok := t.requests.Take(now, 1)
+	wait, ok := t.requests.take(now, 1)
 	if ok {
 		return Verdict{}
 	}

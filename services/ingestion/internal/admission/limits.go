@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
-
-	"github.com/triflow/triflow/pkg/bucket"
 )
 
 // Limit holds the rate limits of one tenant. Zero means unlimited.
@@ -89,17 +86,6 @@ func (l Limits) forTenant(name string) Limit {
 	}
 	return limit
 }
-
-// newBucket holds what rate brings in burst; none for no limit.
-func newBucket(rate float64, burst time.Duration) *bucket.Bucket {
-	if rate == 0 {
-		return nil
-	}
-	return bucket.New(rate, burstOf(rate, burst))
-}
-
-// burstOf is what a bucket holds: a token at least.
-func burstOf(rate float64, burst time.Duration) float64 { return max(1, rate*burst.Seconds()) }
 
 const nameRule = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -"
 

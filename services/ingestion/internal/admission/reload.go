@@ -6,24 +6,22 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/triflow/triflow/pkg/bucket"
 )
 
 // rates holds a Limit and its limiters, which are nil if unlimited. It is immutable, so a request
 // refunds tokens to the limiter it took them from.
 type rates struct {
 	limit                  Limit
-	requests, items, bytes *bucket.Bucket
+	requests, items, bytes *limiter
 }
 
 // newRates creates the limiters for l, reusing those of prev whose rate is unchanged.
 func newRates(l Limit, burst time.Duration, prev *rates) *rates {
-	keep := func(b *bucket.Bucket, oldRate, newRate float64) *bucket.Bucket {
+	keep := func(b *limiter, oldRate, newRate float64) *limiter {
 		if oldRate == newRate {
 			return b
 		}
-		return newBucket(newRate, burst)
+		return newLimiter(newRate, burst)
 	}
 	return &rates{
 		limit:    l,

@@ -65,8 +65,8 @@ func (r *Request) Charge(now time.Time, items, bytes int) Verdict {
 	if r.controller == nil {
 		return Verdict{Reason: Overload, Wait: defaultWait, limit: ended}
 	}
-	itemsWait, okItems := r.rates.items.Take(now, items)
-	bytesWait, okBytes := r.rates.bytes.Take(now, bytes)
+	itemsWait, okItems := r.rates.items.take(now, items)
+	bytesWait, okBytes := r.rates.bytes.take(now, bytes)
 	if okItems {
 		r.items += items
 	}
@@ -93,9 +93,9 @@ func (r *Request) Refund() {
 	if r.controller == nil {
 		return
 	}
-	r.rates.requests.Return(r.requests)
-	r.rates.items.Return(r.items)
-	r.rates.bytes.Return(r.bytes)
+	r.rates.requests.refund(r.requests)
+	r.rates.items.refund(r.items)
+	r.rates.bytes.refund(r.bytes)
 	r.requests, r.items, r.bytes = 0, 0, 0
 }
 

@@ -72,7 +72,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 			return false
 		}
 		t := e.Value.(*tenant)
-		if t.open == 0 && t.requests.Full(now) && t.items.Full(now) && t.bytes.Full(now) {
+		if t.open == 0 && t.requests.full(now) && t.items.full(now) && t.bytes.full(now) {
 			ctrl.lru.Remove(e)
 			delete(ctrl.tenants, t.name)
 			ctrl.other.inherit(t)
