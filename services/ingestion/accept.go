@@ -4,8 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
+	logscollectorv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
+	metricscollectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
+	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
@@ -87,16 +92,6 @@ func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
 	}
 }
 
-// protobuf is the ExportTraceServiceResponse; those of the other signals have the same numbers.
-func (o exportResult) protobuf() []byte {
-	if o.rejected == 0 && o.message == "" {
-		return []byte{}
-	}
-	p := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(o.rejected))
-	p = protowire.AppendString(protowire.AppendTag(p, 2, protowire.BytesType), o.message)
-	return protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), p)
-}
-
 func (o exportResult) json(signal otlp.Signal) []byte {
 	if o.rejected == 0 && o.message == "" {
 		return []byte("{}")
@@ -104,4 +99,24 @@ func (o exportResult) json(signal otlp.Signal) []byte {
 	message, _ := json.Marshal(o.message) // cannot fail for a string
 	name := [...]string{"rejectedSpans", "rejectedLogRecords", "rejectedDataPoints"}[signal]
 	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, o.rejected, message)
+}
+
+// proto returns the OTLP export response for a signal.
+func (o exportResult) proto(signal otlp.Signal) proto.Message {
+	rejected, message := int64(o.rejected), strings.ToValidUTF8(o.message, "")
+	switch {
+	case o == exportResult{}:
+		return &emptypb.Empty{} // full success is an empty message for every signal
+	case signal == otlp.SignalLogs:
+		return &logscollectorv1.ExportLogsServiceResponse{
+			PartialSuccess: &logscollectorv1.ExportLogsPartialSuccess{RejectedLogRecords: rejected, ErrorMessage: message},
+		}
+	case signal == otlp.SignalMetrics:
+		return &metricscollectorv1.ExportMetricsServiceResponse{
+			PartialSuccess: &metricscollectorv1.ExportMetricsPartialSuccess{RejectedDataPoints: rejected, ErrorMessage: message},
+		}
+	}
+	return &collectorv1.ExportTraceServiceResponse{
+		PartialSuccess: &collectorv1.ExportTracePartialSuccess{RejectedSpans: rejected, ErrorMessage: message},
+	}
 }

@@ -2,148 +2,210 @@ package ingestion
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
-	"slices"
+	"strings"
 	"time"
 
+	logscollectorv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
+	metricscollectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
+	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	_ "google.golang.org/grpc/encoding/gzip" // makes grpc-go accept the encoding
+	"google.golang.org/grpc/health"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/reflection"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/unary"
 )
 
-// methods are those of OTLP, by signal.
-var methods = [3]string{
-	"/opentelemetry.proto.collector.trace.v1.TraceService/Export",
-	"/opentelemetry.proto.collector.logs.v1.LogsService/Export",
-	"/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
+const (
+	// streamWindowBytes is how much a client can send on a stream ahead of the handler's reads.
+	streamWindowBytes = 512 << 10
+	// connWindowBytes only affects how often window updates are sent: grpc-go replenishes the
+	// connection window on receipt, so it does not bound memory.
+	connWindowBytes = 16 << 20
+	// maxControlMessageBytes limits health and reflection requests. Exports are limited by
+	// readMessage instead.
+	maxControlMessageBytes = 4 << 10
+	handshakeTimeout       = 10 * time.Second
+)
+
+// Server-wide limits on streams whose memory the admission controller does not account for.
+const (
+	maxPendingExports    = 512  // not yet authenticated and admitted; each can buffer a window
+	maxReflectionStreams = 16   // each can buffer a window
+	maxOtherStreams      = 4096 // mostly health watches, which buffer nothing
+)
+
+// grpcServer serves OTLP, health and reflection.
+type grpcServer struct {
+	s       *Service
+	server  *grpc.Server
+	health  *health.Server
+	signals map[string]otlp.Signal // by full method name
+
+	exportSlots, reflectionSlots, otherSlots chan struct{} // semaphores
 }
 
-// grpcServer serves the three methods of OTLP.
-func (s *Service) grpcServer() *unary.Server {
-	served := map[string]unary.Method{}
-	for i, path := range methods {
-		served[path] = func(h *unary.Head) (unary.Call, error) {
-			return newCall(s, otlp.Signal(i), h)
-		}
+func newGRPCServer(s *Service) *grpcServer {
+	g := &grpcServer{
+		s:               s,
+		health:          health.NewServer(),
+		signals:         map[string]otlp.Signal{},
+		exportSlots:     make(chan struct{}, maxPendingExports),
+		reflectionSlots: make(chan struct{}, maxReflectionStreams),
+		otherSlots:      make(chan struct{}, maxOtherStreams),
 	}
-	return unary.New(served, unary.Options{
-		Message: s.cfg.MaxBytes, Stray: s.stray, Streams: 1000, Encodings: encodings[:],
-		ReadTime: callLimit, IdleTime: 10 * time.Minute, DrainTime: drainTime,
+	g.server = grpc.NewServer(
+		grpc.InTapHandle(g.openStream),
+		grpc.StatsHandler(g),
+		grpc.UnknownServiceHandler(unknownMethod),
+		grpc.RPCDecompressor(zstdDecompressor{s.decompressors}), //nolint:staticcheck // the replacement is process-wide
+		grpc.StaticStreamWindowSize(streamWindowBytes),
+		grpc.StaticConnWindowSize(connWindowBytes),
+		grpc.ReadBufferSize(64<<10),
+		grpc.NumStreamWorkers(32), // reuses grown stacks; further streams get new goroutines
+		grpc.MaxConcurrentStreams(1000),
+		grpc.MaxHeaderListSize(16<<10),
+		grpc.MaxRecvMsgSize(maxControlMessageBytes),
+		grpc.ConnectionTimeout(handshakeTimeout),
+		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: 10 * time.Minute, Time: time.Minute, Timeout: 15 * time.Second}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+		grpc.WaitForHandlers(true),
+	)
+	for signal, desc := range map[otlp.Signal]grpc.ServiceDesc{
+		otlp.SignalTraces:  collectorv1.TraceService_ServiceDesc,
+		otlp.SignalLogs:    logscollectorv1.LogsService_ServiceDesc,
+		otlp.SignalMetrics: metricscollectorv1.MetricsService_ServiceDesc,
+	} {
+		desc.Methods = []grpc.MethodDesc{{MethodName: "Export", Handler: s.exportHandler(signal)}}
+		g.server.RegisterService(&desc, nil)
+		g.signals["/"+desc.ServiceName+"/Export"] = signal
+		g.health.SetServingStatus(desc.ServiceName, healthv1.HealthCheckResponse_SERVING)
+	}
+	healthv1.RegisterHealthServer(g.server, g.health)
+	reflection.Register(g.server)
+	return g
+}
+
+// serve serves l until ctx is canceled, then gives calls in progress drainTimeout to finish.
+func (g *grpcServer) serve(ctx context.Context, l net.Listener) error {
+	abortCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return g.server.Serve(abortListener{l, abortCtx}) })
+	<-ctx.Done()
+	g.health.Shutdown()
+	timer := time.AfterFunc(drainTime, func() {
+		abort()
+		g.server.Stop()
 	})
-}
-
-// fromGRPC is the intake of a call to a stream, nil for none.
-func (s *Service) fromGRPC(h *unary.Head, to *stream) exportRequest {
-	return exportRequest{s: s, stream: to, sender: sender{
-		tenant: h.Get(s.tenantHeader), address: hostOf(h.Peer),
-		credential: fingerprint(h.Get("authorization")), userAgent: h.Get("user-agent"),
-	}}
-}
-
-// stray counts a call that the server refused by its head.
-func (s *Service) stray(h *unary.Head, err error) {
-	var to *stream
-	if i := slices.Index(methods[:], h.Path); i >= 0 {
-		to = s.streams[i]
-		to.requests.Add(1)
-	}
-	in := s.fromGRPC(h, to)
-	in.tenant = s.unverifiedTenant(in.tenant)
-	_ = in.rejectUnparsed(notSpoken(err))
-}
-
-// call is an export request over gRPC. It implements unary.Call.
-type call struct {
-	exportRequest
-	got   *buffer
-	start time.Time
-}
-
-// newCall lets a request in. The first with a token of an issuer waits for it, for 3 s at most, and the connection with it.
-func newCall(s *Service, signal otlp.Signal, h *unary.Head) (_ unary.Call, err error) {
-	c := &call{start: time.Now(), exportRequest: s.fromGRPC(h, s.streams[signal])}
-	defer c.guard(&err)
-	if rej := c.begin(context.Background(), h.Get("authorization")); rej != nil {
-		return nil, c.done(context.Background(), c.rejectUnparsed(rej))
-	}
-	return c, nil
-}
-
-// guard is deferred around what serves a call: a panic costs that call.
-func (c *call) guard(err *error) {
-	if fault := recover(); fault != nil {
-		*err = c.done(context.Background(), c.rejectPanic(overGRPC, fault))
-	}
-}
-
-// Room implements unary.Call. What is given is counted, and doubles as it is filled.
-func (c *call) Room(left int) (_ []byte, err error) {
-	defer c.guard(&err)
-	have := 0
-	if c.got != nil {
-		have = len(c.got.Bytes)
-	}
-	n := min(left, max(maxPreallocBytes, have))
-	if rej := c.reserve(int64(n)); rej != nil {
-		return nil, c.done(context.Background(), c.rejectUnparsed(rej))
-	}
-	if c.got == nil {
-		c.got = c.s.buffers.Get(n)
-	}
-	c.got = c.got.Grow(n)
-	c.got.Bytes = c.got.Bytes[:have+n]
-	return c.got.Bytes[have:], nil
-}
-
-// Serve implements unary.Call.
-func (c *call) Serve(ctx context.Context, encoding string) (_ []byte, err error) {
-	defer c.guard(&err)
-	defer c.free() // also after a panic
-	out, rej := c.serve(ctx, encoding)
-	if err := c.done(ctx, rej); err != nil {
-		return nil, err
-	}
-	return out.protobuf(), nil
-}
-
-func (c *call) serve(ctx context.Context, encoding string) (exportResult, *rejection) {
-	if c.got == nil {
-		c.got = c.s.buffers.Get(0)
-	}
-	if encoding != "" {
-		b, rej := c.decompress(encoding, c.got.Bytes)
-		c.got.Release()
-		if c.got = b; rej != nil {
-			return exportResult{}, c.rejectUnparsed(rej)
-		}
-	}
-	return c.accept(ctx, c.stream.signal, c.got, nil, otlpProtobuf)
-}
-
-// Abort implements unary.Call.
-func (c *call) Abort(err error) { _ = c.done(context.Background(), c.rejectUnparsed(notRead(err))) }
-
-// done ends the request and notes what became of it, which is the error of a refusal.
-func (c *call) done(ctx context.Context, rej *rejection) error {
-	c.free()
-	c.s.metrics.record(ctx, overGRPC, c.stream.signal, time.Since(c.start), rej)
-	if rej != nil {
-		return rej
+	defer timer.Stop()
+	g.server.GracefulStop()
+	if err := group.Wait(); !errors.Is(err, grpc.ErrServerStopped) {
+		return err
 	}
 	return nil
 }
 
-// free gives back what the request holds. It may be called again.
-func (c *call) free() {
-	c.got.Release()
-	c.got = nil
-	c.end()
+// abortListener closes recently accepted connections when ctx is canceled, so that shutdown does
+// not have to wait for their handshakes.
+type abortListener struct {
+	net.Listener
+	ctx context.Context
 }
 
-// hostOf leaves the port off an address.
-func hostOf(address string) string {
-	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return address
+func (l abortListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
+		time.AfterFunc(handshakeTimeout, func() { stop() })
 	}
-	return host
+	return conn, err
+}
+
+// callState is stored in the context of every stream.
+type callState struct {
+	method   string
+	cancel   context.CancelCauseFunc // interrupts a blocked read
+	freeSlot func()                  // idempotent; also happens when the stream ends
+}
+
+type callStateKey struct{}
+
+func callFrom(ctx context.Context) *callState { return ctx.Value(callStateKey{}).(*callState) }
+
+// openStream enforces the stream limits before grpc-go buffers any data. It runs on the
+// connection's reader goroutine and must not block.
+func (g *grpcServer) openStream(ctx context.Context, info *tap.Info) (context.Context, error) {
+	slots := g.otherSlots
+	if _, ok := g.signals[info.FullMethodName]; ok {
+		slots = g.exportSlots
+	} else if strings.HasPrefix(info.FullMethodName, "/grpc.reflection.") {
+		slots = g.reflectionSlots
+	}
+	select {
+	case slots <- struct{}{}:
+	default:
+		return ctx, g.rejectUnhandled(ctx, info.FullMethodName, rejectf(overload, "too many concurrent calls"))
+	}
+	call := &callState{method: info.FullMethodName}
+	ctx, call.cancel = context.WithCancelCause(ctx)
+	stop := context.AfterFunc(ctx, func() { <-slots })
+	call.freeSlot = func() {
+		if stop() {
+			<-slots
+		}
+	}
+	return context.WithValue(ctx, callStateKey{}, call), nil
+}
+
+// rejectUnhandled counts a call that never reaches an export handler, and returns rej.
+func (g *grpcServer) rejectUnhandled(ctx context.Context, method string, rej *rejection) *rejection {
+	req := g.s.newGRPCRequest(ctx, nil)
+	if signal, ok := g.signals[method]; ok {
+		req.stream = g.s.streams[signal]
+		req.stream.requests.Add(1)
+	}
+	req.tenant = g.s.unverifiedTenant(req.tenant)
+	return req.rejectUnparsed(rej)
+}
+
+// unknownMethod replaces grpc-go's default response, which bypasses HandleRPC.
+func unknownMethod(_ any, ss grpc.ServerStream) error {
+	return status.Errorf(codes.Unimplemented, "unknown method %s", callFrom(ss.Context()).method)
+}
+
+// HandleRPC implements stats.Handler. It counts calls with an unknown method or encoding, which
+// are the only ones to end with UNIMPLEMENTED.
+func (g *grpcServer) HandleRPC(ctx context.Context, event stats.RPCStats) {
+	if end, ok := event.(*stats.End); ok && status.Code(end.Error) == codes.Unimplemented {
+		_ = g.rejectUnhandled(ctx, callFrom(ctx).method, rejectf(wrongMethod, "%s", status.Convert(end.Error).Message()))
+	}
+}
+
+func (*grpcServer) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (*grpcServer) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (*grpcServer) HandleConn(context.Context, stats.ConnStats)                       {}
+
+// zstdDecompressor makes this server accept zstd. Do only sees health and reflection requests.
+type zstdDecompressor struct{ pool decompressorPool }
+
+func (zstdDecompressor) Type() string { return "zstd" }
+
+func (z zstdDecompressor) Do(src io.Reader) ([]byte, error) {
+	d := z.pool.get()
+	defer z.pool.put(d)
+	if err := d.zstd.Reset(src); err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(d.zstd, maxControlMessageBytes+1))
 }

@@ -153,7 +153,8 @@ func writeResult(w http.ResponseWriter, f format, signal otlp.Signal, out export
 		_, _ = w.Write(out.json(signal))
 		return
 	}
-	_, _ = w.Write(out.protobuf())
+	b, _ := proto.Marshal(out.proto(signal)) // cannot fail with valid UTF-8
+	_, _ = w.Write(b)
 }
 
 func writeRejection(w http.ResponseWriter, f format, r *rejection) {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"runtime/debug"
 
@@ -246,4 +247,13 @@ func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer) 
 	}
 	out.Bytes = b
 	return out, marks, req.reserve(max(int64(cap(b))-size, 0))
+}
+
+// hostOf strips the port from an address.
+func hostOf(address string) string {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return address
+	}
+	return host
 }

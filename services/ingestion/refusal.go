@@ -33,6 +33,7 @@ type rejectionClass struct {
 // Classes with HTTP status 429 or 503 are retryable.
 var (
 	malformed       = rejectionClass{"malformed", codes.InvalidArgument, http.StatusBadRequest}
+	badFraming      = rejectionClass{"malformed", codes.Internal, http.StatusBadRequest}
 	tooLarge        = rejectionClass{"too_large", codes.ResourceExhausted, http.StatusRequestEntityTooLarge}
 	wrongPath       = rejectionClass{"unsupported", codes.NotFound, http.StatusNotFound}
 	wrongMethod     = rejectionClass{"unsupported", codes.Unimplemented, http.StatusMethodNotAllowed}
@@ -136,15 +137,6 @@ func walRejection(err error) *rejection {
 	return rejectf(notStored, "request not stored: %v", err)
 }
 
-// notSpoken refuses a call that no method was asked about. The client is answered by then: this is for the ledger.
-func notSpoken(err error) *rejection {
-	k := wrongMethod
-	if status.Code(err) == codes.ResourceExhausted {
-		k = tooLarge
-	}
-	return rejectf(k, "%s", status.Convert(err).Message())
-}
-
 // rejectionCounts counts items by reason. The zero value is ready for concurrent use.
 type rejectionCounts struct {
 	mu    sync.Mutex // guards items
@@ -168,20 +160,4 @@ func (r *rejectionCounts) list() (all []*ingestionv1.RefusedCount) {
 		all = append(all, &ingestionv1.RefusedCount{Reason: reason, Items: r.items[reason]})
 	}
 	return all
-}
-
-// notRead refuses a message that did not come over gRPC as it should. The client is answered by then: this is for the ledger.
-func notRead(err error) *rejection {
-	k := malformed
-	switch status.Code(err) {
-	case codes.ResourceExhausted:
-		k = tooLarge
-	case codes.Canceled:
-		k = canceled
-	case codes.DeadlineExceeded:
-		k = timedOut
-	case codes.Unavailable:
-		k = overload
-	}
-	return rejectf(k, "read message: %s", status.Convert(err).Message())
 }

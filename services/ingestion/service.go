@@ -165,7 +165,7 @@ func (s *Service) Ready() error {
 // Run serves and hands on until ctx ends; then it refuses what is new, finishes what is being served and closes the
 // logs. What was not handed on stays in them.
 func (s *Service) Run(ctx context.Context) error {
-	g, h := s.grpcServer(), s.httpServer()
+	g, h := newGRPCServer(s), s.httpServer()
 	pumping, stopPumps := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopPumps()
 	ctx, cancel := context.WithCancel(ctx)
@@ -183,7 +183,7 @@ func (s *Service) Run(ctx context.Context) error {
 		})
 	}
 	run(&wg, func() error {
-		return g.Serve(ctx, s.grpcAt)
+		return g.serve(ctx, s.grpcAt)
 	})
 	run(&wg, func() error {
 		if err := h.Serve(s.httpAt); !errors.Is(err, http.ErrServerClosed) {

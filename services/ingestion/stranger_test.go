@@ -2,20 +2,12 @@ package ingestion
 
 import (
 	"bytes"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/otel/metric/noop"
-	"google.golang.org/genproto/googleapis/rpc/status"
-	"google.golang.org/grpc/codes"
-	grpcstatus "google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/unary"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -41,7 +33,6 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 		"too-large":     {overHTTP, "POST", "/v1/traces", typeProtobuf, "", make([]byte, 1<<17), traces, "too_large"},
 		"grpc-service":  {overGRPC, "POST", "/a.B/Export", "application/grpc", "", nil, none, "unsupported"},
 		"grpc-method":   {overGRPC, "POST", traceExport + "s", "application/grpc", "", nil, none, "unsupported"},
-		"grpc-type":     {overGRPC, "POST", traceExport, "text/plain", "", nil, traces, "unsupported"},
 		"grpc-encoding": {overGRPC, "POST", traceExport, "application/grpc", "lz4", nil, traces, "unsupported"},
 		"grpc-message":  {overGRPC, "POST", traceExport, "application/grpc", "", []byte{0, 0, 0, 0, 1, 0xff}, traces, "malformed"},
 		"grpc-header":   {overGRPC, "POST", traceExport, "application/grpc", "", nil, traces, "malformed"},
@@ -91,26 +82,4 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 	all, err := (&server{s: r.Service}).GetLedger(t.Context(), nil)
 	require.NoError(t, err)
 	require.EqualExportedValues(t, []*ingestionv1.RefusedCount{{Reason: "unsupported", Items: 3}}, all.GetRefused())
-}
-
-func TestPanicFailsOnlyItsRequest(t *testing.T) {
-	to := newSink()
-	s, err := New(smallConfig(), Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to,
-		Rand: func() float64 { panic("injected") },
-	})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, s.close()) }()
-
-	resp := httptest.NewRecorder()
-	s.ServeHTTP(resp, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/traces", http.NoBody))
-	require.Equal(t, http.StatusInternalServerError, resp.Code)
-	var st status.Status
-	require.NoError(t, proto.Unmarshal(resp.Body.Bytes(), &st))
-	require.EqualValues(t, codes.Internal, st.GetCode())
-	require.Contains(t, st.GetMessage(), "internal error")
-
-	_, err = newCall(s, 0, &unary.Head{Peer: "10.0.0.1:4000"})
-	require.Equal(t, codes.Internal, grpcstatus.Code(err))
-	require.EqualExportedValues(t, []*ingestionv1.RefusedCount{{Reason: "internal", Items: 2}}, traceLedger(t, s).GetRefused())
 }

@@ -95,9 +95,11 @@ func TestGRPCFramingAndCompression(t *testing.T) {
 		{"unknown encoding", traceExport, "br", frame(1, good), codes.Unimplemented, "br"},
 		{"compressed without encoding", traceExport, "", frame(1, good), codes.Internal, "compressed"},
 		{"longer than the limit", traceExport, "", frame(0, make([]byte, r.cfg.MaxBytes+1)), codes.ResourceExhausted, "65536"},
+		{"two messages", traceExport, "", append(frame(0, good), frame(0, good)...), codes.Internal, "more than one"},
+		{"invalid flag", traceExport, "gzip", frame(2, good), codes.Internal, "flag 2"},
 		{"no message", traceExport, "", nil, codes.Internal, "no request message"},
 		{"truncated message", traceExport, "", frame(0, good)[:9], codes.Internal, "EOF"},
-		{"unknown service", "/opentelemetry.proto.collector.traces.v1.Traces/Export", "", frame(0, good), codes.Unimplemented, "unknown service"},
+		{"unknown service", "/opentelemetry.proto.collector.traces.v1.Traces/Export", "", frame(0, good), codes.Unimplemented, "unknown method"},
 		{"unknown method", strings.Replace(traceExport, "Export", "Import", 1), "", frame(0, good), codes.Unimplemented, "unknown method"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
