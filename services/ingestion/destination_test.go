@@ -13,6 +13,8 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 // metadataBackend also records request metadata.
@@ -30,6 +32,7 @@ func (g *metadataBackend) Export(ctx context.Context, r *collectorv1.ExportTrace
 }
 
 func TestDestinationHeadersAndMerging(t *testing.T) {
+	t.Parallel()
 	g := &metadataBackend{traceBackend: traceBackend{got: make(chan *tracev1.Span, 100)}, headers: make(chan metadata.MD, 100)}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -40,7 +43,7 @@ func TestDestinationHeadersAndMerging(t *testing.T) {
 	defer func() { server.Stop(); <-ended }()
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("hunter2\n"), 0o600))
-	to := newSink()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, routesConfig(t, fmt.Sprintf(`
 destinations:
@@ -56,7 +59,7 @@ pipelines:
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "acme")
 	for i := range byte(3) {
 		var out []byte
-		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, namedSpan("GET /cart", i+1)), &out, grpc.ForceCodecV2(raw{})))
+		require.NoError(t, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, namedSpan("GET /cart", i+1)), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 	}
 	for range 3 {
 		require.Equal(t, "GET /cart", (<-g.got).GetName())

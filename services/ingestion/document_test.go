@@ -15,11 +15,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 // documentServer fakes the document API of the sampling service.
@@ -81,16 +81,17 @@ func (l *documentServer) connect(t *testing.T) func(*Deps) {
 }
 
 func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
+	t.Parallel()
 	ok := func(version string) func(*ingestionv1.LiveSetting) bool {
 		return func(s *ingestionv1.LiveSetting) bool { return s.GetVersion() == version && s.GetFault() == "" }
 	}
-	l, own, dir := newDocumentServer(), newSink(), t.TempDir()
+	l, own, dir := newDocumentServer(), ingesttest.NewSink(), t.TempDir()
 	close(own.Open)
 	cfg := smallConfig()
 	cfg.Routes, cfg.Limits = "document:routes", "document:tenants"
 	r := startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
 	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "read ingestion.routes: document:routes: no version received yet")
-	_, err := r.Export(t, request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
+	_, err := r.Export(t, ingesttest.Request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
 	require.NoError(t, err, "requests are accepted before routes are loaded")
 	require.Empty(t, own.Got, "nothing is forwarded before routes are loaded")
 
@@ -109,7 +110,7 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	close(l.down)
 	r = startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
-	_, err = r.Export(t, request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
+	_, err = r.Export(t, ingesttest.Request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
 	require.NoError(t, err)
 	require.Equal(t, 1, (<-own.Got).Items, "the cached pipelines apply")
 	r.stop()
@@ -119,19 +120,9 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	require.NotEmpty(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "a corrupt cache is ignored")
 }
 
-func TestStaleDocumentVersionIsIgnored(t *testing.T) {
-	version := func(n uint64) *samplingv1.Document {
-		return &samplingv1.Document{Name: "routes", Version: n, UpdateTime: timestamppb.New(time.Unix(int64(n), 0))}
-	}
-	d := &document{name: "routes"}
-	for _, n := range []uint64{4, 5, 4, 5} {
-		d.update(version(n))
-	}
-	require.EqualValues(t, 5, d.latest.GetVersion())
-}
-
 func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
-	dir, own := t.TempDir(), newSink()
+	t.Parallel()
+	dir, own := t.TempDir(), ingesttest.NewSink()
 	kept, err := proto.Marshal(&samplingv1.Document{Name: "routes", Content: "pipelines: 3", Version: 1})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ingestion.routes.document"), kept, 0o600))
@@ -146,23 +137,9 @@ func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
 }
 
 func TestDocumentRequiresSamplingService(t *testing.T) {
+	t.Parallel()
 	cfg := smallConfig()
 	cfg.Limits = "document:tenants"
 	_, err := New(cfg, Deps{Rand: rand.Float64})
 	require.ErrorContains(t, err, `ingestion.limits: "document:tenants" requires a document name and a connection`)
-}
-
-func TestAppliedVersionIsCachedDespiteNewerVersion(t *testing.T) {
-	d := &document{name: "routes", file: filepath.Join(t.TempDir(), "cache")}
-	d.update(&samplingv1.Document{Name: "routes", Version: 1})
-	s := &setting{source: d, apply: func([]byte) error {
-		d.update(&samplingv1.Document{Name: "routes", Version: 2, Deleted: true})
-		return nil
-	}}
-	require.NoError(t, s.poll())
-	data, err := os.ReadFile(d.file)
-	require.NoError(t, err)
-	var cached samplingv1.Document
-	require.NoError(t, proto.Unmarshal(data, &cached))
-	require.EqualValues(t, 1, cached.GetVersion())
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/partition"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 // waitForFault returns the latest fault of a class, waiting until there is one.
 func (r *testService) waitForFault(t *testing.T, class ingestionv1.FaultClass) (f *ingestionv1.Fault) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		list, err := (&server{s: r.Service}).ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
+		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
 		require.NoError(t, err)
 		if len(list.GetFaults()) > 0 {
 			f = list.GetFaults()[0]
@@ -38,12 +39,13 @@ func newMeter() (*sdkmetric.ManualReader, *sdkmetric.MeterProvider) {
 }
 
 func TestUnreachableConsumerIsReported(t *testing.T) {
+	t.Parallel()
 	conn, closeConn, err := dial("127.0.0.1:1")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, closeConn()) }()
 	client := handoff.NewClient(conn, handoff.ClientOptions{Signal: handoffv1.Signal_SIGNAL_TRACES})
 	reader, meters := newMeter()
-	r := startWithConsumer(t, smallConfig(), t.TempDir(), client, newSink(), meters.Meter("test"))
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), client, ingesttest.NewSink(), meters.Meter("test"))
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- client.Run(ctx) }()
@@ -57,22 +59,23 @@ func TestUnreachableConsumerIsReported(t *testing.T) {
 
 // fakeRemote simulates a consumer in another process.
 type fakeRemote struct {
-	*sink
+	*ingesttest.Sink
 	report func(handoff.Fault)
 }
 
 func (f *fakeRemote) OnFault(report func(handoff.Fault)) { f.report = report }
 
 func TestRemoteFaultsAreReported(t *testing.T) {
-	owner := &fakeRemote{sink: newSink()}
+	t.Parallel()
+	owner := &fakeRemote{Sink: ingesttest.NewSink()}
 	reader, meters := newMeter()
-	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.sink, meters.Meter("test"))
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))
 	for kind, want := range map[handoff.FaultKind][2]string{
 		handoff.Unreachable: {"crash", "unreachable"}, handoff.Gap: {"omission", "gap"}, handoff.Duplicate: {"omission", "duplicate"},
 		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Refused: {"response", "refused"},
 	} {
 		owner.report(handoff.Fault{Kind: kind, Text: "batch 7"})
-		list, err := (&server{s: r.Service}).ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1})
+		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1})
 		require.NoError(t, err)
 		f := list.GetFaults()[0]
 		require.Equal(t, want, [2]string{classLabel(f.GetClass()), f.GetKind()})
@@ -86,11 +89,12 @@ func (f *fakeRemote) Known() []partition.Member {
 }
 
 func TestConsumerInstancesAreListed(t *testing.T) {
-	owner := &fakeRemote{sink: newSink()}
+	t.Parallel()
+	owner := &fakeRemote{Sink: ingesttest.NewSink()}
 	reader, meters := newMeter()
-	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.sink, meters.Meter("test"))
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))
 	require.EqualValues(t, 1, traceMetric(t, reader, "consumer.instances", "state", "unhealthy"))
-	list, err := (&server{s: r.Service}).ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
+	list, err := r.api.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
 	require.NoError(t, err)
 	require.Empty(t, list.GetDestinations()[1].GetEndpoints(), "an in-process consumer has no endpoints")
 	got := list.GetDestinations()[0].GetEndpoints()
@@ -108,8 +112,9 @@ func (rejectingConsumer) Push(context.Context, handoff.Batch) error {
 }
 
 func TestPermanentRejectionIsReported(t *testing.T) {
-	r := startWithConsumer(t, smallConfig(), t.TempDir(), rejectingConsumer{}, newSink(), noop.Meter{})
-	_, err := r.Export(t, request(t, span(1), span(2)))
+	t.Parallel()
+	r := startWithConsumer(t, smallConfig(), t.TempDir(), rejectingConsumer{}, ingesttest.NewSink(), noop.Meter{})
+	_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2)))
 	require.NoError(t, err)
 	f := r.waitForFault(t, ingestionv1.FaultClass_FAULT_CLASS_RESPONSE)
 	require.Equal(t, []string{"refused", "assembly"}, []string{f.GetKind(), f.GetSubject()})

@@ -3,62 +3,15 @@ package ingestion
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-	"google.golang.org/grpc/codes"
 
-	"github.com/triflow/triflow/pkg/otlp"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/router"
 )
-
-// requestMetrics records request durations with precomputed attribute sets.
-type requestMetrics struct {
-	duration metric.Float64Histogram
-	attrs    [2][3][codes.Unauthenticated + 1]metric.MeasurementOption // by transport, signal and code
-}
-
-type transport uint8
-
-const (
-	overGRPC transport = iota
-	overHTTP
-)
-
-func (t transport) String() string { return [...]string{"grpc", "http"}[t] }
-
-func newMetrics(m metric.Meter, s *Service) (*requestMetrics, error) {
-	duration, err := m.Float64Histogram("triflow.ingestion.request.duration", metric.WithUnit("s"),
-		metric.WithDescription("Duration of export requests, by transport, signal and gRPC status code."),
-		metric.WithExplicitBucketBoundaries(.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 60))
-	if err := errors.Join(err, registerMetrics(m, s)); err != nil {
-		return nil, fmt.Errorf("create request metrics: %w", err)
-	}
-	all := &requestMetrics{duration: duration}
-	for t := range all.attrs {
-		for signal := range all.attrs[t] {
-			for code := range all.attrs[t][signal] {
-				all.attrs[t][signal][code] = metric.WithAttributeSet(attribute.NewSet(
-					attribute.Stringer("transport", transport(t)), attribute.Stringer("signal", otlp.Signal(signal)),
-					attribute.Stringer("code", codes.Code(code))))
-			}
-		}
-	}
-	return all, nil
-}
-
-// record observes one request. HTTP requests use the equivalent gRPC code.
-func (m *requestMetrics) record(ctx context.Context, via transport, signal otlp.Signal, elapsed time.Duration, r *rejection) {
-	code := codes.OK
-	if r != nil {
-		code = r.grpc
-	}
-	m.duration.Record(ctx, elapsed.Seconds(), m.attrs[via][signal][code])
-}
 
 // instruments holds the observable metrics. They read the same counters as the API.
 type instruments struct {
@@ -117,16 +70,16 @@ func registerMetrics(m metric.Meter, s *Service) error {
 	}
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		o.ObserveInt64(i.inFlight, s.admission.InFlightBytes())
-		for _, st := range s.streams {
-			i.observeStream(o, st)
+		for _, st := range s.router.Streams() {
+			i.observeStream(o, s, st)
 		}
-		i.observeRejections(o, "unspecified", s.unrouted.list())
+		i.observeRejections(o, "unspecified", s.receiver.Unrouted())
 		i.observeFaults(o, s)
 		i.observeQuality(o, s)
 		i.observeLimits(o, s)
 		for _, set := range s.settings {
 			state, changes := set.Status()
-			attrs := metric.WithAttributes(attribute.String("setting", set.name))
+			attrs := metric.WithAttributes(attribute.String("setting", state.GetName()))
 			o.ObserveInt64(i.reloads, int64(changes), attrs)
 			o.ObserveInt64(i.reloadFailed, int64(min(len(state.GetFault()), 1)), attrs)
 		}
@@ -135,17 +88,17 @@ func registerMetrics(m metric.Meter, s *Service) error {
 	return errors.Join(append(errs, err)...)
 }
 
-func (i *instruments) observeStream(o metric.Observer, st *stream) {
-	signal := attribute.String("signal", st.signal.String())
+func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.Stream) {
+	signal := attribute.String("signal", st.Signal.String())
 	attrs := metric.WithAttributeSet(attribute.NewSet(signal))
-	l, disk, dispatch := st.Ledger(), st.log.Stats(), st.dispatcher.Stats()
+	l, disk, dispatch := st.Ledger(), s.queues[st.Signal].WAL().Stats(), st.DispatchStats()
 	o.ObserveInt64(i.backlog, int64(l.GetBacklog()), attrs)
 	o.ObserveInt64(i.walSize, int64(l.GetWalBytes()), attrs)
 	o.ObserveInt64(i.quarantined, disk.Aside, attrs)
 	o.ObserveInt64(i.accepted, int64(l.GetAccepted()), attrs)
 	o.ObserveInt64(i.done, int64(l.GetDone()), attrs)
-	o.ObserveInt64(i.requests, int64(l.GetRequests()), attrs)
-	i.observeRejections(o, st.signal.String(), l.GetRefused())
+	o.ObserveInt64(i.requests, int64(s.receiver.Requests(st.Signal)), attrs)
+	i.observeRejections(o, st.Signal.String(), s.receiver.Rejected(st.Signal))
 	o.ObserveInt64(i.corrupt, int64(disk.Damaged), attrs)
 	o.ObserveInt64(i.lost, int64(disk.LostWeight), attrs)
 	o.ObserveInt64(i.torn, int64(disk.Torn), attrs)
@@ -154,10 +107,10 @@ func (i *instruments) observeStream(o metric.Observer, st *stream) {
 	o.ObserveInt64(i.retried, int64(dispatch.Retries), attrs)
 	o.ObserveInt64(i.pushRejected, int64(dispatch.Refused), attrs)
 	o.ObserveInt64(i.undecodable, int64(dispatch.Undecodable), attrs)
-	if partitioned, ok := st.consumer.(partitionedConsumer); ok {
+	if st.Partitioned() {
 		n := map[string]int64{"healthy": 0, "unhealthy": 0}
-		for _, m := range partitioned.Known() {
-			if m.Healthy {
+		for _, m := range st.Status().GetEndpoints() {
+			if m.GetHealthy() {
 				n["healthy"]++
 			} else {
 				n["unhealthy"]++
@@ -194,7 +147,7 @@ func (i *instruments) observeFaults(o metric.Observer, s *Service) {
 const maxSeries = 100
 
 func (i *instruments) observeQuality(o metric.Observer, s *Service) {
-	for _, f := range s.ServiceStats(maxSeries, handoffv1.Signal_SIGNAL_UNSPECIFIED, "") {
+	for _, f := range s.api.ServiceStats(maxSeries, handoffv1.Signal_SIGNAL_UNSPECIFIED, "") {
 		attrs := []attribute.KeyValue{attribute.String("service", f.Service), attribute.String("signal", signalLabel(f.Signal))}
 		for name, share := range map[string]*float64{
 			"completeness": f.Quality.Completeness, "accuracy": f.Quality.Accuracy, "consistency": f.Quality.Consistency,

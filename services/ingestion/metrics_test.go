@@ -10,6 +10,8 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 // traceMetric is signalMetric for traces.
@@ -62,13 +64,14 @@ func metricValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...stri
 }
 
 func TestMetricsMatchLedger(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	reader := sdkmetric.NewManualReader()
 	meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test")
 	r := startWith(t, smallConfig(), t.TempDir(), to, meter)
 	r.RequireServing(t)
-	invalid := request(t, span(1), &tracev1.Span{TraceId: []byte{1}}, &tracev1.Span{TraceId: []byte{1}})
+	invalid := ingesttest.Request(t, ingesttest.Span(1), &tracev1.Span{TraceId: []byte{1}}, &tracev1.Span{TraceId: []byte{1}})
 	_, err := r.Export(t, invalid)
 	require.NoError(t, err)
 	<-to.Got
@@ -79,11 +82,11 @@ func TestMetricsMatchLedger(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodPut} {
 		r.Do(t, method, "/v1/traces", typeJSON, "", nil)
 	}
-	release := r.crowd(t)
+	release := ingesttest.ExhaustMemory(t, r.admission)
 	_, err = r.Export(t, invalid)
 	require.Error(t, err)
 	release()
-	r.draining.Store(true)
+	r.receiver.Drain()
 	r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", invalid)
 
 	want := map[string]uint64{"trace_id": 2, "malformed": 1, "too_large": 1, "unsupported": 2, "overload": 1, "draining": 1}

@@ -14,6 +14,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 type fakeAssembly struct {
@@ -49,7 +50,8 @@ func gaugeValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...attri
 }
 
 func TestQualityFallsBackToTraceStatistics(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, meters.Meter("test"), func(d *Deps) {
@@ -60,7 +62,7 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 	require.Error(t, err)
 	var q *ingestionv1.ServiceQuality
 	require.Eventually(t, func() bool {
-		list, err := (&server{s: r.Service}).ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: handoffv1.Signal_SIGNAL_TRACES})
+		list, err := r.api.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: handoffv1.Signal_SIGNAL_TRACES})
 		require.NoError(t, err)
 		require.Len(t, list.GetServices(), 1)
 		q = list.GetServices()[0]
@@ -79,7 +81,7 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 		require.InDelta(t, want, got, 1e-9)
 	}
 
-	senders, err := (&server{s: r.Service}).ListSenders(t.Context(), &ingestionv1.ListSendersRequest{})
+	senders, err := r.api.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{})
 	require.NoError(t, err)
 	require.Len(t, senders.GetSenders(), 2)
 	require.Nil(t, senders.GetSenders()[0].GetQuality().Completeness, "an unparsed request belongs to no service")
@@ -87,12 +89,13 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 }
 
 func TestUnknownQualityIsOmitted(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	reader, meters := newMeter()
 	r := startWith(t, smallConfig(), t.TempDir(), to, meters.Meter("test"))
 	r.RequireServing(t)
-	list, err := (&server{s: r.Service}).ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Service: "unknown_service"})
+	list, err := r.api.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Service: "unknown_service"})
 	require.NoError(t, err)
 	require.Nil(t, list.GetServices()[0].GetQuality().Completeness)
 	require.Nil(t, list.GetServices()[0].GetQuality().Consistency)

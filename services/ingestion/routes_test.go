@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
-
 	"github.com/triflow/triflow/internal/loopback"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 // traceBackend is an OTLP server that records spans.
@@ -70,12 +70,13 @@ func routesConfig(t *testing.T, text string) Config {
 }
 
 func namedSpan(name string, n byte) *tracev1.Span {
-	s := span(n)
+	s := ingesttest.Span(n)
 	s.Name = name
 	return s
 }
 
 func TestRoutingResumesAfterRestart(t *testing.T) {
+	t.Parallel()
 	mirror := &traceBackend{got: make(chan *tracev1.Span, 100)}
 	ports, err := loopback.Ports(1)
 	require.NoError(t, err)
@@ -83,13 +84,13 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 	stop := mirror.serve(t, at)
 	defer func() { stop() }()
 	cfg, dir := routesConfig(t, fmt.Sprintf(routesText, at)), t.TempDir()
-	to := newSink()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, cfg, dir, to)
 	send := func(r *testService, tenant string, spans ...*tracev1.Span) {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", tenant)
 		var out []byte
-		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, spans...), &out, grpc.ForceCodecV2(raw{})))
+		require.NoError(t, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, spans...), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 	}
 	send(r, "acme", namedSpan("GET /healthz", 1), namedSpan("GET /cart", 2))
 	send(r, "globex", namedSpan("GET /cart", 3))
@@ -102,11 +103,11 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return traceLedger(t, r.Service).GetDone() == 5 }, 10*time.Second, time.Millisecond)
 
-	require.Eventually(t, func() bool { return r.streams[0].Routes()[0].checkpoint.Stats().Weight == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return r.router.Streams()[0].Routes()[0].Status().GetBehindItems() == 0 }, 10*time.Second, time.Millisecond)
 	stop() // a backend outage must not affect the consuming service
 	send(r, "acme", namedSpan("GET /late", 6))
 	require.Equal(t, 1, (<-to.Got).Items)
-	list, err := (&server{s: r.Service}).ListDestinations(t.Context(), nil)
+	list, err := r.api.ListDestinations(t.Context(), nil)
 	require.NoError(t, err)
 	require.Len(t, list.GetDestinations(), 4)
 	require.Equal(t, "mirror", list.GetDestinations()[3].GetName())
@@ -116,30 +117,31 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 	stop = mirror.serve(t, at)
 	r = start(t, cfg, dir, to)
 	require.Equal(t, "GET /late", (<-mirror.got).GetName())
-	flow, err := (&server{s: r.Service}).GetDataFlow(t.Context(), nil)
+	flow, err := r.api.GetDataFlow(t.Context(), nil)
 	require.NoError(t, err)
 	require.NotEmpty(t, flow.GetEdges())
 	r.stop()
 
 	cfg.Routes = "" // removing a destination removes its checkpoint
 	r = start(t, cfg, dir, to)
-	require.Len(t, r.streams[0].log.Marks(), 1)
+	require.Len(t, r.queues[0].WAL().Marks(), 1)
 }
 
 func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
+	t.Parallel()
 	text := strings.Replace(fmt.Sprintf(routesText, "127.0.0.1:1"), "    endpoints", "    max_backlog_bytes: 1000\n    endpoints", 1)
-	to := newSink()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, routesConfig(t, text), t.TempDir(), to)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "acme")
 	for i := range 200 {
 		var out []byte
-		require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, namedSpan("GET /"+strings.Repeat("x", 1000), byte(i+1))), &out, grpc.ForceCodecV2(raw{})))
+		require.NoError(t, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, namedSpan("GET /"+strings.Repeat("x", 1000), byte(i+1))), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 		<-to.Got
 	}
 	var last *ingestionv1.Destination
 	require.Eventually(t, func() bool {
-		list, err := (&server{s: r.Service}).ListDestinations(t.Context(), nil)
+		list, err := r.api.ListDestinations(t.Context(), nil)
 		require.NoError(t, err)
 		last = list.GetDestinations()[3]
 		return last.GetDropped() > 100
@@ -148,6 +150,7 @@ func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
 }
 
 func TestInvalidRoutesListAllErrors(t *testing.T) {
+	t.Parallel()
 	for text, wants := range map[string][]string{
 		"destinations: [{name: service, endpoints: [{url: x}], max_backlog_bytes: -1}]\npipelines: [{name: a, signal: traces, stages: [{filter: {drop: 'item.nam == 1'}}]}]": {
 			"destinations[0].name", "destinations[0].max_backlog_bytes must not be negative, got -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",

@@ -1,27 +1,35 @@
 package ingestion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
-	"runtime"
-	"strings"
-	"sync"
-	"sync/atomic"
+	"path/filepath"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/storage/wal"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
+	"github.com/triflow/triflow/services/ingestion/internal/api"
+	"github.com/triflow/triflow/services/ingestion/internal/attestation"
+	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
+	"github.com/triflow/triflow/services/ingestion/internal/limits"
+	"github.com/triflow/triflow/services/ingestion/internal/queue"
+	"github.com/triflow/triflow/services/ingestion/internal/receiver"
+	"github.com/triflow/triflow/services/ingestion/internal/router"
+	"github.com/triflow/triflow/services/ingestion/internal/runtimecfg"
 	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
@@ -42,216 +50,266 @@ type Deps struct {
 	// Traces, Logs and Metrics are the consuming services.
 	Traces, Logs, Metrics handoff.Receiver
 	// Assembly and Sampling add detail to the quality and data flow APIs. Optional.
-	Assembly assembler
-	Sampling configurer
+	Assembly api.AssemblyClient
+	Sampling api.SamplingClient
 	// Redis makes tenant limits global. Without it they apply per instance.
 	Redis *redis.Client
 	// Documents is required for settings of the form document:NAME.
-	Documents watcher
+	Documents runtimecfg.DocumentWatcher
 	// Dial connects to an attestation peer and returns a function that closes the connection.
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
 }
 
-// callLimit bounds each part of a call that somebody else may draw out: how long it is read over gRPC, and how long it
-// waits for the disk.
-const callLimit = time.Minute
+const (
+	// minReserve is the smallest fraction of request memory set aside for tenants within their share.
+	minReserve = 0.1
+	// rateLimitBurst is how long unused rate limit tokens accumulate.
+	rateLimitBurst      = 2 * time.Second
+	maintenanceInterval = 200 * time.Millisecond
+)
 
-// drainTime bounds how long requests that are being served may take after the end.
-const drainTime = 2 * time.Second
-
-// Service is the front door.
+// Service is the ingestion service.
 type Service struct {
-	cfg           Config
-	deps          Deps
-	tenantHeader  string // in lower case, as HTTP/2 has it
-	metrics       *requestMetrics
-	streams       [3]*stream      // by signal
-	unrouted      rejectionCounts // of requests that name no signal
-	workers       *routeWorkers
-	routed        chan struct{} // closed once the routes are known
-	settings      []*setting
-	admission     *admission.Controller
-	faults        *fault.Registry
-	senders       *senderstats.Tracker
-	attestor      *notary
-	rates         edgeRates
-	peers         peerServices
-	buffers       *buffers
-	decompressors decompressorPool
-	requests      sync.Pool // of *otlp.Request
-	draining      atomic.Bool
-	grpcAt        net.Listener
-	httpAt        net.Listener
+	cfg  Config
+	deps Deps
+
+	buffers   *buffer.Pool
+	faults    *fault.Registry
+	senders   *senderstats.Tracker
+	admission *admission.Controller
+	settings  []*runtimecfg.Setting
+	queues    [3]*queue.Queue // by signal
+	router    *router.Router
+	attestor  *attestation.Attestor
+	receiver  *receiver.Receiver
+	api       *api.Server
+
+	grpcListener, httpListener net.Listener
 }
 
-// New opens the logs and listens, but serves nothing until Run, which must be called to close them again.
-func New(cfg Config, deps Deps) (_ *Service, err error) {
+// New opens the listeners and the WALs. The caller must call Run, which serves and then closes them.
+func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{cfg: cfg, deps: deps, tenantHeader: strings.ToLower(cfg.TenantHeader), buffers: &buffers{MaxIdleBytes: cfg.InFlightBytes / 4}, workers: newRouteWorkers(), routed: make(chan struct{}), faults: newFaultRegistry(deps), senders: senderstats.NewTracker(senderstats.DefaultLimits())}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, s.close())
+	s := &Service{
+		cfg:     cfg,
+		deps:    deps,
+		buffers: &buffer.Pool{MaxIdleBytes: cfg.InFlightBytes / 4},
+		faults:  newFaultRegistry(deps),
+		senders: senderstats.NewTracker(senderstats.DefaultLimits()),
+	}
+	// Configuration and port errors surface before the WALs are touched.
+	for _, step := range []func() error{s.initAdmission, s.initRouter, s.listen, s.openQueues, s.initAttestor, s.initReceiver, s.initAPI} {
+		if err := step(); err != nil {
+			return nil, errors.Join(err, s.close())
 		}
-	}()
-	if s.admission, err = openGate(cfg, deps); err != nil {
-		return nil, err
-	}
-	if err = s.openSetting("ingestion.limits", cfg.Limits, s.limit); err != nil {
-		return nil, err
-	}
-	if s.decompressors, err = newDecompressorPool(2 * runtime.GOMAXPROCS(0)); err != nil {
-		return nil, fmt.Errorf("make unpackers: %w", err)
-	}
-	if s.grpcAt, err = deps.Access.Listen(cfg.GRPC); err != nil {
-		return nil, fmt.Errorf("listen for OTLP over gRPC on %s: %w", cfg.GRPC, err)
-	}
-	if s.httpAt, err = deps.Access.Listen(cfg.HTTP); err != nil {
-		return nil, fmt.Errorf("listen for OTLP over HTTP on %s: %w", cfg.HTTP, err)
-	}
-	if err := s.openStreams(); err != nil {
-		return nil, err
-	}
-	if s.attestor, err = openNotary(s); err != nil {
-		return nil, err
-	}
-	if s.metrics, err = newMetrics(deps.Meter, s); err != nil { // last, since it shows all of them
-		return nil, err
 	}
 	return s, nil
 }
 
-// openStreams opens the logs once the routes are known to be right, and leads them there.
-func (s *Service) openStreams() error {
-	var first *routes // nil while they are unknown
-	if s.cfg.Routes == "" {
-		first = &routes{}
-	}
-	err := s.openSetting("ingestion.routes", s.cfg.Routes, func(text []byte) error {
-		r, err := s.Parse(text)
-		if err != nil {
-			return err
-		}
-		if s.streams[len(s.streams)-1] == nil {
-			first = r
-			return nil
-		}
-		return s.Apply(r)
+func (s *Service) initAdmission() (err error) {
+	s.admission, err = admission.New(admission.Settings{
+		Bytes:     s.cfg.InFlightBytes,
+		Reserve:   max(minReserve, min(0.5, float64(s.cfg.MaxBytes)/float64(s.cfg.InFlightBytes))),
+		Threshold: s.cfg.LoadShedThreshold,
+		Tenants:   s.cfg.Tenants,
+		Burst:     rateLimitBurst,
+		Random:    s.deps.Rand,
 	})
-	for i, to := range []handoff.Receiver{s.deps.Traces, s.deps.Logs, s.deps.Metrics} {
-		if err != nil {
-			return err
-		}
-		s.streams[i], err = s.openStream(otlp.Signal(i), to)
-	}
-	if err != nil || first == nil {
+	if err != nil || s.cfg.Limits == "" {
 		return err
 	}
-	return s.Apply(first)
+	return s.addSetting("ingestion.limits", s.cfg.Limits, func(text []byte) error {
+		parsed, err := admission.ParseLimits(text)
+		if err != nil {
+			return err
+		}
+		return s.admission.SetLimits(s.deps.Now(), parsed)
+	})
 }
 
-// Addrs gives the addresses that New listens on.
-func (s *Service) Addrs() (grpc, http net.Addr) { return s.grpcAt.Addr(), s.httpAt.Addr() }
+func (s *Service) initRouter() error {
+	s.router = router.New(router.Options{
+		Name: s.cfg.Name, Dir: s.deps.Dir, WALBytes: s.cfg.WALBytes,
+		MaxUnackedBytes: s.cfg.MaxUnackedBytes, LoadShedThreshold: s.cfg.LoadShedThreshold,
+		Log: s.deps.Log, Now: s.deps.Now, Rand: s.deps.Rand, LookupEnv: s.deps.LookupEnv,
+		Faults: s.faults, Senders: s.senders,
+	})
+	if s.cfg.Routes == "" {
+		return s.router.Load(nil)
+	}
+	return s.addSetting("ingestion.routes", s.cfg.Routes, s.router.Load)
+}
 
-// Ready is nil until the service goes down.
-func (s *Service) Ready() error {
-	if s.draining.Load() {
-		return errors.New("ingestion is going down")
+func (s *Service) addSetting(name, location string, apply func([]byte) error) error {
+	setting, err := runtimecfg.Open(name, location, apply, runtimecfg.Deps{
+		Log: s.deps.Log, Now: s.deps.Now, Dir: s.deps.Dir, Documents: s.deps.Documents,
+	})
+	if err == nil {
+		s.settings = append(s.settings, setting)
+	}
+	return err
+}
+
+func (s *Service) listen() (err error) {
+	if s.grpcListener, err = s.deps.Access.Listen(s.cfg.GRPC); err != nil {
+		return fmt.Errorf("listen for OTLP over gRPC on %s: %w", s.cfg.GRPC, err)
+	}
+	if s.httpListener, err = s.deps.Access.Listen(s.cfg.HTTP); err != nil {
+		return fmt.Errorf("listen for OTLP over HTTP on %s: %w", s.cfg.HTTP, err)
 	}
 	return nil
 }
 
-// Run serves and hands on until ctx ends; then it refuses what is new, finishes what is being served and closes the
-// logs. What was not handed on stays in them.
+func (s *Service) openQueues() (err error) {
+	opts := wal.Options{
+		SegmentBytes: s.cfg.SegmentBytes, MaxBytes: s.cfg.WALBytes, AsideBytes: s.cfg.WALQuarantineWarnBytes,
+		Sync: s.cfg.syncPolicy(), Log: s.deps.Log,
+	}
+	for i := range s.queues {
+		signal := otlp.Signal(i).String()
+		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, s.buffers); err != nil {
+			return fmt.Errorf("open %s WAL: %w", signal, err)
+		}
+	}
+	return s.router.Open(s.queues, [3]handoff.Receiver{s.deps.Traces, s.deps.Logs, s.deps.Metrics})
+}
+
+func (s *Service) initAttestor() (err error) {
+	s.attestor, err = attestation.New(attestation.Config{
+		Name: s.cfg.Name, PeersFile: s.cfg.WitnessPeers, Batches: s.cfg.AttestationBatches,
+		KeyFile: cmp.Or(s.cfg.AttestationKey, filepath.Join(s.deps.Dir, "attestation.key")),
+	}, attestation.Deps{
+		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Rand: s.deps.Rand, Dial: s.deps.Dial,
+		Faults: s.faults, Senders: s.senders,
+	})
+	return err
+}
+
+func (s *Service) initReceiver() (err error) {
+	s.receiver, err = receiver.New(receiver.Config{
+		MaxBytes: s.cfg.MaxBytes, TenantHeader: s.cfg.TenantHeader, CORSOrigins: s.cfg.CORSOrigins,
+	}, receiver.Deps{
+		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Access,
+		Admission: s.admission, Queues: s.queues, Buffers: s.buffers,
+		Senders: s.senders, Faults: s.faults, OnAccept: s.attestor.Offer,
+	})
+	return err
+}
+
+func (s *Service) initAPI() error {
+	s.api = api.New(api.Deps{
+		Now: s.deps.Now, Receiver: s.receiver, Router: s.router, Admission: s.admission,
+		Senders: s.senders, Faults: s.faults, Settings: s.settings, Attestor: s.attestor,
+		Assembly: s.deps.Assembly, Sampling: s.deps.Sampling, GlobalLimits: s.deps.Redis != nil,
+	})
+	if err := registerMetrics(s.deps.Meter, s); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
+	}
+	return nil
+}
+
+// maxFaults is the capacity of the fault registry.
+const maxFaults = 1000
+
+// newFaultRegistry returns a registry that logs the first occurrence of each fault.
+func newFaultRegistry(deps Deps) *fault.Registry {
+	return fault.NewRegistry(maxFaults, func(f fault.Finding, first bool) {
+		if first {
+			deps.Log.Warn("fault detected", "fault.class", f.Class.String(), "fault.kind", f.Kind, "fault.subject", f.Subject,
+				"signal", f.Signal.String(), "exception.message", f.Text)
+		}
+	})
+}
+
+// Register registers the ingestion and attestation gRPC services.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	ingestionv1.RegisterIngestionServiceServer(r, s.api)
+	s.attestor.Register(r)
+}
+
+// Addrs returns the OTLP listen addresses.
+func (s *Service) Addrs() (grpc, http net.Addr) { return s.grpcListener.Addr(), s.httpListener.Addr() }
+
+// Ready returns an error once shutdown has begun.
+func (s *Service) Ready() error {
+	if s.receiver.Draining() {
+		return errors.New("ingestion is shutting down")
+	}
+	return nil
+}
+
+// Run serves until ctx is canceled or a component fails. It drains the receiver before it stops
+// delivery, then closes the WALs. Undelivered data remains in them for the next start.
 func (s *Service) Run(ctx context.Context) error {
-	g, h := newGRPCServer(s), s.httpServer()
-	pumping, stopPumps := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopPumps()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var wg, pumps sync.WaitGroup
-	var mu sync.Mutex // guards errs
-	var errs []error
-	run := func(wg *sync.WaitGroup, f func() error) {
-		wg.Go(func() {
+	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopBackground()
+	var inputs, background errgroup.Group
+	start := func(ctx context.Context, group *errgroup.Group, run func(context.Context) error) {
+		group.Go(func() error {
 			defer cancel()
-			err := f()
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
+			return run(ctx)
 		})
 	}
-	run(&wg, func() error {
-		return g.serve(ctx, s.grpcAt)
-	})
-	run(&wg, func() error {
-		if err := h.Serve(s.httpAt); !errors.Is(err, http.ErrServerClosed) {
-			return err
-		}
-		return nil
-	})
-	run(&pumps, func() error { return s.watch(pumping) })
+
+	start(ctx, &inputs, func(ctx context.Context) error { return s.receiver.Serve(ctx, s.grpcListener, s.httpListener) })
+	for _, setting := range s.settings {
+		start(ctx, &inputs, setting.Run)
+	}
+	start(backgroundCtx, &background, s.router.Run)
+	start(backgroundCtx, &background, s.api.Run)
+	start(backgroundCtx, &background, s.maintain)
 	if s.deps.Redis != nil {
-		run(&pumps, func() error { return newSharer(s.deps, s.admission).Run(pumping) })
+		start(backgroundCtx, &background, limits.NewQuotaSyncer(s.admission, s.deps.Redis, s.deps.Log, s.deps.Now, s.deps.Rand).Run)
 	}
-	run(&pumps, func() error { return s.follow(pumping) })
-	for _, set := range s.settings {
-		if d, ok := set.source.(*document); ok {
-			run(&pumps, func() error { return d.run(pumping) })
-		}
-	}
-	run(&pumps, func() error { return s.peers.run(pumping, s.deps) })
 	if s.attestor != nil {
-		run(&pumps, func() error { return s.attestor.Run(pumping) })
+		start(backgroundCtx, &background, s.attestor.Run)
 	}
-	for _, st := range s.streams {
-		run(&pumps, func() error { return s.handOn(pumping, st) })
-	}
-	<-ctx.Done()
-	s.draining.Store(true)
-	s.finish(h)
-	wg.Wait()
-	stopPumps()
-	pumps.Wait()
-	return errors.Join(errors.Join(errs...), s.close())
+
+	err := inputs.Wait()
+	stopBackground()
+	return errors.Join(err, background.Wait(), s.close())
 }
 
-// handOn hands a signal on to its owner, from when it is known which pipelines it goes through: what a mask was to hide must not get out
-// before that.
-func (s *Service) handOn(ctx context.Context, st *stream) error {
-	select {
-	case <-s.routed:
-		return st.dispatcher.Run(ctx)
-	case <-ctx.Done():
-		return nil
-	}
-}
-
-func (s *Service) finish(h *http.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
-	defer cancel()
-	if h.Shutdown(ctx) != nil {
-		_ = h.Close()
+// maintain runs the components' periodic tasks until ctx is canceled.
+func (s *Service) maintain(ctx context.Context) error {
+	backlog := limits.BacklogMonitor{Controller: s.admission, Queues: s.queues, WALBytes: s.cfg.WALBytes}
+	tick := time.NewTicker(maintenanceInterval)
+	defer tick.Stop()
+	for {
+		backlog.Update(maintenanceInterval)
+		s.router.TrimBacklogs()
+		now := s.deps.Now()
+		s.api.SampleRates(now)
+		for _, f := range s.senders.Expire(now) {
+			s.faults.Report(now, f)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
 	}
 }
 
 func (s *Service) close() error {
-	var errs []error
-	for range len(s.decompressors) {
-		s.decompressors.get().zstd.Close()
-	}
-	for _, l := range []net.Listener{s.grpcAt, s.httpAt} {
+	for _, l := range []net.Listener{s.grpcListener, s.httpListener} {
 		if l != nil {
-			_ = l.Close() // closed already if it was served
+			_ = l.Close() // already closed if it was served
 		}
 	}
-	errs = append(errs, s.attestor.Close())
-	for _, st := range s.streams {
-		if st != nil {
-			st.tail.clear()
-			errs = append(errs, st.log.Close())
+	err := s.attestor.Close()
+	for _, q := range s.queues {
+		if q != nil {
+			err = errors.Join(err, q.Close())
 		}
 	}
-	return errors.Join(errs...)
+	return err
 }
+
+// AttestationPublicKey returns the base64 public key of a key file, creating the file if it is
+// missing.
+func WitnessKey(path string) (string, error) { return attestation.PublicKey(path) }

@@ -20,16 +20,18 @@ import (
 	"google.golang.org/grpc/status"
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 func traceLedger(t *testing.T, s *Service) *ingestionv1.SignalLedger {
-	out, err := (&server{s: s}).GetLedger(t.Context(), nil)
+	out, err := s.api.GetLedger(t.Context(), nil)
 	require.NoError(t, err)
 	return out.GetSignals()[0]
 }
 
 func TestSDKExportOverGRPC(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, smallConfig(), t.TempDir(), to)
 	exporter, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithGRPCConn(r.Conn), otlptracegrpc.WithCompressor("gzip"))
@@ -46,14 +48,15 @@ func TestSDKExportOverGRPC(t *testing.T) {
 
 // A new WAL restarts at position 1, which consumers would discard as duplicates of the same sender.
 func TestNewWALChangesSenderID(t *testing.T) {
+	t.Parallel()
 	cfg := smallConfig()
 	cfg.Name = strings.Repeat("n", 100)
 	sender := func(dir string) string {
-		to := newSink()
+		to := ingesttest.NewSink()
 		close(to.Open)
 		r := start(t, cfg, dir, to)
 		defer r.stop()
-		_, err := r.Export(t, request(t, span(1)))
+		_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1)))
 		require.NoError(t, err)
 		return (<-to.Got).Sender
 	}
@@ -64,17 +67,18 @@ func TestNewWALChangesSenderID(t *testing.T) {
 }
 
 func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
-	dir, blocked := t.TempDir(), newSink()
+	t.Parallel()
+	dir, blocked := t.TempDir(), ingesttest.NewSink()
 	r := start(t, smallConfig(), dir, blocked)
 	for range 3 {
-		_, err := r.Export(t, request(t, span(1), span(2)))
+		_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2)))
 		require.NoError(t, err)
 	}
 	l := traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 	r.stop()
 
-	to := newSink()
+	to := ingesttest.NewSink()
 	r = start(t, smallConfig(), dir, to)
 	l = traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 0, 6}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
@@ -84,16 +88,17 @@ func TestBacklogAndLedgerSurviveRestart(t *testing.T) {
 	}
 	r.stop()
 
-	r = start(t, smallConfig(), dir, newSink())
+	r = start(t, smallConfig(), dir, ingesttest.NewSink())
 	l = traceLedger(t, r.Service)
 	require.Equal(t, []uint64{6, 6, 0}, []uint64{l.GetAccepted(), l.GetDone(), l.GetBacklog()})
 }
 
 func TestFullWALIsRetryable(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	// Disable load shedding, whose retry delay has jitter.
 	r := startWith(t, smallConfig(), t.TempDir(), to, noop.Meter{}, func(d *Deps) { d.Rand = func() float64 { return 0.999 } })
-	big := request(t, &tracev1.Span{TraceId: span(1).TraceId, SpanId: span(1).SpanId, Name: string(bytes.Repeat([]byte("x"), 60_000))})
+	big := ingesttest.Request(t, &tracev1.Span{TraceId: ingesttest.Span(1).TraceId, SpanId: ingesttest.Span(1).SpanId, Name: string(bytes.Repeat([]byte("x"), 60_000))})
 	var err error
 	for err == nil {
 		_, err = r.Export(t, big)
@@ -108,24 +113,26 @@ func TestFullWALIsRetryable(t *testing.T) {
 }
 
 func TestRejectsWhenOverloadedOrDraining(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, smallConfig(), t.TempDir(), to)
-	release := r.crowd(t)
-	_, err := r.Export(t, request(t, span(1)))
+	release := ingesttest.ExhaustMemory(t, r.admission)
+	_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1)))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", request(t, span(1)))
+	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", ingesttest.Request(t, ingesttest.Span(1)))
 	require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 	release()
 	r.RequireServing(t)
-	r.draining.Store(true)
+	r.receiver.Drain()
 	require.Error(t, r.Ready())
-	_, err = r.Export(t, request(t, span(1)))
+	_, err = r.Export(t, ingesttest.Request(t, ingesttest.Span(1)))
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
 func TestRunWithCanceledContext(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	s, err := New(smallConfig(), Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -134,7 +141,8 @@ func TestRunWithCanceledContext(t *testing.T) {
 }
 
 func TestAddressInUse(t *testing.T) {
-	r := start(t, smallConfig(), t.TempDir(), newSink())
+	t.Parallel()
+	r := start(t, smallConfig(), t.TempDir(), ingesttest.NewSink())
 	cfg := smallConfig()
 	_, at := r.Addrs()
 	cfg.HTTP = at.String()
@@ -143,6 +151,7 @@ func TestAddressInUse(t *testing.T) {
 }
 
 func TestValidateListsAllErrors(t *testing.T) {
+	t.Parallel()
 	err := Config{}.Validate()
 	for _, name := range []string{"name", "grpc", "http", "max-bytes", "segment-bytes"} {
 		require.ErrorContains(t, err, "ingestion."+name)
@@ -152,15 +161,15 @@ func TestValidateListsAllErrors(t *testing.T) {
 func BenchmarkExport512Spans(b *testing.B) {
 	cfg := smallConfig()
 	cfg.MaxBytes, cfg.InFlightBytes, cfg.SegmentBytes, cfg.WALBytes = 16<<20, 256<<20, 64<<20, 1<<30
-	to := newSink()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(b, cfg, b.TempDir(), to)
 	spans := make([]*tracev1.Span, 512)
 	for i := range spans {
-		spans[i] = span(byte(i%255 + 1))
+		spans[i] = ingesttest.Span(byte(i%255 + 1))
 		spans[i].Name = string(bytes.Repeat([]byte("x"), 430))
 	}
-	body := request(b, spans...)
+	body := ingesttest.Request(b, spans...)
 	b.SetBytes(int64(len(body)))
 	for b.Loop() {
 		_, err := r.Export(b, body)

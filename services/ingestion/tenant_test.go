@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -17,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 )
 
 func limitsConfig(t *testing.T, text string) Config {
@@ -27,11 +31,12 @@ func limitsConfig(t *testing.T, text string) Config {
 }
 
 func TestRateLimitAffectsOnlyItsTenant(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, limitsConfig(t, "tenants: {acme: {requests_per_second: 0.001}}"), t.TempDir(), to)
 	sendAs := func(tenant string) (*http.Response, error) {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.URL+"/v1/traces", bytes.NewReader(request(t, span(1))))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.URL+"/v1/traces", bytes.NewReader(ingesttest.Request(t, ingesttest.Span(1))))
 		require.NoError(t, err)
 		req.Header.Set("Content-Type", typeProtobuf)
 		req.Header.Set("X-Scope-OrgID", tenant)
@@ -41,7 +46,7 @@ func TestRateLimitAffectsOnlyItsTenant(t *testing.T) {
 
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", tenant)
 		var out []byte
-		return resp, r.Conn.Invoke(ctx, traceExport, request(t, span(1)), &out, grpc.ForceCodecV2(raw{}))
+		return resp, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, ingesttest.Span(1)), &out, grpc.ForceCodecV2(ingesttest.RawCodec{}))
 	}
 	resp, err := sendAs("acme") // the HTTP request takes the only token
 	require.Equal(t, http.StatusOK, resp.StatusCode)
@@ -64,20 +69,21 @@ func TestRateLimitAffectsOnlyItsTenant(t *testing.T) {
 }
 
 func TestListTenants(t *testing.T) {
-	to := newSink()
+	t.Parallel()
+	to := ingesttest.NewSink()
 	close(to.Open)
 	r := start(t, limitsConfig(t, "default: {items_per_second: 1}\ntenants: {acme: {items_per_second: 1e6, weight: 3}}"), t.TempDir(), to)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "acme")
 	var out []byte
-	invalid := span(1)
+	invalid := ingesttest.Span(1)
 	invalid.SpanId = nil
-	require.NoError(t, r.Conn.Invoke(ctx, traceExport, request(t, span(1), span(2), invalid), &out, grpc.ForceCodecV2(raw{})))
+	require.NoError(t, r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2), invalid), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 	_, err := r.Export(t, []byte{0xff})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	ctx = metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "no such/tenant")
-	require.Equal(t, codes.InvalidArgument, status.Code(r.Conn.Invoke(ctx, traceExport, request(t, span(1)), &out, grpc.ForceCodecV2(raw{}))))
+	require.Equal(t, codes.InvalidArgument, status.Code(r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, ingesttest.Span(1)), &out, grpc.ForceCodecV2(ingesttest.RawCodec{}))))
 
-	list, err := (&server{s: r.Service}).ListTenants(t.Context(), nil)
+	list, err := r.api.ListTenants(t.Context(), nil)
 	require.NoError(t, err)
 	found := map[string]*ingestionv1.Tenant{}
 	for _, t := range list.GetTenants() {
@@ -91,6 +97,7 @@ func TestListTenants(t *testing.T) {
 }
 
 func TestInvalidLimitsListAllErrors(t *testing.T) {
+	t.Parallel()
 	_, err := New(limitsConfig(t, "default: {items_per_second: -1}\ntenants: {acme: {weight: -2}}"), Deps{Rand: rand.Float64})
 	require.ErrorContains(t, err, "default.items_per_second must not be negative, got -1")
 	require.ErrorContains(t, err, "tenants.acme.weight must not be negative, got -2")
@@ -100,4 +107,22 @@ func TestInvalidLimitsListAllErrors(t *testing.T) {
 	cfg.Limits = filepath.Join(t.TempDir(), "none.yaml")
 	_, err = New(cfg, Deps{Rand: rand.Float64})
 	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
+	t.Parallel()
+	rdb, _ := ingesttest.StartRedis(t)
+	reader, meters := newMeter()
+	share := func(d *Deps) { d.Redis = rdb }
+	limit := func() float64 {
+		v, _ := gaugeValue(t, reader, "tenant.limit", attribute.String("tenant", "acme"), attribute.String("resource", "items"))
+		return v
+	}
+	r := startWith(t, limitsConfig(t, "tenants: {acme: {items_per_second: 100}}"), t.TempDir(), ingesttest.NewSink(), meters.Meter("test"), share)
+	require.InDelta(t, 100, limit(), 0)
+	startWith(t, smallConfig(), t.TempDir(), ingesttest.NewSink(), noop.Meter{}, share)
+	require.Eventually(t, func() bool { return limit() == 50 }, 10*time.Second, time.Millisecond)
+	list, err := r.api.ListTenants(t.Context(), nil)
+	require.NoError(t, err)
+	require.True(t, list.GetTogether())
 }

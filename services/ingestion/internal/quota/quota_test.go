@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -13,32 +12,11 @@ import (
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
 	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// startRedis runs a server until the test ends.
-func startRedis(t *testing.T) *redis.Client {
-	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("NOT TESTED: redis-server is not installed (apt-get install redis-server)")
-	}
-	ports, err := loopback.Ports(1)
-	require.NoError(t, err)
-	server := exec.Command(path, "--port", ports[0], "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
-	require.NoError(t, server.Start())
-	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort("127.0.0.1", ports[0])})
-	t.Cleanup(func() {
-		require.NoError(t, rdb.Close())
-		require.NoError(t, server.Process.Kill())
-		_ = server.Wait() // it was killed
-	})
-	require.Eventually(t, func() bool { return rdb.Ping(t.Context()).Err() == nil }, 20*time.Second, 5*time.Millisecond)
-	return rdb
-}
 
 // claim returns the share of one process.
 func claim(t *testing.T, rdb *redis.Client, process string, c quota.Claim) float64 {
@@ -50,7 +28,7 @@ func claim(t *testing.T, rdb *redis.Client, process string, c quota.Claim) float
 }
 
 func TestIntegrationSharesFollowDemand(t *testing.T) {
-	rdb := startRedis(t)
+	rdb, _ := ingesttest.StartRedis(t)
 	for name, c := range map[string]struct{ demand, want []float64 }{
 		"no demand":                 {[]float64{0, 0}, []float64{50, 50}},
 		"below the limit":           {[]float64{10, 50}, []float64{30, 70}},
@@ -72,7 +50,8 @@ func TestIntegrationSharesFollowDemand(t *testing.T) {
 
 func TestIntegrationSharesStayWithinRate(t *testing.T) {
 	const rate, rounding = 1000.0, 1e-9
-	rdb, run := startRedis(t), 0
+	rdb, _ := ingesttest.StartRedis(t)
+	run := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		run++
 		shares := map[string]float64{}
@@ -104,7 +83,7 @@ func TestIntegrationSharesStayWithinRate(t *testing.T) {
 }
 
 func TestIntegrationShareExpires(t *testing.T) {
-	rdb := startRedis(t)
+	rdb, _ := ingesttest.StartRedis(t)
 	c := quota.Claim{Name: "acme/items", Rate: 100, Demand: 200}
 	claim(t, rdb, "gone", c)
 	require.InDelta(t, 50, claim(t, rdb, "here", c), 0)
@@ -118,7 +97,7 @@ func TestIntegrationShareExpires(t *testing.T) {
 }
 
 func TestIntegrationIdleProcessesAreCounted(t *testing.T) {
-	rdb := startRedis(t)
+	rdb, _ := ingesttest.StartRedis(t)
 	for i, process := range []string{"a", "b", "c"} {
 		shares, processes, err := quota.New(rdb, process).Divide(t.Context(), nil)
 		require.NoError(t, err)
@@ -128,7 +107,7 @@ func TestIntegrationIdleProcessesAreCounted(t *testing.T) {
 }
 
 func TestIntegrationManyClaims(t *testing.T) {
-	rdb := startRedis(t)
+	rdb, _ := ingesttest.StartRedis(t)
 	var claims []quota.Claim
 	var want []float64
 	for i := range 1234 {

@@ -1,0 +1,42 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
+)
+
+// fillQuality estimates the missing fields of q from assembled traces. Values derived from SDK
+// sequence numbers are exact and take precedence.
+func (n *peerServices) fillQuality(signal handoffv1.Signal, service string, q *ingestionv1.Quality) {
+	if signal != handoffv1.Signal_SIGNAL_TRACES || q.Accuracy == nil {
+		return
+	}
+	traces := n.stats().traces[service]
+	if traces.GetTraces() == 0 {
+		return
+	}
+	complement := func(part uint64) *float64 {
+		share := 1 - float64(min(part, traces.GetTraces()))/float64(traces.GetTraces())
+		return &share
+	}
+	q.Completeness = cmp.Or(q.Completeness, complement(traces.GetIncomplete()))
+	q.Consistency = cmp.Or(q.Consistency, complement(traces.GetInconsistent()))
+}
+
+// ServiceStats returns statistics for up to limit service and signal pairs, busiest first. signal
+// and service are optional filters.
+func (s *Server) ServiceStats(limit int, signal handoffv1.Signal, service string) []senderstats.ServiceStats {
+	all := slices.DeleteFunc(s.deps.Senders.ServiceStats(s.deps.Now()), func(f senderstats.ServiceStats) bool {
+		return signal != handoffv1.Signal_SIGNAL_UNSPECIFIED && f.Signal != signal || service != "" && f.Service != service
+	})
+	slices.SortStableFunc(all, func(a, b senderstats.ServiceStats) int { return cmp.Compare(b.Items, a.Items) })
+	all = all[:min(limit, len(all))]
+	for _, f := range all {
+		s.peers.fillQuality(f.Signal, f.Service, f.Quality)
+	}
+	return all
+}

@@ -1,0 +1,179 @@
+// Package api implements the read-only gRPC API of the ingestion service.
+package api
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/admission"
+	"github.com/triflow/triflow/services/ingestion/internal/attestation"
+	"github.com/triflow/triflow/services/ingestion/internal/fault"
+	"github.com/triflow/triflow/services/ingestion/internal/receiver"
+	"github.com/triflow/triflow/services/ingestion/internal/router"
+	"github.com/triflow/triflow/services/ingestion/internal/runtimecfg"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
+)
+
+// Deps holds the components that the API reports on.
+type Deps struct {
+	Now          func() time.Time
+	Receiver     *receiver.Receiver
+	Router       *router.Router
+	Admission    *admission.Controller
+	Senders      *senderstats.Tracker
+	Faults       *fault.Registry
+	Settings     []*runtimecfg.Setting
+	Attestor     *attestation.Attestor // optional
+	Assembly     AssemblyClient        // optional
+	Sampling     SamplingClient        // optional
+	GlobalLimits bool                  // tenant limits are shared through Redis
+}
+
+// Server implements the ingestion gRPC service. It is safe for concurrent use.
+type Server struct {
+	ingestionv1.UnimplementedIngestionServiceServer
+	deps  Deps
+	rates edgeRates
+	peers peerServices
+}
+
+// New returns a Server.
+func New(deps Deps) *Server { return &Server{deps: deps} }
+
+// Run polls the peer services until ctx is canceled.
+func (s *Server) Run(ctx context.Context) error { return s.peers.run(ctx, s.deps) }
+
+// SampleRates snapshots the data flow counters when due, so that the first GetDataFlow call already
+// has rates. Call it periodically.
+func (s *Server) SampleRates(now time.Time) {
+	if s.rates.due(now) {
+		_, edges := s.dataFlow()
+		s.rates.update(now, edges)
+	}
+}
+
+// GetLedger returns the item counters of each signal.
+func (s *Server) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
+	out := &ingestionv1.GetLedgerResponse{}
+	for _, st := range s.deps.Router.Streams() {
+		l := st.Ledger()
+		l.Requests, l.Refused = s.deps.Receiver.Requests(st.Signal), s.deps.Receiver.Rejected(st.Signal)
+		out.Signals = append(out.Signals, l)
+	}
+	out.Refused = s.deps.Receiver.Unrouted()
+	return out, nil
+}
+
+// ListSenders returns a page of senders, most recently active first.
+func (s *Server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
+	var errs rpc.Violations
+	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
+	errs.Check("page_size", err)
+	cursor, err := pagination.Decode(req, req.GetPageToken())
+	errs.Check("page_token", err)
+	if err := errs.Err(); err != nil {
+		return nil, err
+	}
+	found, next, err := s.deps.Senders.List(s.deps.Now(), senderstats.Query{
+		Signal: req.GetSignal(), Tenant: req.GetTenant(), Service: req.GetService(), Cursor: cursor, Limit: size,
+	})
+	if err != nil {
+		return nil, rpc.InvalidArgument("page_token", err.Error())
+	}
+	for _, sender := range found {
+		s.peers.fillQuality(sender.GetSignal(), sender.GetService(), sender.GetQuality())
+	}
+	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Forgotten: s.deps.Senders.Evicted()}, nil
+}
+
+// ListQuality returns the data quality of the busiest services.
+func (s *Server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequest) (*ingestionv1.ListQualityResponse, error) {
+	out := &ingestionv1.ListQualityResponse{}
+	for _, f := range s.ServiceStats(1000, req.GetSignal(), req.GetService()) {
+		out.Services = append(out.Services, &ingestionv1.ServiceQuality{
+			Signal: f.Signal, Service: f.Service, Items: f.Items, Ahead: f.Ahead, Lag: f.Lag, Quality: f.Quality,
+		})
+	}
+	return out, nil
+}
+
+// ListTenants returns the limits and usage of each tenant.
+func (s *Server) ListTenants(context.Context, *ingestionv1.ListTenantsRequest) (*ingestionv1.ListTenantsResponse, error) {
+	out := &ingestionv1.ListTenantsResponse{Together: s.deps.GlobalLimits}
+	for _, u := range s.deps.Admission.Usage(s.deps.Now()) {
+		out.Tenants = append(out.Tenants, tenantOf(u))
+	}
+	return out, nil
+}
+
+func tenantOf(u admission.Usage) *ingestionv1.Tenant {
+	t := &ingestionv1.Tenant{
+		Name: u.Name, RequestsPerSecond: u.Limit.RequestsPerSecond, ItemsPerSecond: u.Limit.ItemsPerSecond, BytesPerSecond: u.Limit.BytesPerSecond,
+		InFlightBytes: uint64(u.InFlight), InFlightShareBytes: uint64(u.Share), Accepted: u.Accepted,
+		RecentBytes: u.Recent,
+	}
+	for _, r := range u.Rejected {
+		t.Refused = append(t.Refused, &ingestionv1.RefusedCount{Reason: r.Reason.String(), Items: r.Items})
+	}
+	return t
+}
+
+// ListDestinations returns the consuming services, followed by the external destinations.
+func (s *Server) ListDestinations(context.Context, *ingestionv1.ListDestinationsRequest) (*ingestionv1.ListDestinationsResponse, error) {
+	out := &ingestionv1.ListDestinationsResponse{}
+	for _, st := range s.deps.Router.Streams() {
+		out.Destinations = append(out.Destinations, st.Status())
+	}
+	for _, st := range s.deps.Router.Streams() {
+		for _, rt := range st.Routes() {
+			out.Destinations = append(out.Destinations, rt.Status())
+		}
+	}
+	return out, nil
+}
+
+// GetDataFlow returns the data flow graph with current rates.
+func (s *Server) GetDataFlow(context.Context, *ingestionv1.GetDataFlowRequest) (*ingestionv1.GetDataFlowResponse, error) {
+	nodes, edges := s.dataFlow()
+	s.rates.update(s.deps.Now(), edges)
+	return &ingestionv1.GetDataFlowResponse{Nodes: nodes, Edges: edges}, nil
+}
+
+// ListLiveSettings returns the state of the reloadable settings.
+func (s *Server) ListLiveSettings(context.Context, *ingestionv1.ListLiveSettingsRequest) (*ingestionv1.ListLiveSettingsResponse, error) {
+	out := &ingestionv1.ListLiveSettingsResponse{}
+	for _, set := range s.deps.Settings {
+		state, _ := set.Status()
+		out.Settings = append(out.Settings, state)
+	}
+	return out, nil
+}
+
+// ListFaults returns a page of detected faults, newest first.
+func (s *Server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
+	var errs rpc.Violations
+	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
+	errs.Check("page_size", err)
+	cursor, err := pagination.Decode(req, req.GetPageToken())
+	errs.Check("page_token", err)
+	if err := errs.Err(); err != nil {
+		return nil, err
+	}
+	found, next, err := s.deps.Faults.List(fault.Query{Class: req.GetClass(), Cursor: cursor, Limit: size})
+	if err != nil {
+		return nil, rpc.InvalidArgument("page_token", err.Error())
+	}
+	out := &ingestionv1.ListFaultsResponse{NextPageToken: pagination.Encode(req, next)}
+	for _, f := range found {
+		out.Faults = append(out.Faults, &ingestionv1.Fault{
+			Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Count: f.Count, Items: f.Items, Text: f.Text,
+			FirstTime: timestamppb.New(f.First), LastTime: timestamppb.New(f.Last),
+		})
+	}
+	return out, nil
+}

@@ -1,0 +1,73 @@
+// Package queue stores accepted requests in a WAL and caches the newest records in memory.
+//
+// A record is the OTLP payload followed by a little-endian trailer. With the payload first, the WAL
+// can extend the payload's checksum instead of computing another.
+//
+//	payload | tenant | tenant length (1) | items (4) | receive time in ns (8) | version (1)
+package queue
+
+import (
+	"context"
+	"time"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/wal"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/buffer"
+)
+
+// tailBytes is the capacity of the tail cache.
+const tailBytes = 32 << 20
+
+// Queue is the durable queue of one signal. It is safe for concurrent use.
+type Queue struct {
+	wal     *wal.Log
+	tail    *tailCache
+	buffers *buffer.Pool
+}
+
+// Open opens or creates the queue in dir.
+func Open(dir string, opts wal.Options, buffers *buffer.Pool) (*Queue, error) {
+	log, err := wal.Open(dir, opts)
+	if err != nil {
+		return nil, err
+	}
+	cacheBytes := int64(tailBytes)
+	if opts.Sync == wal.SyncInterval {
+		cacheBytes = 0 // never deliver a record that a power failure could still undo
+	}
+	return &Queue{wal: log, tail: newTailCache(log.Stats().Position, cacheBytes, 1), buffers: buffers}, nil
+}
+
+// WAL returns the underlying log, for its checkpoints and statistics.
+func (q *Queue) WAL() *wal.Log { return q.wal }
+
+// SetReaders sets the number of readers. A record leaves the cache once all have read it.
+func (q *Queue) SetReaders(n int) { q.tail.setReaders(n) }
+
+// Append writes a nonempty payload and waits as the fsync policy requires. If payload is a prefix of
+// b, the queue retains b; otherwise it takes ownership of payload. Errors are those of the WAL.
+func (q *Queue) Append(ctx context.Context, now time.Time, tenant string, items int, b *buffer.Buffer, payload []byte) error {
+	digest := handoff.Digest(payload) // computed once, while the payload is in the CPU cache
+	position, err := q.wal.AppendDigested(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
+	if err != nil {
+		return err
+	}
+	if &payload[0] != &b.Bytes[0] {
+		b = q.buffers.Adopt(payload)
+		defer b.Release()
+	}
+	q.tail.put(slot{position: position, items: items, at: now, tenant: tenant, payload: payload, digest: digest, buffer: b})
+	q.tail.throttle(ctx)
+	return nil
+}
+
+// Close releases the cache and closes the WAL.
+func (q *Queue) Close() error {
+	q.tail.clear()
+	return q.wal.Close()
+}
+
+// ProtoSignal converts a signal to its protobuf enum.
+func ProtoSignal(s otlp.Signal) handoffv1.Signal { return handoffv1.Signal(s) + 1 }

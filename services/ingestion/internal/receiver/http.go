@@ -1,0 +1,184 @@
+package receiver
+
+import (
+	"log/slog"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/rs/cors"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/services/ingestion/internal/buffer"
+)
+
+// httpServer returns a server for HTTP/1.1 and HTTP/2, with or without TLS.
+func (rcv *Receiver) httpServer() *http.Server {
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetHTTP2(true)
+	protocols.SetUnencryptedHTTP2(true)
+	return &http.Server{
+		Handler: rcv.withCORS(rcv), Protocols: &protocols,
+		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 1000, MaxReadFrameSize: 1 << 16},
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
+		ErrorLog: slog.NewLogLogger(rcv.deps.Log.Handler(), slog.LevelDebug),
+	}
+}
+
+func (rcv *Receiver) withCORS(h http.Handler) http.Handler {
+	if len(rcv.cfg.CORSOrigins) == 0 {
+		return h
+	}
+	return cors.New(cors.Options{
+		AllowedOrigins: rcv.cfg.CORSOrigins, AllowedMethods: []string{http.MethodPost}, AllowedHeaders: []string{"*"},
+		ExposedHeaders: []string{"Retry-After"}, MaxAge: 7200,
+	}).Handler(h)
+}
+
+// ServeHTTP handles OTLP/HTTP and Zipkin requests.
+func (rcv *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f, _ := formatOf(r)
+	signal, known := signalForPath(r.URL.Path)
+	if !known {
+		req := rcv.newHTTPRequest(r, nil)
+		req.tenant = rcv.unverifiedTenant(req.tenant)
+		writeRejection(w, f, req.rejectUnparsed(rejectf(wrongPath, "unknown path %q: use /v1/traces, /v1/logs, /v1/metrics or %s", r.URL.Path, zipkinPath)))
+		return
+	}
+	start := time.Now()
+	out, rej := rcv.exportHTTP(r, signal)
+	rcv.metrics.record(r.Context(), overHTTP, signal, time.Since(start), rej)
+	if rej != nil {
+		writeRejection(w, f, rej)
+		return
+	}
+	writeResult(w, f, signal, out)
+}
+
+func signalForPath(path string) (otlp.Signal, bool) {
+	switch path {
+	case "/v1/traces", zipkinPath:
+		return otlp.SignalTraces, true
+	case "/v1/logs":
+		return otlp.SignalLogs, true
+	case "/v1/metrics":
+		return otlp.SignalMetrics, true
+	}
+	return 0, false
+}
+
+func (rcv *Receiver) newHTTPRequest(r *http.Request, target *signalState) exportRequest {
+	return exportRequest{rcv: rcv, target: target, sender: sender{
+		tenant: r.Header.Get(rcv.cfg.TenantHeader), address: hostOf(r.RemoteAddr),
+		credential: fingerprint(r.Header.Get("Authorization")), userAgent: r.UserAgent(),
+	}}
+}
+
+func (rcv *Receiver) exportHTTP(r *http.Request, signal otlp.Signal) (_ exportResult, rej *rejection) {
+	req := rcv.newHTTPRequest(r, rcv.signals[signal])
+	defer req.end()
+	defer func() {
+		if recovered := recover(); recovered != nil {
+			rej = req.rejectPanic(overHTTP, recovered)
+		}
+	}()
+	if rej := req.begin(r.Context(), r.Header.Get("Authorization")); rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
+	}
+	f, rej := req.checkHeaders(r)
+	if rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
+	}
+	b, rej := req.readBody(r)
+	defer func() { b.Release() }()
+	if rej != nil {
+		return exportResult{}, req.rejectUnparsed(rej)
+	}
+	var marks []otlp.Mark
+	if f != otlpProtobuf {
+		var out *buffer.Buffer
+		out, marks, rej = req.transcode(f, signal, b)
+		b.Release()
+		b = out
+		if rej != nil {
+			return exportResult{}, req.rejectUnparsed(rej)
+		}
+	}
+	return req.accept(r.Context(), signal, b, marks, f)
+}
+
+// checkHeaders validates the method and headers and returns the body's format.
+func (req *exportRequest) checkHeaders(r *http.Request) (format, *rejection) {
+	f, known := formatOf(r)
+	encoding := contentEncoding(r)
+	switch {
+	case r.Method != http.MethodPost:
+		return f, rejectf(wrongMethod, "method must be POST, got %s", r.Method)
+	case !known:
+		return f, rejectf(wrongType, "content-type must be %s, got %q", f.allowedTypes(), r.Header.Get("Content-Type"))
+	case encoding != "" && !slices.Contains(encodings[:], encoding):
+		return f, rejectf(wrongType, "unsupported content-encoding %q (supported: %s)", encoding, strings.Join(encodings[:], ", "))
+	case r.ContentLength > int64(req.rcv.cfg.MaxBytes):
+		return f, sizeRejection(req.rcv.cfg.MaxBytes)
+	}
+	return f, nil
+}
+
+// readBody reads and decompresses the body. The caller must release the buffer, even on rejection.
+func (req *exportRequest) readBody(r *http.Request) (*buffer.Buffer, *rejection) {
+	b, rej := req.readAll("read body", r.Body, r.ContentLength)
+	encoding := contentEncoding(r)
+	if rej != nil || encoding == "" {
+		return b, rej
+	}
+	defer b.Release()
+	return req.decompress(encoding, b.Bytes)
+}
+
+// writeResult writes a success response. Zipkin responses have no body.
+func writeResult(w http.ResponseWriter, f format, signal otlp.Signal, out exportResult) {
+	if f == zipkinJSON {
+		w.WriteHeader(http.StatusAccepted)
+		return
+	}
+	w.Header()["Content-Type"] = []string{f.contentType()}
+	if f == otlpJSON {
+		_, _ = w.Write(out.json(signal))
+		return
+	}
+	b, _ := proto.Marshal(out.proto(signal)) // cannot fail with valid UTF-8
+	_, _ = w.Write(b)
+}
+
+func writeRejection(w http.ResponseWriter, f format, r *rejection) {
+	if r.retryable() {
+		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(r.delay.Seconds()))))
+	}
+	switch r.http {
+	case http.StatusMethodNotAllowed:
+		w.Header().Set("Allow", http.MethodPost)
+	case http.StatusUnauthorized:
+		w.Header().Set("WWW-Authenticate", auth.Challenge)
+	}
+	writeStatus(w, f, r.http, r.GRPCStatus())
+}
+
+// writeStatus writes a google.rpc.Status in the format of the request.
+func writeStatus(w http.ResponseWriter, f format, code int, st *status.Status) {
+	marshal := proto.Marshal
+	if f != otlpProtobuf {
+		marshal = protojson.Marshal
+	}
+	b, _ := marshal(st.Proto()) // cannot fail for a status
+	w.Header().Set("Content-Type", f.contentType())
+	w.WriteHeader(code)
+	_, _ = w.Write(b)
+}

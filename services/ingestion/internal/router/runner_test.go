@@ -1,0 +1,253 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/wal"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
+	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
+)
+
+// simulation models a WAL, its checkpoint and one destination.
+type simulation struct {
+	ledger  *ledger
+	runner  *pipelineRunner
+	tracker handoff.Tracker
+
+	batches  []handoff.Batch // the WAL; positions start at 1
+	at       uint64          // last position dispatched
+	current  []handoff.Batch // awaiting retry
+	released uint64
+	skipped  bool
+
+	outcome   error           // result of the next Push
+	pending   []handoff.Batch // accepted but not acknowledged
+	acked     int             // items acknowledged
+	processed int             // items given to the pipelines
+}
+
+// Push implements the destination.
+func (j *simulation) Push(_ context.Context, b handoff.Batch) error {
+	if j.outcome == nil {
+		j.pending = append(j.pending, b)
+	}
+	return j.outcome
+}
+
+func (j *simulation) Released() uint64 { return j.released }
+
+func (j *simulation) Release(position uint64) error {
+	j.released = max(j.released, min(position, uint64(len(j.batches))))
+	return nil
+}
+
+func (j *simulation) total(position uint64) uint64 {
+	if position == 0 {
+		return 0
+	}
+	return j.batches[position-1].TotalItems
+}
+
+func (j *simulation) stats() wal.MarkStats {
+	m := wal.MarkStats{Released: j.released, ReleasedTotal: j.total(j.released)}
+	m.Weight = j.total(uint64(len(j.batches))) - m.ReleasedTotal
+	return m
+}
+
+func (j *simulation) append(t *rapid.T) {
+	bodies := rapid.SliceOfN(rapid.SampledFrom([]string{"x", "y", "z", "card 4111"}), 1, 5).Draw(t, "records")
+	position := uint64(len(j.batches) + 1)
+	j.batches = append(j.batches, handoff.Batch{
+		Position: position, TotalItems: j.total(position-1) + uint64(len(bodies)), Items: len(bodies), Payload: ingesttest.LogRequest(t, bodies...),
+		ReceiveTime: time.Unix(int64(position), 0), Done: func() { j.tracker.Done(position) },
+	})
+}
+
+// push retries the current batches or dispatches the next group.
+func (j *simulation) push(t *rapid.T) {
+	for n := rapid.IntRange(1, 3).Draw(t, "requests"); len(j.current) == 0 || n > len(j.current) && j.runner.position != j.current[len(j.current)-1].Position; {
+		if j.at == uint64(len(j.batches)) {
+			break
+		}
+		b := j.batches[j.at]
+		j.at++
+		j.tracker.Begin(b.Position)
+		if rapid.IntRange(0, 9).Draw(t, "damaged") == 0 { // the dispatcher skips corrupt records
+			b.Done()
+			continue
+		}
+		j.ledger.begin(b)
+		j.current = append(j.current, b)
+		j.processed += b.Items
+	}
+	if len(j.current) == 0 {
+		return
+	}
+	err := j.runner.push(context.Background(), j.current, j)
+	if handoff.IsFinal(err) {
+		for _, b := range j.current {
+			j.ledger.reject(b.Position)
+			b.Done()
+		}
+	}
+	if err == nil || handoff.IsFinal(err) {
+		j.current = nil
+	}
+}
+
+func (j *simulation) finish(i int) {
+	b := j.pending[i]
+	j.pending = slices.Delete(j.pending, i, i+1)
+	j.acked += b.Items
+	b.Done()
+}
+
+// skip mimics Route.trimBacklog.
+func (j *simulation) skip(t *rapid.T, position uint64) {
+	_, err := j.ledger.skip(position)
+	require.NoError(t, err)
+	if position > j.at {
+		j.at = position
+	}
+	j.skipped = true
+}
+
+const simulationPipelines = `
+pipelines:
+  - name: a
+    signal: logs
+    match: 'item.body != "z" || %[1]v'
+    limits: {max_steps: %[2]d}
+    stages:
+      - filter: {drop: 'item.body == "x" && %[3]v'}
+      - aggregate: {when: '%[4]v'}
+      - route: {when: 'item.body == "y"', to: [service, mirror, 'pipeline:b']}
+      - mask: {patterns: ['\d+']}
+      - route: {when: '%[5]v', to: [mirror]}
+  - {name: b, signal: logs, match: 'false', stages: [{route: {to: [%[6]s]}}]}
+`
+
+func TestLedgerConservesItems(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		yes := func() bool { return rapid.Bool().Draw(t, "yes") }
+		text := func() string {
+			return fmt.Sprintf(simulationPipelines, yes(), rapid.SampledFrom([]int{10, 50, 1e6}).Draw(t, "steps"), yes(), yes(), yes(),
+				rapid.SampledFrom([]string{"service", "mirror", "service, mirror"}).Draw(t, "to"))
+		}
+		j := &simulation{}
+		var sets []*pipeline.Set // all versions
+		change := func(p *versionHistory, to string) {
+			set, err := pipeline.Load([]byte(text()), []string{"mirror"}, nil)
+			require.NoError(t, err)
+			sets = append(sets, set)
+			p.add(&pipelineVersion{sets: map[string]*pipeline.Set{to: set}}, j.released)
+		}
+		j.ledger = newLedger(j, j.stats)
+		to := rapid.SampledFrom([]string{"service", "mirror"}).Draw(t, "destination")
+		j.runner = &pipelineRunner{
+			signal: otlp.SignalLogs, history: &versionHistory{}, destination: to,
+			bounds: otlp.Bounds{Items: rapid.IntRange(0, 3).Draw(t, "max items")}, ledger: j.ledger, now: func() time.Time { return time.Time{} },
+		}
+		change(j.runner.history, to)
+		final := false
+		snapshot := func() *ingestionv1.Destination {
+			d := &ingestionv1.Destination{}
+			j.ledger.fillStatus(d, 0)
+			return d
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"append": j.append,
+			"push": func(t *rapid.T) {
+				j.outcome = rapid.SampledFrom([]error{nil, nil, nil, errors.New("busy"), handoff.Final(errors.New("bad"))}).Draw(t, "outcome")
+				final = final || handoff.IsFinal(j.outcome)
+				j.push(t)
+			},
+			"finish": func(t *rapid.T) {
+				if len(j.pending) > 0 {
+					j.finish(rapid.IntRange(0, len(j.pending)-1).Draw(t, "which"))
+				}
+			},
+			"change": func(t *rapid.T) {
+				if rapid.IntRange(0, 4).Draw(t, "change") == 0 {
+					change(j.runner.history, to)
+				}
+			},
+			"release": func(t *rapid.T) { require.NoError(t, j.ledger.Release(j.tracker.Position())) },
+			"skip": func(t *rapid.T) {
+				if position := rapid.Uint64Range(j.released, j.at).Draw(t, "position"); rapid.IntRange(0, 9).Draw(t, "skip") == 0 {
+					j.skip(t, position)
+				}
+			},
+			"": func(t *rapid.T) { ingesttest.RequireConserved(t, snapshot(), j.total(uint64(len(j.batches)))) },
+		})
+		for j.outcome = nil; len(j.current) > 0 || j.at < uint64(len(j.batches)); {
+			j.push(t)
+		}
+		for len(j.pending) > 0 {
+			j.finish(0)
+		}
+		require.NoError(t, j.ledger.Release(j.tracker.Position()))
+		d := snapshot()
+		ingesttest.RequireConserved(t, d, j.total(uint64(len(j.batches))))
+		require.Zero(t, d.GetBehindItems())
+		received := uint64(0)
+		for _, set := range sets {
+			received += set.Received(otlp.SignalLogs)
+		}
+		require.EqualValues(t, j.processed, received, "each item is processed once despite retries and reloads")
+		if !j.skipped && !final {
+			require.EqualValues(t, j.acked, d.GetDelivered())
+		}
+	})
+}
+
+func TestDeliveredCountNeverDecreases(t *testing.T) {
+	j := &simulation{}
+	a := newLedger(j, j.stats)
+	for i := range uint64(2) {
+		j.batches = append(j.batches, handoff.Batch{Position: i + 1, TotalItems: 10 * (i + 1), Items: 10})
+		a.begin(j.batches[i])
+		a.record(i+1, pipeline.Fates{Led: 10})
+	}
+	snapshot := func(refused uint64) [3]uint64 {
+		d := &ingestionv1.Destination{}
+		a.fillStatus(d, refused)
+		ingesttest.RequireConserved(t, d, 20)
+		return [3]uint64{d.GetDelivered(), d.GetDropped(), d.GetBehindItems()}
+	}
+	require.NoError(t, a.Release(1))
+	require.Equal(t, [3]uint64{7, 3, 10}, snapshot(3))
+	require.Equal(t, [3]uint64{7, 3, 10}, snapshot(5), "the extra rejections belong to pending batches")
+	require.NoError(t, a.Release(2))
+	require.Equal(t, [3]uint64{15, 5, 0}, snapshot(5))
+}
+
+func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
+	plan := &versionHistory{}
+	plan.add(&pipelineVersion{}, 0)
+	account := newLedger(nil, func() wal.MarkStats { return wal.MarkStats{} })
+	p := &pipelineRunner{signal: otlp.SignalLogs, history: plan, destination: "mirror", ledger: account, now: time.Now}
+	done := 0
+	var all []handoff.Batch
+	for i := range 2 {
+		b := handoff.Batch{Position: uint64(i + 1), Items: 1, TotalItems: uint64(i + 1), Payload: ingesttest.LogRequest(t, "early"), Done: func() { done++ }}
+		account.begin(b)
+		all = append(all, b)
+	}
+	require.NoError(t, p.push(t.Context(), all, nil), "nothing is pushed")
+	require.Equal(t, 2, done)
+	for _, b := range all {
+		require.Equal(t, pipeline.Fates{Elsewhere: 1}, account.find(b.Position).counts)
+	}
+}

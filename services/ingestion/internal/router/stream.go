@@ -1,0 +1,98 @@
+package router
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/wal"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
+	"github.com/triflow/triflow/services/ingestion/internal/queue"
+)
+
+// Stream delivers one signal to its consuming service and holds its routes to external destinations.
+type Stream struct {
+	Signal otlp.Signal
+
+	opts       *Options
+	queue      *queue.Queue
+	wal        *wal.Log
+	dispatcher *handoff.Pump
+	consumer   handoff.Receiver
+	ledger     *ledger
+	history    versionHistory
+	runner     *pipelineRunner
+	routes     atomic.Pointer[[]*Route]
+	dispatched atomic.Uint64 // cumulative item count of the last batch pushed
+	sentItems  atomic.Uint64
+	sentBytes  atomic.Uint64
+}
+
+func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Receiver) (_ *Stream, err error) {
+	log := q.WAL()
+	st := &Stream{
+		Signal: signal, opts: opts, queue: q, wal: log, consumer: to,
+		history: versionHistory{file: filepath.Join(opts.Dir, signal.String()+".pipelines.json"), walID: log.ID(), log: opts.Log},
+	}
+	st.history.restore(log.Stats().Position, signal, opts.LookupEnv)
+	st.ledger = newLedger(log, func() wal.MarkStats { return log.Marks()[0] })
+	st.ledger.onRelease = func(last time.Time) { opts.Senders.RecordDelivery(queue.ProtoSignal(signal), opts.Now().Sub(last)) }
+	st.dispatched.Store(st.ledger.doneAtStart)
+	if client, ok := to.(remoteConsumer); ok {
+		client.OnFault(st.reportRemoteFault)
+	}
+	st.runner = &pipelineRunner{signal: signal, history: &st.history, destination: pipeline.Service, ledger: st.ledger, now: opts.Now}
+	st.dispatcher, err = handoff.NewPump(handoff.PumpConfig{
+		Sender: st.senderID(), Signal: queue.ProtoSignal(signal), Log: q.PrimaryReader(st.ledger),
+		Receiver: st, MaxBytes: opts.MaxUnackedBytes, Logger: opts.Log,
+	})
+	return st, err
+}
+
+// senderID identifies the WAL to consumers, which deduplicate by sender and position. A new WAL
+// restarts its positions and therefore needs a new ID.
+func (s *Stream) senderID() string {
+	return fmt.Sprintf("%s/%s/%016x", s.opts.Name, s.Signal, s.wal.ID())
+}
+
+// Push implements handoff.Consumer. It forwards b to the consuming service.
+func (s *Stream) Push(ctx context.Context, b handoff.Batch) error {
+	s.ledger.begin(b) // first, because b may be acknowledged before Push returns
+	var err error
+	if s.runner.pipelinesAt(b.Position) == nil {
+		s.ledger.record(b.Position, pipeline.Fates{Led: uint64(b.Items)})
+		items, bytes := uint64(b.Items), uint64(len(b.Payload))
+		if err = s.consumer.Push(ctx, b); err == nil {
+			s.sentItems.Add(items)
+			s.sentBytes.Add(bytes)
+		}
+	} else {
+		err = s.runner.push(ctx, []handoff.Batch{b}, s.consumer)
+	}
+	switch {
+	case err == nil:
+		s.dispatched.Store(b.TotalItems)
+	case handoff.IsFinal(err):
+		s.ledger.reject(b.Position)
+		s.reportPushError(b, err)
+	case ctx.Err() == nil:
+		s.reportPushError(b, err)
+	}
+	return err
+}
+
+// Ledger returns the signal's WAL and delivery counters. The request counters are left unset.
+func (s *Stream) Ledger() *ingestionv1.SignalLedger {
+	done := s.ledger.doneItems() // read first, so that it never exceeds the accepted count
+	dispatched := max(done, s.dispatched.Load())
+	stats := s.wal.Stats()
+	return &ingestionv1.SignalLedger{
+		Signal: queue.ProtoSignal(s.Signal), Accepted: stats.Total, Done: done, Backlog: stats.Total - dispatched,
+		WalBytes: uint64(stats.Bytes), Lost: stats.LostWeight,
+	}
+}
