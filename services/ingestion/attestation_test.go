@@ -148,8 +148,8 @@ const (
 // waitForExchange waits until a and b have each sent the given number of receipts.
 func waitForExchange(t *testing.T, all map[string]*testInstance, receipts uint64) {
 	for _, pair := range [][2]string{{"a", "b"}, {"b", "a"}} {
-		own, other := "collector/"+pair[0], "collector/"+pair[1]
-		require.Eventually(t, func() bool { return all[pair[0]].receiptCount(t, own, other) >= receipts }, 20*time.Second, 5*time.Millisecond)
+		sink, other := "collector/"+pair[0], "collector/"+pair[1]
+		require.Eventually(t, func() bool { return all[pair[0]].receiptCount(t, sink, other) >= receipts }, 20*time.Second, 5*time.Millisecond)
 	}
 }
 

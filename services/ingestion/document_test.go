@@ -85,18 +85,18 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	ok := func(version string) func(*ingestionv1.LiveSetting) bool {
 		return func(s *ingestionv1.LiveSetting) bool { return s.GetVersion() == version && s.GetFault() == "" }
 	}
-	l, own, dir := newDocumentServer(), ingesttest.NewSink(), t.TempDir()
-	close(own.Open)
+	l, sink, dir := newDocumentServer(), ingesttest.NewSink(), t.TempDir()
+	close(sink.Open)
 	cfg := smallConfig()
 	cfg.Routes, cfg.Limits = "document:routes", "document:tenants"
-	r := startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
+	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
 	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "read ingestion.routes: document:routes: no version received yet")
 	_, err := r.Export(t, ingesttest.Request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
 	require.NoError(t, err, "requests are accepted before routes are loaded")
-	require.Empty(t, own.Got, "nothing is forwarded before routes are loaded")
+	require.Empty(t, sink.Got, "nothing is forwarded before routes are loaded")
 
 	l.put("routes", "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: 'item.name == \"secret\"'}}]}]")
-	require.Equal(t, 1, (<-own.Got).Items)
+	require.Equal(t, 1, (<-sink.Got).Items)
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
 	l.put("routes", "pipelines: 3")
 	invalid := r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != "" })
@@ -108,28 +108,28 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	r.stop()
 
 	close(l.down)
-	r = startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
+	r = startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
 	_, err = r.Export(t, ingesttest.Request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
 	require.NoError(t, err)
-	require.Equal(t, 1, (<-own.Got).Items, "the cached pipelines apply")
+	require.Equal(t, 1, (<-sink.Got).Items, "the cached pipelines apply")
 	r.stop()
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ingestion.routes.document"), []byte("x"), 0o600))
-	r = startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
+	r = startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
 	require.NotEmpty(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "a corrupt cache is ignored")
 }
 
 func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
 	t.Parallel()
-	dir, own := t.TempDir(), ingesttest.NewSink()
+	dir, sink := t.TempDir(), ingesttest.NewSink()
 	kept, err := proto.Marshal(&samplingv1.Document{Name: "routes", Content: "pipelines: 3", Version: 1})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ingestion.routes.document"), kept, 0o600))
-	close(own.Open)
+	close(sink.Open)
 	cfg, l := smallConfig(), newDocumentServer()
 	cfg.Routes = "document:routes"
-	r := startWith(t, cfg, dir, own, noop.Meter{}, l.connect(t))
+	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
 	r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != "" })
 	l.put("routes", "")
 	l.put("routes", "pipelines: []")

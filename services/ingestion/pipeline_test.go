@@ -84,18 +84,18 @@ pipelines:
       - route: {to: [service, 'pipeline:archive']}
   - {name: archive, signal: logs, match: 'false', stages: [{aggregate: {window: 1m}}, {route: {to: [archive]}}]}
 `, at)), t.TempDir()
-	own := ingesttest.NewSink()
-	close(own.Open)
-	r := start(t, cfg, dir, own)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, cfg, dir, sink)
 	r.exportLogs(t, "refused", "debug", "refused")
 	r.exportLogs(t, "refused", "secret")
-	require.Equal(t, 2, (<-own.Got).Items, "the consuming service gets requests unaggregated")
-	require.Equal(t, 2, (<-own.Got).Items)
+	require.Equal(t, 2, (<-sink.Got).Items, "the consuming service gets requests unaggregated")
+	require.Equal(t, 2, (<-sink.Got).Items)
 	require.Eventually(t, func() bool { return r.router.Streams()[1].Routes()[0].DispatchStats().Pushed == 2 }, 10*time.Second, time.Millisecond)
 	r.stop()
 	require.Equal(t, []string{"refused x3"}, <-to.got)
 
-	r = start(t, cfg, dir, own)
+	r = start(t, cfg, dir, sink)
 	all := r.destinations(t)
 	require.EqualValues(t, []uint64{5, 0}, []uint64{all[3].GetDone(), all[3].GetBehindItems()}, "items flushed at shutdown are not resent")
 }
@@ -145,11 +145,11 @@ pipelines:
       - route: {when: 'item.body == "copy"', to: [service, archive]}
       - aggregate: {by: item.body}
 `, at))
-	own := ingesttest.NewSink()
-	close(own.Open)
-	r := startWith(t, cfg, t.TempDir(), own, noop.Meter{}, func(d *Deps) { d.Logs = &flakyConsumer{own, 3} })
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := startWith(t, cfg, t.TempDir(), sink, noop.Meter{}, func(d *Deps) { d.Logs = &flakyConsumer{sink, 3} })
 	r.exportLogs(t, "debug", "copy", "x", "x", "copy")
-	require.Equal(t, 3, (<-own.Got).Items)
+	require.Equal(t, 3, (<-sink.Got).Items)
 	require.Equal(t, [][]string{{"copy"}, {"copy"}}, [][]string{<-to.got, <-to.got}, "split")
 	require.Eventually(t, func() bool {
 		all := r.destinations(t)

@@ -84,10 +84,10 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 	text := func(to string) string {
 		return fmt.Sprintf("destinations: [{name: mirror, endpoints: [{url: 'grpc://%s'}]}]\npipelines: [{name: p, signal: traces, stages: [{route: {to: [%s]}}]}]", at, to)
 	}
-	own := ingesttest.NewSink()
-	close(own.Open)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
 	cfg := mountedRoutes(t, text("mirror"))
-	r := start(t, cfg, t.TempDir(), own)
+	r := start(t, cfg, t.TempDir(), sink)
 	sent := 0
 	for _, to := range []string{"service", "mirror", "service", "mirror", "service"} {
 		mount(t, cfg.Routes, text(to))
@@ -113,8 +113,8 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 		mirrored[name] = true
 	}
 	require.NotEmpty(t, mirrored)
-	require.NotEmpty(t, own.Got)
-	require.Equal(t, sent, len(mirrored)+len(own.Got), "no span is lost or duplicated")
+	require.NotEmpty(t, sink.Got)
+	require.Equal(t, sent, len(mirrored)+len(sink.Got), "no span is lost or duplicated")
 	all := r.destinations(t)
 	require.EqualValues(t, sent, all[0].GetDelivered()+all[3].GetDelivered())
 	require.EqualValues(t, sent, all[0].GetElsewhere()+all[3].GetElsewhere())
@@ -125,17 +125,17 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 	const format = "destinations: [%s]\npipelines: [{name: p, signal: traces, stages: [{route: {to: [%s]}}]}]"
 	mirror, at := serveMirror(t)
 	other, otherAt := serveMirror(t)
-	own := ingesttest.NewSink()
-	close(own.Open)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
 	to := func(name, at string) string {
 		return fmt.Sprintf("{name: %s, endpoints: [{url: 'grpc://%s'}]}", name, at)
 	}
 	cfg := mountedRoutes(t, fmt.Sprintf(format, to("mirror", "127.0.0.1:1"), "service, mirror"))
-	r := start(t, cfg, t.TempDir(), own)
+	r := start(t, cfg, t.TempDir(), sink)
 	send := func(name string) {
 		_, err := r.Export(t, ingesttest.Request(t, namedSpan(name, 1)))
 		require.NoError(t, err)
-		require.Equal(t, 1, (<-own.Got).Items)
+		require.Equal(t, 1, (<-sink.Got).Items)
 	}
 	send("during outage")
 	text := fmt.Sprintf(format, to("mirror", at), "service, mirror")
@@ -172,13 +172,13 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	t.Parallel()
 	const good = "pipelines: [{name: p, signal: traces, stages: [{filter: {drop: 'item.name == \"bad\"'}}]}]"
-	own := ingesttest.NewSink()
-	close(own.Open)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
 	cfg := mountedRoutes(t, good)
 	cfg.Limits = filepath.Join(t.TempDir(), "limits.yaml")
 	mount(t, cfg.Limits, "tenants: {acme: {items_per_second: 7}}")
 	reader := sdkmetric.NewManualReader()
-	r := startWith(t, cfg, t.TempDir(), own, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
+	r := startWith(t, cfg, t.TempDir(), sink, sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("test"))
 	first := r.waitForActive(t, "ingestion.routes", good)
 	require.Equal(t, cfg.Routes, first.GetSource())
 
@@ -194,7 +194,7 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	require.EqualValues(t, 1, metricValue(t, reader, "config.reload.failed", "setting", "ingestion.limits"))
 	_, err := r.Export(t, ingesttest.Request(t, namedSpan("bad", 1), namedSpan("good", 2)))
 	require.NoError(t, err)
-	require.Equal(t, 1, (<-own.Got).Items, "the previous pipelines apply")
+	require.Equal(t, 1, (<-sink.Got).Items, "the previous pipelines apply")
 
 	require.NoError(t, os.Remove(cfg.Routes))
 	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool {
@@ -226,10 +226,10 @@ func TestBacklogKeepsItsRoutesAcrossRestart(t *testing.T) {
 	text := func(to string) string {
 		return fmt.Sprintf("destinations: [{name: mirror, endpoints: [{url: 'grpc://%s'}]}]\npipelines: [{name: p, signal: traces, stages: [{route: {to: [%s]}}]}]", at, to)
 	}
-	own, dir := ingesttest.NewSink(), t.TempDir()
-	close(own.Open)
+	sink, dir := ingesttest.NewSink(), t.TempDir()
+	close(sink.Open)
 	cfg := mountedRoutes(t, text("mirror"))
-	r := start(t, cfg, dir, own)
+	r := start(t, cfg, dir, sink)
 	_, err = r.Export(t, ingesttest.Request(t, namedSpan("before", 1)))
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return traceLedger(t, r.Service).GetDone() == 1 }, 10*time.Second, time.Millisecond)
@@ -238,10 +238,10 @@ func TestBacklogKeepsItsRoutesAcrossRestart(t *testing.T) {
 	mount(t, cfg.Routes, text("service"))
 	mirror := &traceBackend{got: make(chan *tracev1.Span, 10)}
 	t.Cleanup(mirror.serve(t, at))
-	r = start(t, cfg, dir, own)
+	r = start(t, cfg, dir, sink)
 	_, err = r.Export(t, ingesttest.Request(t, namedSpan("after", 2)))
 	require.NoError(t, err)
 	require.Equal(t, "before", (<-mirror.got).GetName())
-	require.Equal(t, 1, (<-own.Got).Items)
+	require.Equal(t, 1, (<-sink.Got).Items)
 	require.Empty(t, mirror.got)
 }

@@ -16,7 +16,7 @@ import (
 // simulation models a server in virtual time that processes admitted requests sequentially at a
 // fixed byte rate.
 type simulation struct {
-	gate   *admission.Controller
+	ctrl   *admission.Controller
 	random *rand.Rand
 	rate   float64
 	now    time.Duration
@@ -55,7 +55,7 @@ const mebi = 1 << 20
 func simulate(t *testing.T, seed uint64, limits admission.Limits) *simulation {
 	random := rand.New(rand.NewPCG(seed, 0))
 	return &simulation{
-		gate: newController(t, admission.Settings{
+		ctrl: newController(t, admission.Settings{
 			Bytes: mebi, Reserve: 0.2, Threshold: 0.8, Tenants: 100, Burst: time.Second, Limits: limits, Random: random.Float64,
 		}),
 		random: random, rate: 10 * mebi, loads: map[string]*load{},
@@ -83,7 +83,7 @@ func (s *simulation) load(tenant string) *load {
 func (s *simulation) send(tenant string, size int64) admission.Verdict {
 	now, l := start.Add(s.now), s.load(tenant)
 	l.offered++
-	r, verdict := s.gate.Begin(now, tenant, otlp.SignalTraces)
+	r, verdict := s.ctrl.Begin(now, tenant, otlp.SignalTraces)
 	for _, n := range []int64{size / 2, size - size/2} {
 		if !verdict.Rejected() {
 			verdict = r.Reserve(now, n)
@@ -141,7 +141,7 @@ func TestQuietTenantsAreIsolated(t *testing.T) {
 			require.NotZero(t, l.offered)
 		}
 		require.Greater(t, sum, int64(9*mebi), "the server was idle")
-		require.Zero(t, s.gate.InFlightBytes())
+		require.Zero(t, s.ctrl.InFlightBytes())
 	}
 }
 

@@ -57,7 +57,7 @@ func (a fakePeer) Compare(context.Context, *ingestionv1.CompareRequest, ...grpc.
 func TestPeerErrorsAreReported(t *testing.T) {
 	forged := ingesttest.SignReceipt(t, "b", "x", 1, "lie").Proto()
 	for name, test := range map[string]struct {
-		answer     fakePeer
+		peer       fakePeer
 		class      ingestionv1.FaultClass
 		kind, text string
 		lost, left int
@@ -75,9 +75,9 @@ func TestPeerErrorsAreReported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newTestAttestor(t)
-			fake := &peerClient{attestor: a, name: "b", client: test.answer, breaker: breaker.New(breaker.Settings{Failures: 1})}
+			fake := &peerClient{attestor: a, name: "b", client: test.peer, breaker: breaker.New(breaker.Settings{Failures: 1})}
 			fake.enqueue(ingesttest.SignReceipt(t, "a", "a", 1, "x"))
-			require.Equal(t, test.answer.err == nil, fake.send(t.Context()))
+			require.Equal(t, test.peer.err == nil, fake.send(t.Context()))
 			found, _, err := a.deps.Faults.List(fault.Query{Class: test.class, Limit: 10})
 			require.NoError(t, err)
 			require.Len(t, found, 1)
@@ -100,14 +100,14 @@ func TestPeerQueueDropsOldest(t *testing.T) {
 	}
 	require.EqualValues(t, maxReceiptsPerCall, p.lost.Load())
 	require.Len(t, p.pending, maxPending-maxReceiptsPerCall+1)
-	some := p.dequeue()
-	require.Len(t, some, maxReceiptsPerCall)
-	require.EqualValues(t, maxReceiptsPerCall, some[0].Sequence)
+	batch := p.dequeue()
+	require.Len(t, batch, maxReceiptsPerCall)
+	require.EqualValues(t, maxReceiptsPerCall, batch[0].Sequence)
 	for n := range uint64(maxReceiptsPerCall) {
 		r.Sequence = maxPending + 1 + n
 		p.enqueue(r)
 	}
-	p.requeue(some)
+	p.requeue(batch)
 	require.Len(t, p.pending, maxPending)
 	require.EqualValues(t, maxReceiptsPerCall+1, p.lost.Load())
 	require.EqualValues(t, maxReceiptsPerCall+1, p.pending[0].Sequence, "the oldest receipt was dropped")

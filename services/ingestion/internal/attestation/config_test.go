@@ -16,17 +16,17 @@ import (
 func TestConcurrentKeyCreation(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "attestation.key")
 	var wg sync.WaitGroup
-	made := make([]string, 4)
-	for i := range made {
+	keys := make([]string, 4)
+	for i := range keys {
 		wg.Go(func() {
 			var err error
-			made[i], err = PublicKey(path)
+			keys[i], err = PublicKey(path)
 			require.NoError(t, err)
 		})
 	}
 	wg.Wait()
-	for _, public := range made {
-		require.Equal(t, made[0], public)
+	for _, public := range keys {
+		require.Equal(t, keys[0], public)
 		require.Len(t, public, 44)
 	}
 	info, err := os.Stat(path)

@@ -150,11 +150,11 @@ func (p *peerClient) send(ctx context.Context) bool {
 func (p *peerClient) handleResponse(resp *ingestionv1.CompareResponse, sent []receipt.Receipt) {
 	err := errors.New("peer returned more receipts than were sent")
 	if len(resp.GetContradictions()) <= len(sent) {
-		var theirs []receipt.Receipt
-		theirs, err = parseReceipts(resp.GetContradictions())
+		var conflicting []receipt.Receipt
+		conflicting, err = parseReceipts(resp.GetContradictions())
 		if err == nil {
 			var found []*receipt.Contradiction
-			found, err = p.attestor.store.Add(theirs...)
+			found, err = p.attestor.store.Add(conflicting...)
 			for _, c := range found {
 				p.attestor.report(c)
 			}

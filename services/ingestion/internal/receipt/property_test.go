@@ -14,7 +14,7 @@ import (
 // A minority of instances is faulty, and receipts are lost, repeated and reordered.
 func TestHonestInstanceIsNeverSuspected(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		names := []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(2, 5).Draw(t, "collectors")]
+		names := []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(2, 5).Draw(t, "instances")]
 		faulty := names[:rapid.IntRange(0, (len(names)-1)/2).Draw(t, "liars")]
 		var all []receipt.Receipt
 		for n := range uint64(3) {

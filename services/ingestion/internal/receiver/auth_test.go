@@ -33,7 +33,7 @@ const (
 )
 
 // startSecure starts a receiver with TLS and token authentication, and returns a client TLS config.
-func startSecure(t *testing.T, to *ingesttest.Sink) (*testReceiver, *tls.Config) {
+func startSecure(t *testing.T, sink *ingesttest.Sink) (*testReceiver, *tls.Config) {
 	dir := t.TempDir()
 	a := authority.New(t, "acme")
 	a.Issue(dir, "triflow")
@@ -48,13 +48,13 @@ func startSecure(t *testing.T, to *ingesttest.Sink) (*testReceiver, *tls.Config)
 	require.NoError(t, err)
 	trust := &tls.Config{RootCAs: x509.NewCertPool()}
 	trust.RootCAs.AddCert(a.Cert)
-	return start(t, smallConfig(), to, func(d *Deps) { d.Auth = control }), trust
+	return start(t, smallConfig(), sink, func(d *Deps) { d.Auth = control }), trust
 }
 
 func TestTokenDeterminesTenantOverTLS(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r, trust := startSecure(t, to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r, trust := startSecure(t, sink)
 	g, h := r.grpcAddr, r.httpAddr
 	conn, err := grpc.NewClient("passthrough:///"+g.String(), grpc.WithTransportCredentials(credentials.NewTLS(trust)))
 	require.NoError(t, err)
@@ -95,17 +95,17 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 			for _, header := range headers {
 				require.Equal(t, want, send(header), "%s %v", protocol, header)
 				if want == codes.OK {
-					require.Equal(t, "acme", (<-to.Got).Tenant)
+					require.Equal(t, "acme", (<-sink.Got).Tenant)
 				}
 			}
 		}
 	}
-	refused := map[string]uint64{}
+	rejected := map[string]uint64{}
 	for _, c := range r.Rejected(otlp.SignalTraces) {
-		refused[c.GetReason()] = c.GetItems()
+		rejected[c.GetReason()] = c.GetItems()
 	}
-	require.Equal(t, map[string]uint64{"unauthenticated": 9, "forbidden": 6}, refused)
-	require.Empty(t, to.Got)
+	require.Equal(t, map[string]uint64{"unauthenticated": 9, "forbidden": 6}, rejected)
+	require.Empty(t, sink.Got)
 }
 
 func TestTLSListenerRejectsPlaintext(t *testing.T) {

@@ -13,7 +13,7 @@
 //
 //   - per-connection read and write buffers
 //   - HTTP/2 data that no handler has read yet, up to one flow control window per stream; grpc.go
-//     limits the number of gRPC streams that are not being read
+//     limits the number of gRPC streams awaiting admission, and how long a write may take
 //   - the old copy of a growing buffer, at most MaxBytes
 //   - growth while converting JSON to protobuf, at most MaxBytes (twice that for Zipkin)
 package receiver

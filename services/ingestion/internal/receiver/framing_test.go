@@ -12,9 +12,9 @@ import (
 )
 
 func TestGRPCFramingAndCompression(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	w := ingesttest.NewRawClient(t, r.Client)
 	good := ingesttest.Request(t, ingesttest.Span(1))
 	bomb := ingesttest.Gzip(t, make([]byte, 64*r.cfg.MaxBytes))
@@ -58,7 +58,7 @@ func TestGRPCFramingAndCompression(t *testing.T) {
 			require.Equal(t, c.code, code, text)
 			require.Contains(t, text, c.text)
 			if code == codes.OK {
-				<-to.Got
+				<-sink.Got
 			}
 			r.RequireServing(t)
 		})

@@ -17,16 +17,16 @@ import (
 
 // startDiscarding starts a receiver whose output is discarded.
 func startDiscarding(f *testing.F) *testReceiver {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(f, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(f, smallConfig(), sink)
 	ctx, cancel := context.WithCancel(f.Context())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		for {
 			select {
-			case <-to.Got:
+			case <-sink.Got:
 			case <-ctx.Done():
 				return
 			}

@@ -36,6 +36,7 @@ const (
 	// readMessage instead.
 	maxControlMessageBytes = 4 << 10
 	handshakeTimeout       = 10 * time.Second
+	writeTimeout           = 10 * time.Second
 )
 
 // Server-wide limits on streams whose memory the admission controller does not account for.
@@ -101,7 +102,7 @@ func (g *grpcServer) serve(ctx context.Context, l net.Listener) error {
 	abortCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return g.server.Serve(abortListener{l, abortCtx}) })
+	group.Go(func() error { return g.server.Serve(timeoutListener{l, abortCtx}) })
 	<-ctx.Done()
 	g.health.Shutdown()
 	timer := time.AfterFunc(drainTimeout, func() {
@@ -114,22 +115,6 @@ func (g *grpcServer) serve(ctx context.Context, l net.Listener) error {
 		return err
 	}
 	return nil
-}
-
-// abortListener closes recently accepted connections when ctx is canceled, so that shutdown does
-// not have to wait for their handshakes.
-type abortListener struct {
-	net.Listener
-	ctx context.Context
-}
-
-func (l abortListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err == nil {
-		stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
-		time.AfterFunc(handshakeTimeout, func() { stop() })
-	}
-	return conn, err
 }
 
 // callState is stored in the context of every stream.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -269,5 +270,15 @@ func TestUnusedConnectionsAreClosed(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
 		defer cancel()
 		require.True(t, idle.WaitForStateChange(ctx, idle.GetState()))
+	})
+}
+
+func TestWriteTimeoutClosesConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := net.Pipe()
+		_, err := timeoutConn{server}.Write([]byte{1})
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+		_, err = client.Read(make([]byte, 1))
+		require.ErrorIs(t, err, io.EOF)
 	})
 }

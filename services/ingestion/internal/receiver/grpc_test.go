@@ -26,9 +26,9 @@ import (
 )
 
 func TestConcurrentDecompressionStaysWithinMemoryLimit(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	bomb := make([]byte, 16*r.cfg.MaxBytes)
 	peak := make(chan int64)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -11,11 +11,11 @@ import (
 )
 
 func TestCORS(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
 	cfg := smallConfig()
 	cfg.CORSOrigins = []string{"https://*.shop.example"}
-	r := start(t, cfg, to)
+	r := start(t, cfg, sink)
 	for origin, allowed := range map[string]string{"https://www.shop.example": "https://www.shop.example", "https://other.example": ""} {
 		preflight, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, r.URL+"/v1/traces", nil)
 		require.NoError(t, err)
@@ -38,17 +38,17 @@ func TestCORS(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, allowed, resp.Header.Get("Access-Control-Allow-Origin"))
-		<-to.Got
+		<-sink.Got
 	}
-	plain := start(t, smallConfig(), to)
+	plain := start(t, smallConfig(), sink)
 	resp, _ := plain.Do(t, http.MethodOptions, "/v1/traces", typeProtobuf, "", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, resp.StatusCode)
 }
 
 func TestUnencryptedHTTP2(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	var p http.Protocols
 	p.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: &p}
@@ -59,5 +59,5 @@ func TestUnencryptedHTTP2(t *testing.T) {
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, 2, resp.ProtoMajor)
 	require.Equal(t, http.StatusOK, resp.StatusCode)
-	<-to.Got
+	<-sink.Got
 }

@@ -25,9 +25,9 @@ func modifiedRequest(t testing.TB, f func(*tracev1.Span)) []byte {
 }
 
 func TestMalformedRequests(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	good := ingesttest.Request(t, ingesttest.Span(1))
 	js := func(s string) []byte { return []byte(s) }
 	wrapped := func(s string) []byte { return js(`{"resourceSpans":[{"scopeSpans":[{"spans":[` + s + `]}]}]}`) }
@@ -48,7 +48,7 @@ func TestMalformedRequests(t *testing.T) {
 		{"two resources", []byte{10, 4, 10, 0, 10, 0}, "given twice"},
 		{"a tag alone", []byte{10}, "varint"},
 	}
-	refused := []struct {
+	invalidItems := []struct {
 		name string
 		body []byte
 		text string
@@ -68,7 +68,7 @@ func TestMalformedRequests(t *testing.T) {
 			r.RequireServing(t)
 		})
 	}
-	for _, c := range refused {
+	for _, c := range invalidItems {
 		t.Run("gRPC "+c.name, func(t *testing.T) {
 			out, err := r.Export(t, c.body)
 			require.NoError(t, err)
@@ -125,7 +125,7 @@ func TestMalformedRequests(t *testing.T) {
 	for _, c := range broken {
 		cases = append(cases, bad{c.name, "POST", T, P, "", c.body, 400, c.text})
 	}
-	for _, c := range refused {
+	for _, c := range invalidItems {
 		cases = append(cases, bad{c.name, "POST", T, P, "", c.body, 200, c.text})
 	}
 	for _, c := range cases {

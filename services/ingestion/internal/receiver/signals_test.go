@@ -22,9 +22,9 @@ import (
 )
 
 func TestAllSignalsAndEncodings(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	for _, c := range []struct {
 		signal             handoffv1.Signal
 		path, method, body string
@@ -54,7 +54,7 @@ func TestAllSignalsAndEncodings(t *testing.T) {
 			resp, text := r.Do(t, http.MethodPost, c.path, typeJSON, encoding, body)
 			require.Equal(t, http.StatusOK, resp.StatusCode, text)
 			require.Equal(t, "{}", text)
-			b := <-to.Got
+			b := <-sink.Got
 			require.Equal(t, c.signal, b.Signal)
 			require.Equal(t, 1, b.Items)
 			require.NoError(t, proto.Unmarshal(b.Payload, c.message))
@@ -62,15 +62,15 @@ func TestAllSignalsAndEncodings(t *testing.T) {
 			var reply []byte
 			require.NoError(t, r.Conn.Invoke(t.Context(), c.method, b.Payload, &reply, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 			require.Empty(t, reply)
-			require.Equal(t, b.Payload, (<-to.Got).Payload)
+			require.Equal(t, b.Payload, (<-sink.Got).Payload)
 		}
 	}
 }
 
 func TestSizeLimitIsExact(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	good := ingesttest.Request(t, ingesttest.Span(1))
 	filled := func(size int) []byte { // pads with an unknown field
 		b := protowire.AppendTag(bytes.Clone(good), 99, protowire.BytesType)
@@ -94,9 +94,9 @@ func TestSizeLimitIsExact(t *testing.T) {
 }
 
 func TestInvalidUTF8IsSanitized(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	out, err := r.Export(t, bytes.Replace(ingesttest.Request(t, ingesttest.Span(1)), []byte("GET /cart"), []byte("GET /caf\xe9"), 1))
 	require.NoError(t, err)
 	var m tracesv1.ExportTraceServiceResponse
@@ -104,6 +104,6 @@ func TestInvalidUTF8IsSanitized(t *testing.T) {
 	require.Zero(t, m.GetPartialSuccess().GetRejectedSpans())
 	require.Contains(t, m.GetPartialSuccess().GetErrorMessage(), "UTF-8")
 	var kept tracesv1.ExportTraceServiceRequest
-	require.NoError(t, proto.Unmarshal((<-to.Got).Payload, &kept))
+	require.NoError(t, proto.Unmarshal((<-sink.Got).Payload, &kept))
 	require.Equal(t, "GET /caf\ufffd", kept.GetResourceSpans()[0].GetScopeSpans()[0].GetSpans()[0].GetName())
 }

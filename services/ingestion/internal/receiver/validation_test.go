@@ -40,15 +40,15 @@ func nestedValue(levels int) *commonv1.AnyValue {
 }
 
 func TestInvalidLogsAndPointsAreRejectedIndividually(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	w := ingesttest.NewRawClient(t, r.Client)
 	for _, c := range []struct {
-		name        string
-		signal      otlp.Signal
-		m           proto.Message
-		word, field string
+		name          string
+		signal        otlp.Signal
+		m             proto.Message
+		reason, field string
 	}{
 		{"short trace id", otlp.SignalLogs, logRequest(func(l *logsv1.LogRecord) { l.TraceId = []byte{1, 2, 3, 4, 5, 6, 7} }), "trace_id", "resource_logs[0].scope_logs[0].log_records[0].trace_id"},
 		{"long span id", otlp.SignalLogs, logRequest(func(l *logsv1.LogRecord) { l.SpanId = make([]byte, 9) }), "span_id", "resource_logs[0].scope_logs[0].log_records[0].span_id"},
@@ -64,7 +64,7 @@ func TestInvalidLogsAndPointsAreRejectedIndividually(t *testing.T) {
 			resp, text := r.Do(t, http.MethodPost, "/v1/"+c.signal.String(), typeProtobuf, "gzip", ingesttest.Gzip(t, b))
 			require.Equal(t, http.StatusOK, resp.StatusCode, text)
 			require.Contains(t, text, c.field)
-			require.EqualValues(t, 2, r.signals[c.signal].rejected.items[c.word])
+			require.EqualValues(t, 2, r.signals[c.signal].rejected.items[c.reason])
 			clear(r.signals[c.signal].rejected.items)
 			require.Zero(t, r.signals[c.signal].queue.WAL().Stats().Records, "no valid items to store")
 		})
@@ -72,9 +72,9 @@ func TestInvalidLogsAndPointsAreRejectedIndividually(t *testing.T) {
 }
 
 func TestMalformedRequestsOfAllSignals(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	w := ingesttest.NewRawClient(t, r.Client)
 	for signal, m := range map[otlp.Signal]proto.Message{
 		otlp.SignalTraces: nil, otlp.SignalLogs: logRequest(func(*logsv1.LogRecord) {}), otlp.SignalMetrics: pointRequest(&metricsv1.HistogramDataPoint{Count: 1}),
@@ -120,9 +120,9 @@ func TestMalformedRequestsOfAllSignals(t *testing.T) {
 }
 
 func TestSizeLimitAppliesAfterTranscoding(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	for numbers, code := range map[int]int{r.cfg.MaxBytes / 20: 200, r.cfg.MaxBytes / 8: 413} {
 		list := strings.Repeat("0,", numbers)
 		js := `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"histogram":{"dataPoints":[{"bucketCounts":[` + list + `0],"explicitBounds":[` + strings.TrimSuffix(list, ",") + `]}]}}]}]}]}`
@@ -134,9 +134,9 @@ func TestSizeLimitAppliesAfterTranscoding(t *testing.T) {
 }
 
 func TestChunkedBody(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	send := func(b []byte) int {
 		// Hiding the reader's type forces chunked encoding.
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, r.URL+"/v1/traces", struct{ *strings.Reader }{strings.NewReader(string(b))})
@@ -149,7 +149,7 @@ func TestChunkedBody(t *testing.T) {
 		return resp.StatusCode
 	}
 	require.Equal(t, http.StatusOK, send(ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2))))
-	require.Equal(t, 2, (<-to.Got).Items)
+	require.Equal(t, 2, (<-sink.Got).Items)
 	require.Equal(t, http.StatusBadRequest, send(ingesttest.Request(t, ingesttest.Span(1))[1:]))
 	require.Equal(t, http.StatusRequestEntityTooLarge, send(make([]byte, r.cfg.MaxBytes+1)))
 	require.Equal(t, http.StatusOK, send(nil))

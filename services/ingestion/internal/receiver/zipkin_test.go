@@ -24,15 +24,15 @@ const zipkinSpans = `[
 ]`
 
 func TestZipkinIsConvertedToOTLP(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	body := []byte(zipkinSpans)
 	for encoding, b := range map[string][]byte{"": body, "gzip": ingesttest.Gzip(t, body)} {
 		resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON+"; charset=utf-8", encoding, b)
 		require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
 		require.Empty(t, text)
-		got := <-to.Got
+		got := <-sink.Got
 		require.Equal(t, 2, got.Items)
 		var m collectorv1.ExportTraceServiceRequest
 		require.NoError(t, proto.Unmarshal(got.Payload, &m))
@@ -47,20 +47,20 @@ func TestZipkinIsConvertedToOTLP(t *testing.T) {
 }
 
 func TestInvalidZipkinSpanIsRejectedIndividually(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	resp, text := r.Do(t, http.MethodPost, zipkinPath, typeJSON, "", []byte(strings.Replace(zipkinSpans, "352bff9a74ca9ad2", "none", 1)))
 	require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
-	require.Equal(t, 1, (<-to.Got).Items)
+	require.Equal(t, 1, (<-sink.Got).Items)
 	require.EqualValues(t, 1, r.deps.Queues[otlp.SignalTraces].WAL().Stats().Total)
 	require.Equal(t, map[string]uint64{"span_id": 1}, r.signals[0].rejected.items)
 }
 
 func TestMalformedZipkinRequests(t *testing.T) {
-	to := ingesttest.NewSink()
-	close(to.Open)
-	r := start(t, smallConfig(), to)
+	sink := ingesttest.NewSink()
+	close(sink.Open)
+	r := start(t, smallConfig(), sink)
 	large := `[{"traceId":"1","id":"1","name":"` + strings.Repeat("x", r.cfg.MaxBytes) + `"}]`
 	grows := `[` + strings.Repeat(`{},`, r.cfg.MaxBytes/8) + `{}]`
 	require.Less(t, len(grows), r.cfg.MaxBytes)

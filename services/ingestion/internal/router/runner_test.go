@@ -140,9 +140,9 @@ pipelines:
 
 func TestLedgerConservesItems(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		yes := func() bool { return rapid.Bool().Draw(t, "yes") }
+		drawBool := func() bool { return rapid.Bool().Draw(t, "yes") }
 		text := func() string {
-			return fmt.Sprintf(simulationPipelines, yes(), rapid.SampledFrom([]int{10, 50, 1e6}).Draw(t, "steps"), yes(), yes(), yes(),
+			return fmt.Sprintf(simulationPipelines, drawBool(), rapid.SampledFrom([]int{10, 50, 1e6}).Draw(t, "steps"), drawBool(), drawBool(), drawBool(),
 				rapid.SampledFrom([]string{"service", "mirror", "service, mirror"}).Draw(t, "to"))
 		}
 		j := &simulation{}
@@ -220,9 +220,9 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 		a.begin(j.batches[i])
 		a.record(i+1, pipeline.Fates{Led: 10})
 	}
-	snapshot := func(refused uint64) [3]uint64 {
+	snapshot := func(rejected uint64) [3]uint64 {
 		d := &ingestionv1.Destination{}
-		a.fillStatus(d, refused)
+		a.fillStatus(d, rejected)
 		ingesttest.RequireConserved(t, d, 20)
 		return [3]uint64{d.GetDelivered(), d.GetDropped(), d.GetBehindItems()}
 	}
@@ -234,20 +234,20 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 }
 
 func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
-	plan := &versionHistory{}
-	plan.add(&pipelineVersion{}, 0)
-	account := newLedger(nil, func() wal.MarkStats { return wal.MarkStats{} })
-	p := &pipelineRunner{signal: otlp.SignalLogs, history: plan, destination: "mirror", ledger: account, now: time.Now}
+	history := &versionHistory{}
+	history.add(&pipelineVersion{}, 0)
+	l := newLedger(nil, func() wal.MarkStats { return wal.MarkStats{} })
+	p := &pipelineRunner{signal: otlp.SignalLogs, history: history, destination: "mirror", ledger: l, now: time.Now}
 	done := 0
 	var all []handoff.Batch
 	for i := range 2 {
 		b := handoff.Batch{Position: uint64(i + 1), Items: 1, TotalItems: uint64(i + 1), Payload: ingesttest.LogRequest(t, "early"), Done: func() { done++ }}
-		account.begin(b)
+		l.begin(b)
 		all = append(all, b)
 	}
 	require.NoError(t, p.push(t.Context(), all, nil), "nothing is pushed")
 	require.Equal(t, 2, done)
 	for _, b := range all {
-		require.Equal(t, pipeline.Fates{Elsewhere: 1}, account.find(b.Position).counts)
+		require.Equal(t, pipeline.Fates{Elsewhere: 1}, l.find(b.Position).counts)
 	}
 }
