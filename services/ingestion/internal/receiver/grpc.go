@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	logscollectorv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
@@ -15,9 +16,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	_ "google.golang.org/grpc/encoding/gzip" // makes grpc-go accept the encoding
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
@@ -28,7 +31,7 @@ import (
 
 const (
 	// streamWindowBytes is how much a client can send on a stream ahead of the handler's reads.
-	streamWindowBytes = 512 << 10
+	streamWindowBytes = 1 << 20
 	// connWindowBytes only affects how often window updates are sent: grpc-go replenishes the
 	// connection window on receipt, so it does not bound memory.
 	connWindowBytes = 16 << 20
@@ -41,7 +44,7 @@ const (
 
 // Server-wide limits on streams whose memory the admission controller does not account for.
 const (
-	maxPendingExports    = 512  // not yet authenticated and admitted; each can buffer a window
+	maxPendingExports    = 256  // not yet authenticated and admitted; each can buffer a window
 	maxReflectionStreams = 16   // each can buffer a window
 	maxOtherStreams      = 4096 // mostly health watches, which buffer nothing
 )
@@ -72,7 +75,8 @@ func newGRPCServer(rcv *Receiver) *grpcServer {
 		grpc.RPCDecompressor(zstdDecompressor{rcv.decompressors}), //nolint:staticcheck // the replacement is process-wide
 		grpc.StaticStreamWindowSize(streamWindowBytes),
 		grpc.StaticConnWindowSize(connWindowBytes),
-		grpc.ReadBufferSize(64<<10),
+		grpc.ReadBufferSize(128<<10),
+		experimental.BufferPool(&framePool{}),
 		grpc.NumStreamWorkers(32), // reuses grown stacks; further streams get new goroutines
 		grpc.MaxConcurrentStreams(1000),
 		grpc.MaxHeaderListSize(16<<10),
@@ -193,4 +197,31 @@ func (z zstdDecompressor) Do(src io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	return io.ReadAll(io.LimitReader(d.zstd, maxControlMessageBytes+1))
+}
+
+// frameBytes is the maximum HTTP/2 frame size of a grpc-go server.
+const frameBytes = 16 << 10
+
+// framePool is a mem.BufferPool that recycles large frames without zeroing them, since grpc-go
+// overwrites them anyway. Other sizes use the default pool.
+type framePool struct{ frames sync.Pool }
+
+func (p *framePool) Get(n int) *[]byte {
+	if n <= frameBytes/4 || n > frameBytes {
+		return mem.DefaultBufferPool().Get(n)
+	}
+	b, ok := p.frames.Get().(*[]byte)
+	if !ok {
+		b = new(make([]byte, frameBytes))
+	}
+	*b = (*b)[:n]
+	return b
+}
+
+func (p *framePool) Put(b *[]byte) {
+	if cap(*b) == frameBytes {
+		p.frames.Put(b)
+	} else {
+		mem.DefaultBufferPool().Put(b)
+	}
 }
