@@ -1,0 +1,92 @@
+package senderstats
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+)
+
+// ErrCursor is returned by List for an invalid or expired cursor.
+var ErrCursor = errors.New("invalid or expired; request the first page again")
+
+// Query selects a page of senders.
+type Query struct {
+	// Signal, Tenant and Service are optional filters.
+	Signal          handoffv1.Signal
+	Tenant, Service string
+	// Cursor comes from the previous page. It is empty for the first page.
+	Cursor string
+	// Limit is the page size, at least 1.
+	Limit int
+}
+
+func (q *Query) matches(r *row) bool {
+	return (q.Signal == handoffv1.Signal_SIGNAL_UNSPECIFIED || q.Signal == r.signal) &&
+		(q.Tenant == "" || q.Tenant == r.tenant) && (q.Service == "" || q.Service == r.service)
+}
+
+// snapshots preserves the row order of paginated listings. Without it a client would miss senders
+// that move to the front between pages.
+type snapshots struct {
+	latest uint64
+	lists  [16][]*row // ring buffer indexed by snapshot number
+}
+
+// List returns a page of senders, most recently active first, and the next cursor ("" on the last
+// page). Membership and order are fixed by the first page, while the counters are current. Only the
+// last 16 multi-page listings stay valid; older cursors return ErrCursor.
+func (t *Tracker) List(now time.Time, q Query) (page []*ingestionv1.Sender, next string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rows, list, at, err := t.selectRows(&q)
+	if err != nil {
+		return nil, "", err
+	}
+	for _, r := range rows[at:min(at+q.Limit, len(rows))] {
+		page = append(page, r.proto(now, t.delivery[r.signal]))
+	}
+	at += len(page)
+	if at == len(rows) {
+		return page, "", nil
+	}
+	if list == 0 {
+		list = t.snapshots.add(rows)
+	}
+	return page, fmt.Sprintf("%d.%d", list, at), nil
+}
+
+// selectRows returns the rows of a listing, its snapshot number (0 if new) and the page offset.
+func (t *Tracker) selectRows(q *Query) (rows []*row, list uint64, at int, err error) {
+	if q.Cursor != "" {
+		if n, err := fmt.Sscanf(q.Cursor, "%d.%d", &list, &at); n != 2 || err != nil {
+			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
+		}
+		rows, known := t.snapshots.get(list)
+		if !known || at < 0 || at >= len(rows) {
+			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
+		}
+		return rows, list, at, nil
+	}
+	for _, r := range t.recentRows() {
+		if q.matches(r) {
+			rows = append(rows, r)
+		}
+	}
+	return rows, 0, 0, nil
+}
+
+func (l *snapshots) add(rows []*row) uint64 {
+	l.latest++
+	l.lists[l.latest%uint64(len(l.lists))] = rows
+	return l.latest
+}
+
+func (l *snapshots) get(n uint64) ([]*row, bool) {
+	if n == 0 || n > l.latest || l.latest-n >= uint64(len(l.lists)) {
+		return nil, false
+	}
+	return l.lists[n%uint64(len(l.lists))], true
+}

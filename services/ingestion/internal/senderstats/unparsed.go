@@ -1,0 +1,63 @@
+package senderstats
+
+import (
+	"cmp"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+)
+
+// Unparsed describes a request that was rejected before its items were parsed.
+type Unparsed struct {
+	// Signal is unspecified for an unknown path or method.
+	Signal handoffv1.Signal
+	Tenant string
+	// Agent is the User-Agent header. See Batch for Address and Credential.
+	Address, Credential, Agent string
+	// Reason is the rejection reason, Path the invalid field if any, and Text the error message.
+	Reason, Path, Text string
+}
+
+const noAgent = "no user agent"
+
+// RecordUnparsed records a rejected request. Its sender goes into a separate table, so that invalid
+// traffic cannot evict known services.
+func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
+	agent := truncate(cmp.Or(u.Agent, noAgent), maxName)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.key = append(t.key[:0], byte(u.Signal))
+	for _, text := range []string{u.Tenant, u.Address, u.Credential, agent} {
+		t.key = appendText(t.key, text)
+	}
+	r := t.unidentified.find(now, t.key)
+	if r == nil {
+		r = t.unidentified.put(&row{
+			key: string(t.key), signal: u.Signal, first: now, last: now, service: unknownService, sdk: agent,
+			tenant: truncate(u.Tenant, maxName), address: truncate(u.Address, maxName), credential: truncate(u.Credential, maxName),
+		})
+	}
+	t.batches++
+	r.countBatch(t.batches)
+	r.countRejected(u.Reason, 1)
+	r.sample = &ingestionv1.RefusedItem{
+		Time: timestamppb.New(now), Reason: u.Reason, Path: truncate(u.Path, maxText), Text: truncate(u.Text, maxText),
+	}
+}
+
+// recentRows merges both tables, most recent first. mu must be held.
+func (t *Tracker) recentRows() []*row {
+	services, unidentified := t.services.rows(), t.unidentified.rows()
+	all := make([]*row, 0, len(services)+len(unidentified))
+	for len(services) > 0 && len(unidentified) > 0 {
+		from := &services
+		if unidentified[0].batch > services[0].batch {
+			from = &unidentified
+		}
+		all, *from = append(all, (*from)[0]), (*from)[1:]
+	}
+	return append(append(all, services...), unidentified...)
+}
