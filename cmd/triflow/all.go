@@ -25,8 +25,8 @@ import (
 	"github.com/triflow/triflow/tilt/shop"
 )
 
-// everything are the settings of all roles.
-type everything struct {
+// serviceConfigs holds the configuration of every service.
+type serviceConfigs struct {
 	Ingestion   ingestion.Config   `embed:"" prefix:"ingestion-" group:"ingestion"`
 	Sampling    sampling.Config    `embed:"" prefix:"sampling-" group:"sampling"`
 	Assembly    assembly.Config    `embed:"" prefix:"assembly-" group:"assembly"`
@@ -37,156 +37,156 @@ type everything struct {
 	Gateway     gateway.Config     `embed:"" prefix:"gateway-" group:"gateway"`
 }
 
-// Validate names every setting that is out of its range.
-func (e everything) Validate() error {
+// Validate reports all invalid settings.
+func (e serviceConfigs) Validate() error {
 	return errors.Join(e.Ingestion.Validate(), e.Sampling.Validate(), e.Assembly.Validate(), e.Logs.Validate(),
 		e.Anomaly.Validate(), e.Diagnosis.Validate(), e.Remediation.Validate(), e.Gateway.Validate())
 }
 
-// demo says how the shop runs beside the roles.
-type demo struct {
-	Demo           bool          `name:"demo" help:"Run the demo shop too, and break it." group:"demo"`
-	DemoFault      string        `name:"demo-fault" default:"slow-leaf" enum:"none,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault of the shop: none, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
-	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"60s" help:"How long after the start it begins, 0s to 24h. Under a minute it passes for normal, and no incident follows." group:"demo"`
-	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Address where the shop's faults are switched." group:"demo"`
-	DemoRate       float64       `name:"demo-rate" default:"20" help:"Requests of the shop's users per second, 0.1 to 2000." group:"demo"`
+// demoFlags configures the demo shop in "triflow all".
+type demoFlags struct {
+	Demo           bool          `name:"demo" help:"Also run the demo shop and inject a fault into it." group:"demo"`
+	DemoFault      string        `name:"demo-fault" default:"slow-leaf" enum:"none,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
+	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"60s" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
+	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the fault injection API." group:"demo"`
+	DemoRate       float64       `name:"demo-rate" default:"20" help:"Simulated user requests per second, 0.1 to 2000." group:"demo"`
 }
 
-// allCmd runs every role in one process.
+// allCmd runs all services in one process.
 type allCmd struct {
-	settings
-	demo
-	everything
-	Access        auth.Config `embed:"" group:"access"`
-	Admin         string      `name:"admin" default:"127.0.0.1:7508" help:"Address of /healthz, /readyz and /metrics; the gateway serves them too."`
-	WitnessListen string      `name:"witness-listen" default:"127.0.0.1:7401" help:"Address where other collectors show their receipts, if ingestion-witness-peers is set."`
+	commonFlags
+	demoFlags
+	serviceConfigs
+	Access            auth.Config `embed:"" group:"access"`
+	Admin             string      `name:"admin" default:"127.0.0.1:7508" help:"Listen address for /healthz, /readyz and /metrics, which the gateway also serves."`
+	AttestationListen string      `name:"attestation-listen" default:"127.0.0.1:7401" help:"Listen address for receipts from other ingestion instances. Used only if attestation peers are configured."`
 }
 
-// Run serves until ctx ends.
+// Run serves until ctx is canceled.
 func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err error) {
-	p, err := newProcess("all", c.settings, os.Stderr)
+	p, err := newProcess("all", c.commonFlags, os.Stderr)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	if err := p.control(c.Access); err != nil {
+	if err := p.setupAuth(c.Access); err != nil {
 		return err
 	}
-	otlp, err := c.compose(p)
+	otlp, err := c.addServices(p)
 	if err != nil {
 		return err
 	}
-	g, err := p.gateway(c.Gateway, inForce(k))
+	g, err := p.gateway(c.Gateway, effectiveSettings(k))
 	if err != nil {
 		return err
 	}
 	if err := p.serveAdmin(c.Admin); err != nil {
 		return err
 	}
-	if err := c.openWitness(p, otlp); err != nil {
+	if err := c.addAttestationServer(p, otlp); err != nil {
 		return err
 	}
-	grpcAt, httpAt := otlp.Addrs()
-	var control string
+	grpcAddr, httpAddr := otlp.Addrs()
+	var controlURL string
 	if c.Demo {
-		if control, err = p.openShop(c.demo, grpcAt); err != nil {
+		if controlURL, err = p.addShop(c.demoFlags, grpcAddr); err != nil {
 			return err
 		}
 	}
 	return p.run(ctx, func() {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
 		scheme := "http"
-		if p.access.Encrypts() {
+		if p.auth.Encrypts() {
 			scheme = "https"
 		}
-		fmt.Fprintf(out, "  page     %s://%s\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  REST     %s://%s/api/v1/services, described at /openapi.json\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  OTLP     %s over gRPC, %s://%s over HTTP\n", grpcAt, scheme, httpAt)
-		lasting := ""
+		fmt.Fprintf(out, "  Web UI   %s://%s\n", scheme, g.Addr())
+		fmt.Fprintf(out, "  REST     %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
+		fmt.Fprintf(out, "  OTLP     %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)
+		note := ""
 		if c.Data == "" {
-			lasting = " (temporary, removed at the end)"
+			note = " (temporary, removed on exit)"
 		}
-		fmt.Fprintf(out, "  data     %s%s\n", p.settings.Data, lasting)
+		fmt.Fprintf(out, "  Data     %s%s\n", p.flags.Data, note)
 		if c.Demo {
-			c.tell(out, control)
+			c.printBanner(out, controlURL)
 		}
 	})
 }
 
-// tell says what the shop will do, and where it is controlled.
-func (d demo) tell(out io.Writer, control string) {
-	fmt.Fprintf(out, "  shop     %s switches its faults\n", control)
+// printBanner prints the fault injection URL and the scheduled fault.
+func (d demoFlags) printBanner(out io.Writer, controlURL string) {
+	fmt.Fprintf(out, "  Shop     %s (fault injection API)\n", controlURL)
 	if d.DemoFault != "none" {
-		follows := "an incident follows on the page"
+		outcome := "an incident will appear in the web UI"
 		if d.DemoFaultAfter < time.Minute {
-			follows = "so early that it passes for normal"
+			outcome = "too early to raise an incident, because the baseline takes a minute to learn"
 		}
-		fmt.Fprintf(out, "           %s begins in %v; %s\n", d.DemoFault, d.DemoFaultAfter, follows)
+		fmt.Fprintf(out, "           %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
 	}
 }
 
-// compose makes every role but the gateway, joined by calls within the process.
-func (c *allCmd) compose(p *process) (*ingestion.Service, error) {
-	local := rpc.NewLocal(p.watch, callLimit)
+// addServices creates all services except the gateway and connects them in-process.
+func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
+	local := rpc.NewLocal(p.interceptors, rpcTimeout)
 	conn := local.Conn()
 	p.conn = func(string) grpc.ClientConnInterface { return conn }
 
-	deciding, err := p.sampling(c.Sampling)
+	samplingSvc, err := p.sampling(c.Sampling)
 	if err != nil {
 		return nil, err
 	}
-	judging, err := p.anomaly(c.Anomaly)
+	anomalySvc, err := p.anomaly(c.Anomaly)
 	if err != nil {
 		return nil, err
 	}
-	assembling, err := p.assembly(c.Assembly, nil)
+	assemblySvc, err := p.assembly(c.Assembly, nil)
 	if err != nil {
 		return nil, err
 	}
-	logging, err := p.logs(c.Logs)
+	logsSvc, err := p.logs(c.Logs)
 	if err != nil {
 		return nil, err
 	}
-	diagnosing, err := p.diagnosis(c.Diagnosis)
+	diagnosisSvc, err := p.diagnosis(c.Diagnosis)
 	if err != nil {
 		return nil, err
 	}
-	remedying, err := p.remediation(c.Remediation)
+	remediationSvc, err := p.remediation(c.Remediation)
 	if err != nil {
 		return nil, err
 	}
-	taking, err := p.ingestion(c.Ingestion, receivers{traces: assembling, logs: logging, metrics: judging})
+	ingestionSvc, err := p.ingestion(c.Ingestion, consumers{traces: assemblySvc, logs: logsSvc, metrics: anomalySvc})
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range []rpcService{deciding, judging, assembling, logging, diagnosing, remedying, taking} {
+	for _, s := range []rpcService{samplingSvc, anomalySvc, assemblySvc, logsSvc, diagnosisSvc, remediationSvc, ingestionSvc} {
 		s.Register(local)
 	}
-	return taking, nil
+	return ingestionSvc, nil
 }
 
-// openWitness adds the door where other collectors show their receipts, if there are any.
-func (c *allCmd) openWitness(p *process, taking *ingestion.Service) error {
+// addAttestationServer adds a gRPC server for attestation peers, if any are configured.
+func (c *allCmd) addAttestationServer(p *process, ingestionSvc *ingestion.Service) error {
 	if c.Ingestion.WitnessPeers == "" {
 		return nil
 	}
-	listener, err := p.peers.Listen(c.WitnessListen)
+	listener, err := p.internalTLS.Listen(c.AttestationListen)
 	if err != nil {
-		return fmt.Errorf("witness-listen: %w", err)
+		return fmt.Errorf("attestation-listen: %w", err)
 	}
-	p.closers = append(p.closers, func() error { _ = listener.Close(); return nil }) // closed already if it was served
-	door, err := newDoor(p, "ingestion", taking)
+	p.closers = append(p.closers, func() error { _ = listener.Close(); return nil }) // may already be closed by Serve
+	srv, err := newRPCServer(p, "ingestion", ingestionSvc)
 	if err != nil {
 		return err
 	}
-	p.add(first, "witness", func(ctx context.Context) error { return door.serve(ctx, listener) }, nil)
+	p.add(stageFrontend, "attestation", func(ctx context.Context) error { return srv.serve(ctx, listener) }, nil)
 	return nil
 }
 
-// openShop adds the demo shop, which sends to the OTLP address, and gives the address of its control.
-func (p *process) openShop(d demo, otlp net.Addr) (control string, err error) {
-	if p.access != nil {
-		return "", errors.New("demo: the shop has neither TLS nor a token, want it without tls-cert-file and access")
+// addShop adds the demo shop, exporting to otlp, and returns the URL of its fault injection API.
+func (p *process) addShop(d demoFlags, otlp net.Addr) (controlURL string, err error) {
+	if p.auth != nil {
+		return "", errors.New("--demo cannot be combined with TLS or authentication, which the demo shop does not support")
 	}
 	cfg := shop.Config{
 		Endpoint: otlp.String(), ControlAddress: d.DemoControl, Rate: d.DemoRate, FaultAfter: d.DemoFaultAfter, Seed: 1,
@@ -198,6 +198,6 @@ func (p *process) openShop(d demo, otlp net.Addr) (control string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("demo shop: %w", err)
 	}
-	p.add(first, "demo shop", s.Run, nil)
+	p.add(stageFrontend, "demo shop", s.Run, nil)
 	return s.ControlURL(), nil
 }

@@ -18,45 +18,45 @@ import (
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// availabilityCmd works out which share of the time something is there.
+// availabilityCmd calculates availability from MTBF and MTTR, either given or observed.
 type availabilityCmd struct {
-	server
-	MTBF     time.Duration `name:"mtbf" help:"Mean time between failures, from the end of one to the beginning of the next, as 720h. Without it the outages are those that a running Triflow has seen."`
-	MTTR     time.Duration `name:"mttr" help:"Mean time to repair, as 30m."`
-	Replicas int           `name:"replicas" default:"1" help:"How many stand in for one another, 1 to 10. They are taken to fail independently."`
-	Window   time.Duration `name:"window" default:"720h" help:"How far back outages are counted; not further than Triflow has been watching."`
+	clientFlags
+	MTBF     time.Duration `name:"mtbf" help:"Mean uptime between failures, such as 720h. If omitted, outages are derived from the server's incidents."`
+	MTTR     time.Duration `name:"mttr" help:"Mean time to repair, such as 30m."`
+	Replicas int           `name:"replicas" default:"1" help:"Number of redundant replicas, 1 to 10. Failures are assumed to be independent."`
+	Window   time.Duration `name:"window" default:"720h" help:"Period over which outages are counted. It should not exceed the time Triflow has been running."`
 }
 
-// Help says what the figures rest on.
+// Help returns the long help text.
 func (availabilityCmd) Help() string {
 	return `Availability is MTBF/(MTBF + MTTR), and 1 - (1 - A)^k for k replicas that fail independently.
 
-With --mtbf and --mttr it is what these promise. Without them it is what Triflow has observed: an outage of a service is an incident that names it as the most probable cause, from the first anomaly to the end. Such an outage may be a time of slow or failing answers, not of none. Not seen are outages while Triflow did not watch or had no telemetry, and incidents that it has deleted since. Few outages say little about the next one.`
+Without --mtbf and --mttr, both are derived from incidents. An incident counts as an outage of the service that is its most probable cause, from its first anomaly until it is resolved. This includes periods of high latency or errors, not only complete outages. Deleted incidents and periods without telemetry are not covered. An estimate based on few outages is unreliable.`
 }
 
-// Validate names every value that is out of its range.
+// Validate reports all invalid flags.
 func (c availabilityCmd) Validate() error {
-	var faults []error
+	var errs []error
 	if c.MTBF < 0 || c.MTTR < 0 || c.MTBF == 0 && c.MTTR != 0 {
-		faults = append(faults, fmt.Errorf("mtbf and mttr: %v and %v, want a time for the first, and 0s or more for the second", c.MTBF, c.MTTR))
+		errs = append(errs, fmt.Errorf("--mtbf must be positive and --mttr must not be negative, got %v and %v", c.MTBF, c.MTTR))
 	}
 	if c.Replicas < 1 || c.Replicas > 10 {
-		faults = append(faults, fmt.Errorf("replicas: %d, want 1 to 10", c.Replicas))
+		errs = append(errs, fmt.Errorf("--replicas must be between 1 and 10, got %d", c.Replicas))
 	}
 	if c.Window <= 0 {
-		faults = append(faults, fmt.Errorf("window: %v, want more than 0s", c.Window))
+		errs = append(errs, fmt.Errorf("--window must be positive, got %v", c.Window))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// Run prints a table.
+// Run prints the availability table.
 func (c availabilityCmd) Run(ctx context.Context, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if c.MTBF > 0 {
-		fmt.Fprintln(w, "REPLICAS\tAVAILABILITY\tDOWN A YEAR")
+		fmt.Fprintln(w, "REPLICAS\tAVAILABILITY\tDOWNTIME PER YEAR")
 		for k := 1; k <= c.Replicas; k++ {
-			down := math.Pow(unavailable(c.MTBF, c.MTTR), float64(k))
-			fmt.Fprintf(w, "%d\t%s\t%s\n", k, percent(down), aYear(down))
+			down := math.Pow(unavailability(c.MTBF, c.MTTR), float64(k))
+			fmt.Fprintf(w, "%d\t%s\t%s\n", k, formatAvailability(down), formatYearlyDowntime(down))
 		}
 		return w.Flush()
 	}
@@ -67,7 +67,7 @@ func (c availabilityCmd) Run(ctx context.Context, out io.Writer) error {
 	now := time.Now()
 	all := outages(incidents, now.Add(-c.Window), now)
 	if len(all) == 0 {
-		_, err := fmt.Fprintf(out, "No incident of the last %v names a service as its cause.\n", c.Window)
+		_, err := fmt.Fprintf(out, "No incident in the last %v was attributed to a service.\n", c.Window)
 		return err
 	}
 	fmt.Fprintf(w, "SERVICE\tOUTAGES\tMTBF\tMTTR\tAVAILABILITY\tWITH %d REPLICAS\n", max(2, c.Replicas))
@@ -77,14 +77,14 @@ func (c availabilityCmd) Run(ctx context.Context, out io.Writer) error {
 			down += o.until.Sub(o.from)
 		}
 		mtbf, mttr := (c.Window-down)/n, down/n
-		share := unavailable(mtbf, mttr)
-		fmt.Fprintf(w, "%s\t%d\t%v\t%v\t%s\t%s\n", service, n, mtbf.Round(time.Second), mttr.Round(time.Second), percent(share),
-			percent(math.Pow(share, float64(max(2, c.Replicas)))))
+		fraction := unavailability(mtbf, mttr)
+		fmt.Fprintf(w, "%s\t%d\t%v\t%v\t%s\t%s\n", service, n, mtbf.Round(time.Second), mttr.Round(time.Second), formatAvailability(fraction),
+			formatAvailability(math.Pow(fraction, float64(max(2, c.Replicas)))))
 	}
 	return w.Flush()
 }
 
-// incidents gives all that the running Triflow has.
+// incidents fetches all incidents from the server.
 func (c availabilityCmd) incidents(ctx context.Context) (all []*diagnosisv1.Incident, err error) {
 	client := diagnosisv1connect.NewDiagnosisServiceClient(c.client(), c.Server)
 	for req := (&diagnosisv1.ListIncidentsRequest{PageSize: 200}); ; {
@@ -99,25 +99,25 @@ func (c availabilityCmd) incidents(ctx context.Context) (all []*diagnosisv1.Inci
 	}
 }
 
-// unavailable is the share of the time without service.
-func unavailable(mtbf, mttr time.Duration) float64 {
+// unavailability returns the fraction of time that a service is down.
+func unavailability(mtbf, mttr time.Duration) float64 {
 	return mttr.Seconds() / (mtbf.Seconds() + mttr.Seconds())
 }
 
-// percent is what is left of the time, to the digit in which it differs from all of it.
-func percent(down float64) string {
-	const most = 12 // digits that a float64 has beside 99
+// formatAvailability formats 1-down as a percentage with enough digits to distinguish it from 100.
+func formatAvailability(down float64) string {
+	const maxDigits = 12 // decimal places that a float64 resolves near 100
 	lost := 100 * down
 	switch {
 	case lost == 0:
 		return "100 %"
-	case lost < math.Pow10(-most):
-		return fmt.Sprintf("above %.*f %%", most, 100-math.Pow10(-most))
+	case lost < math.Pow10(-maxDigits):
+		return fmt.Sprintf("above %.*f %%", maxDigits, 100-math.Pow10(-maxDigits))
 	}
 	return fmt.Sprintf("%.*f %%", max(2, int(math.Ceil(-math.Log10(lost)))), 100-lost)
 }
 
-func aYear(down float64) string {
+func formatYearlyDowntime(down float64) string {
 	const year = 365.25 * 24 * float64(time.Hour)
 	d := time.Duration(down * year)
 	if d >= time.Minute {
@@ -126,10 +126,9 @@ func aYear(down float64) string {
 	return d.Round(time.Millisecond).String()
 }
 
-// outage is a time in which something was at fault.
 type outage struct{ from, until time.Time }
 
-// outages gives those of each service in [from, until), in their order. Those that overlap are one.
+// outages returns each service's outages within [from, until), sorted and with overlaps merged.
 func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[string][]outage {
 	all := map[string][]outage{}
 	for _, i := range incidents {
@@ -146,31 +145,31 @@ func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[strin
 		if !o.from.Before(o.until) {
 			continue
 		}
-		for _, service := range blamed(i) {
+		for _, service := range rootCauseServices(i) {
 			all[service] = append(all[service], o)
 		}
 	}
-	for service, of := range all {
-		slices.SortFunc(of, func(a, b outage) int { return a.from.Compare(b.from) })
-		joined := of[:1]
-		for _, o := range of[1:] {
-			if last := &joined[len(joined)-1]; o.from.After(last.until) {
-				joined = append(joined, o)
+	for service, periods := range all {
+		slices.SortFunc(periods, func(a, b outage) int { return a.from.Compare(b.from) })
+		merged := periods[:1]
+		for _, o := range periods[1:] {
+			if last := &merged[len(merged)-1]; o.from.After(last.until) {
+				merged = append(merged, o)
 			} else if o.until.After(last.until) {
 				last.until = o.until
 			}
 		}
-		all[service] = joined
+		all[service] = merged
 	}
 	return all
 }
 
-// blamed are the services that an incident names as its most probable cause, of which there may be several. More requests than before
-// and a lost trace context are no outages.
-func blamed(i *diagnosisv1.Incident) (services []string) {
+// rootCauseServices returns the services tied for the most probable cause of an incident. Traffic
+// increases and lost trace context do not count as outages.
+func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
 	for _, c := range i.GetCauses() {
-		outside := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
-		if cmp.Compare(c.GetConfidence(), i.GetCauses()[0].GetConfidence()) == 0 && !outside && !slices.Contains(services, c.GetService()) {
+		excluded := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
+		if cmp.Compare(c.GetConfidence(), i.GetCauses()[0].GetConfidence()) == 0 && !excluded && !slices.Contains(services, c.GetService()) {
 			services = append(services, c.GetService())
 		}
 	}

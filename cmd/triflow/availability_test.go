@@ -11,22 +11,22 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-func TestAvailabilityIsWorkedOutFromFailuresAndRepairs(t *testing.T) {
+func TestAvailabilityFromMTBFAndMTTR(t *testing.T) {
 	code, stdout, stderr := triflow(strings.Fields("availability --mtbf 720h --mttr 30m --replicas 3")...)
 	require.Zero(t, code, stderr)
 	require.Equal(t, []string{
-		"REPLICAS  AVAILABILITY   DOWN A YEAR",
+		"REPLICAS  AVAILABILITY   DOWNTIME PER YEAR",
 		"1         99.93 %        6h5m0s",
 		"2         99.99995 %     15.198s",
 		"3         99.99999997 %  11ms",
 	}, strings.Split(strings.TrimSpace(stdout), "\n"))
 }
 
-func TestAvailabilityRefusesWhatCannotBe(t *testing.T) {
+func TestAvailabilityRejectsInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--mttr 1h":                "mtbf and mttr: 0s and 1h0m0s",
-		"--mtbf 1h --replicas 11":  "replicas: 11, want 1 to 10",
-		"--mtbf 1h --window=-1s":   "window: -1s",
+		"--mttr 1h":                "--mttr must not be negative, got 0s and 1h0m0s",
+		"--mtbf 1h --replicas 11":  "--replicas must be between 1 and 10, got 11",
+		"--mtbf 1h --window=-1s":   "--window must be positive, got -1s",
 		"--server http://nowhere.": "list incidents",
 	} {
 		code, _, stderr := triflow(append([]string{"availability"}, strings.Fields(args)...)...)
@@ -35,15 +35,15 @@ func TestAvailabilityRefusesWhatCannotBe(t *testing.T) {
 	}
 }
 
-func TestSharesNearOneAreToldToTheDigitThatDiffers(t *testing.T) {
+func TestFormatAvailability(t *testing.T) {
 	for down, want := range map[float64]string{
 		0: "100 %", 0.5: "50.00 %", 0.001: "99.90 %", 0.00002: "99.998 %", 1e-30: "above 99.999999999999 %",
 	} {
-		require.Equal(t, want, percent(down))
+		require.Equal(t, want, formatAvailability(down))
 	}
 }
 
-func TestOutagesAreTheTimesInWhichAServiceIsTheMostProbableCause(t *testing.T) {
+func TestOutagesFromIncidents(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	at := func(minute int) *timestamppb.Timestamp {
 		return timestamppb.New(start.Add(time.Duration(minute) * time.Minute))

@@ -14,38 +14,39 @@ import (
 const (
 	registerTimeout   = 5 * time.Second
 	deregisterTimeout = time.Second
-	// registerAgain is how often a role registers anew: an agent that lost its state then knows it again.
-	registerAgain = 30 * time.Second
+	// Registration is repeated so that it survives an agent losing its state.
+	registerInterval = 30 * time.Second
 )
 
-// registered keeps a role known to Consul until ctx ends. While the agent is away the role serves on.
-func registered(ctx context.Context, agent *api.Client, at discovery.Registration, log *slog.Logger) error {
-	pause := backoff.NewExponentialBackOff()
-	pause.MaxInterval = registerAgain
-	leave := func(context.Context) error { return nil }
+// keepRegistered keeps a service registered in Consul until ctx is canceled. Errors are logged and
+// retried, so an unavailable agent does not stop the service.
+func keepRegistered(ctx context.Context, agent *api.Client, registration discovery.Registration, log *slog.Logger) error {
+	retry := backoff.NewExponentialBackOff()
+	retry.MaxInterval = registerInterval
+	cleanup := func(context.Context) error { return nil }
 	for ctx.Err() == nil {
-		wait := registerAgain
-		trying, cancel := context.WithTimeout(ctx, registerTimeout)
-		deregister, err := discovery.Register(trying, agent, at)
+		wait := registerInterval
+		attemptCtx, cancel := context.WithTimeout(ctx, registerTimeout)
+		deregister, err := discovery.Register(attemptCtx, agent, registration)
 		cancel()
 		if err != nil {
-			wait = pause.NextBackOff()
+			wait = retry.NextBackOff()
 			if ctx.Err() == nil {
-				log.Warn("not registered with Consul, will be tried again", "error", err, "delay", wait)
+				log.Warn("Consul registration failed, retrying", "error", err, "delay", wait)
 			}
 		} else {
-			pause.Reset()
-			leave = deregister
+			retry.Reset()
+			cleanup = deregister
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
 		}
 	}
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTimeout)
+	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTimeout)
 	defer cancel()
-	if err := leave(leaving); err != nil {
-		log.Warn("still registered with Consul, its check will fail", "error", err)
+	if err := cleanup(cleanupCtx); err != nil {
+		log.Warn("Consul deregistration failed", "error", err)
 	}
 	return nil
 }

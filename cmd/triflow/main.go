@@ -1,5 +1,5 @@
-// Command triflow is an operations brain for OpenTelemetry: it takes telemetry in, samples it, puts traces together,
-// and says which service is at fault and what to do about it. `triflow all` runs every role in one process.
+// Command triflow ingests and samples OpenTelemetry data, detects incidents, finds their root
+// causes and proposes remediations. "triflow all" runs all services in one process.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// version is set when a release is linked.
+// version is set by the linker.
 var version = "unversioned"
 
 // Exit codes.
@@ -23,57 +23,57 @@ const (
 	exitUsage  = 2
 )
 
-// cli holds every command. What a command runs is the method Run of its type.
+// cli defines the command line. Kong calls the Run method of the selected command.
 type cli struct {
-	Config kong.ConfigFlag `help:"YAML file of settings by their names; a flag or an environment variable comes before it." placeholder:"FILE" env:"TRIFLOW_CONFIG"`
+	Config kong.ConfigFlag `help:"YAML configuration file. Flags and environment variables override it." placeholder:"FILE" env:"TRIFLOW_CONFIG"`
 
-	All          allCmd          `cmd:"" help:"Run every role in this process."`
-	Ingestion    ingestionCmd    `cmd:"" set:"no=01" help:"Take OTLP in, and hand it on."`
-	Sampling     samplingCmd     `cmd:"" set:"no=02" help:"Decide which traces to keep, the same everywhere."`
-	Assembly     assemblyCmd     `cmd:"" set:"no=03" help:"Put traces together and keep them."`
-	Logs         logsCmd         `cmd:"" set:"no=04" help:"Keep log records and mine their templates."`
-	Anomaly      anomalyCmd      `cmd:"" set:"no=05" help:"Detect where series leave their own past."`
-	Diagnosis    diagnosisCmd    `cmd:"" set:"no=06" help:"Say which service is at fault, and why."`
-	Remediation  remediationCmd  `cmd:"" set:"no=07" help:"Plan what to do, and do what is approved."`
-	Gateway      gatewayCmd      `cmd:"" help:"Serve REST, Connect, gRPC and the page."`
-	Shop         shopCmd         `cmd:"" help:"Run the demo shop, which sends telemetry of twelve services."`
-	Policies     policiesCmd     `cmd:"" help:"Translate, check and try sampling policies."`
-	Documents    documentsCmd    `cmd:"" help:"Read and change the documents of a running Triflow: policies, configuration of agents, and others."`
-	Trace        traceCmd        `cmd:"" help:"Read traces from files: what called what, what took the time, and what is doubtful."`
-	Availability availabilityCmd `cmd:"" help:"Work out how much of the time something is there."`
-	WitnessKey   witnessKeyCmd   `cmd:"" help:"Print the public key of a collector for the witness-peers of others; make its key if there is none."`
-	Settings     settingsCmd     `cmd:"" name:"config" help:"Print the settings of all roles as they are in force."`
-	Docs         docsCmd         `cmd:"" hidden:"" help:"Write the reference of commands and settings."`
-	Version      versionCmd      `cmd:"" help:"Print the version."`
+	All            allCmd            `cmd:"" help:"Run all services in one process."`
+	Ingestion      ingestionCmd      `cmd:"" set:"port_suffix=01" help:"Run the ingestion service, which receives and routes OTLP."`
+	Sampling       samplingCmd       `cmd:"" set:"port_suffix=02" help:"Run the sampling service, which replicates tail sampling decisions."`
+	Assembly       assemblyCmd       `cmd:"" set:"port_suffix=03" help:"Run the assembly service, which assembles and stores traces."`
+	Logs           logsCmd           `cmd:"" set:"port_suffix=04" help:"Run the logs service, which stores logs and mines templates."`
+	Anomaly        anomalyCmd        `cmd:"" set:"port_suffix=05" help:"Run the anomaly service, which stores metrics and detects anomalies."`
+	Diagnosis      diagnosisCmd      `cmd:"" set:"port_suffix=06" help:"Run the diagnosis service, which finds the root causes of incidents."`
+	Remediation    remediationCmd    `cmd:"" set:"port_suffix=07" help:"Run the remediation service, which plans and executes approved actions."`
+	Gateway        gatewayCmd        `cmd:"" help:"Run the gateway, which serves REST, Connect, gRPC and the web UI."`
+	Shop           shopCmd           `cmd:"" help:"Run the demo shop, which generates telemetry for twelve services."`
+	Policies       policiesCmd       `cmd:"" help:"Import, validate, test and apply sampling policies."`
+	Documents      documentsCmd      `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
+	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
+	Availability   availabilityCmd   `cmd:"" help:"Calculate availability from MTBF and MTTR."`
+	AttestationKey attestationKeyCmd `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`
+	Settings       configCmd         `cmd:"" name:"config" help:"Print the effective configuration of all services."`
+	Docs           docsCmd           `cmd:"" hidden:"" help:"Generate the CLI reference."`
+	Version        versionCmd        `cmd:"" help:"Print the version."`
 }
 
 func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run is main with its surroundings as arguments; it gives the exit code.
+// run executes a command line and returns the exit code.
 func run(args []string, stdout, stderr io.Writer) int {
-	ended := -1
-	parser, err := newParser(stdout, stderr, func(code int) { ended = code })
+	exitCode := -1
+	parser, err := newParser(stdout, stderr, func(code int) { exitCode = code })
 	if err != nil {
 		fmt.Fprintln(stderr, "triflow:", err)
 		return exitUsage
 	}
 	ctx, err := parser.Parse(args)
-	if ended >= 0 { // --help was printed
-		return ended
+	if exitCode >= 0 { // --help was printed
+		return exitCode
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "triflow: %v\n", err)
 		if at := new(kong.ParseError); errors.As(err, &at) {
-			fmt.Fprintf(stderr, "See `triflow %s`.\n", helpOf(at.Context))
+			fmt.Fprintf(stderr, "See `triflow %s`.\n", helpArgs(at.Context))
 		}
 		return exitUsage
 	}
-	end, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signalCtx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(end, stop) // a second Ctrl-C ends the process at once
-	ctx.BindTo(end, (*context.Context)(nil))
+	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately
+	ctx.BindTo(signalCtx, (*context.Context)(nil))
 	if err := ctx.Run(ctx); err != nil {
 		fmt.Fprintf(stderr, "triflow: %v\n", err)
 		return exitFailed
@@ -83,25 +83,24 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func newParser(stdout, stderr io.Writer, exit func(int)) (*kong.Kong, error) {
 	return kong.New(&cli{},
-		kong.Name("triflow"), kong.Description("An operations brain for OpenTelemetry."),
+		kong.Name("triflow"), kong.Description("Tail sampling, root cause analysis and remediation for OpenTelemetry."),
 		kong.Writers(stdout, stderr), kong.Exit(exit),
 		kong.DefaultEnvars("TRIFLOW"), kong.Configuration(loadYAML),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 120}),
 		kong.BindTo(stdout, (*io.Writer)(nil)))
 }
 
-// helpOf gives the arguments that show help about what was being parsed.
-func helpOf(ctx *kong.Context) string {
+// helpArgs returns the arguments that print help for the command being parsed.
+func helpArgs(ctx *kong.Context) string {
 	if at := ctx.Selected(); at != nil {
 		return at.Name + " --help"
 	}
 	return "--help"
 }
 
-// versionCmd prints the version.
 type versionCmd struct{}
 
-// Run prints it.
+// Run prints the version.
 func (versionCmd) Run(out io.Writer) error {
 	_, err := fmt.Fprintln(out, "triflow", version)
 	return err

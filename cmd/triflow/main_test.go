@@ -13,14 +13,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// triflow runs a command line and gives its exit code and what it wrote.
+// triflow runs a command line in-process and returns its exit code and output.
 func triflow(args ...string) (code int, stdout, stderr string) {
-	var out, fault bytes.Buffer
-	code = run(args, &out, &fault)
-	return code, out.String(), fault.String()
+	var out, errOut bytes.Buffer
+	code = run(args, &out, &errOut)
+	return code, out.String(), errOut.String()
 }
 
-func TestWhatIsWrongWithACommandLineIsSaid(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	t.Setenv("TRIFLOW_LOG_LEVEL", "")
 	require.NoError(t, os.Unsetenv("TRIFLOW_LOG_LEVEL"))
 	for line, want := range map[string]string{
@@ -30,7 +30,7 @@ func TestWhatIsWrongWithACommandLineIsSaid(t *testing.T) {
 		"all --assembly-quiet soon":        "--assembly-quiet",
 		"all --log-level loud":             "--log-level must be one of",
 		"all --demo-fault fire":            "--demo-fault must be one of",
-		"assembly --peer rocket=x:1":       `peer: "rocket", want one of ingestion, sampling`,
+		"assembly --peer rocket=x:1":       `--peer: unknown service "rocket", must be one of ingestion, sampling`,
 		"assembly --discovery dns":         "--discovery must be one of",
 		"config --config /does/not/exist":  "/does/not/exist",
 		"all --assembly-quiet 2h":          "assembly.quiet: 2h0m0s, want 100ms to 1m",
@@ -46,7 +46,7 @@ func TestWhatIsWrongWithACommandLineIsSaid(t *testing.T) {
 	}
 }
 
-func TestAStartThatFailsSaysWhy(t *testing.T) {
+func TestStartupErrors(t *testing.T) {
 	code, _, stderr := triflow("all", "--redis", "nowhere")
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr, `redis: "nowhere"`)
@@ -55,16 +55,16 @@ func TestAStartThatFailsSaysWhy(t *testing.T) {
 	require.Contains(t, stderr, "admin: listen tcp 192.0.2.1:1")
 }
 
-func TestHelpAndVersionArePrinted(t *testing.T) {
+func TestHelpAndVersion(t *testing.T) {
 	code, stdout, _ := triflow("--help")
 	require.Zero(t, code)
-	require.Contains(t, stdout, "Run every role in this process.")
+	require.Contains(t, stdout, "Run all services in one process.")
 	code, stdout, _ = triflow("version")
 	require.Zero(t, code)
 	require.Equal(t, "triflow unversioned\n", stdout)
 }
 
-func TestAFlagComesBeforeTheEnvironmentAndThatBeforeTheFile(t *testing.T) {
+func TestConfigPrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "triflow.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(`
 assembly: {quiet: 3s, deadline: 20s, max_edges: 7}
@@ -93,10 +93,10 @@ remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 	require.NoError(t, os.WriteFile(path, []byte("assembly: {quiett: 3s}\n"), 0o600))
 	code, _, stderr = triflow("config", "--config", path)
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, stderr, "assembly-quiett: not a setting")
+	require.Contains(t, stderr, "assembly-quiett: unknown setting")
 }
 
-func TestTheReferenceIsOfTheCommandsAsTheyAre(t *testing.T) {
+func TestCLIReferenceIsUpToDate(t *testing.T) {
 	dir := t.TempDir()
 	code, _, stderr := triflow("docs", dir)
 	require.Zero(t, code, stderr)
@@ -104,5 +104,5 @@ func TestTheReferenceIsOfTheCommandsAsTheyAre(t *testing.T) {
 	require.NoError(t, err)
 	have, err := os.ReadFile("../../docs/reference/commands.md")
 	require.NoError(t, err)
-	require.Equal(t, string(want), string(have), "docs/reference/commands.md: make generate")
+	require.Equal(t, string(want), string(have), "docs/reference/commands.md is out of date: run make generate")
 }

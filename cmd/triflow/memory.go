@@ -10,36 +10,38 @@ import (
 )
 
 const (
-	// A tenth of a process's memory, and at least besidesGo, is not for Go to manage: Go does not count the pages of the
-	// binary and of files that are mapped, and passes its limit for a moment when much is asked for at once.
-	besidesGo = 48 << 20
-	// leastMemory is what an idle process does with.
-	leastMemory = 128 << 20
+	// The Go memory limit leaves 10% of the process limit free, and at least minHeadroomBytes. The
+	// runtime does not count the binary or mapped files, and overshoots during allocation bursts.
+	minHeadroomBytes = 48 << 20
+	// minMemoryBytes is enough for an idle process.
+	minMemoryBytes = 128 << 20
 )
 
-// limitMemory makes Go collect harder as the process nears limit, in bytes. 0 leaves it to the variable GOMEMLIMIT, which
-// the runtime has read, and without that takes the least of what the cgroup and the machine have. It gives what undoes it.
+// limitMemory derives the runtime's soft memory limit from a process limit in bytes. If limit is 0,
+// it defers to GOMEMLIMIT if set, and otherwise uses detectMemory. undo restores the previous
+// limit.
 func limitMemory(limit int64, log *slog.Logger) (undo func() error, err error) {
-	if limit != 0 && limit < leastMemory {
-		return nil, fmt.Errorf("memory_limit: %d, want 0 or at least %d", limit, leastMemory)
+	if limit != 0 && limit < minMemoryBytes {
+		return nil, fmt.Errorf("--memory-limit must be 0 or at least %d, got %d", minMemoryBytes, limit)
 	}
 	source := "setting"
 	if limit == 0 {
 		if os.Getenv("GOMEMLIMIT") != "" {
 			return func() error { return nil }, nil
 		}
-		limit, source = memoryAround()
+		limit, source = detectMemory()
 	}
 	if limit == 0 {
 		return func() error { return nil }, nil
 	}
-	before := debug.SetMemoryLimit(max(limit-max(limit/10, besidesGo), limit/2)) // a cgroup may have hardly any
-	log.Info("memory limited", "limit_bytes", limit, "source", source)
+	before := debug.SetMemoryLimit(max(limit-max(limit/10, minHeadroomBytes), limit/2)) // limit/2 covers very small cgroups
+	log.Info("memory limit set", "limit_bytes", limit, "source", source)
 	return func() error { debug.SetMemoryLimit(before); return nil }, nil
 }
 
-// memoryAround is the memory of the cgroup or, if that has no limit or more, of the machine; 0 if neither can be told.
-func memoryAround() (limit int64, source string) {
+// detectMemory returns the smaller of the cgroup limit and physical memory, or 0 if both are
+// unknown.
+func detectMemory() (limit int64, source string) {
 	machine, err := memlimit.FromSystem()
 	if err != nil {
 		machine = 0

@@ -8,10 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// goLimit is the limit of Go in force.
 func goLimit() int64 { return debug.SetMemoryLimit(-1) }
 
-func TestGoManagesWhatTheLimitLeavesUntilTheProcessCloses(t *testing.T) {
+func TestMemoryLimitLeavesHeadroom(t *testing.T) {
 	before := goLimit()
 	for limit, managed := range map[int64]int64{1000 << 20: 900 << 20, 200 << 20: 152 << 20} {
 		undo, err := limitMemory(limit, slog.New(slog.DiscardHandler))
@@ -22,19 +21,19 @@ func TestGoManagesWhatTheLimitLeavesUntilTheProcessCloses(t *testing.T) {
 	}
 }
 
-func TestWithoutASettingTheLimitIsThatOfTheSurroundings(t *testing.T) {
+func TestMemoryLimitIsDetected(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
-	around, source := memoryAround()
+	detected, source := detectMemory()
 	require.Contains(t, []string{"cgroup", "machine"}, source)
-	require.Positive(t, around)
+	require.Positive(t, detected)
 	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
-	require.Less(t, goLimit(), around)
+	require.Less(t, goLimit(), detected)
 	require.NoError(t, undo())
 }
 
-func TestTheVariableOfGoComesBeforeTheSurroundings(t *testing.T) {
-	t.Setenv("GOMEMLIMIT", "1GiB") // which the runtime read at the start, not now
+func TestGOMEMLIMITOverridesDetection(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "1GiB") // the runtime reads this only at startup
 	before := goLimit()
 	undo, err := limitMemory(0, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
@@ -42,9 +41,9 @@ func TestTheVariableOfGoComesBeforeTheSurroundings(t *testing.T) {
 	require.NoError(t, undo())
 }
 
-func TestAMemoryLimitThatNoProcessFitsInIsRefused(t *testing.T) {
-	for _, limit := range []int64{-1, 1, leastMemory - 1} {
+func TestRejectsTooSmallMemoryLimit(t *testing.T) {
+	for _, limit := range []int64{-1, 1, minMemoryBytes - 1} {
 		_, err := limitMemory(limit, slog.New(slog.DiscardHandler))
-		require.ErrorContains(t, err, "memory_limit: ")
+		require.ErrorContains(t, err, "--memory-limit must be")
 	}
 }

@@ -10,21 +10,19 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// policiesCmd holds what can be done with policies in files.
 type policiesCmd struct {
-	Import importPoliciesCmd `cmd:"" help:"Translate the sampling configuration of another product to policies, with a report in comments."`
-	Check  checkPoliciesCmd  `cmd:"" help:"Say what is wrong with policies."`
-	Apply  applyPoliciesCmd  `cmd:"" help:"Have a running Triflow judge by policies."`
-	Try    tryPoliciesCmd    `cmd:"" help:"Judge recorded traces and say what is kept, or how that differs from other policies."`
+	Import importPoliciesCmd `cmd:"" help:"Convert an OpenTelemetry Collector or Refinery sampling configuration to policies."`
+	Check  checkPoliciesCmd  `cmd:"" help:"Validate a policy file."`
+	Apply  applyPoliciesCmd  `cmd:"" help:"Apply policies to a running server."`
+	Try    tryPoliciesCmd    `cmd:"" help:"Evaluate policies on recorded traces, optionally against a baseline."`
 }
 
-// importPoliciesCmd translates.
 type importPoliciesCmd struct {
-	From string `enum:"collector,refinery" required:"" help:"What the file is for: ${enum}."`
-	File string `arg:"" type:"existingfile" help:"Configuration of the Collector with a processor tail_sampling, or rules of Refinery."`
+	From string `enum:"collector,refinery" required:"" help:"Source format: ${enum}."`
+	File string `arg:"" type:"existingfile" help:"Collector configuration with a tail_sampling processor, or Refinery rules file."`
 }
 
-// Run prints the report and the policies, as one file of YAML.
+// Run prints the policies as YAML, preceded by a conversion report in comments.
 func (c importPoliciesCmd) Run(out io.Writer) error {
 	b, err := os.ReadFile(c.File)
 	if err != nil {
@@ -36,7 +34,7 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	}
 	set, report, err := translate(b)
 	if err != nil {
-		return fmt.Errorf("import policies of %s: %w", c.File, err)
+		return fmt.Errorf("import policies from %s: %w", c.File, err)
 	}
 	for _, line := range report {
 		fmt.Fprintf(out, "# %s\n", line)
@@ -49,22 +47,21 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 	return err
 }
 
-// checkPoliciesCmd validates.
 type checkPoliciesCmd struct {
 	File string `arg:"" type:"existingfile" help:"Policies in YAML or JSON."`
 }
 
-// Run names every fault by its path.
+// Run reports every validation error with its field path.
 func (c checkPoliciesCmd) Run(out io.Writer) error {
 	set, _, err := readPolicies(c.File)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%d policies, no faults\n", len(set.GetPolicies()))
+	_, err = fmt.Fprintf(out, "%d policies, no errors\n", len(set.GetPolicies()))
 	return err
 }
 
-// readPolicies reads a file that has no fault.
+// readPolicies parses and compiles a policy file.
 func readPolicies(path string) (*samplingv1.PolicySet, *policy.Set, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -74,10 +71,10 @@ func readPolicies(path string) (*samplingv1.PolicySet, *policy.Set, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	set, faults := policy.Compile(m)
-	if len(faults) > 0 {
-		text := fmt.Sprintf("%s: %d faults", path, len(faults))
-		for _, f := range faults {
+	set, errs := policy.Compile(m)
+	if len(errs) > 0 {
+		text := fmt.Sprintf("%s: %d errors", path, len(errs))
+		for _, f := range errs {
 			text += fmt.Sprintf("\n  %s: %s", f.Path, f.Text)
 		}
 		return nil, nil, fmt.Errorf("%s", text)

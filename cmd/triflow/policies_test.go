@@ -14,8 +14,7 @@ import (
 
 const guide = "../../docs/how-to/sample.md"
 
-// The files and commands of the guide are tried as it has them, one after the other.
-func TestTheCommandsOfTheGuideToSamplingWork(t *testing.T) {
+func TestSamplingGuideCommands(t *testing.T) {
 	text, err := os.ReadFile(guide)
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())
@@ -30,16 +29,16 @@ func TestTheCommandsOfTheGuideToSamplingWork(t *testing.T) {
 		outputs[m[1]] = stdout
 	}
 	require.Len(t, outputs, 5)
-	require.Equal(t, "4 policies, no faults\n", outputs["policies check policies.yaml"])
-	require.Equal(t, `VERDICT  POLICY  TRACES  SPANS  STAND FOR  EXAMPLE
+	require.Equal(t, "4 policies, no errors\n", outputs["policies check policies.yaml"])
+	require.Equal(t, `VERDICT  POLICY  TRACES  SPANS  ESTIMATED  EXAMPLE
 keep     errors  1       1      1          5b8efff798038103d269b633813fc60c
 drop     (none)  1       1      0          7bba9f33312b3dbb8b2c2c62bb7abe2d
 kept: 1 of 2 traces, 1 spans
 `, outputs["policies try errors-only.yaml traces.json"])
-	require.Equal(t, `WAS   BY POLICY  NOW   BY POLICY  TRACES  SPANS  EXAMPLE
-drop  (none)     keep  rest       1       1      7bba9f33312b3dbb8b2c2c62bb7abe2d
-kept: 2 of 2 traces, 2 spans; before: 1 traces, 1 spans
-`, outputs["policies try --beside errors-only.yaml policies.yaml traces.json"])
+	require.Equal(t, `OLD   OLD POLICY  NEW   NEW POLICY  TRACES  SPANS  EXAMPLE
+drop  (none)      keep  rest        1       1      7bba9f33312b3dbb8b2c2c62bb7abe2d
+kept: 2 of 2 traces, 2 spans; baseline: 1 traces, 1 spans
+`, outputs["policies try --baseline errors-only.yaml policies.yaml traces.json"])
 	for _, from := range []string{"collector collector.yaml", "refinery rules.yaml"} {
 		set, err := policy.Read([]byte(outputs["policies import --from "+from]))
 		require.NoError(t, err)
@@ -48,7 +47,7 @@ kept: 2 of 2 traces, 2 spans; before: 1 traces, 1 spans
 	}
 }
 
-func TestThePoliciesOfTheGuideToSamplingAreValid(t *testing.T) {
+func TestSamplingGuidePoliciesAreValid(t *testing.T) {
 	text, err := os.ReadFile(guide)
 	require.NoError(t, err)
 	sets := regexp.MustCompile("(?s)```yaml\n(policies:.*?)```").FindAllStringSubmatch(string(text), -1)
@@ -67,12 +66,12 @@ func TestThePoliciesOfTheGuideToSamplingAreValid(t *testing.T) {
 	}
 }
 
-func TestFaultyPoliciesAreNamed(t *testing.T) {
+func TestInvalidPolicyErrors(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{name: a, latency: {}}, {name: A, always: {}}]"), 0o600))
 	code, _, stderr := triflow("policies", "check", path)
 	require.Equal(t, exitFailed, code)
-	require.Contains(t, stderr, "2 faults\n  policies[0].latency.min: 0s, want more than 0s\n  policies[1].name: ")
+	require.Contains(t, stderr, "2 errors\n  policies[0].latency.min: 0s, want more than 0s\n  policies[1].name: ")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{nam: a}]"), 0o600))
 	_, _, stderr = triflow("policies", "check", path)
 	require.Contains(t, stderr, `unknown field "nam"`)

@@ -26,79 +26,79 @@ import (
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
-// callLimit is the deadline of a call between services that has none.
-const callLimit = 10 * time.Second
+// rpcTimeout applies to calls between services that have no deadline.
+const rpcTimeout = 10 * time.Second
 
-// settings are what every command that serves has.
-type settings struct {
-	Data      string `name:"data" type:"path" help:"Folder for all that is kept, one subfolder a role; empty: a temporary one, removed at the end." placeholder:"DIR"`
-	Redis     string `name:"redis" help:"Redis that shares decisions, limits of tenants and word of changes, redis://host:port; empty: none. What it holds may be lost." placeholder:"URL"`
-	Memory    int64  `name:"memory-limit" default:"0" help:"Most bytes of memory for the process, of which Go manages all but a tenth or 48 MiB, whichever is more; at least 134217728. 0: what GOMEMLIMIT says, and without it the memory of the cgroup or machine."`
-	LogLevel  string `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Least level of what is logged to standard error: debug, info, warn or error."`
-	LogFormat string `name:"log-format" default:"text" enum:"text,json" help:"Form of the log: text or json."`
-	RolesCA   string `name:"roles-ca-file" type:"path" help:"Certificates of who signs those of roles, in PEM. With it roles speak TLS with each other, also voters and collectors, and each has to show a certificate with the DNS name triflow; none: plain text. Read again when it changes." placeholder:"FILE"`
-	RolesCert string `name:"roles-cert-file" type:"path" help:"This process's certificate among roles with its chain, in PEM." placeholder:"FILE"`
-	RolesKey  string `name:"roles-key-file" type:"path" help:"Key of roles-cert-file, in PEM." placeholder:"FILE"`
-	Profiles  bool   `name:"profiles" help:"Serve profiles for go tool pprof at /debug/pprof/ of the admin address."`
+// commonFlags is shared by all server commands.
+type commonFlags struct {
+	Data         string `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
+	Redis        string `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
+	Memory       int64  `name:"memory-limit" default:"0" help:"Process memory limit in bytes, at least 134217728. The Go runtime's limit is lower by 10% or 48 MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
+	LogLevel     string `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
+	LogFormat    string `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
+	InternalCA   string `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`
+	InternalCert string `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
+	InternalKey  string `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
+	Profiles     bool   `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
 }
 
-// bus spreads word of changes; live.Bus within a process, live.Redis between several.
+// bus delivers change notifications, in-process or through Redis.
 type bus interface {
 	Publish(ctx context.Context, c pubsub.Change)
 	Watch(ctx context.Context) <-chan pubsub.Change
 }
 
-// process is what the parts of one process share.
+// process holds the components of a process and the resources they share.
 type process struct {
-	settings settings
-	log      *slog.Logger
-	metrics  *telemetry.Metrics
-	watch    *rpc.Interceptors
-	bus      bus
-	redis    *redis.Client // nil without one
-	conn     func(role string) grpc.ClientConnInterface
-	members  func(role string) (*discovery.Members, error) // who calls it closes them; nil in one process
-	access   *auth.Control                                 // nil is open
-	peers    *certificate.Peers                            // nil is plain text
-	parts    []part
-	closers  []func() error
+	flags        commonFlags
+	log          *slog.Logger
+	metrics      *telemetry.Metrics
+	interceptors *rpc.Interceptors
+	bus          bus
+	redis        *redis.Client // nil if not configured
+	conn         func(service string) grpc.ClientConnInterface
+	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
+	auth         *auth.Control                                    // nil disables public TLS and authentication
+	internalTLS  *certificate.Peers                               // nil disables internal TLS
+	components   []component
+	closers      []func() error
 }
 
-// newProcess makes the shared things of a process of the role. The caller must call close.
-func newProcess(role string, s settings, stderr io.Writer) (_ *process, err error) {
+// newProcess creates the shared resources for the named service. The caller must call close.
+func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, err error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(s.LogLevel)); err != nil {
 		return nil, fmt.Errorf("log-level: %w", err)
 	}
-	p := &process{settings: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
+	p := &process{flags: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	unlimit, err := limitMemory(s.Memory, p.log)
+	restoreLimit, err := limitMemory(s.Memory, p.log)
 	if err != nil {
 		return nil, err
 	}
-	p.closers = append(p.closers, unlimit)
-	if p.metrics, err = telemetry.NewMetrics(role, version); err != nil {
+	p.closers = append(p.closers, restoreLimit)
+	if p.metrics, err = telemetry.NewMetrics(service, version); err != nil {
 		return nil, err
 	}
 	p.closers = append(p.closers, func() error { return p.metrics.Close(context.Background()) })
-	if p.watch, err = rpc.NewInterceptors(p.log, p.metrics.Meter("rpc"), callLimit); err != nil {
+	if p.interceptors, err = rpc.NewInterceptors(p.log, p.metrics.Meter("rpc"), rpcTimeout); err != nil {
 		return nil, err
 	}
-	files := certificate.Files{CA: s.RolesCA, Cert: s.RolesCert, Key: s.RolesKey}
-	if p.peers, err = certificate.OpenPeers(files, func(err error) {
-		p.log.Error("certificates of roles not read again, those before stay in force", "error", err)
+	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
+	if p.internalTLS, err = certificate.OpenPeers(files, func(err error) {
+		p.log.Error("failed to reload internal TLS certificates, keeping the previous ones", "error", err)
 	}); err != nil {
-		return nil, fmt.Errorf("tls between roles: %w", err)
+		return nil, fmt.Errorf("internal TLS: %w", err)
 	}
 	if s.Data == "" {
-		if p.settings.Data, err = os.MkdirTemp("", "triflow-"); err != nil {
-			return nil, fmt.Errorf("make a temporary data folder: %w", err)
+		if p.flags.Data, err = os.MkdirTemp("", "triflow-"); err != nil {
+			return nil, fmt.Errorf("create temporary data directory: %w", err)
 		}
-		p.closers = append(p.closers, func() error { return os.RemoveAll(p.settings.Data) })
+		p.closers = append(p.closers, func() error { return os.RemoveAll(p.flags.Data) })
 	}
 	if s.Redis != "" {
 		options, err := redis.ParseURL(s.Redis)
@@ -110,20 +110,21 @@ func newProcess(role string, s settings, stderr io.Writer) (_ *process, err erro
 		p.closers = append(p.closers, p.redis.Close)
 		shared := pubsub.NewRedis(p.redis, p.log)
 		p.bus = shared
-		p.add(last, "live updates", shared.Run, nil)
+		p.add(stageAdmin, "change notifications", shared.Run, nil)
 	}
 	return p, nil
 }
 
-// redisLog takes what the Redis client says by itself: it says it for each connection that fails, so it is for debugging.
+// redisLog logs the Redis client's messages at debug level, because it reports every failed
+// connection.
 type redisLog struct{ log *slog.Logger }
 
-// Printf is the client's way to log.
+// Printf implements the go-redis logging interface.
 func (r redisLog) Printf(ctx context.Context, format string, v ...any) {
 	r.log.DebugContext(ctx, "redis client", "message", fmt.Sprintf(format, v...))
 }
 
-// close lets go of what the process shares, last opened first.
+// close releases shared resources in reverse order of creation.
 func (p *process) close() error {
 	var errs []error
 	for i := len(p.closers) - 1; i >= 0; i-- {
@@ -133,40 +134,39 @@ func (p *process) close() error {
 	return errors.Join(errs...)
 }
 
-// dir makes the folder of a role.
-func (p *process) dir(role string) (string, error) {
-	dir := filepath.Join(p.settings.Data, role)
+// dir creates and returns the data directory of a service.
+func (p *process) dir(service string) (string, error) {
+	dir := filepath.Join(p.flags.Data, service)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("make data folder of %s: %w", role, err)
+		return "", fmt.Errorf("create data directory for %s: %w", service, err)
 	}
 	return dir, nil
 }
 
-// logger, meter, now and random are what each role is given for its own.
-func (p *process) logger(role string) *slog.Logger { return p.log.With("triflow.role", role) }
-func (p *process) meter(role string) metric.Meter  { return p.metrics.Meter(role) }
-func now() time.Time                               { return time.Now() }
-func random() uint32                               { return rand.Uint32() }
+func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }
+func (p *process) meter(service string) metric.Meter  { return p.metrics.Meter(service) }
+func now() time.Time                                  { return time.Now() }
+func random() uint32                                  { return rand.Uint32() }
 
-// changed tells the pages of a change.
-func (p *process) changed(kind, id string) {
+// publishChange notifies connected web UI clients.
+func (p *process) publishChange(kind, id string) {
 	p.bus.Publish(context.Background(), pubsub.Change{Kind: kind, ID: id})
 }
 
-// ready is nil when every part is.
+// ready returns nil if all components are ready.
 func (p *process) ready() error {
 	var errs []error
-	for _, part := range p.parts {
-		if part.ready != nil {
-			if err := part.ready(); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", part.name, err))
+	for _, c := range p.components {
+		if c.ready != nil {
+			if err := c.ready(); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", c.name, err))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// admin answers what operators and orchestrators ask: is it alive, does it serve, what has it measured.
+// admin returns the handler for health checks and metrics.
 func (p *process) admin() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
@@ -183,9 +183,9 @@ func (p *process) admin() http.Handler {
 	return mux
 }
 
-// profiled adds the profiles, if they are asked for.
-func (p *process) profiled(admin http.Handler) http.Handler {
-	if !p.settings.Profiles {
+// withPprof adds the pprof endpoints if --profiles is set.
+func (p *process) withPprof(admin http.Handler) http.Handler {
+	if !p.flags.Profiles {
 		return admin
 	}
 	mux := http.NewServeMux()
@@ -196,14 +196,14 @@ func (p *process) profiled(admin http.Handler) http.Handler {
 	return mux
 }
 
-// serveAdmin adds the admin address as a part that outlives the others.
+// serveAdmin adds the admin server, which shuts down last.
 func (p *process) serveAdmin(address string) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("admin: %w", err)
 	}
-	server := &http.Server{Handler: p.profiled(p.admin()), ReadHeaderTimeout: callLimit}
-	p.add(last, "admin", func(ctx context.Context) error {
+	server := &http.Server{Handler: p.withPprof(p.admin()), ReadHeaderTimeout: rpcTimeout}
+	p.add(stageAdmin, "admin", func(ctx context.Context) error {
 		served := make(chan error, 1)
 		go func() { served <- server.Serve(listener) }()
 		select {
@@ -212,8 +212,8 @@ func (p *process) serveAdmin(address string) error {
 		case <-ctx.Done():
 		}
 		err := server.Close()
-		if end := <-served; !errors.Is(end, http.ErrServerClosed) {
-			err = errors.Join(err, end)
+		if serveErr := <-served; !errors.Is(serveErr, http.ErrServerClosed) {
+			err = errors.Join(err, serveErr)
 		}
 		return err
 	}, nil)

@@ -9,12 +9,12 @@ import (
 	"github.com/triflow/triflow/tilt/shop"
 )
 
-// shopCmd runs the demo shop as a process of its own.
+// shopCmd runs the demo shop as a separate process.
 type shopCmd struct {
 	shop.Config
 }
 
-// Run runs it until ctx ends.
+// Run generates telemetry until ctx is canceled.
 func (c *shopCmd) Run(ctx context.Context) error {
 	s, err := shop.New(c.Config, telemetry.NewLogger(os.Stderr, slog.LevelInfo, "text"))
 	if err != nil {

@@ -14,74 +14,74 @@ import (
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
 
-// traceCmd reads traces without any server.
+// traceCmd analyzes trace files offline.
 type traceCmd struct {
-	Files []string `arg:"" type:"existingfile" help:"Files of OTLP (as the Collector writes them, too), Jaeger or Zipkin."`
+	Files []string `arg:"" type:"existingfile" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format."`
 
-	ID      string   `help:"Only traces whose id begins with this."`
-	Traces  int      `default:"10" help:"Traces to print, the slowest; all are in what is summed up."`
-	Lines   int      `default:"100" help:"Lines to print of each list, 1 at least."`
-	Against []string `type:"existingfile" placeholder:"FILE" help:"Traces to compare with: two by their spans, more by what they have in common; and flame graphs."`
+	ID      string   `help:"Include only traces with this ID prefix."`
+	Traces  int      `default:"10" help:"Number of slowest traces to print. The summary always covers all traces."`
+	Lines   int      `default:"100" help:"Maximum rows per table, at least 1."`
+	Against []string `type:"existingfile" placeholder:"FILE" help:"Baseline trace files. Two traces are compared span by span, larger sets statistically. Flame graphs become differential."`
 
-	Folded     string `type:"path" placeholder:"FILE" help:"Write a flame graph as folded stacks, with nanoseconds; compared, with what was before what is."`
+	Folded     string `type:"path" placeholder:"FILE" help:"Write a flame graph as folded stacks in nanoseconds. With --against, the baseline value comes first."`
 	Pprof      string `type:"path" placeholder:"FILE" help:"Write a flame graph for go tool pprof."`
 	Speedscope string `type:"path" placeholder:"FILE" help:"Write a flame graph for www.speedscope.app."`
-	SVG        string `name:"svg" type:"path" placeholder:"FILE" help:"Write a flame graph as a picture."`
+	SVG        string `name:"svg" type:"path" placeholder:"FILE" help:"Write a flame graph as an SVG image."`
 }
 
-// Validate is called by kong.
+// Validate checks the numeric flags.
 func (c *traceCmd) Validate() error {
 	if c.Traces < 0 || c.Lines < 1 {
-		return fmt.Errorf("--traces %d --lines %d, want at least 0 and 1", c.Traces, c.Lines)
+		return fmt.Errorf("--traces must be at least 0 and --lines at least 1, got --traces %d --lines %d", c.Traces, c.Lines)
 	}
 	return nil
 }
 
-// Run prints the traces, then what their operations did in all of them, and writes flame graphs.
+// Run prints the slowest traces and a summary of all traces, and writes any requested flame graphs.
 func (c *traceCmd) Run(out io.Writer) error {
-	traces, refused, err := c.read(c.Files)
+	traces, rejected, err := c.read(c.Files)
 	if err != nil {
 		return err
 	}
-	was, _, err := (&traceCmd{}).read(c.Against)
+	baseline, _, err := (&traceCmd{}).read(c.Against)
 	if err != nil {
 		return err
 	}
 	if len(traces) == 0 {
 		return fmt.Errorf("no trace in %s", strings.Join(c.Files, ", "))
 	}
-	p := tracePrinter{out: out, lines: c.Lines, width: widthOf(out)}
-	for _, r := range refused {
-		p.line("%d spans refused: %s: %s", r.Items, r.Path, r.Text)
+	p := tracePrinter{out: out, lines: c.Lines, width: terminalWidth(out)}
+	for _, r := range rejected {
+		p.line("%d spans rejected: %s: %s", r.Items, r.Path, r.Text)
 	}
 	for _, t := range slowest(traces, c.Traces) {
 		p.trace(t)
 	}
 	if n := len(traces) - c.Traces; n > 0 && c.Traces > 0 {
-		p.line("left out, since none is slower: %d; --traces prints more, --id one of them\n", n)
+		p.line("faster traces omitted: %d; use --traces or --id to show them\n", n)
 	}
-	profile := graphOf(traces).Profile()
+	profile := flameGraph(traces).Profile()
 	if len(traces) > 1 {
 		p.line("all traces: %d", len(traces))
 		p.operations(traces)
 		p.flame(profile)
-		p.slow(traces)
+		p.bottlenecks(traces)
 	}
-	if len(was) > 0 {
-		profile = graphOf(traces).Against(graphOf(was))
-		p.compare(traces, was)
+	if len(baseline) > 0 {
+		profile = flameGraph(traces).Against(flameGraph(baseline))
+		p.compare(traces, baseline)
 		p.flame(profile)
 		p.line("")
 	}
 	if p.err != nil {
 		return fmt.Errorf("print traces: %w", p.err)
 	}
-	return c.draw(profile)
+	return c.writeFlameGraphs(profile)
 }
 
-// read gives the traces of files that are asked for.
+// read returns the traces in files that match --id, and the rejected spans.
 func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Refusal, error) {
-	all, err := recorded(files)
+	all, err := readTraceFiles(files)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,8 +96,7 @@ func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Refusal, err
 	return traces, all.Refused, nil
 }
 
-// recorded reads files of traces.
-func recorded(files []string) (*recording.Recording, error) {
+func readTraceFiles(files []string) (*recording.Recording, error) {
 	all := new(recording.Recording)
 	for _, file := range files {
 		b, err := os.ReadFile(file)
@@ -105,14 +104,13 @@ func recorded(files []string) (*recording.Recording, error) {
 			return nil, fmt.Errorf("read traces: %w", err)
 		}
 		if err := all.Add(b); err != nil {
-			return nil, fmt.Errorf("read traces of %s: %w", file, err)
+			return nil, fmt.Errorf("read traces from %s: %w", file, err)
 		}
 	}
 	return all, nil
 }
 
-// draw writes the files that are asked for.
-func (c *traceCmd) draw(profile flame.Profile) error {
+func (c *traceCmd) writeFlameGraphs(profile flame.Profile) error {
 	for _, f := range []struct {
 		path  string
 		write func(io.Writer) error
@@ -135,8 +133,8 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// graphOf sums up traces, each as one.
-func graphOf(traces []*recording.Trace) *flame.Graph {
+// flameGraph aggregates traces with equal weights.
+func flameGraph(traces []*recording.Trace) *flame.Graph {
 	g := new(flame.Graph)
 	for _, t := range traces {
 		g.Add(t.Tree, 1, t.Frame)
@@ -144,14 +142,14 @@ func graphOf(traces []*recording.Trace) *flame.Graph {
 	return g
 }
 
-// slowest gives the n traces that took longest, in the order in which they began.
+// slowest returns the n longest traces, ordered by start time.
 func slowest(traces []*recording.Trace, n int) []*recording.Trace {
 	if n >= len(traces) {
 		return traces
 	}
-	took := func(t *recording.Trace) uint64 { return t.Tree.End - t.Tree.Start }
+	duration := func(t *recording.Trace) uint64 { return t.Tree.End - t.Tree.Start }
 	sorted := slices.Clone(traces)
-	slices.SortStableFunc(sorted, func(a, b *recording.Trace) int { return cmp.Compare(took(b), took(a)) })
+	slices.SortStableFunc(sorted, func(a, b *recording.Trace) int { return cmp.Compare(duration(b), duration(a)) })
 	sorted = sorted[:n]
 	slices.SortStableFunc(sorted, func(a, b *recording.Trace) int { return cmp.Compare(a.Tree.Start, b.Tree.Start) })
 	return sorted

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// update writes what the commands print to the golden files: go test ./cmd/triflow -run Trace -update.
+// To regenerate the golden files, run: go test ./cmd/triflow -run Trace -update
 var update = flag.Bool("update", false, "write the golden files")
 
 func golden(t *testing.T, name, got string) {
@@ -27,26 +27,27 @@ func golden(t *testing.T, name, got string) {
 	require.Equal(t, string(want), got)
 }
 
-func TestATraceOfTheCollectorIsPrinted(t *testing.T) {
+func TestTracePrintsAnalysis(t *testing.T) {
 	code, stdout, stderr := triflow("trace", "testdata/checkout.json")
 	require.Zero(t, code, stderr)
 	golden(t, "checkout.txt", stdout)
 }
 
-func TestOfManyTracesTheSlowestArePrintedAndAllAreSummedUp(t *testing.T) {
+func TestTracePrintsSlowestAndSummary(t *testing.T) {
 	code, stdout, stderr := triflow("trace", "--traces", "1", "--lines", "2", "testdata/before.json", "testdata/checkout.json")
 	require.Zero(t, code, stderr)
 	golden(t, "two.txt", stdout)
 }
 
-func TestTwoTracesAreComparedBySpans(t *testing.T) {
+func TestTraceComparesTwoTraces(t *testing.T) {
 	code, stdout, stderr := triflow("trace", "testdata/checkout.json", "--traces", "0", "--against", "testdata/before.json")
 	require.Zero(t, code, stderr)
 	golden(t, "against.txt", stdout)
 }
 
-// Every day's requests go to two nodes; today one of them is new, and asks twice as often.
-func TestManyTracesAreComparedByWhatTheyHaveInCommon(t *testing.T) {
+// Compared with the baseline, half of the traces come from a new host and all make twice as many
+// calls.
+func TestTraceComparesSets(t *testing.T) {
 	write := func(name, node string, calls int) string {
 		var lines strings.Builder
 		for n := range 40 {
@@ -56,7 +57,7 @@ func TestManyTracesAreComparedByWhatTheyHaveInCommon(t *testing.T) {
 			}
 			var spans []string
 			for i := range calls {
-				spans = append(spans, fmt.Sprintf(`{"traceId":"%032x","spanId":"%016x","name":"ask","startTimeUnixNano":"%d","endTimeUnixNano":"%d"}`,
+				spans = append(spans, fmt.Sprintf(`{"traceId":"%032x","spanId":"%016x","name":"get","startTimeUnixNano":"%d","endTimeUnixNano":"%d"}`,
 					n+1+100*calls, i+1, 1e18+i*1e6, 1e18+i*1e6+1e6))
 			}
 			fmt.Fprintf(&lines, `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}},{"key":"host.name","value":{"stringValue":%q}}]},"scopeSpans":[{"spans":[%s]}]}]}`+"\n",
@@ -71,7 +72,7 @@ func TestManyTracesAreComparedByWhatTheyHaveInCommon(t *testing.T) {
 	golden(t, "common.txt", stdout)
 }
 
-func TestFlameGraphsAreWrittenInEveryFormat(t *testing.T) {
+func TestTraceWritesFlameGraphs(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	code, _, stderr := triflow("trace", "testdata/checkout.json", "--id", "4BF9", "--against", "testdata/before.json",
@@ -90,14 +91,14 @@ func TestFlameGraphsAreWrittenInEveryFormat(t *testing.T) {
 	golden(t, "checkout.pprof.txt", p.String())
 }
 
-func TestWhatCannotBeReadAsATraceIsSaid(t *testing.T) {
+func TestTraceErrors(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty")
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
 	broken := filepath.Join(t.TempDir(), "broken")
 	require.NoError(t, os.WriteFile(broken, []byte("{"), 0o600))
 	for line, want := range map[string]string{
 		empty:                               "no trace in " + empty,
-		broken:                              "read traces of " + broken + ": document 1: unexpected EOF",
+		broken:                              "read traces from " + broken + ": document 1: unexpected EOF",
 		"testdata/before.json --id 77":      "before.json\n",
 		"testdata/before.json --lines 0":    "--lines 0",
 		"testdata/before.json --svg /":      "write flame graph: ",
@@ -109,8 +110,7 @@ func TestWhatCannotBeReadAsATraceIsSaid(t *testing.T) {
 	}
 }
 
-// What the guide shows is what the command prints.
-func TestTheGuideShowsWhatIsPrinted(t *testing.T) {
+func TestTraceGuideMatchesOutput(t *testing.T) {
 	text, err := os.ReadFile("../../docs/how-to/read-a-trace.md")
 	require.NoError(t, err)
 	shown := regexp.MustCompile("(?s)triflow trace checkout.json\n```\n\n```\n(.*?)```").FindStringSubmatch(string(text))

@@ -1,5 +1,4 @@
-// Package telemetry gives a process its own logs and metrics: a logger on standard error, and a meter whose
-// instruments Prometheus can scrape.
+// Package telemetry sets up Triflow's own logging and Prometheus metrics.
 package telemetry
 
 import (
@@ -19,38 +18,38 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.37.0"
 )
 
-// Metrics is a meter provider and the page that shows what it measured.
+// Metrics is a meter provider with a Prometheus endpoint.
 type Metrics struct {
 	provider *sdkmetric.MeterProvider
 	registry *prometheus.Registry
 }
 
-// NewMetrics makes the metrics of a process of the given role and version.
-func NewMetrics(role, version string) (*Metrics, error) {
+// NewMetrics returns a Metrics for the named service, including Go runtime and process metrics.
+func NewMetrics(service, version string) (*Metrics, error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	exporter, err := otelprom.New(otelprom.WithRegisterer(registry), otelprom.WithoutScopeInfo())
 	if err != nil {
-		return nil, fmt.Errorf("make prometheus exporter: %w", err)
+		return nil, fmt.Errorf("create Prometheus exporter: %w", err)
 	}
-	res := resource.NewSchemaless(semconv.ServiceName("triflow-"+role), semconv.ServiceVersion(version))
+	res := resource.NewSchemaless(semconv.ServiceName("triflow-"+service), semconv.ServiceVersion(version))
 	return &Metrics{
 		provider: sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter), sdkmetric.WithResource(res)),
 		registry: registry,
 	}, nil
 }
 
-// Meter gives the meter of a part of the process.
-func (m *Metrics) Meter(part string) metric.Meter {
-	return m.provider.Meter("github.com/triflow/triflow/" + part)
+// Meter returns the meter for a component.
+func (m *Metrics) Meter(component string) metric.Meter {
+	return m.provider.Meter("github.com/triflow/triflow/" + component)
 }
 
-// Handler serves the metrics in Prometheus' text form.
+// Handler serves the metrics in the Prometheus exposition format.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{EnableOpenMetrics: true})
 }
 
-// Close ends the provider.
+// Close shuts down the meter provider.
 func (m *Metrics) Close(ctx context.Context) error {
 	if err := m.provider.Shutdown(ctx); err != nil {
 		return fmt.Errorf("close metrics: %w", err)
@@ -58,7 +57,7 @@ func (m *Metrics) Close(ctx context.Context) error {
 	return nil
 }
 
-// NewLogger writes records of the level and above to w, as "text" or "json".
+// NewLogger returns a logger that writes to w. format is "text" or "json".
 func NewLogger(w io.Writer, level slog.Level, format string) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if format == "json" {

@@ -13,7 +13,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
 )
 
-func TestWhatIsMeasuredCanBeScraped(t *testing.T) {
+func TestMetricsEndpoint(t *testing.T) {
 	m, err := telemetry.NewMetrics("all", "1.2.3")
 	require.NoError(t, err)
 	counter, err := m.Meter("test").Int64Counter("triflow.test.things")
@@ -27,7 +27,7 @@ func TestWhatIsMeasuredCanBeScraped(t *testing.T) {
 	require.NoError(t, m.Close(context.Background()))
 }
 
-func TestTheLoggerKeepsToItsLevelAndForm(t *testing.T) {
+func TestLoggerLevelAndFormat(t *testing.T) {
 	var out bytes.Buffer
 	log := telemetry.NewLogger(&out, slog.LevelWarn, "json")
 	log.Info("quiet")

@@ -28,63 +28,62 @@ import (
 	"github.com/triflow/triflow/services/ingestion"
 )
 
-// instant is a clock that moves when it is told to.
-type instant struct{ ns atomic.Int64 }
+type fakeClock struct{ ns atomic.Int64 }
 
-func (i *instant) now() time.Time { return time.Unix(0, i.ns.Load()) }
+func (i *fakeClock) now() time.Time { return time.Unix(0, i.ns.Load()) }
 
-// owner has done at once what it gets.
-type owner struct{}
+// discardConsumer acknowledges every batch immediately.
+type discardConsumer struct{}
 
-func (owner) Push(_ context.Context, b handoff.Batch) error { b.Done(); return nil }
+func (discardConsumer) Push(_ context.Context, b handoff.Batch) error { b.Done(); return nil }
 
-// collector is an ingestion that runs until the test ends.
-type collector struct {
+// instance is an ingestion service that runs until the test ends.
+type instance struct {
 	conn grpc.ClientConnInterface
 	url  string
 }
 
-func startCollector(t *testing.T, clock *instant) collector {
+func startInstance(t *testing.T, clock *fakeClock) instance {
 	t.Helper()
 	cfg := values.Defaults[ingestion.Config]()
 	cfg.GRPC, cfg.HTTP, cfg.Durability = "127.0.0.1:0", "127.0.0.1:0", "none"
 	log := slog.New(slog.DiscardHandler)
 	s, err := ingestion.New(cfg, ingestion.Deps{
-		Log: log, Meter: noop.Meter{}, Now: clock.now, Rand: rand.Float64, Dir: t.TempDir(), Traces: owner{}, Logs: owner{}, Metrics: owner{},
+		Log: log, Meter: noop.Meter{}, Now: clock.now, Rand: rand.Float64, Dir: t.TempDir(), Traces: discardConsumer{}, Logs: discardConsumer{}, Metrics: discardConsumer{},
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- s.Run(ctx) }()
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
 		cancel()
-		require.NoError(t, <-ended)
+		require.NoError(t, <-done)
 	})
-	watch, err := rpc.NewInterceptors(log, noop.Meter{}, time.Minute)
+	interceptors, err := rpc.NewInterceptors(log, noop.Meter{}, time.Minute)
 	require.NoError(t, err)
-	local := rpc.NewLocal(watch, time.Minute)
+	local := rpc.NewLocal(interceptors, time.Minute)
 	s.Register(local)
 	_, at := s.Addrs()
-	return collector{local.Conn(), "http://" + at.String()}
+	return instance{local.Conn(), "http://" + at.String()}
 }
 
-// send posts OTLP in JSON for a tenant, and wants any answer.
-func (c collector) send(t *testing.T, path, tenant, body string) {
+// send posts OTLP/JSON for a tenant and ignores the response status.
+func (c instance) send(t *testing.T, path, tenant, body string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.url+path, strings.NewReader(body))
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Scope-OrgID", tenant)
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
-	_, err = io.Copy(io.Discard, answer.Body)
+	_, err = io.Copy(io.Discard, resp.Body)
 	require.NoError(t, err)
-	require.NoError(t, answer.Body.Close())
+	require.NoError(t, resp.Body.Close())
 }
 
-// anything makes up a request: spans or log records of a service, some with a fault, or nothing that can be read.
-func anything(rng *rand.Rand, now time.Time) (path, tenant, body string) {
+// randomRequest returns spans (some invalid), log records or a malformed body.
+func randomRequest(rng *rand.Rand, now time.Time) (path, tenant, body string) {
 	tenant = []string{"acme", "default", "shop"}[rng.IntN(3)]
 	if rng.IntN(10) == 0 {
 		return "/v1/traces", tenant, "{"
@@ -106,18 +105,19 @@ func anything(rng *rand.Rand, now time.Time) (path, tenant, body string) {
 	return "/v1/traces", tenant, `{"resourceSpans":[{` + resource + `,"scopeSpans":[{"spans":[` + strings.Join(items, ",") + `]}]}]}`
 }
 
-// TestSeveralCollectorsAnswerAsOneThatGotAll sends each request to one of three collectors, and to another one that gets all.
-func TestSeveralCollectorsAnswerAsOneThatGotAll(t *testing.T) {
-	clock := &instant{}
+// Each request goes to one of three instances and to a reference instance. The merged responses of
+// the three must equal those of the reference.
+func TestMergedInstancesMatchSingleInstance(t *testing.T) {
+	clock := &fakeClock{}
 	clock.ns.Store(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC).UnixNano())
-	one := startCollector(t, clock)
-	parts := map[string]collector{"a": startCollector(t, clock), "b": startCollector(t, clock), "c": startCollector(t, clock)}
+	one := startInstance(t, clock)
+	parts := map[string]instance{"a": startInstance(t, clock), "b": startInstance(t, clock), "c": startInstance(t, clock)}
 	conn := collectors.New(one.conn, func() []string { return []string{"a", "b", "c"} }, func(address string) (grpc.ClientConnInterface, func() error, error) {
 		return parts[address].conn, func() error { return nil }, nil
 	})
 	defer func() { require.NoError(t, conn.Close()) }()
-	whole, joined := ingestionv1.NewIngestionServiceClient(one.conn), ingestionv1.NewIngestionServiceClient(conn)
-	compareTenants(t, whole, joined) // from now on all remember the same seconds
+	reference, merged := ingestionv1.NewIngestionServiceClient(one.conn), ingestionv1.NewIngestionServiceClient(conn)
+	compareTenants(t, reference, merged) // starts the rate windows of all instances together
 
 	rng := rand.New(rand.NewPCG(1, 2))
 	var listed []*ingestionv1.Sender
@@ -125,25 +125,25 @@ func TestSeveralCollectorsAnswerAsOneThatGotAll(t *testing.T) {
 	for range 6 {
 		for range 40 {
 			clock.ns.Add(int64(10 * time.Millisecond))
-			path, tenant, body := anything(rng, clock.now())
+			path, tenant, body := randomRequest(rng, clock.now())
 			one.send(t, path, tenant, body)
 			parts[string(rune('a'+rng.IntN(3)))].send(t, path, tenant, body)
 		}
-		compareCounts(t, whole, joined)
-		compareTenants(t, whole, joined)
-		compareLists(t, whole, joined, int32(1+rng.IntN(30)))
+		compareCounts(t, reference, merged)
+		compareTenants(t, reference, merged)
+		compareLists(t, reference, merged, int32(1+rng.IntN(30)))
 
-		page, err := joined.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 5, PageToken: token})
+		page, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 5, PageToken: token})
 		require.NoError(t, err)
 		listed, token = append(listed, page.GetSenders()...), page.GetNextPageToken()
 		require.NotEmpty(t, token)
 	}
-	rest, err := joined.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 1000, PageToken: token})
+	rest, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 1000, PageToken: token})
 	require.NoError(t, err)
 	require.Empty(t, rest.GetNextPageToken())
-	all, err := whole.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 1000})
+	all, err := reference.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 1000})
 	require.NoError(t, err)
-	require.ElementsMatch(t, names(all.GetSenders()), names(append(listed, rest.GetSenders()...)), "who pages while they send sees each once")
+	require.ElementsMatch(t, names(all.GetSenders()), names(append(listed, rest.GetSenders()...)), "paging during ingestion must return each sender once")
 }
 
 func names(rows []*ingestionv1.Sender) (all []string) {
@@ -153,63 +153,63 @@ func names(rows []*ingestionv1.Sender) (all []string) {
 	return all
 }
 
-func compareCounts(t *testing.T, whole, joined ingestionv1.IngestionServiceClient) {
+func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceClient) {
 	t.Helper()
 	var want, got *ingestionv1.GetLedgerResponse
 	require.Eventually(t, func() bool {
 		var err error
-		want, err = whole.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
+		want, err = reference.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 		require.NoError(t, err)
-		got, err = joined.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
+		got, err = merged.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 		require.NoError(t, err)
 		return !slices.ContainsFunc(append(want.GetSignals(), got.GetSignals()...), func(s *ingestionv1.SignalLedger) bool { return s.GetDone() < s.GetAccepted() })
 	}, time.Minute, 5*time.Millisecond)
 	require.EqualValues(t, 3, got.GetCoverage().GetCollectors())
 	require.Empty(t, got.GetCoverage().GetSilent())
 	for _, s := range append(want.GetSignals(), got.GetSignals()...) {
-		s.WalBytes = 0 // each log has a head
+		s.WalBytes = 0 // each WAL has its own header
 	}
-	same(t, want, got)
+	requireEqualResponses(t, want, got)
 
-	flow, err := whole.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
+	flow, err := reference.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
 	require.NoError(t, err)
-	flows, err := joined.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
+	flows, err := merged.GetDataFlow(t.Context(), &ingestionv1.GetDataFlowRequest{})
 	require.NoError(t, err)
 	for _, f := range []*ingestionv1.GetDataFlowResponse{flow, flows} {
 		for _, e := range f.GetEdges() {
-			e.ItemsPerSecond, e.BytesPerSecond = 0, 0 // each began to measure when it began
+			e.ItemsPerSecond, e.BytesPerSecond = 0, 0 // instances start measuring at different times
 		}
 		slices.SortFunc(f.GetNodes(), func(a, b *ingestionv1.FlowNode) int { return cmp.Compare(a.GetId(), b.GetId()) })
 		slices.SortFunc(f.GetEdges(), func(a, b *ingestionv1.FlowEdge) int { return cmp.Compare(a.GetFrom()+a.GetTo(), b.GetFrom()+b.GetTo()) })
 	}
-	same(t, flow, flows)
+	requireEqualResponses(t, flow, flows)
 
-	to, err := whole.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
+	to, err := reference.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
 	require.NoError(t, err)
-	all, err := joined.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
+	all, err := merged.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
 	require.NoError(t, err)
-	same(t, to, all)
+	requireEqualResponses(t, to, all)
 }
 
-func compareTenants(t *testing.T, whole, joined ingestionv1.IngestionServiceClient) {
+func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionServiceClient) {
 	t.Helper()
-	want, err := whole.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
+	want, err := reference.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
 	require.NoError(t, err)
-	got, err := joined.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
+	got, err := merged.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
 	require.NoError(t, err)
 	for _, row := range append(want.GetTenants(), got.GetTenants()...) {
-		row.InFlightShareBytes = 0 // each has memory of its own
+		row.InFlightShareBytes = 0 // each instance has its own memory budget
 		slices.SortFunc(row.GetRefused(), func(a, b *ingestionv1.RefusedCount) int { return cmp.Compare(a.GetReason(), b.GetReason()) })
 	}
-	same(t, want, got)
+	requireEqualResponses(t, want, got)
 }
 
-func compareLists(t *testing.T, whole, joined ingestionv1.IngestionServiceClient, size int32) {
+func compareLists(t *testing.T, reference, merged ingestionv1.IngestionServiceClient, size int32) {
 	t.Helper()
 	for _, filter := range []*ingestionv1.ListSendersRequest{{}, {Signal: 1}, {Tenant: "acme"}, {Service: "service-3"}, {Tenant: "nobody"}} {
 		filter.PageSize = size
 		want, got := &ingestionv1.ListSendersResponse{}, &ingestionv1.ListSendersResponse{}
-		for c, to := range map[ingestionv1.IngestionServiceClient]*ingestionv1.ListSendersResponse{whole: want, joined: got} {
+		for c, to := range map[ingestionv1.IngestionServiceClient]*ingestionv1.ListSendersResponse{reference: want, merged: got} {
 			for q := proto.CloneOf(filter); ; {
 				page, err := c.ListSenders(t.Context(), q)
 				require.NoError(t, err)
@@ -220,39 +220,39 @@ func compareLists(t *testing.T, whole, joined ingestionv1.IngestionServiceClient
 				}
 			}
 			for _, s := range to.GetSenders() {
-				s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = vague(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
+				s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = exactLagFields(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
 			}
 		}
-		same(t, want, got)
+		requireEqualResponses(t, want, got)
 	}
-	quality, err := whole.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
+	quality, err := reference.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
 	require.NoError(t, err)
-	qualities, err := joined.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
+	qualities, err := merged.ListQuality(t.Context(), &ingestionv1.ListQualityRequest{Signal: 1})
 	require.NoError(t, err)
 	for _, s := range append(quality.GetServices(), qualities.GetServices()...) {
-		s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = vague(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
+		s.Lag, s.Quality.Accuracy, s.Quality.TimelinessSeconds = exactLagFields(s.GetLag()), rounded(s.GetQuality().Accuracy), nil
 	}
 	slices.SortStableFunc(quality.GetServices(), func(a, b *ingestionv1.ServiceQuality) int { return cmp.Compare(b.GetItems(), a.GetItems()) })
-	same(t, quality, qualities)
+	requireEqualResponses(t, quality, qualities)
 
-	faults, err := whole.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: size})
+	errs, err := reference.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: size})
 	require.NoError(t, err)
-	more, err := joined.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: size})
+	more, err := merged.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: size})
 	require.NoError(t, err)
-	require.Equal(t, faults.GetNextPageToken() == "", more.GetNextPageToken() == "")
-	faults.NextPageToken, more.NextPageToken = "", ""
-	same(t, faults, more)
+	require.Equal(t, errs.GetNextPageToken() == "", more.GetNextPageToken() == "")
+	errs.NextPageToken, more.NextPageToken = "", ""
+	requireEqualResponses(t, errs, more)
 }
 
-// vague leaves of a lag what parts know for certain.
-func vague(l *ingestionv1.Lag) *ingestionv1.Lag {
+// exactLagFields returns only the fields of l that can be merged exactly.
+func exactLagFields(l *ingestionv1.Lag) *ingestionv1.Lag {
 	if l == nil {
 		return nil
 	}
 	return &ingestionv1.Lag{Items: l.GetItems()}
 }
 
-// rounded forgets the last digits, which depend on the order of adding.
+// rounded drops the digits that depend on summation order.
 func rounded(v *float64) *float64 {
 	if v == nil {
 		return nil
@@ -261,8 +261,8 @@ func rounded(v *float64) *float64 {
 	return &r
 }
 
-// same wants two answers to be equal, whoever gave them.
-func same[A interface {
+// requireEqualResponses compares two responses, ignoring their coverage.
+func requireEqualResponses[A interface {
 	proto.Message
 	GetCoverage() *ingestionv1.Coverage
 }](t *testing.T, want, got A,

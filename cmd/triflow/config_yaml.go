@@ -13,16 +13,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// fileSettings are those of a YAML file, by the names of their flags: `assembly: {quiet: 2s}` sets --assembly-quiet.
-type fileSettings struct {
+// yamlResolver resolves flags from a YAML file: "logs: {retention: 1h}" sets --logs-retention.
+type yamlResolver struct {
 	name   string
 	values map[string]any
 }
 
 // loadYAML is a kong.ConfigurationLoader.
 func loadYAML(r io.Reader) (kong.Resolver, error) {
-	f := fileSettings{name: "configuration", values: map[string]any{}}
-	if named, is := r.(interface{ Name() string }); is {
+	f := yamlResolver{name: "configuration", values: map[string]any{}}
+	if named, ok := r.(interface{ Name() string }); ok {
 		f.name = named.Name()
 	}
 	var tree map[string]any
@@ -33,19 +33,19 @@ func loadYAML(r io.Reader) (kong.Resolver, error) {
 	return f, nil
 }
 
-// flatten joins the keys of nested maps by dashes. A setting that is a map itself is kept under its own name too.
-func (f fileSettings) flatten(prefix string, tree map[string]any) {
+// flatten joins nested keys with dashes. It also keeps the maps themselves, for map-valued flags.
+func (f yamlResolver) flatten(prefix string, tree map[string]any) {
 	for key, v := range tree {
 		name := prefix + strings.ReplaceAll(key, "_", "-")
 		f.values[name] = v
-		if below, is := v.(map[string]any); is {
-			f.flatten(name+"-", below)
+		if child, ok := v.(map[string]any); ok {
+			f.flatten(name+"-", child)
 		}
 	}
 }
 
-// Validate implements kong.Resolver: a name that no command has is an error, and not passed over.
-func (f fileSettings) Validate(app *kong.Application) error {
+// Validate implements kong.Resolver. It rejects keys that match no flag of any command.
+func (f yamlResolver) Validate(app *kong.Application) error {
 	known := map[string]*kong.Flag{}
 	for _, command := range app.Children {
 		for _, flag := range command.Flags {
@@ -53,15 +53,16 @@ func (f fileSettings) Validate(app *kong.Application) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.values)) {
-		if known[name] == nil && !f.leads(name, known) {
-			return fmt.Errorf("%s: %s: not a setting; `triflow config` lists them", f.name, name)
+		if known[name] == nil && !f.isSectionOrMapKey(name, known) {
+			return fmt.Errorf("%s: %s: unknown setting; run `triflow config` for a list", f.name, name)
 		}
 	}
 	return nil
 }
 
-// leads says whether name is the first part of a known setting, or a key within one that is a map.
-func (f fileSettings) leads(name string, known map[string]*kong.Flag) bool {
+// isSectionOrMapKey reports whether name is a section containing known flags or a key of a
+// map-valued flag.
+func (f yamlResolver) isSectionOrMapKey(name string, known map[string]*kong.Flag) bool {
 	_, isMap := f.values[name].(map[string]any)
 	for flag, k := range known {
 		if isMap && strings.HasPrefix(flag, name+"-") || k.IsMap() && strings.HasPrefix(name, flag+"-") {
@@ -72,7 +73,7 @@ func (f fileSettings) leads(name string, known map[string]*kong.Flag) bool {
 }
 
 // Resolve implements kong.Resolver.
-func (f fileSettings) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
+func (f yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	for _, env := range flag.Envs {
 		if _, set := os.LookupEnv(env); set {
 			return nil, nil

@@ -24,12 +24,12 @@ import (
 	"github.com/triflow/triflow/services/sampling"
 )
 
-// Who gets whom. Each function makes one role and adds it to the process; the neighbours it is given are the generated
-// clients over p.conn, which leads to the same process or to another.
+// This file wires the services. Each constructor creates one service and adds it to the process.
+// Services call each other through generated clients on p.conn, which is in-process or remote.
 
-// control says who may come in where telemetry does, and at the gateway.
-func (p *process) control(cfg auth.Config) (err error) {
-	p.access, err = auth.New(cfg, auth.Deps{Log: p.log, Meter: p.meter("access"), Now: now, LookupEnv: os.LookupEnv})
+// setupAuth configures TLS and authentication for the public endpoints.
+func (p *process) setupAuth(cfg auth.Config) (err error) {
+	p.auth, err = auth.New(cfg, auth.Deps{Log: p.log, Meter: p.meter("access"), Now: now, LookupEnv: os.LookupEnv})
 	return err
 }
 
@@ -40,17 +40,17 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 	}
 	s, err := sampling.New(cfg, sampling.Deps{
 		Log: p.logger("sampling"), Meter: p.meter("sampling"), Now: now, Dir: dir,
-		Access: p.access, Peers: p.peers, Dial: p.dialAddress,
+		Access: p.auth, Peers: p.internalTLS, Dial: p.dialAddress,
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.add(deciders, "sampling", s.Run, s.Ready)
+	p.add(stageSampling, "sampling", s.Run, s.Ready)
 	return s, nil
 }
 
-// decisions gives the client of sampling, behind the cache that processes share if there is one.
-func (p *process) decisions() samplingv1.SamplingServiceClient {
+// samplingClient returns a sampling client, with a shared decision cache if Redis is configured.
+func (p *process) samplingClient() samplingv1.SamplingServiceClient {
 	client := samplingv1.NewSamplingServiceClient(p.conn("sampling"))
 	if p.redis == nil {
 		return client
@@ -69,33 +69,33 @@ func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.add(judges, "anomaly", s.Run, s.Ready)
+	p.add(stageAnomaly, "anomaly", s.Run, s.Ready)
 	return s, nil
 }
 
-// assembly is given all processes of its role; nil if there is only this one.
+// assembly adds the assembly service. members lists its replicas and is nil for a single instance.
 func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*assembly.Service, error) {
 	dir, err := p.dir("assembly")
 	if err != nil {
 		return nil, err
 	}
 	s, err := assembly.New(cfg, assembly.Deps{
-		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: lifeName(),
-		Sampling: p.decisions(), LookupEnv: os.LookupEnv,
-		Instance: host(), Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
+		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
+		Instance: hostname(), Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Members: members, Dial: p.dialAddress,
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.add(workers, "assembly", s.Run, s.Ready)
+	p.add(stageWorkers, "assembly", s.Run, s.Ready)
 	return s, nil
 }
 
-// lifeName names this process to others, and no other one or earlier one.
-func lifeName() string { return fmt.Sprintf("%.48s-%08x", host(), rand.Uint32()) }
+// newNodeID returns an ID that is unique across processes and restarts.
+func newNodeID() string { return fmt.Sprintf("%.48s-%08x", hostname(), rand.Uint32()) }
 
-func host() string {
+func hostname() string {
 	name, err := os.Hostname()
 	if err != nil {
 		return "assembly"
@@ -115,7 +115,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.add(workers, "logs", s.Run, s.Ready)
+	p.add(stageWorkers, "logs", s.Run, s.Ready)
 	return s, nil
 }
 
@@ -129,12 +129,12 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Logs:     logsv1.NewLogsServiceClient(p.conn("logs")),
-		OnChange: p.changed,
+		OnChange: p.publishChange,
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.add(workers, "diagnosis", s.Run, s.Ready)
+	p.add(stageWorkers, "diagnosis", s.Run, s.Ready)
 	return s, nil
 }
 
@@ -148,26 +148,26 @@ func (p *process) remediation(cfg remediation.Config) (*remediation.Service, err
 		Diagnosis: diagnosisv1.NewDiagnosisServiceClient(p.conn("diagnosis")),
 		Sampling:  samplingv1.NewSamplingServiceClient(p.conn("sampling")),
 		Leases:    samplingv1.NewLeaseServiceClient(p.conn("sampling")),
-		OnChange:  p.changed,
+		OnChange:  p.publishChange,
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.add(workers, "remediation", s.Run, s.Ready)
+	p.add(stageWorkers, "remediation", s.Run, s.Ready)
 	return s, nil
 }
 
-// receivers own the signals that ingestion takes in.
-type receivers struct{ traces, logs, metrics handoff.Receiver }
+// consumers holds the downstream service for each signal.
+type consumers struct{ traces, logs, metrics handoff.Receiver }
 
-func (p *process) ingestion(cfg ingestion.Config, to receivers) (*ingestion.Service, error) {
+func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingestion.Service, error) {
 	dir, err := p.dir("ingestion")
 	if err != nil {
 		return nil, err
 	}
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir,
-		LookupEnv: os.LookupEnv, Access: p.access, Traces: to.traces, Logs: to.logs, Metrics: to.metrics, Dial: p.dialAddress,
+		LookupEnv: os.LookupEnv, Access: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis,
 		Documents: samplingv1.NewDocumentServiceClient(p.conn("sampling")),
@@ -175,18 +175,18 @@ func (p *process) ingestion(cfg ingestion.Config, to receivers) (*ingestion.Serv
 	if err != nil {
 		return nil, err
 	}
-	p.add(intake, "ingestion", s.Run, s.Ready)
+	p.add(stageIngestion, "ingestion", s.Run, s.Ready)
 	return s, nil
 }
 
-func (p *process) gateway(cfg gateway.Config, inForce []*gatewayv1.Setting) (*gateway.Gateway, error) {
-	page, _ := web.Files()
+func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*gateway.Gateway, error) {
+	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
-		Log: p.logger("gateway"), Watch: p.watch, Conn: p.connOf, Access: p.access, Changes: p.bus, Settings: inForce, Page: page, Admin: p.admin(),
+		Log: p.logger("gateway"), Watch: p.interceptors, Conn: p.connFor, Access: p.auth, Changes: p.bus, Settings: effective, Page: assets, Admin: p.admin(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.add(first, "gateway", g.Run, g.Ready)
+	p.add(stageFrontend, "gateway", g.Run, g.Ready)
 	return g, nil
 }

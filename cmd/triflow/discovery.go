@@ -1,0 +1,157 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/consul/api"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/resolver"
+
+	"github.com/triflow/triflow/gateway/collectors"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/discovery"
+)
+
+// serviceNames returns the services that have an internal gRPC API, ordered by default port.
+func serviceNames() []string {
+	return []string{"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation"}
+}
+
+// firstPort is the default gRPC port of the first entry in serviceNames.
+const firstPort = 7401
+
+// discoveryFlags configures service discovery in microservices mode.
+type discoveryFlags struct {
+	Discovery string            `name:"discovery" default:"static" enum:"static,consul" help:"Service discovery method: static (see --peer) or consul."`
+	Consul    string            `name:"consul" default:"http://127.0.0.1:8500" help:"Address of the Consul agent." placeholder:"URL"`
+	Peer      map[string]string `name:"peer" help:"gRPC target of a service for static discovery, such as dns:///host:port or static:///host:port,host:port. Defaults to the service's default port on 127.0.0.1." placeholder:"SERVICE=TARGET"`
+}
+
+// Validate rejects unknown service names.
+func (n discoveryFlags) Validate() error {
+	var errs []error
+	for service := range n.Peer {
+		if !slices.Contains(serviceNames(), service) {
+			errs = append(errs, fmt.Errorf("--peer: unknown service %q, must be one of %s", service, strings.Join(serviceNames(), ", ")))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// target returns the gRPC target of a service.
+func (n discoveryFlags) target(service string) string {
+	if n.Discovery == "consul" {
+		return "consul:///" + consulName(service)
+	}
+	if t := n.Peer[service]; t != "" {
+		return t
+	}
+	return fmt.Sprintf("static:///127.0.0.1:%d", firstPort+slices.Index(serviceNames(), service))
+}
+
+// isConfigured reports whether the service is discovered through Consul or an explicit --peer.
+func (n discoveryFlags) isConfigured(service string) bool {
+	return n.Discovery == "consul" || n.Peer[service] != ""
+}
+
+func consulName(service string) string { return "triflow-" + service }
+
+// connect sets p.conn and p.members. Connections are established on first use.
+func (p *process) connect(n discoveryFlags, agent *api.Client) error {
+	resolvers := []resolver.Builder{discovery.NewStatic()}
+	if agent != nil {
+		resolvers = append(resolvers, discovery.NewBuilder(agent, p.log))
+	}
+	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...))
+	conns := make(map[string]*grpc.ClientConn)
+	for _, service := range serviceNames() {
+		conn, err := rpc.Dial(n.target(service), rpcTimeout, options...)
+		if err != nil {
+			return fmt.Errorf("peer %s: %w", service, err)
+		}
+		p.closers = append(p.closers, conn.Close)
+		conns[service] = conn
+	}
+	p.conn = func(service string) grpc.ClientConnInterface { return conns[service] }
+	p.members = func(service string) (*discovery.Members, error) {
+		return discovery.Follow(n.target(service), resolvers...)
+	}
+	return nil
+}
+
+// enableIngestionFanout makes calls to ingestion query all instances and merge their responses.
+func (p *process) enableIngestionFanout() error {
+	members, err := p.members("ingestion")
+	if err != nil {
+		return fmt.Errorf("peer ingestion: %w", err)
+	}
+	p.closers = append(p.closers, members.Close)
+	direct := p.conn
+	merged := collectors.New(direct("ingestion"), func() []string { addresses, _ := members.Addresses(); return addresses }, p.dialAddress)
+	p.closers = append(p.closers, merged.Close)
+	p.conn = func(service string) grpc.ClientConnInterface {
+		if service == "ingestion" {
+			return merged
+		}
+		return direct(service)
+	}
+	return nil
+}
+
+// dialOptions returns the options for mTLS between services, if it is enabled.
+func (p *process) dialOptions() []grpc.DialOption {
+	if p.internalTLS == nil {
+		return nil
+	}
+	return []grpc.DialOption{grpc.WithContextDialer(p.internalTLS.Dial)}
+}
+
+// consulClient returns a Consul client, or nil if discovery is static.
+func (n discoveryFlags) consulClient() (*api.Client, error) {
+	if n.Discovery != "consul" {
+		return nil, nil
+	}
+	cfg := api.DefaultConfig()
+	cfg.Address = n.Consul
+	client, err := api.NewClient(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("consul: %q: %w", n.Consul, err)
+	}
+	return client, nil
+}
+
+// connFor returns the connection for a gRPC service name such as triflow.logs.v1.LogsService.
+func (p *process) connFor(fullName string) grpc.ClientConnInterface {
+	_, rest, _ := strings.Cut(fullName, ".")
+	service, _, _ := strings.Cut(rest, ".")
+	return p.conn(service)
+}
+
+// dialAddress connects to one specific instance, bypassing discovery.
+func (p *process) dialAddress(address string) (grpc.ClientConnInterface, func() error, error) {
+	conn, err := rpc.Dial("passthrough:///"+address, rpcTimeout, p.dialOptions()...)
+	if err != nil {
+		return nil, nil, err
+	}
+	return conn, conn.Close, nil
+}
+
+// advertisedAddress returns the host and port at which peers can reach a listener.
+func advertisedAddress(addr net.Addr, advertise string) (host string, port int, err error) {
+	tcp, ok := addr.(*net.TCPAddr)
+	if !ok {
+		return "", 0, fmt.Errorf("listen: %v is not a TCP address", addr)
+	}
+	switch {
+	case advertise != "":
+		return advertise, tcp.Port, nil
+	case tcp.IP.IsUnspecified():
+		return "", 0, fmt.Errorf("--advertise is required when listening on the wildcard address %v", addr)
+	default:
+		return tcp.IP.String(), tcp.Port, nil
+	}
+}

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// stopRecorder records the order in which components stop.
+type stopRecorder struct {
+	mu      sync.Mutex
+	stopped []string
+}
+
+func (o *stopRecorder) component(name string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		<-ctx.Done()
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.stopped = append(o.stopped, name)
+		return nil
+	}
+}
+
+func TestShutdownOrder(t *testing.T) {
+	var o stopRecorder
+	p := &process{log: slog.New(slog.DiscardHandler)}
+	p.add(stageSampling, "sampling", o.component("sampling"), nil)
+	p.add(stageFrontend, "gateway", o.component("gateway"), nil)
+	p.add(stageAdmin, "admin", o.component("admin"), nil)
+	p.add(stageWorkers, "assembly", o.component("assembly"), nil)
+	p.add(stageIngestion, "ingestion", o.component("ingestion"), nil)
+	ctx, cancel := context.WithCancel(context.Background())
+	require.NoError(t, p.run(ctx, cancel))
+	require.Equal(t, []string{"gateway", "ingestion", "assembly", "sampling", "admin"}, o.stopped)
+}
+
+func TestComponentFailureShutsDownInOrder(t *testing.T) {
+	var o stopRecorder
+	p := &process{log: slog.New(slog.DiscardHandler)}
+	broken := errors.New("disk failure")
+	p.add(stageAnomaly, "anomaly", func(context.Context) error { return broken }, nil)
+	p.add(stageFrontend, "gateway", o.component("gateway"), nil)
+	p.add(stageSampling, "sampling", o.component("sampling"), nil)
+	err := p.run(context.Background(), func() {})
+	require.ErrorIs(t, err, broken)
+	require.ErrorContains(t, err, "anomaly: ")
+	require.True(t, slices.Equal([]string{"gateway", "sampling"}, o.stopped))
+}
+
+func TestUnexpectedExitIsAnError(t *testing.T) {
+	p := &process{log: slog.New(slog.DiscardHandler)}
+	p.add(stageWorkers, "logs", func(context.Context) error { return nil }, nil)
+	require.ErrorContains(t, p.run(context.Background(), func() {}), "logs: exited unexpectedly")
+}
