@@ -1,12 +1,12 @@
-# One static binary and nothing else: no shell, no library, no user but a number. Build it first with `make release`;
-# BINARY is a file of dist/.
+# The image contains only the static binary and runs under a numeric user ID. Run `make release`
+# first and set BINARY to a file in dist/.
 FROM scratch
 ARG BINARY
 COPY ${BINARY} /triflow
 USER 65532:65532
-# Whoever starts a container opens its ports by hand.
+# Listen on all interfaces; the container runtime controls which ports are published.
 ENV TRIFLOW_INGESTION_GRPC=0.0.0.0:4317 TRIFLOW_INGESTION_HTTP=0.0.0.0:4318 TRIFLOW_GATEWAY_LISTEN=0.0.0.0:8080
-# OTLP over gRPC and HTTP, then REST and the page.
+# OTLP/gRPC, OTLP/HTTP and the gateway (REST and web UI).
 EXPOSE 4317 4318 8080
 VOLUME /data
 ENTRYPOINT ["/triflow"]

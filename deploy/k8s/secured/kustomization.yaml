@@ -1,5 +1,5 @@
-# TLS and tokens for the pods that senders and people come to, over either base. The secrets are yours to make: see
-# docs/how-to/secure.md.
+# Enables TLS and token authentication on the public endpoints of either base. Create the Secrets
+# first: see docs/how-to/secure.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

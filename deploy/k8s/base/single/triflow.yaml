@@ -1,4 +1,4 @@
-# All of Triflow in one pod, on one volume. For more than one pod, see ../roles.
+# All services in one pod with one volume. To scale out, use ../microservices.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

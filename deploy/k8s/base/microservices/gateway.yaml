@@ -1,4 +1,4 @@
-# REST, Connect and the page. It keeps nothing.
+# Serves REST, Connect and the web UI. Stateless.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

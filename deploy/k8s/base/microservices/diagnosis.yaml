@@ -1,4 +1,4 @@
-# Turns anomalies into incidents with ranked causes.
+# Groups anomalies into incidents and ranks their causes.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,7 +37,7 @@ kind: Service
 metadata:
   name: diagnosis
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: diagnosis}
   ports:
     - {name: rpc, port: 7406, targetPort: rpc}

@@ -1,4 +1,5 @@
-# Takes OTLP and answers when it is on disk. Each pod keeps its own write-ahead log; senders may use any pod.
+# Receives OTLP and acknowledges it once it is on disk. Each pod has its own WAL, and clients can
+# send to any pod.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -23,7 +24,7 @@ spec:
           image: triflow
           args: [ingestion, --listen, 0.0.0.0:7401, --admin, 0.0.0.0:7501]
           env:
-            - name: TRIFLOW_INGESTION_NAME # receivers and other collectors tell the pods apart by it
+            - name: TRIFLOW_INGESTION_NAME # identifies the instance to other services and peers
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
           ports:
@@ -54,14 +55,15 @@ spec:
     - {name: otlp-grpc, port: 4317, targetPort: otlp-grpc}
     - {name: otlp-http, port: 4318, targetPort: otlp-http}
 ---
-# Where the gateway finds all collectors, and those that watch each other a certain one: ingestion-0.ingestion-nodes.
+# Lets the gateway discover all ingestion instances, and gives attestation peers stable names such
+# as ingestion-0.ingestion-nodes.
 apiVersion: v1
 kind: Service
 metadata:
   name: ingestion-nodes
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the gateway says who does not answer
+  publishNotReadyAddresses: true # so that the gateway can report unreachable instances
   selector: {app.kubernetes.io/component: ingestion}
   ports:
     - {name: rpc, port: 7401, targetPort: rpc}

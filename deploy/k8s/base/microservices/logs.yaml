@@ -1,4 +1,4 @@
-# Finds the templates of log records and keeps the records.
+# Stores log records and mines their templates.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,7 +37,7 @@ kind: Service
 metadata:
   name: logs
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: logs}
   ports:
     - {name: rpc, port: 7404, targetPort: rpc}

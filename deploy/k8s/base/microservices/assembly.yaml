@@ -1,4 +1,4 @@
-# Puts traces together and keeps those that were decided to be kept. There may be several: they find each other by the service.
+# Assembles traces and stores the sampled ones. Replicas discover each other through the Service.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -43,7 +43,7 @@ kind: Service
 metadata:
   name: assembly
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: assembly}
   ports:
     - {name: rpc, port: 7403, targetPort: rpc}

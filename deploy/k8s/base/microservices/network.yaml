@@ -1,5 +1,5 @@
-# Pods of Triflow talk among themselves on any port. From elsewhere come OTLP, questions of SDKs, REST and the page, and the scrapes and
-# probes of the admin ports; nobody else reaches the Raft log or an inner contract.
+# Triflow pods can reach each other on any port. Other clients can reach only OTLP, the SDK sampling
+# endpoints, the gateway and the admin ports, not Raft or the internal gRPC APIs.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,11 +1,11 @@
-# Decides, by a Raft log over three voters; two of them have to stand.
+# Replicates sampling decisions with Raft. Two of the three voters must be available.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: sampling
 spec:
   serviceName: sampling-nodes
-  podManagementPolicy: Parallel # a voter waits for the others, so none may wait for it
+  podManagementPolicy: Parallel # a voter needs a quorum to become ready
   replicas: 3
   selector:
     matchLabels: {app.kubernetes.io/component: sampling}
@@ -24,7 +24,7 @@ spec:
           image: triflow
           args: [sampling, --listen, 0.0.0.0:7402, --admin, 0.0.0.0:7502]
           env:
-            - name: TRIFLOW_SAMPLING_NODE # the name of the pod, sampling-0 to sampling-2, is its name among the voters
+            - name: TRIFLOW_SAMPLING_NODE # the pod name is the Raft node ID
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
           ports:
@@ -52,7 +52,7 @@ kind: Service
 metadata:
   name: sampling
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: sampling}
   ports:
     - {name: rpc, port: 7402, targetPort: rpc}
@@ -60,7 +60,7 @@ spec:
     - {name: remote-http, port: 5778, targetPort: remote-http}
     - {name: opamp, port: 4320, targetPort: opamp}
 ---
-# The voters find each other here before they are ready, since none is ready alone.
+# Peer discovery for Raft. It includes unready pods, because readiness requires a quorum.
 apiVersion: v1
 kind: Service
 metadata:

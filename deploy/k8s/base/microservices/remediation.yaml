@@ -1,4 +1,4 @@
-# Plans against causes, asks, acts, and keeps the audit.
+# Plans remediations, executes the approved ones and keeps an audit log.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,7 +37,7 @@ kind: Service
 metadata:
   name: remediation
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: remediation}
   ports:
     - {name: rpc, port: 7407, targetPort: rpc}

@@ -19,7 +19,7 @@ configMapGenerator:
   - name: triflow
     envs: [triflow.env]
 patches:
-  # What every pod has in common is said once.
+  # Settings shared by all pods.
   - path: pod-stateful.yaml
     target: {kind: StatefulSet}
   - path: pod-stateless.yaml

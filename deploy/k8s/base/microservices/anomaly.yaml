@@ -1,4 +1,4 @@
-# Watches the series.
+# Stores metrics and detects anomalies.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,7 +37,7 @@ kind: Service
 metadata:
   name: anomaly
 spec:
-  clusterIP: None # clients see every pod and balance over them
+  clusterIP: None # headless, for client-side load balancing
   selector: {app.kubernetes.io/component: anomaly}
   ports:
     - {name: rpc, port: 7405, targetPort: rpc}

@@ -1,0 +1,7 @@
+# Enables mTLS between the services of base/microservices. Create the Secret triflow-internal-tls
+# first: see docs/how-to/secure.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+patches:
+  - path: pod.yaml
+    target: {kind: StatefulSet|Deployment}
