@@ -1,11 +1,9 @@
-// Command bench measures Triflow as its users run it: a process of the built binary, spans coming in over OTLP, figures
-// read from outside. It measures the whole system, with every trace kept and with one in a hundred; ingestion alone,
-// over its transports, sizes, connections and durabilities, with roles behind it that are done at once; decisions of a
-// cluster; and assembly alone, from routed batches to a large store that is read. It writes the sections of a page with what it
-// measured and on which machine.
+// Command bench benchmarks the triflow binary as a black box and writes the results to sections of
+// docs/benchmarks.md. Its suites are the packages ingestion, sampling, assembly and system under
+// internal. With -baseline or -collector, it instead compares Triflow with another binary in
+// alternating rounds.
 //
-// What it promises: each request holds trace and span ids that were never sent before, unless it is compressed; an
-// export counts when it was acknowledged; a run ends well only if the process's ledgers account for exactly the spans
-// that were acknowledged. Costs are those of the triflow process alone; the sender runs on the same machine and takes
-// its share of the cores.
+// Uncompressed requests never reuse trace or span IDs. Only acknowledged exports count, and a suite
+// fails unless the ledgers match them exactly. CPU and memory are those of the measured process
+// alone, but the load generator competes for the same cores.
 package main

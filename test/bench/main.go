@@ -12,6 +12,13 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/triflow/triflow/test/bench/internal/assembly"
+	"github.com/triflow/triflow/test/bench/internal/ingestion"
+	"github.com/triflow/triflow/test/bench/internal/loadgen"
+	"github.com/triflow/triflow/test/bench/internal/report"
+	"github.com/triflow/triflow/test/bench/internal/sampling"
+	"github.com/triflow/triflow/test/bench/internal/system"
 )
 
 func main() {
@@ -24,47 +31,47 @@ func main() {
 	}
 }
 
-// options are what the command line says.
 type options struct {
 	binary string
 	out    string
 	data   string
 	only   string
-	// collector is the binary of a Collector to measure beside; empty: none.
-	collector string
-	row       time.Duration
-	rows      *regexp.Regexp // nil: all
-	whole     load
-	// remembered is how many decisions sampling has when its memory is measured.
-	remembered   uint64
-	open, stored uint64
+	// collector and baseline are optional binaries to compare with.
+	collector, baseline string
+	row                 time.Duration
+	rows                *regexp.Regexp // nil selects all
+	load                loadgen.Load
+	// decisions is the number of stored decisions at which sampling's memory is measured.
+	decisions    uint64
+	live, stored uint64
 }
 
 func parse(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
-	flags.StringVar(&o.out, "out", "", "page to write; empty: print only")
-	flags.StringVar(&o.data, "data", os.TempDir(), "folder for the process's data; its disk is measured too")
-	flags.StringVar(&o.only, "only", "", "what to measure: ingestion, sampling, assembly or system; empty: all")
-	flags.StringVar(&o.collector, "collector", "", "binary of an OpenTelemetry Collector with otlp, tail_sampling and file_storage, to measure in turns with Triflow, and nothing else")
-	flags.DurationVar(&o.row, "row", 5*time.Second, "how long each row of ingestion and sampling sends, and half of how long one of assembly is measured")
-	flags.Func("rows", "measure only the rows of ingestion whose names match this regular expression", func(text string) (err error) {
+	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
+	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly or system")
+	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
+	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
+	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
+	flags.Func("rows", "run only the ingestion benchmarks that match this regular expression", func(text string) (err error) {
 		o.rows, err = regexp.Compile(text)
 		return err
 	})
-	flags.Uint64Var(&o.open, "open", 1_000_000, "open traces of assembly when its memory is measured")
-	flags.Uint64Var(&o.stored, "stored", 10_000_000, "spans in the store of assembly when it is read")
-	quick := flags.Bool("quick", false, "rows of 1s and few traces, to see that it works")
-	o.whole.shape = shopShape(512)
-	flags.DurationVar(&o.whole.duration, "duration", 20*time.Second, "how long each run of the system sends, and each in turns with a Collector, which has a warm-up as long")
-	flags.IntVar(&o.whole.connections, "connections", 4, "connections to the system, each with one export in flight")
-	flags.Float64Var(&o.whole.rate, "rate", 0, "spans per second over all connections to the system; 0: as fast as they are answered")
+	flags.Uint64Var(&o.live, "live", 1_000_000, "number of live traces for the assembly memory benchmark")
+	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query benchmarks")
+	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
+	o.load.Shape = loadgen.ShopShape(512)
+	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
+	flags.IntVar(&o.load.Connections, "connections", 4, "connections in the system suite and with -baseline, each with one export in flight")
+	flags.Float64Var(&o.load.Rate, "rate", 0, "spans per second in the system suite and with -baseline; 0 is unlimited")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	o.remembered = 10_000_000
+	o.decisions = 10_000_000
 	if *quick {
-		o.row, o.remembered, o.open, o.stored = time.Second, 500_000, 50_000, 200_000
+		o.row, o.decisions, o.live, o.stored = time.Second, 500_000, 50_000, 200_000
 	}
 	if o.data, err = filepath.Abs(o.data); err != nil {
 		return o, fmt.Errorf("data: %w", err)
@@ -72,28 +79,28 @@ func parse(args []string) (o options, err error) {
 	return o, o.validate()
 }
 
-// validate names every value that is out of its range.
+// validate reports all invalid options.
 func (o options) validate() error {
-	var faults []error
+	var errs []error
 	want := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf(format, args...))
+			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system"}, o.only), "only: %q, want ingestion, sampling, assembly, system or nothing", o.only)
-	want(o.rows == nil || o.out == "", "rows: with out, want one of them, since the page holds every row")
-	want(o.open >= 1, "open: 0, want at least 1")
-	want(o.stored >= 1, "stored: 0, want at least 1")
-	want(o.row > 0, "row: %v, want more than 0", o.row)
-	want(o.whole.duration > 0, "duration: %v, want more than 0", o.whole.duration)
-	want(o.whole.connections >= 1, "connections: %d, want at least 1", o.whole.connections)
-	want(o.whole.rate >= 0, "rate: %v, want at least 0", o.whole.rate)
-	return errors.Join(faults...)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system"}, o.only), "-only must be ingestion, sampling, assembly or system, got %q", o.only)
+	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
+	want(o.live >= 1, "-live must be at least 1")
+	want(o.stored >= 1, "-stored must be at least 1")
+	want(o.row > 0, "-row must be positive, got %v", o.row)
+	want(o.load.Duration > 0, "-duration must be positive, got %v", o.load.Duration)
+	want(o.load.Connections >= 1, "-connections must be at least 1, got %d", o.load.Connections)
+	want(o.load.Rate >= 0, "-rate must not be negative, got %v", o.load.Rate)
+	return errors.Join(errs...)
 }
 
-// measures tells whether a part is asked for.
-func (o options) measures(part string) bool {
-	return o.collector == "" && (o.only == "" || o.only == part)
+// selected reports whether a suite should run.
+func (o options) selected(suite string) bool {
+	return o.collector == "" && o.baseline == "" && (o.only == "" || o.only == suite)
 }
 
 func run(ctx context.Context, args []string) error {
@@ -104,85 +111,61 @@ func run(ctx context.Context, args []string) error {
 		}
 		return err
 	}
-	from := originOf(ctx, args, o.data)
-	var sections []section
-	var fault error
-	if o.measures("ingestion") {
-		m := newMatrix(o.row)
-		m.rows = o.rows
-		if err := m.measure(ctx, o.binary, o.data, os.Stderr); err != nil {
+	env := report.NewEnvironment(ctx, args, o.data)
+	var sections []report.Section
+	var ledgerErr error
+	if o.selected("ingestion") {
+		m := ingestion.NewSuite(o.row)
+		m.Filter = o.rows
+		if err := m.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
 		}
-		sections = append(sections, m.section(from))
+		sections = append(sections, m.Section(env))
 	}
-	if o.measures("sampling") {
-		e := newElection(o.row, o.remembered)
-		if err := e.measure(ctx, o.binary, o.data, os.Stderr); err != nil {
+	if o.selected("sampling") {
+		e := sampling.NewSuite(o.row, o.decisions)
+		if err := e.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return fmt.Errorf("sampling: %w", err)
 		}
-		sections = append(sections, e.section(from))
+		sections = append(sections, e.Section(env))
 	}
-	if o.measures("assembly") {
-		j := newJoined(o.row, o.open, o.stored)
-		if err := j.measure(ctx, o.binary, o.data, os.Stderr); err != nil {
+	if o.selected("assembly") {
+		s := assembly.NewSuite(o.row, o.live, o.stored)
+		if err := s.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return fmt.Errorf("assembly: %w", err)
 		}
-		sections = append(sections, j.section(from))
+		sections = append(sections, s.Section(env))
 	}
 	if o.collector != "" {
-		all := newContests(o.whole.duration)
+		all := system.CollectorComparisons(o.collector, o.load.Duration)
 		for _, c := range all {
-			if err := c.measure(ctx, o.binary, o.collector, o.data, os.Stderr); err != nil {
+			if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 				return err
 			}
 		}
-		sections = append(sections, contestSection(from, all))
+		sections = append(sections, system.CollectorSection(env, all))
 	}
-	if o.measures("system") {
-		r := &report{origin: from, load: o.whole}
-		if err := r.measure(ctx, o.binary, o.data); err != nil {
+	if o.baseline != "" {
+		c := system.BaselineComparison(o.baseline, o.load)
+		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
 		}
-		sections, fault = append(sections, r.section()), r.fault()
+		sections = append(sections, system.BaselineSection(env, c))
 	}
-	if o.rows == nil { // else most of the page is missing
-		fmt.Print(merge("", sections...))
+	if o.selected("system") {
+		r := &system.Suite{Env: env, Load: o.load}
+		if err := r.Measure(ctx, o.binary, o.data); err != nil {
+			return err
+		}
+		sections, ledgerErr = append(sections, r.Section()), r.LedgerError()
+	}
+	if o.rows == nil { // with -rows, the tables would be incomplete
+		fmt.Print(report.Merge("", sections...))
 	}
 	if o.out != "" {
-		if err := write(o.out, sections); err != nil {
+		if err := report.Write(o.out, sections); err != nil {
 			return err
 		}
 	}
-	return fault
-}
-
-// measure fills in the runs.
-func (r *report) measure(ctx context.Context, binary, dir string) error {
-	sample, err := newRequest(r.load.shape)
-	if err != nil {
-		return err
-	}
-	r.request = len(sample.body)
-	for _, run := range []struct {
-		title string
-		ratio float64
-	}{{"all traces kept", 0}, {"1 % kept", 0.01}} {
-		f, err := measure(ctx, run.title, binary, dir, run.ratio, r.load)
-		if err != nil {
-			return fmt.Errorf("%s: %w", run.title, err)
-		}
-		r.runs = append(r.runs, f)
-	}
-	return nil
-}
-
-// fault is what the ledgers of any run have wrong.
-func (r *report) fault() error {
-	var faults []error
-	for _, f := range r.runs {
-		if f.fault != nil {
-			faults = append(faults, fmt.Errorf("%s: %w", f.title, f.fault))
-		}
-	}
-	return errors.Join(faults...)
+	return ledgerErr
 }

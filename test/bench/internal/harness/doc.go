@@ -1,0 +1,2 @@
+// Package harness starts and monitors the processes and fakes that the benchmark suites share.
+package harness

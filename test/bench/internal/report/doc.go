@@ -1,0 +1,2 @@
+// Package report summarizes latencies and writes benchmark results as Markdown.
+package report

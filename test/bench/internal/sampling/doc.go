@@ -1,0 +1,2 @@
+// Package sampling benchmarks decision throughput, memory and failover of a sampling cluster.
+package sampling

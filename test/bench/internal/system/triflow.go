@@ -1,0 +1,73 @@
+package system
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+
+	"github.com/triflow/triflow/test/bench/internal/harness"
+	"github.com/triflow/triflow/test/program"
+)
+
+// triflow is a "triflow all" process listening on ephemeral ports.
+type triflow struct {
+	*program.Program
+	otlp string // address for OTLP over gRPC
+	rest string // base URL
+	data string
+}
+
+// bannerPattern extracts the REST and OTLP/gRPC addresses from the startup banner.
+const bannerPattern = `REST +(http://[^/]+)[\s\S]*OTLP +(\S+) over gRPC`
+
+// startTriflow starts the binary with an empty data directory under dir and waits until it is
+// ready.
+func startTriflow(ctx context.Context, binary, dir string) (*triflow, error) {
+	args, err := ephemeralPortFlags(ctx, binary)
+	if err != nil {
+		return nil, err
+	}
+	data, err := os.MkdirTemp(dir, "triflow-bench-")
+	if err != nil {
+		return nil, fmt.Errorf("create data directory: %w", err)
+	}
+	t := &triflow{data: data}
+	t.Program, err = program.Start(binary, nil, append([]string{"all", "--data", data}, args...)...)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(data))
+	}
+	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
+	defer cancel()
+	match, err := t.Match(ctx, regexp.MustCompile(bannerPattern))
+	if err != nil {
+		return nil, errors.Join(err, t.stop())
+	}
+	t.rest, t.otlp = match[0], match[1]
+	return t, nil
+}
+
+// ephemeralPortFlags returns flags that move every listener to port 0. It takes their names from
+// --help, so that it works with binaries from other commits.
+func ephemeralPortFlags(ctx context.Context, binary string) ([]string, error) {
+	help, err := exec.CommandContext(ctx, binary, "all", "--help").Output()
+	if err != nil {
+		return nil, fmt.Errorf("list flags of %s: %w", binary, err)
+	}
+	var flags []string
+	for _, match := range regexp.MustCompile(`(--[\w-]+)="127\.0\.0\.1:\d+"`).FindAllStringSubmatch(string(help), -1) {
+		flags = append(flags, match[1]+"=127.0.0.1:0")
+	}
+	return flags, nil
+}
+
+// stop stops the process and removes its data.
+func (t *triflow) stop() error { return errors.Join(t.Stop(), os.RemoveAll(t.data)) }
+
+// size returns the disk usage of a service in bytes.
+func (t *triflow) size(service string) (int64, error) {
+	return harness.DirSize(filepath.Join(t.data, service))
+}
