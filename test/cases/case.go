@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// scenario is a case as its file has it.
+// scenario is a decoded case file.
 type scenario struct {
 	ID          string          `json:"id"`
 	Source      json.RawMessage `json:"source"`
@@ -22,7 +22,7 @@ type scenario struct {
 	Expect      expect          `json:"expect"`
 }
 
-// input is one request, or steps.
+// input is either a single request or a list of steps.
 type input struct {
 	OTLPJSON json.RawMessage   `json:"otlp_json"`
 	Raw      []byte            `json:"raw_base64"`
@@ -32,7 +32,6 @@ type input struct {
 	Steps    []step            `json:"steps"`
 }
 
-// step is one thing to do.
 type step struct {
 	Do       string            `json:"do"`
 	Method   string            `json:"method"`
@@ -46,7 +45,7 @@ type step struct {
 	Seconds  float64           `json:"s"`
 }
 
-// expect is what is right. The words of an outcome are in the table words.
+// expect describes the correct behavior.
 type expect struct {
 	Preferred  outcome   `json:"preferred"`
 	Tolerated  []outcome `json:"tolerated"`
@@ -56,41 +55,40 @@ type expect struct {
 	Notes      string    `json:"notes"`
 }
 
-// outcome is what must hold together: a value for each word.
+// outcome maps keys of responseChecks and queryChecks to expected values. All must hold.
 type outcome map[string]any
 
-// load reads a case whose literal times are moved by shift. Of a case that does not come in by OTLP it gives the signal only.
+// load reads a case and shifts its timestamps. For a non-OTLP case it sets only Signal.
 func load(path string, shift time.Duration) (*scenario, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read case: %w", err)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(moveText(text, shift)))
+	decoder := json.NewDecoder(bytes.NewReader(shiftJSON(text, shift)))
 	decoder.DisallowUnknownFields()
 	decoder.UseNumber()
 	var head struct{ Signal string }
 	if err := json.Unmarshal(text, &head); err != nil {
 		return nil, fmt.Errorf("case %s: %w", filepath.Base(path), err)
 	}
-	if c := (&scenario{Signal: head.Signal}); !c.ingested() {
-		return c, nil // its words are for another harness
+	if c := (&scenario{Signal: head.Signal}); !c.isOTLP() {
+		return c, nil // the remaining fields have a different schema
 	}
 	var c scenario
 	if err := decoder.Decode(&c); err != nil {
 		return nil, fmt.Errorf("case %s: %w", filepath.Base(path), err)
 	}
 	if name := strings.TrimSuffix(filepath.Base(path), ".json"); c.ID != name {
-		return nil, fmt.Errorf("case %s: id %q, want the file's name", name, c.ID)
+		return nil, fmt.Errorf("case %s: id must match the file name, got %q", name, c.ID)
 	}
-	c.Input.Raw = moveBytes(c.Input.Raw, shift)
+	c.Input.Raw = shiftProto(c.Input.Raw, shift)
 	for i := range c.Input.Steps {
-		c.Input.Steps[i].Body = moveBytes(c.Input.Steps[i].Body, shift)
+		c.Input.Steps[i].Body = shiftProto(c.Input.Steps[i].Body, shift)
 	}
 	return &c, nil
 }
 
-// ingested tells whether the case comes in by OTLP.
-func (c *scenario) ingested() bool {
+func (c *scenario) isOTLP() bool {
 	switch c.Signal {
 	case "traces", "metrics", "logs":
 		return true
@@ -98,17 +96,17 @@ func (c *scenario) ingested() bool {
 	return false
 }
 
-// steps gives the input as steps, a single request as one.
+// steps returns the input as a list of steps.
 func (c *scenario) steps() []step {
 	if c.Input.Steps != nil {
 		return c.Input.Steps
 	}
-	one := step{Do: "send_http", Method: c.Input.Method, Path: c.Input.Path, Headers: c.Input.Headers, JSON: c.Input.OTLPJSON, Body: c.Input.Raw}
+	entry := step{Do: "send_http", Method: c.Input.Method, Path: c.Input.Path, Headers: c.Input.Headers, JSON: c.Input.OTLPJSON, Body: c.Input.Raw}
 	if c.Transport == "grpc" {
-		one.Do = "send_grpc"
+		entry.Do = "send_grpc"
 	}
 	if c.Input.OTLPJSON != nil {
-		one.Headers = map[string]string{"Content-Type": "application/json"}
+		entry.Headers = map[string]string{"Content-Type": "application/json"}
 	}
-	return []step{one}
+	return []step{entry}
 }

@@ -21,18 +21,20 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// node is a voter with an assembly and an ingestion that know no others: three processes, which live and die together.
+// node is a sampling voter with its own assembly and ingestion. The three processes are started and
+// killed together.
 type node struct {
-	commands [][]string
-	alive    []*program.Program
-	conns    []*grpc.ClientConn
+	commands  [][]string
+	processes []*program.Program
+	conns     []*grpc.ClientConn
 
 	samplingv1.SamplingServiceClient
 	assemblyv1.AssemblyServiceClient
 	collectorpb.TraceServiceClient
 }
 
-// config is how the nodes of a case are set. Policies are those of the Collector, each with its settings beside its type.
+// config is the node configuration of a case. Policies use the Collector's types, with their
+// settings inlined.
 type config struct {
 	Wait      string           `json:"decision_wait"`
 	MaxTraces int              `json:"max_traces"`
@@ -40,60 +42,60 @@ type config struct {
 	Default   string           `json:"default"`
 }
 
-// pendingBytes is the least memory that assembly can be given.
+// pendingBytes is assembly's smallest allowed memory limit.
 const pendingBytes = 1 << 20
 
-// weight is how large a trace has to be so that more than MaxTraces put assembly under pressure, at three quarters of its
-// memory. 0: as it is.
-func (c config) weight() int {
+// paddingBytes returns the trace size at which more than MaxTraces traces fill three quarters of
+// pendingBytes, which triggers early decisions. It returns 0 if there is no limit.
+func (c config) paddingBytes() int {
 	if c.MaxTraces == 0 {
 		return 0
 	}
 	return pendingBytes * 3 / (4*c.MaxTraces + 2)
 }
 
-// nowhere is an address that nobody listens on, for neighbours that the case does without.
-const nowhere = "static:///127.0.0.1:9"
+// unreachableTarget is the address of services that the cases do not need.
+const unreachableTarget = "static:///127.0.0.1:9"
 
-// newNodes prepares so many nodes with their data in dir.
+// newNodes configures size nodes with their data in dir, without starting them.
 func newNodes(binary, dir string, size int, c config) ([]*node, error) {
-	const each = 4 // ports
-	ports, err := loopback.Ports(each * size)
+	const portsPerNode = 4
+	ports, err := loopback.Ports(portsPerNode * size)
 	if err != nil {
 		return nil, err
 	}
-	at := func(i, port int) string { return "127.0.0.1:" + ports[each*i+port] }
-	var members, calls []string
+	address := func(i, port int) string { return "127.0.0.1:" + ports[portsPerNode*i+port] }
+	var members, rpcAddrs []string
 	for i := range size {
-		members = append(members, fmt.Sprintf("v%d=%s", i+1, at(i, 0)))
-		calls = append(calls, fmt.Sprintf("v%d=%s", i+1, at(i, 1)))
+		members = append(members, fmt.Sprintf("v%d=%s", i+1, address(i, 0)))
+		rpcAddrs = append(rpcAddrs, fmt.Sprintf("v%d=%s", i+1, address(i, 1)))
 	}
 	var nodes []*node
 	for i := range size {
 		name, data := fmt.Sprintf("v%d", i+1), filepath.Join(dir, fmt.Sprint(i+1))
 		common := []string{"--data", data, "--admin", "127.0.0.1:0"}
-		var settle []string
+		var assemblyFlags []string
 		if c.MaxTraces > 0 {
-			settle = append(settle, "--assembly-max-pending-bytes", fmt.Sprint(pendingBytes))
+			assemblyFlags = append(assemblyFlags, "--assembly-max-pending-bytes", fmt.Sprint(pendingBytes))
 		}
 		if c.Wait != "" {
-			settle = append(settle, "--assembly-quiet", c.Wait, "--assembly-deadline", c.Wait)
+			assemblyFlags = append(assemblyFlags, "--assembly-quiet", c.Wait, "--assembly-deadline", c.Wait)
 		}
 		n := &node{commands: [][]string{
 			slices.Concat([]string{
-				binary, "sampling", "--listen", at(i, 1), "--sampling-node", name, "--sampling-raft", at(i, 0),
-				"--sampling-voters", strings.Join(members, ";"), "--sampling-voter-rpc", strings.Join(calls, ";"),
+				binary, "sampling", "--listen", address(i, 1), "--sampling-node", name, "--sampling-raft", address(i, 0),
+				"--sampling-voters", strings.Join(members, ";"), "--sampling-voter-rpc", strings.Join(rpcAddrs, ";"),
 			}, common),
 			slices.Concat([]string{
-				binary, "assembly", "--listen", at(i, 2), "--peer", "sampling=static:///" + at(i, 1), "--peer", "anomaly=" + nowhere,
-			}, settle, common),
+				binary, "assembly", "--listen", address(i, 2), "--peer", "sampling=static:///" + address(i, 1), "--peer", "anomaly=" + unreachableTarget,
+			}, assemblyFlags, common),
 			slices.Concat([]string{
-				binary, "ingestion", "--listen", "127.0.0.1:0", "--ingestion-grpc", at(i, 3), "--ingestion-http", "127.0.0.1:0",
-				"--peer", "assembly=static:///" + at(i, 2), "--peer", "logs=" + nowhere, "--peer", "anomaly=" + nowhere,
+				binary, "ingestion", "--listen", "127.0.0.1:0", "--ingestion-grpc", address(i, 3), "--ingestion-http", "127.0.0.1:0",
+				"--peer", "assembly=static:///" + address(i, 2), "--peer", "logs=" + unreachableTarget, "--peer", "anomaly=" + unreachableTarget,
 			}, common),
 		}}
-		for port := 1; port < each; port++ {
-			conn, err := grpc.NewClient(at(i, port), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		for port := 1; port < portsPerNode; port++ {
+			conn, err := grpc.NewClient(address(i, port), grpc.WithTransportCredentials(insecure.NewCredentials()))
 			if err != nil {
 				return nil, err
 			}
@@ -107,34 +109,33 @@ func newNodes(binary, dir string, size int, c config) ([]*node, error) {
 	return nodes, nil
 }
 
-// start runs the processes of a node that is down.
 func (n *node) start() error {
 	for _, command := range n.commands {
 		p, err := program.Start(command[0], nil, command[1:]...)
 		if err != nil {
 			return err
 		}
-		n.alive = append(n.alive, p)
+		n.processes = append(n.processes, p)
 	}
 	return nil
 }
 
-// kill ends a node as a crash does, or as Ctrl-C does.
-func (n *node) kill(gently bool) error {
+// kill stops the processes with SIGINT if graceful is set, and with SIGKILL otherwise.
+func (n *node) kill(graceful bool) error {
 	var errs []error
-	for _, p := range slices.Backward(n.alive) {
-		if gently {
+	for _, p := range slices.Backward(n.processes) {
+		if graceful {
 			errs = append(errs, p.Stop())
 		} else {
 			errs = append(errs, p.Kill())
 		}
 	}
-	n.alive = nil
+	n.processes = nil
 	return errors.Join(errs...)
 }
 
-// end lets go of all that a node has.
-func (n *node) end() error {
+// close kills the node and closes its connections.
+func (n *node) close() error {
 	err := n.kill(false)
 	for _, c := range n.conns {
 		err = errors.Join(err, c.Close())
@@ -142,16 +143,16 @@ func (n *node) end() error {
 	return err
 }
 
-// said is the output of the processes that run.
-func (n *node) said() string {
+// output returns the output of the running processes.
+func (n *node) output() string {
 	var all strings.Builder
-	for _, p := range n.alive {
+	for _, p := range n.processes {
 		all.WriteString(p.Output())
 	}
 	return all.String()
 }
 
-// policySet translates the policies of a case. What cannot be translated whole is an error.
+// policySet converts the policies of a case. It fails if any is unsupported.
 func (c config) policySet() (*samplingv1.PolicySet, error) {
 	var list []map[string]any
 	for _, p := range c.Policies {
@@ -159,11 +160,11 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 		settings := maps.Clone(p)
 		delete(settings, "name")
 		delete(settings, "type")
-		if codes, is := settings["codes"]; is {
+		if codes, ok := settings["codes"]; ok {
 			delete(settings, "codes")
 			settings["status_codes"] = codes
 		}
-		if nested, is := p[kind].(map[string]any); is {
+		if nested, ok := p[kind].(map[string]any); ok {
 			settings = nested
 		}
 		list = append(list, map[string]any{"name": p["name"], "type": kind, kind: settings})
@@ -172,7 +173,7 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 	if len(list) > 0 {
 		var report []importer.Line
 		var err error
-		if set, report, err = importer.Collector([]byte(show(map[string]any{"policies": list}))); err != nil {
+		if set, report, err = importer.Collector([]byte(toJSON(map[string]any{"policies": list}))); err != nil {
 			return nil, err
 		}
 		for _, line := range report {
@@ -193,14 +194,14 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 	return set, nil
 }
 
-// agree has the nodes judge by a set, as soon as they have a leader.
-func (n *node) agree(ctx context.Context, set *samplingv1.PolicySet) error {
+// applyPolicies activates set, retrying until the cluster has a leader.
+func (n *node) applyPolicies(ctx context.Context, set *samplingv1.PolicySet) error {
 	return eventually(ctx, time.Minute, func() error {
-		now, err := n.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
+		current, err := n.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
 		if err != nil {
 			return err
 		}
-		_, err = n.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: now.GetPolicySet().GetEtag()})
+		_, err = n.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: current.GetPolicySet().GetEtag()})
 		return err
 	})
 }

@@ -6,71 +6,72 @@ import (
 	"time"
 )
 
-// patterns are the names of the product for those of the cases.
+// patterns maps the pattern names in cases to those in the API.
 var patterns = map[string]string{
 	"control_loop":        "CONTROL_PATTERN_LOOP",
 	"lost_control_signal": "CONTROL_PATTERN_LOST_SIGNAL",
 }
 
-// controlAnomalies wants exactly the patterns of control flow that the case names, in all its traces together.
-func controlAnomalies(r *run, want any) []error {
+// checkControlAnomalies checks the exact set of control flow anomalies across all traces of the
+// case.
+func checkControlAnomalies(r *run, want any) []error {
 	var wanted, got []string
 	list, _ := want.([]any)
-	for _, one := range list {
-		w, _ := one.(map[string]any)
+	for _, entry := range list {
+		w, _ := entry.(map[string]any)
 		pattern := patterns[fmt.Sprint(w["pattern"])]
 		if pattern == "" {
-			return []error{unanswered("anomalies " + fmt.Sprint(w["pattern"]))}
+			return []error{notExposed("anomalies " + fmt.Sprint(w["pattern"]))}
 		}
-		for word := range w {
-			if word != "pattern" && word != "spans" {
-				return []error{unknown("anomalies " + word)}
+		for key := range w {
+			if key != "pattern" && key != "spans" {
+				return []error{unknown("anomalies " + key)}
 			}
 		}
-		wanted = append(wanted, pattern+" "+sorted(texts(w["spans"])))
+		wanted = append(wanted, pattern+" "+sorted(toStrings(w["spans"])))
 	}
-	faults := r.askTraces(func(t *trace) error {
+	failures := r.checkTraces(func(t *trace) error {
 		for _, a := range t.Anomalies {
 			got = append(got, a.Pattern+" "+sorted(a.SpanIDs))
 		}
 		return nil
 	})
-	return append(faults, some(sameSet(got, wanted))...)
+	return append(failures, nonNil(sameSet(got, wanted))...)
 }
 
-// askTraces asks something of every trace that the case names and the product has.
-func (r *run) askTraces(holds func(*trace) error) (faults []error) {
+// checkTraces applies check to every trace of the case. A missing trace is an error.
+func (r *run) checkTraces(check func(*trace) error) (failures []error) {
 	for _, id := range r.traceIDs() {
 		t, err := r.trace(id)
 		if err == nil && t == nil {
-			err = fmt.Errorf("trace %s is not there", id)
+			err = fmt.Errorf("trace %s not found", id)
 		}
 		if err == nil {
-			err = holds(t)
+			err = check(t)
 		}
-		faults = append(faults, some(err)...)
+		failures = append(failures, nonNil(err)...)
 	}
-	return faults
+	return failures
 }
 
-// assembledWithin wants each trace put together from its bytes and told within so many ms. What else the machine has to do
-// is not the product's fault: the quickest of some answers counts.
-func (r *run) assembledWithin(most string) error {
-	limit, err := strconv.ParseFloat(most, 64)
+// assembledWithin checks that each trace can be fetched within a limit in milliseconds. It takes
+// the fastest of ten requests to tolerate a busy machine.
+func (r *run) assembledWithin(maximum string) error {
+	limit, err := strconv.ParseFloat(maximum, 64)
 	if err != nil {
-		return unknown("assembly_ms " + most)
+		return unknown("assembly_ms " + maximum)
 	}
 	for _, id := range r.traceIDs() {
-		quickest := time.Hour
+		fastest := time.Hour
 		for range 10 {
-			began := time.Now()
-			if _, _, err := r.product.text("/api/v1/traces/" + id); err != nil {
+			started := time.Now()
+			if _, _, err := r.server.getRaw("/api/v1/traces/" + id); err != nil {
 				return err
 			}
-			quickest = min(quickest, time.Since(began))
+			fastest = min(fastest, time.Since(started))
 		}
-		if ms := float64(quickest) / float64(time.Millisecond); ms > limit {
-			return fmt.Errorf("trace %s took %.1f ms, want at most %s", id, ms, most)
+		if ms := float64(fastest) / float64(time.Millisecond); ms > limit {
+			return fmt.Errorf("trace %s took %.1f ms, want at most %s", id, ms, maximum)
 		}
 	}
 	return nil

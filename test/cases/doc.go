@@ -1,13 +1,12 @@
-// Package cases runs inputs that went wrong somewhere in public against the built binary, over its public doors: OTLP in,
-// REST out. testdata holds cases of our own in the same format; TRIFLOW_CASES names a folder with more.
+// Package cases runs data-driven regression cases against the triflow binary, sending OTLP and
+// querying the REST API. The built-in cases are in testdata. TRIFLOW_CASES can name a directory of
+// further cases, such as those derived from public bug reports of other projects.
 //
-// A case says what is right: one preferred outcome with weaker ones that are tolerated, or checks after its steps; what is
-// forbidden whatever else holds; and what must hold at the end. All literal times hang on T0, 2026-01-01T00:00:00Z, and
-// are moved so that T0 was ten seconds ago.
+// A case specifies a preferred outcome with tolerated alternatives, or checks after each step. It
+// also lists forbidden behaviors and final invariants. An unknown or unsupported check fails the
+// case. Timestamps are relative to T0, 2026-01-01T00:00:00Z, and are shifted so that T0 is ten
+// seconds in the past.
 //
-// A case about decisions runs on nodes, each a voter with an assembly and an ingestion of its own, which are killed and
-// started again. Their time is the real one. Cases about the log itself are run by services/sampling, on simulated machines.
-//
-// What it promises: each case has a process and a store of its own. A word that the harness does not know fails the case,
-// and so does one that the product cannot answer, but for those in the table notYet, each with its reason.
+// Each case gets its own process and data directory. Sampling cases run in real time on a cluster
+// whose nodes are killed and restarted. Raft log cases are run by services/sampling instead.
 package cases

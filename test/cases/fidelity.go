@@ -10,39 +10,39 @@ import (
 	"time"
 )
 
-// eachTrace wants something of every trace that the case names.
-func eachTrace(holds func(*trace) bool) question {
+// eachTrace returns an assertion that every stored trace of the case passes check.
+func eachTrace(check func(*trace) bool) assertion {
 	return func(_ context.Context, r *run, _ string) error {
 		for _, id := range r.traceIDs() {
 			t, err := r.trace(id)
 			if err != nil {
 				return err
 			}
-			if t != nil && !holds(t) {
-				return fmt.Errorf("so it is in trace %s", id)
+			if t != nil && !check(t) {
+				return fmt.Errorf("violated by trace %s", id)
 			}
 		}
 		return nil
 	}
 }
 
-func eachSpan(holds func(span) bool) question {
+func eachSpan(check func(span) bool) assertion {
 	return eachTrace(func(t *trace) bool {
-		return !slices.ContainsFunc(t.spans(), func(s record) bool { return !holds(s.fields) })
+		return !slices.ContainsFunc(t.spans(), func(s record) bool { return !check(s.fields) })
 	})
 }
 
-func eachLog(holds func(record) bool) question {
+func eachLog(check func(record) bool) assertion {
 	return func(_ context.Context, r *run, _ string) error {
 		logs, err := r.logs()
-		if i := slices.IndexFunc(logs, func(l record) bool { return !holds(l) }); i >= 0 {
-			err = fmt.Errorf("so it is in %s", show(logs[i].fields))
+		if i := slices.IndexFunc(logs, func(l record) bool { return !check(l) }); i >= 0 {
+			err = fmt.Errorf("violated by %s", toJSON(logs[i].fields))
 		}
 		return err
 	}
 }
 
-// durations are those of the trace and of each span in it; the least one for one that cannot be read.
+// durations returns the durations of the trace and its spans, with math.MinInt64 for invalid ones.
 func (t *trace) durations() []time.Duration {
 	texts := []string{t.Summary.Duration}
 	for _, n := range t.SpanNotes {
@@ -50,55 +50,55 @@ func (t *trace) durations() []time.Duration {
 	}
 	var out []time.Duration
 	for _, text := range texts {
-		took, err := time.ParseDuration(text)
+		duration, err := time.ParseDuration(text)
 		if err != nil {
-			took = math.MinInt64
+			duration = math.MinInt64
 		}
-		out = append(out, took)
+		out = append(out, duration)
 	}
 	return out
 }
 
-// rootsAmong tells whether a span without a parent is among ids.
+// rootsAmong reports whether ids includes a span without a parent.
 func rootsAmong(t *trace, ids []string) bool {
 	return slices.ContainsFunc(t.spans(), func(s record) bool {
 		return s.fields["parentSpanId"] == "" && slices.Contains(ids, fmt.Sprint(s.fields["spanId"]))
 	})
 }
 
-// sentSpans are the spans of all requests in JSON, each once, with their service.
+// sentSpans returns the distinct spans of all JSON requests.
 func (r *run) sentSpans() []record {
 	var out []record
 	seen := map[string]bool{}
 	for _, s := range r.scenario.steps() {
 		var t trace
 		if json.Unmarshal(s.JSON, &t) != nil {
-			continue // not in the form of OTLP/JSON: nothing to compare with
+			continue // not valid OTLP/JSON
 		}
-		for _, one := range t.spans() {
-			if key := show([]any{one.fields["traceId"], one.fields["spanId"], one.service}); !seen[key] {
+		for _, entry := range t.spans() {
+			if key := toJSON([]any{entry.fields["traceId"], entry.fields["spanId"], entry.service}); !seen[key] {
 				seen[key] = true
-				out = append(out, one)
+				out = append(out, entry)
 			}
 		}
 	}
 	return out
 }
 
-// timesAsSent wants the times of each stored span digit by digit as they were sent.
-func (r *run) timesAsSent() error {
+// checkTimesUnchanged checks that stored timestamps exactly match those sent.
+func (r *run) checkTimesUnchanged() error {
 	stored, err := r.spans()
 	if err != nil {
 		return err
 	}
 	sent := map[string]map[string]json.RawMessage{}
 	for _, s := range r.scenario.steps() {
-		gatherSpans(s.JSON, sent)
+		indexSpans(s.JSON, sent)
 	}
 	for _, s := range stored {
 		for _, field := range []string{"startTimeUnixNano", "endTimeUnixNano"} {
-			want, was := sent[fmt.Sprint(s.fields["spanId"])][field]
-			if was && !same(s.fields[field], json.Number(trimQuotes(want))) {
+			want, ok := sent[fmt.Sprint(s.fields["spanId"])][field]
+			if ok && !same(s.fields[field], json.Number(trimQuotes(want))) {
 				return fmt.Errorf("span %v: %s %v, want %s", s.fields["spanId"], field, s.fields[field], want)
 			}
 		}
@@ -106,8 +106,8 @@ func (r *run) timesAsSent() error {
 	return nil
 }
 
-// gatherSpans finds the spans of a request by their span id, their values untouched.
-func gatherSpans(request json.RawMessage, into map[string]map[string]json.RawMessage) {
+// indexSpans adds the raw JSON spans of a request to dst, keyed by span ID.
+func indexSpans(request json.RawMessage, dst map[string]map[string]json.RawMessage) {
 	var m struct {
 		ResourceSpans []struct {
 			ScopeSpans []struct{ Spans []map[string]json.RawMessage }
@@ -119,7 +119,7 @@ func gatherSpans(request json.RawMessage, into map[string]map[string]json.RawMes
 	for _, r := range m.ResourceSpans {
 		for _, scope := range r.ScopeSpans {
 			for _, s := range scope.Spans {
-				into[trimQuotes(s["spanId"])] = s
+				dst[trimQuotes(s["spanId"])] = s
 			}
 		}
 	}
@@ -133,23 +133,23 @@ func trimQuotes(value json.RawMessage) string {
 	return string(value)
 }
 
-// everySpan wants each span that was sent stored, once.
-func (r *run) everySpan() error {
+// checkAllSpansStored compares the number of stored spans with the number of distinct spans sent.
+func (r *run) checkAllSpansStored() error {
 	stored, err := r.spans()
-	return errors.Join(err, wantThat(len(stored) == len(r.sentSpans()), "%d spans stored, want the %d sent", len(stored), len(r.sentSpans())))
+	return errors.Join(err, errorUnless(len(stored) == len(r.sentSpans()), "%d spans stored, want the %d sent", len(stored), len(r.sentSpans())))
 }
 
-// silentLoss looks for answers that tell success, though what was sent is gone.
-func (r *run) silentLoss() error {
-	for i, d := range r.done {
+// checkNoSilentLoss fails if a non-empty request reported full success but nothing was accepted.
+func (r *run) checkNoSilentLoss() error {
+	for i, d := range r.results {
 		s := r.scenario.steps()[i]
 		var m map[string]json.RawMessage
 		if s.JSON == nil || json.Unmarshal(s.JSON, &m) != nil || len(m) == 0 || string(m["resourceSpans"]) == "[]" {
 			continue
 		}
-		for _, a := range d.answers {
+		for _, a := range d.responses {
 			if a.ok() && a.message() == "" && d.after.accepted == d.before.accepted {
-				return fmt.Errorf("step %d: 200 without a word, and nothing was taken", i+1)
+				return fmt.Errorf("step %d: response reported full success, but nothing was accepted", i+1)
 			}
 		}
 	}

@@ -6,66 +6,66 @@ import (
 	"time"
 )
 
-// criticalPath checks who determined the end of a trace and for how long, in order of time. Where nobody worked there is no id.
-func criticalPath(r *run, want any) []error {
+// checkCriticalPath checks the span ID and duration of each segment. Idle segments have no ID.
+func checkCriticalPath(r *run, want any) []error {
 	w, _ := want.(map[string]any)
 	var p struct {
 		Status   string
 		Segments []struct{ SpanID, Duration string }
 	}
-	if err := r.ofTrace(w, "critical-path", &p); err != nil {
-		return some(err)
+	if err := r.getTraceResource(w, "critical-path", &p); err != nil {
+		return nonNil(err)
 	}
 	segments := [][]string{}
 	for _, s := range p.Segments {
-		took, err := time.ParseDuration(s.Duration)
+		duration, err := time.ParseDuration(s.Duration)
 		if err != nil {
-			return some(fmt.Errorf("segment of span %s: %w", s.SpanID, err))
+			return nonNil(fmt.Errorf("segment of span %s: %w", s.SpanID, err))
 		}
-		segments = append(segments, []string{s.SpanID, took.String()})
+		segments = append(segments, []string{s.SpanID, duration.String()})
 	}
-	return some(equal(segments, w["segments"]), equal(strings.TrimPrefix(p.Status, "CRITICAL_PATH_STATUS_"), w["status"]))
+	return nonNil(equal(segments, w["segments"]), equal(strings.TrimPrefix(p.Status, "CRITICAL_PATH_STATUS_"), w["status"]))
 }
 
-// executionOrder checks how spans stand to each other: the sections, each with its parent, its shape and its spans, and relations of two.
-func executionOrder(r *run, want any) []error {
+// checkExecutionOrder checks the sections of a trace and the relations between pairs of spans.
+func checkExecutionOrder(r *run, want any) []error {
 	w, _ := want.(map[string]any)
-	var whole struct {
+	var decoded struct {
 		Sections []struct {
 			ParentSpanID, Shape string
 			SpanIDs             []string
 		}
 		Violations []string
 	}
-	if err := r.ofTrace(w, "order", &whole); err != nil {
-		return some(err)
+	if err := r.getTraceResource(w, "order", &decoded); err != nil {
+		return nonNil(err)
 	}
 	sections := [][]string{}
-	for _, s := range whole.Sections {
+	for _, s := range decoded.Sections {
 		sections = append(sections, append([]string{s.ParentSpanID, strings.TrimPrefix(s.Shape, "SECTION_SHAPE_")}, s.SpanIDs...))
 	}
-	faults := some(equal(sections, w["sections"]), equal(whole.Violations, w["violations"]))
+	failures := nonNil(equal(sections, w["sections"]), equal(decoded.Violations, w["violations"]))
 	relations, _ := w["relations"].([]any)
-	for _, one := range relations {
-		wish := texts(one)
-		if len(wish) != 3 {
-			return append(faults, unknown("relation "+show(one)))
+	for _, entry := range relations {
+		spec := toStrings(entry)
+		if len(spec) != 3 {
+			return append(failures, unknown("relation "+toJSON(entry)))
 		}
-		var two struct{ Relation string }
-		err := r.ofTrace(w, "order?spanId="+wish[0]+"&otherSpanId="+wish[2], &two)
+		var pair struct{ Relation string }
+		err := r.getTraceResource(w, "order?spanId="+spec[0]+"&otherSpanId="+spec[2], &pair)
 		if err == nil {
-			err = equal([]string{wish[0], strings.TrimPrefix(two.Relation, "SPAN_RELATION_"), wish[2]}, one)
+			err = equal([]string{spec[0], strings.TrimPrefix(pair.Relation, "SPAN_RELATION_"), spec[2]}, entry)
 		}
-		faults = append(faults, some(err)...)
+		failures = append(failures, nonNil(err)...)
 	}
-	return faults
+	return failures
 }
 
-// ofTrace reads what the API tells of the trace that a wish names.
-func (r *run) ofTrace(wish map[string]any, what string, out any) error {
-	found, err := r.product.read(fmt.Sprintf("/api/v1/traces/%v/%s", wish["trace_id"], what), out)
+// getTraceResource fetches a subresource of the trace named by spec.
+func (r *run) getTraceResource(spec map[string]any, resource string, out any) error {
+	found, err := r.server.getJSON(fmt.Sprintf("/api/v1/traces/%v/%s", spec["trace_id"], resource), out)
 	if err == nil && !found {
-		err = fmt.Errorf("%v is not there", wish["trace_id"])
+		err = fmt.Errorf("%v not found", spec["trace_id"])
 	}
 	return err
 }

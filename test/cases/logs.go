@@ -6,11 +6,10 @@ import (
 	"strings"
 )
 
-// logs gives the stored log records in the order in which they were sent: the API lists the newest first, and of one time
-// the one that came last.
+// logs returns the stored log records, oldest first. Ties are in order of arrival.
 func (r *run) logs() ([]record, error) {
 	var list struct{ Logs []map[string]any }
-	if _, err := r.product.read("/api/v1/logs?pageSize=1000", &list); err != nil {
+	if _, err := r.server.getJSON("/api/v1/logs?pageSize=1000", &list); err != nil {
 		return nil, err
 	}
 	var out []record
@@ -20,50 +19,51 @@ func (r *run) logs() ([]record, error) {
 	return out, nil
 }
 
-// logRecord reads one record of the API. Its body is the value that was sent, the text of it being for people.
+// logRecord converts a record from the API, replacing the display text of the body with its
+// original value.
 func logRecord(fields map[string]any) record {
-	one := record{fields: fields, attributes: plainList(fields["attributes"])}
-	one.service, _ = fields["service"].(string)
-	if value, is := fields["bodyValue"]; is && value != nil {
-		fields["body"] = plain(value)
+	entry := record{fields: fields, attributes: decodeAttributes(fields["attributes"])}
+	entry.service, _ = fields["service"].(string)
+	if value, ok := fields["bodyValue"]; ok && value != nil {
+		fields["body"] = decodeValue(value)
 	}
 	flags, _ := fields["qualityFlags"].([]any)
 	for _, flag := range flags {
-		one.flags = append(one.flags, fmt.Sprint(flag))
+		entry.flags = append(entry.flags, fmt.Sprint(flag))
 	}
-	return one
+	return entry
 }
 
-// templates checks how bodies were mined, each list naming records by their index.
-func templates(r *run, want any) (faults []error) {
+// checkTemplates checks the mining mode of records, which are identified by index.
+func checkTemplates(r *run, want any) (failures []error) {
 	logs, err := r.logs()
 	if err != nil {
 		return []error{err}
 	}
-	ways := map[string]string{"not_mined_as_text": "MINING_NONE", "mined_from_map_field": "MINING_FIELD"}
+	modes := map[string]string{"not_mined_as_text": "MINING_NONE", "mined_from_map_field": "MINING_FIELD"}
 	w, _ := want.(map[string]any)
-	for word, list := range w {
-		way, known := ways[word]
+	for key, list := range w {
+		mode, known := modes[key]
 		if !known {
-			faults = append(faults, unknown("templates "+word))
+			failures = append(failures, unknown("templates "+key))
 			continue
 		}
 		indexes, _ := list.([]any)
 		for _, i := range indexes {
 			at := number(fmt.Sprint(i))
 			if at >= len(logs) {
-				faults = append(faults, fmt.Errorf("%s: record %d is not stored", word, at))
+				failures = append(failures, fmt.Errorf("%s: record %d is not stored", key, at))
 				continue
 			}
 			got := logs[at].fields["mining"]
-			faults = append(faults, some(wantThat(got == way, "%s: record %d is %v, want %s", word, at, got, way))...)
+			failures = append(failures, nonNil(errorUnless(got == mode, "%s: record %d is %v, want %s", key, at, got, mode))...)
 		}
 	}
-	return faults
+	return failures
 }
 
-// bytesHaveNoWords wants no template to show bytes of a body, however deep in it they are.
-func (r *run) bytesHaveNoWords() error {
+// checkBytesNotMined checks that no template contains a bytes value from a body, at any depth.
+func (r *run) checkBytesNotMined() error {
 	logs, err := r.logs()
 	if err != nil {
 		return err
@@ -73,21 +73,21 @@ func (r *run) bytesHaveNoWords() error {
 		return err
 	}
 	for i, l := range logs {
-		for _, coded := range bytesIn(l.fields["bodyValue"]) {
-			if text := texts[fmt.Sprint(l.fields["templateId"])]; coded != "" && strings.Contains(text, coded) {
-				return fmt.Errorf("record %d: template %q has %s", i, text, coded)
+		for _, encoded := range bytesIn(l.fields["bodyValue"]) {
+			if text := texts[fmt.Sprint(l.fields["templateId"])]; encoded != "" && strings.Contains(text, encoded) {
+				return fmt.Errorf("record %d: template %q has %s", i, text, encoded)
 			}
 		}
 	}
 	return nil
 }
 
-// templateTexts gives the text of each template by its id.
+// templateTexts returns the templates by ID.
 func (r *run) templateTexts() (map[string]string, error) {
 	var list struct {
 		Templates []struct{ ID, Template string }
 	}
-	if _, err := r.product.read("/api/v1/log-templates?pageSize=1000", &list); err != nil {
+	if _, err := r.server.getJSON("/api/v1/log-templates?pageSize=1000", &list); err != nil {
 		return nil, err
 	}
 	texts := map[string]string{}
@@ -97,12 +97,12 @@ func (r *run) templateTexts() (map[string]string, error) {
 	return texts, nil
 }
 
-// bytesIn gives all bytes in an AnyValue, in base64.
+// bytesIn returns all base64 bytes values nested in an AnyValue.
 func bytesIn(value any) (out []string) {
 	switch v := value.(type) {
 	case map[string]any:
-		if coded, is := v["bytesValue"].(string); is {
-			return []string{coded}
+		if encoded, ok := v["bytesValue"].(string); ok {
+			return []string{encoded}
 		}
 		for _, inner := range v {
 			out = append(out, bytesIn(inner)...)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// metricStream is what the API tells of a metric with one set of labels.
+// metricStream is a metric with one label set, as returned by the API.
 type metricStream struct {
 	Name    string
 	Labels  map[string]string
@@ -18,7 +18,7 @@ type metricStream struct {
 	Figures map[string]any
 }
 
-// metricPoint is one of its points, by the names of the API.
+// metricPoint is a data point, keyed by API field name.
 type metricPoint map[string]any
 
 func (p metricPoint) marked(mark string) bool {
@@ -26,23 +26,22 @@ func (p metricPoint) marked(mark string) bool {
 	return slices.Contains(marks, any("POINT_MARK_"+mark))
 }
 
-// honest tells that a number that is not there is a gap that says so, and that one that is not finite is marked.
-func (p metricPoint) honest() error {
+// checkMarks checks that missing and non-finite values are marked as such.
+func (p metricPoint) checkMarks() error {
 	value, count := firstOf(p["asDouble"], p["asInt"]), p["count"]
 	if value == nil && count == nil {
-		return wantThat(p.marked("GAP"), "no value and no mark of a gap")
+		return errorUnless(p.marked("GAP"), "missing value is not marked as a gap")
 	}
 	for _, v := range []any{value, p["sum"]} {
-		odd := slices.Contains([]any{"NaN", "Infinity", "-Infinity"}, v)
-		if odd && !p.marked("NON_FINITE") {
+		nonFinite := slices.Contains([]any{"NaN", "Infinity", "-Infinity"}, v)
+		if nonFinite && !p.marked("NON_FINITE") {
 			return fmt.Errorf("value %v without a mark", v)
 		}
 	}
 	return nil
 }
 
-// rises tells that nothing that was added is negative.
-func (p metricPoint) rises() error {
+func (p metricPoint) checkNonNegativeDelta() error {
 	for _, key := range []string{"deltaCount", "deltaSum"} {
 		if text := fmt.Sprint(p[key]); strings.HasPrefix(text, "-") {
 			return fmt.Errorf("%s is %s", key, text)
@@ -51,10 +50,10 @@ func (p metricPoint) rises() error {
 	return nil
 }
 
-// counted tells that it is known what a distribution's point added, but for the first.
-func (p metricPoint) counted() error {
+// checkDeltaKnown checks that every histogram point after the first has a delta count.
+func (p metricPoint) checkDeltaKnown() error {
 	known := p["count"] == nil || p["deltaCount"] != nil || p.marked("FIRST")
-	return wantThat(known, "what was added is not known")
+	return errorUnless(known, "delta count is missing")
 }
 
 func firstOf(values ...any) any {
@@ -64,22 +63,22 @@ func firstOf(values ...any) any {
 	return nil
 }
 
-// streams are those of a metric, or of all.
+// streams returns the streams of a metric, or of all metrics if the name is empty.
 func (r *run) streams(metric string) ([]metricStream, error) {
 	var list struct{ Streams []metricStream }
-	_, err := r.product.read("/api/v1/metrics?pageSize=1000&name="+url.QueryEscape(metric), &list)
+	_, err := r.server.getJSON("/api/v1/metrics?pageSize=1000&name="+url.QueryEscape(metric), &list)
 	return list.Streams, err
 }
 
-// eachPoint wants something of every point of every metric.
-func (r *run) eachPoint(holds func(metricPoint) error) error {
+// eachPoint applies check to every point of every metric.
+func (r *run) eachPoint(check func(metricPoint) error) error {
 	streams, err := r.streams("")
 	if err != nil {
 		return err
 	}
 	for _, s := range streams {
 		for _, p := range s.Points {
-			if err := holds(p); err != nil {
+			if err := check(p); err != nil {
 				return fmt.Errorf("metric %s at %v: %w", s.Name, p["time"], err)
 			}
 		}
@@ -87,7 +86,7 @@ func (r *run) eachPoint(holds func(metricPoint) error) error {
 	return nil
 }
 
-// seriesFinite wants every value that is watched to be a finite number, in all series and all anomalies.
+// seriesFinite checks that all values in monitored series and anomalies are finite.
 func (r *run) seriesFinite() error {
 	var watched struct {
 		Series []struct {
@@ -96,37 +95,37 @@ func (r *run) seriesFinite() error {
 		}
 	}
 	var found struct{ Anomalies []map[string]any }
-	if _, err := r.product.read("/api/v1/series", &watched); err != nil {
+	if _, err := r.server.getJSON("/api/v1/series", &watched); err != nil {
 		return err
 	}
-	if _, err := r.product.read("/api/v1/anomalies", &found); err != nil {
+	if _, err := r.server.getJSON("/api/v1/anomalies", &found); err != nil {
 		return err
 	}
 	for _, s := range watched.Series {
 		for _, v := range s.Values {
-			if _, is := v.(float64); !is {
-				return fmt.Errorf("series %s: value %s, want a finite number", s.Series.Name, show(v))
+			if _, ok := v.(float64); !ok {
+				return fmt.Errorf("series %s: value %s, want a finite number", s.Series.Name, toJSON(v))
 			}
 		}
 	}
 	for _, a := range found.Anomalies {
 		for _, key := range []string{"value", "expected", "scale", "score"} {
-			if _, is := a[key].(float64); !is {
-				return fmt.Errorf("anomaly %v: %s %s, want a finite number", a["id"], key, show(a[key]))
+			if _, ok := a[key].(float64); !ok {
+				return fmt.Errorf("anomaly %v: %s %s, want a finite number", a["id"], key, toJSON(a[key]))
 			}
 		}
 	}
 	return nil
 }
 
-// seriesWords are what a case says of a metric.
-var seriesWords = map[string]func(s metricStream, want any) error{
-	"finite_count":     func(s metricStream, want any) error { return s.figure("finiteCount", want) },
-	"finite_mean":      func(s metricStream, want any) error { return s.figure("finiteMean", want) },
-	"non_finite_count": func(s metricStream, want any) error { return s.figure("nonFiniteCount", want) },
-	"gaps":             func(s metricStream, want any) error { return s.figure("gaps", want) },
-	"resets":           func(s metricStream, want any) error { return s.figure("resets", want) },
-	"duplicates":       func(s metricStream, want any) error { return s.figure("duplicates", want) },
+// seriesChecks holds the checks on a metric stream.
+var seriesChecks = map[string]func(s metricStream, want any) error{
+	"finite_count":     func(s metricStream, want any) error { return s.checkStatistic("finiteCount", want) },
+	"finite_mean":      func(s metricStream, want any) error { return s.checkStatistic("finiteMean", want) },
+	"non_finite_count": func(s metricStream, want any) error { return s.checkStatistic("nonFiniteCount", want) },
+	"gaps":             func(s metricStream, want any) error { return s.checkStatistic("gaps", want) },
+	"resets":           func(s metricStream, want any) error { return s.checkStatistic("resets", want) },
+	"duplicates":       func(s metricStream, want any) error { return s.checkStatistic("duplicates", want) },
 	"gap_at":           metricStream.gapAt,
 	"delta_counts":     func(s metricStream, want any) error { return s.deltas("deltaCount", want) },
 	"delta_sums":       func(s metricStream, want any) error { return s.deltas("deltaSum", want) },
@@ -136,41 +135,41 @@ var seriesWords = map[string]func(s metricStream, want any) error{
 	"quantile_p99":     func(s metricStream, want any) error { return s.quantile("p99", want) },
 }
 
-// series checks what is told of each metric of a list.
-func series(r *run, want any) (faults []error) {
+// checkSeries applies seriesChecks to each listed metric.
+func checkSeries(r *run, want any) (failures []error) {
 	list, _ := want.([]any)
-	for _, one := range list {
-		w, _ := one.(map[string]any)
+	for _, entry := range list {
+		w, _ := entry.(map[string]any)
 		name := fmt.Sprint(w["metric"])
 		streams, err := r.streams(name)
 		if err != nil {
 			return []error{err}
 		}
 		if len(streams) != 1 {
-			faults = append(faults, fmt.Errorf("%s: %d streams, want 1", name, len(streams)))
+			failures = append(failures, fmt.Errorf("%s: %d streams, want 1", name, len(streams)))
 			continue
 		}
-		for word, value := range w {
-			check, known := seriesWords[word]
+		for key, value := range w {
+			check, known := seriesChecks[key]
 			switch {
-			case word == "metric":
+			case key == "metric":
 			case !known:
-				faults = append(faults, unknown("series "+word))
+				failures = append(failures, unknown("series "+key))
 			default:
 				if err := check(streams[0], value); err != nil {
-					faults = append(faults, fmt.Errorf("%s %s: %w", name, word, err))
+					failures = append(failures, fmt.Errorf("%s %s: %w", name, key, err))
 				}
 			}
 		}
 	}
-	return faults
+	return failures
 }
 
-func (s metricStream) figure(name string, want any) error {
-	return wantThat(same(s.Figures[name], want), "%s, want %s", show(s.Figures[name]), show(want))
+func (s metricStream) checkStatistic(name string, want any) error {
+	return errorUnless(same(s.Figures[name], want), "%s, want %s", toJSON(s.Figures[name]), toJSON(want))
 }
 
-// gapAt checks the times of gaps, in ns.
+// gapAt checks the timestamps of gaps, in Unix nanoseconds.
 func (s metricStream) gapAt(want any) error {
 	times := []string{}
 	for _, p := range s.Points {
@@ -185,27 +184,27 @@ func (s metricStream) gapAt(want any) error {
 	return equal(times, want)
 }
 
-// deltas checks what each point but a gap added; null is what is not known.
+// deltas checks the delta of each point except gaps. null means unknown.
 func (s metricStream) deltas(field string, want any) error {
-	wishes, _ := want.([]any)
+	specs, _ := want.([]any)
 	got := []any{}
 	for _, p := range s.Points {
 		if !p.marked("GAP") {
 			got = append(got, p[field])
 		}
 	}
-	return wantThat(slices.EqualFunc(got, wishes, same), "%s, want %s", show(got), show(want))
+	return errorUnless(slices.EqualFunc(got, specs, same), "%s, want %s", toJSON(got), toJSON(want))
 }
 
-// quantile has a relative error of at most 5 %; "no_data" is one that is not told.
+// quantile checks a quantile to within 5%. "no_data" requires it to be absent.
 func (s metricStream) quantile(name string, want any) error {
-	got, told := s.Figures[name].(float64)
+	got, present := s.Figures[name].(float64)
 	if want == "no_data" {
-		return wantThat(!told, "%v, want none", got)
+		return errorUnless(!present, "%v, want none", got)
 	}
-	wish, err := strconv.ParseFloat(fmt.Sprint(want), 64)
+	spec, err := strconv.ParseFloat(fmt.Sprint(want), 64)
 	if err != nil {
-		return unknown("quantile " + show(want))
+		return unknown("quantile " + toJSON(want))
 	}
-	return wantThat(told && math.Abs(got-wish) <= 0.05*math.Abs(wish), "%s, want %v", show(s.Figures[name]), wish)
+	return errorUnless(present && math.Abs(got-spec) <= 0.05*math.Abs(spec), "%s, want %v", toJSON(s.Figures[name]), spec)
 }

@@ -11,27 +11,27 @@ import (
 	"strings"
 )
 
-// orders is how many orders of arrival a trace is sent in besides the one of the case.
-const orders = 8
+// permutations is the number of additional arrival orders to test.
+const permutations = 8
 
-// sameInEveryOrder sends the spans of the case again, each in a request of its own, in other orders and under other trace
-// ids, and wants all told as the case's own.
-func (r *run) sameInEveryOrder(ctx context.Context) error {
+// checkOrderIndependence resends the spans one per request, permuted and with new trace IDs, and
+// checks that the assembled traces equal the original.
+func (r *run) checkOrderIndependence(ctx context.Context) error {
 	var requests []string
 	for _, s := range r.scenario.steps() {
 		if s.JSON != nil && (s.Path == "" || s.Path == "/v1/traces") {
-			apart, err := spansApart(s.JSON)
+			split, err := splitSpans(s.JSON)
 			if err != nil {
 				return err
 			}
-			requests = append(requests, apart...)
+			requests = append(requests, split...)
 		}
 	}
 	if len(requests) < 2 {
-		return unknown("spans to send in another order")
+		return unknown("arrival order check with fewer than two spans")
 	}
-	shuffle := rand.New(rand.NewPCG(1, 2)) // the same orders in every run
-	for n := range orders {
+	shuffle := rand.New(rand.NewPCG(1, 2)) // fixed seed for reproducibility
+	for n := range permutations {
 		if n == 0 {
 			slices.Reverse(requests)
 		} else {
@@ -41,7 +41,7 @@ func (r *run) sameInEveryOrder(ctx context.Context) error {
 			return err
 		}
 		for _, id := range r.traceIDs() {
-			if err := eventually(ctx, patience, func() error { return r.alike(id, renamed(id, n+1)) }); err != nil {
+			if err := eventually(ctx, queryTimeout, func() error { return r.compareTraces(id, derivedTraceID(id, n+1)) }); err != nil {
 				return fmt.Errorf("order %d: %w", n+1, err)
 			}
 		}
@@ -49,9 +49,9 @@ func (r *run) sameInEveryOrder(ctx context.Context) error {
 	return nil
 }
 
-// spansApart gives each span of a request a request of its own, under its resource and scope.
-func spansApart(request json.RawMessage) ([]string, error) {
-	var whole struct {
+// splitSpans returns one request per span, preserving its resource and scope.
+func splitSpans(request json.RawMessage) ([]string, error) {
+	var decoded struct {
 		ResourceSpans []struct {
 			Resource   json.RawMessage `json:"resource,omitempty"`
 			ScopeSpans []struct {
@@ -60,64 +60,64 @@ func spansApart(request json.RawMessage) ([]string, error) {
 			} `json:"scopeSpans"`
 		} `json:"resourceSpans"`
 	}
-	if err := json.Unmarshal(request, &whole); err != nil {
+	if err := json.Unmarshal(request, &decoded); err != nil {
 		return nil, fmt.Errorf("read spans of a request: %w", err)
 	}
 	var out []string
-	one := whole
-	for _, resource := range whole.ResourceSpans {
+	entry := decoded
+	for _, resource := range decoded.ResourceSpans {
 		for _, scope := range resource.ScopeSpans {
 			for _, span := range scope.Spans {
-				few, part := resource, scope
+				resourceCopy, part := resource, scope
 				part.Spans = []json.RawMessage{span}
-				few.ScopeSpans = append(few.ScopeSpans[:0:0], part)
-				one.ResourceSpans = append(one.ResourceSpans[:0:0], few)
-				out = append(out, show(one))
+				resourceCopy.ScopeSpans = append(resourceCopy.ScopeSpans[:0:0], part)
+				entry.ResourceSpans = append(entry.ResourceSpans[:0:0], resourceCopy)
+				out = append(out, toJSON(entry))
 			}
 		}
 	}
 	return out, nil
 }
 
-// renamed gives the id of a trace in another run: its upper half is changed.
-func renamed(id string, run int) string {
-	upper, _ := strconv.ParseUint(id[:16], 16, 64) // is hex, as it was found by that
+// derivedTraceID returns id with its upper half modified for the given run.
+func derivedTraceID(id string, run int) string {
+	upper, _ := strconv.ParseUint(id[:16], 16, 64) // traceIDs returns only valid hex
 	return fmt.Sprintf("%016x", upper^uint64(run)) + id[16:]
 }
 
-// sendAs sends requests one after the other with the trace ids of another run.
+// sendAs sends the requests sequentially with the trace IDs of the given run.
 func (r *run) sendAs(ctx context.Context, requests []string, run int) error {
 	for _, text := range requests {
 		for _, id := range r.traceIDs() {
-			text = strings.ReplaceAll(text, id, renamed(id, run))
+			text = strings.ReplaceAll(text, id, derivedTraceID(id, run))
 		}
-		answers, err := r.send(ctx, step{
+		responses, err := r.send(ctx, step{
 			Do: "send_http", Path: "/v1/traces", JSON: json.RawMessage(text), Headers: map[string]string{"Content-Type": "application/json"},
 		})
-		if err != nil || !answers[0].ok() {
-			return errors.Join(err, fmt.Errorf("%s: %s", text, show(answers)))
+		if err != nil || !responses[0].ok() {
+			return errors.Join(err, fmt.Errorf("%s: %s", text, toJSON(responses)))
 		}
 	}
 	return nil
 }
 
-// alike wants two traces told alike, but for their own ids and when they were received.
-func (r *run) alike(id, other string) error {
+// compareTraces checks that two traces are equal except for their IDs and receive times.
+func (r *run) compareTraces(id, other string) error {
 	a, err := r.trace(id)
 	b, err2 := r.trace(other)
 	if err = errors.Join(err, err2); err != nil {
 		return err
 	}
 	if a == nil || b == nil {
-		return fmt.Errorf("trace %s or %s is not there", id, other)
+		return fmt.Errorf("trace %s or %s not found", id, other)
 	}
-	return equal(b.told(), a.told())
+	return equal(b.canonical(), a.canonical())
 }
 
-// told is what the product tells of a trace, in an order that does not hang on that of its spans.
-func (t *trace) told() any {
+// canonical returns a representation of the trace that is independent of span order.
+func (t *trace) canonical() any {
 	all := t.spans()
-	unique := func(s record) string { return show([]any{s.service, s.fields["spanId"], s.fields["kind"]}) }
+	unique := func(s record) string { return toJSON([]any{s.service, s.fields["spanId"], s.fields["kind"]}) }
 	spans := map[string]any{}
 	for _, s := range all {
 		n, parent, at := *s.note, "", s.note.EventTime
@@ -125,7 +125,7 @@ func (t *trace) told() any {
 			parent = unique(all[*n.Parent])
 		}
 		if number(fmt.Sprint(s.fields["startTimeUnixNano"]))+number(fmt.Sprint(s.fields["endTimeUnixNano"])) == 0 {
-			at = "when it was received"
+			at = "receive time"
 		}
 		spans[unique(s)] = []any{parent, n.Place, n.Duration, n.QualityFlags, at}
 	}

@@ -13,32 +13,32 @@ import (
 	"time"
 )
 
-// record is a stored item as the API tells it. fields are by the names of OTLP/JSON; attributes are values by key.
+// record is a span or log record from the API. fields uses OTLP/JSON names.
 type record struct {
 	service    string
 	fields     map[string]any
 	attributes map[string]any
-	flags      []string // its marks for doubtful data
-	note       *note    // of a span; nil of anything else, and of one that was only sent
+	flags      []string  // data quality flags
+	note       *spanNote // set only for stored spans
 }
 
-// name tells a span as people do.
+// name returns "service/operation".
 func (r record) name() string { return r.service + "/" + fmt.Sprint(r.fields["name"]) }
 
-// plainList turns a list of KeyValue into a map.
-func plainList(list any) map[string]any {
+// decodeAttributes converts a list of KeyValue to a map.
+func decodeAttributes(list any) map[string]any {
 	out := map[string]any{}
 	items, _ := list.([]any)
 	for _, item := range items {
 		kv, _ := item.(map[string]any)
 		key, _ := kv["key"].(string)
-		out[key] = plain(kv["value"])
+		out[key] = decodeValue(kv["value"])
 	}
 	return out
 }
 
-// plain turns an AnyValue into the value: 64-bit numbers as decimal strings, bytes as they are in JSON, nothing as nil.
-func plain(value any) any {
+// decodeValue unwraps an AnyValue. Integers stay decimal strings and bytes stay base64.
+func decodeValue(value any) any {
 	v, _ := value.(map[string]any)
 	for kind, x := range v {
 		inner, _ := x.(map[string]any)
@@ -49,24 +49,24 @@ func plain(value any) any {
 			out := []any{}
 			values, _ := inner["values"].([]any)
 			for _, e := range values {
-				out = append(out, plain(e))
+				out = append(out, decodeValue(e))
 			}
 			return out
 		case "kvlistValue":
-			return plainList(inner["values"])
+			return decodeAttributes(inner["values"])
 		}
 	}
 	return nil
 }
 
-// enums are the numbers of what the API names.
+// enums maps the enum names in the API to their numbers.
 var enums = map[string]int{
 	"SPAN_KIND_UNSPECIFIED": 0, "SPAN_KIND_INTERNAL": 1, "SPAN_KIND_SERVER": 2, "SPAN_KIND_CLIENT": 3, "SPAN_KIND_PRODUCER": 4, "SPAN_KIND_CONSUMER": 5,
 	"STATUS_CODE_UNSET": 0, "STATUS_CODE_OK": 1, "STATUS_CODE_ERROR": 2,
 }
 
-// field finds a field by the words of a case. told is false when the API does not tell that field of such an item.
-func (r record) field(name string) (value any, told bool) {
+// field looks up a field path from a case. present is false if the API does not expose the field.
+func (r record) field(name string) (value any, present bool) {
 	head, rest, _ := strings.Cut(name, ".")
 	switch {
 	case name == "":
@@ -76,53 +76,53 @@ func (r record) field(name string) (value any, told bool) {
 	case name == "quality_flags":
 		return r.flags, true
 	case name == "duration_ns" && r.note != nil:
-		took, err := time.ParseDuration(r.note.Duration)
-		return strconv.FormatInt(took.Nanoseconds(), 10), err == nil
+		duration, err := time.ParseDuration(r.note.Duration)
+		return strconv.FormatInt(duration.Nanoseconds(), 10), err == nil
 	case rest == "count":
-		list, is := r.fields[camel(head)].([]any)
-		return json.Number(strconv.Itoa(len(list))), is
+		list, found := r.fields[camel(head)].([]any)
+		return json.Number(strconv.Itoa(len(list))), found
 	case name == "event_time":
-		text, is := r.fields["time"].(string)
+		text, found := r.fields["time"].(string)
 		if r.note != nil {
-			text, is = r.note.EventTime, true
+			text, found = r.note.EventTime, true
 		}
 		at, err := time.Parse(time.RFC3339Nano, text)
-		return strconv.FormatInt(at.UnixNano(), 10), is && err == nil
+		return strconv.FormatInt(at.UnixNano(), 10), found && err == nil
 	}
-	value, told = r.fields[camel(head)]
+	value, present = r.fields[camel(head)]
 	for part := range strings.SplitSeq(rest, ".") {
 		if rest == "" {
 			break
 		}
 		inner, _ := value.(map[string]any)
-		if exact, is := inner[part]; is { // a key of a body
+		if exact, found := inner[part]; found { // body keys are not camel-cased
 			value = exact
 			continue
 		}
 		value = inner[camel(part)]
 	}
-	if n, is := enums[fmt.Sprint(value)]; is {
+	if n, found := enums[fmt.Sprint(value)]; found {
 		value = json.Number(strconv.Itoa(n))
 	}
-	return value, told
+	return value, present
 }
 
 var underscore = regexp.MustCompile(`_[a-z]`)
 
-// camel turns a name of protobuf into that of JSON.
+// camel converts a protobuf field name to its JSON name.
 func camel(name string) string {
 	return underscore.ReplaceAllStringFunc(name, func(s string) string { return strings.ToUpper(s[1:]) })
 }
 
-// compare checks a value of a record against what a case wants. received is when the item was sent.
+// compare applies a case's operator to a value. received is when the item was sent.
 func compare(value any, op string, want any, received time.Time) error {
-	fail := func() error { return fmt.Errorf("%s, want %s %s", show(value), op, show(want)) }
+	fail := func() error { return fmt.Errorf("%s, want %s %s", toJSON(value), op, toJSON(want)) }
 	ok := false
 	switch op {
 	case "exists":
 		ok = value != nil
 	case "empty":
-		ok = show(value) == `""` || value == nil || show(value) == "[]" || show(value) == "{}"
+		ok = toJSON(value) == `""` || value == nil || toJSON(value) == "[]" || toJSON(value) == "{}"
 	case "eq":
 		ok = same(value, want)
 	case "in":
@@ -151,13 +151,13 @@ func compare(value any, op string, want any, received time.Time) error {
 	return nil
 }
 
-// same compares numbers by value whether they are text or not, and everything else by its JSON. A JSON number of a case
-// is compared exactly; nothing goes through float64.
+// same compares numbers and numeric strings exactly, without rounding to float64, and other values
+// by their JSON encoding.
 func same(value, want any) bool {
 	if a, b := rational(value), rational(want); a != nil && b != nil {
 		return a.Cmp(b) == 0
 	}
-	return show(value) == show(want)
+	return toJSON(value) == toJSON(want)
 }
 
 func rational(v any) *big.Rat {
@@ -170,7 +170,7 @@ func rational(v any) *big.Rat {
 	return nil
 }
 
-func show(v any) string {
+func toJSON(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Sprint(v)

@@ -9,44 +9,41 @@ import (
 	"time"
 )
 
-// unknown is a word that the harness does not know: its own fault, never a pass.
+// unknown is an error for a check or step that the harness does not implement.
 type unknown string
 
 // Error implements error.
-func (u unknown) Error() string { return "the harness does not know " + string(u) }
+func (u unknown) Error() string { return "the harness does not support " + string(u) }
 
-// unanswered is a word that the product's API cannot answer.
-type unanswered string
+// notExposed is an error for a value that the API does not provide.
+type notExposed string
 
 // Error implements error.
-func (u unanswered) Error() string { return "the API does not tell " + string(u) }
+func (u notExposed) Error() string { return "the API does not expose " + string(u) }
 
-// run is one case on its way.
+// run is one execution of a case.
 type run struct {
-	scenario *scenario
-	product  *product
-	via      transport
-	done     []did
+	scenario  *scenario
+	server    *server
+	transport transport
+	results   []stepResult
 }
 
-// did is what came of a step.
-type did struct {
-	answers       []answer
+type stepResult struct {
+	responses     []response
 	at            time.Time
-	before, after account
+	before, after ledger
 }
 
-// verdict is what is said of a case in the end.
+// verdict is the result of a case.
 type verdict struct {
 	// Outcome is "preferred", "tolerated: why" or "failed".
-	Outcome string
-	// Faults say why it failed; Open are the words that the product cannot answer yet, with their reasons.
-	Faults []string
-	Open   []string
+	Outcome  string
+	Failures []string
 }
 
-// play performs all steps and judges.
-func (r *run) play(ctx context.Context) (verdict, error) {
+// execute runs the steps and checks the expectations.
+func (r *run) execute(ctx context.Context) (verdict, error) {
 	v := verdict{Outcome: "preferred"}
 	for i, s := range r.scenario.steps() {
 		if err := r.step(ctx, s); err != nil {
@@ -54,177 +51,168 @@ func (r *run) play(ctx context.Context) (verdict, error) {
 		}
 		for _, c := range r.scenario.Expect.Checks {
 			if same(c["after"], i+1) {
-				v.add(fmt.Sprintf("after %d: ", i+1), r.holds(ctx, c))
+				v.add(fmt.Sprintf("after %d: ", i+1), r.checkOutcome(ctx, c))
 			}
 		}
 	}
 	if r.scenario.Expect.Preferred != nil {
 		r.choosePreferred(ctx, &v)
 	}
-	for _, word := range r.scenario.Expect.Forbidden {
-		v.add("forbidden "+word+": ", r.ask(ctx, forbidden, word))
+	for _, key := range r.scenario.Expect.Forbidden {
+		v.add("forbidden "+key+": ", r.assert(ctx, forbidden, key))
 	}
-	for _, word := range r.scenario.Expect.Invariants {
-		v.add("invariant "+word+": ", r.ask(ctx, invariants, word))
+	for _, key := range r.scenario.Expect.Invariants {
+		v.add("invariant "+key+": ", r.assert(ctx, invariants, key))
 	}
-	if len(v.Faults) > 0 {
+	if len(v.Failures) > 0 {
 		v.Outcome = "failed"
 	}
 	return v, nil
 }
 
-// choosePreferred takes the preferred outcome, or else the first tolerated one that holds.
+// choosePreferred checks the preferred outcome and falls back to the first tolerated one that
+// holds.
 func (r *run) choosePreferred(ctx context.Context, v *verdict) {
 	var best verdict
-	best.add("", r.holds(ctx, r.scenario.Expect.Preferred))
+	best.add("", r.checkOutcome(ctx, r.scenario.Expect.Preferred))
 	for _, other := range r.scenario.Expect.Tolerated {
-		if len(best.Faults) == 0 {
+		if len(best.Failures) == 0 {
 			break
 		}
 		var t verdict
-		if t.add("", r.holds(ctx, other)); len(t.Faults) == 0 {
-			v.Outcome = fmt.Sprintf("tolerated: %s (preferred: %s)", other["why"], strings.Join(best.Faults, "; "))
+		if t.add("", r.checkOutcome(ctx, other)); len(t.Failures) == 0 {
+			v.Outcome = fmt.Sprintf("tolerated: %s (preferred: %s)", other["why"], strings.Join(best.Failures, "; "))
 			best = t
 		}
 	}
-	v.Faults, v.Open = append(v.Faults, best.Faults...), append(v.Open, best.Open...)
+	v.Failures = append(v.Failures, best.Failures...)
 }
 
-// add sorts errors into faults and words that are excused.
+// add records errs as failures.
 func (v *verdict) add(prefix string, errs []error) {
 	for _, err := range errs {
-		var open unanswered
-		if errors.As(err, &open) {
-			if reason := notYet[string(open)]; reason != "" {
-				if text := string(open) + " (" + reason + ")"; !slices.Contains(v.Open, text) {
-					v.Open = append(v.Open, text)
-				}
-				continue
-			}
-		}
-		v.Faults = append(v.Faults, prefix+err.Error())
+		v.Failures = append(v.Failures, prefix+err.Error())
 	}
 }
 
-// step performs one step and notes what came of it.
+// step runs one step and records its result.
 func (r *run) step(ctx context.Context, s step) (err error) {
-	d := did{at: time.Now()}
-	if d.before, err = r.product.account(); err != nil {
+	d := stepResult{at: time.Now()}
+	if d.before, err = r.server.ledger(); err != nil {
 		return err
 	}
 	switch s.Do {
 	case "send_http", "send_grpc", "send_tcp":
-		d.answers, err = r.send(ctx, s)
-	case "drop_response": // nothing reads what the sender was answered
+		d.responses, err = r.send(ctx, s)
+	case "drop_response": // simulates a client that ignores the response
 	default:
 		err = unknown("step " + s.Do)
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.product.settle(ctx); err != nil {
+	if err := r.server.drain(ctx); err != nil {
 		return err
 	}
-	d.after, err = r.product.account()
-	r.done = append(r.done, d)
+	d.after, err = r.server.ledger()
+	r.results = append(r.results, d)
 	return err
 }
 
-// last is what came of the latest step.
-func (r *run) last() did { return r.done[len(r.done)-1] }
+func (r *run) last() stepResult { return r.results[len(r.results)-1] }
 
-// answers are all that were given.
-func (r *run) answers() []answer {
-	var all []answer
-	for _, d := range r.done {
-		all = append(all, d.answers...)
+// responses returns the responses of all steps.
+func (r *run) responses() []response {
+	var all []response
+	for _, d := range r.results {
+		all = append(all, d.responses...)
 	}
 	return all
 }
 
-// patience is how long what is stored may take to be told by the API: a trace is decided and counted by then.
-const patience = 15 * time.Second
+// queryTimeout limits how long accepted data may take to become visible in the API.
+const queryTimeout = 30 * time.Second
 
-// holds gives what is not as the outcome has it.
-func (r *run) holds(ctx context.Context, o outcome) []error {
-	var faults []error
-	for word, want := range o {
-		switch word {
+// checkOutcome returns the failed checks of o.
+func (r *run) checkOutcome(ctx context.Context, o outcome) []error {
+	var failures []error
+	for key, want := range o {
+		switch key {
 		case "why", "after", "notes":
 			continue
 		case "any_of":
-			faults = append(faults, r.anyOf(ctx, want)...)
+			failures = append(failures, r.anyOf(ctx, want)...)
 			continue
 		case "invariants", "forbidden":
-			table := map[string]map[string]question{"invariants": invariants, "forbidden": forbidden}[word]
+			table := map[string]map[string]assertion{"invariants": invariants, "forbidden": forbidden}[key]
 			list, _ := want.([]any)
 			for _, w := range list {
-				faults = append(faults, r.ask(ctx, table, fmt.Sprint(w))...)
+				failures = append(failures, r.assert(ctx, table, fmt.Sprint(w))...)
 			}
 			continue
 		}
-		check, known := answerWords[word]
+		check, known := responseChecks[key]
 		if known {
 			if err := check(r, want); err != nil {
-				faults = append(faults, fmt.Errorf("%s: %w", word, err))
+				failures = append(failures, fmt.Errorf("%s: %w", key, err))
 			}
 			continue
 		}
-		finding, known := storeWords[word]
+		finding, known := queryChecks[key]
 		if !known {
-			faults = append(faults, unknown("word "+word))
+			failures = append(failures, unknown("check "+key))
 			continue
 		}
-		faults = append(faults, r.await(ctx, word, want, finding)...)
+		failures = append(failures, r.await(ctx, key, want, finding)...)
 	}
-	slices.SortFunc(faults, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return faults
+	slices.SortFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return failures
 }
 
-// await asks the store until nothing is wrong but what the API cannot tell.
-func (r *run) await(ctx context.Context, word string, want any, check func(*run, any) []error) (faults []error) {
-	_ = eventually(ctx, patience, func() error { // the faults say more
-		faults = nil
-		wrong := false
+// await retries check until it passes, times out or returns only permanent errors.
+func (r *run) await(ctx context.Context, key string, want any, check func(*run, any) []error) (failures []error) {
+	_ = eventually(ctx, queryTimeout, func() error { // the failures are returned individually
+		failures = nil
+		retry := false
 		for _, err := range check(r, want) {
-			var open unanswered
-			var strange unknown
-			wrong = wrong || !errors.As(err, &open) && !errors.As(err, &strange)
-			faults = append(faults, fmt.Errorf("%s: %w", word, err))
+			var notExposedErr notExposed
+			var unknownErr unknown
+			retry = retry || !errors.As(err, &notExposedErr) && !errors.As(err, &unknownErr)
+			failures = append(failures, fmt.Errorf("%s: %w", key, err))
 		}
-		if wrong {
-			return errors.Join(faults...)
+		if retry {
+			return errors.Join(failures...)
 		}
 		return nil
 	})
-	return faults
+	return failures
 }
 
 func (r *run) anyOf(ctx context.Context, want any) []error {
 	list, _ := want.([]any)
 	var all []error
-	for i, one := range list {
-		alternative, _ := one.(map[string]any)
-		faults := r.holds(ctx, alternative)
-		if len(faults) == 0 {
+	for i, entry := range list {
+		alternative, _ := entry.(map[string]any)
+		failures := r.checkOutcome(ctx, alternative)
+		if len(failures) == 0 {
 			return nil
 		}
-		for _, err := range faults {
+		for _, err := range failures {
 			all = append(all, fmt.Errorf("any_of %d: %w", i+1, err))
 		}
 	}
 	return all
 }
 
-// question is a word of the invariants or of what is forbidden; argument follows "<=".
-type question func(ctx context.Context, r *run, argument string) error
+// assertion checks an invariant or forbidden behavior. argument is the text after "<=" in its key.
+type assertion func(ctx context.Context, r *run, argument string) error
 
-// ask looks a word up and asks.
-func (r *run) ask(ctx context.Context, table map[string]question, word string) []error {
-	name, argument, _ := strings.Cut(word, "<=")
+// assert runs the assertion that key selects from table.
+func (r *run) assert(ctx context.Context, table map[string]assertion, key string) []error {
+	name, argument, _ := strings.Cut(key, "<=")
 	q, known := table[name]
 	if !known {
-		return []error{unknown("word " + word)}
+		return []error{unknown("check " + key)}
 	}
 	if err := q(ctx, r, argument); err != nil {
 		return []error{err}

@@ -20,15 +20,15 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// answer is what one request was answered with, over HTTP or gRPC.
-type answer struct {
+// response is an OTLP/HTTP or OTLP/gRPC response.
+type response struct {
 	http   int // status; 0 over gRPC
 	header http.Header
 	body   []byte
 	grpc   *status.Status // nil over HTTP
 }
 
-// transport is how requests in OTLP/JSON are sent: as they are, or turned into protobuf.
+// transport selects whether OTLP/JSON requests are sent verbatim or converted to protobuf.
 type transport string
 
 const (
@@ -37,7 +37,7 @@ const (
 	overGRPC     transport = "grpc"
 )
 
-// signalOf tells the signal of a path, and the method of its service.
+// signalOf returns the signal and gRPC method for an OTLP/HTTP path.
 func signalOf(path string) (s otlp.Signal, method string) {
 	for s, service := range map[otlp.Signal]string{
 		otlp.SignalTraces: "trace.v1.TraceService", otlp.SignalLogs: "logs.v1.LogsService", otlp.SignalMetrics: "metrics.v1.MetricsService",
@@ -49,32 +49,32 @@ func signalOf(path string) (s otlp.Signal, method string) {
 	return 0, ""
 }
 
-// send performs a step that sends, as often as it says, and gives every answer.
-func (r *run) send(ctx context.Context, s step) ([]answer, error) {
+// send runs a send step s.Times times and returns all responses.
+func (r *run) send(ctx context.Context, s step) ([]response, error) {
 	if s.Path == "" {
 		s.Path = "/v1/" + r.scenario.Signal
 	}
-	s, err := r.via.turn(s)
+	s, err := r.transport.convert(s)
 	if err != nil {
 		return nil, err
 	}
-	once := map[string]func(context.Context, step) (answer, error){
-		"send_http": r.product.sendHTTP, "send_grpc": r.product.sendGRPC, "send_tcp": r.product.sendTCP,
+	once := map[string]func(context.Context, step) (response, error){
+		"send_http": r.server.sendHTTP, "send_grpc": r.server.sendGRPC, "send_tcp": r.server.sendTCP,
 	}[s.Do]
-	answers := make([]answer, max(s.Times, 1))
+	responses := make([]response, max(s.Times, 1))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(max(s.Parallel, 1))
-	for i := range answers {
+	for i := range responses {
 		group.Go(func() (err error) {
-			answers[i], err = once(ctx, s)
+			responses[i], err = once(ctx, s)
 			return err
 		})
 	}
-	return answers, group.Wait()
+	return responses, group.Wait()
 }
 
-// turn gives the step as the transport wants it.
-func (t transport) turn(s step) (step, error) {
+// convert re-encodes a step for the transport.
+func (t transport) convert(s step) (step, error) {
 	if s.JSON == nil || t == asWritten && s.Do != "send_grpc" {
 		return s, nil
 	}
@@ -93,7 +93,7 @@ func (t transport) turn(s step) (step, error) {
 	return s, nil
 }
 
-const sendLimit = 30 * time.Second
+const sendTimeout = 30 * time.Second
 
 func (s step) body() []byte {
 	if s.JSON != nil {
@@ -102,8 +102,8 @@ func (s step) body() []byte {
 	return s.Body
 }
 
-func (p *product) sendHTTP(ctx context.Context, s step) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, sendLimit)
+func (p *server) sendHTTP(ctx context.Context, s step) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	method := s.Method
 	if method == "" {
@@ -111,7 +111,7 @@ func (p *product) sendHTTP(ctx context.Context, s step) (answer, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, method, p.http+s.Path, bytes.NewReader(s.body()))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	for name, value := range s.Headers {
 		req.Header.Set(name, value)
@@ -119,21 +119,21 @@ func (p *product) sendHTTP(ctx context.Context, s step) (answer, error) {
 	client := http.Client{Transport: &http.Transport{DisableCompression: true, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return answer{http: resp.StatusCode, header: resp.Header, body: body}, err
+	return response{http: resp.StatusCode, header: resp.Header, body: body}, err
 }
 
-func (p *product) sendGRPC(ctx context.Context, s step) (answer, error) {
-	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(ctx, metadata.New(s.Headers)), sendLimit)
+func (p *server) sendGRPC(ctx context.Context, s step) (response, error) {
+	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(ctx, metadata.New(s.Headers)), sendTimeout)
 	defer cancel()
 	_, method := signalOf(s.Path)
 	if method == "" {
 		method = s.Path
 	}
-	var a answer
+	var a response
 	err := p.conn.Invoke(ctx, method, s.body(), &a.body, grpc.WaitForReady(true))
 	if a.grpc = status.Convert(err); a.grpc == nil {
 		a.grpc = status.New(codes.OK, "")
@@ -141,23 +141,23 @@ func (p *product) sendGRPC(ctx context.Context, s step) (answer, error) {
 	return a, nil
 }
 
-// sendTCP writes to the port of OTLP over HTTP and reads to the end. The answer is what came, as the body, and its status
-// line's code if it has one.
-func (p *product) sendTCP(ctx context.Context, s step) (answer, error) {
+// sendTCP writes raw bytes to the OTLP/HTTP port and reads until EOF. It returns everything read as
+// the body, with the status code if there is a status line.
+func (p *server) sendTCP(ctx context.Context, s step) (response, error) {
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, "tcp", strings.TrimPrefix(p.http, "http://"))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(sendLimit)); err != nil {
-		return answer{}, err
+	if err := conn.SetDeadline(time.Now().Add(sendTimeout)); err != nil {
+		return response{}, err
 	}
 	if _, err := conn.Write(s.body()); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	text, err := io.ReadAll(conn)
-	a := answer{body: text, header: http.Header{}}
+	a := response{body: text, header: http.Header{}}
 	if _, scanned := fmt.Sscanf(string(text), "HTTP/1.1 %d", &a.http); scanned != nil {
 		a.http = 0
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// binary is Triflow as it is in the tree, asked for its help only.
+// binary provides the --help output of the triflow binary.
 type binary struct {
 	t     *testing.T
 	path  string
-	texts map[string]string // help by command, empty for one that it does not have
+	texts map[string]string // cached help by command
 }
 
 func compile(t *testing.T) *binary {
@@ -26,7 +26,7 @@ func compile(t *testing.T) *binary {
 	return &binary{t, path, map[string]string{}}
 }
 
-// help gives the help of a command, empty if there is no such command.
+// help returns the help text of a command, or "" if the command does not exist.
 func (b *binary) help(command string) string {
 	if text, known := b.texts[command]; known {
 		return text
@@ -40,9 +40,9 @@ func (b *binary) help(command string) string {
 	return b.texts[command]
 }
 
-// takes says what is wrong with the words of a command line, empty if each flag is in the command's help.
-func (b *binary) takes(words []string) string {
-	// A command has one word or more; flags and files come after it.
+// checkArgs describes the first unknown command or flag in words, or returns "" if there is none.
+func (b *binary) checkArgs(words []string) string {
+	// The command name ends at the first flag or file name.
 	end := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "./") })
 	if end < 0 {
 		end = len(words)

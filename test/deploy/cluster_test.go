@@ -18,24 +18,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
+
+	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/testenv"
 )
 
-// installed finds one of those that `make kube` installs, or skips the test where there is none.
-func installed(t *testing.T, name string) string {
-	t.Helper()
-	if path, err := filepath.Abs(filepath.Join(root, ".bin", "kube", "bin", name)); err == nil {
-		if _, err := os.Stat(path); err == nil {
-			return path
-		}
-	}
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("%s is not installed: see `make kube`", name)
-	}
-	return path
-}
-
-// controlPlane is Kubernetes without a node: what it admits and makes of it is real, but no pod runs.
+// controlPlane is a real Kubernetes control plane without nodes: pods are admitted but never run.
 type controlPlane struct {
 	t       *testing.T
 	dir     string
@@ -44,8 +32,10 @@ type controlPlane struct {
 
 func startControlPlane(t *testing.T) *controlPlane {
 	t.Helper()
-	c := &controlPlane{t, t.TempDir(), installed(t, "kubectl")}
-	store, peers, api := free(t), free(t), free(t)
+	c := &controlPlane{t, t.TempDir(), testenv.Program(t, "kubectl")}
+	ports, err := loopback.Ports(3)
+	require.NoError(t, err)
+	store, peers, api := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1], "127.0.0.1:"+ports[2]
 
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
@@ -81,19 +71,19 @@ func (c *controlPlane) write(name string, text []byte) string {
 	return path
 }
 
-// start runs a program until the test ends; what it says is shown when the test fails.
+// start runs a program until the test ends and logs its output if the test fails.
 func (c *controlPlane) start(name string, args ...string) {
 	c.t.Helper()
-	p := exec.Command(installed(c.t, name), args...)
+	p := exec.Command(testenv.Program(c.t, name), args...)
 	p.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	var said strings.Builder
-	p.Stdout, p.Stderr = &said, &said
+	var output strings.Builder
+	p.Stdout, p.Stderr = &output, &output
 	require.NoError(c.t, p.Start())
 	c.t.Cleanup(func() {
 		_ = p.Process.Kill()
 		_ = p.Wait()
 		if c.t.Failed() {
-			c.t.Logf("%s:\n%s", name, said.String()[max(0, said.Len()-4000):])
+			c.t.Logf("%s:\n%s", name, output.String()[max(0, output.Len()-4000):])
 		}
 	})
 }
@@ -111,20 +101,13 @@ func (c *controlPlane) run(args ...string) string {
 	return string(out)
 }
 
-func free(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}
-
-// Kubernetes takes every base without a warning, knows it again, and makes its pods under the strictest profile of pod security.
-func TestKubernetesRunsEveryBaseUnderTheRestrictedProfile(t *testing.T) {
+// Each base must apply without warnings and idempotently, and its pods must be admitted under the
+// restricted Pod Security Standard.
+func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 	c := startControlPlane(t)
 	files := filepath.Join(t.TempDir(), "k8s")
 	require.NoError(t, os.CopyFS(files, os.DirFS(filepath.Join(root, "deploy", "k8s"))))
-	for _, tc := range []struct{ base, component string }{{"single", ""}, {"roles", ""}, {"single", "secured"}, {"roles", "secured"}, {"roles", "secured-roles"}} {
+	for _, tc := range []struct{ base, component string }{{"single", ""}, {"microservices", ""}, {"single", "secured"}, {"microservices", "secured"}, {"microservices", "internal-tls"}} {
 		name := strings.TrimSuffix(tc.base+"-"+tc.component, "-")
 		t.Run(name, func(t *testing.T) {
 			c := &controlPlane{t, c.dir, c.kubectl}
@@ -139,14 +122,14 @@ func TestKubernetesRunsEveryBaseUnderTheRestrictedProfile(t *testing.T) {
 			c.run("create", "namespace", name)
 			c.run("label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted")
 			c.run("apply", "--warnings-as-errors", "-k", overlay)
-			c.run("diff", "-k", overlay) // to apply it again would change nothing
-			require.Eventually(t, func() bool { return c.haveMadePods(name) }, time.Minute, 200*time.Millisecond, "no pods: see the events")
+			c.run("diff", "-k", overlay) // fails if applying again would change anything
+			require.Eventually(t, func() bool { return c.podsAdmitted(name) }, time.Minute, 200*time.Millisecond, "pods were not admitted")
 		})
 	}
 }
 
-// haveMadePods tells that every StatefulSet and Deployment has got a pod admitted.
-func (c *controlPlane) haveMadePods(namespace string) bool {
+// podsAdmitted reports whether every StatefulSet and Deployment has created a pod.
+func (c *controlPlane) podsAdmitted(namespace string) bool {
 	c.t.Helper()
 	var sets struct {
 		Items []struct {

@@ -1,3 +1,3 @@
-// Package deploy checks what starts Triflow and is not Go: the Kubernetes manifests, the Tiltfile and the commands in
-// the documents. It needs no network, and starts a control plane of Kubernetes where `make kube` has put one.
+// Package deploy tests the Kubernetes manifests, the Tiltfile, and the links and commands in the
+// documentation. Its integration tests use a real Kubernetes control plane and Tilt.
 package deploy

@@ -24,9 +24,9 @@ import (
 
 const root = "../.."
 
-// cluster is what one base deploys, read strictly: a field that Kubernetes does not know is an error.
-type cluster struct {
-	pods     map[string]corev1.PodTemplateSpec // by the name of what runs them
+// manifests holds the resources of a kustomization. Decoding rejects unknown fields.
+type manifests struct {
+	pods     map[string]corev1.PodTemplateSpec // by workload name
 	sets     map[string]appsv1.StatefulSet
 	services map[string]corev1.Service
 	budgets  map[string]policyv1.PodDisruptionBudget
@@ -34,13 +34,13 @@ type cluster struct {
 	settings map[string]corev1.ConfigMap
 }
 
-func build(t *testing.T, base string) cluster {
+func build(t *testing.T, base string) manifests {
 	t.Helper()
-	return deployed(t, filesys.MakeFsOnDisk(), filepath.Join(root, "deploy", "k8s", "base", base))
+	return render(t, filesys.MakeFsOnDisk(), filepath.Join(root, "deploy", "k8s", "base", base))
 }
 
-// secured is a base with one of the components for that.
-func secured(t *testing.T, base, component string) cluster {
+// buildWithComponent renders a base with a Kustomize component applied.
+func buildWithComponent(t *testing.T, base, component string) manifests {
 	t.Helper()
 	files := filesys.MakeFsInMemory()
 	require.NoError(t, fs.WalkDir(os.DirFS(filepath.Join(root, "deploy", "k8s")), ".", func(p string, d fs.DirEntry, err error) error {
@@ -50,14 +50,14 @@ func secured(t *testing.T, base, component string) cluster {
 		return files.WriteFile("/"+p, []byte(read(t, filepath.Join("deploy", "k8s", p))))
 	}))
 	require.NoError(t, files.WriteFile("/mine/kustomization.yaml", []byte("resources: [../base/"+base+"]\ncomponents: [../"+component+"]\n")))
-	return deployed(t, files, "/mine")
+	return render(t, files, "/mine")
 }
 
-func deployed(t *testing.T, files filesys.FileSystem, path string) cluster {
+func render(t *testing.T, files filesys.FileSystem, path string) manifests {
 	t.Helper()
 	out, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(files, path)
 	require.NoError(t, err)
-	c := cluster{
+	c := manifests{
 		map[string]corev1.PodTemplateSpec{},
 		map[string]appsv1.StatefulSet{},
 		map[string]corev1.Service{},
@@ -70,29 +70,29 @@ func deployed(t *testing.T, files filesys.FileSystem, path string) cluster {
 		require.NoError(t, err)
 		switch kind, name := r.GetKind(), r.GetName(); kind {
 		case "StatefulSet":
-			s := strict[appsv1.StatefulSet](t, text)
+			s := decodeStrict[appsv1.StatefulSet](t, text)
 			c.sets[name], c.pods[name] = s, s.Spec.Template
 			require.True(t, selects(s.Spec.Selector, s.Spec.Template.Labels), "%s does not select its own pods", name)
 		case "Deployment":
-			d := strict[appsv1.Deployment](t, text)
+			d := decodeStrict[appsv1.Deployment](t, text)
 			c.pods[name] = d.Spec.Template
 			require.True(t, selects(d.Spec.Selector, d.Spec.Template.Labels), "%s does not select its own pods", name)
 		case "Service":
-			c.services[name] = strict[corev1.Service](t, text)
+			c.services[name] = decodeStrict[corev1.Service](t, text)
 		case "PodDisruptionBudget":
-			c.budgets[name] = strict[policyv1.PodDisruptionBudget](t, text)
+			c.budgets[name] = decodeStrict[policyv1.PodDisruptionBudget](t, text)
 		case "NetworkPolicy":
-			c.policies[name] = strict[networkingv1.NetworkPolicy](t, text)
+			c.policies[name] = decodeStrict[networkingv1.NetworkPolicy](t, text)
 		case "ConfigMap":
-			c.settings[name] = strict[corev1.ConfigMap](t, text)
+			c.settings[name] = decodeStrict[corev1.ConfigMap](t, text)
 		default:
-			t.Errorf("%s %s: this test does not know the kind", kind, name)
+			t.Errorf("%s %s: unexpected kind", kind, name)
 		}
 	}
 	return c
 }
 
-func strict[T any](t *testing.T, text []byte) T {
+func decodeStrict[T any](t *testing.T, text []byte) T {
 	t.Helper()
 	var v T
 	require.NoError(t, yaml.UnmarshalStrict(text, &v), "%s", text)
@@ -104,14 +104,14 @@ func selects(s *metav1.LabelSelector, l map[string]string) bool {
 	return err == nil && !sel.Empty() && sel.Matches(labels.Set(l))
 }
 
-func TestTheBasesDeployWhatTheyPromise(t *testing.T) {
-	roles := build(t, "roles")
+func TestBaseWorkloads(t *testing.T) {
+	microservices := build(t, "microservices")
 	require.ElementsMatch(t, []string{
 		"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway",
-	}, keys(roles.pods))
-	require.Equal(t, int32(3), *roles.sets["sampling"].Spec.Replicas, "a majority of voters survives the loss of one")
-	for name, pod := range roles.pods {
-		require.Equal(t, name, pod.Spec.Containers[0].Args[0], "the role is the command")
+	}, keys(microservices.pods))
+	require.Equal(t, int32(3), *microservices.sets["sampling"].Spec.Replicas, "a quorum must survive the loss of one voter")
+	for name, pod := range microservices.pods {
+		require.Equal(t, name, pod.Spec.Containers[0].Args[0], "the command must match the workload name")
 	}
 
 	single := build(t, "single")
@@ -123,13 +123,13 @@ func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 	b := compile(t)
 	for _, c := range []struct {
 		base, component string
-		doors           []string
+		workloads       []string
 	}{
 		{"single", "secured", []string{"triflow"}},
-		{"roles", "secured", []string{"ingestion", "sampling", "gateway"}},
-		{"roles", "secured-roles", []string{"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway"}},
+		{"microservices", "secured", []string{"ingestion", "sampling", "gateway"}},
+		{"microservices", "internal-tls", []string{"ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway"}},
 	} {
-		for name, pod := range secured(t, c.base, c.component).pods {
+		for name, pod := range buildWithComponent(t, c.base, c.component).pods {
 			var given []string
 			main := pod.Spec.Containers[0]
 			for _, v := range main.Env {
@@ -139,21 +139,21 @@ func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 					require.True(t, slices.ContainsFunc(main.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == filepath.Dir(v.Value) }))
 				}
 			}
-			require.Equal(t, slices.Contains(c.doors, name), len(given) == 3, "%s has %v", name, given)
+			require.Equal(t, slices.Contains(c.workloads, name), len(given) == 3, "%s has %v", name, given)
 			checkPod(t, pod.Spec)
 		}
 	}
 }
 
-func TestEveryPodIsRestrictedAndProbed(t *testing.T) {
-	for _, base := range []string{"roles", "single"} {
+func TestPodsAreRestrictedAndProbed(t *testing.T) {
+	for _, base := range []string{"microservices", "single"} {
 		for name, pod := range build(t, base).pods {
 			t.Run(base+"/"+name, func(t *testing.T) { checkPod(t, pod.Spec) })
 		}
 	}
 }
 
-// checkPod asks for what Kubernetes' restricted profile asks for, and for what a pod needs to stop without a loss.
+// checkPod checks the restricted Pod Security Standard, resources, probes and the grace period.
 func checkPod(t *testing.T, pod corev1.PodSpec) {
 	require.True(t, *pod.SecurityContext.RunAsNonRoot)
 	require.Equal(t, corev1.SeccompProfileTypeRuntimeDefault, pod.SecurityContext.SeccompProfile.Type)
@@ -181,13 +181,13 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 	require.Equal(t, "/healthz", c.LivenessProbe.HTTPGet.Path)
 }
 
-func TestEveryNameLeadsSomewhere(t *testing.T) {
-	for _, base := range []string{"roles", "single"} {
+func TestReferencesResolve(t *testing.T) {
+	for _, base := range []string{"microservices", "single"} {
 		c := build(t, base)
 		for name, s := range c.services {
 			require.True(t, anyPod(c, func(p corev1.PodTemplateSpec) bool {
 				return selects(&metav1.LabelSelector{MatchLabels: s.Spec.Selector}, p.Labels) && !slices.ContainsFunc(s.Spec.Ports, func(want corev1.ServicePort) bool {
-					return !opens(p, want.TargetPort.StrVal)
+					return !hasPort(p, want.TargetPort.StrVal)
 				})
 			}), "%s: service %s has no pod with its ports", base, name)
 		}
@@ -196,7 +196,7 @@ func TestEveryNameLeadsSomewhere(t *testing.T) {
 		}
 		for name, n := range c.policies {
 			for pod, p := range c.pods {
-				require.True(t, selects(&n.Spec.PodSelector, p.Labels), "policy %s leaves %s open", name, pod)
+				require.True(t, selects(&n.Spec.PodSelector, p.Labels), "policy %s does not cover %s", name, pod)
 			}
 		}
 		for name, set := range c.sets {
@@ -209,14 +209,14 @@ func TestEveryNameLeadsSomewhere(t *testing.T) {
 	}
 }
 
-func TestTheBinaryTakesEveryArgumentAndSettingOfTheManifests(t *testing.T) {
+func TestManifestFlagsAndVariablesExist(t *testing.T) {
 	b := compile(t)
-	for _, base := range []string{"roles", "single"} {
+	for _, base := range []string{"microservices", "single"} {
 		c := build(t, base)
 		var help strings.Builder
 		for _, p := range c.pods {
 			args := p.Spec.Containers[0].Args
-			require.Empty(t, b.takes(args), "%v", args)
+			require.Empty(t, b.checkArgs(args), "%v", args)
 			help.WriteString(b.help(args[0]))
 			for _, v := range p.Spec.Containers[0].Env {
 				require.Contains(t, b.help(args[0]), "$"+v.Name, "%s does not read this variable", args[0])
@@ -224,21 +224,20 @@ func TestTheBinaryTakesEveryArgumentAndSettingOfTheManifests(t *testing.T) {
 		}
 		for _, settings := range c.settings {
 			for key := range settings.Data {
-				require.Contains(t, help.String(), "$"+key, "%s: no role reads this variable", base)
+				require.Contains(t, help.String(), "$"+key, "%s: no service reads this variable", base)
 			}
 		}
 	}
 }
 
-// A peer that is written wrong in the settings would only show when the pods run.
-func TestThePeersInTheSettingsAreServicesWithThatPort(t *testing.T) {
-	c := build(t, "roles")
+func TestPeersMatchServices(t *testing.T) {
+	c := build(t, "microservices")
 	settings := c.settings[c.pods["gateway"].Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name].Data
 	for _, peer := range strings.Split(settings["TRIFLOW_PEER"], ";") {
 		name, target, _ := strings.Cut(peer, "=")
 		host, port, _ := strings.Cut(strings.TrimPrefix(target, "dns:///"), ":")
-		require.True(t, selects(&metav1.LabelSelector{MatchLabels: c.services[host].Spec.Selector}, c.pods[name].Labels), "%s is not at %s", name, host)
-		require.Equal(t, "None", c.services[host].Spec.ClusterIP, "%s hides how many there are", host)
+		require.True(t, selects(&metav1.LabelSelector{MatchLabels: c.services[host].Spec.Selector}, c.pods[name].Labels), "pods of %s are not selected by Service %s", name, host)
+		require.Equal(t, "None", c.services[host].Spec.ClusterIP, "Service %s must be headless", host)
 		require.True(t, slices.ContainsFunc(c.services[host].Spec.Ports, func(p corev1.ServicePort) bool {
 			return fmt.Sprint(p.Port) == port
 		}), "%s has no port %s", host, port)
@@ -251,9 +250,9 @@ func TestThePeersInTheSettingsAreServicesWithThatPort(t *testing.T) {
 	}
 }
 
-// Two collectors of one name would be one sender to their receivers, and one witness to each other.
-func TestEveryCollectorHasANameAndAnAddressOfItsOwn(t *testing.T) {
-	c := build(t, "roles")
+// Downstream services and attestation peers identify ingestion instances by name.
+func TestIngestionInstancesHaveUniqueNames(t *testing.T) {
+	c := build(t, "microservices")
 	set := c.sets["ingestion"]
 	require.Equal(t, "None", c.services[set.Spec.ServiceName].Spec.ClusterIP)
 	env := set.Spec.Template.Spec.Containers[0].Env
@@ -262,32 +261,32 @@ func TestEveryCollectorHasANameAndAnAddressOfItsOwn(t *testing.T) {
 	require.Equal(t, "metadata.name", env[0].ValueFrom.FieldRef.FieldPath)
 }
 
-// Ingestion shares its spans among all assemblies, and each of these asks the others.
-func TestAssembliesCanBeScaledSinceTheyFindAndReachEachOther(t *testing.T) {
-	c := build(t, "roles")
-	require.Equal(t, "None", c.services["assembly"].Spec.ClusterIP, "the name gives every pod")
-	require.False(t, c.services["assembly"].Spec.PublishNotReadyAddresses, "and none that does not serve")
-	require.Len(t, c.sets["assembly"].Spec.VolumeClaimTemplates, 1, "each has a folder of its own")
+// Ingestion partitions spans across all assembly replicas, which query each other.
+func TestAssemblyReplicasCanReachEachOther(t *testing.T) {
+	c := build(t, "microservices")
+	require.Equal(t, "None", c.services["assembly"].Spec.ClusterIP, "the Service must resolve to every pod")
+	require.False(t, c.services["assembly"].Spec.PublishNotReadyAddresses, "the Service must exclude unready pods")
+	require.Len(t, c.sets["assembly"].Spec.VolumeClaimTemplates, 1, "each replica needs its own volume")
 	pod := c.pods["assembly"].Labels
 	for name, p := range c.policies {
 		require.True(t, slices.ContainsFunc(p.Spec.Ingress, func(r networkingv1.NetworkPolicyIngressRule) bool {
 			return len(r.Ports) == 0 && slices.ContainsFunc(r.From, func(from networkingv1.NetworkPolicyPeer) bool { return selects(from.PodSelector, pod) })
-		}), "policy %s keeps assemblies apart", name)
+		}), "policy %s blocks traffic between assembly replicas", name)
 	}
 }
 
-func TestTheImageIsOneBinaryWithoutAUserName(t *testing.T) {
+func TestImageIsMinimalAndNonRoot(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "deploy", "Dockerfile"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nFROM scratch\n")
 	require.Contains(t, string(text), "\nUSER 65532:65532\n")
 }
 
-func anyPod(c cluster, ok func(corev1.PodTemplateSpec) bool) bool {
+func anyPod(c manifests, ok func(corev1.PodTemplateSpec) bool) bool {
 	return slices.ContainsFunc(keys(c.pods), func(name string) bool { return ok(c.pods[name]) })
 }
 
-func opens(p corev1.PodTemplateSpec, port string) bool {
+func hasPort(p corev1.PodTemplateSpec, port string) bool {
 	return slices.ContainsFunc(p.Spec.Containers[0].Ports, func(c corev1.ContainerPort) bool { return c.Name == port })
 }
 

@@ -13,21 +13,23 @@ import (
 	"go.starlark.net/starlark"
 	"go.starlark.net/starlarkstruct"
 	"go.starlark.net/syntax"
+
+	"github.com/triflow/triflow/internal/testenv"
 )
 
-// tilt stands in for Tilt: it runs a Tiltfile as Starlark and records what the file asks for. It shows that the file
-// runs, that the arguments have names Tilt knows, that files exist and that resources need resources which exist.
-type tilt struct {
+// fakeTilt evaluates the Tiltfile as Starlark with stub builtins. It checks argument names and
+// referenced files, and records resources and their dependencies.
+type fakeTilt struct {
 	t         *testing.T
 	dir       string
 	flags     map[string]bool
 	resources map[string]bool
-	needs     [][2]string // who, whom
+	deps      [][2]string // resource and its dependency
 	calls     map[string]int
-	commands  []string // what is served
+	commands  []string // serve_cmd values
 }
 
-// params are the arguments of Tilt's functions that a Tiltfile of ours may use.
+// params lists the allowed parameters of each Tilt builtin.
 var params = map[string][]string{
 	"local_resource": {
 		"name", "cmd", "dir", "env", "deps", "ignore", "serve_cmd", "serve_dir", "serve_env", "resource_deps",
@@ -42,7 +44,7 @@ var params = map[string][]string{
 	"link":            {"url", "name"},
 }
 
-func TestTheTiltfileRunsInEveryMode(t *testing.T) {
+func TestTiltfileModes(t *testing.T) {
 	b := compile(t)
 	pods := []string{
 		"binary", "ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway", "shop", "page",
@@ -51,29 +53,28 @@ func TestTheTiltfileRunsInEveryMode(t *testing.T) {
 		flag string
 		want []string
 	}{
-		"roles":      {"", pods},
-		"all":        {"all", []string{"binary", "triflow", "shop", "page"}},
-		"kubernetes": {"kubernetes", pods},
+		"microservices": {"", pods},
+		"all":           {"all", []string{"binary", "triflow", "shop", "page"}},
+		"kubernetes":    {"kubernetes", pods},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := run(t, tc.flag)
 			require.ElementsMatch(t, tc.want, keys(w.resources))
-			for _, n := range w.needs {
+			for _, n := range w.deps {
 				require.True(t, w.resources[n[1]], "%s needs %s, which the Tiltfile does not define", n[0], n[1])
 			}
 			require.Equal(t, tc.flag == "kubernetes", w.calls["k8s_yaml"] == 1)
 			for _, command := range w.commands {
-				if _, args, ours := strings.Cut(command, "triflow "); ours {
-					require.Empty(t, b.takes(strings.Fields(args)), command)
+				if _, args, found := strings.Cut(command, "triflow "); found {
+					require.Empty(t, b.checkArgs(strings.Fields(args)), command)
 				}
 			}
 		})
 	}
 }
 
-// Tilt itself reads the file as the stand-ins do.
-func TestTiltFindsTheSameResources(t *testing.T) {
-	tilt := installed(t, "tilt")
+func TestIntegrationTiltMatchesFake(t *testing.T) {
+	tilt := testenv.Program(t, "tilt")
 	for _, flag := range []string{"", "all"} {
 		args := []string{"alpha", "tiltfile-result", "-f", filepath.Join(root, "tilt", "Tiltfile")}
 		if flag != "" {
@@ -93,9 +94,9 @@ func TestTiltFindsTheSameResources(t *testing.T) {
 	}
 }
 
-func run(t *testing.T, flag string) *tilt {
+func run(t *testing.T, flag string) *fakeTilt {
 	t.Helper()
-	w := &tilt{t, filepath.Join(root, "tilt"), map[string]bool{flag: true}, map[string]bool{}, nil, map[string]int{}, nil}
+	w := &fakeTilt{t, filepath.Join(root, "tilt"), map[string]bool{flag: true}, map[string]bool{}, nil, map[string]int{}, nil}
 	env := starlark.StringDict{"config": &starlarkstruct.Module{Name: "config", Members: starlark.StringDict{
 		"define_bool": starlark.NewBuiltin("define_bool", func(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []starlark.Tuple) (starlark.Value, error) {
 			return starlark.None, nil
@@ -111,7 +112,7 @@ func run(t *testing.T, flag string) *tilt {
 	return w
 }
 
-func (w *tilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []starlark.Tuple) (starlark.Value, error) {
+func (w *fakeTilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []starlark.Tuple) (starlark.Value, error) {
 	d := starlark.NewDict(len(w.flags))
 	for f := range w.flags {
 		if err := d.SetKey(starlark.String(f), starlark.True); err != nil {
@@ -121,8 +122,8 @@ func (w *tilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []star
 	return d, nil
 }
 
-// record takes one call. It answers with the name of the function, which is as good as what Tilt would give.
-func (w *tilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tuple, named []starlark.Tuple) (starlark.Value, error) {
+// record implements every stub builtin. It returns the builtin's name as a placeholder value.
+func (w *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tuple, named []starlark.Tuple) (starlark.Value, error) {
 	known := params[b.Name()]
 	given := map[string]starlark.Value{}
 	for i, v := range args {
@@ -139,8 +140,8 @@ func (w *tilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tup
 	case "local_resource", "k8s_resource":
 		w.resource(text(given["name"])+text(given["workload"]), given)
 	}
-	for _, folder := range []string{"dir", "serve_dir", "context", "dockerfile", "pathToDir"} {
-		w.exists(text(given[folder]))
+	for _, param := range []string{"dir", "serve_dir", "context", "dockerfile", "pathToDir"} {
+		w.exists(text(given[param]))
 	}
 	if deps, ok := given["deps"].(*starlark.List); ok {
 		for v := range deps.Elements() {
@@ -150,24 +151,24 @@ func (w *tilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tup
 	return starlark.String(b.Name()), nil
 }
 
-func (w *tilt) resource(name string, given map[string]starlark.Value) {
+func (w *fakeTilt) resource(name string, given map[string]starlark.Value) {
 	require.NotEmpty(w.t, name)
 	require.False(w.t, w.resources[name], "%s is defined twice", name)
 	w.resources[name] = true
 	w.commands = append(w.commands, text(given["serve_cmd"]))
 	if needs, ok := given["resource_deps"].(*starlark.List); ok {
 		for v := range needs.Elements() {
-			w.needs = append(w.needs, [2]string{name, text(v)})
+			w.deps = append(w.deps, [2]string{name, text(v)})
 		}
 	}
 }
 
-func (w *tilt) exists(path string) {
+func (w *fakeTilt) exists(path string) {
 	if path == "" {
 		return
 	}
 	_, err := os.Stat(filepath.Join(w.dir, path))
-	require.NoError(w.t, err, fmt.Sprintf("the Tiltfile names %s", path))
+	require.NoError(w.t, err, fmt.Sprintf("the Tiltfile refers to %s", path))
 }
 
 func text(v starlark.Value) string {

@@ -13,19 +13,19 @@ import (
 	"unsafe"
 )
 
-// Disk is an ext4 file system of its own. One goroutine may use it at a time.
+// Disk is an ext4 file system on a loop device. It is not safe for concurrent use.
 type Disk struct {
-	// Dir is where it is mounted.
+	// Dir is the mount point.
 	Dir   string
 	image string
 }
 
-// New makes a file system of so many bytes below home, an existing folder, and mounts it. Only root may, where there are
-// loop devices.
-func New(home string, size int64) (*Disk, error) {
-	d := &Disk{Dir: filepath.Join(home, "disk"), image: filepath.Join(home, "image")}
+// New creates and mounts a file system of size bytes in the existing directory parent. It requires
+// root and loop devices.
+func New(parent string, size int64) (*Disk, error) {
+	d := &Disk{Dir: filepath.Join(parent, "disk"), image: filepath.Join(parent, "image")}
 	if err := errors.Join(os.Mkdir(d.Dir, 0o700), os.WriteFile(d.image, nil, 0o600), os.Truncate(d.image, size)); err != nil {
-		return nil, fmt.Errorf("make disk: %w", err)
+		return nil, fmt.Errorf("create disk: %w", err)
 	}
 	if err := run("mkfs.ext4", "-q", "-m", "0", d.image); err != nil {
 		return nil, err
@@ -33,25 +33,25 @@ func New(home string, size int64) (*Disk, error) {
 	return d, d.mount()
 }
 
-// Close unmounts it. A process that was killed may hold its files for a moment longer.
+// Close unmounts the file system. It retries while a recently killed process still has open files.
 func (d *Disk) Close() error {
-	for end := time.Now().Add(closeLimit); ; time.Sleep(closePause) {
+	for deadline := time.Now().Add(unmountTimeout); ; time.Sleep(unmountRetryInterval) {
 		err := syscall.Unmount(d.Dir, 0)
 		switch {
 		case err == nil:
 			return nil
-		case !errors.Is(err, syscall.EBUSY) || time.Now().After(end):
+		case !errors.Is(err, syscall.EBUSY) || time.Now().After(deadline):
 			return fmt.Errorf("unmount %s: %w", d.Dir, err)
 		}
 	}
 }
 
 const (
-	closeLimit = 10 * time.Second
-	closePause = 10 * time.Millisecond
+	unmountTimeout       = 10 * time.Second
+	unmountRetryInterval = 10 * time.Millisecond
 )
 
-// Commands of ioctl(2) from <uapi/linux/fs.h>, and the flag of shutdown to leave out even the journal.
+// ioctl(2) requests and shutdown flags from <uapi/linux/fs.h>.
 const (
 	shutdown   = 0x8004587d
 	flushAll   = 0
@@ -60,21 +60,21 @@ const (
 	thaw       = 0xc0045878
 )
 
-// Cut takes its power: from now on the file system fails, and what was not synced never comes to the disk. ext4 lets some
-// syncs succeed that are under way at that moment, though what they were for is lost too. A process without power would
-// not live to tell, so stop or disregard it before.
+// CutPower simulates a power failure: unsynced data is lost and all further I/O fails. ext4 may
+// report success for a concurrent fsync whose data is lost, so stop the process under test first or
+// ignore its later acknowledgements.
 func (d *Disk) Cut() error {
 	flag := uint32(noLogFlush)
-	return d.control(shutdown, unsafe.Pointer(&flag))
+	return d.ioctl(shutdown, unsafe.Pointer(&flag))
 }
 
-// Break lets everything fail from now on. What was written before is on the disk.
+// FailIO flushes all written data and makes further I/O fail.
 func (d *Disk) Break() error {
 	flag := uint32(flushAll)
-	return d.control(shutdown, unsafe.Pointer(&flag))
+	return d.ioctl(shutdown, unsafe.Pointer(&flag))
 }
 
-// Mend ends Cut and Break, when nobody uses the file system any more: it is again what was on the disk.
+// Remount recovers from CutPower or FailIO. No files may be open.
 func (d *Disk) Mend() error {
 	if err := d.Close(); err != nil {
 		return err
@@ -82,24 +82,24 @@ func (d *Disk) Mend() error {
 	return d.mount()
 }
 
-// Freeze lets every write and sync wait until Thaw.
-func (d *Disk) Freeze() error { return d.control(freeze, nil) }
+// Freeze blocks writes and syncs until Thaw is called.
+func (d *Disk) Freeze() error { return d.ioctl(freeze, nil) }
 
-// Thaw ends Freeze.
-func (d *Disk) Thaw() error { return d.control(thaw, nil) }
+// Thaw undoes Freeze.
+func (d *Disk) Thaw() error { return d.ioctl(thaw, nil) }
 
-// Fill leaves no byte of room, until Free.
+// Fill allocates all remaining space.
 func (d *Disk) Fill() error {
 	f, err := os.OpenFile(d.ballast(), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("fill disk: %w", err)
 	}
 	defer f.Close()
-	var end int64
+	var offset int64
 	for step := int64(64 << 20); step > 0; {
-		switch err := syscall.Fallocate(int(f.Fd()), 0, end, step); {
+		switch err := syscall.Fallocate(int(f.Fd()), 0, offset, step); {
 		case err == nil:
-			end += step
+			offset += step
 		case errors.Is(err, syscall.ENOSPC):
 			step /= 2
 		case !errors.Is(err, syscall.EINTR):
@@ -109,28 +109,28 @@ func (d *Disk) Fill() error {
 	return nil
 }
 
-// Free takes back what Fill took.
+// Free releases the space allocated by Fill.
 func (d *Disk) Free() error { return os.Remove(d.ballast()) }
 
 func (d *Disk) ballast() string { return filepath.Join(d.Dir, "ballast") }
 
 func (d *Disk) mount() error { return run("mount", "-o", "loop", d.image, d.Dir) }
 
-func (d *Disk) control(command uintptr, argument unsafe.Pointer) error {
+func (d *Disk) ioctl(command uintptr, argument unsafe.Pointer) error {
 	dir, err := os.Open(d.Dir)
 	if err != nil {
-		return fmt.Errorf("control disk: %w", err)
+		return fmt.Errorf("open mount point: %w", err)
 	}
 	defer dir.Close()
 	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, dir.Fd(), command, uintptr(argument)); errno != 0 {
-		return fmt.Errorf("control disk by %#x: %w", command, errno)
+		return fmt.Errorf("ioctl %#x: %w", command, errno)
 	}
 	return nil
 }
 
 func run(name string, args ...string) error {
-	if said, err := exec.Command(name, args...).CombinedOutput(); err != nil { //nolint:noctx // half a mount helps nobody
-		return fmt.Errorf("%s %v: %w: %s", name, args, err, said)
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil { //nolint:noctx // mount and mkfs must not be interrupted
+		return fmt.Errorf("%s %v: %w: %s", name, args, err, out)
 	}
 	return nil
 }

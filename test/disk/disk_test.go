@@ -10,22 +10,24 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testenv"
 )
 
 func newDisk(t *testing.T) *Disk {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Skip("only root may mount")
+		testenv.Missing(t, "mounting a file system requires root")
 	}
 	d, err := New(t.TempDir(), 32<<20)
 	if err != nil {
-		t.Skip(err)
+		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d
 }
 
-func TestOnlyWhatWasSyncedOutlivesACutOfPower(t *testing.T) {
+func TestIntegrationPowerCutLosesUnsyncedData(t *testing.T) {
 	d := newDisk(t)
 	synced, err := os.Create(filepath.Join(d.Dir, "synced"))
 	require.NoError(t, err)
@@ -44,7 +46,7 @@ func TestOnlyWhatWasSyncedOutlivesACutOfPower(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(d.Dir, "late"))
 }
 
-func TestABrokenDiskFailsAndKeepsWhatWasWritten(t *testing.T) {
+func TestIntegrationFailIOKeepsWrittenData(t *testing.T) {
 	d := newDisk(t)
 	require.NoError(t, os.WriteFile(filepath.Join(d.Dir, "written"), []byte("here"), 0o600))
 	require.NoError(t, d.Break())
@@ -54,7 +56,7 @@ func TestABrokenDiskFailsAndKeepsWhatWasWritten(t *testing.T) {
 	require.NoFileExists(t, filepath.Join(d.Dir, "late"))
 }
 
-func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
+func TestIntegrationFullDiskRejectsWrites(t *testing.T) {
 	d := newDisk(t)
 	write := func() error { return os.WriteFile(filepath.Join(d.Dir, "more"), make([]byte, 4096), 0o600) }
 	require.NoError(t, d.Fill())
@@ -63,14 +65,15 @@ func TestAFullDiskTakesNothingUntilItIsFreed(t *testing.T) {
 	require.NoError(t, write())
 }
 
-func TestAFrozenDiskLetsWritesWaitUntilItThaws(t *testing.T) {
+func TestIntegrationFreezeBlocksWrites(t *testing.T) {
 	d := newDisk(t)
 	require.NoError(t, d.Freeze())
 	done := make(chan error, 1)
 	go func() { done <- os.WriteFile(filepath.Join(d.Dir, "late"), []byte("here"), 0o600) }()
 	select {
 	case err := <-done:
-		t.Error("a frozen disk took a write", err)
+		t.Error("write completed on a frozen disk:", err)
+		done <- err
 	case <-time.After(50 * time.Millisecond):
 	}
 	require.NoError(t, d.Thaw())

@@ -1,3 +1,3 @@
-// Package disk gives tests a file system that fails as disks do: it loses its power and whatever was not synced, hangs, or
-// is full.
+// Package disk provides a real file system with fault injection: power failure, I/O errors, stalls
+// and a full disk.
 package disk

@@ -6,13 +6,13 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// Codec lets gRPC send bytes that are encoded already, and gives answers as bytes.
+// Codec is a gRPC codec that sends []byte and receives into *[]byte.
 type Codec struct{}
 
 // Name implements encoding.CodecV2.
 func (Codec) Name() string { return "proto" }
 
-// Marshal implements encoding.CodecV2. The bytes must not change until the call has ended.
+// Marshal implements encoding.CodecV2. The bytes must not be modified until the call completes.
 func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	b, ok := v.([]byte)
 	if !ok {
@@ -21,7 +21,7 @@ func (Codec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(b)}, nil
 }
 
-// Unmarshal implements encoding.CodecV2. It keeps a copy, since the buffers go back to gRPC.
+// Unmarshal implements encoding.CodecV2. It copies data, because gRPC reuses the buffers.
 func (Codec) Unmarshal(data mem.BufferSlice, v any) error {
 	b, ok := v.(*[]byte)
 	if !ok {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBytesPassThroughAsTheyAre(t *testing.T) {
+func TestCodecRoundTrip(t *testing.T) {
 	sent := []byte{0xff, 0, 1}
 	data, err := Codec{}.Marshal(sent)
 	require.NoError(t, err)

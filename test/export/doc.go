@@ -1,4 +1,3 @@
-// Package export lets gRPC send encoded OTLP export requests as they are, for odd requests that no encoder would write.
-//
-// What it promises: the bytes given are the bytes sent, and an answer is given as it came.
+// Package export sends pre-encoded OTLP requests over gRPC, including malformed ones that a
+// protobuf encoder would not produce.
 package export

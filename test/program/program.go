@@ -14,105 +14,100 @@ import (
 	"time"
 )
 
-// EndLimit bounds how long a process may take from Stop to its end.
-const EndLimit = 20 * time.Second
+// StopTimeout is how long Stop waits for a graceful exit.
+const StopTimeout = 20 * time.Second
 
-// Build compiles the product of the module at root into the file out, as its Makefile does, without the page.
-func Build(ctx context.Context, root, out string) error {
-	build := exec.CommandContext(ctx, "go", "build", "-o", out, "./cmd/triflow")
-	build.Dir, build.Env = root, append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0", "GOFLAGS=-trimpath")
-	if said, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build triflow: %w\n%s", err, said)
-	}
-	return nil
-}
-
-// Program is a process that was started. Many goroutines may use it.
+// Program is a child process. It is safe for concurrent use.
 type Program struct {
-	cmd   *exec.Cmd
-	said  output
-	ended chan struct{}
-	err   error // of Wait, after ended
+	cmd    *exec.Cmd
+	output output
+	exited chan struct{}
+	err    error // result of Wait; valid once exited is closed
 }
 
-// Start runs the binary at path with the environment of this process and env besides. It runs until Stop or Kill.
+// Start runs the binary at path with env added to the current environment. The caller must call
+// Stop or Kill.
 func Start(path string, env []string, args ...string) (*Program, error) {
-	p := &Program{cmd: exec.CommandContext(context.Background(), path, args...), said: output{changed: make(chan struct{})}, ended: make(chan struct{})}
-	// Many run on one machine, so none may take the usual ports of what few tests ask for.
+	p := &Program{cmd: exec.CommandContext(context.Background(), path, args...), output: output{changed: make(chan struct{})}, exited: make(chan struct{})}
+	// Tests run many processes at once, so move the rarely used listeners off their default ports.
 	p.cmd.Env = append(append(os.Environ(), "TRIFLOW_SAMPLING_REMOTE_GRPC=127.0.0.1:0", "TRIFLOW_SAMPLING_REMOTE_HTTP=127.0.0.1:0",
 		"TRIFLOW_SAMPLING_OPAMP=127.0.0.1:0"), env...)
-	p.cmd.Stdout, p.cmd.Stderr = &p.said, &p.said
+	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", path, err)
 	}
 	go func() {
-		defer close(p.ended)
+		defer close(p.exited)
 		p.err = p.cmd.Wait()
 	}()
 	return p, nil
 }
 
-// PID is the process's number.
+// PID returns the process ID.
 func (p *Program) PID() int { return p.cmd.Process.Pid }
 
-// Ended is closed when the process has ended.
-func (p *Program) Ended() <-chan struct{} { return p.ended }
+// Exited returns a channel that is closed when the process has exited.
+func (p *Program) Ended() <-chan struct{} { return p.exited }
 
-// Output is what the process has said on both streams.
+// Output returns the combined stdout and stderr so far.
 func (p *Program) Output() string {
-	text, _ := p.said.now()
+	text, _ := p.output.snapshot()
 	return text
 }
 
-// Match waits until the output matches, and gives the groups of the expression. It fails when the process or ctx ends
-// before.
+// Match waits until the output matches want and returns the submatches. It fails if the process
+// exits or ctx is canceled first.
 func (p *Program) Match(ctx context.Context, want *regexp.Regexp) ([]string, error) {
 	for {
-		text, changed := p.said.now()
+		text, changed := p.output.snapshot()
 		if found := want.FindStringSubmatch(text); found != nil {
 			return found[1:], nil
 		}
 		select {
 		case <-changed:
-		case <-p.ended:
-			return nil, fmt.Errorf("process ended without saying %q: %w; it said:\n%s", want, p.err, p.Output())
+		case <-p.exited:
+			// The process may have printed more since the last check.
+			if found := want.FindStringSubmatch(p.Output()); found != nil {
+				return found[1:], nil
+			}
+			return nil, fmt.Errorf("process exited without printing %q: %w; output:\n%s", want, p.err, p.Output())
 		case <-ctx.Done():
-			return nil, fmt.Errorf("process does not say %q: %w; it said:\n%s", want, context.Cause(ctx), p.Output())
+			return nil, fmt.Errorf("wait for output matching %q: %w; output:\n%s", want, context.Cause(ctx), p.Output())
 		}
 	}
 }
 
-// Stop ends the process as Ctrl-C does; its code must be 0. One that takes too long prints its goroutines and is
-// killed. For a process that has ended it gives how.
+// Stop sends SIGINT, waits for the process and returns an error unless its exit code is 0. After
+// StopTimeout it sends SIGQUIT, which dumps the goroutines.
 func (p *Program) Stop() error {
 	if err := p.cmd.Process.Signal(os.Interrupt); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("stop: %w", err)
 	}
 	select {
-	case <-p.ended:
-	case <-time.After(EndLimit):
-		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // if it ended meanwhile, all the better
-		<-p.ended
-		return fmt.Errorf("no end within %v of the interrupt; it said:\n%s", EndLimit, p.Output())
+	case <-p.exited:
+	case <-time.After(StopTimeout):
+		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // fails only if the process has just exited
+		<-p.exited
+		return fmt.Errorf("process did not exit within %v of SIGINT; output:\n%s", StopTimeout, p.Output())
 	}
 	if p.err != nil {
-		return fmt.Errorf("process ended: %w; it said:\n%s", p.err, p.Output())
+		return fmt.Errorf("process failed: %w; output:\n%s", p.err, p.Output())
 	}
 	return nil
 }
 
-// Kill ends the process as a crash does.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Program) Kill() error {
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("kill: %w", err)
 	}
-	<-p.ended
+	<-p.exited
 	return nil
 }
 
-// output gathers two streams.
+// output collects stdout and stderr.
 type output struct {
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	text    strings.Builder
 	changed chan struct{} // closed at the next write
 }
@@ -128,7 +123,7 @@ func (o *output) Write(b []byte) (int, error) {
 	return o.text.Write(b)
 }
 
-func (o *output) now() (text string, changed <-chan struct{}) {
+func (o *output) snapshot() (text string, changed <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.text.String(), o.changed

@@ -17,35 +17,35 @@ import (
 	"github.com/triflow/triflow/sdk/processor"
 )
 
-// overEach runs a test with the exporter for OTLP over gRPC and that for HTTP.
-func overEach(t *testing.T, test func(t *testing.T, s *triflow, transport string)) {
+// forEachTransport runs test with OTLP/gRPC and with OTLP/HTTP.
+func forEachTransport(t *testing.T, test func(t *testing.T, s *triflow, transport string)) {
 	s := startTriflow(t)
 	for _, transport := range []string{"grpc", "http"} {
 		t.Run(transport, func(t *testing.T) { test(t, s, transport) })
 	}
 }
 
-// exporterTo gives the SDK's own exporter, which tries again soon.
-func exporterTo(t *testing.T, s *triflow, transport string) sdktrace.SpanExporter {
+// newExporter returns an official OTLP exporter with short retry intervals.
+func newExporter(t *testing.T, s *triflow, transport string) sdktrace.SpanExporter {
 	var e sdktrace.SpanExporter
 	var err error
 	if transport == "grpc" {
 		e, err = otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.grpc), otlptracegrpc.WithInsecure(),
 			otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{
-				Enabled: true, InitialInterval: 50 * time.Millisecond, MaxInterval: 500 * time.Millisecond, MaxElapsedTime: patience,
+				Enabled: true, InitialInterval: 50 * time.Millisecond, MaxInterval: 500 * time.Millisecond, MaxElapsedTime: waitTimeout,
 			}))
 	} else {
 		e, err = otlptracehttp.New(t.Context(), otlptracehttp.WithEndpoint(s.http), otlptracehttp.WithInsecure(),
 			otlptracehttp.WithCompression(otlptracehttp.GzipCompression),
 			otlptracehttp.WithRetry(otlptracehttp.RetryConfig{
-				Enabled: true, InitialInterval: 50 * time.Millisecond, MaxInterval: 500 * time.Millisecond, MaxElapsedTime: patience,
+				Enabled: true, InitialInterval: 50 * time.Millisecond, MaxInterval: 500 * time.Millisecond, MaxElapsedTime: waitTimeout,
 			}))
 	}
 	require.NoError(t, err)
 	return e
 }
 
-// application is one that uses our processor.
+// application is an instrumented program that uses Triflow's span processor.
 type application struct {
 	t       *testing.T
 	service string
@@ -54,17 +54,17 @@ type application struct {
 }
 
 func newApplication(t *testing.T, service string, e sdktrace.SpanExporter, options ...processor.Option) *application {
-	spans, err := processor.New(e, append([]processor.Option{processor.WithExportTimeout(patience)}, options...)...)
+	spans, err := processor.New(e, append([]processor.Option{processor.WithExportTimeout(waitTimeout)}, options...)...)
 	require.NoError(t, err)
-	as, err := resource.Merge(resource.Default(), resource.NewSchemaless(attribute.String("service.name", service)))
+	res, err := resource.Merge(resource.Default(), resource.NewSchemaless(attribute.String("service.name", service)))
 	require.NoError(t, err)
-	a := &application{t, service, spans, sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sdktrace.WithResource(as))}
-	t.Cleanup(func() { _ = a.Shutdown(context.WithoutCancel(t.Context())) }) // again, if the test has done it
+	a := &application{t, service, spans, sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sdktrace.WithResource(res))}
+	t.Cleanup(func() { _ = a.Shutdown(context.WithoutCancel(t.Context())) }) // the test may already have shut it down
 	return a
 }
 
-// work ends traces of two spans, by two libraries.
-func (a *application) work(traces int) {
+// emit creates traces of two spans from different instrumentation scopes.
+func (a *application) emit(traces int) {
 	for range traces {
 		ctx, root := a.Tracer("shop").Start(context.Background(), "GET /cart", trace.WithSpanKind(trace.SpanKindServer))
 		_, child := a.Tracer("db").Start(ctx, "SELECT items", trace.WithSpanKind(trace.SpanKindClient))
@@ -73,33 +73,32 @@ func (a *application) work(traces int) {
 	}
 }
 
-// workers do so much together, on so many goroutines.
-func (a *application) workers(goroutines, traces int) {
+// emitConcurrently divides the traces among goroutines.
+func (a *application) emitConcurrently(goroutines, traces int) {
 	var all sync.WaitGroup
 	for range goroutines {
-		all.Go(func() { a.work(traces / goroutines) })
+		all.Go(func() { a.emit(traces / goroutines) })
 	}
 	all.Wait()
 }
 
-// flush exports what has ended.
 func (a *application) flush() {
 	a.t.Helper()
 	require.NoError(a.t, a.ForceFlush(a.t.Context()))
 }
 
-// gate is an exporter that can be held up.
-type gate struct {
+// blockingExporter blocks exports until release is closed.
+type blockingExporter struct {
 	sdktrace.SpanExporter
-	held  chan struct{} // gets a token when an export has come to it
-	letGo chan struct{} // closed to let all pass
+	entered chan struct{} // signaled when an export starts
+	release chan struct{}
 }
 
-func (g gate) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+func (g blockingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	select {
-	case g.held <- struct{}{}:
+	case g.entered <- struct{}{}:
 	default:
 	}
-	<-g.letGo
+	<-g.release
 	return g.SpanExporter.ExportSpans(ctx, spans)
 }

@@ -1,6 +1,4 @@
-// Package sdk tests what an application links, with the exporters of the OpenTelemetry SDK for OTLP over gRPC and HTTP,
-// against a running Triflow.
-//
-// What it promises: every span that ended is accepted by Triflow or counted as dropped by the processor, and the numbers
-// that Triflow's API tells are those of the processor, to the span.
+// Package sdk tests Triflow's span processor with the official OTLP exporters against a running
+// server. Every ended span must be accepted or counted as dropped, and the counts in the API must
+// match those of the processor exactly.
 package sdk

@@ -8,11 +8,12 @@ import (
 	"github.com/triflow/triflow/sdk/processor"
 )
 
-func TestShutdownLosesNothingAndTriflowKnowsIt(t *testing.T) {
-	overEach(t, func(t *testing.T, s *triflow, transport string) {
+func TestShutdownFlushesAllSpans(t *testing.T) {
+	t.Parallel()
+	forEachTransport(t, func(t *testing.T, s *triflow, transport string) {
 		const traces = 4000
-		a := newApplication(t, "whole-"+transport, exporterTo(t, s, transport), processor.WithQueueSize(4*traces))
-		a.workers(8, traces)
+		a := newApplication(t, "complete-"+transport, newExporter(t, s, transport), processor.WithQueueSize(4*traces))
+		a.emitConcurrently(8, traces)
 		require.NoError(t, a.Shutdown(t.Context()))
 
 		require.Equal(t, processor.Stats{Offered: 2 * traces, Exported: 2 * traces, Capacity: 16384}, a.spans.Stats())
@@ -25,22 +26,23 @@ func TestShutdownLosesNothingAndTriflowKnowsIt(t *testing.T) {
 	})
 }
 
-// overtaken is how many batches have to come after a gap before it is told: until then they might have overtaken it.
-const overtaken = 64
+// reorderWindow is the number of batches that must follow a sequence gap before it is reported.
+const reorderWindow = 64
 
-func TestSpansThatTheRingDroppedAreMissingInTheAPIToTheSpan(t *testing.T) {
-	overEach(t, func(t *testing.T, s *triflow, transport string) {
-		held := gate{exporterTo(t, s, transport), make(chan struct{}, 1), make(chan struct{})}
-		a := newApplication(t, "gap-"+transport, held, processor.WithQueueSize(64), processor.WithBatchSize(16))
-		a.work(8) // a batch
-		<-held.held
-		a.workers(4, 500) // the ring takes 64 of 1000
-		close(held.letGo)
+func TestQueueOverflowIsReportedExactly(t *testing.T) {
+	t.Parallel()
+	forEachTransport(t, func(t *testing.T, s *triflow, transport string) {
+		exporter := blockingExporter{newExporter(t, s, transport), make(chan struct{}, 1), make(chan struct{})}
+		a := newApplication(t, "gap-"+transport, exporter, processor.WithQueueSize(64), processor.WithBatchSize(16))
+		a.emit(8) // a batch
+		<-exporter.entered
+		a.emitConcurrently(4, 500) // the queue holds 64 of these 1000 spans
+		close(exporter.release)
 		dropped := a.spans.Stats().Dropped
 		require.Equal(t, processor.Dropped{QueueFull: 1000 - 64}, dropped)
 		a.flush()
-		for range overtaken + 6 { // batches of the ring, whose last may have come before the gap
-			a.work(1)
+		for range reorderWindow + 6 { // the margin covers queued batches that precede the gap
+			a.emit(1)
 			a.flush()
 		}
 		require.NoError(t, a.Shutdown(t.Context()))

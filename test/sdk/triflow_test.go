@@ -3,10 +3,8 @@ package sdk
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
@@ -17,30 +15,14 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// binary is where TestMain puts the program.
-var binary string
+// binaryPath is set by TestMain.
+var binaryPath string
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../..", &binaryPath)) }
 
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "triflow-sdk-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "triflow")
-	if err := program.Build(context.Background(), "../..", binary); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+const waitTimeout = time.Minute
 
-// patience bounds how long Triflow may take to do what a test waits for.
-const patience = time.Minute
-
-// triflow is a running one. It can be killed and started again on the same ports and data.
+// triflow is a server process that can be restarted with the same ports and data.
 type triflow struct {
 	t          *testing.T
 	process    *program.Program
@@ -61,38 +43,38 @@ func startTriflow(t *testing.T) *triflow {
 func (s *triflow) start() {
 	s.t.Helper()
 	var err error
-	s.process, err = program.Start(binary, nil, "all", "--data", s.data, "--ingestion-grpc", s.grpc, "--ingestion-http", s.http,
+	s.process, err = program.Start(binaryPath, nil, "all", "--data", s.data, "--ingestion-grpc", s.grpc, "--ingestion-http", s.http,
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0")
 	require.NoError(s.t, err)
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
 	defer cancel()
-	said, err := s.process.Match(ctx, regexp.MustCompile(`page +(http://\S+)`))
+	match, err := s.process.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)`))
 	require.NoError(s.t, err)
-	s.rest = said[0]
+	s.rest = match[0]
 }
 
 func (s *triflow) kill() { require.NoError(s.t, s.process.Kill()) }
 
-// get reads an answer of the API.
+// get decodes the JSON response to a GET request.
 func (s *triflow) get(path string, out any) {
 	s.t.Helper()
 	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.rest+path, nil)
 	require.NoError(s.t, err)
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	require.NoError(s.t, err)
-	defer answer.Body.Close()
-	require.Equal(s.t, http.StatusOK, answer.StatusCode, path)
-	require.NoError(s.t, json.NewDecoder(answer.Body).Decode(out))
+	defer resp.Body.Close()
+	require.Equal(s.t, http.StatusOK, resp.StatusCode, path)
+	require.NoError(s.t, json.NewDecoder(resp.Body).Decode(out))
 }
 
-// sender is a row of the API's senders.
+// sender is an entry of /api/v1/ingestion/senders.
 type sender struct {
 	Service, SDK string
 	Accepted     uint64 `json:",string"`
 	Quality      struct{ Completeness *float64 }
 }
 
-// sender gives the row of a service, and the zero row if there is none.
+// sender returns the entry for a service, or the zero value if there is none.
 func (s *triflow) sender(service string) sender {
 	s.t.Helper()
 	var list struct{ Senders []sender }
@@ -105,7 +87,7 @@ func (s *triflow) sender(service string) sender {
 	return sender{}
 }
 
-// missing is how many spans the API says that a service has lost.
+// missing returns the number of spans that the API reports as lost by a service.
 func (s *triflow) missing(service string) (items uint64) {
 	s.t.Helper()
 	var list struct {

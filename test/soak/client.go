@@ -24,100 +24,101 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// way is how exports travel.
-type way struct {
+// protocol is a transport and its compression.
+type protocol struct {
 	http     bool
-	encoding string // gzip, or zstd over HTTP; empty: not compressed
+	encoding string // "", "gzip" or, for HTTP only, "zstd"
 }
 
-// ways are those that senders use in turn.
-func ways() []way {
-	return []way{{}, {http: true}, {encoding: "gzip"}, {http: true, encoding: "gzip"}, {http: true, encoding: "zstd"}}
+func allProtocols() []protocol {
+	return []protocol{{}, {http: true}, {encoding: "gzip"}, {http: true, encoding: "gzip"}, {http: true, encoding: "zstd"}}
 }
 
-// client sends exports over one connection, one after the other.
+// client sends exports sequentially over one connection.
 type client interface {
-	// send returns nil when all of the export was taken, and a *refusal when it may be sent again later as OTLP has it:
-	// by a code for that, with a delay. All else is a fault of the server.
+	// send returns nil on full success and a *rejection for a retryable OTLP error with a delay.
+	// Any other error is a server failure.
 	send(ctx context.Context, e *export) error
 	close()
 }
 
-// refusal is an answer that asks to come again after a delay.
-type refusal struct {
+// rejection is a retryable error response.
+type rejection struct {
 	code  string
 	delay time.Duration
 	text  string
 }
 
 // Error implements error.
-func (r *refusal) Error() string { return fmt.Sprintf("%s for %v: %s", r.code, r.delay, r.text) }
+func (r *rejection) Error() string {
+	return fmt.Sprintf("%s, retry after %v: %s", r.code, r.delay, r.text)
+}
 
-// open makes a client that connects with its first export.
-func (w way) open(to *program.Ingestion) (client, error) {
+// open returns a client that connects on its first export.
+func (w protocol) open(target *program.Ingestion) (client, error) {
 	if w.http {
-		return &overHTTP{base: "http://" + to.HTTP, encoding: w.encoding, transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true}}, nil
+		return &httpClient{base: "http://" + target.HTTP, encoding: w.encoding, transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true}}, nil
 	}
 	options := []grpc.CallOption{grpc.ForceCodecV2(codec.Codec{})}
 	if w.encoding != "" {
 		options = append(options, grpc.UseCompressor(w.encoding))
 	}
-	conn, err := grpc.NewClient("passthrough:///"+to.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(options...))
+	conn, err := grpc.NewClient("passthrough:///"+target.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(options...))
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", to.GRPC, err)
+		return nil, fmt.Errorf("connect to %s: %w", target.GRPC, err)
 	}
-	return overGRPC{conn}, nil
+	return grpcClient{conn}, nil
 }
 
-type overGRPC struct{ conn *grpc.ClientConn }
+type grpcClient struct{ conn *grpc.ClientConn }
 
-func (o overGRPC) close() { _ = o.conn.Close() } // nothing is under way
+func (o grpcClient) close() { _ = o.conn.Close() }
 
-func (o overGRPC) send(ctx context.Context, e *export) error {
-	method := [signals]string{
+func (o grpcClient) send(ctx context.Context, e *export) error {
+	method := [numSignals]string{
 		traces:  "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
 		logs:    "/opentelemetry.proto.collector.logs.v1.LogsService/Export",
 		metrics: "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
 	}[e.signal]
-	var answer []byte
-	if err := o.conn.Invoke(ctx, method, e.body, &answer); err != nil {
-		return refusedByStatus(err)
+	var respBody []byte
+	if err := o.conn.Invoke(ctx, method, e.body, &respBody); err != nil {
+		return classifyGRPCError(err)
 	}
-	return whole(answer)
+	return checkFullSuccess(respBody)
 }
 
-func refusedByStatus(err error) error {
+func classifyGRPCError(err error) error {
 	s := status.Convert(err)
 	for _, d := range s.Details() {
-		info, is := d.(*errdetails.RetryInfo)
-		if is && info.GetRetryDelay().AsDuration() > 0 && (s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted) {
-			return &refusal{s.Code().String(), info.GetRetryDelay().AsDuration(), s.Message()}
+		info, ok := d.(*errdetails.RetryInfo)
+		if ok && info.GetRetryDelay().AsDuration() > 0 && (s.Code() == codes.Unavailable || s.Code() == codes.ResourceExhausted) {
+			return &rejection{s.Code().String(), info.GetRetryDelay().AsDuration(), s.Message()}
 		}
 	}
-	return fmt.Errorf("neither taken nor refused for a while: %w", err)
+	return fmt.Errorf("not a retryable rejection: %w", err)
 }
 
-type overHTTP struct {
-	base      string
-	encoding  string
-	transport *http.Transport // of its own, so that it has a connection of its own
-	packed    bytes.Buffer
+type httpClient struct {
+	base       string
+	encoding   string
+	transport  *http.Transport // not shared, so that each client has its own connection
+	compressed bytes.Buffer
 }
 
-func (o *overHTTP) close() { o.transport.CloseIdleConnections() }
+func (o *httpClient) close() { o.transport.CloseIdleConnections() }
 
-func (o *overHTTP) send(ctx context.Context, e *export) error {
-	body, err := o.pack(e.body)
+func (o *httpClient) send(ctx context.Context, e *export) error {
+	body, err := o.compress(e.body)
 	if err != nil {
 		return err
 	}
-	path := [signals]string{traces: "/v1/traces", logs: "/v1/logs", metrics: "/v1/metrics"}[e.signal]
-	lent := &lent{Reader: bytes.NewReader(body), back: make(chan struct{})}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.base+path, lent)
+	path := [numSignals]string{traces: "/v1/traces", logs: "/v1/logs", metrics: "/v1/metrics"}[e.signal]
+	reqBody := &trackedBody{Reader: bytes.NewReader(body), closed: make(chan struct{})}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.base+path, reqBody)
 	if err != nil {
 		return err
 	}
-	defer func() { <-lent.back }() // an answer may come before all is sent
+	defer func() { <-reqBody.closed }() // the response can arrive before the body has been sent
 	req.ContentLength = int64(len(body))
 	req.Header.Set("Content-Type", "application/x-protobuf")
 	if o.encoding != "" {
@@ -128,61 +129,61 @@ func (o *overHTTP) send(ctx context.Context, e *export) error {
 		return err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	respBody, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return fmt.Errorf("read answer: %w", err)
+		return fmt.Errorf("read response: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return refusedByCode(resp, answer)
+		return classifyHTTPError(resp, respBody)
 	}
-	return whole(answer)
+	return checkFullSuccess(respBody)
 }
 
-// lent is a body that is not to be changed before it is given back.
-type lent struct {
+// trackedBody signals when the transport has closed it, after which its buffer can be reused.
+type trackedBody struct {
 	*bytes.Reader
-	once sync.Once
-	back chan struct{}
+	once   sync.Once
+	closed chan struct{}
 }
 
 // Close implements io.Closer.
-func (l *lent) Close() error {
-	l.once.Do(func() { close(l.back) })
+func (l *trackedBody) Close() error {
+	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-func (o *overHTTP) pack(body []byte) ([]byte, error) {
-	o.packed.Reset()
+func (o *httpClient) compress(body []byte) ([]byte, error) {
+	o.compressed.Reset()
 	var w io.WriteCloser
 	var err error
 	switch o.encoding {
 	case "":
 		return body, nil
 	case "gzip":
-		w, err = gzip.NewWriterLevel(&o.packed, gzip.BestSpeed)
+		w, err = gzip.NewWriterLevel(&o.compressed, gzip.BestSpeed)
 	default:
-		w, err = zstd.NewWriter(&o.packed, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+		w, err = zstd.NewWriter(&o.compressed, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	}
 	if err != nil {
 		return nil, err
 	}
 	_, err = w.Write(body)
 	err = errors.Join(err, w.Close())
-	return o.packed.Bytes(), err
+	return o.compressed.Bytes(), err
 }
 
-func refusedByCode(resp *http.Response, answer []byte) error {
+func classifyHTTPError(resp *http.Response, respBody []byte) error {
 	seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
 	if err == nil && seconds > 0 && (resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable) {
-		return &refusal{strconv.Itoa(resp.StatusCode), time.Duration(seconds) * time.Second, string(answer)}
+		return &rejection{strconv.Itoa(resp.StatusCode), time.Duration(seconds) * time.Second, string(respBody)}
 	}
-	return fmt.Errorf("neither taken nor refused for a while: %s, retry-after %q: %q", resp.Status, resp.Header.Get("Retry-After"), answer)
+	return fmt.Errorf("not a retryable rejection: %s, retry-after %q: %q", resp.Status, resp.Header.Get("Retry-After"), respBody)
 }
 
-// whole checks that an answer has no partial success, which is all that it could hold.
-func whole(answer []byte) error {
-	if len(answer) > 0 {
-		return fmt.Errorf("taken in part: %q", answer)
+// checkFullSuccess requires an empty response, because its only field is partial_success.
+func checkFullSuccess(respBody []byte) error {
+	if len(respBody) > 0 {
+		return fmt.Errorf("partial success: %q", respBody)
 	}
 	return nil
 }

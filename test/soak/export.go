@@ -18,55 +18,55 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// signal is one of the three.
 type signal int
 
 const (
 	traces signal = iota
 	logs
 	metrics
-	signals
+	numSignals
 )
 
-// export is an encoded request whose items bear numbers that can be changed where they lie: the span id of a span and of
-// a log record, the value of a point. One goroutine may use it at a time.
+// export is an encoded request whose items carry sequence numbers that can be rewritten in place:
+// in the span ID of spans and log records, and in the value of data points. It is not safe for
+// concurrent use.
 type export struct {
-	signal signal
-	body   []byte
-	at     []int // where the numbers are
+	signal  signal
+	body    []byte
+	offsets []int // positions of the sequence numbers in body
 }
 
-// newExport makes one of so many items with so many bytes of text each, which hardly can be compressed.
-func newExport(s signal, items, text int) (*export, error) {
+// newExport returns an export whose items each carry textBytes of random text.
+func newExport(s signal, items, textBytes int) (*export, error) {
 	random := rand.New(rand.NewPCG(1, uint64(items)))
-	marks := make([][]byte, items)
+	placeholders := make([][]byte, items)
 	words := make([]string, items)
-	for i := range marks {
-		marks[i] = binary.BigEndian.AppendUint64(nil, random.Uint64()|1) // stands nowhere else, and is no zero
-		word := make([]byte, text)
+	for i := range placeholders {
+		placeholders[i] = binary.BigEndian.AppendUint64(nil, random.Uint64()|1) // nonzero and unique within the body
+		word := make([]byte, textBytes)
 		for j := range word {
 			word[j] = byte('a' + random.IntN(26))
 		}
 		words[i] = string(word)
 	}
-	body, err := proto.Marshal(messageOf(s, marks, words))
+	body, err := proto.Marshal(messageOf(s, placeholders, words))
 	if err != nil {
 		return nil, fmt.Errorf("encode export: %w", err)
 	}
 	e := &export{signal: s, body: body}
-	for at := 0; len(marks) > 0; marks = marks[1:] {
-		at += bytes.Index(body[at:], marks[0])
-		e.at = append(e.at, at)
+	for at := 0; len(placeholders) > 0; placeholders = placeholders[1:] {
+		at += bytes.Index(body[at:], placeholders[0])
+		e.offsets = append(e.offsets, at)
 	}
 	return e, nil
 }
 
-func messageOf(s signal, marks [][]byte, words []string) proto.Message {
+func messageOf(s signal, placeholders [][]byte, words []string) proto.Message {
 	trace := bytes.Repeat([]byte{7}, 16)
 	switch s {
 	case traces:
 		scope := &tracev1.ScopeSpans{}
-		for i, id := range marks {
+		for i, id := range placeholders {
 			scope.Spans = append(scope.Spans, &tracev1.Span{
 				TraceId: trace, SpanId: id, Name: "work", StartTimeUnixNano: 1, EndTimeUnixNano: 2, Attributes: attribute(words[i]),
 			})
@@ -74,13 +74,13 @@ func messageOf(s signal, marks [][]byte, words []string) proto.Message {
 		return &collectortrace.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{scope}}}}
 	case logs:
 		scope := &logsv1.ScopeLogs{}
-		for i, id := range marks {
+		for i, id := range placeholders {
 			scope.LogRecords = append(scope.LogRecords, &logsv1.LogRecord{TraceId: trace, SpanId: id, TimeUnixNano: 1, Attributes: attribute(words[i])})
 		}
 		return &collectorlogs.ExportLogsServiceRequest{ResourceLogs: []*logsv1.ResourceLogs{{ScopeLogs: []*logsv1.ScopeLogs{scope}}}}
 	default:
 		gauge := &metricsv1.Gauge{}
-		for i, id := range marks {
+		for i, id := range placeholders {
 			gauge.DataPoints = append(gauge.DataPoints, &metricsv1.NumberDataPoint{
 				TimeUnixNano: 1, Attributes: attribute(words[i]), Value: &metricsv1.NumberDataPoint_AsInt{AsInt: int64(binary.LittleEndian.Uint64(id))},
 			})
@@ -94,34 +94,32 @@ func attribute(text string) []*commonv1.KeyValue {
 	return []*commonv1.KeyValue{{Key: "text", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: text}}}}
 }
 
-// items is how many it holds.
-func (e *export) items() int { return len(e.at) }
+func (e *export) items() int { return len(e.offsets) }
 
-// number gives the items the numbers from first on, which is above 0.
-func (e *export) number(first uint64) {
-	for i, at := range e.at {
+// renumber assigns consecutive sequence numbers starting at first, which must be positive.
+func (e *export) renumber(first uint64) {
+	for i, at := range e.offsets {
 		binary.BigEndian.PutUint64(e.body[at:], first+uint64(i))
 	}
 }
 
-// clone has a body of its own.
 func (e *export) clone() *export {
-	return &export{signal: e.signal, body: slices.Clone(e.body), at: e.at}
+	return &export{signal: e.signal, body: slices.Clone(e.body), offsets: e.offsets}
 }
 
-// paths lead by field numbers from an export to the numbers of its items.
-var paths = [signals][]protowire.Number{
+// paths holds the protobuf field path from a request to its sequence numbers.
+var paths = [numSignals][]protowire.Number{
 	traces:  {1, 2, 2, 2},
 	logs:    {1, 2, 2, 10},
 	metrics: {1, 2, 2, 5, 1, 6},
 }
 
-// numbers appends those of all items of a payload.
-func numbers(to []uint64, s signal, payload []byte) ([]uint64, error) {
-	return follow(to, paths[s], payload)
+// appendSequenceNumbers appends the sequence numbers of all items in payload to dst.
+func appendSequenceNumbers(dst []uint64, s signal, payload []byte) ([]uint64, error) {
+	return appendFields(dst, paths[s], payload)
 }
 
-func follow(to []uint64, path []protowire.Number, b []byte) ([]uint64, error) {
+func appendFields(dst []uint64, path []protowire.Number, b []byte) ([]uint64, error) {
 	for len(b) > 0 {
 		field, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
@@ -141,15 +139,15 @@ func follow(to []uint64, path []protowire.Number, b []byte) ([]uint64, error) {
 		}
 		if len(path) > 1 {
 			var err error
-			if to, err = follow(to, path[1:], value); err != nil {
+			if dst, err = appendFields(dst, path[1:], value); err != nil {
 				return nil, err
 			}
 			continue
 		}
 		if len(value) != 8 {
-			return nil, fmt.Errorf("number of an item: %d bytes, want 8", len(value))
+			return nil, fmt.Errorf("sequence number must be 8 bytes, got %d", len(value))
 		}
-		to = append(to, binary.BigEndian.Uint64(value))
+		dst = append(dst, binary.BigEndian.Uint64(value))
 	}
-	return to, nil
+	return dst, nil
 }

@@ -14,151 +14,151 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// killCount in the environment says how many kills there are instead of 6.
-const killCount = "TRIFLOW_TEST_KILLS"
+// killsEnv overrides the default of 6 kills.
+const killsEnv = "TRIFLOW_TEST_KILLS"
 
-func TestNoAcknowledgedItemIsLostOverKillsAtRandomMoments(t *testing.T) {
-	newCrashes(t, t.TempDir(), lasting{}).run(killsOf(t))
+func TestIntegrationKillLosesNoAcknowledgedItem(t *testing.T) {
+	newCrashTest(t, t.TempDir(), stablePower{}).run(killCountFromEnv(t))
 }
 
-func killsOf(t *testing.T) int {
-	text := os.Getenv(killCount)
+func killCountFromEnv(t *testing.T) int {
+	text := os.Getenv(killsEnv)
 	if text == "" {
 		return 6
 	}
 	kills, err := strconv.Atoi(text)
-	require.NoError(t, err, killCount)
+	require.NoError(t, err, killsEnv)
 	return kills
 }
 
-// power is what a log depends on beside its process. One who has the power cut gets no more answers, so those that a
-// process still gives do not count.
+// power optionally simulates a power failure before each kill.
 type power interface {
 	cut(l *load)
-	mend()
+	restore()
 }
 
-// lasting is the power that is never cut.
-type lasting struct{}
+// stablePower never fails.
+type stablePower struct{}
 
-func (lasting) cut(*load) {}
-func (lasting) mend()     {}
+func (stablePower) cut(*load) {}
+func (stablePower) restore()  {}
 
-// crashes is one log on which processes die.
-type crashes struct {
+// crashTest repeatedly kills ingestion processes that use the same WAL.
+type crashTest struct {
 	t         *testing.T
 	dir       string
 	receivers *receivers
 	random    *rand.Rand
 	power     power
 
-	slowest time.Duration // start
-	largest int64         // memory
-	refused int64         // items
+	slowestStart time.Duration
+	peakRSS      int64 // bytes
+	rejected     int64 // items
 }
 
-func newCrashes(t *testing.T, dir string, power power) *crashes {
+func newCrashTest(t *testing.T, dir string, power power) *crashTest {
 	r, err := newReceivers(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(r.close)
-	return &crashes{t: t, dir: dir, receivers: r, random: rand.New(rand.NewPCG(1, 1)), power: power}
+	return &crashTest{t: t, dir: dir, receivers: r, random: rand.New(rand.NewPCG(1, 1)), power: power}
 }
 
-// run kills so many processes, and wants of the next all that any of them acknowledged.
-func (c *crashes) run(kills int) {
-	paces := []pace{open, 100_000, 10_000, stopped}
+// run performs the kills and checks that a final process delivers every acknowledged item.
+func (c *crashTest) run(kills int) {
+	rates := []rate{unlimited, 100_000, 10_000, stopped}
 	for n := range kills {
-		c.receivers.take(paces[c.random.IntN(len(paces))])
+		c.receivers.setRate(rates[c.random.IntN(len(rates))])
 		if n%4 == 3 {
-			c.killEarly()
+			c.killDuringStartup()
 		} else {
 			c.killUnderLoad()
 		}
-		c.power.mend()
+		c.power.restore()
 	}
 	p := c.start()
-	ctx, cancel := context.WithTimeout(c.t.Context(), drainLimit)
+	ctx, cancel := context.WithTimeout(c.t.Context(), drainTimeout)
 	defer cancel()
-	require.NoError(c.t, c.receivers.settle(ctx))
-	for _, tally := range c.receivers.tallies {
-		c.t.Log(tally)
+	require.NoError(c.t, c.receivers.drain(ctx))
+	for _, tracker := range c.receivers.trackers {
+		c.t.Log(tracker)
 	}
-	c.t.Logf("%d kills, %d of them in a start; it served within %v and had %d MiB of memory at most; %d items were refused for a while",
-		kills, kills/4, c.slowest.Round(time.Millisecond), c.largest/mib, c.refused)
+	c.t.Logf("%d kills, %d during startup; slowest start %v; peak RSS %d MiB; %d items rejected",
+		kills, kills/4, c.slowestStart.Round(time.Millisecond), c.peakRSS/mib, c.rejected)
 	require.NoError(c.t, p.Stop())
 }
 
-func (c *crashes) launch() *program.Ingestion {
-	p, err := program.StartIngestion(triflow, program.IngestionOptions{Dir: c.dir, Peers: c.receivers.peers, Args: sizes.args()})
+func (c *crashTest) launch() *program.Ingestion {
+	p, err := program.StartIngestion(binaryPath, program.IngestionOptions{Dir: c.dir, Peers: c.receivers.peers, Args: sizes.args()})
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { require.NoError(c.t, p.Kill()) })
 	return p
 }
 
-// start gives a process that serves, which took it no more than a start may take.
-func (c *crashes) start() *program.Ingestion {
+// start launches a process and requires it to be ready within readyTimeout.
+func (c *crashTest) start() *program.Ingestion {
 	begin := time.Now()
 	p := c.launch()
-	ctx, cancel := context.WithTimeout(c.t.Context(), readyLimit)
+	ctx, cancel := context.WithTimeout(c.t.Context(), readyTimeout)
 	defer cancel()
-	require.NoError(c.t, p.Serving(ctx))
-	c.slowest = max(c.slowest, time.Since(begin))
-	c.weigh(p)
+	require.NoError(c.t, p.WaitReady(ctx))
+	c.slowestStart = max(c.slowestStart, time.Since(begin))
+	c.checkMemory(p)
 	return p
 }
 
-// weigh notes the most memory that the process had.
-func (c *crashes) weigh(p *program.Ingestion) {
+// checkMemory checks the peak RSS against the limit and records it.
+func (c *crashTest) checkMemory(p *program.Ingestion) {
 	peak, err := p.PeakRSS()
 	require.NoError(c.t, err)
 	require.LessOrEqual(c.t, peak, sizes.memory())
-	c.largest = max(c.largest, peak)
+	c.peakRSS = max(c.peakRSS, peak)
 }
 
-// killEarly kills a process before or just after it serves.
-func (c *crashes) killEarly() {
+// killDuringStartup kills a process before or just after it becomes ready.
+func (c *crashTest) killDuringStartup() {
 	p := c.launch()
-	require.NoError(c.t, wait(c.t.Context(), c.moment(100*time.Millisecond)))
+	require.NoError(c.t, wait(c.t.Context(), c.randomDelay(100*time.Millisecond)))
 	c.power.cut(newLoad(p, c.receivers))
 	require.NoError(c.t, p.Kill())
 }
 
-func (c *crashes) moment(within time.Duration) time.Duration {
+func (c *crashTest) randomDelay(within time.Duration) time.Duration {
 	return time.Duration(c.random.Int64N(int64(within)))
 }
 
-// killUnderLoad kills a process while senders of all kinds press, and receivers may break their streams.
-func (c *crashes) killUnderLoad() {
+// killUnderLoad kills a process during load over all protocols, sometimes after restarting the
+// receivers.
+func (c *crashTest) killUnderLoad() {
 	p := c.start()
 	l := newLoad(p, c.receivers)
 	group, ctx := errgroup.WithContext(c.t.Context())
-	dying, die := context.WithCancel(ctx)
-	defer die()
-	for i, w := range append(ways(), ways()...) {
+	stopCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	for i, w := range append(allProtocols(), allProtocols()...) {
 		items := 50
 		if i%5 == 4 {
 			items = 2000
 		}
-		e, err := newExport(signal(i)%signals, items, 300)
+		e, err := newExport(signal(i)%numSignals, items, 300)
 		require.NoError(c.t, err)
 		s, err := l.sender(w, e)
 		require.NoError(c.t, err)
 		group.Go(func() error {
-			if err := s.press(ctx, dying, 0); dying.Err() == nil {
+			if err := s.runWithoutRetry(ctx, stopCtx, 0); stopCtx.Err() == nil {
 				return err
 			}
-			return nil // whatever it was, the process was dying
+			return nil // errors are expected during the kill
 		})
 	}
-	require.NoError(c.t, wait(ctx, c.moment(500*time.Millisecond)))
+	require.NoError(c.t, wait(ctx, c.randomDelay(500*time.Millisecond)))
 	if c.random.IntN(3) == 0 {
 		require.NoError(c.t, c.receivers.restart(ctx))
 	}
-	require.NoError(c.t, wait(ctx, c.moment(500*time.Millisecond)))
-	c.weigh(p)
-	die()
+	require.NoError(c.t, wait(ctx, c.randomDelay(500*time.Millisecond)))
+	c.checkMemory(p)
+	stop()
 	c.power.cut(l)
 	require.NoError(c.t, p.Kill())
 	require.NoError(c.t, group.Wait())
-	c.refused += l.refused.Load()
+	c.rejected += l.rejected.Load()
 }

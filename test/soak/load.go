@@ -11,36 +11,36 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// load is what all senders of a process do together.
+// load aggregates the results of all senders to one process.
 type load struct {
-	to      *program.Ingestion
-	tallies *[signals]*tally
+	target   *program.Ingestion
+	trackers *[numSignals]*tracker
 
-	taken, refused atomic.Int64 // items; those refused are counted each time
-	exports        atomic.Int64 // that were taken
-	off            atomic.Bool  // what is answered from now on is not believed
+	accepted, rejected atomic.Int64 // items; rejections count once per attempt
+	exports            atomic.Int64 // accepted requests
+	powerOff           atomic.Bool  // if set, acknowledgements are ignored
 
 	mu    sync.Mutex // guards codes
 	codes map[string]int
 }
 
-func newLoad(to *program.Ingestion, r *receivers) *load {
-	return &load{to: to, tallies: &r.tallies, codes: map[string]int{}}
+func newLoad(target *program.Ingestion, r *receivers) *load {
+	return &load{target: target, trackers: &r.trackers, codes: map[string]int{}}
 }
 
-// String tells what came of a load.
+// String summarizes the results.
 func (l *load) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return fmt.Sprintf("%d items taken in %d exports, %d refused with %v", l.taken.Load(), l.exports.Load(), l.refused.Load(), l.codes)
+	return fmt.Sprintf("%d items accepted in %d exports, %d rejected with %v", l.accepted.Load(), l.exports.Load(), l.rejected.Load(), l.codes)
 }
 
-// enough returns when something was refused, for which the logs have to fill first.
-func (l *load) enough(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, drainLimit, errors.New("nothing was refused"))
+// awaitRejection waits for the first rejection, which requires a full WAL.
+func (l *load) awaitRejection(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, drainTimeout, errors.New("no export was rejected"))
 	defer cancel()
-	for l.refused.Load() == 0 {
-		if err := wait(ctx, lookEvery); err != nil {
+	for l.rejected.Load() == 0 {
+		if err := wait(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -52,78 +52,78 @@ type sender struct {
 	load   *load
 	client client
 	export *export
-	first  uint64 // number of the export under way
+	first  uint64 // first sequence number of the current export
 }
 
-func (l *load) sender(w way, e *export) (*sender, error) {
-	c, err := w.open(l.to)
+func (l *load) sender(w protocol, e *export) (*sender, error) {
+	c, err := w.open(l.target)
 	if err != nil {
 		return nil, err
 	}
 	return &sender{load: l, client: c, export: e.clone()}, nil
 }
 
-// renew makes the export one that was never sent.
+// renew assigns unused sequence numbers to the export.
 func (s *sender) renew() {
-	s.first = s.load.tallies[s.export.signal].draw(s.export.items())
-	s.export.number(s.first)
+	s.first = s.load.trackers[s.export.signal].allocate(s.export.items())
+	s.export.renumber(s.first)
 }
 
-// send sends the export once, and gives the refusal if it is refused.
-func (s *sender) send(ctx context.Context) (*refusal, error) {
+// send makes one attempt and returns the rejection, if any.
+func (s *sender) send(ctx context.Context) (*rejection, error) {
 	err := s.client.send(ctx, s.export)
-	var no *refusal
+	var rejected *rejection
 	switch {
-	case err == nil && s.load.off.Load():
+	case err == nil && s.load.powerOff.Load():
 		return nil, nil
 	case err == nil:
-		s.load.tallies[s.export.signal].acknowledged(s.first, s.export.items())
-		s.load.taken.Add(int64(s.export.items()))
+		s.load.trackers[s.export.signal].acknowledged(s.first, s.export.items())
+		s.load.accepted.Add(int64(s.export.items()))
 		s.load.exports.Add(1)
 		return nil, nil
-	case errors.As(err, &no):
-		s.export = s.export.clone() // whoever refuses may have read only a part, and gRPC may still be sending the rest
-		s.load.refused.Add(int64(s.export.items()))
+	case errors.As(err, &rejected):
+		s.export = s.export.clone() // after an early rejection, gRPC may still be reading the old body
+		s.load.rejected.Add(int64(s.export.items()))
 		s.load.mu.Lock()
-		s.load.codes[no.code]++
+		s.load.codes[rejected.code]++
 		s.load.mu.Unlock()
-		return no, nil
+		return rejected, nil
 	}
 	return nil, err
 }
 
-// insist sends exports until end and holds on to each until it is taken, as OTLP has it. What it has at the end it still
-// brings in.
-func (s *sender) insist(ctx, end context.Context) error {
+// runWithRetry sends exports until stopCtx is canceled, retrying each as OTLP specifies. It
+// finishes the current export before returning.
+func (s *sender) runWithRetry(ctx, stopCtx context.Context) error {
 	defer s.client.close()
-	for end.Err() == nil {
+	for stopCtx.Err() == nil {
 		s.renew()
 		for {
-			no, err := s.send(ctx)
+			rejected, err := s.send(ctx)
 			if err != nil {
 				return err
 			}
-			if no == nil {
+			if rejected == nil {
 				break
 			}
-			if err := wait(ctx, no.delay); err != nil {
-				return fmt.Errorf("an export was not taken, last %w", no)
+			if err := wait(ctx, rejected.delay); err != nil {
+				return fmt.Errorf("export was never accepted; last rejection: %w", rejected)
 			}
 		}
 	}
 	return nil
 }
 
-// press sends so many items per second until end whatever is answered, and forgets what is refused; without a rate it
-// sends as fast as it is answered.
-func (s *sender) press(ctx, end context.Context, perSecond float64) error {
+// runWithoutRetry sends perSecond items per second until stopCtx is canceled, discarding rejected
+// exports. A rate of 0 is unlimited.
+func (s *sender) runWithoutRetry(ctx, stopCtx context.Context, perSecond float64) error {
 	defer s.client.close()
 	due := time.Now()
 	for {
 		if perSecond > 0 {
 			due = due.Add(time.Duration(float64(s.export.items()) / perSecond * float64(time.Second)))
 		}
-		if wait(end, time.Until(due)) != nil {
+		if wait(stopCtx, time.Until(due)) != nil {
 			return nil
 		}
 		s.renew()
@@ -133,7 +133,7 @@ func (s *sender) press(ctx, end context.Context, perSecond float64) error {
 	}
 }
 
-// wait returns after d, or with an error when ctx ends before.
+// wait sleeps for d or until ctx is canceled.
 func wait(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()

@@ -12,70 +12,69 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// soakTime in the environment says how long the overload lasts instead of 16 s.
-const soakTime = "TRIFLOW_TEST_SOAK"
+// durationEnv overrides the default overload duration of 16s.
+const durationEnv = "TRIFLOW_TEST_SOAK"
 
-func TestOverloadIsRefusedForAWhileWithinTheMemoryLimit(t *testing.T) {
-	lasts := 16 * time.Second
-	if text := os.Getenv(soakTime); text != "" {
+func TestIntegrationOverloadStaysWithinMemoryLimit(t *testing.T) {
+	duration := 16 * time.Second
+	if text := os.Getenv(durationEnv); text != "" {
 		var err error
-		lasts, err = time.ParseDuration(text)
-		require.NoError(t, err, soakTime)
+		duration, err = time.ParseDuration(text)
+		require.NoError(t, err, durationEnv)
 	}
 	r, err := newReceivers(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(r.close)
-	p, err := program.StartIngestion(triflow, program.IngestionOptions{Dir: t.TempDir(), Peers: r.peers, Args: sizes.args()})
+	p, err := program.StartIngestion(binaryPath, program.IngestionOptions{Dir: t.TempDir(), Peers: r.peers, Args: sizes.args()})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Kill()) })
-	ready, cancel := context.WithTimeout(t.Context(), readyLimit)
+	ready, cancel := context.WithTimeout(t.Context(), readyTimeout)
 	defer cancel()
-	require.NoError(t, p.Serving(ready))
+	require.NoError(t, p.WaitReady(ready))
 
-	o := &overload{t: t, to: p, receivers: r}
-	capacity := o.capacity(lasts / 8)
-	t.Logf("%.0f items/s are taken", capacity)
-	for _, pace := range []pace{pace(capacity / 2 / float64(signals)), stopped} {
-		r.take(pace)
-		l := o.offer(capacity, lasts/2)
-		t.Logf("while receivers take %.0f items/s each: %v", pace, l)
+	o := &overloadTest{t: t, target: p, receivers: r}
+	capacity := o.capacity(duration / 8)
+	t.Logf("capacity: %.0f items/s", capacity)
+	for _, rate := range []rate{rate(capacity / 2 / float64(numSignals)), stopped} {
+		r.setRate(rate)
+		l := o.offer(capacity, duration/2)
+		t.Logf("receivers limited to %.0f items/s each: %v", rate, l)
 	}
-	o.settle()
+	o.drain()
 	peak, err := p.PeakRSS()
 	require.NoError(t, err)
-	t.Logf("peak of %d MiB of memory, of %d MiB", peak/mib, sizes.memory()/mib)
+	t.Logf("peak RSS %d MiB, limit %d MiB", peak/mib, sizes.memory()/mib)
 	require.LessOrEqual(t, peak, sizes.memory())
 	require.NoError(t, p.Stop())
 }
 
-// overload is the test under way.
-type overload struct {
+type overloadTest struct {
 	t         *testing.T
-	to        *program.Ingestion
+	target    *program.Ingestion
 	receivers *receivers
 }
 
-// small and large exports are of about 400 bytes an item.
+// Items are about 400 bytes each.
 const (
 	smallItems, largeItems = 50, 8000
-	text                   = 300
+	itemTextBytes          = 300
 	smallSenders           = 30
 	largeSenders           = 6
 )
 
-// restarts are how often all receivers break their streams under a load; what they had is handed over again.
+// restarts is how many times the receivers drop their streams during a load, forcing redelivery.
 const restarts = 3
 
-// pressing are the senders that do not follow.
-func (o *overload) pressing(l *load) (small, large []*sender) {
+// newSenders returns the senders that ignore backpressure.
+func (o *overloadTest) newSenders(l *load) (small, large []*sender) {
 	for i := range smallSenders + largeSenders {
 		items := smallItems
 		if i >= smallSenders {
 			items = largeItems
 		}
-		e, err := newExport(signal(i)%signals, items, text)
+		e, err := newExport(signal(i)%numSignals, items, itemTextBytes)
 		require.NoError(o.t, err)
-		s, err := l.sender(ways()[i/int(signals)%len(ways())], e)
+		s, err := l.sender(allProtocols()[i/int(numSignals)%len(allProtocols())], e)
 		require.NoError(o.t, err)
 		if i < smallSenders {
 			small = append(small, s)
@@ -86,73 +85,72 @@ func (o *overload) pressing(l *load) (small, large []*sender) {
 	return small, large
 }
 
-// capacity is how many items a second are taken from senders that send as fast as they are answered, while the receivers
-// take whatever comes.
-func (o *overload) capacity(lasts time.Duration) float64 {
-	l := newLoad(o.to, o.receivers)
-	small, large := o.pressing(l)
+// capacity measures the accepted items per second with unthrottled senders and receivers.
+func (o *overloadTest) capacity(duration time.Duration) float64 {
+	l := newLoad(o.target, o.receivers)
+	small, large := o.newSenders(l)
 	group, ctx := errgroup.WithContext(o.t.Context())
-	end, cancel := context.WithTimeout(ctx, lasts)
+	stopCtx, cancel := context.WithTimeout(ctx, duration)
 	defer cancel()
 	for _, s := range append(small, large...) {
-		group.Go(func() error { return s.press(ctx, end, 0) })
+		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, 0) })
 	}
-	require.NoError(o.t, group.Wait(), "triflow said: %s", o.to.Output())
-	return float64(l.taken.Load()) / lasts.Seconds()
+	require.NoError(o.t, group.Wait(), "triflow output: %s", o.target.Output())
+	return float64(l.accepted.Load()) / duration.Seconds()
 }
 
-// offer sends so many items a second, half of them in small exports, beside senders that follow what they are told and
-// others that stall. Then it opens the receivers and returns when those that follow have got all in.
-func (o *overload) offer(perSecond float64, lasts time.Duration) *load {
-	l := newLoad(o.to, o.receivers)
-	small, large := o.pressing(l)
+// offer sends perSecond items per second, half in small exports, alongside retrying and stalled
+// clients. It then unthrottles the receivers and waits for the retrying clients to finish.
+func (o *overloadTest) offer(perSecond float64, duration time.Duration) *load {
+	l := newLoad(o.target, o.receivers)
+	small, large := o.newSenders(l)
 	group, ctx := errgroup.WithContext(o.t.Context())
-	end, cancel := context.WithCancel(ctx)
+	stopCtx, cancel := context.WithCancel(ctx)
 	group.Go(func() error {
 		defer cancel()
-		defer o.receivers.take(open)
+		defer o.receivers.setRate(unlimited)
 		for range restarts {
-			if err := wait(ctx, lasts/restarts); err != nil {
+			if err := wait(ctx, duration/restarts); err != nil {
 				return err
 			}
 			if err := o.receivers.restart(ctx); err != nil {
 				return err
 			}
 		}
-		return l.enough(ctx)
+		return l.awaitRejection(ctx)
 	})
 	for _, s := range small {
-		group.Go(func() error { return s.press(ctx, end, perSecond/2/smallSenders) })
+		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, perSecond/2/smallSenders) })
 	}
 	for _, s := range large {
-		group.Go(func() error { return s.press(ctx, end, perSecond/2/largeSenders) })
+		group.Go(func() error { return s.runWithoutRetry(ctx, stopCtx, perSecond/2/largeSenders) })
 	}
 	for i := range 4 {
-		group.Go(func() error { return stall(end, o.to, i%2 == 0) })
+		group.Go(func() error { return stall(stopCtx, o.target, i%2 == 0) })
 	}
-	patient, cancelPatient := context.WithTimeout(ctx, lasts+2*drainLimit)
-	defer cancelPatient()
-	for i, w := range ways() {
-		e, err := newExport(signal(i)%signals, smallItems, text)
+	retryCtx, cancelRetry := context.WithTimeout(ctx, duration+2*drainTimeout)
+	defer cancelRetry()
+	for i, w := range allProtocols() {
+		e, err := newExport(signal(i)%numSignals, smallItems, itemTextBytes)
 		require.NoError(o.t, err)
 		s, err := l.sender(w, e)
 		require.NoError(o.t, err)
-		group.Go(func() error { return s.insist(patient, end) })
+		group.Go(func() error { return s.runWithRetry(retryCtx, stopCtx) })
 	}
-	require.NoError(o.t, group.Wait(), "triflow said: %s", o.to.Output())
+	require.NoError(o.t, group.Wait(), "triflow output: %s", o.target.Output())
 	return l
 }
 
-// settle waits until all that was acknowledged has come, and wants the same in the ledger.
-func (o *overload) settle() {
-	ctx, cancel := context.WithTimeout(o.t.Context(), drainLimit)
+// drain waits until all acknowledged items are delivered and checks the ledger.
+func (o *overloadTest) drain() {
+	ctx, cancel := context.WithTimeout(o.t.Context(), drainTimeout)
 	defer cancel()
-	require.NoError(o.t, o.receivers.settle(ctx))
-	ledger, err := o.to.Ledger(ctx)
+	require.NoError(o.t, o.receivers.drain(ctx))
+	ledger, err := o.target.Ledger(ctx)
 	require.NoError(o.t, err)
-	for s, tally := range o.receivers.tallies {
-		o.t.Log(tally)
-		require.EqualValues(o.t, tally.taken.size, ledger[s].GetAccepted(), "ledger: %v", ledger)
+	for s, tracker := range o.receivers.trackers {
+		o.t.Log(tracker)
+		require.EqualValues(o.t, tracker.acked.size, ledger[s].GetAccepted(), "ledger: %v", ledger)
 		require.Zero(o.t, ledger[s].GetLost())
 	}
 }

@@ -8,34 +8,32 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/test/disk"
 )
 
-// TestNoAcknowledgedItemIsLostWhenThePowerIsCut kills as the other test does, after the file system of the log has lost
-// whatever was not synced. It may do so only as root, where there are loop devices.
-func TestNoAcknowledgedItemIsLostWhenThePowerIsCut(t *testing.T) {
+func TestIntegrationPowerCutLosesNoAcknowledgedItem(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("only root may mount")
+		testenv.Missing(t, "mounting a file system requires root")
 	}
 	d, err := disk.New(t.TempDir(), 512*mib)
 	if err != nil {
-		t.Skip(err)
+		testenv.Missing(t, "loop devices and mkfs.ext4: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
-	newCrashes(t, d.Dir, weak{t, d}).run(killsOf(t))
+	newCrashTest(t, d.Dir, failingPower{t, d}).run(killCountFromEnv(t))
 }
 
-// weak is the power of a disk that can be cut.
-type weak struct {
+// failingPower discards unsynced data before each kill.
+type failingPower struct {
 	t    *testing.T
 	disk *disk.Disk
 }
 
-// cut implements power. What a process still answers does not count: one without power would not live to tell.
-func (w weak) cut(l *load) {
-	l.off.Store(true)
+// cut ignores later acknowledgements, which a machine without power could not send.
+func (w failingPower) cut(l *load) {
+	l.powerOff.Store(true)
 	require.NoError(w.t, w.disk.Cut())
 }
 
-// mend implements power.
-func (w weak) mend() { require.NoError(w.t, w.disk.Mend()) }
+func (w failingPower) restore() { require.NoError(w.t, w.disk.Mend()) }

@@ -1,10 +1,7 @@
 package soak
 
 import (
-	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -14,16 +11,15 @@ import (
 
 const mib = 1 << 20
 
-// sizes are settings that an overload of seconds comes up against.
+// sizes are limits small enough to be reached within seconds.
 var sizes = settings{
 	"--ingestion-max-bytes": 4 * mib, "--ingestion-in-flight-bytes": 32 * mib, "--ingestion-handoff-bytes": 16 * mib,
 	"--ingestion-segment-bytes": 6 * mib, "--ingestion-wal-bytes": 36 * mib,
 }
 
-// settings are of sizes in bytes.
+// settings maps flags to sizes in bytes.
 type settings map[string]int64
 
-// args are those of a process with these settings.
 func (s settings) args() []string {
 	args := []string{"--memory-limit", strconv.FormatInt(s.memory(), 10)}
 	for name, size := range s {
@@ -32,32 +28,17 @@ func (s settings) args() []string {
 	return args
 }
 
-// memory is what a process with these settings is given: for requests, for the newest records of each signal and what its
-// receiver holds undone, and what a process has anyway. What is undone is not held for receivers elsewhere; its share is
-// for buffers, which are up to twice as large as what is in them.
+// memory returns the process limit: requests in flight, each signal's WAL tail cache and
+// unacknowledged bytes, and a fixed overhead. Unacknowledged batches are not retained for remote
+// consumers; that allowance covers buffers, which can be twice the size of their contents.
 func (s settings) memory() int64 {
 	const tail, process = 32 * mib, 96 * mib
-	return s["--ingestion-in-flight-bytes"] + int64(signals)*(s["--ingestion-handoff-bytes"]+tail) + process
+	return s["--ingestion-in-flight-bytes"] + int64(numSignals)*(s["--ingestion-handoff-bytes"]+tail) + process
 }
 
-// readyLimit bounds how long a process may take to serve.
-const readyLimit = 30 * time.Second
+const readyTimeout = 30 * time.Second
 
-var triflow string
+// binaryPath is set by TestMain.
+var binaryPath string
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "triflow-soak-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	triflow = filepath.Join(dir, "triflow")
-	if err := program.Build(context.Background(), "../..", triflow); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../..", &binaryPath)) }

@@ -9,58 +9,65 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/test/program"
 )
 
-// TestAPersonFindsTheIncidentOnThePageAndApprovesThePlan drives a real browser over the page of a running system: it
-// opens the incident, its trace, and approves the plan.
-func TestAPersonFindsTheIncidentOnThePageAndApprovesThePlan(t *testing.T) {
+// The browser opens an incident and its trace, and approves the remediation plan.
+func TestIntegrationBrowserApprovesRemediation(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
-	s := startAll(t, folder(t, "data"), "--demo", "--demo-control", "127.0.0.1:0", "--demo-fault-after", "75s")
-	s.front.await(3*time.Minute, "incident", func() bool { return len(s.incidents()) > 0 })
-	b.run(s, "e2e")
+	s := startAll(t, tempPath(t, "data"), "--demo", "--demo-control", "127.0.0.1:0", "--demo-fault-after", "75s")
+	s.gateway.await(3*time.Minute, "incident", func() bool { return len(s.incidents()) > 0 })
+	b.run(s.rest, "e2e")
 }
 
-// TestANewcomerSendsByThePageAndFindsWhatWasRefused sends by the command that the page gives, then looks at the shop's
-// senders and at a span that was refused among theirs. The page tells ports, so they must be known before the start.
-func TestANewcomerSendsByThePageAndFindsWhatWasRefused(t *testing.T) {
+// The browser test runs the sample command shown in the empty web UI, then inspects senders and a
+// rejected span. The UI displays the configured ports, so they cannot be 0.
+func TestIntegrationBrowserOnboarding(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
-	needed(t, "curl")
+	testenv.Program(t, "curl")
 	ports := freePorts(t, 2)
-	s := startAll(t, folder(t, "data"), "--ingestion-grpc", "127.0.0.1:"+ports[0], "--ingestion-http", "127.0.0.1:"+ports[1])
-	b.run(s, "e2e:arrival", "-t", "newcomer")
+	s := startAll(t, tempPath(t, "data"), "--ingestion-grpc", "127.0.0.1:"+ports[0], "--ingestion-http", "127.0.0.1:"+ports[1])
+	b.run(s.rest, "e2e:arrival", "-t", "newcomer")
 	startShop(t, s)
-	b.run(s, "e2e:arrival", "-t", "refused|data flow")
+	b.run(s.rest, "e2e:arrival", "-t", "refused|data flow")
 }
 
-// browser runs tests of the page in a real browser.
+// This test uses a mock API. It rebuilds the web UI, so it must not run in parallel with the others.
+func TestIntegrationBrowserWithMockAPI(t *testing.T) {
+	openBrowser(t).run("", "e2e:mock")
+}
+
+// browser runs the web UI's end-to-end tests in Chromium.
 type browser struct {
 	t   *testing.T
-	web string // folder of the page
+	web string // web UI source directory
 }
 
-// openBrowser skips the test where there is no page or no browser.
+// openBrowser requires a built web UI and Chromium.
 func openBrowser(t *testing.T) browser {
 	t.Helper()
 	web := filepath.Join(root, "gateway/web")
-	if _, err := os.Stat(filepath.Join(web, "node_modules")); err != nil || !hasPage() {
-		t.Skip("NOT TESTED: the page is not built, make web builds it")
+	if _, err := os.Stat(filepath.Join(web, "node_modules")); err != nil || !program.HasWebUI(root) {
+		testenv.Missing(t, "the web UI is not built (run make web)")
 	}
-	needed(t, "npm")
+	testenv.Program(t, "npm")
 	if os.Getenv("CHROMIUM") == "" {
-		needed(t, "chromium")
+		testenv.Program(t, "chromium")
 	}
 	return browser{t: t, web: web}
 }
 
-// run runs a script of the page's package over the page of s.
-func (b browser) run(s *system, script string, args ...string) {
+// run runs an npm script against the web UI at url.
+func (b browser) run(url, script string, args ...string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(b.t.Context(), 8*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "npm", append([]string{"run", script, "--"}, args...)...)
-	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+s.rest)
+	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+url)
 	out, err := cmd.CombinedOutput()
 	require.NoError(b.t, err, "%s", out)
 	b.t.Logf("%s", out)

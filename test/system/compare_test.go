@@ -23,7 +23,8 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// checkouts are 60 traces, a second apart. Those on host c, every third, fail and are slow. The first two have the ids of the guide.
+// checkouts returns 60 traces, one second apart. Every third runs on host c, fails and is slow. The
+// first two have the IDs used in the guide.
 func checkouts(t *testing.T, start time.Time) *collectorpb.ExportTraceServiceRequest {
 	request := new(collectorpb.ExportTraceServiceRequest)
 	text := func(key, value string) *commonpb.KeyValue {
@@ -37,12 +38,12 @@ func checkouts(t *testing.T, start time.Time) *collectorpb.ExportTraceServiceReq
 			trace, err = id.ParseTrace([]string{"4bf92f3577b34da6a3ce929d0e0e4736", "5cf92f3577b34da6a3ce929d0e0e4737"}[n])
 			require.NoError(t, err)
 		}
-		began, took := start.Add(time.Duration(n)*time.Second), 50*time.Millisecond
+		spanStart, duration := start.Add(time.Duration(n)*time.Second), 50*time.Millisecond
 		span := &tracepb.Span{TraceId: trace[:], SpanId: []byte("checkout"), Name: "POST /checkout", Kind: tracepb.Span_SPAN_KIND_SERVER}
 		if n%3 == 2 {
-			took, span.Status = 700*time.Millisecond, &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: "no stock"}
+			duration, span.Status = 700*time.Millisecond, &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR, Message: "no stock"}
 		}
-		span.StartTimeUnixNano, span.EndTimeUnixNano = uint64(began.UnixNano()), uint64(began.Add(took).UnixNano())
+		span.StartTimeUnixNano, span.EndTimeUnixNano = uint64(spanStart.UnixNano()), uint64(spanStart.Add(duration).UnixNano())
 		request.ResourceSpans = append(request.ResourceSpans, &tracepb.ResourceSpans{
 			Resource:   &resourcepb.Resource{Attributes: []*commonpb.KeyValue{text("service.name", "checkout"), text("host.name", "abc"[n%3:n%3+1])}},
 			ScopeSpans: []*tracepb.ScopeSpans{{Spans: []*tracepb.Span{span}}},
@@ -51,31 +52,32 @@ func checkouts(t *testing.T, start time.Time) *collectorpb.ExportTraceServiceReq
 	return request
 }
 
-func TestTheCommandsOfTheGuideCompareTraces(t *testing.T) {
-	s := startAll(t, folder(t, "data"), "--assembly-quiet", "1s")
+func TestCompareTracesGuide(t *testing.T) {
+	t.Parallel()
+	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "1s")
 	request := checkouts(t, time.Now().Add(-2*time.Minute))
 	conn, err := grpc.NewClient(s.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
 	_, err = collectorpb.NewTraceServiceClient(conn).Export(t.Context(), request)
 	require.NoError(t, err)
-	s.front.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 60 })
+	s.gateway.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 60 })
 
 	guide, err := os.ReadFile(root + "/docs/how-to/compare-traces.md")
 	require.NoError(t, err)
 	commands := regexp.MustCompile(`(?m)^curl 'http://127.0.0.1:8080(.+)'$`).FindAllStringSubmatch(string(guide), -1)
 	require.Len(t, commands, 6)
 	for i, want := range []string{`"value":"c"`, `"value":"c"`, `"compared"`, `"slowShare"`, `"slowShare"`, `"otherPathTime"`} {
-		code, answer := s.text(commands[i][1])
-		require.Equal(t, http.StatusOK, code, "%s: %s", commands[i][1], answer)
-		require.Contains(t, answer, want, commands[i][1])
+		code, body := s.getText(commands[i][1])
+		require.Equal(t, http.StatusOK, code, "%s: %s", commands[i][1], body)
+		require.Contains(t, body, want, commands[i][1])
 	}
-	_, answer := s.text(commands[0][1])
+	_, body := s.getText(commands[0][1])
 	var compared struct {
 		Selected, Baseline struct{ Traces int }
 		Facts              []struct{ Selected float64 }
 	}
-	require.NoError(t, json.Unmarshal([]byte(answer), &compared))
+	require.NoError(t, json.Unmarshal([]byte(body), &compared))
 	require.Equal(t, []int{20, 40}, []int{compared.Selected.Traces, compared.Baseline.Traces})
 	require.InDelta(t, 1, compared.Facts[0].Selected, 1e-9)
 
@@ -94,6 +96,6 @@ func TestTheCommandsOfTheGuideCompareTraces(t *testing.T) {
 		require.NoError(t, os.WriteFile(files[i], b, 0o600))
 	}
 	offline := start(t, "trace", files[0], "--traces", "0", "--against", files[1])
-	<-offline.ended
+	<-offline.exited
 	require.Contains(t, offline.output.String(), "checkout host.name=c")
 }

@@ -22,26 +22,26 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestEveryAcknowledgedSpanIsKeptOrCountedOverCrashes kills Triflow twice in the middle of load and starts it again on
-// the same data. Half of the traces are dropped by policy.
-func TestEveryAcknowledgedSpanIsKeptOrCountedOverCrashes(t *testing.T) {
+// Triflow is killed twice under load and restarted on the same data. Every acknowledged trace must
+// be complete or dropped by the policy, which keeps half of them.
+func TestIntegrationCrashLosesNoAcknowledgedSpan(t *testing.T) {
 	t.Parallel()
-	data := folder(t, "data")
+	data := tempPath(t, "data")
 	acknowledged := map[string]int{} // spans by trace id
 	s := startAll(t, data)
 	s.keepHalf()
 	for round := range 2 {
 		load := send(t, s.otlp, uint64(round), acknowledged)
-		s.front.await(time.Minute, "kept traces under load", func() bool { return s.ledger().Kept > 2000*uint64(round+1) })
-		s.front.kill()
+		s.gateway.await(time.Minute, "kept traces under load", func() bool { return s.ledger().Kept > 2000*uint64(round+1) })
+		s.gateway.kill()
 		load()
 		s = startAll(t, data)
 	}
 	require.Greater(t, len(acknowledged), 1000)
-	s.front.await(3*time.Minute, "decision about every trace", func() bool {
+	s.gateway.await(3*time.Minute, "a decision for every trace", func() bool {
 		l := s.ledger()
-		require.Equal(t, l.Received, l.sum(), "the ledger adds up at any time: %+v", l)
-		return l.Pending == 0 && l.Received == s.taken()
+		require.Equal(t, l.Received, l.sum(), "the ledger must always balance: %+v", l)
+		return l.Pending == 0 && l.Received == s.accepted()
 	})
 	var kept, dropped atomic.Int64
 	var readers sync.WaitGroup
@@ -49,11 +49,11 @@ func TestEveryAcknowledgedSpanIsKeptOrCountedOverCrashes(t *testing.T) {
 		readers.Go(func() {
 			for _, trace := range part {
 				if n := s.spans(trace); n > 0 {
-					assert.Equal(t, acknowledged[trace], n, "trace %s is whole", trace)
+					assert.Equal(t, acknowledged[trace], n, "trace %s is incomplete", trace)
 					kept.Add(1)
 					continue
 				}
-				assert.Equal(t, "VERDICT_DROP", s.verdict(trace), "trace %s is not kept", trace)
+				assert.Equal(t, "VERDICT_DROP", s.verdict(trace), "trace %s is missing but was not dropped", trace)
 				dropped.Add(1)
 			}
 		})
@@ -67,18 +67,18 @@ func TestEveryAcknowledgedSpanIsKeptOrCountedOverCrashes(t *testing.T) {
 	for _, spans := range acknowledged {
 		sent += spans
 	}
-	require.GreaterOrEqual(t, s.taken(), uint64(sent), "what was taken but not acknowledged in time may be there too")
-	code, metrics := s.text("/metrics")
+	require.GreaterOrEqual(t, s.accepted(), uint64(sent), "accepted spans must include all acknowledged spans")
+	code, metrics := s.getText("/metrics")
 	require.Equal(t, http.StatusOK, code)
-	require.Contains(t, metrics, "triflow_assembly_ledger_spans", "the ledger is in the metrics too")
+	require.Contains(t, metrics, "triflow_assembly_ledger_spans", "the ledger must be exported as metrics")
 }
 
 func (s *system) keepHalf() {
 	s.t.Helper()
-	var now struct{ PolicySet struct{ Etag string } }
-	require.Equal(s.t, http.StatusOK, s.get("/api/v1/sampling/policies", &now))
-	body := `{"etag": "` + now.PolicySet.Etag + `", "policySet": {"policies": [{"name": "half", "probabilistic": {"ratio": 0.5}}]}}`
-	require.Equal(s.t, http.StatusOK, ask(s.t, http.MethodPut, s.rest+"/api/v1/sampling/policies", body, nil))
+	var current struct{ PolicySet struct{ Etag string } }
+	require.Equal(s.t, http.StatusOK, s.get("/api/v1/sampling/policies", &current))
+	body := `{"etag": "` + current.PolicySet.Etag + `", "policySet": {"policies": [{"name": "half", "probabilistic": {"ratio": 0.5}}]}}`
+	require.Equal(s.t, http.StatusOK, doJSON(s.t, http.MethodPut, s.rest+"/api/v1/sampling/policies", body, nil))
 }
 
 func (s *system) verdict(trace string) string {
@@ -87,7 +87,7 @@ func (s *system) verdict(trace string) string {
 	return d.Decision.Verdict
 }
 
-// spans counts those of a kept trace; 0 when it is not kept.
+// spans returns the number of stored spans of a trace.
 func (s *system) spans(trace string) int {
 	var got struct {
 		ResourceSpans []struct {
@@ -105,15 +105,15 @@ func (s *system) spans(trace string) int {
 }
 
 const (
-	senders       = 4
-	tracesARound  = 20
-	spansOfATrace = 5
-	// pause of a sender between exports: each trace is read back.
-	pause = 20 * time.Millisecond
+	senders          = 4
+	tracesPerRequest = 20
+	spansPerTrace    = 5
+	// exportInterval limits the volume, because the test reads every trace back.
+	exportInterval = 20 * time.Millisecond
 )
 
-// send exports traces over several connections until the server is gone. The returned function waits for that and
-// notes what was acknowledged.
+// send exports traces over several connections until the server stops, counting acknowledged spans
+// by trace ID. finish waits for the senders to exit.
 func send(t *testing.T, otlp string, round uint64, acknowledged map[string]int) (finish func()) {
 	t.Helper()
 	var wg sync.WaitGroup
@@ -125,7 +125,7 @@ func send(t *testing.T, otlp string, round uint64, acknowledged map[string]int) 
 			defer conn.Close()
 			client := collectorpb.NewTraceServiceClient(conn)
 			for n := uint64(0); ; n++ {
-				time.Sleep(pause)
+				time.Sleep(exportInterval)
 				request := traces(round<<40 | sender<<32 | n)
 				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 				_, err := client.Export(ctx, request)
@@ -144,15 +144,15 @@ func send(t *testing.T, otlp string, round uint64, acknowledged map[string]int) 
 	return wg.Wait
 }
 
-// traces makes a request of whole traces whose ids come from the number alone.
+// traces returns a request of complete traces whose IDs are derived from number.
 func traces(number uint64) *collectorpb.ExportTraceServiceRequest {
 	scope := &tracepb.ScopeSpans{}
 	begin := uint64(time.Now().Add(-time.Second).UnixNano())
-	for i := range uint64(tracesARound) {
+	for i := range uint64(tracesPerRequest) {
 		trace := make([]byte, 16)
 		binary.BigEndian.PutUint64(trace, number+1)
-		binary.BigEndian.PutUint64(trace[8:], (number*tracesARound+i+1)*0x9e3779b97f4a7c15) // the half that sampling looks at
-		for j := range uint64(spansOfATrace) {
+		binary.BigEndian.PutUint64(trace[8:], (number*tracesPerRequest+i+1)*0x9e3779b97f4a7c15) // sampling uses the lower half
+		for j := range uint64(spansPerTrace) {
 			span := &tracepb.Span{
 				TraceId: trace, SpanId: binary.BigEndian.AppendUint64(nil, j+1), Name: "work", Kind: tracepb.Span_SPAN_KIND_SERVER,
 				StartTimeUnixNano: begin, EndTimeUnixNano: begin + 1e6,

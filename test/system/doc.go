@@ -1,3 +1,3 @@
-// Package system tests Triflow as its users have it: the binary as processes, real OTLP, a real Consul, Redis and
-// browser, and everything read back over REST.
+// Package system contains end-to-end tests. They run the triflow binary, send it OTLP and check the
+// results through its APIs. The integration tests add Consul, Redis, a browser and crashes.
 package system

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -18,80 +17,57 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/test/program"
 )
 
-// program is where TestMain puts the program, built once with the page if the page has been built.
-var program string
+// binaryPath is set by TestMain.
+var binaryPath string
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "triflow-system-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "triflow")
-	args := []string{"build", "-o", program}
-	if hasPage() {
-		args = append(args, "-tags", "web")
-	}
-	build := exec.Command("go", append(args, "./cmd/triflow")...)
-	build.Dir, build.Env = root, append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0", "GOFLAGS=-trimpath")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build triflow: %v\n%s", err, out)
-		return 1
-	}
+func TestMain(m *testing.M) {
 	for _, name := range []string{"TRIFLOW_SAMPLING_REMOTE_GRPC", "TRIFLOW_SAMPLING_REMOTE_HTTP", "TRIFLOW_SAMPLING_OPAMP"} {
-		if err := os.Setenv(name, "127.0.0.1:0"); err != nil { // many run at the same time
+		if err := os.Setenv(name, "127.0.0.1:0"); err != nil { // avoid conflicts on the default ports
 			fmt.Fprintln(os.Stderr, err)
-			return 1
+			os.Exit(1)
 		}
 	}
-	return m.Run()
+	os.Exit(program.RunTests(m, root, &binaryPath))
 }
 
-// root is the folder of the product's module.
+// root is the repository root.
 const root = "../.."
 
-func hasPage() bool {
-	_, err := os.Stat(filepath.Join(root, "gateway/web/dist/index.html"))
-	return err == nil
-}
+// shutdownTimeout is the longest that a graceful shutdown may take.
+const shutdownTimeout = 10 * time.Second
 
-// endTime bounds how long a process may take from Ctrl-C to its end.
-const endTime = 10 * time.Second
-
-// process is a running program.
+// process is a child process whose failures fail the test.
 type process struct {
 	t      *testing.T
 	name   string
 	cmd    *exec.Cmd
 	output *output
-	ended  chan struct{}
-	err    error // of Wait, after ended
+	exited chan struct{}
+	err    error // result of Wait; valid once exited is closed
 }
 
-// start runs the binary with arguments until the test ends, when it must end well.
+// start runs triflow until the test ends and then requires a clean exit.
 func start(t *testing.T, args ...string) *process {
 	t.Helper()
-	p := launch(t, program, args...)
+	p := launch(t, binaryPath, args...)
 	t.Cleanup(p.stop)
 	return p
 }
 
-// launch runs a program; the caller ends it.
+// launch starts a program. The caller must stop or kill it.
 func launch(t *testing.T, path string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, name: args[0], cmd: exec.Command(path, args...), output: &output{}, ended: make(chan struct{})}
+	p := &process{t: t, name: args[0], cmd: exec.Command(path, args...), output: &output{}, exited: make(chan struct{})}
 	stdout, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)
 	stderr, err := p.cmd.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, p.cmd.Start())
 	go func() {
-		defer close(p.ended)
+		defer close(p.exited)
 		var both sync.WaitGroup
 		both.Go(func() { p.output.read(stdout) })
 		both.Go(func() { p.output.read(stderr) })
@@ -101,64 +77,65 @@ func launch(t *testing.T, path string, args ...string) *process {
 	return p
 }
 
-// stop ends the process as Ctrl-C does, and wants exit code 0 in time. Stopping one that has ended does nothing.
+// stop sends SIGINT and requires exit code 0 within shutdownTimeout. It does nothing if the process
+// has already exited.
 func (p *process) stop() {
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		return
 	default:
 	}
 	require.NoError(p.t, p.cmd.Process.Signal(os.Interrupt))
 	select {
-	case <-p.ended:
-		require.NoError(p.t, p.err, "%s must end with code 0, its output:\n%s", p.name, p.output)
-	case <-time.After(endTime):
-		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // it prints what it waits for
-		<-p.ended
-		require.Fail(p.t, "no end within 10 s", "%s:\n%s", p.name, p.output)
+	case <-p.exited:
+		require.NoError(p.t, p.err, "%s must exit with code 0; output:\n%s", p.name, p.output)
+	case <-time.After(shutdownTimeout):
+		_ = p.cmd.Process.Signal(syscall.SIGQUIT) // dumps the goroutines
+		<-p.exited
+		require.Fail(p.t, "shutdown timed out", "%s:\n%s", p.name, p.output)
 	}
 	if p.t.Failed() {
 		p.t.Logf("output of %s:\n%s", p.name, p.output)
 	}
 }
 
-// kill ends the process as a crash does.
+// kill simulates a crash with SIGKILL.
 func (p *process) kill() {
 	require.NoError(p.t, p.cmd.Process.Kill())
-	<-p.ended
+	<-p.exited
 }
 
-// match waits for a line that the expression matches, and gives its groups.
+// match waits for output that matches the regular expression and returns the submatches.
 func (p *process) match(expression string) []string {
 	p.t.Helper()
 	want := regexp.MustCompile(expression)
 	var found []string
-	p.await(time.Minute, "a line like "+expression, func() bool {
+	p.await(time.Minute, "output matching "+expression, func() bool {
 		found = want.FindStringSubmatch(p.output.String())
 		return found != nil
 	})
 	return found[1:]
 }
 
-// await polls until done, for at most the limit, while the process runs.
-func (p *process) await(limit time.Duration, what string, done func() bool) {
+// await polls until done returns true. It fails the test on timeout or if the process exits.
+func (p *process) await(timeout time.Duration, description string, done func() bool) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), limit)
+	ctx, cancel := context.WithTimeout(p.t.Context(), timeout)
 	defer cancel()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for !done() {
 		select {
-		case <-p.ended:
-			require.Fail(p.t, "process ended", "%s, while waiting for %s: %v\n%s", p.name, what, p.err, p.output)
+		case <-p.exited:
+			require.Fail(p.t, "process exited", "%s, while waiting for %s: %v\n%s", p.name, description, p.err, p.output)
 		case <-ctx.Done():
-			require.Fail(p.t, "it took too long", "%s: no %s within %v\n%s", p.name, what, limit, p.output)
+			require.Fail(p.t, "timed out", "%s, waiting for %s after %v\n%s", p.name, description, timeout, p.output)
 		case <-tick.C:
 		}
 	}
 }
 
-// output gathers lines of two streams.
+// output collects the lines of stdout and stderr.
 type output struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -178,7 +155,7 @@ func (o *output) String() string {
 	return o.text.String()
 }
 
-// freePorts gives ports of this machine that nobody listens on now.
+// freePorts returns n unused loopback ports.
 func freePorts(t *testing.T, n int) []string {
 	t.Helper()
 	ports, err := loopback.Ports(n)

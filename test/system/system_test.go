@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// system is a Triflow, in one process or in several, as a user reaches it.
+// system is a running Triflow deployment of one or more processes.
 type system struct {
-	t     *testing.T
-	front *process // that serves rest
-	rest  string   // http://host:port of the gateway
-	otlp  string   // host:port of OTLP over gRPC
+	t       *testing.T
+	gateway *process // serves the REST API
+	rest    string   // http://host:port of the gateway
+	otlp    string   // host:port of OTLP over gRPC
 }
 
 // startAll starts `triflow all` on free ports.
@@ -27,13 +27,13 @@ func startAll(t *testing.T, data string, args ...string) *system {
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0",
 	}, args...)...)
 	return &system{
-		t: t, front: p,
-		rest: p.match(`page +(http://\S+)`)[0],
+		t: t, gateway: p,
+		rest: p.match(`Web UI +(http://\S+)`)[0],
 		otlp: p.match(`OTLP +(\S+) over gRPC`)[0],
 	}
 }
 
-// shop is the demo shop that sends to a system.
+// shop is a running demo shop.
 type shop struct {
 	t       *testing.T
 	control string
@@ -42,24 +42,24 @@ type shop struct {
 func startShop(t *testing.T, s *system) *shop {
 	t.Helper()
 	p := start(t, "shop", "--endpoint", s.otlp, "--control-address", "127.0.0.1:0")
-	return &shop{t: t, control: p.match(`shop open.*url.full=(\S+)`)[0]}
+	return &shop{t: t, control: p.match(`url.full=(\S+)`)[0]}
 }
 
-// breakWith switches a fault on and gives the service that it befalls.
-func (s *shop) breakWith(fault string) string {
+// injectFault enables a fault and returns the affected service.
+func (s *shop) injectFault(fault string) string {
 	s.t.Helper()
 	var view struct{ Target string }
-	ask(s.t, http.MethodPut, s.control+"/faults/"+fault, "", &view)
+	doJSON(s.t, http.MethodPut, s.control+"/faults/"+fault, "", &view)
 	return view.Target
 }
 
-// get reads a JSON answer into out and gives the status code; out stays as it is unless that is 200.
+// get returns the status code of a GET request and, if it is 200, decodes the JSON body into out.
 func (s *system) get(path string, out any) int {
 	s.t.Helper()
-	return ask(s.t, http.MethodGet, s.rest+path, "", out)
+	return doJSON(s.t, http.MethodGet, s.rest+path, "", out)
 }
 
-func ask(t *testing.T, method, url, body string, out any) int {
+func doJSON(t *testing.T, method, url, body string, out any) int {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	require.NoError(t, err)
@@ -74,8 +74,8 @@ func ask(t *testing.T, method, url, body string, out any) int {
 	return resp.StatusCode
 }
 
-// text reads an answer that is not JSON.
-func (s *system) text(path string) (code int, body string) {
+// getText returns the status code and raw body of a GET request.
+func (s *system) getText(path string) (code int, body string) {
 	s.t.Helper()
 	resp, err := http.Get(s.rest + path)
 	require.NoError(s.t, err)
@@ -85,7 +85,7 @@ func (s *system) text(path string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
-// incident is what the tests read of one.
+// incident holds the fields of an incident that the tests use.
 type incident struct {
 	ID, Title string
 	Causes    []struct {
@@ -106,7 +106,7 @@ func (s *system) incidents() []incident {
 	return list.Incidents
 }
 
-// ledger is assembly's account of spans.
+// ledger is assembly's span ledger.
 type ledger struct {
 	Received, Kept, Duplicates, Pending uint64 `json:",string"`
 	Dropped                             []struct {
@@ -122,7 +122,7 @@ func (s *system) ledger() ledger {
 	return l
 }
 
-// sum is what must be Received.
+// sum must equal Received.
 func (l ledger) sum() uint64 {
 	sum := l.Kept + l.Duplicates + l.Pending
 	for _, d := range l.Dropped {
@@ -131,8 +131,8 @@ func (l ledger) sum() uint64 {
 	return sum
 }
 
-// taken is how many spans ingestion acknowledged.
-func (s *system) taken() uint64 {
+// accepted returns the number of spans that ingestion has accepted.
+func (s *system) accepted() uint64 {
 	s.t.Helper()
 	var l struct {
 		Signals []struct {
@@ -149,4 +149,4 @@ func (s *system) taken() uint64 {
 	return 0
 }
 
-func folder(t *testing.T, name string) string { return filepath.Join(t.TempDir(), name) }
+func tempPath(t *testing.T, name string) string { return filepath.Join(t.TempDir(), name) }

@@ -24,9 +24,8 @@ type voter struct {
 	client samplingv1.SamplingServiceClient
 }
 
-// TestNoDecisionIsLostOrDiffersWhenTheLeaderIsKilled proposes through all three voters, which speak TLS, while the leader is
-// killed.
-func TestNoDecisionIsLostOrDiffersWhenTheLeaderIsKilled(t *testing.T) {
+// Clients propose decisions through three voters over mTLS while the leader is killed.
+func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 	data, ports := t.TempDir(), freePorts(t, 6)
 	var raft, rpc []string
 	for i := range 3 {
@@ -34,25 +33,25 @@ func TestNoDecisionIsLostOrDiffersWhenTheLeaderIsKilled(t *testing.T) {
 		rpc = append(rpc, fmt.Sprintf("v%d=127.0.0.1:%s", i, ports[3+i]))
 	}
 	certificates := t.TempDir()
-	secured := certified(t, certificates)
-	as, err := certificate.OpenPeers(certificate.Files{
+	tlsFlags := internalTLSFlags(t, certificates)
+	peerTLS, err := certificate.OpenPeers(certificate.Files{
 		CA: filepath.Join(certificates, "ca.pem"), Cert: filepath.Join(certificates, "cert.pem"), Key: filepath.Join(certificates, "key.pem"),
 	}, func(err error) { t.Error(err) })
 	require.NoError(t, err)
-	begin := func(i int) *voter {
+	startVoter := func(i int) *voter {
 		p := start(t, append([]string{
 			"sampling", "--data", fmt.Sprintf("%s/v%d", data, i), "--listen", "127.0.0.1:" + ports[3+i], "--admin", "127.0.0.1:0",
 			"--sampling-node", fmt.Sprintf("v%d", i), "--sampling-raft", "127.0.0.1:" + ports[i], "--sampling-opamp", "127.0.0.1:0",
 			"--sampling-voters", strings.Join(raft, ";"), "--sampling-voter-rpc", strings.Join(rpc, ";"),
-		}, secured...)...)
-		conn, err := grpc.NewClient("127.0.0.1:"+ports[3+i], grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(as.Dial))
+		}, tlsFlags...)...)
+		conn, err := grpc.NewClient("127.0.0.1:"+ports[3+i], grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(peerTLS.Dial))
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, conn.Close()) })
 		return &voter{p, samplingv1.NewSamplingServiceClient(conn)}
 	}
 	var voters [3]*voter
 	for i := range voters {
-		voters[i] = begin(i)
+		voters[i] = startVoter(i)
 	}
 	leader := leaderOf(t, voters[:])
 
@@ -86,23 +85,23 @@ func TestNoDecisionIsLostOrDiffersWhenTheLeaderIsKilled(t *testing.T) {
 		defer mu.Unlock()
 		return len(acknowledged)
 	}
-	front := voters[(leader+1)%3]
-	front.await(time.Minute, "decisions", func() bool { return count() > 500 })
+	survivor := voters[(leader+1)%3]
+	survivor.await(time.Minute, "decisions", func() bool { return count() > 500 })
 	voters[leader].kill()
-	atDeath := count()
-	front.await(time.Minute, "decisions under a new leader", func() bool { return count() > atDeath+500 })
+	beforeKill := count()
+	survivor.await(time.Minute, "decisions under a new leader", func() bool { return count() > beforeKill+500 })
 	close(stop)
 	wg.Wait()
-	voters[leader] = begin(leader)
+	voters[leader] = startVoter(leader)
 
 	for i, v := range voters {
-		v.await(time.Minute, "all decisions", func() bool { return same(v.client, acknowledged) })
-		t.Logf("v%d has all %d decisions, %d of them from before the kill", i, len(acknowledged), atDeath)
+		v.await(time.Minute, "all decisions", func() bool { return hasDecisions(v.client, acknowledged) })
+		t.Logf("v%d has all %d decisions, %d of them from before the kill", i, len(acknowledged), beforeKill)
 	}
 }
 
-// same says whether the voter answers every decision as it was acknowledged.
-func same(client samplingv1.SamplingServiceClient, want map[string]samplingv1.Verdict) bool {
+// hasDecisions reports whether the voter returns all the given verdicts.
+func hasDecisions(client samplingv1.SamplingServiceClient, want map[string]samplingv1.Verdict) bool {
 	for trace, verdict := range want {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		got, err := client.GetDecision(ctx, &samplingv1.GetDecisionRequest{TraceId: trace})
@@ -114,7 +113,7 @@ func same(client samplingv1.SamplingServiceClient, want map[string]samplingv1.Ve
 	return true
 }
 
-// leaderOf waits until the voters agree on a leader and gives its index.
+// leaderOf waits until the first voter knows a leader and returns its index.
 func leaderOf(t *testing.T, voters []*voter) (leader int) {
 	t.Helper()
 	voters[0].await(time.Minute, "leader", func() bool {

@@ -12,7 +12,7 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 )
 
-// shortSpan is a span whose ids are numbers.
+// shortSpan is a compact span description with integer IDs.
 type shortSpan struct {
 	Trace, Span, Parent int
 	Status              string
@@ -21,13 +21,13 @@ type shortSpan struct {
 	Attributes          map[string]string
 }
 
-// traceOf makes an id of a number, with bits that are spread like those of a random one.
+// traceOf derives a trace ID with a pseudorandom lower half from a number.
 func traceOf(number int) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(number)), uint64(number)*0x9e3779b97f4a7c15)
 }
 
-// send exports spans until they are acknowledged, as an SDK does.
-func (d *decided) send(ctx context.Context, n *node, spans []shortSpan) error {
+// send exports spans, retrying like an SDK until they are acknowledged.
+func (d *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) error {
 	request := &collectorpb.ExportTraceServiceRequest{}
 	for _, s := range spans {
 		status, known := tracepb.Status_StatusCode_value["STATUS_CODE_"+s.Status]
@@ -46,12 +46,12 @@ func (d *decided) send(ctx context.Context, n *node, spans []shortSpan) error {
 		for key, value := range s.Attributes {
 			span.Attributes = append(span.Attributes, attribute(key, value))
 		}
-		if _, has := d.heavy[n][s.Trace]; !has && d.config.weight() > 0 {
-			if d.heavy[n] == nil {
-				d.heavy[n] = map[int]struct{}{}
+		if _, has := d.padded[n][s.Trace]; !has && d.config.paddingBytes() > 0 {
+			if d.padded[n] == nil {
+				d.padded[n] = map[int]struct{}{}
 			}
-			d.heavy[n][s.Trace] = struct{}{}
-			span.Attributes = append(span.Attributes, attribute("weight", string(bytes.Repeat([]byte{'x'}, d.config.weight()))))
+			d.padded[n][s.Trace] = struct{}{}
+			span.Attributes = append(span.Attributes, attribute("padding", string(bytes.Repeat([]byte{'x'}, d.config.paddingBytes()))))
 		}
 		service := attribute("service.name", "case")
 		if s.Service != "" {

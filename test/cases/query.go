@@ -11,7 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// trace is what the API tells of one.
+// trace is the response of /api/v1/traces/{id}.
 type trace struct {
 	Summary struct {
 		SpanCount    int
@@ -23,7 +23,7 @@ type trace struct {
 		ScopeSpans []struct{ Spans []span }
 	}
 	Findings         []finding
-	SpanNotes        []note
+	SpanNotes        []spanNote
 	Cycles           []struct{ SpanIDs []string }
 	MissingParentIDs []string
 	Anomalies        []struct {
@@ -32,7 +32,7 @@ type trace struct {
 	}
 }
 
-// span is one as OTLP/JSON has it.
+// span is an OTLP/JSON span.
 type span map[string]any
 
 func (s span) text(field string) string {
@@ -40,39 +40,39 @@ func (s span) text(field string) string {
 	return text
 }
 
-// finding is what the product says is wrong with a trace.
+// finding is a structural defect reported for a trace.
 type finding struct{ Kind, SpanID, Detail string }
 
-// note is what the product tells of a span beside its bytes; the n-th is of the n-th span.
-type note struct {
+// spanNote holds the derived fields of the span at the same index.
+type spanNote struct {
 	Service, Place string
-	Parent         *int // index of another
+	Parent         *int // span index
 	EventTime      string
 	Duration       string
 	QualityFlags   []string
 }
 
-// spans gives all spans of the trace as records.
+// spans returns all spans of the trace as records.
 func (t trace) spans() []record {
 	var out []record
 	for _, r := range t.ResourceSpans {
-		service, _ := plainList(r.Resource.Attributes)["service.name"].(string)
+		service, _ := decodeAttributes(r.Resource.Attributes)["service.name"].(string)
 		for _, scope := range r.ScopeSpans {
 			for _, s := range scope.Spans {
-				one := record{service: service, fields: s, attributes: plainList(s["attributes"])}
+				entry := record{service: service, fields: s, attributes: decodeAttributes(s["attributes"])}
 				if len(out) < len(t.SpanNotes) {
-					one.note = &t.SpanNotes[len(out)]
-					one.flags = one.note.QualityFlags
+					entry.note = &t.SpanNotes[len(out)]
+					entry.flags = entry.note.QualityFlags
 				}
-				out = append(out, one)
+				out = append(out, entry)
 			}
 		}
 	}
 	return out
 }
 
-// found lists the spans that findings of a kind are about.
-func (t trace) found(kind string) []string {
+// spansWithFinding returns the IDs of the spans with a finding of the given kind.
+func (t trace) spansWithFinding(kind string) []string {
 	var ids []string
 	for _, f := range t.Findings {
 		if f.Kind == kind {
@@ -82,10 +82,10 @@ func (t trace) found(kind string) []string {
 	return ids
 }
 
-// trace reads one by its id; nil when the product has none.
+// trace fetches a trace. It returns nil if the trace does not exist.
 func (r *run) trace(id string) (*trace, error) {
 	var t trace
-	found, err := r.product.read("/api/v1/traces/"+id, &t)
+	found, err := r.server.getJSON("/api/v1/traces/"+id, &t)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -97,14 +97,14 @@ func (r *run) trace(id string) (*trace, error) {
 
 var traceID = regexp.MustCompile(`\b[0-9a-fA-F]{32}\b`)
 
-// traceIDs are all that the case's requests name, in lower case, but for the one of zeros.
+// traceIDs returns the nonzero trace IDs in the case's requests, in lower case.
 func (r *run) traceIDs() []string {
 	ids := map[string]bool{}
 	for _, s := range r.scenario.steps() {
 		for _, id := range traceID.FindAllString(string(s.JSON), -1) {
 			ids[strings.ToLower(id)] = true
 		}
-		var view otlp.Traces // the generated code reads nothing that has a bad text
+		var view otlp.Traces // the generated decoder rejects invalid UTF-8
 		if view.Scan(s.Body, otlp.LevelFraming) == nil {
 			for _, span := range view.Spans {
 				ids[span.Trace.String()] = true
@@ -118,7 +118,7 @@ func (r *run) traceIDs() []string {
 
 const zeroTrace = "00000000000000000000000000000000"
 
-// spans gives the stored spans of all traces that the case names; those of the trace of zeros too, if there is one.
+// spans returns the stored spans of all traces of the case.
 func (r *run) spans() ([]record, error) {
 	var out []record
 	for _, id := range r.traceIDs() {
@@ -133,7 +133,7 @@ func (r *run) spans() ([]record, error) {
 	return out, nil
 }
 
-// stored gives all items of the case's signal.
+// stored returns all stored items of the case's signal.
 func (r *run) stored() ([]record, error) {
 	switch r.scenario.Signal {
 	case "traces":
@@ -141,52 +141,52 @@ func (r *run) stored() ([]record, error) {
 	case "logs":
 		return r.logs()
 	}
-	return nil, unanswered("records of metrics")
+	return nil, notExposed("metric records")
 }
 
-// choose gives the stored items that a select names.
-func (r *run) choose(selected map[string]any) ([]record, error) {
-	if selected["trace_id"] == zeroTrace {
+// selectRecords returns the stored items that match a selector.
+func (r *run) selectRecords(selector map[string]any) ([]record, error) {
+	if selector["trace_id"] == zeroTrace {
 		t, err := r.trace(zeroTrace)
 		if err == nil && t != nil {
 			return t.spans(), nil
 		}
-		return nil, nil // a bad request is as good as none
+		return nil, nil // a rejected query counts as no match
 	}
 	all, err := r.stored()
 	if err != nil {
 		return nil, err
 	}
 	var out []record
-	for i, one := range all {
-		fits := true
-		for key, want := range selected {
-			switch value, _ := one.field(key); key {
+	for i, entry := range all {
+		matches := true
+		for key, want := range selector {
+			switch value, _ := entry.field(key); key {
 			case "index":
-				fits = fits && same(i, want)
+				matches = matches && same(i, want)
 			case "span_id", "trace_id", "body", "name":
-				fits = fits && same(value, want)
+				matches = matches && same(value, want)
 			default:
 				return nil, unknown("select " + key)
 			}
 		}
-		if fits {
-			out = append(out, one)
+		if matches {
+			out = append(out, entry)
 		}
 	}
 	return out, nil
 }
 
-// service reads the figures of one over the last minute.
+// service returns the statistics of a service over the last minute.
 func (r *run) service(name string) (requests int, p99 string, err error) {
 	var s struct {
 		Service struct {
 			Red struct{ Requests, P99 string }
 		}
 	}
-	found, err := r.product.read("/api/v1/services/"+url.PathEscape(name)+"?window=60s", &s)
+	found, err := r.server.getJSON("/api/v1/services/"+url.PathEscape(name)+"?window=60s", &s)
 	if err == nil && !found {
-		err = fmt.Errorf("service %q is not there", name)
+		err = fmt.Errorf("service %q not found", name)
 	}
 	return number(s.Service.Red.Requests), s.Service.Red.P99, err
 }

@@ -30,81 +30,82 @@ const (
 	readToken = "read-0123456789abcdef"
 )
 
-// secured is a Triflow with TLS and tokens.
-type secured struct {
-	trust            *tls.Config
-	page, grpc, http string // addresses
+// secureServer is a Triflow process with TLS and token authentication.
+type secureServer struct {
+	tlsConfig           *tls.Config
+	gateway, grpc, http string // addresses
 }
 
-func startSecured(t *testing.T) *secured {
+func startSecureServer(t *testing.T) *secureServer {
 	dir := t.TempDir()
 	a := authority.New(t, "acme")
 	a.Issue(dir, "triflow")
 	sum := sha256.Sum256([]byte(sendToken))
 	authority.Write(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, env: ANN}]"))
-	p, err := program.Start(binary, []string{"ANN=" + readToken}, "all", "--data", filepath.Join(dir, "data"), "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
+	p, err := program.Start(binaryPath, []string{"ANN=" + readToken}, "all", "--data", filepath.Join(dir, "data"), "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--tls-cert-file", filepath.Join(dir, "cert.pem"), "--tls-key-file", filepath.Join(dir, "key.pem"), "--access", filepath.Join(dir, "access.yaml"))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Stop()) })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	said, err := p.Match(ctx, regexp.MustCompile(`(?s)page +https://(\S+).*OTLP +(\S+) over gRPC, https://(\S+) over HTTP`))
+	match, err := p.Match(ctx, regexp.MustCompile(`(?s)Web UI +https://(\S+).*OTLP +(\S+) over gRPC, https://(\S+) over HTTP`))
 	require.NoError(t, err)
-	trust := &tls.Config{RootCAs: x509.NewCertPool()}
-	trust.RootCAs.AddCert(a.Cert)
-	return &secured{trust, said[0], said[1], said[2]}
+	tlsConfig := &tls.Config{RootCAs: x509.NewCertPool()}
+	tlsConfig.RootCAs.AddCert(a.Cert)
+	return &secureServer{tlsConfig, match[0], match[1], match[2]}
 }
 
-// export sends one span of a service with a token, over a transport.
-func (s *secured) export(t *testing.T, transport, service, token string) error {
+// export sends one span, authenticated with token.
+func (s *secureServer) export(t *testing.T, transport, service, token string) error {
 	header := map[string]string{"authorization": "Bearer " + token}
 	var e sdktrace.SpanExporter
 	var err error
 	if transport == "grpc" {
-		e, err = otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.grpc), otlptracegrpc.WithTLSCredentials(credentials.NewTLS(s.trust)), otlptracegrpc.WithHeaders(header))
+		e, err = otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.grpc), otlptracegrpc.WithTLSCredentials(credentials.NewTLS(s.tlsConfig)), otlptracegrpc.WithHeaders(header))
 	} else {
-		e, err = otlptracehttp.New(t.Context(), otlptracehttp.WithEndpoint(s.http), otlptracehttp.WithTLSClientConfig(s.trust), otlptracehttp.WithHeaders(header))
+		e, err = otlptracehttp.New(t.Context(), otlptracehttp.WithEndpoint(s.http), otlptracehttp.WithTLSClientConfig(s.tlsConfig), otlptracehttp.WithHeaders(header))
 	}
 	require.NoError(t, err)
 	defer func() { require.NoError(t, e.Shutdown(context.Background())) }()
-	var ended spans
+	var ended spanRecorder
 	p := sdktrace.NewTracerProvider(sdktrace.WithSyncer(&ended), sdktrace.WithResource(resource.NewSchemaless(attribute.String("service.name", service))))
 	_, span := p.Tracer("test").Start(t.Context(), "GET /cart")
 	span.End()
 	return e.ExportSpans(t.Context(), ended)
 }
 
-// spans keeps what ends.
-type spans []sdktrace.ReadOnlySpan
+// spanRecorder is an in-memory exporter.
+type spanRecorder []sdktrace.ReadOnlySpan
 
-func (s *spans) ExportSpans(_ context.Context, more []sdktrace.ReadOnlySpan) error {
+func (s *spanRecorder) ExportSpans(_ context.Context, more []sdktrace.ReadOnlySpan) error {
 	*s = append(*s, more...)
 	return nil
 }
 
-func (s *spans) Shutdown(context.Context) error { return nil }
+func (s *spanRecorder) Shutdown(context.Context) error { return nil }
 
-// ask reads an answer of the gateway as somebody.
-func (s *secured) ask(t *testing.T, path, token string) (code int, body []byte) {
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+s.page+path, nil)
+// get sends a GET request to the gateway, authenticated with token unless it is empty.
+func (s *secureServer) get(t *testing.T, path, token string) (code int, body []byte) {
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+s.gateway+path, nil)
 	require.NoError(t, err)
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.trust.Clone(), ForceAttemptHTTP2: true}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: s.tlsConfig.Clone(), ForceAttemptHTTP2: true}}
 	defer client.CloseIdleConnections()
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	require.NoError(t, err)
-	defer answer.Body.Close()
-	require.Equal(t, 2, answer.ProtoMajor)
-	body, err = io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	require.Equal(t, 2, resp.ProtoMajor)
+	body, err = io.ReadAll(resp.Body)
 	require.NoError(t, err)
-	return answer.StatusCode, body
+	return resp.StatusCode, body
 }
 
-func TestExportersOfTheSDKSendOverTLSWithAToken(t *testing.T) {
-	s := startSecured(t)
+func TestExportWithTLSAndToken(t *testing.T) {
+	t.Parallel()
+	s := startSecureServer(t)
 	for _, transport := range []string{"grpc", "http"} {
 		require.NoError(t, s.export(t, transport, "cart-"+transport, sendToken))
 		for _, token := range []string{readToken, "wrong-0123456789abcdef"} {
@@ -113,21 +114,21 @@ func TestExportersOfTheSDKSendOverTLSWithAToken(t *testing.T) {
 			require.NotContains(t, err.Error(), token)
 		}
 	}
-	code, _ := s.ask(t, "/api/v1/ingestion/senders", "")
+	code, _ := s.get(t, "/api/v1/ingestion/senders", "")
 	require.Equal(t, http.StatusUnauthorized, code)
-	code, _ = s.ask(t, "/api/v1/ingestion/senders", sendToken)
+	code, _ = s.get(t, "/api/v1/ingestion/senders", sendToken)
 	require.Equal(t, http.StatusForbidden, code)
-	code, body := s.ask(t, "/api/v1/ingestion/senders", readToken)
+	code, body := s.get(t, "/api/v1/ingestion/senders", readToken)
 	require.Equal(t, http.StatusOK, code)
 	var list struct {
 		Senders []struct{ Service, Tenant string }
 	}
 	require.NoError(t, json.Unmarshal(body, &list))
-	var of []string
+	var senders []string
 	for _, row := range list.Senders {
-		if row.Tenant != "" { // those turned away are listed too, and of no tenant
-			of = append(of, row.Tenant+" "+row.Service)
+		if row.Tenant != "" { // unauthenticated senders are listed without a tenant
+			senders = append(senders, row.Tenant+" "+row.Service)
 		}
 	}
-	require.ElementsMatch(t, []string{"acme cart-grpc", "acme cart-http"}, of)
+	require.ElementsMatch(t, []string{"acme cart-grpc", "acme cart-http"}, senders)
 }

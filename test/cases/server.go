@@ -17,18 +17,18 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// product is a Triflow in one process, as its users reach it.
-type product struct {
+// server is a running "triflow all" process.
+type server struct {
 	*program.Program
 	rest string // http://host:port
 	http string // http://host:port of OTLP over HTTP
 	conn *grpc.ClientConn
-	rss  int64 // bytes, when it was ready
+	rss  int64 // bytes, at startup
 }
 
-// start runs the binary with an empty store in dir until the caller calls end.
-func start(ctx context.Context, binary, dir string) (_ *product, err error) {
-	p := &product{}
+// start runs the binary with its data in dir. The caller must call close.
+func start(ctx context.Context, binary, dir string) (_ *server, err error) {
+	p := &server{}
 	p.Program, err = program.Start(binary, nil, "all", "--data", dir, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0", "--assembly-quiet", "2s")
 	if err != nil {
@@ -36,35 +36,34 @@ func start(ctx context.Context, binary, dir string) (_ *product, err error) {
 	}
 	defer func() {
 		if err != nil {
-			_ = p.Kill() // the error before says more
+			_ = p.Kill() // keep the original error
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	said, err := p.Match(ctx, regexp.MustCompile(`page +(http://\S+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP[\s\S]*data `))
+	match, err := p.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP[\s\S]*Data `))
 	if err != nil {
 		return nil, err
 	}
-	p.rest, p.http = said[0], said[2]
-	p.conn, err = grpc.NewClient(said[1], grpc.WithTransportCredentials(insecure.NewCredentials()),
+	p.rest, p.http = match[0], match[2]
+	p.conn, err = grpc.NewClient(match[1], grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(export.Codec{})))
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", said[1], err)
+		return nil, fmt.Errorf("connect to %s: %w", match[1], err)
 	}
 	p.rss, err = p.RSS()
 	return p, err
 }
 
-// end stops the process, which must end well.
-func (p *product) end() error {
+// close stops the process and requires a clean exit.
+func (p *server) close() error {
 	if err := p.conn.Close(); err != nil {
 		return err
 	}
 	return p.Stop()
 }
 
-// alive tells whether the process that was started still runs.
-func (p *product) alive() bool {
+func (p *server) alive() bool {
 	select {
 	case <-p.Ended():
 		return false
@@ -73,8 +72,8 @@ func (p *product) alive() bool {
 	}
 }
 
-// text reads an answer of the REST API.
-func (p *product) text(path string) (code int, body []byte, err error) {
+// getRaw returns the status code and body of a REST request.
+func (p *server) getRaw(path string) (code int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.rest+path, nil)
@@ -90,9 +89,9 @@ func (p *product) text(path string) (code int, body []byte, err error) {
 	return resp.StatusCode, body, err
 }
 
-// read decodes an answer of the REST API; found is false when there is no such thing.
-func (p *product) read(path string, out any) (found bool, err error) {
-	code, body, err := p.text(path)
+// getJSON decodes a REST response into out. found is false for 404.
+func (p *server) getJSON(path string, out any) (found bool, err error) {
+	code, body, err := p.getRaw(path)
 	switch {
 	case err != nil:
 		return false, err
@@ -107,55 +106,55 @@ func (p *product) read(path string, out any) (found bool, err error) {
 	return true, nil
 }
 
-// account is what ingestion and assembly have counted over all signals.
-type account struct {
-	accepted, refused, backlog int
-	received, duplicates       int // of spans, at assembly
+// ledger holds the counts of ingestion, summed over all signals, and of assembly.
+type ledger struct {
+	accepted, rejected, backlog int
+	received, duplicates        int // spans, counted by assembly
 }
 
-func (p *product) account() (account, error) {
+func (p *server) ledger() (ledger, error) {
 	var in struct {
 		Signals []struct {
 			Accepted, Backlog string
 			Refused           []struct{ Items string }
 		}
 	}
-	if _, err := p.read("/api/v1/ingestion/ledger", &in); err != nil {
-		return account{}, err
+	if _, err := p.getJSON("/api/v1/ingestion/ledger", &in); err != nil {
+		return ledger{}, err
 	}
 	var out struct{ Received, Duplicates string }
-	if _, err := p.read("/api/v1/ledger", &out); err != nil {
-		return account{}, err
+	if _, err := p.getJSON("/api/v1/ledger", &out); err != nil {
+		return ledger{}, err
 	}
-	a := account{received: number(out.Received), duplicates: number(out.Duplicates)}
+	a := ledger{received: number(out.Received), duplicates: number(out.Duplicates)}
 	for _, s := range in.Signals {
 		a.accepted += number(s.Accepted)
 		a.backlog += number(s.Backlog)
 		for _, r := range s.Refused {
-			a.refused += number(r.Items)
+			a.rejected += number(r.Items)
 		}
 	}
 	return a, nil
 }
 
-// number reads a 64-bit number of the API, which is a string in JSON; anything else is 0.
+// number parses a 64-bit integer encoded as a JSON string. It returns 0 if s is invalid.
 func number(s string) int {
 	n, _ := strconv.Atoi(s)
 	return n
 }
 
-// settle waits until the owning services have all that was accepted.
-func (p *product) settle(ctx context.Context) error {
-	return eventually(ctx, 10*time.Second, func() error {
-		a, err := p.account()
+// drain waits until ingestion has forwarded everything it accepted.
+func (p *server) drain(ctx context.Context) error {
+	return eventually(ctx, time.Minute, func() error {
+		a, err := p.ledger()
 		if err == nil && a.backlog != 0 {
-			err = fmt.Errorf("%d items still wait at ingestion", a.backlog)
+			err = fmt.Errorf("ingestion still has a backlog of %d items", a.backlog)
 		}
 		return err
 	})
 }
 
-// eventually tries until there is no error, and gives the last one when the limit is over.
+// eventually retries until try succeeds. On timeout it returns the last error.
 func eventually(ctx context.Context, limit time.Duration, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

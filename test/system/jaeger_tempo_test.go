@@ -25,8 +25,9 @@ import (
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
-// Two traces in Jaeger's JSON, with START for a time in µs. In the first, cart fails; in the second, all is well.
-const toolTraces = `[{"traceID":"5b8efff798038103d269b633813fc60c","spans":[
+// jaegerTraces holds two traces in Jaeger JSON; cart fails in the first. START is a placeholder for
+// a timestamp in microseconds.
+const jaegerTraces = `[{"traceID":"5b8efff798038103d269b633813fc60c","spans":[
 {"traceID":"5b8efff798038103d269b633813fc60c","spanID":"00000000000000a1","flags":1,"operationName":"GET /","references":[],"startTime":START,"duration":40000,
  "tags":[{"key":"http.response.status_code","type":"int64","value":500},{"key":"span.kind","type":"string","value":"server"}],"logs":[],"processID":"p1"},
 {"traceID":"5b8efff798038103d269b633813fc60c","spanID":"00000000000000a2","flags":1,"operationName":"add item","references":[{"refType":"CHILD_OF","traceID":"5b8efff798038103d269b633813fc60c","spanID":"00000000000000a1"}],
@@ -40,9 +41,9 @@ const toolTraces = `[{"traceID":"5b8efff798038103d269b633813fc60c","spans":[
  "startTime":START,"duration":20000,"tags":[{"key":"user","type":"string","value":"bob"},{"key":"span.kind","type":"string","value":"server"}],"logs":[],"processID":"p2"}],
 "processes":{"p1":{"serviceName":"web","tags":[{"key":"host.name","type":"string","value":"a"}]},"p2":{"serviceName":"cart","tags":[]}}}]`
 
-// sendForTools sends them in one request and waits until both are kept.
-func sendForTools(t *testing.T, s *system, start time.Time) *collectorpb.ExportTraceServiceRequest {
-	data, err := jaeger.Read([]byte(strings.ReplaceAll(toolTraces, "START", fmt.Sprint(start.UnixMicro()))))
+// sendJaegerTraces exports jaegerTraces and waits until they are stored.
+func sendJaegerTraces(t *testing.T, s *system, start time.Time) *collectorpb.ExportTraceServiceRequest {
+	data, err := jaeger.Read([]byte(strings.ReplaceAll(jaegerTraces, "START", fmt.Sprint(start.UnixMicro()))))
 	require.NoError(t, err)
 	request := &collectorpb.ExportTraceServiceRequest{ResourceSpans: data.GetResourceSpans()}
 	conn, err := grpc.NewClient(s.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -50,18 +51,19 @@ func sendForTools(t *testing.T, s *system, start time.Time) *collectorpb.ExportT
 	defer conn.Close()
 	_, err = collectorpb.NewTraceServiceClient(conn).Export(t.Context(), request)
 	require.NoError(t, err)
-	s.front.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 4 })
+	s.gateway.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 4 })
 	return request
 }
 
-// The requests are those that Jaeger's page, and Grafana's data sources for Jaeger and Tempo send, in their forms.
-func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
-	s := startAll(t, folder(t, "data"), "--assembly-quiet", "1s")
+// The requests mirror those of the Jaeger UI and of Grafana's Jaeger and Tempo data sources.
+func TestJaegerAndTempoAPIs(t *testing.T) {
+	t.Parallel()
+	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "1s")
 	start := time.Now().Add(-time.Minute)
-	sent := sendForTools(t, s, start)
+	sent := sendJaegerTraces(t, s, start)
 	from, until := start.Add(-time.Hour), start.Add(time.Hour)
 
-	code, text := s.text("/jaeger/api/traces/abc")
+	code, text := s.getText("/jaeger/api/traces/abc")
 	require.Equal(t, http.StatusOK, code)
 	var one struct{ Data json.RawMessage }
 	require.NoError(t, json.Unmarshal([]byte(text), &one))
@@ -70,7 +72,7 @@ func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
 	spans := 0
 	for _, r := range got.GetResourceSpans() {
 		for _, span := range r.GetScopeSpans()[0].GetSpans() {
-			span.TraceState = "" // it tells the probability
+			span.TraceState = "" // sampling adds its threshold
 			for _, sent := range sent.GetResourceSpans()[2:] {
 				if proto.Equal(sent.GetScopeSpans()[0].GetSpans()[0], span) {
 					spans++
@@ -78,17 +80,17 @@ func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, 2, spans, "every span is as it was sent: %s", text)
+	require.Equal(t, 2, spans, "spans must round-trip unchanged: %s", text)
 
 	v1 := fmt.Sprintf("/jaeger/api/traces?end=%d&limit=20&lookback=1h&start=%d&", until.UnixMicro(), from.UnixMicro())
 	v3 := fmt.Sprintf("/jaeger/api/v3/trace-summaries?query.startTimeMin=%s&query.startTimeMax=%s&query.searchDepth=20&", from.UTC().Format(time.RFC3339Nano), until.UTC().Format(time.RFC3339Nano))
 	tempo := fmt.Sprintf("/tempo/api/search?limit=20&spss=3&start=%d&end=%d&", from.Unix(), until.Unix())
-	for query, want := range map[string][2]bool{ // whether each of the two is found
+	for query, want := range map[string][2]bool{ // whether each trace matches
 		v1 + "service=web&maxDuration&minDuration":                                                        {true, true},
 		v1 + "service=cart&operation=add%20item&tags=" + url.QueryEscape(`{"error":"true"}`):              {true, false},
 		v1 + "service=cart&minDuration=15ms":                                                              {false, true},
 		v1 + "service=web&tags=" + url.QueryEscape(`{"http.response.status_code":"500","host.name":"a"}`): {true, false},
-		v1 + "service=web&tags=" + url.QueryEscape(`{"user":"ann"}`):                                      {false, false}, // that is a span of cart's
+		v1 + "service=web&tags=" + url.QueryEscape(`{"user":"ann"}`):                                      {false, false}, // the tag is on a span of cart
 		v3 + "query.serviceName=cart&query.attributes=" + url.QueryEscape(`{"user":"bob"}`):               {false, true},
 		v3 + "query.durationMin=50ms":                                                                     {false, true},
 		tempo + "q=" + url.QueryEscape(`{}`):                                                              {true, true},
@@ -105,7 +107,7 @@ func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
 		tempo + "tags=" + url.QueryEscape(`service.name=cart http.response.status_code=200`):              {false, true},
 		tempo + "tags=" + url.QueryEscape(`status.code=error name="GET /"`) + "&minDuration=1ms":          {true, false},
 	} {
-		code, text := s.text(query)
+		code, text := s.getText(query)
 		require.Equal(t, http.StatusOK, code, text)
 		found := [2]bool{strings.Contains(text, `"5b8efff798038103d269b633813fc60c"`), strings.Contains(text, `0abc"`)}
 		require.Equal(t, want, found, "%s: %s", query, text)
@@ -122,8 +124,8 @@ func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
 	require.NoError(t, stream.RecvMsg(new(tracepb.TracesData)))
 	require.ErrorIs(t, stream.RecvMsg(new(tracepb.TracesData)), io.EOF)
 
-	for _, path := range documented(t, "grafana.md") {
-		code, text := s.text(path)
+	for _, path := range documentedPaths(t, "grafana.md") {
+		code, text := s.getText(path)
 		require.Equal(t, http.StatusOK, code, "%s: %s", path, text)
 	}
 	for path, want := range map[string]string{
@@ -133,14 +135,15 @@ func TestKeptTracesAreSeenThroughJaegerAndTempo(t *testing.T) {
 		"/tempo/api/v2/search/tag/span.user/values":                                                 `[{"type":"string","value":"ann"},{"type":"string","value":"bob"}]`,
 		"/tempo/api/echo": "echo",
 	} {
-		code, text := s.text(path)
+		code, text := s.getText(path)
 		require.Equal(t, http.StatusOK, code, text)
 		require.Contains(t, text, want, path)
 	}
 }
 
-// documented gives what a document for Grafana asks for: its commands, and where Grafana looks whether a data source works.
-func documented(t *testing.T, document string) []string {
+// documentedPaths returns the paths of a guide's curl commands and of the health checks of its
+// Grafana data sources.
+func documentedPaths(t *testing.T, document string) []string {
 	text, err := os.ReadFile(root + "/docs/how-to/" + document)
 	require.NoError(t, err)
 	const gateway = `http://127.0.0.1:8080`

@@ -15,26 +15,26 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// partial is a partial_success; all signals have the same numbers in protobuf.
-type partial struct {
+// partialSuccess is OTLP's partial_success, whose field numbers are the same for all signals.
+type partialSuccess struct {
 	set      bool
 	rejected int
 	message  string
 }
 
-func (a answer) isJSON() bool { return a.header.Get("Content-Type") == "application/json" }
+func (a response) isJSON() bool { return a.header.Get("Content-Type") == "application/json" }
 
-func (a answer) ok() bool {
+func (a response) ok() bool {
 	if a.grpc != nil {
 		return a.grpc.Code() == codes.OK
 	}
 	return a.http == http.StatusOK
 }
 
-// partial reads the answer to a request that was taken; of any other it is unset.
-func (a answer) partial() (partial, error) {
+// partial decodes the partial_success of a successful response. It is unset for errors.
+func (a response) partial() (partialSuccess, error) {
 	if !a.ok() {
-		return partial{}, nil
+		return partialSuccess{}, nil
 	}
 	if a.isJSON() {
 		var m struct {
@@ -44,21 +44,21 @@ func (a answer) partial() (partial, error) {
 			}
 		}
 		if err := json.Unmarshal(a.body, &m); err != nil || m.PartialSuccess == nil {
-			return partial{}, err
+			return partialSuccess{}, err
 		}
 		s := m.PartialSuccess
 		rejected := number(string(s.RejectedSpans)) + number(string(s.RejectedLogRecords)) + number(string(s.RejectedDataPoints))
-		return partial{true, rejected, s.ErrorMessage}, nil
+		return partialSuccess{true, rejected, s.ErrorMessage}, nil
 	}
 	var m tracecollector.ExportTraceServiceResponse
 	if err := proto.Unmarshal(a.body, &m); err != nil || m.PartialSuccess == nil {
-		return partial{}, err
+		return partialSuccess{}, err
 	}
-	return partial{true, int(m.PartialSuccess.GetRejectedSpans()), m.PartialSuccess.GetErrorMessage()}, nil
+	return partialSuccess{true, int(m.PartialSuccess.GetRejectedSpans()), m.PartialSuccess.GetErrorMessage()}, nil
 }
 
-// status is the google.rpc.Status of a refusal.
-func (a answer) status() (*status.Status, error) {
+// status decodes the google.rpc.Status of an error response.
+func (a response) status() (*status.Status, error) {
 	if a.grpc != nil {
 		return a.grpc, nil
 	}
@@ -73,10 +73,10 @@ func (a answer) status() (*status.Status, error) {
 	return status.FromProto(&s), nil
 }
 
-// message is what the sender is told, or empty.
-func (a answer) message() string {
+// message returns the error or partial success message, including field violations.
+func (a response) message() string {
 	if a.ok() {
-		p, _ := a.partial() // what cannot be read tells nothing
+		p, _ := a.partial() // an undecodable body has no message
 		return p.message
 	}
 	s, err := a.status()
@@ -85,7 +85,7 @@ func (a answer) message() string {
 	}
 	text := s.Message()
 	for _, d := range s.Details() {
-		if bad, is := d.(*errdetails.BadRequest); is {
+		if bad, ok := d.(*errdetails.BadRequest); ok {
 			for _, v := range bad.GetFieldViolations() {
 				text += " " + v.GetField() + ": " + v.GetDescription()
 			}
@@ -94,21 +94,21 @@ func (a answer) message() string {
 	return text
 }
 
-// delay tells whether the answer asks to send again, after which time.
-func (a answer) delay() bool {
+// hasRetryDelay reports whether the response has Retry-After or RetryInfo.
+func (a response) hasRetryDelay() bool {
 	if a.grpc == nil {
 		return a.header.Get("Retry-After") != ""
 	}
 	for _, d := range a.grpc.Details() {
-		if _, is := d.(*errdetails.RetryInfo); is {
+		if _, ok := d.(*errdetails.RetryInfo); ok {
 			return true
 		}
 	}
 	return false
 }
 
-// retryable tells whether OTLP lets the client send again.
-func (a answer) retryable() bool {
+// retryable reports whether OTLP allows the client to retry.
+func (a response) retryable() bool {
 	if a.grpc == nil {
 		switch a.http {
 		case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
@@ -120,28 +120,28 @@ func (a answer) retryable() bool {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return true
 	case codes.ResourceExhausted:
-		return a.delay()
+		return a.hasRetryDelay()
 	}
 	return false
 }
 
-// mentions tells which of the words the message lacks, without regard to case.
-func (a answer) mentions(words any) error {
-	list, is := words.([]any)
-	if !is {
+// mentions checks that the message contains all words, ignoring case.
+func (a response) mentions(words any) error {
+	list, ok := words.([]any)
+	if !ok {
 		list = []any{words}
 	}
 	message := a.message()
-	for _, word := range list {
-		if !strings.Contains(strings.ToLower(message), strings.ToLower(fmt.Sprint(word))) {
-			return fmt.Errorf("message %q: want %q in it", message, word)
+	for _, key := range list {
+		if !strings.Contains(strings.ToLower(message), strings.ToLower(fmt.Sprint(key))) {
+			return fmt.Errorf("message %q does not contain %q", message, key)
 		}
 	}
 	return nil
 }
 
-// form checks that a body is what the words of a case call it.
-func (a answer) form(want string) error {
+// checkBodyFormat checks the encoding of an error body.
+func (a response) checkBodyFormat(want string) error {
 	isJSON := strings.HasSuffix(want, "as JSON")
 	if want != "google.rpc.Status as JSON" && want != "google.rpc.Status as protobuf" {
 		return unknown("response_body " + want)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
@@ -12,52 +13,56 @@ import (
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/triflow/triflow/internal/testenv"
 )
 
-// coverage is what an answer says about whom it covers.
+// coverage reports which ingestion instances contributed to a response.
 type coverage struct {
 	Collectors int
 	Silent     []string
 }
 
-// TestAGatewayAnswersForAllCollectorsAndSaysWhichOneIsDown has two ingestions that take spans of one service, and share a Redis.
-func TestAGatewayAnswersForAllCollectorsAndSaysWhichOneIsDown(t *testing.T) {
+// Two ingestion instances share a Redis and receive spans from the same service.
+func TestIntegrationGatewayMergesIngestionInstances(t *testing.T) {
 	t.Parallel()
 	ports := freePorts(t, 3)
-	at, ports := ports[2], ports[:2]
-	redis := launch(t, needed(t, "redis-server"), "--port", at, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
+	redisPort, ports := ports[2], ports[:2]
+	redis := launch(t, testenv.Program(t, "redis-server"), "--port", redisPort, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
 	t.Cleanup(redis.stop)
-	var collectors []*process
+	var instances []*process
 	for i, port := range ports {
 		p := start(t, "ingestion", "--data", t.TempDir(), "--listen", "127.0.0.1:"+port, "--admin", "127.0.0.1:0", "--ingestion-grpc", "127.0.0.1:0",
-			"--ingestion-http", "127.0.0.1:0", "--redis", "redis://127.0.0.1:"+at, "--peer", nobody("assembly"), "--peer", nobody("anomaly"), "--peer", nobody("logs"), "--peer", nobody("sampling"))
-		export(t, p.match(`taking OTLP.*grpc.address=(\S+)`)[0], 3+i)
-		collectors = append(collectors, p)
+			"--ingestion-http", "127.0.0.1:0", "--redis", "redis://127.0.0.1:"+redisPort, "--peer", unreachablePeer("assembly"), "--peer", unreachablePeer("anomaly"), "--peer", unreachablePeer("logs"), "--peer", unreachablePeer("sampling"))
+		export(t, p.match(`receiving OTLP.*grpc.address=(\S+)`)[0], 3+i)
+		instances = append(instances, p)
 	}
-	s := &system{t: t, front: start(t, "gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
+	s := &system{t: t, gateway: start(t, "gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--peer", "ingestion=static:///127.0.0.1:"+ports[0]+",127.0.0.1:"+ports[1])}
-	s.rest = "http://" + s.front.match(`serving.*role=gateway server.address=(\S+)`)[0]
+	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
 
-	accepted, batches, of := s.arrived()
+	accepted, batches, cov := s.ingested()
 	require.Equal(t, uint64(3+4), accepted)
 	require.Equal(t, uint64(2), batches)
-	require.Equal(t, coverage{Collectors: 2}, of)
+	require.Equal(t, coverage{Collectors: 2}, cov)
 	var tenants struct{ Together bool }
-	require.Equal(t, http.StatusOK, s.get("/api/v1/ingestion/tenants", &tenants))
-	require.True(t, tenants.Together, "limits are of both")
+	s.gateway.await(time.Minute, "tenant limits shared through Redis", func() bool {
+		require.Equal(t, http.StatusOK, s.get("/api/v1/ingestion/tenants", &tenants))
+		return tenants.Together
+	})
 
-	collectors[0].kill()
-	accepted, batches, of = s.arrived()
+	instances[0].kill()
+	accepted, batches, cov = s.ingested()
 	require.Equal(t, uint64(4), accepted)
 	require.Equal(t, uint64(1), batches)
-	require.Equal(t, coverage{Collectors: 2, Silent: []string{"127.0.0.1:" + ports[0]}}, of)
+	require.Equal(t, coverage{Collectors: 2, Silent: []string{"127.0.0.1:" + ports[0]}}, cov)
 
-	collectors[1].kill()
+	instances[1].kill()
 	require.Equal(t, http.StatusServiceUnavailable, s.get("/api/v1/ingestion/ledger", nil))
 }
 
-// arrived gives the spans in the ledger, and the batches of the one service that sent them.
-func (s *system) arrived() (accepted, batches uint64, of coverage) {
+// ingested returns the span and batch counts of the only sender.
+func (s *system) ingested() (accepted, batches uint64, cov coverage) {
 	s.t.Helper()
 	var ledger struct{ Coverage coverage }
 	require.Equal(s.t, http.StatusOK, s.get("/api/v1/ingestion/ledger", &ledger))
@@ -70,15 +75,15 @@ func (s *system) arrived() (accepted, batches uint64, of coverage) {
 	}
 	require.Equal(s.t, http.StatusOK, s.get("/api/v1/ingestion/senders?service=cart", &list))
 	require.Len(s.t, list.Senders, 1)
-	require.Equal(s.t, s.taken(), list.Senders[0].Accepted)
+	require.Equal(s.t, s.accepted(), list.Senders[0].Accepted)
 	if len(ledger.Coverage.Silent) == 0 {
 		ledger.Coverage.Silent, list.Coverage.Silent = nil, nil
 	}
 	require.Equal(s.t, ledger.Coverage, list.Coverage)
-	return s.taken(), list.Senders[0].Batches, list.Coverage
+	return s.accepted(), list.Senders[0].Batches, list.Coverage
 }
 
-// export sends spans of the service cart in one batch.
+// export sends one batch of spans from the service "cart".
 func export(t *testing.T, address string, spans int) {
 	t.Helper()
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))

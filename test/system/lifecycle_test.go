@@ -4,12 +4,14 @@ import (
 	"net/http"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheSettingsInForceComeFromFlagEnvironmentAndFile(t *testing.T) {
-	s := startAll(t, folder(t, "data"), "--assembly-quiet", "3s", "--remediation-webhook-secret", "hunter2")
+func TestConfigEndpoint(t *testing.T) {
+	t.Parallel()
+	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "3s", "--remediation-webhook-secret", "hunter2")
 	var got struct {
 		Settings []struct{ Name, Value, Default string }
 	}
@@ -23,28 +25,30 @@ func TestTheSettingsInForceComeFromFlagEnvironmentAndFile(t *testing.T) {
 	require.Equal(t, "***", values["remediation-webhook-secret"])
 }
 
-func TestADataFolderIsServedByOneProcessOnly(t *testing.T) {
-	data := folder(t, "data")
+func TestDataDirectoryIsLocked(t *testing.T) {
+	t.Parallel()
+	data := tempPath(t, "data")
 	startAll(t, data)
-	out, err := exec.Command(program, "all", "--data", data, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
+	out, err := exec.Command(binaryPath, "all", "--data", data, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0").CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "triflow: ")
 	require.Contains(t, string(out), data)
 }
 
-func TestAnEndUnderLoadIsOrderlyAndLosesNothing(t *testing.T) {
-	data := folder(t, "data")
+func TestGracefulShutdownUnderLoad(t *testing.T) {
+	t.Parallel()
+	data := tempPath(t, "data")
 	s := startAll(t, data)
 	acknowledged := map[string]int{}
 	load := send(t, s.otlp, 7, acknowledged)
-	s.front.await(endTime, "spans", func() bool { return s.taken() > 1000 })
-	s.front.stop() // within 10 s, with code 0
+	s.gateway.await(time.Minute, "spans", func() bool { return s.accepted() > 1000 })
+	s.gateway.stop()
 	load()
 	sent := 0
 	for _, spans := range acknowledged {
 		sent += spans
 	}
 	s = startAll(t, data)
-	require.GreaterOrEqual(t, s.taken(), uint64(sent))
+	require.GreaterOrEqual(t, s.accepted(), uint64(sent))
 }

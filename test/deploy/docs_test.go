@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// documents are the texts for people; what is generated describes itself.
+// documents returns the paths of the Markdown documentation.
 func documents(t *testing.T) []string {
 	t.Helper()
 	found := []string{"README.md", "CONTRIBUTING.md", "sdk/README.md"}
@@ -34,7 +34,7 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-func TestEveryLinkOfTheDocumentsLeadsToAFile(t *testing.T) {
+func TestDocumentationLinks(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 	for _, doc := range documents(t) {
 		for _, m := range link.FindAllStringSubmatch(read(t, doc), -1) {
@@ -46,9 +46,9 @@ func TestEveryLinkOfTheDocumentsLeadsToAFile(t *testing.T) {
 	}
 }
 
-// A command in a document is checked against what it calls: the target is in the Makefile, the flag in the help of the
-// binary, the path in the tree, the address in the OpenAPI description. A command that is not known here is an error.
-func TestEveryCommandOfTheDocumentsIsOneThatExists(t *testing.T) {
+// Checks shell examples against the Makefile, the CLI help, the source tree and the OpenAPI
+// description. A command that the checker does not recognize fails the test.
+func TestDocumentationCommands(t *testing.T) {
 	c := checker{t, read(t, "Makefile"), apiPaths(t), compile(t)}
 	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
 	for _, doc := range documents(t) {
@@ -72,9 +72,9 @@ func (c *checker) command(doc, line string) {
 	if len(words) == 0 || strings.HasPrefix(line, "#") {
 		return
 	}
-	check := func(ok bool, what string) {
+	check := func(ok bool, problem string) {
 		if !ok {
-			c.t.Errorf("%s: %s: %s", doc, line, what)
+			c.t.Errorf("%s: %s: %s", doc, line, problem)
 		}
 	}
 	switch name := words[0]; name {
@@ -85,11 +85,11 @@ func (c *checker) command(doc, line string) {
 			}
 		}
 	case "triflow", ".bin/triflow":
-		check(c.binary.takes(words[1:]) == "", c.binary.takes(words[1:]))
+		check(c.binary.checkArgs(words[1:]) == "", c.binary.checkArgs(words[1:]))
 	case "curl":
-		check(c.served(words[len(words)-1]), "nothing is served there")
+		check(c.served(words[len(words)-1]), "unknown endpoint")
 	case "export":
-		check(strings.HasPrefix(words[1], "OTEL_"), "not a variable of an SDK")
+		check(strings.HasPrefix(words[1], "OTEL_"), "not an OpenTelemetry SDK variable")
 	case "kubectl", "docker", "go", "npm", "tools/node_modules/.bin/buf":
 		for _, word := range words[1:] {
 			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "services"}, head) {
@@ -99,11 +99,11 @@ func (c *checker) command(doc, line string) {
 		}
 	case "apt-get", "openssl", "sed", "tr":
 	default:
-		check(false, "not a command that this test knows")
+		check(false, "unrecognized command")
 	}
 }
 
-// served reports whether the gateway, ingestion, a role's admin port or the demo shop answers to an address.
+// served reports whether a URL is an endpoint of Triflow or the demo shop.
 func (c *checker) served(address string) bool {
 	u, err := url.Parse(strings.Trim(address, "'"))
 	if err != nil {
@@ -117,18 +117,18 @@ func (c *checker) served(address string) bool {
 	case u.Port() == "4318":
 		return slices.Contains([]string{"/v1/traces", "/v1/logs", "/v1/metrics", "/api/v2/spans"}, u.Path)
 	case slices.Contains([]string{"/healthz", "/readyz", "/metrics"}, u.Path):
-		return true // the gateway has them too
+		return true // served by the admin ports and the gateway
 	case u.Port() != "8080":
 		return false
 	case u.Path == "/openapi.json", strings.HasPrefix(u.Path, "/jaeger/"), strings.HasPrefix(u.Path, "/tempo/"):
-		return true // test/system asks what the document on the latter shows
+		return true // test/system runs these examples
 	case strings.HasPrefix(u.Path, "/prometheus/"):
 		return regexp.MustCompile(`^/prometheus/api/v1/(query|query_range|labels|series|metadata|label/\w+/values)$`).MatchString(u.Path)
 	}
 	return slices.ContainsFunc(c.paths, func(p *regexp.Regexp) bool { return p.MatchString(u.Path) })
 }
 
-// apiPaths gives the paths of the OpenAPI description, with any value for each {parameter}.
+// apiPaths returns a pattern for each path in the OpenAPI description.
 func apiPaths(t *testing.T) []*regexp.Regexp {
 	t.Helper()
 	var description struct {

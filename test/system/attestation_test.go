@@ -21,27 +21,27 @@ import (
 	"github.com/triflow/triflow/sdk/processor"
 )
 
-// TestTwoCollectorsAgreeOnTheBatchesOfTheSDKUntilOneIsChanged runs two programs that are peers, and an application whose
-// batches reach both.
-func TestTwoCollectorsAgreeOnTheBatchesOfTheSDKUntilOneIsChanged(t *testing.T) {
+// An application exports to two attestation peers. They must agree until one receives a modified
+// batch.
+func TestAttestationDetectsModifiedBatch(t *testing.T) {
 	t.Parallel()
-	names, data, ports := []string{"east", "west"}, []string{folder(t, "east"), folder(t, "west")}, freePorts(t, 2)
+	names, data, ports := []string{"east", "west"}, []string{tempPath(t, "east"), tempPath(t, "west")}, freePorts(t, 2)
 	peers := "collectors:\n"
 	for i, name := range names {
 		require.NoError(t, os.MkdirAll(filepath.Join(data[i], "ingestion"), 0o700))
-		public, err := exec.Command(program, "witness-key", filepath.Join(data[i], "ingestion", "witness.key")).Output()
+		public, err := exec.Command(binaryPath, "attestation-key", filepath.Join(data[i], "ingestion", "witness.key")).Output()
 		require.NoError(t, err)
 		peers += fmt.Sprintf("- {name: %s, address: '127.0.0.1:%s', public_key: '%s'}\n", name, ports[i], strings.TrimSpace(string(public)))
 	}
 	file := filepath.Join(t.TempDir(), "peers.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(peers), 0o600))
 	var all []*system
-	both := &twice{}
+	both := &teeExporter{}
 	for i, name := range names {
-		s := startAll(t, data[i], "--ingestion-name", name, "--ingestion-witness-peers", file, "--witness-listen", "127.0.0.1:"+ports[i])
+		s := startAll(t, data[i], "--ingestion-name", name, "--ingestion-witness-peers", file, "--attestation-listen", "127.0.0.1:"+ports[i])
 		e, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.otlp), otlptracegrpc.WithInsecure())
 		require.NoError(t, err)
-		all, both.to = append(all, s), append(both.to, e)
+		all, both.exporters = append(all, s), append(both.exporters, e)
 	}
 	p, err := processor.New(both)
 	require.NoError(t, err)
@@ -57,32 +57,31 @@ func TestTwoCollectorsAgreeOnTheBatchesOfTheSDKUntilOneIsChanged(t *testing.T) {
 
 	batch()
 	for i, s := range all {
-		own, other := "collector/"+names[i], "collector/"+names[1-i]
-		s.front.await(time.Minute, "receipts to and fro", func() bool {
-			return s.receipts(own, other) == 1 && s.receipts(other, own) == 1
+		self, other := "collector/"+names[i], "collector/"+names[1-i]
+		s.gateway.await(time.Minute, "receipts in both directions", func() bool {
+			return s.receipts(self, other) == 1 && s.receipts(other, self) == 1
 		})
-		require.Empty(t, s.contradictions())
+		require.Empty(t, s.byzantineFaults())
 	}
-	both.lie = true
+	both.tamper = true
 	batch()
 	for _, s := range all {
-		s.front.await(time.Minute, "the contradiction", func() bool { return len(s.contradictions()) == 1 })
-		require.Equal(t, "east, west", s.contradictions()[0].Subject)
-		require.Contains(t, s.contradictions()[0].Text, "batch 4 of default/")
-		s.front.match(`level=WARN msg="fault found".*fault.class=FAULT_CLASS_BYZANTINE`)
+		s.gateway.await(time.Minute, "a Byzantine fault", func() bool { return len(s.byzantineFaults()) == 1 })
+		require.Equal(t, "east, west", s.byzantineFaults()[0].Subject)
+		require.Contains(t, s.byzantineFaults()[0].Text, "batch 4 of default/")
+		s.gateway.match(`level=WARN .*fault.class=FAULT_CLASS_BYZANTINE`)
 	}
 }
 
-// contradiction is what the test reads of a fault.
-type contradiction struct{ Subject, Text string }
+type byzantineFault struct{ Subject, Text string }
 
-func (s *system) contradictions() []contradiction {
-	var list struct{ Faults []contradiction }
+func (s *system) byzantineFaults() []byzantineFault {
+	var list struct{ Faults []byzantineFault }
 	s.get("/api/v1/ingestion/faults?class=FAULT_CLASS_BYZANTINE", &list)
 	return list.Faults
 }
 
-// receipts counts those that went from a node of the graph to another.
+// receipts returns the number of receipts sent between two nodes of the data flow graph.
 func (s *system) receipts(from, to string) int {
 	var graph struct {
 		Edges []struct {
@@ -99,36 +98,35 @@ func (s *system) receipts(from, to string) int {
 	return 0
 }
 
-// twice exports each batch to all, the last of them with other contents when it lies.
-type twice struct {
-	to  []*otlptrace.Exporter
-	lie bool
+// teeExporter sends each batch to all exporters. If tamper is set, the last gets a modified copy.
+type teeExporter struct {
+	exporters []*otlptrace.Exporter
+	tamper    bool
 }
 
-func (e *twice) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+func (e *teeExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	var errs []error
-	for i, to := range e.to {
-		if e.lie && i == len(e.to)-1 {
+	for i, to := range e.exporters {
+		if e.tamper && i == len(e.exporters)-1 {
 			spans = slices.Clone(spans)
-			spans[1] = changed{spans[1]}
+			spans[1] = modifiedSpan{spans[1]}
 		}
 		errs = append(errs, to.ExportSpans(ctx, spans))
 	}
 	return errors.Join(errs...)
 }
 
-func (e *twice) Shutdown(ctx context.Context) error {
+func (e *teeExporter) Shutdown(ctx context.Context) error {
 	var errs []error
-	for _, to := range e.to {
+	for _, to := range e.exporters {
 		errs = append(errs, to.Shutdown(ctx))
 	}
 	return errors.Join(errs...)
 }
 
-// changed is a span with one attribute more.
-type changed struct{ sdktrace.ReadOnlySpan }
+// modifiedSpan adds an attribute to a span.
+type modifiedSpan struct{ sdktrace.ReadOnlySpan }
 
-// Attributes returns those of the span and one more.
-func (c changed) Attributes() []attribute.KeyValue {
+func (c modifiedSpan) Attributes() []attribute.KeyValue {
 	return append(slices.Clone(c.ReadOnlySpan.Attributes()), attribute.Bool("changed", true))
 }

@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	loadStep     = 50 * time.Millisecond
-	tracesAStep  = 4
-	stepsOfParts = 30 // within which the parts of a trace are sent, in any order
-	stepsToLate  = 60 // after which one more span of it is sent
+	loadStep        = 50 * time.Millisecond
+	tracesPerStep   = 4
+	partWindowSteps = 30 // the parts of a trace are sent within this many steps
+	lateSpanSteps   = 60 // steps until the late span of a trace is sent
 )
 
-// load sends a part of every trace to each node, and notes what it has sent.
+// load splits every trace across all nodes and records the spans it sends.
 type load struct {
-	e    *estate
-	stop func()
+	cluster *cluster
+	stop    func()
 
-	due  map[int]*[nodes][]*tracepb.Span // by step
-	sent map[string]*[nodes]int          // spans by trace
-	sums [nodes]uint64
+	scheduled map[int]*[nodes][]*tracepb.Span // by step
+	sent      map[string]*[nodes]int          // spans by trace
+	sums      [nodes]uint64
 }
 
-// newLoad begins. After stop has returned, all is sent.
-func newLoad(e *estate) *load {
-	l := &load{e: e, due: map[int]*[nodes][]*tracepb.Span{}, sent: map[string]*[nodes]int{}}
+// newLoad starts sending. stop returns after all scheduled spans have been sent.
+func newLoad(c *cluster) *load {
+	l := &load{cluster: c, scheduled: map[int]*[nodes][]*tracepb.Span{}, sent: map[string]*[nodes]int{}}
 	end := make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -46,12 +46,12 @@ func newLoad(e *estate) *load {
 		for step := 0; ; step++ {
 			select {
 			case <-end:
-				if len(l.due) == 0 {
+				if len(l.scheduled) == 0 {
 					return
 				}
 			default:
-				for i := range tracesAStep {
-					l.plan(step, uint64(step*tracesAStep+i))
+				for i := range tracesPerStep {
+					l.plan(step, uint64(step*tracesPerStep+i))
 				}
 			}
 			l.send(step)
@@ -65,11 +65,11 @@ func newLoad(e *estate) *load {
 	return l
 }
 
-// plan spreads a trace over the nodes and the steps to come. One of five has an error, which one part alone shows: any,
-// or the span that comes late.
+// plan schedules the spans of one trace across nodes and future steps. Every fifth trace has one
+// error span, in any one part or as the late span.
 func (l *load) plan(step int, n uint64) {
-	chance := (n + 1) * 0x9e3779b97f4a7c15
-	trace := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, n+1), chance)
+	hash := (n + 1) * 0x9e3779b97f4a7c15
+	trace := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, n+1), hash)
 	l.sent[hex.EncodeToString(trace)] = &[nodes]int{}
 	now := uint64(time.Now().UnixNano())
 	add := func(after, part int, id uint64) {
@@ -83,29 +83,29 @@ func (l *load) plan(step int, n uint64) {
 		if n%5 == 0 && id == 2*(n/5%4)+2 {
 			s.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
-		if l.due[step+after] == nil {
-			l.due[step+after] = &[nodes][]*tracepb.Span{}
+		if l.scheduled[step+after] == nil {
+			l.scheduled[step+after] = &[nodes][]*tracepb.Span{}
 		}
-		to := &l.due[step+after][(int(n)+part)%nodes]
+		to := &l.scheduled[step+after][(int(n)+part)%nodes]
 		*to = append(*to, s)
 	}
 	for part := range nodes {
-		after := int(chance >> (8 * part) % stepsOfParts)
+		after := int(hash >> (8 * part) % partWindowSteps)
 		add(after, part, uint64(2*part+1))
 		add(after, part, uint64(2*part+2))
 	}
-	add(stepsToLate, int(chance>>32%nodes), 2*nodes+2)
+	add(lateSpanSteps, int(hash>>32%nodes), 2*nodes+2)
 }
 
-// send exports what is due.
+// send exports the spans scheduled for step.
 func (l *load) send(step int) {
-	spans := l.due[step]
-	delete(l.due, step)
+	spans := l.scheduled[step]
+	delete(l.scheduled, step)
 	if spans == nil {
 		return
 	}
 	var group errgroup.Group
-	for i, n := range l.e.nodes {
+	for i, n := range l.cluster.nodes {
 		if len(spans[i]) == 0 {
 			continue
 		}
@@ -123,24 +123,25 @@ func (l *load) send(step int) {
 		})
 	}
 	if err := group.Wait(); err != nil {
-		l.e.t.Errorf("export: %v", err)
+		l.cluster.t.Errorf("export: %v", err)
 	}
 }
 
-// total is what a node got, in spans.
+// total returns the number of spans sent to a node.
 func (l *load) total(node int) uint64 { return l.sums[node] }
 
 func (l *load) traces() []string { return slices.Sorted(maps.Keys(l.sent)) }
 
-// check wants every trace whole in all stores or in none, as was decided, with one threshold on all spans, and each ledger
-// to tell exactly that. Of a trace that was dropped before it was kept for an error, the spans from before are away.
+// check verifies that each trace is stored completely or not at all according to its decision, that
+// its spans carry the same threshold, and that the ledgers agree. A trace upgraded by a late error
+// may lack the spans dropped before the upgrade.
 func (l *load) check(decisions map[string]*samplingv1.Decision) {
-	t := l.e.t
+	t := l.cluster.t
 	t.Helper()
 	stored := map[string]*[nodes]int{}
-	for i, n := range l.e.nodes {
+	for i, n := range l.cluster.nodes {
 		kept := 0
-		for _, trace := range n.traces(l.e) {
+		for _, trace := range n.traces(l.cluster) {
 			got, err := n.assembly.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: trace})
 			require.NoError(t, err)
 			if stored[trace] == nil {
@@ -176,15 +177,15 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 		}
 	}
 	t.Logf("%d traces: %v", len(l.sent), count)
-	require.Len(t, count, 4, "there are traces of every kind")
+	require.Len(t, count, 4, "the load must produce every outcome")
 }
 
-// traces lists what a node has stored.
-func (n *node) traces(e *estate) (all []string) {
+// traces returns the IDs of the traces stored on a node.
+func (n *node) traces(c *cluster) (all []string) {
 	in := &assemblyv1.SearchTracesRequest{PageSize: 200, SettledOnly: true}
 	for {
-		got, err := n.assembly.SearchTraces(e.t.Context(), in)
-		require.NoError(e.t, err)
+		got, err := n.assembly.SearchTraces(c.t.Context(), in)
+		require.NoError(c.t, err)
 		for _, s := range got.GetTraces() {
 			all = append(all, s.GetTraceId())
 		}

@@ -10,17 +10,18 @@ import (
 	"time"
 )
 
-// CPU is the time that the process has spent on cores, in user and kernel mode.
+// CPU returns the user and system CPU time that the process has used.
 func (p *Program) CPU() (time.Duration, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
 		return 0, fmt.Errorf("read cpu time: %w", err)
 	}
-	return cpuOf(stat)
+	return parseCPUTime(stat)
 }
 
-// cpuOf reads fields 14 and 15 of proc(5)'s stat, in ticks of 10 ms. The second field, the name, may hold spaces.
-func cpuOf(stat []byte) (time.Duration, error) {
+// parseCPUTime sums fields 14 and 15 of /proc/PID/stat, which count 10 ms ticks. Field 2, the
+// command name, may contain spaces.
+func parseCPUTime(stat []byte) (time.Duration, error) {
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 13 {
 		return 0, fmt.Errorf("read cpu time: %q has too few fields", stat)
@@ -30,10 +31,10 @@ func cpuOf(stat []byte) (time.Duration, error) {
 	return time.Duration(user+system) * 10 * time.Millisecond, errors.Join(err, err2)
 }
 
-// PeakRSS is the most memory that the process had, in bytes.
+// PeakRSS returns the peak resident set size in bytes.
 func (p *Program) PeakRSS() (int64, error) { return p.memory("VmHWM") }
 
-// RSS is the memory that the process has, in bytes.
+// RSS returns the current resident set size in bytes.
 func (p *Program) RSS() (int64, error) { return p.memory("VmRSS") }
 
 func (p *Program) memory(name string) (int64, error) {
@@ -41,11 +42,11 @@ func (p *Program) memory(name string) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("read memory: %w", err)
 	}
-	return memoryOf(string(text), name)
+	return parseMemory(string(text), name)
 }
 
-// memoryOf reads a size from proc(5)'s status.
-func memoryOf(status, name string) (int64, error) {
+// parseMemory returns a field of /proc/PID/status in bytes.
+func parseMemory(status, name string) (int64, error) {
 	for line := range strings.Lines(status) {
 		if key, value, _ := strings.Cut(line, ":"); key == name {
 			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 10, 64)

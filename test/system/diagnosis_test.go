@@ -1,0 +1,104 @@
+package system
+
+import (
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	// baselinePeriod is how long the shop runs before a fault. Detectors need one minute of data.
+	baselinePeriod = 70 * time.Second
+	// diagnosisTimeout limits the time from fault injection to a correct incident.
+	diagnosisTimeout = 90 * time.Second
+)
+
+// The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline.
+func TestEndToEndFromSDKToIncident(t *testing.T) {
+	t.Parallel()
+	s := startAll(t, tempPath(t, "data"))
+	diagnose(t, s, startShop(t, s), "failing-service", func() {})
+}
+
+func TestIntegrationDiagnosesFault(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"slow-leaf", "retry-storm", "saturation"} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			s := startAll(t, tempPath(t, "data"))
+			diagnose(t, s, startShop(t, s), fault, func() {})
+		})
+	}
+}
+
+// diagnose checks that the healthy shop raises no incident, calls beforeFault, injects the fault
+// and waits for an incident with the correct root cause.
+func diagnose(t *testing.T, s *system, shop *shop, fault string, beforeFault func()) {
+	t.Helper()
+	for healthy := time.Now().Add(baselinePeriod); time.Now().Before(healthy); {
+		require.Empty(t, s.incidents(), "unexpected incident before the fault")
+		wait(t, time.Second)
+	}
+	beforeFault()
+	target, begin := shop.injectFault(fault), time.Now()
+	require.NotEmpty(t, target)
+	var found incident
+	s.gateway.await(diagnosisTimeout, "an incident attributed to "+target, func() bool {
+		found = incident{}
+		for _, i := range s.incidents() {
+			var full struct{ Incident incident }
+			require.Equal(t, http.StatusOK, s.get("/api/v1/incidents/"+i.ID, &full))
+			if hasRootCause(full.Incident, target) {
+				found = full.Incident
+				return true
+			}
+		}
+		return false
+	})
+	t.Logf("%s: %q with confidence %.2f after %v", fault, found.Title, found.Causes[0].Confidence, time.Since(begin).Round(time.Second))
+	require.Len(t, s.incidents(), 1, "one fault must raise exactly one incident")
+	s.checkEvidence(found)
+}
+
+// hasRootCause reports whether service is the top cause, with both trace and series evidence.
+func hasRootCause(i incident, service string) bool {
+	if len(i.Causes) == 0 || i.Causes[0].Service != service {
+		return false
+	}
+	traces, series := 0, 0
+	for _, e := range i.Causes[0].Evidence {
+		if e.Trace != nil {
+			traces++
+		}
+		if e.Series != nil {
+			series++
+		}
+	}
+	return traces > 0 && series > 0
+}
+
+// checkEvidence checks that each evidence trace is stored and has a critical path.
+func (s *system) checkEvidence(i incident) {
+	s.t.Helper()
+	for _, e := range i.Causes[0].Evidence {
+		if e.Trace == nil {
+			continue
+		}
+		var path struct{ Segments []struct{ SpanID string } }
+		require.Equal(s.t, http.StatusOK, s.get("/api/v1/traces/"+e.Trace.TraceID, nil))
+		require.Equal(s.t, http.StatusOK, s.get("/api/v1/traces/"+e.Trace.TraceID+"/critical-path", &path))
+		require.NotEmpty(s.t, path.Segments)
+	}
+}
+
+// wait sleeps for d. Use it only to check that something does not happen.
+func wait(t *testing.T, d time.Duration) {
+	t.Helper()
+	select {
+	case <-time.After(d):
+	case <-t.Context().Done():
+		require.NoError(t, t.Context().Err())
+	}
+}

@@ -1,0 +1,92 @@
+package system
+
+import (
+	"cmp"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testenv"
+	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/security/certificate/authority"
+)
+
+// services lists the services that have an internal gRPC API.
+var services = [...]string{"sampling", "anomaly", "assembly", "logs", "diagnosis", "remediation", "ingestion"}
+
+// All eight services run as separate processes with static discovery and mTLS. Their shared Redis
+// is killed when the fault starts.
+func TestIntegrationMicroservicesSurviveRedisLoss(t *testing.T) {
+	t.Parallel()
+	port := freePorts(t, 1)[0]
+	redis := launch(t, testenv.Program(t, "redis-server"), "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir())
+	t.Cleanup(redis.stop)
+	ports := freePorts(t, len(services))
+	args := append(internalTLSFlags(t, t.TempDir()), "--redis", "redis://127.0.0.1:"+port)
+	for i, service := range services {
+		args = append(args, "--peer", service+"=static:///127.0.0.1:"+ports[i])
+	}
+	s := startMicroservices(t, tempPath(t, "data"), ports, args...)
+	diagnose(t, s, startShop(t, s), "failing-service", redis.kill)
+	l := s.ledger()
+	require.Equal(t, l.Received, l.sum(), "the ledger must balance: %+v", l)
+}
+
+func TestIntegrationConsulDiscovery(t *testing.T) {
+	t.Parallel()
+	consul := testenv.Program(t, cmp.Or(os.Getenv("TRIFLOW_CONSUL"), "consul"))
+	ports := freePorts(t, 3)
+	agentURL := "http://127.0.0.1:" + ports[0]
+	agent := launch(t, consul, "agent", "-dev", "-bind", "127.0.0.1", "-http-port", ports[0], "-server-port", ports[1],
+		"-serf-lan-port", ports[2], "-dns-port", "-1", "-grpc-port", "-1", "-serf-wan-port", "-1")
+	t.Cleanup(agent.kill) // Consul exits with code 1 on SIGINT
+	agent.match(`(New leader elected|leader elected)`)
+	s := startMicroservices(t, tempPath(t, "data"), []string{"0", "0", "0", "0", "0", "0", "0"}, "--discovery", "consul", "--consul", agentURL)
+	diagnose(t, s, startShop(t, s), "slow-leaf", func() {})
+}
+
+// startMicroservices starts each service as a separate process on the corresponding port.
+func startMicroservices(t *testing.T, data string, ports []string, args ...string) *system {
+	t.Helper()
+	s := &system{t: t}
+	var processes []*process
+	for i, service := range services {
+		serviceArgs := []string{service, "--data", data, "--listen", "127.0.0.1:" + ports[i], "--admin", "127.0.0.1:0"}
+		switch service {
+		case "ingestion":
+			serviceArgs = append(serviceArgs, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0")
+		case "sampling":
+			serviceArgs = append(serviceArgs, "--sampling-opamp", "127.0.0.1:0")
+		}
+		processes = append(processes, start(t, append(serviceArgs, args...)...))
+	}
+	s.gateway = start(t, append([]string{"gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"}, args...)...)
+	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
+	for _, p := range processes {
+		p.match(`serving.*service=(` + p.name + `) `)
+		if p.name == "ingestion" {
+			s.otlp = p.match(`receiving OTLP.*grpc.address=(\S+)`)[0]
+		}
+	}
+	for _, path := range []string{
+		"/api/v1/ingestion/ledger", "/api/v1/sampling/policies", "/api/v1/services", "/api/v1/logs", "/api/v1/anomalies",
+		"/api/v1/incidents", "/api/v1/remediations",
+	} {
+		s.gateway.await(time.Minute, "a response from "+path, func() bool { return s.get(path, nil) == http.StatusOK })
+	}
+	return s
+}
+
+// internalTLSFlags writes mTLS certificates to dir and returns the flags that use them.
+func internalTLSFlags(t *testing.T, dir string) []string {
+	t.Helper()
+	authority.New(t, "internal").Issue(dir, certificate.PeerName)
+	return []string{
+		"--internal-tls-ca-file", filepath.Join(dir, "ca.pem"), "--internal-tls-cert-file", filepath.Join(dir, "cert.pem"),
+		"--internal-tls-key-file", filepath.Join(dir, "key.pem"),
+	}
+}
