@@ -1,24 +1,24 @@
-# Faults, not taste: each linter here finds what a reader would call a bug or dead weight. Import rules are a test,
-# internal/arch; formatting is gofumpt.
+# These linters find bugs and dead code. Formatting is checked by gofumpt, and import rules by the
+# tests in internal/arch.
 version: "2"
 run:
   timeout: 10m
 linters:
   default: none
   enable:
-    - bodyclose      # responses that stay open
+    - bodyclose      # unclosed response bodies
     - copyloopvar
-    - durationcheck  # a duration times a duration
+    - durationcheck  # multiplication of two durations
     - errcheck
-    - errorlint      # == and type switches where errors.Is and errors.As are meant
+    - errorlint      # comparisons that should use errors.Is or errors.As
     - fatcontext
-    - gochecknoinits # no work before main
+    - gochecknoinits # init functions
     - govet
     - ineffassign
     - makezero
     - misspell
-    - noctx          # calls out without a context
-    - nolintlint     # each exception names its linter and its reason
+    - noctx          # outgoing calls without a context
+    - nolintlint     # nolint must name the linter and give a reason
     - rowserrcheck
     - sqlclosecheck
     - staticcheck
@@ -32,25 +32,25 @@ linters:
       require-specific: true
     errcheck:
       exclude-functions:
-        # What is read has been read; there is nobody to tell.
+        # An error from closing a reader is not actionable.
         - (io.Closer).Close
         - (*net/http.Response).Body.Close
         - (io.ReadCloser).Close
     staticcheck:
-      # All checks of staticcheck; of its style checks only those that find dead weight.
+      # Everything except style checks and quick fixes.
       checks: ["all", "-ST*", "-QF*"]
   exclusions:
     generated: strict
     presets: [std-error-handling]
     paths: [proto/gen, node_modules]
     rules:
-      # A test may forget to close and may call without a context: it ends in a moment.
+      # Tests are short-lived, so leaks and missing contexts are harmless.
       - path: _test\.go
         linters: [noctx, errcheck, bodyclose]
-      # A test of bad input misspells on purpose.
+      # Tests of invalid input misspell words on purpose.
       - path: _test\.go
         linters: [misspell]
-      # To listen takes no time that a context could cut short.
+      # net.Listen does not block, so it needs no context.
       - text: net\.Listen must not be called
         linters: [noctx]
 issues:

@@ -1,197 +1,215 @@
-# Everything a person or CI does with Triflow. It needs Go, Node with npm, gcc and make; each target fetches the rest.
-# Tools are pinned in tools/ and built into .bin; nothing is installed outside this folder but Debian packages.
+# Requires Go, Node with npm, gcc and make. Other tools are pinned in tools/ and installed into .bin
+# on demand. Only test-integration installs system packages.
 
-BIN     := $(CURDIR)/.bin
-WEB     := gateway/web
-BUF     := tools/node_modules/.bin/buf
-MODULES := . sdk test
-TARGETS := linux/amd64 linux/arm64 darwin/arm64
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unversioned)
-LDFLAGS := -s -w -X main.version=$(VERSION)
+BIN       := $(CURDIR)/.bin
+CONDA     := $(BIN)/conda
+WEB       := gateway/web
+WEB_DEPS  := $(WEB)/node_modules/.package-lock.json
+BUF       := tools/node_modules/.bin/buf
+BUF_DEPS  := tools/node_modules/.package-lock.json
+MODULES   := . sdk test
+PLATFORMS := linux/amd64 linux/arm64 darwin/arm64
+VERSION   := $(shell git describe --tags --always --dirty 2>/dev/null || echo unversioned)
+LDFLAGS   := -s -w -X main.version=$(VERSION)
+PLUGINS   := $(addprefix $(BIN)/protoc-gen-,go go-grpc connect-go grpc-gateway openapiv2)
+GO_TOOLS  := $(PLUGINS) $(BIN)/gofumpt $(BIN)/gotestsum $(BIN)/gotype
 
-# A program is what its own go.mod says, without the workspace, and needs no C. Linters run the same way, so that they
-# find what the build has compiled.
-ALONE   := GOWORK=off CGO_ENABLED=0 GOFLAGS='$(strip $(GOFLAGS) -trimpath)'
-GO      := $(ALONE) go
-
-export PATH := $(BIN):$(PATH)
+# Each distinct build configuration recompiles all dependencies, which takes minutes. Builds, tools,
+# linters and tests therefore share this one. The only other is the race detector's (RACE=1).
+export GOWORK      := off
+export CGO_ENABLED := 0
+export GOFLAGS     := $(strip $(GOFLAGS) -trimpath)
+export PATH        := $(CONDA)/bin:$(BIN):$(PATH)
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 
 .PHONY: help
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-##### Use
+##### Build and run
 
 .PHONY: run
-run: build ## Build page and binary, start all of it with the demo shop (DATA=folder keeps the data)
+run: build ## Run all services with the demo shop (DATA=dir keeps the data)
 	@exec $(BIN)/triflow all --demo $(if $(DATA),--data "$(DATA)")
 
 .PHONY: build
-build: web ## Build .bin/triflow with the page inside
-	$(GO) build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
+build: web ## Build .bin/triflow with the web UI embedded
+	go build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow
 
 .PHONY: web
-web: $(WEB)/node_modules/.package-lock.json ## Build the page
+web: $(WEB_DEPS) ## Build the web UI
 	npm --prefix $(WEB) run build
 
 .PHONY: release
-release: web ## Build dist/ with a binary for each system, and their checksums
+release: web ## Build binaries and checksums for all platforms into dist/
 	@rm -rf dist && mkdir dist
-	@for t in $(TARGETS); do \
-		out=dist/triflow-$(VERSION)-$${t%/*}-$${t#*/}; echo "$$out"; \
-		GOOS=$${t%/*} GOARCH=$${t#*/} $(GO) build -tags web -ldflags '$(LDFLAGS)' -o "$$out" ./cmd/triflow || exit 1; \
+	@for p in $(PLATFORMS); do \
+		out=dist/triflow-$(VERSION)-$${p%/*}-$${p#*/}; echo "$$out"; \
+		GOOS=$${p%/*} GOARCH=$${p#*/} go build -tags web -ldflags '$(LDFLAGS)' -o "$$out" ./cmd/triflow || exit 1; \
 	done
 	@cd dist && sha256sum triflow-* > SHA256SUMS
 
-.PHONY: bench
-bench: build ## Measure, write docs/benchmarks.md (ONLY=ingestion, sampling, assembly or system for one of them)
-	cd test && go run ./bench $(if $(ONLY),-only $(ONLY)) -out ../docs/benchmarks.md
-
-##### Change
-
 .PHONY: generate
-generate: tools ## Write all that comes from the contracts (Go, OpenAPI, TypeScript), and docs/reference
+generate: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS) ## Regenerate protobuf code, OpenAPI and docs/reference
 	rm -rf proto/gen $(WEB)/src/gen
 	$(BUF) generate
-	$(GO) run ./cmd/triflow docs docs/reference
-
-.PHONY: lint
-lint: lint-go lint-proto lint-web ## Run every linter
+	go run ./cmd/triflow docs docs/reference
 
 .PHONY: format
-format: tools ## Format all Go code
-	gofumpt -w $(MODULES)
+format: $(BIN)/gofumpt ## Format Go code
+	$(BIN)/gofumpt -w $(MODULES)
 
 .PHONY: tidy
-tidy: ## Tidy the go.mod of each module
-	@for m in $(MODULES); do $(GO) -C $$m mod tidy || exit 1; done
+tidy: ## Run go mod tidy in each module
+	@for m in $(MODULES); do go -C $$m mod tidy || exit 1; done
 
-##### Check
+.PHONY: clean
+clean: ## Remove build output but keep installed tools
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/previous-proto $(BIN)/generated
+
+##### Tests
+
+# gotestsum ends its output with a list of the skipped and failed tests of all modules.
+GO_TEST := TRIFLOW_TEST_BINARY=$(BIN)/triflow RACE=$(RACE) \
+	$(BIN)/gotestsum --format-hide-empty-pkg --raw-command -- tools/go-test.sh
 
 .PHONY: test
-test: packages tools build check-release lint check-breaking check-generated check-tidy check-models test-go test-web ## Run everything that CI runs
+test: test-web test-go ## Run unit and end-to-end tests (RACE=1 enables the race detector)
 
-# The tests of the whole system read files and start programs that Go's cache of results does not know of: -count=1.
-# Linting has vetted all of it. What is measured there must not be disturbed, so one package runs at a time, and five systems side by side.
+.PHONY: test-web
+test-web: $(WEB_DEPS) ## Run only the web UI part of make test
+	npm --prefix $(WEB) test
+
 .PHONY: test-go
-test-go: packages tools kube build ## Test the Go code under the race detector
-	cd sdk && go test -vet=off -race ./...
-	go test -vet=off -race -timeout 6m ./...
-	cd test && go test -vet=off -race -timeout 12m -count=1 -p 1 -parallel 5 ./...
+test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
+	$(GO_TEST) unit
 
-# What every test run does for seconds: hold ingestion in overload, kill it, cut its power, flip the bits of its log.
+.PHONY: test-integration
+test-integration: apt-packages conda-packages build $(BIN)/gotestsum ## Run Consul, Redis, Kubernetes, browser, crash, consensus and model tests
+	$(GO_TEST) integration
+
+.PHONY: check-models
+check-models: apt-packages ## Model-check formal/ with Spin (also part of test-integration)
+	formal/check.sh
+
 SOAK  ?= 10m
 KILLS ?= 200
 SEEDS ?= 500
 .PHONY: soak
-soak: ## Overload ingestion for SOAK=10m, kill it and cut its power KILLS=200 times, flip every bit of a log
+soak: ## Run tests with random seeds, then long overload and crash tests (SOAK=10m KILLS=200 SEEDS=500)
+	RAPID_SEED=0 $(MAKE) test-go
 	TRIFLOW_WAL_TEST_EVERY_BIT=1 TRIFLOW_WAL_TEST_KILLS=$(KILLS) go test -count=1 -timeout 60m ./pkg/storage/wal
-	cd test && TRIFLOW_TEST_SOAK=$(SOAK) TRIFLOW_TEST_KILLS=$(KILLS) go test -count=1 -v -timeout 120m ./soak
-	cd test && TRIFLOW_TEST_SEEDS=$(SEEDS) go test -count=1 -v -timeout 120m ./consensus
+	TRIFLOW_TEST_SOAK=$(SOAK) TRIFLOW_TEST_KILLS=$(KILLS) go -C test test -count=1 -v -timeout 120m ./soak
+	TRIFLOW_TEST_SEEDS=$(SEEDS) go -C test test -count=1 -v -timeout 120m ./consensus
 
-# Go fuzzes one target at a time. An input that breaks one is written to its testdata, where every later test runs it
-# again: fix it and commit both. The round goes on after a failure and tells of all of them at its end. Left to itself, Go
-# would spend a minute on making each input of interest shorter, which is most of the time.
+# Go fuzzes one target at a time and saves failing inputs in testdata; commit them with the fix.
+# Minimization is capped because its default, one minute per input, would use most of FUZZTIME.
 FUZZTIME ?= 1m
 .PHONY: fuzz
-fuzz: ## Fuzz every target in turn, FUZZTIME=1m each
+fuzz: ## Run each fuzz target for FUZZTIME=1m
 	@failed=; \
-	for at in $$(git grep -o '^func Fuzz[[:alnum:]_]*' -- '*_test.go' | sed 's/:func /:/'); do \
-		dir=$$(dirname "$${at%%:*}") name=$${at##*:}; echo "fuzz $$dir $$name"; \
+	for target in $$(git grep -o '^func Fuzz[[:alnum:]_]*' -- '*_test.go' | sed 's/:func /:/'); do \
+		dir=$$(dirname "$${target%%:*}") name=$${target##*:}; echo "fuzz $$dir $$name"; \
 		go -C "$$dir" test -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x -parallel 1 . || failed="$$failed $$dir:$$name"; \
 	done; \
-	test -z "$$failed" || { echo "broken:$$failed"; exit 1; }
+	test -z "$$failed" || { echo "failed:$$failed"; exit 1; }
 
-.PHONY: test-web
-test-web: packages web ## Test the page, its model and the page in a browser
-	npm --prefix $(WEB) test
-	npm --prefix $(WEB) run e2e:mock
+.PHONY: bench
+bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|system)
+	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) -out ../docs/benchmarks.md
+
+.PHONY: bench-compare
+bench-compare: build ## Compare CPU per span with another triflow binary (BASELINE=path)
+	@test -x "$(BASELINE)" || { echo 'BASELINE must be the path of a triflow binary'; exit 1; }
+	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
+
+##### Static checks
+
+.PHONY: lint
+lint: lint-go lint-proto lint-web check-generated check-tidy check-breaking check-darwin ## Run linters and check generated code, go.mod and API compatibility
 
 .PHONY: lint-go
-lint-go: tools
-	@gofumpt -l $(MODULES) | (! grep .) || { echo 'not formatted: make format'; exit 1; }
-	@for m in $(MODULES); do echo "lint $$m" && (cd $$m && $(ALONE) golangci-lint run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
+lint-go: $(BIN)/gofumpt $(BIN)/golangci-lint
+	@gofumpt -l $(MODULES) | (! grep .) || { echo 'files are not formatted: run make format'; exit 1; }
+	@for m in $(MODULES); do echo "lint $$m" && (cd $$m && golangci-lint run --config $(CURDIR)/.golangci.yml ./...) || exit 1; done
 
 .PHONY: lint-proto
-lint-proto: tools
+lint-proto: $(BUF_DEPS)
 	$(BUF) lint
 
 .PHONY: lint-web
-lint-web: $(WEB)/node_modules/.package-lock.json
+lint-web: $(WEB_DEPS)
 	npm --prefix $(WEB) run typecheck
 	npm --prefix $(WEB) run lint
 
-# What differs from system to system compiles for another one than that of the tests, too. All of it is compiled by make release:
-# that takes minutes.
-.PHONY: check-release
-check-release:
-	GOOS=darwin GOARCH=arm64 $(GO) build ./pkg/storage/wal
-
-# A contract may grow and not break: what the last commit promised still holds. A shallow clone has no last commit.
-.PHONY: check-breaking
-check-breaking: tools
-	@rm -rf $(BIN)/contracts && mkdir -p $(BIN)/contracts
-	@if git rev-parse --quiet --verify 'HEAD~1^{commit}' >/dev/null; then \
-		git archive HEAD~1 -- buf.yaml proto | tar -x -C $(BIN)/contracts && $(BUF) breaking --against $(BIN)/contracts; \
-	else echo 'no earlier commit in this clone: contracts not compared'; fi
-
-# Generated code is what the contracts give now. It is made elsewhere and compared, so that a check changes no file.
+# Generates into a scratch directory, so that the check does not modify the working tree.
 .PHONY: check-generated
-check-generated: tools
+check-generated: $(PLUGINS) $(BUF_DEPS) $(WEB_DEPS)
 	@rm -rf $(BIN)/generated
 	$(BUF) generate --output $(BIN)/generated
 	@for d in proto/gen $(WEB)/src/gen gateway/openapi/triflow.swagger.json; do \
-		diff -r -q $(BIN)/generated/$$d $$d || { echo 'generated code differs: make generate'; exit 1; }; \
+		diff -r -q $(BIN)/generated/$$d $$d || { echo 'generated code is out of date: run make generate'; exit 1; }; \
 	done
 
 .PHONY: check-tidy
 check-tidy:
-	@for m in $(MODULES); do $(GO) -C $$m mod tidy -diff || { echo "$$m/go.mod: make tidy"; exit 1; }; done
+	@for m in $(MODULES); do go -C $$m mod tidy -diff || { echo "$$m/go.mod is not tidy: run make tidy"; exit 1; }; done
 
-# The models of decisions and of control flow, all that can happen in them, and that their properties can fail.
-.PHONY: check-models
-check-models: packages ## Check the models in formal/
-	formal/check.sh
+# The protobuf API must be backward compatible with the previous commit.
+.PHONY: check-breaking
+check-breaking: $(BUF_DEPS)
+	@rm -rf $(BIN)/previous-proto && mkdir -p $(BIN)/previous-proto
+	@if git rev-parse --quiet --verify 'HEAD~1^{commit}' >/dev/null; then \
+		git archive HEAD~1 -- buf.yaml proto | tar -x -C $(BIN)/previous-proto && $(BUF) breaking --against $(BIN)/previous-proto; \
+	else echo 'skipping buf breaking: this clone has no previous commit'; fi
 
-##### Get
+# Type-checks the platform-specific code from source, which is much faster than cross-compiling it.
+.PHONY: check-darwin
+check-darwin: $(BIN)/gotype
+	GOROOT=$$(go env GOROOT) GOOS=darwin GOARCH=arm64 gotype -c source pkg/storage/wal
+
+##### Tools and test prerequisites
 
 .PHONY: tools
-tools: $(BIN)/gofumpt $(BIN)/golangci-lint $(BIN)/consul tools/node_modules/.package-lock.json $(WEB)/node_modules/.package-lock.json ## Build the pinned tools into .bin
+tools: $(GO_TOOLS) $(BIN)/golangci-lint $(BUF_DEPS) $(WEB_DEPS) ## Install the pinned development tools
 
-# The plugins of the contracts come with gofumpt: one go.mod, one build.
-$(BIN)/gofumpt: tools/go.mod tools/go.sum
+$(GO_TOOLS): tools/go.mod tools/go.sum
+	go -C tools build -o $@ $$(go -C tools list tool | grep '/$(@F)$$')
+	@touch $@
+
 $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
-$(BIN)/consul: tools/consul/go.mod tools/consul/go.sum
-$(BIN)/consul: FAST := -gcflags='all=-N -l' # it takes a minute less to build, and only has to answer tests
-$(BIN)/gofumpt $(BIN)/golangci-lint $(BIN)/consul:
-	@mkdir -p $(BIN)
-	$(GO) -C $(<D) build $(FAST) -o $(BIN)/ tool
+	go -C tools/golangci build -o $@ tool
 	@touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	npm --prefix $* ci --no-audit --no-fund
 	@touch $@
 
-# Debian calls most of these packages as their programs.
-.PHONY: packages
-packages: ## Install the Debian packages that tests need (as root; else it prints the line to type)
-	@missing=; for p in chromium redis-server spin; do command -v $$p >/dev/null || missing="$$missing $$p"; done; \
-	command -v ip >/dev/null || missing="$$missing iproute2"; command -v nft >/dev/null || missing="$$missing nftables"; \
+# The next two targets only warn if they cannot install something. The tests that need it then fail
+# in CI and are skipped elsewhere (see internal/testenv).
+
+# Each entry is a package name, or program:package if the two differ.
+APT_PACKAGES := chromium curl redis-server spin ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs
+.PHONY: apt-packages
+apt-packages:
+	@missing=; for p in $(APT_PACKAGES); do command -v $${p%:*} >/dev/null || missing="$$missing $${p#*:}"; done; \
 	test -z "$$missing" && exit 0; \
-	line="apt-get install -y --no-install-recommends fonts-dejavu-core$$missing"; \
-	if test "$$(id -u)" = 0 && command -v apt-get >/dev/null; then apt-get update -q && DEBIAN_FRONTEND=noninteractive $$line; \
-	else echo "The tests need$$missing. Type: sudo $$line"; exit 1; fi
+	install="apt-get install -y --no-install-recommends fonts-dejavu-core$$missing"; \
+	test "$$(id -u)" = 0 && apt-get update -q && DEBIAN_FRONTEND=noninteractive $$install || \
+		echo "warning: packages are missing; run: sudo $$install"
 
-# Debian has no recent ones. Without micromamba the tests that need them are skipped.
-.PHONY: kube
-kube: ## Get a Kubernetes control plane and Tilt for the tests, by micromamba
-	@if test ! -x $(BIN)/kube/bin/tilt && command -v micromamba >/dev/null; then \
-	micromamba create -y -q -p $(BIN)/kube -c conda-forge etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-server=1.34.3 tilt=0.36.3 || \
-	{ rm -rf $(BIN)/kube; echo "No control plane: the tests that need one are skipped."; }; fi
+# Debian 12 lacks these packages or has versions that are too old.
+CONDA_PACKAGES := consul=1.7.3 etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-server=1.34.3 tilt=0.36.3
+.PHONY: conda-packages
+conda-packages:
+	@grep -qsxF '$(CONDA_PACKAGES)' $(CONDA)/installed && exit 0; \
+	rm -rf $(CONDA); \
+	micromamba create -y -q -p $(CONDA) -c conda-forge $(CONDA_PACKAGES) && echo '$(CONDA_PACKAGES)' >$(CONDA)/installed || \
+		echo 'warning: could not install with micromamba: $(CONDA_PACKAGES)'
 
-.PHONY: clean
-clean: ## Remove what was built; tools stay
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/contracts $(BIN)/generated
+.PHONY: consul-source
+consul-source: ## Build a newer Consul from source, for use through TRIFLOW_CONSUL (optional)
+	go -C tools/consul build -o $(BIN)/consul-source tool
+	@echo 'To test against it, run: TRIFLOW_CONSUL=$(BIN)/consul-source make test-integration'
