@@ -70,5 +70,7 @@ func (b browser) run(url, script string, args ...string) {
 	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+url)
 	out, err := cmd.CombinedOutput()
 	require.NoError(b.t, err, "%s", out)
+	// Vitest also succeeds if a name filter matches nothing.
+	require.Regexp(b.t, `Tests.*\d+ passed`, string(out))
 	b.t.Logf("%s", out)
 }

@@ -12,7 +12,7 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestSummarizeLine(t *testing.T) {
-	require.Equal(t, `WARN store is "slow"`, summarizeLine(`time=2026 level=WARN msg="store is \"slow\"" role=x`))
+	require.Equal(t, `WARN store is "slow"`, summarizeLine(`time=2026 level=WARN msg="store is \"slow\"" key=x`))
 	require.Equal(t, "ERROR lost", summarizeLine("time=2026 level=ERROR msg=lost"))
 	require.Equal(t, "panic: oh", summarizeLine("panic: oh\n"))
 }
