@@ -47,14 +47,14 @@ var params = map[string][]string{
 func TestTiltfileModes(t *testing.T) {
 	b := compile(t)
 	pods := []string{
-		"binary", "ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway", "shop", "page",
+		"binary", "ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway", "shop", "web",
 	}
 	for name, tc := range map[string]struct {
 		flag string
 		want []string
 	}{
 		"microservices": {"", pods},
-		"all":           {"all", []string{"binary", "triflow", "shop", "page"}},
+		"all":           {"all", []string{"binary", "triflow", "shop", "web"}},
 		"kubernetes":    {"kubernetes", pods},
 	} {
 		t.Run(name, func(t *testing.T) {
