@@ -1,7 +1,6 @@
 package system
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,12 +60,10 @@ func openBrowser(t *testing.T) browser {
 	return browser{t: t, web: web}
 }
 
-// run runs an npm script against the web UI at url.
+// run runs an npm script against the web UI at url. Vitest enforces the timeouts.
 func (b browser) run(url, script string, args ...string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.t.Context(), 8*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "npm", append([]string{"run", script, "--"}, args...)...)
+	cmd := exec.CommandContext(b.t.Context(), "npm", append([]string{"run", script, "--"}, args...)...)
 	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+url)
 	out, err := cmd.CombinedOutput()
 	require.NoError(b.t, err, "%s", out)
