@@ -1,0 +1,192 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+
+	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/gateway/web"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/security/auth"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/anomaly"
+	"github.com/triflow/triflow/services/assembly"
+	"github.com/triflow/triflow/services/diagnosis"
+	"github.com/triflow/triflow/services/ingestion"
+	"github.com/triflow/triflow/services/logs"
+	"github.com/triflow/triflow/services/remediation"
+	"github.com/triflow/triflow/services/sampling"
+)
+
+// This file wires the services. Each constructor creates one service and adds it to the process.
+// Services call each other through generated clients on p.conn, which is in-process or remote.
+
+// setupAuth configures TLS and authentication for the public endpoints.
+func (p *process) setupAuth(cfg auth.Config) (err error) {
+	p.auth, err = auth.New(cfg, auth.Deps{Log: p.log, Meter: p.meter("access"), Now: now, LookupEnv: os.LookupEnv})
+	return err
+}
+
+func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
+	dir, err := p.dir("sampling")
+	if err != nil {
+		return nil, err
+	}
+	s, err := sampling.New(cfg, sampling.Deps{
+		Log: p.logger("sampling"), Meter: p.meter("sampling"), Now: now, Dir: dir,
+		Access: p.auth, Peers: p.internalTLS, Dial: p.dialAddress,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageSampling, "sampling", s.Run, s.Ready)
+	return s, nil
+}
+
+// samplingClient returns a sampling client, with a shared decision cache if Redis is configured.
+func (p *process) samplingClient() samplingv1.SamplingServiceClient {
+	client := samplingv1.NewSamplingServiceClient(p.conn("sampling"))
+	if p.redis == nil {
+		return client
+	}
+	return sampling.NewCachedClient(client, p.redis, p.log)
+}
+
+func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
+	dir, err := p.dir("anomaly")
+	if err != nil {
+		return nil, err
+	}
+	s, err := anomaly.New(cfg, anomaly.Deps{
+		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Now: now, Dir: dir,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageAnomaly, "anomaly", s.Run, s.Ready)
+	return s, nil
+}
+
+// assembly adds the assembly service. members lists its replicas and is nil for a single instance.
+func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*assembly.Service, error) {
+	dir, err := p.dir("assembly")
+	if err != nil {
+		return nil, err
+	}
+	s, err := assembly.New(cfg, assembly.Deps{
+		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
+		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
+		Instance: hostname(), Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Members: members, Dial: p.dialAddress,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageWorkers, "assembly", s.Run, s.Ready)
+	return s, nil
+}
+
+// newNodeID returns an ID that is unique across processes and restarts.
+func newNodeID() string { return fmt.Sprintf("%.48s-%08x", hostname(), rand.Uint32()) }
+
+func hostname() string {
+	name, err := os.Hostname()
+	if err != nil {
+		return "assembly"
+	}
+	return name
+}
+
+func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
+	dir, err := p.dir("logs")
+	if err != nil {
+		return nil, err
+	}
+	s, err := logs.New(cfg, logs.Deps{
+		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir,
+		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageWorkers, "logs", s.Run, s.Ready)
+	return s, nil
+}
+
+func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
+	dir, err := p.dir("diagnosis")
+	if err != nil {
+		return nil, err
+	}
+	s, err := diagnosis.New(cfg, diagnosis.Deps{
+		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir, Rand: random,
+		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
+		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
+		Logs:     logsv1.NewLogsServiceClient(p.conn("logs")),
+		OnChange: p.publishChange,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageWorkers, "diagnosis", s.Run, s.Ready)
+	return s, nil
+}
+
+func (p *process) remediation(cfg remediation.Config) (*remediation.Service, error) {
+	dir, err := p.dir("remediation")
+	if err != nil {
+		return nil, err
+	}
+	s, err := remediation.New(cfg, remediation.Deps{
+		Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Rand: random,
+		Diagnosis: diagnosisv1.NewDiagnosisServiceClient(p.conn("diagnosis")),
+		Sampling:  samplingv1.NewSamplingServiceClient(p.conn("sampling")),
+		Leases:    samplingv1.NewLeaseServiceClient(p.conn("sampling")),
+		OnChange:  p.publishChange,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageWorkers, "remediation", s.Run, s.Ready)
+	return s, nil
+}
+
+// consumers holds the downstream service for each signal.
+type consumers struct{ traces, logs, metrics handoff.Receiver }
+
+func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingestion.Service, error) {
+	dir, err := p.dir("ingestion")
+	if err != nil {
+		return nil, err
+	}
+	s, err := ingestion.New(cfg, ingestion.Deps{
+		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir,
+		LookupEnv: os.LookupEnv, Access: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
+		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
+		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis,
+		Documents: samplingv1.NewDocumentServiceClient(p.conn("sampling")),
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageIngestion, "ingestion", s.Run, s.Ready)
+	return s, nil
+}
+
+func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*gateway.Gateway, error) {
+	assets, _ := web.Files()
+	g, err := gateway.New(cfg, gateway.Deps{
+		Log: p.logger("gateway"), Watch: p.interceptors, Conn: p.connFor, Access: p.auth, Changes: p.bus, Settings: effective, Page: assets, Admin: p.admin(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageFrontend, "gateway", g.Run, g.Ready)
+	return g, nil
+}

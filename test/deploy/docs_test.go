@@ -1,0 +1,144 @@
+package deploy
+
+import (
+	"encoding/json"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// documents returns the paths of the Markdown documentation.
+func documents(t *testing.T) []string {
+	t.Helper()
+	found := []string{"README.md", "CONTRIBUTING.md", "sdk/README.md"}
+	require.NoError(t, fs.WalkDir(os.DirFS(root), "docs", func(p string, d fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(p, ".md") {
+			found = append(found, p)
+		}
+		return err
+	}))
+	return found
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
+	require.NoError(t, err)
+	return string(text)
+}
+
+func TestDocumentationLinks(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
+	for _, doc := range documents(t) {
+		for _, m := range link.FindAllStringSubmatch(read(t, doc), -1) {
+			if !strings.Contains(m[1], "://") {
+				_, err := os.Stat(filepath.Join(root, filepath.Dir(doc), m[1]))
+				require.NoError(t, err, "link in %s", doc)
+			}
+		}
+	}
+}
+
+// Checks shell examples against the Makefile, the CLI help, the source tree and the OpenAPI
+// description. A command that the checker does not recognize fails the test.
+func TestDocumentationCommands(t *testing.T) {
+	c := checker{t, read(t, "Makefile"), apiPaths(t), compile(t)}
+	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
+	for _, doc := range documents(t) {
+		for _, m := range block.FindAllStringSubmatch(read(t, doc), -1) {
+			for line := range strings.Lines(strings.ReplaceAll(m[1], "\\\n", " ")) {
+				c.command(doc, strings.TrimSpace(line))
+			}
+		}
+	}
+}
+
+type checker struct {
+	t        *testing.T
+	makefile string
+	paths    []*regexp.Regexp
+	binary   *binary
+}
+
+func (c *checker) command(doc, line string) {
+	words := strings.Fields(line)
+	if len(words) == 0 || strings.HasPrefix(line, "#") {
+		return
+	}
+	check := func(ok bool, problem string) {
+		if !ok {
+			c.t.Errorf("%s: %s: %s", doc, line, problem)
+		}
+	}
+	switch name := words[0]; name {
+	case "make":
+		for _, target := range words[1:] {
+			if !strings.Contains(target, "=") {
+				check(strings.Contains(c.makefile, "\n"+target+":"), "no such target")
+			}
+		}
+	case "triflow", ".bin/triflow":
+		check(c.binary.checkArgs(words[1:]) == "", c.binary.checkArgs(words[1:]))
+	case "curl":
+		check(c.served(words[len(words)-1]), "unknown endpoint")
+	case "export":
+		check(strings.HasPrefix(words[1], "OTEL_"), "not an OpenTelemetry SDK variable")
+	case "kubectl", "docker", "go", "npm", "tools/node_modules/.bin/buf":
+		for _, word := range words[1:] {
+			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "services"}, head) {
+				_, err := os.Stat(filepath.Join(root, strings.TrimSuffix(word, "/...")))
+				check(err == nil, "no such path: "+word)
+			}
+		}
+	case "apt-get", "openssl", "sed", "tr":
+	default:
+		check(false, "unrecognized command")
+	}
+}
+
+// served reports whether a URL is an endpoint of Triflow or the demo shop.
+func (c *checker) served(address string) bool {
+	u, err := url.Parse(strings.Trim(address, "'"))
+	if err != nil {
+		return false
+	}
+	switch {
+	case u.Port() == "7070":
+		return strings.HasPrefix(u.Path, "/faults")
+	case u.Port() == "4320":
+		return u.Path == "/v1/opamp"
+	case u.Port() == "4318":
+		return slices.Contains([]string{"/v1/traces", "/v1/logs", "/v1/metrics", "/api/v2/spans"}, u.Path)
+	case slices.Contains([]string{"/healthz", "/readyz", "/metrics"}, u.Path):
+		return true // served by the admin ports and the gateway
+	case u.Port() != "8080":
+		return false
+	case u.Path == "/openapi.json", strings.HasPrefix(u.Path, "/jaeger/"), strings.HasPrefix(u.Path, "/tempo/"):
+		return true // test/system runs these examples
+	case strings.HasPrefix(u.Path, "/prometheus/"):
+		return regexp.MustCompile(`^/prometheus/api/v1/(query|query_range|labels|series|metadata|label/\w+/values)$`).MatchString(u.Path)
+	}
+	return slices.ContainsFunc(c.paths, func(p *regexp.Regexp) bool { return p.MatchString(u.Path) })
+}
+
+// apiPaths returns a pattern for each path in the OpenAPI description.
+func apiPaths(t *testing.T) []*regexp.Regexp {
+	t.Helper()
+	var description struct {
+		Paths map[string]any `json:"paths"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(read(t, "gateway/openapi/triflow.swagger.json")), &description))
+	var paths []*regexp.Regexp
+	for p := range description.Paths {
+		paths = append(paths, regexp.MustCompile("^"+regexp.MustCompile(`\{[^}]+\}`).ReplaceAllString(p, "[^/:]+")+"$"))
+	}
+	require.NotEmpty(t, paths)
+	return paths
+}
