@@ -24,7 +24,7 @@ import (
 // authorizer checks roles per RPC method rather than per URL, so that every protocol and every
 // spelling of a path is subject to the same check.
 type authorizer struct {
-	control  *auth.Control
+	control  *auth.Authenticator
 	required map[string]auth.Role // by procedure; unlisted procedures are denied
 }
 
@@ -78,7 +78,7 @@ type authorizedConn struct {
 
 // Invoke implements grpc.ClientConnInterface.
 func (g authorizedConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if err := g.control.Permit(ctx, auth.From(ctx), g.required[method]); err != nil {
+	if err := g.control.Authorize(ctx, auth.CallerFromContext(ctx), g.required[method]); err != nil {
 		return err
 	}
 	return g.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -86,14 +86,14 @@ func (g authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 
 // NewStream implements grpc.ClientConnInterface.
 func (g authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if err := g.control.Permit(ctx, auth.From(ctx), g.required[method]); err != nil {
+	if err := g.control.Authorize(ctx, auth.CallerFromContext(ctx), g.required[method]); err != nil {
 		return nil, err
 	}
 	return g.ClientConnInterface.NewStream(ctx, d, method, opts...)
 }
 
 func getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
-	caller := auth.From(ctx)
+	caller := auth.CallerFromContext(ctx)
 	return &gatewayv1.GetCallerResponse{Name: caller.Name, Role: caller.Role.String()}, nil
 }
 
@@ -104,20 +104,20 @@ func isPublic(pattern string) bool {
 }
 
 // authenticate requires at least the read role for every non-public route.
-func authenticate(mux *http.ServeMux, control *auth.Control) http.Handler {
+func authenticate(mux *http.ServeMux, control *auth.Authenticator) http.Handler {
 	rpcErrors := connect.NewErrorWriter(connect.WithRequireConnectProtocolHeader())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := mux.Handler(r); isPublic(pattern) {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		caller, err := control.Identify(r.Context(), r.Header.Get("Authorization"))
+		caller, err := control.Authenticate(r.Context(), r.Header.Get("Authorization"))
 		if err == nil {
-			err = control.Permit(r.Context(), caller, auth.Read)
+			err = control.Authorize(r.Context(), caller, auth.Read)
 		}
 		if err == nil {
 			r.Header.Del("Authorization") // do not leak the token to backends
-			mux.ServeHTTP(w, r.WithContext(auth.With(r.Context(), caller)))
+			mux.ServeHTTP(w, r.WithContext(auth.WithCaller(r.Context(), caller)))
 			return
 		}
 		s := status.Convert(err)

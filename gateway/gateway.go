@@ -30,18 +30,18 @@ const (
 type Deps struct {
 	Log *slog.Logger
 	// Interceptors instrument the services that the gateway implements itself.
-	Watch *rpc.Interceptors
+	Interceptors *rpc.Interceptors
 	// Conn returns the connection to a service given its full name, such as
 	// "triflow.assembly.v1.AssemblyService".
 	Conn func(service string) grpc.ClientConnInterface
 	// Access provides TLS and authentication. Nil disables both.
-	Access *auth.Control
+	Access *auth.Authenticator
 	// Changes is the source of change notifications.
 	Changes Watcher
 	// Settings is the active configuration with secrets masked.
 	Settings []*gatewayv1.Setting
 	// UI holds the built web UI, or nil if the binary does not include it.
-	Page fs.FS
+	UI fs.FS
 	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
 }
@@ -126,14 +126,14 @@ func (g *Gateway) Run(ctx context.Context) error {
 }
 
 func newHandler(deps Deps, streams *streamLimiter) (http.Handler, error) {
-	local := newLocalConns(deps.Settings, deps.Changes, deps.Watch)
+	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
 	conn := func(service string) grpc.ClientConnInterface {
 		if c, ok := local[service]; ok {
 			return streams.wrap(c)
 		}
 		return streams.wrap(partialHeaderConn{deps.Conn(service)})
 	}
-	if deps.Access.Guards() {
+	if deps.Access.RequiresToken() {
 		open, g := conn, authorizer{deps.Access, methodRoles()}
 		conn = func(service string) grpc.ClientConnInterface { return authorizedConn{open(service), g} }
 	}
@@ -147,9 +147,9 @@ func newHandler(deps Deps, streams *streamLimiter) (http.Handler, error) {
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
-	mountUI(mux, deps.Page)
+	mountUI(mux, deps.UI)
 	var handler http.Handler = mux
-	if deps.Access.Guards() {
+	if deps.Access.RequiresToken() {
 		handler = authenticate(mux, deps.Access)
 	}
 	handler = http.NewCrossOriginProtection().Handler(handler)

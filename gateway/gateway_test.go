@@ -125,11 +125,11 @@ func startStoppable(t *testing.T, bus *pubsub.Bus, with ...func(*gateway.Deps)) 
 	samplingv1.RegisterDocumentServiceServer(local, documents{})
 	anomalyv1.RegisterSeriesServiceServer(local, &series{})
 	deps := gateway.Deps{
-		Log: slog.New(slog.DiscardHandler), Watch: i, Changes: bus,
+		Log: slog.New(slog.DiscardHandler), Interceptors: i, Changes: bus,
 		Conn:     func(string) grpc.ClientConnInterface { return local.Conn() },
 		Admin:    http.NotFoundHandler(),
 		Settings: []*gatewayv1.Setting{{Name: "data", Value: "/data"}},
-		Page: fstest.MapFS{
+		UI: fstest.MapFS{
 			"index.html":      {Data: []byte("<!doctype html><title>Triflow</title>")},
 			"assets/app-1.js": {Data: []byte("let a")},
 		},

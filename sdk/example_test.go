@@ -31,7 +31,7 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	degrader.Follow(spans.Pressure, time.Second)                               // remove detail under backpressure
+	degrader.AdaptTo(spans.Pressure, time.Second)                              // remove detail under backpressure
 	adaptive, err := sampler.NewAdaptive(1, 0.01, time.Second, spans.Pressure) // sample less under backpressure
 	if err != nil {
 		fmt.Println(err)

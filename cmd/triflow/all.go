@@ -96,7 +96,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	return p.run(ctx, func() {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
 		scheme := "http"
-		if p.auth.Encrypts() {
+		if p.auth.TLSEnabled() {
 			scheme = "https"
 		}
 		fmt.Fprintf(out, "  Web UI   %s://%s\n", scheme, g.Addr())
@@ -167,7 +167,7 @@ func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 
 // addAttestationServer adds a gRPC server for attestation peers, if any are configured.
 func (c *allCmd) addAttestationServer(p *process, ingestionSvc *ingestion.Service) error {
-	if c.Ingestion.WitnessPeers == "" {
+	if c.Ingestion.AttestationPeers == "" {
 		return nil
 	}
 	listener, err := p.internalTLS.Listen(c.AttestationListen)

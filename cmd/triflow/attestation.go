@@ -14,7 +14,7 @@ type attestationKeyCmd struct {
 
 // Run prints the public key.
 func (c attestationKeyCmd) Run(out io.Writer) error {
-	public, err := ingestion.WitnessKey(c.File)
+	public, err := ingestion.AttestationPublicKey(c.File)
 	if err != nil {
 		return fmt.Errorf("attestation key: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/resolver"
 
-	"github.com/triflow/triflow/gateway/collectors"
+	"github.com/triflow/triflow/gateway/fanout"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
@@ -62,9 +62,9 @@ func consulName(service string) string { return "triflow-" + service }
 
 // connect sets p.conn and p.members. Connections are established on first use.
 func (p *process) connect(n discoveryFlags, agent *api.Client) error {
-	resolvers := []resolver.Builder{discovery.NewStatic()}
+	resolvers := []resolver.Builder{discovery.NewStaticBuilder()}
 	if agent != nil {
-		resolvers = append(resolvers, discovery.NewBuilder(agent, p.log))
+		resolvers = append(resolvers, discovery.NewConsulBuilder(agent, p.log))
 	}
 	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...))
 	conns := make(map[string]*grpc.ClientConn)
@@ -78,7 +78,7 @@ func (p *process) connect(n discoveryFlags, agent *api.Client) error {
 	}
 	p.conn = func(service string) grpc.ClientConnInterface { return conns[service] }
 	p.members = func(service string) (*discovery.Members, error) {
-		return discovery.Follow(n.target(service), resolvers...)
+		return discovery.Watch(n.target(service), resolvers...)
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (p *process) enableIngestionFanout() error {
 	}
 	p.closers = append(p.closers, members.Close)
 	direct := p.conn
-	merged := collectors.New(direct("ingestion"), func() []string { addresses, _ := members.Addresses(); return addresses }, p.dialAddress)
+	merged := fanout.New(direct("ingestion"), func() []string { addresses, _ := members.Addresses(); return addresses }, p.dialAddress)
 	p.closers = append(p.closers, merged.Close)
 	p.conn = func(service string) grpc.ClientConnInterface {
 		if service == "ingestion" {

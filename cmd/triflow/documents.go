@@ -34,7 +34,7 @@ func (s clientFlags) client() *http.Client {
 
 // RoundTrip implements http.RoundTripper using the configured token and CA bundle.
 func (s clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
-	authorities, err := certificate.Authorities(os.ReadFile, s.CAFile)
+	authorities, err := certificate.LoadCAPool(os.ReadFile, s.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca-file: %w", err)
 	}

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/gateway/collectors"
+	"github.com/triflow/triflow/gateway/fanout"
 	values "github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -112,7 +112,7 @@ func TestMergedInstancesMatchSingleInstance(t *testing.T) {
 	clock.ns.Store(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC).UnixNano())
 	one := startInstance(t, clock)
 	parts := map[string]instance{"a": startInstance(t, clock), "b": startInstance(t, clock), "c": startInstance(t, clock)}
-	conn := collectors.New(one.conn, func() []string { return []string{"a", "b", "c"} }, func(address string) (grpc.ClientConnInterface, func() error, error) {
+	conn := fanout.New(one.conn, func() []string { return []string{"a", "b", "c"} }, func(address string) (grpc.ClientConnInterface, func() error, error) {
 		return parts[address].conn, func() error { return nil }, nil
 	})
 	defer func() { require.NoError(t, conn.Close()) }()

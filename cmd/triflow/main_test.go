@@ -24,19 +24,19 @@ func TestUsageErrors(t *testing.T) {
 	t.Setenv("TRIFLOW_LOG_LEVEL", "")
 	require.NoError(t, os.Unsetenv("TRIFLOW_LOG_LEVEL"))
 	for line, want := range map[string]string{
-		"":                                 "expected one of",
-		"fly":                              "unexpected argument fly",
-		"all --colour red":                 "unknown flag --colour",
-		"all --assembly-quiet soon":        "--assembly-quiet",
-		"all --log-level loud":             "--log-level must be one of",
-		"all --demo-fault fire":            "--demo-fault must be one of",
-		"assembly --peer rocket=x:1":       `--peer: unknown service "rocket", must be one of ingestion, sampling`,
-		"assembly --discovery dns":         "--discovery must be one of",
-		"config --config /does/not/exist":  "/does/not/exist",
-		"all --assembly-quiet 2h":          "assembly.quiet: 2h0m0s, want 100ms to 1m",
-		"config --logs-retention 1s":       "logs.retention: 1s",
-		"gateway --gateway-listen 8080":    `gateway.listen: "8080", want host:port`,
-		"sampling --sampling-voters b=a:1": `sampling.voters: "node-1" is not among them`,
+		"":                                       "expected one of",
+		"fly":                                    "unexpected argument fly",
+		"all --colour red":                       "unknown flag --colour",
+		"all --assembly-trace-idle-timeout soon": "--assembly-trace-idle-timeout",
+		"all --log-level loud":                   "--log-level must be one of",
+		"all --demo-fault fire":                  "--demo-fault must be one of",
+		"assembly --peer rocket=x:1":             `--peer: unknown service "rocket", must be one of ingestion, sampling`,
+		"assembly --discovery dns":               "--discovery must be one of",
+		"config --config /does/not/exist":        "/does/not/exist",
+		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout: 2h0m0s, want 100ms to 1m",
+		"config --logs-retention 1s":             "logs.retention: 1s",
+		"gateway --gateway-listen 8080":          `gateway.listen: "8080", want host:port`,
+		"sampling --sampling-voters b=a:1":       `sampling.voters: "node-1" is not among them`,
 	} {
 		t.Run(line, func(t *testing.T) {
 			code, _, stderr := triflow(strings.Fields(line)...)
@@ -72,8 +72,8 @@ logs-retention: 1h
 peer: {sampling: "dns:///s:1", logs: "dns:///l:2"}
 remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 `), 0o600))
-	t.Setenv("TRIFLOW_ASSEMBLY_DEADLINE", "25s")
-	code, stdout, stderr := triflow("config", "--config", path, "--assembly-quiet", "4s")
+	t.Setenv("TRIFLOW_ASSEMBLY_TRACE_MAX_WAIT", "25s")
+	code, stdout, stderr := triflow("config", "--config", path, "--assembly-trace-idle-timeout", "4s")
 	require.Zero(t, code, stderr)
 	got := map[string]string{}
 	for line := range strings.Lines(stdout) {
@@ -81,8 +81,8 @@ remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 			got[f[0]] = f[1]
 		}
 	}
-	require.Equal(t, "4s", got["assembly-quiet"], "flag")
-	require.Equal(t, "25s", got["assembly-deadline"], "environment")
+	require.Equal(t, "4s", got["assembly-trace-idle-timeout"], "flag")
+	require.Equal(t, "25s", got["assembly-trace-max-wait"], "environment")
 	require.Equal(t, "7", got["assembly-max-edges"], "file")
 	require.Equal(t, "1h0m0s", got["logs-retention"], "file, flat")
 	require.Equal(t, "logs=dns:///l:2;sampling=dns:///s:1", got["peer"])

@@ -74,7 +74,7 @@ func (c tryPoliciesCmd) Run(out io.Writer) error {
 // time, so that rate limits behave as they would on live traffic.
 func comparePolicies(baseline, candidate *policy.Set, traces []policy.Trace) []*outcomeCount {
 	slices.SortStableFunc(traces, func(a, b policy.Trace) int { return cmp.Compare(a.Start, b.Start) })
-	var baselineState, candidateState policy.Memory
+	var baselineState, candidateState policy.State
 	counts := map[outcomePair]*outcomeCount{}
 	var list []*outcomeCount
 	for len(traces) > 0 {
@@ -84,7 +84,7 @@ func comparePolicies(baseline, candidate *policy.Set, traces []policy.Trace) []*
 			n++
 		}
 		at := time.Unix(int64(second), 0)
-		before, after := baseline.Judge(&baselineState, at, traces[:n]), candidate.Judge(&candidateState, at, traces[:n])
+		before, after := baseline.Evaluate(&baselineState, at, traces[:n]), candidate.Evaluate(&candidateState, at, traces[:n])
 		for i, o := range after {
 			key := outcomePair{before[i].Keep, o.Keep, before[i].Policy, o.Policy}
 			c := counts[key]

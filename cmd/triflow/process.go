@@ -58,8 +58,8 @@ type process struct {
 	redis        *redis.Client // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
 	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
-	auth         *auth.Control                                    // nil disables public TLS and authentication
-	internalTLS  *certificate.Peers                               // nil disables internal TLS
+	auth         *auth.Authenticator                              // nil disables public TLS and authentication
+	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	components   []component
 	closers      []func() error
 }
@@ -89,7 +89,7 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		return nil, err
 	}
 	files := certificate.Files{CA: s.InternalCA, Cert: s.InternalCert, Key: s.InternalKey}
-	if p.internalTLS, err = certificate.OpenPeers(files, func(err error) {
+	if p.internalTLS, err = certificate.LoadPeerTLS(files, func(err error) {
 		p.log.Error("failed to reload internal TLS certificates, keeping the previous ones", "error", err)
 	}); err != nil {
 		return nil, fmt.Errorf("internal TLS: %w", err)

@@ -160,7 +160,7 @@ func (c *ingestionCmd) Run(ctx context.Context) error {
 }
 
 // remoteConsumer returns a consumer that partitions a signal across the instances of a service.
-func (p *process) remoteConsumer(service string, signal handoffv1.Signal) (handoff.Receiver, error) {
+func (p *process) remoteConsumer(service string, signal handoffv1.Signal) (handoff.Consumer, error) {
 	members, err := p.members(service)
 	if err != nil {
 		return nil, fmt.Errorf("peer %s: %w", service, err)
@@ -265,7 +265,7 @@ const healthInterval = 500 * time.Millisecond
 func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error) {
 	s := &rpcServer{server: rpc.NewServer(p.interceptors), health: health.NewServer(), ready: p.ready}
 	svc.Register(s.server)
-	if receiver, ok := svc.(handoff.Receiver); ok {
+	if receiver, ok := svc.(handoff.Consumer); ok {
 		signals := map[string]handoffv1.Signal{
 			"assembly": handoffv1.Signal_SIGNAL_TRACES, "logs": handoffv1.Signal_SIGNAL_LOGS, "anomaly": handoffv1.Signal_SIGNAL_METRICS,
 		}

@@ -68,7 +68,7 @@ func (c *traceCmd) Run(out io.Writer) error {
 		p.bottlenecks(traces)
 	}
 	if len(baseline) > 0 {
-		profile = flameGraph(traces).Against(flameGraph(baseline))
+		profile = flameGraph(traces).Diff(flameGraph(baseline))
 		p.compare(traces, baseline)
 		p.flame(profile)
 		p.line("")
@@ -80,7 +80,7 @@ func (c *traceCmd) Run(out io.Writer) error {
 }
 
 // read returns the traces in files that match --id, and the rejected spans.
-func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Refusal, error) {
+func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Rejection, error) {
 	all, err := readTraceFiles(files)
 	if err != nil {
 		return nil, nil, err
@@ -93,7 +93,7 @@ func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Refusal, err
 			traces = append(traces, t)
 		}
 	}
-	return traces, all.Refused, nil
+	return traces, all.Rejected, nil
 }
 
 func readTraceFiles(files []string) (*recording.Recording, error) {

@@ -22,7 +22,7 @@ func (p *tracePrinter) bottlenecks(traces []*recording.Trace) {
 	for i, t := range traces {
 		durations[i] = bottleneck.Trace{Duration: float64(t.Tree.End - t.Tree.Start), Weight: 1}
 	}
-	var totals bottleneck.Tally[string]
+	var totals bottleneck.Aggregator[string]
 	for i, isSlow := range bottleneck.Slowest(durations, fraction) {
 		totals.Add(traces[i].Path(), 1, isSlow, func(span int32) string {
 			if span == tree.None {
@@ -54,7 +54,7 @@ func (p *tracePrinter) compareSpans(current, baseline *recording.Trace) {
 	}
 	c := align.Compare(side(baseline), side(current))
 	p.line("baseline trace %s, duration %s", baseline.ID, formatNanos(baseline.Tree.End-baseline.Tree.Start))
-	nodes := c.Widest(p.lines)
+	nodes := c.TopDifferences(p.lines)
 	p.table("difference on the critical path", "DELTA\tTIME\tBASELINE TIME\tSPANS\tBASELINE SPANS\tSPAN", len(nodes)+1, func(i int) string {
 		if i == len(nodes) {
 			return fmt.Sprintf("%s\t%s\t%s\t\t\t(idle)", formatDelta(c.Gaps), formatNanos(c.Gaps[1]), formatNanos(c.Gaps[0]))
@@ -92,10 +92,10 @@ func (p *tracePrinter) compareSets(current, baseline []*recording.Trace) {
 	var rows []string
 	for _, f := range r.Findings {
 		columns := fmt.Sprintf("%.1f%%\t%.1f%%\t%.1f%%\t", 100*f.Selected, 100*f.Baseline, 100*max(f.Difference.Low, -f.Difference.High))
-		for i, fact := range f.Facts {
+		for i, fact := range f.Features {
 			rows = append(rows, columns+fact.String())
-			if columns = "\t\t\tand "; i == 0 && len(f.Instead) > 0 {
-				rows[len(rows)-1] += ", instead of " + f.Instead[0].String()
+			if columns = "\t\t\tand "; i == 0 && len(f.Complement) > 0 {
+				rows[len(rows)-1] += ", instead of " + f.Complement[0].String()
 			}
 			if i == 0 && f.Others > 0 {
 				rows[len(rows)-1] += fmt.Sprintf("; likewise for %d other values", f.Others)

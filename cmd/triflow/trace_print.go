@@ -87,8 +87,8 @@ func (p *tracePrinter) trace(t *recording.Trace) {
 			name = t.Frame(s.Span).String()
 		}
 		fraction := 100 * float64(s.End-s.Start) / float64(t.Tree.End-t.Tree.Start)
-		if s.Doubt != 0 {
-			name += " [uncertain: " + s.Doubt.String() + "]"
+		if s.Warning != 0 {
+			name += " [uncertain: " + s.Warning.String() + "]"
 		}
 		return fmt.Sprintf("%s\t%s\t%.1f%%\t%s", formatNanos(s.Start-t.Tree.Start), formatNanos(s.End-s.Start), fraction, name)
 	})
@@ -108,10 +108,10 @@ func (p *tracePrinter) clocks(t *recording.Trace) {
 	}
 	others := t.Clocks[1:]
 	p.table("clock skew estimated from all traces; times use the clock of "+t.Clocks[0].Host, "OFFSET\tUNCERTAINTY\tHOST", len(others), func(i int) string {
-		if others[i].Standing != skew.Known {
+		if others[i].Status != skew.Known {
 			return "?\t?\t" + others[i].Host
 		}
-		offset, uncertainty := others[i].Middle()
+		offset, uncertainty := others[i].Midpoint()
 		text := formatNanos(uint64(offset.Abs()))
 		if offset < 0 {
 			text = "-" + text
@@ -151,7 +151,7 @@ func (p *tracePrinter) spans(t *recording.Trace) {
 		rows = append(rows, r)
 		push(t.Tree.Children(r.span), r.depth+1)
 	}
-	places := t.Tree.Places()
+	places := t.Tree.Positions()
 	p.table("spans", "START\tDURATION\tSELF\tSPAN", len(rows), func(i int) string {
 		at := rows[i].span
 		after := "?"
@@ -164,9 +164,9 @@ func (p *tracePrinter) spans(t *recording.Trace) {
 			text += " [error]"
 		}
 		switch places[at] {
-		case tree.Lost:
+		case tree.Orphaned:
 			text += " [parent missing]"
-		case tree.Cut:
+		case tree.CycleRoot:
 			text += " [cycle]"
 		}
 		return text
@@ -189,12 +189,12 @@ func (p *tracePrinter) sections(t *recording.Trace, o *order.Order) {
 
 // operations prints each operation's latency, concurrency and share of the critical paths.
 func (p *tracePrinter) operations(traces []*recording.Trace) {
-	var intervals []occupancy.Stay[flame.Frame]
+	var intervals []occupancy.Interval[flame.Frame]
 	onPath, total := make(map[flame.Frame]uint64), uint64(0)
 	for _, t := range traces {
 		for i, s := range t.Tree.Spans {
 			if t.Tree.Timed(int32(i)) {
-				intervals = append(intervals, occupancy.Stay[flame.Frame]{Key: t.Frame(int32(i)), Start: s.Start, End: s.End})
+				intervals = append(intervals, occupancy.Interval[flame.Frame]{Key: t.Frame(int32(i)), Start: s.Start, End: s.End})
 			}
 		}
 		for _, s := range critical.Shares(t.Path(), t.Frame) {
@@ -202,14 +202,14 @@ func (p *tracePrinter) operations(traces []*recording.Trace) {
 		}
 		total += t.Tree.End - t.Tree.Start
 	}
-	all := occupancy.Of(intervals)
+	all := occupancy.Compute(intervals)
 	slices.SortStableFunc(all, func(x, y occupancy.Load[flame.Frame]) int {
 		return cmp.Or(cmp.Compare(onPath[y.Key], onPath[x.Key]), cmp.Compare(x.Key.String(), y.Key.String()))
 	})
 	p.table("operations", "CRITICAL\tSPANS\tP50\tP90\tP99\tMAX\tRATE/S\tMAX ACTIVE\tAVG ACTIVE\tBUSY\tOPERATION", len(all), func(i int) string {
 		l := all[i]
 		return fmt.Sprintf("%.1f%%\t%d\t%s\t%s\t%s\t%s\t%.4g\t%d\t%.2f\t%.0f%%\t%s", 100*float64(onPath[l.Key])/float64(max(total, 1)),
-			l.Count, formatNanos(l.P50), formatNanos(l.P90), formatNanos(l.P99), formatNanos(l.Max), l.Rate, l.Most, l.Mean, 100*l.Busy, l.Key)
+			l.Count, formatNanos(l.P50), formatNanos(l.P90), formatNanos(l.P99), formatNanos(l.Max), l.Rate, l.Peak, l.Mean, 100*l.Busy, l.Key)
 	})
 }
 
@@ -221,10 +221,10 @@ func traceWarnings(t *recording.Trace, o *order.Order, path critical.Path) []str
 		all = append(all, t.Tree.Explain(f, title))
 	}
 	all = append(all, o.Explain(title)...)
-	if t.Copies > 0 {
-		all = append(all, fmt.Sprintf("duplicate spans ignored: %d", t.Copies))
+	if t.Duplicates > 0 {
+		all = append(all, fmt.Sprintf("duplicate spans ignored: %d", t.Duplicates))
 	}
-	if reasons := path.Doubts(t.Tree); len(reasons) > 0 {
+	if reasons := path.Warnings(t.Tree); len(reasons) > 0 {
 		all = append(all, "the critical path is approximate: "+strings.Join(reasons, "; "))
 	}
 	return all

@@ -158,7 +158,7 @@ func (p *process) remediation(cfg remediation.Config) (*remediation.Service, err
 }
 
 // consumers holds the downstream service for each signal.
-type consumers struct{ traces, logs, metrics handoff.Receiver }
+type consumers struct{ traces, logs, metrics handoff.Consumer }
 
 func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingestion.Service, error) {
 	dir, err := p.dir("ingestion")
@@ -167,7 +167,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 	}
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir,
-		LookupEnv: os.LookupEnv, Access: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
+		LookupEnv: os.LookupEnv, Auth: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis,
 		Documents: samplingv1.NewDocumentServiceClient(p.conn("sampling")),
@@ -182,7 +182,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*gateway.Gateway, error) {
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
-		Log: p.logger("gateway"), Watch: p.interceptors, Conn: p.connFor, Access: p.auth, Changes: p.bus, Settings: effective, Page: assets, Admin: p.admin(),
+		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: p.connFor, Access: p.auth, Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(),
 	})
 	if err != nil {
 		return nil, err

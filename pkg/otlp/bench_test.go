@@ -157,7 +157,7 @@ func BenchmarkJoin(b *testing.B) {
 // BenchmarkSplit cuts requests into eight parts.
 func BenchmarkSplit(b *testing.B) {
 	perItem(b, func(s otlp.Signal, body []byte) error {
-		_, err := otlp.Split(s, body, otlp.Bounds{Bytes: len(body)/8 + 4096})
+		_, err := otlp.Split(s, body, otlp.Limits{Bytes: len(body)/8 + 4096})
 		return err
 	})
 }

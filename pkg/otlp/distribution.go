@@ -13,7 +13,7 @@ import (
 
 // MinMax returns the minimum and maximum of a histogram or exponential histogram. Either may be
 // unset.
-func (m *Metrics) Extremes(p *Point) (low, high Number) {
+func (m *Metrics) MinMax(p *Point) (low, high Number) {
 	at := m.layoutOf(p)
 	for c := wire.NewCursor(m.Bytes, p.Raw); c.Next(); {
 		switch {

@@ -74,7 +74,7 @@ func fastSpan(b []byte) (t times, ok bool) {
 			return t, false
 		}
 	}
-	return t, ids == 3 && elements <= MaxCount
+	return t, ids == 3 && elements <= MaxElements
 }
 
 // fastEvent validates a span event.
@@ -106,7 +106,7 @@ func fastEvent(b []byte) bool {
 			return false
 		}
 	}
-	return elements <= MaxCount
+	return elements <= MaxElements
 }
 
 // fastStatus validates a Status.

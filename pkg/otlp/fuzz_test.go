@@ -104,12 +104,12 @@ func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 		}
 		return
 	}
-	kept := r.Kept()
+	kept := r.Sanitized()
 	require.NoError(t, proto.Unmarshal(kept, want))
-	rejections, repairs := r.Refusals(), r.Repairs()
+	rejections, repairs := r.Rejections(), r.Repairs()
 	text := r.Message(len(b)%2 == 0)
 	require.True(t, utf8.ValidString(text))
-	require.LessOrEqual(t, len(text), otlp.MaxMessage)
+	require.LessOrEqual(t, len(text), otlp.MaxMessageBytes)
 	require.Equal(t, len(rejections)+len(repairs) == 0, text == "")
 	if len(rejections) == 0 {
 		requireOnlyRepaired(t, s, b, repairs, want)
@@ -117,11 +117,11 @@ func requireMatchesProtobuf(t require.TestingT, s otlp.Signal, b []byte) {
 	if text == "" {
 		require.Equal(t, b, kept)
 	}
-	require.Equal(t, r.Items-r.Refused, items(want))
+	require.Equal(t, r.Items-r.Rejected, items(want))
 	var again otlp.Request
 	require.NoError(t, again.Scan(s, kept, nil))
 	require.Empty(t, again.Message(false))
-	require.Equal(t, r.Items-r.Refused, again.Items)
+	require.Equal(t, r.Items-r.Rejected, again.Items)
 	for _, rejection := range rejections {
 		require.NotEmpty(t, rejection.Text)
 	}
@@ -168,8 +168,8 @@ func requireSameHead(t require.TestingT, v *otlp.Traces, s *otlp.Span) {
 		return
 	}
 	again := otlp.Span{Raw: s.Raw}
-	v.Head(&again)
-	want := otlp.Span{Raw: s.Raw, ID: s.ID, Parent: s.Parent, State: s.State, Name: s.Name, Kind: s.Kind, Start: s.Start, End: s.End}
+	v.ScanHead(&again)
+	want := otlp.Span{Raw: s.Raw, ID: s.ID, Parent: s.Parent, TraceState: s.TraceState, Name: s.Name, Kind: s.Kind, Start: s.Start, End: s.End}
 	require.Equal(t, want, again)
 }
 
@@ -184,7 +184,7 @@ func requireSameSpans(t require.TestingT, m *collectorv1.ExportTraceServiceReque
 			for _, want := range g.GetSpans() {
 				got := &view.Spans[i]
 				i++
-				require.Zero(t, got.Fault)
+				require.Zero(t, got.Violation)
 				requireSameHead(t, &view, got)
 				require.Equal(t, want.GetTraceId(), got.Trace[:])
 				require.Equal(t, want.GetSpanId(), got.ID[:])
@@ -194,7 +194,7 @@ func requireSameSpans(t require.TestingT, m *collectorv1.ExportTraceServiceReque
 					require.True(t, got.Parent.IsZero())
 				}
 				require.Equal(t, []uint64{want.GetStartTimeUnixNano(), want.GetEndTimeUnixNano()}, []uint64{got.Start, got.End})
-				require.Equal(t, []string{want.GetName(), want.GetTraceState()}, []string{view.Text(got.Name), view.Text(got.State)})
+				require.Equal(t, []string{want.GetName(), want.GetTraceState()}, []string{view.Text(got.Name), view.Text(got.TraceState)})
 				require.Equal(t, want.GetFlags(), got.Flags)
 				require.Equal(t, []int{len(want.GetAttributes()), len(want.GetEvents()), len(want.GetLinks())},
 					[]int{int(got.Attrs), int(got.Events), int(got.Links)})

@@ -23,7 +23,7 @@ type Group struct {
 	Schema Range
 
 	header header
-	keys   Keys // resources only
+	keys   KeyFilter // resources only
 }
 
 // Groups holds the resources and scopes of a request. The views of all signals embed it.
@@ -73,7 +73,7 @@ func (g *Groups) Service(resource int32) string {
 // ResourceAttr finds an attribute of a resource.
 func (g *Groups) ResourceAttr(resource int32, key string) (Value, bool) {
 	r := &g.Resources[resource]
-	if !r.keys.May(key) {
+	if !r.keys.MayContain(key) {
 		return Value{}, false
 	}
 	return findAttr(g.Bytes, r.Self, 1, key)
@@ -107,7 +107,7 @@ type itemView interface {
 	// count returns the number of items scanned so far.
 	count() int
 	// invalidate applies a container's violation to the items at index from and later.
-	invalidate(from int, f Fault)
+	invalidate(from int, f Violation)
 }
 
 // ScopeAttrs yields the attributes of a scope. The keys alias g.Bytes.
@@ -144,7 +144,7 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 	if schema.Messages[id].Role == schema.RoleSource {
 		list = &g.Resources
 	}
-	index, from, violation := int32(len(*list)), v.count(), Fault(0)
+	index, from, violation := int32(len(*list)), v.count(), Violation(0)
 	*list = append(*list, Group{})
 	found := Group{Parent: parent, header: newHeader(id, rng)}
 	c := wire.NewCursor(g.Bytes, rng)
@@ -163,7 +163,7 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 				found.keys = newKeyFilter(g.Bytes, found.Self, 1)
 			}
 			if g.level == LevelAll {
-				var f Fault
+				var f Violation
 				f, at, status = findViolation(g.Bytes, schema.Messages[id].Fields[1].Message, c.Range())
 				violation = worse(violation, f)
 			}
@@ -177,7 +177,7 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 		case 3:
 			found.Schema = c.Range()
 			if g.level == LevelAll && !utf8.Valid(c.Value()) {
-				violation = worse(violation, FaultUTF8)
+				violation = worse(violation, ViolationUTF8)
 			}
 		}
 		if status != wire.OK {
@@ -193,8 +193,8 @@ func (g *Groups) group(id schema.MessageID, parent int32, rng Range, v itemView)
 
 // worse returns the more severe violation. ViolationUTF8 is the least severe because it is
 // repairable.
-func worse(old, f Fault) Fault {
-	if f == 0 || f == FaultUTF8 && old != 0 {
+func worse(old, f Violation) Violation {
+	if f == 0 || f == ViolationUTF8 && old != 0 {
 		return old
 	}
 	return f

@@ -28,7 +28,7 @@ func Join(s Signal, requests ...[]byte) ([]byte, error) {
 }
 
 // Limits is the maximum size of a request. Zero means unlimited.
-type Bounds struct{ Items, Bytes int }
+type Limits struct{ Items, Bytes int }
 
 // Part is one of the requests returned by Split.
 type Part struct {
@@ -40,7 +40,7 @@ type Part struct {
 // resources, scopes and metrics of its items, so small limits increase the total size. An item that
 // exceeds limit.Bytes on its own gets its own part. A request within the limits is returned without
 // copying. The error is a *MalformedError.
-func Split(s Signal, b []byte, limit Bounds) ([]Part, error) {
+func Split(s Signal, b []byte, limit Limits) ([]Part, error) {
 	count := copier{b: b}
 	if err := count.copyRequest(s); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func Split(s Signal, b []byte, limit Bounds) ([]Part, error) {
 type copier struct {
 	b       []byte
 	to      *Writer // nil to count only
-	limit   Bounds  // per part
+	limit   Limits  // per part
 	parts   []Part
 	root    header
 	path    []pathGroup // groups enclosing the current position

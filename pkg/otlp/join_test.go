@@ -21,7 +21,7 @@ func FuzzJoinSplit(f *testing.F) {
 	}
 	f.Add(uint8(2), wrap([]byte("\x0a\x01a\x2a\x02\x0a\x00\x12\x01b\x2a\x02\x0a\x00"), 2, 2, 1), []byte{}, uint8(0), uint16(1))
 	f.Fuzz(func(t *testing.T, signal uint8, a, b []byte, items uint8, size uint16) {
-		requireLossless(t, otlp.Signal(signal%3), a, b, otlp.Bounds{Items: int(items), Bytes: int(size)})
+		requireLossless(t, otlp.Signal(signal%3), a, b, otlp.Limits{Items: int(items), Bytes: int(size)})
 	})
 }
 
@@ -36,7 +36,7 @@ func TestJoinSplitIsLossless(t *testing.T) {
 			}
 			return b
 		}
-		limit := otlp.Bounds{Items: rapid.IntRange(0, 3).Draw(rt, "items"), Bytes: rapid.IntRange(0, 2*len(valid[s])).Draw(rt, "bytes")}
+		limit := otlp.Limits{Items: rapid.IntRange(0, 3).Draw(rt, "items"), Bytes: rapid.IntRange(0, 2*len(valid[s])).Draw(rt, "bytes")}
 		requireLossless(rt, s, change("a"), change("b"), limit)
 	})
 }
@@ -71,7 +71,7 @@ func TestSplitRepeatsHeaders(t *testing.T) {
 	m.ProtoReflect().SetUnknown(unknown)
 	m.ResourceMetrics[0].ProtoReflect().SetUnknown(unknown)
 	m.ResourceMetrics[0].ScopeMetrics[0].Metrics[0].ProtoReflect().SetUnknown(unknown)
-	parts, err := otlp.Split(otlp.SignalMetrics, encode(t, m), otlp.Bounds{Items: 1})
+	parts, err := otlp.Split(otlp.SignalMetrics, encode(t, m), otlp.Limits{Items: 1})
 	require.NoError(t, err)
 	require.Len(t, parts, 3)
 	gauge := m.ResourceMetrics[0].ScopeMetrics[0].Metrics[0].GetGauge()
@@ -81,12 +81,12 @@ func TestSplitRepeatsHeaders(t *testing.T) {
 	requireMessage(t, m, parts[1].Bytes)
 
 	b := encode(t, m)
-	for _, limit := range []otlp.Bounds{{}, {Items: 1}, {Bytes: len(b)}} {
+	for _, limit := range []otlp.Limits{{}, {Items: 1}, {Bytes: len(b)}} {
 		full, err := otlp.Split(otlp.SignalMetrics, b, limit)
 		require.NoError(t, err)
 		require.Equal(t, []otlp.Part{{Bytes: b, Items: 1}}, full, "a request within the limits is unchanged")
 	}
-	alone, err := otlp.Split(otlp.SignalMetrics, b, otlp.Bounds{Bytes: 1})
+	alone, err := otlp.Split(otlp.SignalMetrics, b, otlp.Limits{Bytes: 1})
 	require.NoError(t, err)
 	require.Len(t, alone, 1)
 	requireMessage(t, m, alone[0].Bytes)
@@ -105,19 +105,19 @@ func TestJoinSplitRejectMalformedInput(t *testing.T) {
 	body := append(wrap([]byte("\x0a\x00"), 2, 1), 0x0a, 0x05)
 	_, err := otlp.Join(otlp.SignalLogs, nil, body)
 	require.EqualError(t, err, "request 1: resource_logs[1]: length runs past the end of the message at byte 6")
-	var m *otlp.Malformed
+	var m *otlp.MalformedError
 	require.ErrorAs(t, err, &m)
-	_, err = otlp.Split(otlp.SignalLogs, body, otlp.Bounds{Items: 1})
+	_, err = otlp.Split(otlp.SignalLogs, body, otlp.Limits{Items: 1})
 	require.ErrorAs(t, err, &m)
 }
 
 // requireLossless checks Join and Split against the generated decoder.
-func requireLossless(t require.TestingT, s otlp.Signal, a, b []byte, limit otlp.Bounds) {
+func requireLossless(t require.TestingT, s otlp.Signal, a, b []byte, limit otlp.Limits) {
 	var ra, rb otlp.Request
 	if ra.Scan(s, a, nil) != nil || rb.Scan(s, b, nil) != nil {
 		return
 	}
-	a, b = ra.Kept(), rb.Kept()
+	a, b = ra.Sanitized(), rb.Sanitized()
 	both, err := otlp.Join(s, a, b)
 	require.NoError(t, err)
 	want, got := flattenAll(t, s, a, b), flattenAll(t, s, both)

@@ -20,7 +20,7 @@ import (
 var ErrTooLarge = errors.New("request too large")
 
 // MaxItemErrors is the maximum number of invalid items in a transcoded request.
-const MaxMarks = 1 << 16
+const MaxItemErrors = 1 << 16
 
 // maxJSONDepth limits JSON nesting. It allows four levels for each of MaxDepth nested maps, plus
 // the enclosing messages.
@@ -36,7 +36,7 @@ const itemErrorBytes = 64
 // Items with invalid values are listed in itemErrs, which the caller passes to Request.Scan. An
 // error rejects the entire request. It wraps ErrTooLarge if the output and itemErrs together exceed
 // limit bytes.
-func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, itemErrs []Mark, err error) {
+func Transcode(dst []byte, s Signal, body []byte, limit int) (request []byte, itemErrs []ItemError, err error) {
 	t := transcoder{out: dst, start: len(dst), limit: limit}
 	err = jsonreader.Read(body, maxJSONDepth, func(r *jsonreader.Reader) {
 		t.Reader = r
@@ -75,7 +75,7 @@ type transcoder struct {
 	limit      int // maximum bytes of output and item errors
 	path       []pathElement
 	valueDepth int // length of path at the outermost AnyValue
-	itemErrs   []Mark
+	itemErrs   []ItemError
 	errBytes   int // size of itemErrs
 
 	items                int  // index of the current item
@@ -97,7 +97,7 @@ func (t *transcoder) message(id schema.MessageID, depth int) {
 		if depth > MaxDepth {
 			path := t.path
 			t.path = t.path[:t.valueDepth] // report the outermost value
-			t.reject(FaultDepth, fmt.Sprintf("values nested deeper than %d", MaxDepth))
+			t.reject(ViolationDepth, fmt.Sprintf("values nested deeper than %d", MaxDepth))
 			t.path = path
 			t.Skip()
 			return
@@ -160,7 +160,7 @@ func (t *transcoder) field(f *schema.Field, num protowire.Number, depth int) {
 			if b, ok := fromBase64(s); ok {
 				t.bytes(num, b)
 			} else {
-				t.reject(FaultValue, fmt.Sprintf("%s, want base64", jsonreader.Quote(s)))
+				t.reject(ViolationValue, fmt.Sprintf("%s, want base64", jsonreader.Quote(s)))
 			}
 		}
 	case schema.KindID:
@@ -189,22 +189,22 @@ func (t *transcoder) wrongType(want string) {
 	if !t.inItem {
 		t.FailAt(start, "%s, want %s", got, want)
 	}
-	t.reject(FaultValue, got+", want "+want)
+	t.reject(ViolationValue, got+", want "+want)
 }
 
 // reject records the first error of the current item. Outside an item it fails the request.
-func (t *transcoder) reject(f Fault, text string) {
+func (t *transcoder) reject(f Violation, text string) {
 	if !t.inItem {
 		t.FailAt(t.Pos(), "%s", text)
 	}
 	if t.invalid {
 		return
 	}
-	m := Mark{Item: t.items, Path: t.pathText(), Text: text, Fault: f}
+	m := ItemError{Item: t.items, Path: t.pathText(), Text: text, Violation: f}
 	t.errBytes += itemErrorBytes + len(m.Path) + len(m.Text)
 	t.reserve(0)
-	if len(t.itemErrs) == MaxMarks {
-		t.Stop(fmt.Errorf("%w: more than %d items are invalid", ErrTooLarge, MaxMarks))
+	if len(t.itemErrs) == MaxItemErrors {
+		t.Stop(fmt.Errorf("%w: more than %d items are invalid", ErrTooLarge, MaxItemErrors))
 	}
 	t.itemErrs, t.invalid = append(t.itemErrs, m), true
 }
@@ -291,7 +291,7 @@ func (t *transcoder) double() (float64, bool) {
 	}
 	v, err := strconv.ParseFloat(text, 64)
 	if err != nil || !jsonreader.IsNumber([]byte(text)) {
-		t.reject(FaultValue, fmt.Sprintf("%s, want a double", jsonreader.Quote([]byte(text))))
+		t.reject(ViolationValue, fmt.Sprintf("%s, want a double", jsonreader.Quote([]byte(text))))
 		return 0, false
 	}
 	return v, true
@@ -325,7 +325,7 @@ func (t *transcoder) integer(f *schema.Field) (uint64, bool) {
 	if v, ok := jsonreader.Integer(text, low, high); ok {
 		return v, true
 	}
-	t.reject(FaultValue, fmt.Sprintf("%s, want an integer from %d to %d", jsonreader.Quote([]byte(text)), low, high))
+	t.reject(ViolationValue, fmt.Sprintf("%s, want an integer from %d to %d", jsonreader.Quote([]byte(text)), low, high))
 	return 0, false
 }
 
@@ -335,7 +335,7 @@ func (t *transcoder) enumName(f *schema.Field, name string) (uint64, bool) {
 			return uint64(v), true
 		}
 	}
-	t.reject(FaultValue, fmt.Sprintf("%s, want a known enum name or a number", jsonreader.Quote([]byte(name))))
+	t.reject(ViolationValue, fmt.Sprintf("%s, want a known enum name or a number", jsonreader.Quote([]byte(name))))
 	return 0, false
 }
 

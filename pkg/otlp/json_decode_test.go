@@ -77,30 +77,30 @@ func TestTranscodeAcceptsJSONVariants(t *testing.T) {
 func TestTranscodeRejectsOnlyInvalidItem(t *testing.T) {
 	for name, c := range map[string]struct {
 		json, path, text string
-		violation        otlp.Fault
+		violation        otlp.Violation
 	}{
-		"an id in base64":   {`"traceId":"S/kvNXezTaajzpKdAAAAAg==","spanId":"eee19b7ec3c1b174"`, ".trace_id", `"S/kvNXezTaajzpKdAAAAAg==", want 32 hex digits`, otlp.FaultTraceID},
-		"a short id":        {`"traceId":"5B8EFFF798038103D269B633813FC60C","spanId":"eee1"`, ".span_id", `"eee1", want 16 hex digits`, otlp.FaultSpanID},
-		"a number as id":    {`"traceId":5,"spanId":"eee19b7ec3c1b174"`, ".trace_id", `a number, want a hex string`, otlp.FaultValue},
-		"a negative time":   {validIDs + `,"endTimeUnixNano":"-1"`, ".end_time_unix_nano", `"-1", want an integer from 0 to 18446744073709551615`, otlp.FaultValue},
-		"a fraction":        {validIDs + `,"kind":1.5`, ".kind", `"1.5", want an integer from -2147483648 to 2147483647`, otlp.FaultValue},
-		"an unknown enum":   {validIDs + `,"kind":"SPAN_KIND_NEW"`, ".kind", `"SPAN_KIND_NEW", want a known enum name or a number`, otlp.FaultValue},
-		"an object as text": {validIDs + `,"name":{}`, ".name", "an object, want a string", otlp.FaultValue},
-		"a string as list":  {validIDs + `,"attributes":"x"`, ".attributes[0]", "a string, want an array", otlp.FaultValue},
-		"null in a list":    {validIDs + `,"attributes":[null]`, ".attributes[0]", "null, want an object", otlp.FaultValue},
-		"a huge double":     {validIDs + `,"attributes":[{"key":"a","value":{"doubleValue":1e400}}]`, ".attributes[0].value.double_value", `"1e400", want a double`, otlp.FaultValue},
-		"bytes not base64":  {validIDs + `,"attributes":[{"key":"a","value":{"bytesValue":"%"}}]`, ".attributes[0].value.bytes_value", `"%", want base64`, otlp.FaultValue},
-		"a bool in quotes":  {validIDs + `,"attributes":[{"key":"a","value":{"boolValue":"true"}}]`, ".attributes[0].value.bool_value", `a string, want true or false`, otlp.FaultValue},
-		"values too deep":   {validIDs + `,"attributes":[{"key":"a","value":` + deep(65) + `}]`, ".attributes[0].value", "values nested deeper than 64", otlp.FaultDepth},
-		"missing IDs":       {`"name":"n"`, ".trace_id", "missing, want 16 bytes", otlp.FaultTraceID},
+		"an id in base64":   {`"traceId":"S/kvNXezTaajzpKdAAAAAg==","spanId":"eee19b7ec3c1b174"`, ".trace_id", `"S/kvNXezTaajzpKdAAAAAg==", want 32 hex digits`, otlp.ViolationTraceID},
+		"a short id":        {`"traceId":"5B8EFFF798038103D269B633813FC60C","spanId":"eee1"`, ".span_id", `"eee1", want 16 hex digits`, otlp.ViolationSpanID},
+		"a number as id":    {`"traceId":5,"spanId":"eee19b7ec3c1b174"`, ".trace_id", `a number, want a hex string`, otlp.ViolationValue},
+		"a negative time":   {validIDs + `,"endTimeUnixNano":"-1"`, ".end_time_unix_nano", `"-1", want an integer from 0 to 18446744073709551615`, otlp.ViolationValue},
+		"a fraction":        {validIDs + `,"kind":1.5`, ".kind", `"1.5", want an integer from -2147483648 to 2147483647`, otlp.ViolationValue},
+		"an unknown enum":   {validIDs + `,"kind":"SPAN_KIND_NEW"`, ".kind", `"SPAN_KIND_NEW", want a known enum name or a number`, otlp.ViolationValue},
+		"an object as text": {validIDs + `,"name":{}`, ".name", "an object, want a string", otlp.ViolationValue},
+		"a string as list":  {validIDs + `,"attributes":"x"`, ".attributes[0]", "a string, want an array", otlp.ViolationValue},
+		"null in a list":    {validIDs + `,"attributes":[null]`, ".attributes[0]", "null, want an object", otlp.ViolationValue},
+		"a huge double":     {validIDs + `,"attributes":[{"key":"a","value":{"doubleValue":1e400}}]`, ".attributes[0].value.double_value", `"1e400", want a double`, otlp.ViolationValue},
+		"bytes not base64":  {validIDs + `,"attributes":[{"key":"a","value":{"bytesValue":"%"}}]`, ".attributes[0].value.bytes_value", `"%", want base64`, otlp.ViolationValue},
+		"a bool in quotes":  {validIDs + `,"attributes":[{"key":"a","value":{"boolValue":"true"}}]`, ".attributes[0].value.bool_value", `a string, want true or false`, otlp.ViolationValue},
+		"values too deep":   {validIDs + `,"attributes":[{"key":"a","value":` + deep(65) + `}]`, ".attributes[0].value", "values nested deeper than 64", otlp.ViolationDepth},
+		"missing IDs":       {`"name":"n"`, ".trace_id", "missing, want 16 bytes", otlp.ViolationTraceID},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, itemErrs, err := otlp.Transcode(nil, otlp.SignalTraces, []byte(spans(validIDs, c.json, validIDs)), limit)
 			require.NoError(t, err)
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
-			require.Equal(t, []int{3, 1}, []int{r.Items, r.Refused})
-			require.Equal(t, []otlp.Refusal{{Fault: c.violation, Items: 1, Path: "resource_spans[0].scope_spans[0].spans[1]" + c.path, Text: c.text}}, withoutRanges(r.Refusals()))
+			require.Equal(t, []int{3, 1}, []int{r.Items, r.Rejected})
+			require.Equal(t, []otlp.Rejection{{Violation: c.violation, Items: 1, Path: "resource_spans[0].scope_spans[0].spans[1]" + c.path, Text: c.text}}, withoutRanges(r.Rejections()))
 			require.Len(t, transcoded(t, spans(validIDs, validIDs)), 2)
 		})
 	}
@@ -163,13 +163,13 @@ func TestTranscodeSizeLimit(t *testing.T) {
 }
 
 func TestItemErrorsCountTowardLimit(t *testing.T) {
-	invalid := strings.Repeat(`{"name":1},`, otlp.MaxMarks)
+	invalid := strings.Repeat(`{"name":1},`, otlp.MaxItemErrors)
 	body := func(more string) []byte {
 		return []byte(spans(strings.TrimPrefix(strings.TrimSuffix(invalid, "},"), "{") + more))
 	}
 	_, itemErrs, err := otlp.Transcode(nil, otlp.SignalTraces, body(""), limit)
 	require.NoError(t, err)
-	require.Len(t, itemErrs, otlp.MaxMarks)
+	require.Len(t, itemErrs, otlp.MaxItemErrors)
 	_, _, err = otlp.Transcode(nil, otlp.SignalTraces, body(`},{"name":1`), limit)
 	require.ErrorIs(t, err, otlp.ErrTooLarge)
 	require.EqualError(t, err, "request too large: more than 65536 items are invalid")
@@ -229,7 +229,7 @@ func FuzzTranscode(f *testing.F) {
 			require.Regexp(t, "field given twice|multiple data types", err.Error())
 			return
 		}
-		require.GreaterOrEqual(t, r.Refused, len(itemErrs))
-		require.NoError(t, proto.Unmarshal(r.Kept(), message(s)))
+		require.GreaterOrEqual(t, r.Rejected, len(itemErrs))
+		require.NoError(t, proto.Unmarshal(r.Sanitized(), message(s)))
 	})
 }

@@ -15,10 +15,10 @@ import (
 )
 
 // MessageType identifies an OTLP message type. The zero value is unknown.
-type Message struct{ id schema.MessageID }
+type MessageType struct{ id schema.MessageID }
 
 // MessageTypeAt returns the type of the message at a range of r.Bytes, such as Rejection.Item.
-func (r *Request) MessageAt(at Range) Message {
+func (r *Request) MessageTypeAt(at Range) MessageType {
 	id, c := r.Signal.root(), wire.Cursor{Buf: r.Bytes, End: len(r.Bytes)}
 	for c.Next() {
 		f := schema.Messages[id].Field(c.Num)
@@ -26,16 +26,16 @@ func (r *Request) MessageAt(at Range) Message {
 			continue
 		}
 		if c.Range() == at {
-			return Message{f.Message}
+			return MessageType{f.Message}
 		}
 		id, c = f.Message, wire.NewCursor(r.Bytes, c.Range())
 	}
-	return Message{}
+	return MessageType{}
 }
 
 // AppendItemJSON appends the message b as OTLP/JSON for display. Output longer than limit bytes is
 // truncated at a rune boundary and ends in "…". Malformed input is rendered as far as possible.
-func AppendItemJSON(dst []byte, m Message, b []byte, limit int) []byte {
+func AppendItemJSON(dst []byte, m MessageType, b []byte, limit int) []byte {
 	start := len(dst)
 	w := jsonEncoder{out: dst, b: b, limit: start + limit}
 	w.message(m.id, Range{Len: uint32(len(b))}, 0)

@@ -167,15 +167,15 @@ func TestAppendItemJSON(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(c.signal, c.request, nil))
-			at := r.Refusals()[0].Item
-			got := otlp.AppendItemJSON([]byte("> "), r.MessageAt(at), r.Bytes[at.Off:at.Off+at.Len], 10_000)
+			at := r.Rejections()[0].Item
+			got := otlp.AppendItemJSON([]byte("> "), r.MessageTypeAt(at), r.Bytes[at.Off:at.Off+at.Len], 10_000)
 			require.Equal(t, "> "+c.want, string(got))
 		})
 	}
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, nil, nil))
-	require.Zero(t, r.MessageAt(otlp.Range{}))
-	require.Equal(t, `{}`, string(otlp.AppendItemJSON(nil, otlp.Message{}, []byte("x"), 100)))
+	require.Zero(t, r.MessageTypeAt(otlp.Range{}))
+	require.Equal(t, `{}`, string(otlp.AppendItemJSON(nil, otlp.MessageType{}, []byte("x"), 100)))
 }
 
 func TestAppendItemJSONTruncatesAtRune(t *testing.T) {
@@ -183,8 +183,8 @@ func TestAppendItemJSONTruncatesAtRune(t *testing.T) {
 	require.NoError(t, r.Scan(otlp.SignalTraces, encode(t, &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
 		Spans: []*tracev1.Span{{Name: strings.Repeat("é😀", 1000)}},
 	}}}}}), nil))
-	at := r.Refusals()[0].Item
-	item, typ := r.Bytes[at.Off:at.Off+at.Len], r.MessageAt(at)
+	at := r.Rejections()[0].Item
+	item, typ := r.Bytes[at.Off:at.Off+at.Len], r.MessageTypeAt(at)
 	full := string(otlp.AppendItemJSON(nil, typ, item, 1<<20))
 	require.True(t, json.Valid([]byte(full)))
 	for limit := range 100 {
@@ -288,8 +288,8 @@ func FuzzAppendItemJSON(f *testing.F) {
 		if r.Scan(otlp.Signal(signal%3), b, nil) != nil {
 			return
 		}
-		for _, rejection := range r.Refusals() {
-			typ := r.MessageAt(rejection.Item)
+		for _, rejection := range r.Rejections() {
+			typ := r.MessageTypeAt(rejection.Item)
 			require.NotZero(t, typ)
 			item := b[rejection.Item.Off : rejection.Item.Off+rejection.Item.Len]
 			got := otlp.AppendItemJSON(nil, typ, item, limit)

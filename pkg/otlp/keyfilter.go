@@ -11,22 +11,22 @@ import (
 // the scan, so that most later lookups of absent keys avoid a cache miss. With ten keys the false
 // positive rate is about 0.5%; spans of one operation share their keys and thus their false
 // positives. The zero value matches every key.
-type Keys struct{ low, high uint64 }
+type KeyFilter struct{ low, high uint64 }
 
 // filterInitialized distinguishes an empty filter from the zero value.
 const filterInitialized = 1
 
 // MayContain reports whether an attribute with the given key may be present.
-func (k *Keys) May(key string) bool {
+func (k *KeyFilter) MayContain(key string) bool {
 	b := keyBits(key)
 	return k.low == 0 || k.low&b.low == b.low && k.high&b.high == b.high
 }
 
 // Hash returns a hash of the filter.
-func (k *Keys) Hash() uint64 { return (k.low ^ k.high) * 0x9e3779b97f4a7c15 >> 32 }
+func (k *KeyFilter) Hash() uint64 { return (k.low ^ k.high) * 0x9e3779b97f4a7c15 >> 32 }
 
 // keyBits hashes the length, prefix and suffix of key to its filter bits.
-func keyBits[T string | []byte](key T) Keys {
+func keyBits[T string | []byte](key T) KeyFilter {
 	n := len(key)
 	h := uint64(n)
 	switch {
@@ -35,10 +35,10 @@ func keyBits[T string | []byte](key T) Keys {
 	case n > 0:
 		h |= uint64(key[0])<<8 | uint64(key[n/4])<<16 | uint64(key[n/2])<<24 | uint64(key[n-1])<<32
 	default:
-		return Keys{low: filterInitialized}
+		return KeyFilter{low: filterInitialized}
 	}
 	h *= 0x9e3779b97f4a7c15
-	return Keys{low: 1<<(h>>58) | 1<<(h>>52&63), high: 1<<(h>>46&63) | 1<<(h>>40&63)}
+	return KeyFilter{low: 1<<(h>>58) | 1<<(h>>52&63), high: 1<<(h>>46&63) | 1<<(h>>40&63)}
 }
 
 // load64 reads eight little-endian bytes. It compiles to a single load.
@@ -49,11 +49,11 @@ func load64[T string | []byte](b T, at int) uint64 {
 }
 
 // matchAll saturates the filter.
-func (k *Keys) matchAll() { *k = Keys{math.MaxUint64, math.MaxUint64} }
+func (k *KeyFilter) matchAll() { *k = KeyFilter{math.MaxUint64, math.MaxUint64} }
 
 // add inserts the key of an encoded KeyValue. Any layout other than one key followed by one value
 // saturates the filter.
-func (k *Keys) add(kv []byte) {
+func (k *KeyFilter) add(kv []byte) {
 	if len(kv) < 2 || kv[0] != 1<<3|wire.Bytes || kv[1] >= 0x80 {
 		k.matchAll()
 		return
@@ -79,7 +79,7 @@ func (k *Keys) add(kv []byte) {
 
 // addRun inserts the keys of the consecutive attributes starting at c, advances past them and
 // returns their number.
-func (k *Keys) addRun(c *wire.Cursor) (n uint32) {
+func (k *KeyFilter) addRun(c *wire.Cursor) (n uint32) {
 	k.add(c.Value())
 	b, p, tag := c.Buf[:c.End], c.Pos, c.Buf[c.Start]
 	for n = 1; p < len(b) && b[p] == tag && tag < 0x80; n++ {
@@ -95,8 +95,8 @@ func (k *Keys) addRun(c *wire.Cursor) (n uint32) {
 }
 
 // newKeyFilter returns the filter for the attributes in field num of the message at r.
-func newKeyFilter(b []byte, r Range, num uint32) Keys {
-	k := Keys{low: filterInitialized}
+func newKeyFilter(b []byte, r Range, num uint32) KeyFilter {
+	k := KeyFilter{low: filterInitialized}
 	for c := wire.NewCursor(b, r); c.Next(); {
 		if c.Num == num && c.Type == wire.Bytes {
 			k.addRun(&c)

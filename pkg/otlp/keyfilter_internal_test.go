@@ -28,7 +28,7 @@ func TestKeyFilterHasNoFalseNegatives(t *testing.T) {
 		filter := newKeyFilter(b, all, 9)
 		for _, key := range append(keys, "http.request.method") {
 			if _, found := findAttr(b, all, 9, key); found {
-				require.True(t, filter.May(key), "key %q", key)
+				require.True(t, filter.MayContain(key), "key %q", key)
 			}
 		}
 	})
@@ -39,7 +39,7 @@ func TestKeyFilterFalsePositiveRate(t *testing.T) {
 		"http.request.method", "url.path", "server.address", "server.port", "user.id", "user_agent.original", "network.peer.address",
 		"thread.name", "http.response.status_code", "shop.region",
 	}
-	k := Keys{low: filterInitialized}
+	k := KeyFilter{low: filterInitialized}
 	for _, key := range usual {
 		b := keyBits(key)
 		k.low, k.high = k.low|b.low, k.high|b.high
@@ -51,7 +51,7 @@ func TestKeyFilterFalsePositiveRate(t *testing.T) {
 		"feature_flag.key", "tenant", "customer.tier",
 	}
 	for _, key := range others {
-		if k.May(key) {
+		if k.MayContain(key) {
 			possible++
 		}
 	}

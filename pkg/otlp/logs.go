@@ -31,11 +31,11 @@ type LogRecord struct {
 	// Severity is the OTLP SeverityNumber (1 to 24), or 0 if unset or above 255.
 	Severity uint8
 	// Violation is the first violation found, or zero.
-	Fault Fault
+	Violation Violation
 }
 
 // InvalidTimes reports whether both timestamps are unset.
-func (l *LogRecord) Impossible() bool { return times{end: cmp.Or(l.Time, l.Observed)}.invalid() }
+func (l *LogRecord) InvalidTimes() bool { return times{end: cmp.Or(l.Time, l.Observed)}.invalid() }
 
 // Logs is a view of an ExportLogsServiceRequest or the wire-compatible LogsData. The zero value is
 // ready to use. Concurrent reads are safe, but Scan requires exclusive access.
@@ -58,9 +58,9 @@ func (l *Logs) add(scope int32, rng Range) (int, wire.Status) {
 
 func (l *Logs) count() int { return len(l.Records) }
 
-func (l *Logs) invalidate(from int, f Fault) {
+func (l *Logs) invalidate(from int, f Violation) {
 	for i := from; i < len(l.Records); i++ {
-		l.Records[i].Fault = worse(l.Records[i].Fault, f)
+		l.Records[i].Violation = worse(l.Records[i].Violation, f)
 	}
 }
 
@@ -109,14 +109,14 @@ func (l *LogRecord) scan(b []byte, level Level) (int, wire.Status) {
 	case c.Status != wire.OK || level == LevelFraming:
 	case level == LevelAll:
 		var at int
-		l.Fault, at, c.Status = findViolation(b, schema.LogRecord, l.Raw)
+		l.Violation, at, c.Status = findViolation(b, schema.LogRecord, l.Raw)
 		return at, c.Status
 	case traceLen != 0 && traceLen != len(l.Trace):
-		l.Fault = FaultTraceID
+		l.Violation = ViolationTraceID
 	case spanLen != 0 && spanLen != len(l.Span):
-		l.Fault = FaultSpanID
+		l.Violation = ViolationSpanID
 	case !validText(b, l.SeverityText) || !validText(b, l.EventName):
-		l.Fault = FaultUTF8
+		l.Violation = ViolationUTF8
 	}
 	return c.Start, c.Status
 }

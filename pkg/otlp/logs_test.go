@@ -36,7 +36,7 @@ func TestLogsScan(t *testing.T) {
 	require.Len(t, v.Records, 3)
 
 	r := &v.Records[0]
-	require.Equal(t, otlp.Fault(0), r.Fault)
+	require.Equal(t, otlp.Violation(0), r.Violation)
 	require.Equal(t, id.Trace([]byte("0123456789abcdef")), r.Trace)
 	require.Equal(t, id.Span([]byte("01234567")), r.Span)
 	require.Equal(t, []uint64{1767225600000000123, 1767225600000000456}, []uint64{r.Time, r.Observed})
@@ -55,5 +55,5 @@ func TestLogsScan(t *testing.T) {
 	bare := &v.Records[2]
 	require.True(t, bare.Trace.IsZero())
 	require.Equal(t, otlp.ValueEmpty, v.Body(bare).Kind())
-	require.Equal(t, []bool{false, false, true}, []bool{r.Impossible(), v.Records[1].Impossible(), bare.Impossible()})
+	require.Equal(t, []bool{false, false, true}, []bool{r.InvalidTimes(), v.Records[1].InvalidTimes(), bare.InvalidTimes()})
 }

@@ -10,7 +10,7 @@ import (
 
 // MalformedError reports input that is not a protobuf message of the expected type. The entire
 // request is rejected, because field boundaries after the error are unknown.
-type Malformed struct {
+type MalformedError struct {
 	// Path identifies the field, such as "resource_spans[0].scope_spans[2]". It is empty at the top
 	// level.
 	Path string
@@ -19,7 +19,7 @@ type Malformed struct {
 	reason wire.Status
 }
 
-func (m *Malformed) Error() string {
+func (m *MalformedError) Error() string {
 	if m.Path == "" {
 		return fmt.Sprintf("%s at byte %d", m.reason, m.Offset)
 	}
@@ -27,7 +27,7 @@ func (m *Malformed) Error() string {
 }
 
 func malformed(b []byte, root schema.MessageID, at int, r wire.Status) error {
-	return &Malformed{Path: pathTo(wire.Cursor{Buf: b, End: len(b)}, root, 0, at), Offset: at, reason: r}
+	return &MalformedError{Path: pathTo(wire.Cursor{Buf: b, End: len(b)}, root, 0, at), Offset: at, reason: r}
 }
 
 // pathTo returns the path of the field at offset. It rescans from the top-level cursor c, so that

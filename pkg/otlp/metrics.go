@@ -73,15 +73,15 @@ func (m *Metrics) Metadata(metric *Metric) iter.Seq2[[]byte, Value] {
 
 func (m *Metrics) count() int { return len(m.Points) }
 
-func (m *Metrics) invalidate(from int, f Fault) {
+func (m *Metrics) invalidate(from int, f Violation) {
 	for i := from; i < len(m.Points); i++ {
-		m.Points[i].Fault = worse(m.Points[i].Fault, f)
+		m.Points[i].Violation = worse(m.Points[i].Violation, f)
 	}
 }
 
 func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
 	metric := Metric{Raw: rng, Resource: int32(len(m.Resources)) - 1, Scope: scope, First: int32(len(m.Points)), header: newHeader(schema.Metric, rng)}
-	violation := Fault(0)
+	violation := Violation(0)
 	c := wire.NewCursor(m.Bytes, metric.Raw)
 	for c.Next() {
 		if c.Type != wire.Bytes {
@@ -102,7 +102,7 @@ func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
 			at, status = m.addData(&metric, &c)
 		}
 		if status == wire.OK && m.level == LevelAll {
-			var f Fault
+			var f Violation
 			f, at, status = m.validateHeaderField(&c)
 			violation = worse(violation, f)
 		}
@@ -112,7 +112,7 @@ func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
 	}
 	m.Metrics = append(m.Metrics, metric)
 	if m.level == LevelFields && !(validText(m.Bytes, metric.Name) && validText(m.Bytes, metric.Description) && validText(m.Bytes, metric.Unit)) {
-		violation = FaultUTF8
+		violation = ViolationUTF8
 	}
 	if violation != 0 {
 		m.invalidate(int(metric.First), violation)
@@ -121,12 +121,12 @@ func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
 }
 
 // validateHeaderField validates the name, description, unit or metadata at c.
-func (m *Metrics) validateHeaderField(c *wire.Cursor) (f Fault, at int, status wire.Status) {
+func (m *Metrics) validateHeaderField(c *wire.Cursor) (f Violation, at int, status wire.Status) {
 	switch {
 	case c.Num == 12:
 		return findViolation(m.Bytes, schema.KeyValue, c.Range())
 	case c.Num < 4 && !utf8.Valid(c.Value()):
-		return FaultUTF8, 0, wire.OK
+		return ViolationUTF8, 0, wire.OK
 	}
 	return 0, 0, wire.OK
 }

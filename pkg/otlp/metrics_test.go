@@ -74,7 +74,7 @@ func TestMetricsScan(t *testing.T) {
 	points := v.PointsOf(queue)
 	value, _ := points[0].Value.Float()
 	require.Equal(t, 2.5, value)
-	require.Equal(t, []bool{false, true}, []bool{points[0].Unrecorded(), points[1].Unrecorded()})
+	require.Equal(t, []bool{false, true}, []bool{points[0].NoRecordedValue(), points[1].NoRecordedValue()})
 	route, _ := v.PointAttr(&points[0], "http.route")
 	require.Equal(t, "/cart", route.Text())
 
@@ -95,7 +95,7 @@ func TestRejectsMetricWithTwoDataFields(t *testing.T) {
 	const want = "resource_metrics[0].scope_metrics[0].metrics[0].sum: metric has multiple data types at byte 13"
 	require.EqualError(t, new(otlp.Request).Scan(otlp.SignalMetrics, body, nil), want)
 	require.EqualError(t, new(otlp.Metrics).Scan(body, otlp.LevelFraming), want)
-	_, err := otlp.Split(otlp.SignalMetrics, body, otlp.Bounds{})
+	_, err := otlp.Split(otlp.SignalMetrics, body, otlp.Limits{})
 	require.EqualError(t, err, want)
 	_, err = otlp.Join(otlp.SignalMetrics, nil, body)
 	require.EqualError(t, err, "request 1: "+want)
@@ -107,7 +107,7 @@ func TestUnpackedHistogramFields(t *testing.T) {
 	exponential := []byte("\x42\x02\x10\x02\x42\x04\x12\x02\x03\x04\x42\x02\x08\x03\x21\x09\x00\x00\x00\x00\x00\x00\x00")
 	var v otlp.Metrics
 	require.NoError(t, v.Scan(wrap(slices.Concat(wrap(wrap(point, 1, 9), 2), wrap(wrap(exponential, 1, 10), 2)), 2, 1), otlp.LevelAll))
-	require.Equal(t, []otlp.Fault{0, 0}, []otlp.Fault{v.Points[0].Fault, v.Points[1].Fault})
+	require.Equal(t, []otlp.Violation{0, 0}, []otlp.Violation{v.Points[0].Violation, v.Points[1].Violation})
 	require.Equal(t, []uint64{4, 5}, slices.Collect(v.BucketCounts(&v.Points[0])))
 	require.Equal(t, []float64{0}, slices.Collect(v.Bounds(&v.Points[0])))
 	sides := v.Exponential(&v.Points[1])

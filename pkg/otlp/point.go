@@ -45,14 +45,14 @@ type Point struct {
 	// Attrs and Exemplars are element counts.
 	Attrs, Exemplars uint32
 	// Violation is the first violation found, or zero.
-	Fault Fault
+	Violation Violation
 }
 
 // NoRecordedValue reports whether the point is a staleness marker.
-func (p *Point) Unrecorded() bool { return p.Flags&1 != 0 }
+func (p *Point) NoRecordedValue() bool { return p.Flags&1 != 0 }
 
 // InvalidTimes reports whether Time is unset or before Start.
-func (p *Point) Impossible() bool { return times{p.Start, p.Time}.invalid() }
+func (p *Point) InvalidTimes() bool { return times{p.Start, p.Time}.invalid() }
 
 // PointAttr finds an attribute of a point. It allocates nothing.
 func (m *Metrics) PointAttr(p *Point, key string) (Value, bool) {
@@ -87,7 +87,7 @@ func (m *Metrics) layoutOf(p *Point) pointLayout { return m.Metrics[p.Metric].Ki
 func (p *Point) scan(b []byte, kind MetricKind, level Level) (at int, status wire.Status) {
 	at, status = p.fill(b, kind)
 	if status == wire.OK && level == LevelAll {
-		p.Fault, at, status = findViolation(b, kind.point(), p.Raw)
+		p.Violation, at, status = findViolation(b, kind.point(), p.Raw)
 	}
 	return at, status
 }

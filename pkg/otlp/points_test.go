@@ -63,7 +63,7 @@ func requireSameData(t require.TestingT, want *metricsv1.Metric, v *otlp.Metrics
 }
 
 func requireSamePoint(t require.TestingT, want point, v *otlp.Metrics, got *otlp.Point) {
-	require.Zero(t, got.Fault)
+	require.Zero(t, got.Violation)
 	require.Equal(t, []uint64{want.GetStartTimeUnixNano(), want.GetTimeUnixNano()}, []uint64{got.Start, got.Time})
 	require.Equal(t, []uint32{want.GetFlags(), uint32(len(want.GetAttributes()))}, []uint32{got.Flags, got.Attrs})
 	i := 0
@@ -97,7 +97,7 @@ func requireSameNumbers(t require.TestingT, want []*metricsv1.NumberDataPoint, v
 func requireSameHistogram(t require.TestingT, want *metricsv1.HistogramDataPoint, v *otlp.Metrics, got *otlp.Point) {
 	requireSamePoint(t, want, v, got)
 	require.Equal(t, want.GetCount(), got.Count)
-	low, high := v.Extremes(got)
+	low, high := v.MinMax(got)
 	requireSameOptional(t, want.Sum, got.Sum)
 	requireSameOptional(t, want.Min, low)
 	requireSameOptional(t, want.Max, high)
@@ -113,7 +113,7 @@ func requireSameHistogram(t require.TestingT, want *metricsv1.HistogramDataPoint
 func requireSameExponential(t require.TestingT, want *metricsv1.ExponentialHistogramDataPoint, v *otlp.Metrics, got *otlp.Point) {
 	requireSamePoint(t, want, v, got)
 	require.Equal(t, want.GetCount(), got.Count)
-	low, high := v.Extremes(got)
+	low, high := v.MinMax(got)
 	requireSameOptional(t, want.Sum, got.Sum)
 	requireSameOptional(t, want.Min, low)
 	requireSameOptional(t, want.Max, high)

@@ -115,7 +115,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 			require.NoError(t, err)
 			var r otlp.Request
 			require.NoError(t, r.Scan(c.signal, b, itemErrs))
-			require.Equal(t, []int{c.items, c.rejected}, []int{r.Items, r.Refused})
+			require.Equal(t, []int{c.items, c.rejected}, []int{r.Items, r.Rejected})
 			msg := strings.ToLower(r.Message(true))
 			for _, word := range c.words {
 				require.Contains(t, msg, word)
@@ -127,7 +127,7 @@ func TestKnownReceiverBugs(t *testing.T) {
 			require.Empty(t, itemErrs)
 			want := message(c.signal)
 			require.NoError(t, proto.Unmarshal(plain, want))
-			requireMessage(t, want, r.Kept())
+			requireMessage(t, want, r.Sanitized())
 		})
 	}
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Rejection summarizes the items rejected for one violation and describes the first of them.
-type Refusal struct {
-	Fault Fault
+type Rejection struct {
+	Violation Violation
 	// Items is the number of rejected items.
 	Items int
 	// Path locates the invalid field, using protobuf field names; see JSONPath.
@@ -25,17 +25,17 @@ type Refusal struct {
 }
 
 // Rejections returns one Rejection per violation, in order of first occurrence.
-func (r *Request) Refusals() []Refusal { return r.rejections(r.edits) }
+func (r *Request) Rejections() []Rejection { return r.rejections(r.edits) }
 
 // SourceRejections is like Rejections but covers only Sources()[i].
-func (r *Request) RefusalsOf(i int) []Refusal {
+func (r *Request) SourceRejections(i int) []Rejection {
 	from := sort.Search(len(r.edits), func(e int) bool { return int(r.edits[e].source) >= i })
 	to := sort.Search(len(r.edits), func(e int) bool { return int(r.edits[e].source) > i })
 	return r.rejections(r.edits[from:to])
 }
 
-func (r *Request) rejections(edits []edit) []Refusal {
-	var out []Refusal
+func (r *Request) rejections(edits []edit) []Rejection {
+	var out []Rejection
 	var index [256]int // 1-based index into out, by violation
 	for i := range edits {
 		e := &edits[i]
@@ -52,20 +52,20 @@ func (r *Request) rejections(edits []edit) []Refusal {
 	return out
 }
 
-func (r *Request) explain(e *edit) Refusal {
+func (r *Request) explain(e *edit) Rejection {
 	field := wire.Cursor{Buf: r.Bytes, Pos: int(e.start), End: int(e.end)}
 	field.Next()
-	out := Refusal{Fault: e.violation, Items: int(e.items), Item: field.Range()}
+	out := Rejection{Violation: e.violation, Items: int(e.items), Item: field.Range()}
 	if e.itemErr != nil {
 		out.Path, out.Text = e.itemErr.Path, e.itemErr.Text
 	} else {
 		out.Path, out.Text = r.path(int(e.at)), r.reason(e)
 		switch missing := e.at == e.start; e.violation {
-		case FaultTraceID, FaultSpanID, FaultParentID:
+		case ViolationTraceID, ViolationSpanID, ViolationParentID:
 			if missing {
 				out.Path += "." + e.violation.String()
 			}
-		case FaultBuckets:
+		case ViolationBuckets:
 			name, _ := r.bucketMismatch(e)
 			out.Path += "." + name
 		}
@@ -79,15 +79,15 @@ func (r *Request) explain(e *edit) Refusal {
 // reason describes the actual and expected values.
 func (r *Request) reason(e *edit) string {
 	switch e.violation {
-	case FaultTraceID:
+	case ViolationTraceID:
 		return r.idReason(e, 16)
-	case FaultSpanID, FaultParentID:
+	case ViolationSpanID, ViolationParentID:
 		return r.idReason(e, 8)
-	case FaultDepth:
+	case ViolationDepth:
 		return fmt.Sprintf("values nested deeper than %d", MaxDepth)
-	case FaultCount:
-		return fmt.Sprintf("more than %d elements", MaxCount)
-	case FaultBuckets:
+	case ViolationCount:
+		return fmt.Sprintf("more than %d elements", MaxElements)
+	case ViolationBuckets:
 		_, text := r.bucketMismatch(e)
 		return text
 	}
@@ -166,7 +166,7 @@ func (r *Request) metricAt(offset int) (string, bool) {
 }
 
 // MaxMessageBytes is the maximum length of the result of Request.Message.
-const MaxMessage = 1024
+const MaxMessageBytes = 1024
 
 // Message returns the error message of a partial success response: the first rejection of each
 // kind, then the first repair of each kind as a warning. Paths use JSON field names if json is set.
@@ -183,13 +183,13 @@ func (r *Request) Message(json bool) string {
 		}
 		lines = append(lines, line)
 	}
-	for _, f := range r.Refusals() {
+	for _, f := range r.Rejections() {
 		add("", f.Path, f.Text, f.Items)
 	}
 	for _, f := range r.Repairs() {
 		add("warning: ", f.Path, f.Text, f.Count)
 	}
-	return truncate(strings.Join(lines, ". "), MaxMessage)
+	return truncate(strings.Join(lines, ". "), MaxMessageBytes)
 }
 
 // truncate returns s as valid UTF-8 of at most n bytes.

@@ -18,9 +18,9 @@ func TestAdjacentViolationsShareOneEdit(t *testing.T) {
 	body := wrap(bytes.Join([][]byte{good, bytes.Repeat([]byte{0x12, 0x00}, items), good}, nil), 2, 1)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, body, nil))
-	require.Equal(t, []int{items + 2, items}, []int{r.Items, r.Refused})
-	require.Equal(t, items, r.Sources()[0].Refused)
-	require.Equal(t, wrap(append(good, good...), 2, 1), r.Kept())
+	require.Equal(t, []int{items + 2, items}, []int{r.Items, r.Rejected})
+	require.Equal(t, items, r.Sources()[0].Rejected)
+	require.Equal(t, wrap(append(good, good...), 2, 1), r.Sanitized())
 	require.Equal(t, "resourceSpans[0].scopeSpans[0].spans[1].traceId: missing, want 16 bytes; and 262143 more", r.Message(true))
 }
 
@@ -32,14 +32,14 @@ func TestRequestLimits(t *testing.T) {
 		limit int
 		err   string
 	}{
-		"violations": {func(n int) []byte { return wrap(bytes.Repeat(distinct, n/2), 2, 1) }, otlp.MaxFaults, "more than 65536 invalid items"},
-		"repairs":    {func(n int) []byte { return wrap(bytes.Repeat(wrap(invalidURL, 2), n), 1) }, otlp.MaxFaults, "more than 65536 invalid items"},
+		"violations": {func(n int) []byte { return wrap(bytes.Repeat(distinct, n/2), 2, 1) }, otlp.MaxViolations, "more than 65536 invalid items"},
+		"repairs":    {func(n int) []byte { return wrap(bytes.Repeat(wrap(invalidURL, 2), n), 1) }, otlp.MaxViolations, "more than 65536 invalid items"},
 		"resources":  {func(n int) []byte { return bytes.Repeat([]byte{0x0a, 0x00}, n) }, otlp.MaxSources, "more than 65536 resources"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, c.body(c.limit), nil))
-			var m *otlp.Malformed
+			var m *otlp.MalformedError
 			err := r.Scan(otlp.SignalTraces, c.body(c.limit+2), nil)
 			require.ErrorAs(t, err, &m)
 			require.ErrorContains(t, err, c.err)
@@ -60,14 +60,14 @@ func TestMessageIsSummarizedAndBounded(t *testing.T) {
 		"warning: resource_spans[0].scope_spans[0].spans[5].parent_span_id: all zero, removed", r.Message(false))
 	require.Empty(t, scanned(t, otlp.SignalTraces, checkout()).Message(true))
 
-	var itemErrs []otlp.Mark
-	for f := otlp.FaultTraceID; f <= otlp.FaultValue; f++ {
-		itemErrs = append(itemErrs, otlp.Mark{Item: int(f) - 1, Path: strings.Repeat("array_value.", 99), Text: name + "\xff", Fault: f})
+	var itemErrs []otlp.ItemError
+	for f := otlp.ViolationTraceID; f <= otlp.ViolationValue; f++ {
+		itemErrs = append(itemErrs, otlp.ItemError{Item: int(f) - 1, Path: strings.Repeat("array_value.", 99), Text: name + "\xff", Violation: f})
 	}
 	var marked otlp.Request
 	require.NoError(t, marked.Scan(otlp.SignalTraces, wrap(bytes.Repeat([]byte{0x12, 0x00}, len(itemErrs)), 2, 1), itemErrs))
 	text := marked.Message(true)
 	require.True(t, utf8.ValidString(text))
-	require.LessOrEqual(t, len(text), otlp.MaxMessage)
-	require.Greater(t, len(text), otlp.MaxMessage-8)
+	require.LessOrEqual(t, len(text), otlp.MaxMessageBytes)
+	require.Greater(t, len(text), otlp.MaxMessageBytes-8)
 }

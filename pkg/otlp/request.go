@@ -33,11 +33,11 @@ type Request struct {
 	Signal Signal
 	Bytes  []byte
 	// Items is the total number of spans, log records or data points, including the Rejected ones.
-	Items, Refused int
+	Items, Rejected int
 
 	edits     []edit
 	sanitizer *sanitizer // nil until the edits are applied
-	itemErrs  []Mark
+	itemErrs  []ItemError
 	sources   []Source
 	sequences []Sequence
 	source    *Source // being scanned
@@ -45,18 +45,18 @@ type Request struct {
 
 // ItemError describes an item that could not be transcoded. The transcoded request contains a
 // possibly incomplete placeholder for it.
-type Mark struct {
+type ItemError struct {
 	// Item is the index of the item within the request.
 	Item int
 	// Path locates the invalid field, using protobuf field names, and Text describes the problem.
 	Path, Text string
-	Fault      Fault
+	Violation  Violation
 }
 
 // Scan validates all of b and records the rejections and repairs for Sanitized. itemErrs lists, in
 // order, items already known to be invalid. b must not change while r is in use. Scan returns a
 // *MalformedError if b is not valid protobuf or exceeds MaxViolations or MaxSources.
-func (r *Request) Scan(s Signal, b []byte, itemErrs []Mark) error {
+func (r *Request) Scan(s Signal, b []byte, itemErrs []ItemError) error {
 	*r = Request{Signal: s, Bytes: b, edits: r.edits[:0], itemErrs: itemErrs, sources: r.sources[:0], sequences: r.sequences[:0]}
 	if len(b) > math.MaxInt32 {
 		return malformed(b, s.root(), 0, wire.TooLarge)
@@ -161,7 +161,7 @@ func (r *Request) item(id schema.MessageID, rng Range, start int) (int, wire.Sta
 	}
 	found := edit{start: uint32(start), end: rng.Off + rng.Len, at: uint32(start), items: 1}
 	if hasError {
-		found.itemErr, found.violation = &r.itemErrs[0], r.itemErrs[0].Fault
+		found.itemErr, found.violation = &r.itemErrs[0], r.itemErrs[0].Violation
 		r.itemErrs = r.itemErrs[1:]
 		return start, r.addEdit(found)
 	}

@@ -46,40 +46,40 @@ func oneBadSpan(change func(*tracev1.Span)) *collectorv1.ExportTraceServiceReque
 func TestRejectsOnlyInvalidSpan(t *testing.T) {
 	for name, c := range map[string]struct {
 		change    func(*tracev1.Span)
-		violation otlp.Fault
+		violation otlp.Violation
 		path      string
 		text      string
 	}{
-		"no trace id":    {func(s *tracev1.Span) { s.TraceId = nil }, otlp.FaultTraceID, ".trace_id", "missing, want 16 bytes"},
-		"short trace id": {func(s *tracev1.Span) { s.TraceId = s.TraceId[:7] }, otlp.FaultTraceID, ".trace_id", "7 bytes, want 16"},
-		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.FaultTraceID, ".trace_id", "all zero, want a valid ID"},
-		"no span id":     {func(s *tracev1.Span) { s.SpanId = nil }, otlp.FaultSpanID, ".span_id", "missing, want 8 bytes"},
-		"long span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 9) }, otlp.FaultSpanID, ".span_id", "9 bytes, want 8"},
-		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.FaultSpanID, ".span_id", "all zero, want a valid ID"},
-		"long parent id": {func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 16) }, otlp.FaultParentID, ".parent_span_id", "16 bytes, want 8"},
-		"deep value":     {func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth + 1) }, otlp.FaultDepth, ".attributes[0].value", "values nested deeper than 64"},
-		"many events":    {func(s *tracev1.Span) { s.Events = make([]*tracev1.Span_Event, otlp.MaxCount+1); fill(s.Events) }, otlp.FaultCount, ".events[16384]", "more than 16384 elements"},
+		"no trace id":    {func(s *tracev1.Span) { s.TraceId = nil }, otlp.ViolationTraceID, ".trace_id", "missing, want 16 bytes"},
+		"short trace id": {func(s *tracev1.Span) { s.TraceId = s.TraceId[:7] }, otlp.ViolationTraceID, ".trace_id", "7 bytes, want 16"},
+		"zero trace id":  {func(s *tracev1.Span) { s.TraceId = make([]byte, 16) }, otlp.ViolationTraceID, ".trace_id", "all zero, want a valid ID"},
+		"no span id":     {func(s *tracev1.Span) { s.SpanId = nil }, otlp.ViolationSpanID, ".span_id", "missing, want 8 bytes"},
+		"long span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 9) }, otlp.ViolationSpanID, ".span_id", "9 bytes, want 8"},
+		"zero span id":   {func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }, otlp.ViolationSpanID, ".span_id", "all zero, want a valid ID"},
+		"long parent id": {func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 16) }, otlp.ViolationParentID, ".parent_span_id", "16 bytes, want 8"},
+		"deep value":     {func(s *tracev1.Span) { s.Attributes[0].Value = nested(otlp.MaxDepth + 1) }, otlp.ViolationDepth, ".attributes[0].value", "values nested deeper than 64"},
+		"many events":    {func(s *tracev1.Span) { s.Events = make([]*tracev1.Span_Event, otlp.MaxElements+1); fill(s.Events) }, otlp.ViolationCount, ".events[16384]", "more than 16384 elements"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, encode(t, oneBadSpan(c.change)), nil))
-			require.Equal(t, []int{3, 1}, []int{r.Items, r.Refused})
+			require.Equal(t, []int{3, 1}, []int{r.Items, r.Rejected})
 			path := "resource_spans[0].scope_spans[0].spans[1]" + c.path
-			if c.violation == otlp.FaultCount {
+			if c.violation == otlp.ViolationCount {
 				path = "resource_spans[0].scope_spans[0].spans[1].events[16382]" // after two attributes
 			}
-			require.Equal(t, []otlp.Refusal{{Fault: c.violation, Items: 1, Path: path, Text: c.text}}, withoutRanges(r.Refusals()))
+			require.Equal(t, []otlp.Rejection{{Violation: c.violation, Items: 1, Path: path, Text: c.text}}, withoutRanges(r.Rejections()))
 
 			want := oneBadSpan(c.change)
 			spans := want.ResourceSpans[0].ScopeSpans[0]
 			spans.Spans = append(spans.Spans[:1], spans.Spans[2:]...)
-			requireMessage(t, want, r.Kept())
+			requireMessage(t, want, r.Sanitized())
 		})
 	}
 }
 
 // withoutRanges clears Rejection.Item.
-func withoutRanges(rejections []otlp.Refusal) []otlp.Refusal {
+func withoutRanges(rejections []otlp.Rejection) []otlp.Rejection {
 	for i := range rejections {
 		rejections[i].Item = otlp.Range{}
 	}
@@ -113,8 +113,8 @@ func TestAcceptsUnusualValidSpans(t *testing.T) {
 			b := encode(t, oneBadSpan(change))
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
-			require.Equal(t, []int{3, 0}, []int{r.Items, r.Refused})
-			require.Equal(t, b, r.Kept())
+			require.Equal(t, []int{3, 0}, []int{r.Items, r.Rejected})
+			require.Equal(t, b, r.Sanitized())
 		})
 	}
 }
@@ -149,7 +149,7 @@ func TestLogAndMetricViolationPaths(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(c.signal, c.body, nil))
-			require.Equal(t, []string{c.path, c.text}, []string{r.Refusals()[0].Path, r.Refusals()[0].Text})
+			require.Equal(t, []string{c.path, c.text}, []string{r.Rejections()[0].Path, r.Rejections()[0].Text})
 		})
 	}
 }
@@ -168,8 +168,8 @@ func TestFastPathRespectsMaxDepth(t *testing.T) {
 		body := encode(t, logsOf(&logsv1.LogRecord{Body: v}))
 		var r otlp.Request
 		require.NoError(t, r.Scan(otlp.SignalLogs, body, nil))
-		require.Equal(t, rejected, r.Refused)
-		_, err := otlp.AppendJSON(nil, otlp.SignalLogs, r.Kept())
+		require.Equal(t, rejected, r.Rejected)
+		_, err := otlp.AppendJSON(nil, otlp.SignalLogs, r.Sanitized())
 		require.NoError(t, err)
 	}
 }
@@ -195,7 +195,7 @@ func TestMalformedRequestErrors(t *testing.T) {
 			var r otlp.Request
 			err := r.Scan(otlp.SignalTraces, c.body, nil)
 			require.ErrorContains(t, err, c.err)
-			var m *otlp.Malformed
+			var m *otlp.MalformedError
 			require.ErrorAs(t, err, &m)
 		})
 	}
@@ -213,15 +213,15 @@ func TestRejectsOnlyInvalidLogRecords(t *testing.T) {
 	}}}}}
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalLogs, encode(t, m), nil))
-	require.Equal(t, []int{5, 3}, []int{r.Items, r.Refused})
-	require.Equal(t, []otlp.Refusal{
-		{Fault: otlp.FaultTraceID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[1].trace_id", Text: "5 bytes, want 16"},
-		{Fault: otlp.FaultSpanID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[3].span_id", Text: "4 bytes, want 8"},
-		{Fault: otlp.FaultDepth, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[4].body", Text: "values nested deeper than 64"},
-	}, withoutRanges(r.Refusals()))
+	require.Equal(t, []int{5, 3}, []int{r.Items, r.Rejected})
+	require.Equal(t, []otlp.Rejection{
+		{Violation: otlp.ViolationTraceID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[1].trace_id", Text: "5 bytes, want 16"},
+		{Violation: otlp.ViolationSpanID, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[3].span_id", Text: "4 bytes, want 8"},
+		{Violation: otlp.ViolationDepth, Items: 1, Path: "resource_logs[0].scope_logs[0].log_records[4].body", Text: "values nested deeper than 64"},
+	}, withoutRanges(r.Rejections()))
 	records := m.ResourceLogs[0].ScopeLogs[0]
 	records.LogRecords = []*logsv1.LogRecord{records.LogRecords[0], records.LogRecords[2]}
-	requireMessage(t, m, r.Kept())
+	requireMessage(t, m, r.Sanitized())
 }
 
 func TestRejectsOnlyInvalidDataPoints(t *testing.T) {
@@ -239,18 +239,18 @@ func TestRejectsOnlyInvalidDataPoints(t *testing.T) {
 	}}}}}
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalMetrics, encode(t, m), nil))
-	require.Equal(t, []int{7, 2}, []int{r.Items, r.Refused})
-	require.Equal(t, []otlp.Refusal{
-		{Fault: otlp.FaultDepth, Items: 1, Path: "resource_metrics[0].scope_metrics[0].metrics[0].gauge.data_points[1].attributes[0].value", Text: `metric "lb.limit": values nested deeper than 64`},
+	require.Equal(t, []int{7, 2}, []int{r.Items, r.Rejected})
+	require.Equal(t, []otlp.Rejection{
+		{Violation: otlp.ViolationDepth, Items: 1, Path: "resource_metrics[0].scope_metrics[0].metrics[0].gauge.data_points[1].attributes[0].value", Text: `metric "lb.limit": values nested deeper than 64`},
 		{
-			Fault: otlp.FaultBuckets, Items: 1, Path: "resource_metrics[0].scope_metrics[0].metrics[1].histogram.data_points[1].bucket_counts",
+			Violation: otlp.ViolationBuckets, Items: 1, Path: "resource_metrics[0].scope_metrics[0].metrics[1].histogram.data_points[1].bucket_counts",
 			Text: `metric "lb.wait": 2 bucket counts, want 3 for 2 bounds`,
 		},
-	}, withoutRanges(r.Refusals()))
+	}, withoutRanges(r.Rejections()))
 	gauge.GetGauge().DataPoints = gauge.GetGauge().DataPoints[:2]
 	gauge.GetGauge().DataPoints[1] = &metricsv1.NumberDataPoint{}
 	points.DataPoints = append(points.DataPoints[:1], points.DataPoints[2:]...)
-	requireMessage(t, m, r.Kept())
+	requireMessage(t, m, r.Sanitized())
 }
 
 func TestScanDoesNotAllocate(t *testing.T) {

@@ -191,12 +191,12 @@ func toValidUTF8(b []byte) []byte {
 // fields rejected for the same violation. A rejected field is an item, or a container whose header
 // is invalid. Edits are ordered and do not overlap.
 type edit struct {
-	start, end uint32 // includes the tag
-	at         uint32 // offset of the first violation
-	items      uint32 // number of rejected items
-	source     int32  // an index into sources
-	violation  Fault  // 0 for a repair
-	itemErr    *Mark  // set if a transcoder found the violation
+	start, end uint32     // includes the tag
+	at         uint32     // offset of the first violation
+	items      uint32     // number of rejected items
+	source     int32      // an index into sources
+	violation  Violation  // 0 for a repair
+	itemErr    *ItemError // set if a transcoder found the violation
 }
 
 // addEdit records e, merging it with the previous edit if possible.
@@ -209,7 +209,7 @@ func (r *Request) addEdit(e edit) wire.Status {
 			return wire.OK
 		}
 	}
-	if len(r.edits) == MaxFaults {
+	if len(r.edits) == MaxViolations {
 		return wire.TooManyViolations
 	}
 	r.edits = append(r.edits, e)
@@ -218,7 +218,7 @@ func (r *Request) addEdit(e edit) wire.Status {
 
 // Sanitized returns the request with rejected items removed and repairs applied, or r.Bytes itself
 // if nothing changes. Repairs at most about double the size. The caller must not modify the result.
-func (r *Request) Kept() []byte {
+func (r *Request) Sanitized() []byte {
 	if len(r.edits) == 0 {
 		return r.Bytes
 	}

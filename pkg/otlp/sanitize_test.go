@@ -89,11 +89,11 @@ func TestSpanRepairs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, encodeInvalidUTF8(t, oneBadSpan(c.before)), nil))
-			require.Equal(t, []int{3, 0}, []int{r.Items, r.Refused})
+			require.Equal(t, []int{3, 0}, []int{r.Items, r.Rejected})
 			c.repair.Path = "resource_spans[0].scope_spans[0].spans[1]" + c.path
 			require.Equal(t, []otlp.Repair{c.repair}, r.Repairs())
 			require.Equal(t, "warning: "+c.repair.Path+": "+c.repair.Text, firstOf(r.Message(false)))
-			requireMessage(t, oneBadSpan(c.after), r.Kept())
+			requireMessage(t, oneBadSpan(c.after), r.Sanitized())
 		})
 	}
 }
@@ -132,9 +132,9 @@ func TestRepairsAllLogStrings(t *testing.T) {
 	}
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalLogs, encodeInvalidUTF8(t, logs(bad)), nil))
-	require.Equal(t, []int{2, 0}, []int{r.Items, r.Refused})
+	require.Equal(t, []int{2, 0}, []int{r.Items, r.Rejected})
 	require.Equal(t, repaired, string(r.Sources()[0].Service))
-	requireMessage(t, logs(repaired, quality()), r.Kept())
+	requireMessage(t, logs(repaired, quality()), r.Sanitized())
 	require.Equal(t, []otlp.Repair{{
 		Kind: otlp.RepairUTF8, Count: 14, Path: "resource_logs[0].resource.attributes[0].value.string_value", Text: "invalid UTF-8 replaced with U+FFFD",
 	}}, r.Repairs())
@@ -156,19 +156,19 @@ func TestRepairsAllMetricStrings(t *testing.T) {
 	}
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalMetrics, encodeInvalidUTF8(t, metrics(bad)), nil))
-	require.Equal(t, []int{5, 0}, []int{r.Items, r.Refused})
-	requireMessage(t, metrics(repaired, quality()), r.Kept())
+	require.Equal(t, []int{5, 0}, []int{r.Items, r.Rejected})
+	requireMessage(t, metrics(repaired, quality()), r.Sanitized())
 }
 
 func TestRejectsSpanWithoutRoomForQualityKey(t *testing.T) {
 	var r otlp.Request
 	body := encodeInvalidUTF8(t, oneBadSpan(func(s *tracev1.Span) {
 		s.Name, s.Attributes = bad, nil
-		s.Events = make([]*tracev1.Span_Event, otlp.MaxCount)
+		s.Events = make([]*tracev1.Span_Event, otlp.MaxElements)
 		fill(s.Events)
 	}))
 	require.NoError(t, r.Scan(otlp.SignalTraces, body, nil))
-	require.Equal(t, otlp.FaultCount, r.Refusals()[0].Fault)
+	require.Equal(t, otlp.ViolationCount, r.Rejections()[0].Violation)
 	require.Empty(t, r.Repairs())
 }
 
@@ -186,7 +186,7 @@ func TestLastParentIDWins(t *testing.T) {
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, wrap(bytes.Join(c.parents, nil), 2, 2, 1), nil))
 			var got otlp.Traces
-			require.NoError(t, got.Scan(r.Kept(), otlp.LevelFields))
+			require.NoError(t, got.Scan(r.Sanitized(), otlp.LevelFields))
 			require.Equal(t, c.want, string(bytes.Trim(got.Spans[0].Parent[:], "\x00")))
 			require.Len(t, r.Repairs(), 1)
 		})

@@ -15,20 +15,20 @@ type Source struct {
 	// Request.Bytes unless they needed UTF-8 repair.
 	Service, SDKLanguage, SDKName, SDKVersion []byte
 	// Items is the total number of items, including the Rejected ones.
-	Items, Refused int
+	Items, Rejected int
 	// Bytes is the received size of the resource group, including its tag.
 	Bytes int
 	// Violation is that of the first rejected item; see Request.SourceRejections.
-	Fault Fault
+	Violation Violation
 	// Timestamped counts accepted items with a timestamp: the end time of a span, the time or
 	// observed time of a log record, or the time of a data point.
-	Timed int
+	Timestamped int
 	// Earliest and Latest bound those timestamps, in Unix nanoseconds. They are 0 if there are
 	// none.
 	Earliest, Latest uint64
 	// InvalidTimes counts items that have no timestamp or end before they start, and spans without
 	// a start time.
-	Impossible int
+	InvalidTimes int
 	// Sequences are the sequence ranges added by the Triflow SDK span processor.
 	Sequences []Sequence
 
@@ -50,11 +50,11 @@ type Sequence struct {
 func (r *Request) Sources() []Source { return r.sources }
 
 // MeanTime returns the mean timestamp in Unix nanoseconds, or 0 if there is none.
-func (s *Source) Mean() uint64 {
-	if s.Timed == 0 {
+func (s *Source) MeanTime() uint64 {
+	if s.Timestamped == 0 {
 		return 0
 	}
-	mean, _ := bits.Div64(s.sumHigh, s.sumLow, uint64(s.Timed))
+	mean, _ := bits.Div64(s.sumHigh, s.sumLow, uint64(s.Timestamped))
 	return mean
 }
 
@@ -68,14 +68,14 @@ func (r *Request) openSource(start int) {
 func (r *Request) finishSources() {
 	for i := range r.edits {
 		e := &r.edits[i]
-		r.Refused += int(e.items)
+		r.Rejected += int(e.items)
 		if e.violation == 0 {
 			continue
 		}
 		s := &r.sources[e.source]
-		s.Refused += int(e.items)
-		if s.Fault == 0 {
-			s.Fault = e.violation
+		s.Rejected += int(e.items)
+		if s.Violation == 0 {
+			s.Violation = e.violation
 		}
 	}
 	from := 0
@@ -88,12 +88,12 @@ func (r *Request) finishSources() {
 
 func (s *Source) recordTimes(id schema.MessageID, t times) {
 	if t.invalid() || id == schema.Span && t.start == 0 {
-		s.Impossible++
+		s.InvalidTimes++
 	}
 	if t.end == 0 {
 		return
 	}
-	if s.Timed++; s.Timed == 1 || t.end < s.Earliest {
+	if s.Timestamped++; s.Timestamped == 1 || t.end < s.Earliest {
 		s.Earliest = t.end
 	}
 	s.Latest = max(s.Latest, t.end)
@@ -118,7 +118,7 @@ func (s *Source) fastResource(b []byte, rng Range) bool {
 			valid = false
 		}
 	}
-	return valid && c.Status == wire.OK && elements <= MaxCount
+	return valid && c.Status == wire.OK && elements <= MaxElements
 }
 
 // identify records an identifying attribute. The first of duplicate keys wins.

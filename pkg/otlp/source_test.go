@@ -54,25 +54,25 @@ func TestSourceStatistics(t *testing.T) {
 	require.Len(t, got, 3)
 
 	require.Equal(t, []string{"cart", "go", "opentelemetry", "1.47.0"}, []string{string(got[0].Service), string(got[0].SDKLanguage), string(got[0].SDKName), string(got[0].SDKVersion)})
-	require.Equal(t, []int{6, 1, 3, 3}, []int{got[0].Items, got[0].Refused, got[0].Timed, got[0].Impossible})
-	require.Equal(t, []uint64{9, 40, 23}, []uint64{got[0].Earliest, got[0].Latest, got[0].Mean()})
-	require.Equal(t, otlp.FaultTraceID, got[0].Fault)
+	require.Equal(t, []int{6, 1, 3, 3}, []int{got[0].Items, got[0].Rejected, got[0].Timestamped, got[0].InvalidTimes})
+	require.Equal(t, []uint64{9, 40, 23}, []uint64{got[0].Earliest, got[0].Latest, got[0].MeanTime()})
+	require.Equal(t, otlp.ViolationTraceID, got[0].Violation)
 
 	require.Nil(t, got[1].Service, "a numeric service.name is ignored")
 	require.Nil(t, got[1].SDKName)
-	require.Equal(t, []int{3, 1, 2, 0}, []int{got[1].Items, got[1].Refused, got[1].Timed, got[1].Impossible})
-	require.Equal(t, uint64(1<<63+1), got[1].Mean(), "the sum of the times does not overflow")
-	require.Equal(t, otlp.FaultSpanID, got[1].Fault)
+	require.Equal(t, []int{3, 1, 2, 0}, []int{got[1].Items, got[1].Rejected, got[1].Timestamped, got[1].InvalidTimes})
+	require.Equal(t, uint64(1<<63+1), got[1].MeanTime(), "the sum of the times does not overflow")
+	require.Equal(t, otlp.ViolationSpanID, got[1].Violation)
 	require.Nil(t, got[2].Service)
-	require.Equal(t, []int{0, 0, 0, 0}, []int{got[2].Items, got[2].Refused, got[2].Timed, got[2].Impossible})
-	require.Equal(t, []uint64{0, 0, 0}, []uint64{got[2].Earliest, got[2].Latest, got[2].Mean()})
+	require.Equal(t, []int{0, 0, 0, 0}, []int{got[2].Items, got[2].Rejected, got[2].Timestamped, got[2].InvalidTimes})
+	require.Equal(t, []uint64{0, 0, 0}, []uint64{got[2].Earliest, got[2].Latest, got[2].MeanTime()})
 
-	rejections := r.RefusalsOf(1)
+	rejections := r.SourceRejections(1)
 	require.Len(t, rejections, 1)
 	require.Equal(t, "resource_spans[1].scope_spans[0].spans[0].span_id", rejections[0].Path)
 	item := rejections[0].Item
 	requireMessage(t, m.ResourceSpans[1].ScopeSpans[0].Spans[0], r.Bytes[item.Off:item.Off+item.Len])
-	require.Empty(t, r.RefusalsOf(2))
+	require.Empty(t, r.SourceRejections(2))
 }
 
 func TestSpanInvalidTimes(t *testing.T) {
@@ -84,11 +84,11 @@ func TestSpanInvalidTimes(t *testing.T) {
 		Spans: []*tracev1.Span{span(1, 2), span(0, 2), span(1, 0), linked(span(1, 2)), linked(span(0, 2)), linked(span(1, 0))},
 	}}}}}
 	r := scanned(t, otlp.SignalTraces, m)
-	require.Equal(t, 4, r.Sources()[0].Impossible)
+	require.Equal(t, 4, r.Sources()[0].InvalidTimes)
 	var v otlp.Traces
 	require.NoError(t, v.Scan(r.Bytes, otlp.LevelFields))
 	for i, want := range []bool{false, true, true, false, true, true} {
-		require.Equal(t, want, v.Spans[i].Impossible(), "span %d", i)
+		require.Equal(t, want, v.Spans[i].InvalidTimes(), "span %d", i)
 	}
 }
 
@@ -97,8 +97,8 @@ func TestLogTimeFallsBackToObservedTime(t *testing.T) {
 		LogRecords: []*logsv1.LogRecord{{TimeUnixNano: 5}, {ObservedTimeUnixNano: 7}, {TimeUnixNano: 6, ObservedTimeUnixNano: 9}, {}},
 	}}}}})
 	s := r.Sources()[0]
-	require.Equal(t, []int{4, 3, 1}, []int{s.Items, s.Timed, s.Impossible})
-	require.Equal(t, []uint64{5, 7, 6}, []uint64{s.Earliest, s.Latest, s.Mean()})
+	require.Equal(t, []int{4, 3, 1}, []int{s.Items, s.Timestamped, s.InvalidTimes})
+	require.Equal(t, []uint64{5, 7, 6}, []uint64{s.Earliest, s.Latest, s.MeanTime()})
 }
 
 func TestDataPointInvalidTimes(t *testing.T) {
@@ -108,7 +108,7 @@ func TestDataPointInvalidTimes(t *testing.T) {
 		}}}}},
 	}}}}})
 	s := r.Sources()[0]
-	require.Equal(t, []int{4, 3, 2}, []int{s.Items, s.Timed, s.Impossible})
+	require.Equal(t, []int{4, 3, 2}, []int{s.Items, s.Timestamped, s.InvalidTimes})
 	require.Equal(t, []uint64{5, 8}, []uint64{s.Earliest, s.Latest})
 }
 

@@ -24,7 +24,7 @@ const (
 // scan decodes the message at s.Raw. As in protobuf, the last occurrence of a field wins.
 func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 	traceLen, spanLen, parentLen, last := 0, 0, 0, uint32(0)
-	s.Keys, s.Ordered = Keys{low: filterInitialized}, true
+	s.Keys, s.Ordered = KeyFilter{low: filterInitialized}, true
 	c := wire.NewCursor(b, s.Raw)
 	if n := s.fastHead(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); n > 0 {
 		s.Trace, traceLen, spanLen, last = id.Trace(b[c.Pos+2:]), len(s.Trace), len(s.ID), lastHeadField
@@ -41,7 +41,7 @@ func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 		case 2<<3 | wire.Bytes:
 			spanLen = copyID(s.ID[:], c.Value())
 		case 3<<3 | wire.Bytes:
-			s.State = c.Range()
+			s.TraceState = c.Range()
 		case 4<<3 | wire.Bytes:
 			parentLen = copyID(s.Parent[:], c.Value())
 		case 5<<3 | wire.Bytes:
@@ -55,7 +55,7 @@ func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 		case 9<<3 | wire.Bytes:
 			if level == LevelFraming { // single-pass readers do not need the key filter
 				s.Attrs += 1 + c.SkipRun()
-				s.Keys = Keys{}
+				s.Keys = KeyFilter{}
 			} else {
 				s.Attrs += s.Keys.addRun(&c)
 			}
@@ -76,13 +76,13 @@ func (s *Span) scan(b []byte, level Level) (int, wire.Status) {
 	case level == LevelAll:
 		return s.validate(b)
 	case traceLen != len(s.Trace) || s.Trace.IsZero():
-		s.Fault = FaultTraceID
+		s.Violation = ViolationTraceID
 	case spanLen != len(s.ID) || s.ID.IsZero():
-		s.Fault = FaultSpanID
+		s.Violation = ViolationSpanID
 	case parentLen != 0 && parentLen != len(s.Parent):
-		s.Fault = FaultParentID
-	case !validText(b, s.Name) || !validText(b, s.State):
-		s.Fault = FaultUTF8
+		s.Violation = ViolationParentID
+	case !validText(b, s.Name) || !validText(b, s.TraceState):
+		s.Violation = ViolationUTF8
 	}
 	return c.Start, c.Status
 }
@@ -92,7 +92,7 @@ const lastHeadField = 8
 
 // ScanHead decodes only the span ID, parent ID, tracestate, name, kind and timestamps from s.Raw.
 // An earlier scan must have reported the span as Ordered.
-func (g *Groups) Head(s *Span) {
+func (g *Groups) ScanHead(s *Span) {
 	if s.fastHead(g.Bytes[s.Raw.Off:s.Raw.Off+s.Raw.Len]) > 0 {
 		return
 	}
@@ -101,7 +101,7 @@ func (g *Groups) Head(s *Span) {
 		case 2<<3 | wire.Bytes:
 			copyID(s.ID[:], c.Value())
 		case 3<<3 | wire.Bytes:
-			s.State = c.Range()
+			s.TraceState = c.Range()
 		case 4<<3 | wire.Bytes:
 			copyID(s.Parent[:], c.Value())
 		case 5<<3 | wire.Bytes:
@@ -146,7 +146,7 @@ func (s *Span) fastHead(b []byte) int {
 	if rest[0] != 6<<3 || rest[1] >= 0x80 || rest[2] != 7<<3|wire.Fixed64 || rest[11] != 8<<3|wire.Fixed64 {
 		return 0
 	}
-	s.ID, s.State, s.Parent, s.Name, s.Kind = id.Span(b[20:28]), state, parent, name, rest[1]
+	s.ID, s.TraceState, s.Parent, s.Name, s.Kind = id.Span(b[20:28]), state, parent, name, rest[1]
 	s.Start, s.End = binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[12:])
 	return p + len(rest)
 }
@@ -154,7 +154,7 @@ func (s *Span) fastHead(b []byte) int {
 // validate applies the same checks as Request.
 func (s *Span) validate(b []byte) (at int, status wire.Status) {
 	if _, ok := fastSpan(b[s.Raw.Off : s.Raw.Off+s.Raw.Len]); !ok {
-		s.Fault, at, status = findViolation(b, schema.Span, s.Raw)
+		s.Violation, at, status = findViolation(b, schema.Span, s.Raw)
 	}
 	return at, status
 }

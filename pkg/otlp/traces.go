@@ -17,7 +17,7 @@ type Span struct {
 	// Start and End are in Unix nanoseconds.
 	Start, End uint64
 	// Name and TraceState locate strings.
-	Name, State Range
+	Name, TraceState Range
 	// Raw is the Span message, without its tag and length.
 	Raw Range
 	// Flags holds the W3C trace flags in bits 0-7 and the remote parent flags in bits 8 and 9.
@@ -25,7 +25,7 @@ type Span struct {
 	// Resource and Scope are indexes into the Traces that this view belongs to.
 	Resource, Scope int32
 	// Keys is a filter of the attribute keys.
-	Keys Keys
+	Keys KeyFilter
 	// Attrs, Events and Links are element counts.
 	Attrs, Events, Links uint32
 	// Kind and Status are OTLP enum values, or 0 if above 255.
@@ -34,11 +34,11 @@ type Span struct {
 	// duplicates, as ScanHead requires.
 	Ordered bool
 	// Violation is the first violation found, or zero.
-	Fault Fault
+	Violation Violation
 }
 
 // InvalidTimes reports whether a timestamp is unset or the span ends before it starts.
-func (s *Span) Impossible() bool { return s.Start == 0 || times{s.Start, s.End}.invalid() }
+func (s *Span) InvalidTimes() bool { return s.Start == 0 || times{s.Start, s.End}.invalid() }
 
 // Traces is a view of an ExportTraceServiceRequest or the wire-compatible TracesData. The zero
 // value is ready to use. Concurrent reads are safe, but Scan requires exclusive access.
@@ -61,15 +61,15 @@ func (t *Traces) add(scope int32, rng Range) (int, wire.Status) {
 
 func (t *Traces) count() int { return len(t.Spans) }
 
-func (t *Traces) invalidate(from int, f Fault) {
+func (t *Traces) invalidate(from int, f Violation) {
 	for i := from; i < len(t.Spans); i++ {
-		t.Spans[i].Fault = worse(t.Spans[i].Fault, f)
+		t.Spans[i].Violation = worse(t.Spans[i].Violation, f)
 	}
 }
 
 // SpanAttr finds an attribute of a span. It allocates nothing.
 func (t *Traces) SpanAttr(s *Span, key string) (Value, bool) {
-	if !s.Keys.May(key) {
+	if !s.Keys.MayContain(key) {
 		return Value{}, false
 	}
 	return findAttr(t.Bytes, s.Raw, 9, key)
@@ -97,7 +97,7 @@ func (t *Traces) StatusMessage(s *Span) string {
 }
 
 // EventOrLink is a view of a span event or a span link.
-type Detail struct {
+type EventOrLink struct {
 	// Name and Time (Unix nanoseconds) are set for events only.
 	Name Range
 	Time uint64
@@ -108,18 +108,18 @@ type Detail struct {
 }
 
 // Events yields the events of a span.
-func (t *Traces) Events(s *Span) iter.Seq[Detail] { return t.eventsOrLinks(s, 11, 3) }
+func (t *Traces) Events(s *Span) iter.Seq[EventOrLink] { return t.eventsOrLinks(s, 11, 3) }
 
 // Links yields the links of a span.
-func (t *Traces) Links(s *Span) iter.Seq[Detail] { return t.eventsOrLinks(s, 13, 4) }
+func (t *Traces) Links(s *Span) iter.Seq[EventOrLink] { return t.eventsOrLinks(s, 13, 4) }
 
-func (t *Traces) eventsOrLinks(s *Span, num, attrs uint32) iter.Seq[Detail] {
-	return func(yield func(Detail) bool) {
+func (t *Traces) eventsOrLinks(s *Span, num, attrs uint32) iter.Seq[EventOrLink] {
+	return func(yield func(EventOrLink) bool) {
 		for c := wire.NewCursor(t.Bytes, s.Raw); c.Next(); {
 			if c.Num != num || c.Type != wire.Bytes {
 				continue
 			}
-			p := Detail{Raw: c.Range(), attrs: attrs}
+			p := EventOrLink{Raw: c.Range(), attrs: attrs}
 			for m := wire.NewCursor(t.Bytes, p.Raw); num == 11 && m.Next(); {
 				switch {
 				case m.Num == 1 && m.Type == wire.Fixed64:
@@ -136,7 +136,7 @@ func (t *Traces) eventsOrLinks(s *Span, num, attrs uint32) iter.Seq[Detail] {
 }
 
 // LinkTarget returns the IDs of the linked span. An ID of the wrong length is returned as zero.
-func (t *Traces) Linked(link Detail) (trace id.Trace, span id.Span) {
+func (t *Traces) LinkTarget(link EventOrLink) (trace id.Trace, span id.Span) {
 	for c := wire.NewCursor(t.Bytes, link.Raw); c.Next(); {
 		switch {
 		case c.Num == 1 && c.Type == wire.Bytes && len(c.Value()) == len(trace):
@@ -149,11 +149,11 @@ func (t *Traces) Linked(link Detail) (trace id.Trace, span id.Span) {
 }
 
 // EventOrLinkAttr looks up an attribute of an event or link.
-func (t *Traces) DetailAttr(p Detail, key string) (Value, bool) {
+func (t *Traces) EventOrLinkAttr(p EventOrLink, key string) (Value, bool) {
 	return findAttr(t.Bytes, p.Raw, p.attrs, key)
 }
 
 // EventOrLinkAttrs yields the attributes of an event or link. The keys alias t.Bytes.
-func (t *Traces) DetailAttrs(p Detail) iter.Seq2[[]byte, Value] {
+func (t *Traces) EventOrLinkAttrs(p EventOrLink) iter.Seq2[[]byte, Value] {
 	return attrs(t.Bytes, p.Raw, p.attrs)
 }

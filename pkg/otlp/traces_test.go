@@ -56,13 +56,13 @@ func TestTracesScan(t *testing.T) {
 	require.Len(t, view.Spans, 1)
 	require.Len(t, view.Resources, 2)
 	s := &view.Spans[0]
-	require.Equal(t, otlp.Fault(0), s.Fault)
+	require.Equal(t, otlp.Violation(0), s.Violation)
 	require.Equal(t, id.Trace([]byte("0123456789abcdef")), s.Trace)
 	require.Equal(t, id.Span([]byte("01234567")), s.ID)
 	require.Equal(t, id.Span([]byte("abcdefgh")), s.Parent)
 	require.Equal(t, uint64(250000334), s.End-s.Start)
 	require.Equal(t, "GET /cart", view.Text(s.Name))
-	require.Equal(t, "ot=th:8", view.Text(s.State))
+	require.Equal(t, "ot=th:8", view.Text(s.TraceState))
 	require.Equal(t, otlp.KindServer, s.Kind)
 	require.Equal(t, otlp.StatusError, s.Status)
 	require.Equal(t, "boom", view.StatusMessage(s))
@@ -89,7 +89,7 @@ func TestWriterReplacesTraceState(t *testing.T) {
 		var v otlp.Traces
 		require.NoError(t, v.Scan(b, otlp.LevelAll))
 		var w otlp.Writer
-		w.AddSpanWithState(&v, &v.Spans[0], []byte("ot=th:8"))
+		w.AddSpanWithTraceState(&v, &v.Spans[0], []byte("ot=th:8"))
 		var got collectorv1.ExportTraceServiceRequest
 		written := bytes.Clone(w.Bytes())
 		require.NoError(t, proto.Unmarshal(written, &got))
@@ -113,12 +113,12 @@ func TestEventLinkAndScopeAttributes(t *testing.T) {
 	require.NoError(t, v.Scan(b, otlp.LevelFraming))
 	var found []string
 	for e := range v.Events(&v.Spans[0]) {
-		value, _ := v.DetailAttr(e, "a")
+		value, _ := v.EventOrLinkAttr(e, "a")
 		found = append(found, v.Text(e.Name), value.Text())
 		require.Equal(t, e.Time != 0, value.Text() == "")
 	}
 	for l := range v.Links(&v.Spans[0]) {
-		for key, value := range v.DetailAttrs(l) {
+		for key, value := range v.EventOrLinkAttrs(l) {
 			found = append(found, string(key), value.Text())
 		}
 	}

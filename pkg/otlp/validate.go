@@ -13,7 +13,7 @@ import (
 type validation struct {
 	// at is the offset of the violation or wire error, or -1 if it concerns the entire message.
 	at        int
-	violation Fault
+	violation Violation
 	status    wire.Status
 	repairs   repairSet // repairable problems
 
@@ -31,7 +31,7 @@ func validateItem(b []byte, id schema.MessageID, rng Range) validation {
 	result := validate(b, id, rng, 0)
 	if result.violation == 0 && result.status == wire.OK && (id == schema.HistogramPoint || id == schema.ExponentialPoint) {
 		if _, text := sumBuckets(b, id, rng).mismatch(); text != "" {
-			result.fail(FaultBuckets, -1)
+			result.fail(ViolationBuckets, -1)
 		}
 	}
 	return result
@@ -48,7 +48,7 @@ func validate(b []byte, id schema.MessageID, rng Range, depth int) (found valida
 func (v *validation) message(b []byte, id schema.MessageID, rng Range, depth int) bool {
 	if id == schema.AnyValue {
 		if depth++; depth > MaxDepth {
-			return v.fail(FaultDepth, -1)
+			return v.fail(ViolationDepth, -1)
 		}
 	}
 	m := &schema.Messages[id]
@@ -67,8 +67,8 @@ func (v *validation) message(b []byte, id schema.MessageID, rng Range, depth int
 		}
 		seen |= 1 << c.Num
 		if f.Repeated {
-			if elements++; elements > MaxCount {
-				return v.fail(FaultCount, c.Start)
+			if elements++; elements > MaxElements {
+				return v.fail(ViolationCount, c.Start)
 			}
 		}
 		switch f.Kind {
@@ -100,8 +100,8 @@ func (v *validation) message(b []byte, id schema.MessageID, rng Range, depth int
 	if missing := m.Required &^ seen; missing != 0 {
 		return v.fail(idViolation(&m.Fields[bits.TrailingZeros32(missing)]), -1)
 	}
-	if m.Role == schema.RoleItem && elements == MaxCount && v.repairs.has(RepairUTF8) { // no room for QualityKey
-		return v.fail(FaultCount, -1)
+	if m.Role == schema.RoleItem && elements == MaxElements && v.repairs.has(RepairUTF8) { // no room for QualityKey
+		return v.fail(ViolationCount, -1)
 	}
 	return true
 }
@@ -133,7 +133,7 @@ func (v *validation) time(m *schema.Message, c *wire.Cursor) {
 	}
 }
 
-func (v *validation) fail(f Fault, at int) bool {
+func (v *validation) fail(f Violation, at int) bool {
 	v.violation, v.at = f, at
 	return false
 }

@@ -64,7 +64,7 @@ func (v Value) Bytes() ([]byte, bool) {
 }
 
 // StringBytes returns the content without copying and reports whether v is a string.
-func (v Value) Chars() ([]byte, bool) {
+func (v Value) StringBytes() ([]byte, bool) {
 	k, _, b := v.decode()
 	return b, k == ValueString
 }

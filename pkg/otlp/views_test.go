@@ -16,25 +16,25 @@ import (
 )
 
 // violations returns the violation of each item at the given level.
-func violations(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Fault, err error) {
+func violations(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Violation, err error) {
 	switch s {
 	case otlp.SignalTraces:
 		var v otlp.Traces
 		err = v.Scan(b, level)
 		for _, i := range v.Spans {
-			out = append(out, i.Fault)
+			out = append(out, i.Violation)
 		}
 	case otlp.SignalLogs:
 		var v otlp.Logs
 		err = v.Scan(b, level)
 		for _, i := range v.Records {
-			out = append(out, i.Fault)
+			out = append(out, i.Violation)
 		}
 	case otlp.SignalMetrics:
 		var v otlp.Metrics
 		err = v.Scan(b, level)
 		for _, i := range v.Points {
-			out = append(out, i.Fault)
+			out = append(out, i.Violation)
 		}
 	}
 	return out, err
@@ -47,7 +47,7 @@ func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 	}
 	all, err := violations(r.Signal, r.Bytes, otlp.LevelAll)
 	if err != nil { // Request stops at an item's first violation, whereas a view reads the entire item
-		require.True(t, scanned != nil || r.Refused > 0, "%v", err)
+		require.True(t, scanned != nil || r.Rejected > 0, "%v", err)
 		return
 	}
 	require.NoError(t, scanned)
@@ -55,14 +55,14 @@ func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 	for _, f := range all {
 		switch f {
 		case 0:
-		case otlp.FaultUTF8:
+		case otlp.ViolationUTF8:
 			texts++
 		default:
 			rejected++
 		}
 	}
-	require.Equal(t, []int{r.Items, r.Refused}, []int{len(all), rejected})
-	if r.Refused == 0 {
+	require.Equal(t, []int{r.Items, r.Rejected}, []int{len(all), rejected})
+	if r.Rejected == 0 {
 		require.True(t, texts == 0 || slices.ContainsFunc(r.Repairs(), func(r otlp.Repair) bool { return r.Kind == otlp.RepairUTF8 }))
 	}
 	fields, err := violations(r.Signal, r.Bytes, otlp.LevelFields)
@@ -99,7 +99,7 @@ func requireSameRecords(t require.TestingT, m *collectorlogsv1.ExportLogsService
 			for _, want := range g.GetLogRecords() {
 				got := &view.Records[i]
 				i++
-				require.Zero(t, got.Fault)
+				require.Zero(t, got.Violation)
 				require.Equal(t, int32(r), got.Resource)
 				require.Equal(t, g.GetScope().GetName(), view.ScopeName(got.Scope))
 				require.Equal(t, asID(want.GetTraceId(), 16), got.Trace[:])

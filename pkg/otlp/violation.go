@@ -7,26 +7,26 @@ import (
 
 // Violation is the reason for rejecting a single span, log record or data point. The zero value
 // means that the item is valid.
-type Fault uint8
+type Violation uint8
 
 const (
 	// ViolationTraceID is a trace ID that is not 16 bytes long, or is required and all zero.
-	FaultTraceID Fault = iota + 1
+	ViolationTraceID Violation = iota + 1
 	// ViolationSpanID is a span ID that is not 8 bytes long, or is required and all zero.
-	FaultSpanID
+	ViolationSpanID
 	// ViolationParentID is a parent span ID that is neither empty nor 8 bytes long.
-	FaultParentID
+	ViolationParentID
 	// ViolationUTF8 is a string with invalid UTF-8. Only views report it; Request repairs the
 	// string.
-	FaultUTF8
+	ViolationUTF8
 	// ViolationDepth is a value nested deeper than MaxDepth.
-	FaultDepth
+	ViolationDepth
 	// ViolationCount is a message with more than MaxElements repeated elements.
-	FaultCount
+	ViolationCount
 	// ViolationBuckets is a histogram whose buckets disagree with its bounds or count.
-	FaultBuckets
+	ViolationBuckets
 	// ViolationValue is a JSON value of the wrong type or out of range.
-	FaultValue
+	ViolationValue
 )
 
 // MaxDepth is the maximum nesting depth of AnyValues.
@@ -34,41 +34,41 @@ const MaxDepth = 64
 
 // MaxElements limits the combined length of a message's repeated fields, such as the attributes,
 // events and links of a span.
-const MaxCount = 1 << 14
+const MaxElements = 1 << 14
 
 // MaxViolations limits the rejections and repairs per request, and thereby the memory used to track
 // them. Adjacent items with the same violation count once.
-const MaxFaults = 1 << 16
+const MaxViolations = 1 << 16
 
 // MaxSources is the maximum number of resources per request.
 const MaxSources = 1 << 16
 
 // String returns the name used in metrics and the API.
-func (f Fault) String() string {
+func (f Violation) String() string {
 	switch f {
-	case FaultTraceID:
+	case ViolationTraceID:
 		return "trace_id"
-	case FaultSpanID:
+	case ViolationSpanID:
 		return "span_id"
-	case FaultParentID:
+	case ViolationParentID:
 		return "parent_id"
-	case FaultUTF8:
+	case ViolationUTF8:
 		return "utf8"
-	case FaultDepth:
+	case ViolationDepth:
 		return "depth"
-	case FaultCount:
+	case ViolationCount:
 		return "count"
-	case FaultBuckets:
+	case ViolationBuckets:
 		return "buckets"
-	case FaultValue:
+	case ViolationValue:
 		return "value"
 	}
 	return "none"
 }
 
 // idViolation returns the violation for an invalid value of the ID field f.
-func idViolation(f *schema.Field) Fault {
-	return [...]Fault{schema.TraceID: FaultTraceID, schema.SpanID: FaultSpanID, schema.ParentID: FaultParentID}[f.IDType]
+func idViolation(f *schema.Field) Violation {
+	return [...]Violation{schema.TraceID: ViolationTraceID, schema.SpanID: ViolationSpanID, schema.ParentID: ViolationParentID}[f.IDType]
 }
 
 // Level selects how thoroughly a view validates. Each level includes the checks of the previous one
@@ -89,10 +89,10 @@ const (
 )
 
 // findViolation validates a message at LevelAll.
-func findViolation(b []byte, id schema.MessageID, rng Range) (f Fault, at int, status wire.Status) {
+func findViolation(b []byte, id schema.MessageID, rng Range) (f Violation, at int, status wire.Status) {
 	result := validateItem(b, id, rng)
 	if result.violation == 0 && result.repairs.has(RepairUTF8) {
-		result.violation = FaultUTF8
+		result.violation = ViolationUTF8
 	}
 	return result.violation, result.at, result.status
 }

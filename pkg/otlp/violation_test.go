@@ -34,40 +34,40 @@ func TestViolationsByLevel(t *testing.T) {
 	for name, c := range map[string]struct {
 		signal      otlp.Signal
 		m           proto.Message
-		fields, all otlp.Fault
+		fields, all otlp.Violation
 	}{
 		"valid span":                {otlp.SignalTraces, span(func(*tracev1.Span) {}), 0, 0},
-		"no trace id":               {otlp.SignalTraces, span(func(s *tracev1.Span) { s.TraceId = nil }), otlp.FaultTraceID, otlp.FaultTraceID},
-		"a zero span id":            {otlp.SignalTraces, span(func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }), otlp.FaultSpanID, otlp.FaultSpanID},
-		"a long parent id":          {otlp.SignalTraces, span(func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 9) }), otlp.FaultParentID, otlp.FaultParentID},
-		"a name":                    {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Name = bad }), otlp.FaultUTF8, otlp.FaultUTF8},
-		"a trace state":             {otlp.SignalTraces, span(func(s *tracev1.Span) { s.TraceState = bad }), otlp.FaultUTF8, otlp.FaultUTF8},
-		"event name":                {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Events[0].Name = bad }), 0, otlp.FaultUTF8},
-		"deeply nested value":       {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Attributes[0].Value = nested(65) }), 0, otlp.FaultDepth},
+		"no trace id":               {otlp.SignalTraces, span(func(s *tracev1.Span) { s.TraceId = nil }), otlp.ViolationTraceID, otlp.ViolationTraceID},
+		"a zero span id":            {otlp.SignalTraces, span(func(s *tracev1.Span) { s.SpanId = make([]byte, 8) }), otlp.ViolationSpanID, otlp.ViolationSpanID},
+		"a long parent id":          {otlp.SignalTraces, span(func(s *tracev1.Span) { s.ParentSpanId = make([]byte, 9) }), otlp.ViolationParentID, otlp.ViolationParentID},
+		"a name":                    {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Name = bad }), otlp.ViolationUTF8, otlp.ViolationUTF8},
+		"a trace state":             {otlp.SignalTraces, span(func(s *tracev1.Span) { s.TraceState = bad }), otlp.ViolationUTF8, otlp.ViolationUTF8},
+		"event name":                {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Events[0].Name = bad }), 0, otlp.ViolationUTF8},
+		"deeply nested value":       {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Attributes[0].Value = nested(65) }), 0, otlp.ViolationDepth},
 		"an end before the start":   {otlp.SignalTraces, span(func(s *tracev1.Span) { s.EndTimeUnixNano = 1 }), 0, 0},
 		"a link without ids":        {otlp.SignalTraces, span(func(s *tracev1.Span) { s.Links = []*tracev1.Span_Link{{}} }), 0, 0},
 		"valid log record":          {otlp.SignalLogs, log(func(*logsv1.LogRecord) {}), 0, 0},
 		"a log without ids":         {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.TraceId, r.SpanId = nil, make([]byte, 8) }), 0, 0},
-		"a short trace id of a log": {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.TraceId = r.TraceId[:5] }), otlp.FaultTraceID, otlp.FaultTraceID},
-		"a long span id of a log":   {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.SpanId = r.TraceId }), otlp.FaultSpanID, otlp.FaultSpanID},
-		"an event name":             {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.EventName = bad }), otlp.FaultUTF8, otlp.FaultUTF8},
-		"a body":                    {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = text("", bad).Value }), 0, otlp.FaultUTF8},
-		"deeply nested body":        {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = nested(65) }), 0, otlp.FaultDepth},
-		"too many attributes":       {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Attributes = make([]*commonv1.KeyValue, otlp.MaxCount+1) }), 0, otlp.FaultCount},
+		"a short trace id of a log": {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.TraceId = r.TraceId[:5] }), otlp.ViolationTraceID, otlp.ViolationTraceID},
+		"a long span id of a log":   {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.SpanId = r.TraceId }), otlp.ViolationSpanID, otlp.ViolationSpanID},
+		"an event name":             {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.EventName = bad }), otlp.ViolationUTF8, otlp.ViolationUTF8},
+		"a body":                    {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = text("", bad).Value }), 0, otlp.ViolationUTF8},
+		"deeply nested body":        {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = nested(65) }), 0, otlp.ViolationDepth},
+		"too many attributes":       {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Attributes = make([]*commonv1.KeyValue, otlp.MaxElements+1) }), 0, otlp.ViolationCount},
 		"valid metric":              {otlp.SignalMetrics, point(func(*metricsv1.Metric) {}), 0, 0},
-		"a unit":                    {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Unit = bad }), otlp.FaultUTF8, otlp.FaultUTF8},
-		"inconsistent buckets":      {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.GetHistogram().DataPoints[0].Count = 5 }), 0, otlp.FaultBuckets},
-		"metadata":                  {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Metadata = []*commonv1.KeyValue{text("k", bad)} }), 0, otlp.FaultUTF8},
+		"a unit":                    {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Unit = bad }), otlp.ViolationUTF8, otlp.ViolationUTF8},
+		"inconsistent buckets":      {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.GetHistogram().DataPoints[0].Count = 5 }), 0, otlp.ViolationBuckets},
+		"metadata":                  {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Metadata = []*commonv1.KeyValue{text("k", bad)} }), 0, otlp.ViolationUTF8},
 		"too deep metadata": {otlp.SignalMetrics, point(func(m *metricsv1.Metric) {
 			m.Unit, m.Metadata = bad, []*commonv1.KeyValue{{Key: "k", Value: nested(65)}}
-		}), otlp.FaultUTF8, otlp.FaultDepth},
+		}), otlp.ViolationUTF8, otlp.ViolationDepth},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := encodeInvalidUTF8(t, c.m)
-			for level, want := range []otlp.Fault{0, c.fields, c.all} {
+			for level, want := range []otlp.Violation{0, c.fields, c.all} {
 				got, err := violations(c.signal, b, otlp.Level(level))
 				require.NoError(t, err)
-				require.Equal(t, []otlp.Fault{want}, got, "level %d", level)
+				require.Equal(t, []otlp.Violation{want}, got, "level %d", level)
 			}
 			var r otlp.Request
 			err := r.Scan(c.signal, b, nil)
@@ -80,20 +80,20 @@ func TestHeaderViolationsRequireLevelAll(t *testing.T) {
 	m := oneBadSpan(func(s *tracev1.Span) { s.TraceId = nil })
 	group := m.ResourceSpans[0]
 	group.ScopeSpans = append(group.ScopeSpans, proto.CloneOf(group.ScopeSpans[0]))
-	found := func(level otlp.Level) []otlp.Fault {
+	found := func(level otlp.Level) []otlp.Violation {
 		got, err := violations(otlp.SignalTraces, encodeInvalidUTF8(t, m), level)
 		require.NoError(t, err)
 		return got
 	}
 	group.ScopeSpans[0].Scope.Name = bad
-	require.Equal(t, []otlp.Fault{0, otlp.FaultTraceID, 0, 0, otlp.FaultTraceID, 0}, found(otlp.LevelFields))
-	require.Equal(t, []otlp.Fault{otlp.FaultUTF8, otlp.FaultTraceID, otlp.FaultUTF8, 0, otlp.FaultTraceID, 0}, found(otlp.LevelAll))
+	require.Equal(t, []otlp.Violation{0, otlp.ViolationTraceID, 0, 0, otlp.ViolationTraceID, 0}, found(otlp.LevelFields))
+	require.Equal(t, []otlp.Violation{otlp.ViolationUTF8, otlp.ViolationTraceID, otlp.ViolationUTF8, 0, otlp.ViolationTraceID, 0}, found(otlp.LevelAll))
 	group.ScopeSpans[0].SchemaUrl = bad
 	group.Resource.Attributes[0].Value = nested(65)
-	require.Equal(t, bytes.Repeat([]byte{byte(otlp.FaultDepth)}, 6), asBytes(found(otlp.LevelAll)))
+	require.Equal(t, bytes.Repeat([]byte{byte(otlp.ViolationDepth)}, 6), asBytes(found(otlp.LevelAll)))
 }
 
-func asBytes(violations []otlp.Fault) (out []byte) {
+func asBytes(violations []otlp.Violation) (out []byte) {
 	for _, f := range violations {
 		out = append(out, byte(f))
 	}

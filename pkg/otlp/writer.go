@@ -45,17 +45,17 @@ func (w *Writer) Grow(n int) { w.out = slices.Grow(w.out, n) }
 func (w *Writer) AddSpan(v *Traces, s *Span) { w.addToScope(&v.Groups, s.Scope, s.Raw) }
 
 // AddSpanWithTraceState is like AddSpan but replaces the tracestate. It also uses s.TraceState.
-func (w *Writer) AddSpanWithState(v *Traces, s *Span, state []byte) {
+func (w *Writer) AddSpanWithTraceState(v *Traces, s *Span, state []byte) {
 	w.enterScope(&v.Groups, s.Scope)
 	w.out = append(protowire.AppendTag(w.out, 2, protowire.BytesType), "01"[:lengthBytes]...)
 	start := len(w.out)
-	w.out = wire.FixLength(wire.AppendBytes(v.AppendStateless(w.out, s), traceStateField, state), start, lengthBytes)
+	w.out = wire.FixLength(wire.AppendBytes(v.AppendWithoutTraceState(w.out, s), traceStateField, state), start, lengthBytes)
 }
 
 // AppendWithoutTraceState appends the encoded span without its tracestate. It uses only s.Raw and
 // s.TraceState.
-func (v *Traces) AppendStateless(dst []byte, s *Span) []byte {
-	if s.State.Len == 0 {
+func (v *Traces) AppendWithoutTraceState(dst []byte, s *Span) []byte {
+	if s.TraceState.Len == 0 {
 		return append(dst, v.BytesOf(s.Raw)...)
 	}
 	for c := wire.NewCursor(v.Bytes, s.Raw); c.Next(); {

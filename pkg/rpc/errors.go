@@ -53,11 +53,11 @@ func NotFound(kind, id string) error {
 
 // Unavailable returns an Unavailable error with a retry delay.
 func Unavailable(after time.Duration, message string) error {
-	return Retry(codes.Unavailable, after, message)
+	return RetryableError(codes.Unavailable, after, message)
 }
 
 // RetryableError returns an error with the given code and a google.rpc.RetryInfo detail.
-func Retry(code codes.Code, after time.Duration, message string) error {
+func RetryableError(code codes.Code, after time.Duration, message string) error {
 	return withDetail(status.New(code, message), &errdetails.RetryInfo{RetryDelay: durationpb.New(after)})
 }
 

@@ -57,7 +57,7 @@ type Exporter struct {
 
 	manual  atomic.Uint32 // flags passed to Set
 	level   atomic.Int32  // 0 to maxLevel; written only by step, which is serialized
-	monitor atomic.Pointer[pressure.Follower]
+	monitor atomic.Pointer[pressure.Monitor]
 }
 
 var _ sdktrace.SpanExporter = (*Exporter)(nil)
@@ -86,8 +86,8 @@ func (e *Exporter) Set(f Flags) { e.manual.Store(uint32(f & allFlags)) }
 
 // AdaptTo adjusts the degradation level at most once per interval based on source, such as
 // Processor.Pressure. It replaces any previous source. source must not block.
-func (e *Exporter) Follow(source func() pressure.Reading, interval time.Duration) {
-	e.monitor.Store(pressure.Follow(source, interval, time.Now))
+func (e *Exporter) AdaptTo(source func() pressure.Reading, interval time.Duration) {
+	e.monitor.Store(pressure.NewMonitor(source, interval, time.Now))
 }
 
 // Flags returns the active flags.
@@ -96,9 +96,9 @@ func (e *Exporter) Flags() Flags {
 	return Flags(e.manual.Load()) | levelFlags
 }
 
-func (e *Exporter) step(v pressure.Verdict) {
+func (e *Exporter) step(v pressure.Action) {
 	switch v {
-	case pressure.GiveWay:
+	case pressure.Reduce:
 		e.level.Store(min(e.level.Load()+1, maxLevel))
 	case pressure.Recover:
 		e.level.Store(max(e.level.Load()-1, 0))

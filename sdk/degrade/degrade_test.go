@@ -95,9 +95,9 @@ func TestLevelFollowsPressure(t *testing.T) {
 		e, err := New(tracetest.NewNoopExporter())
 		require.NoError(t, err)
 		var reading pressure.Reading
-		e.Follow(func() pressure.Reading { return reading }, time.Second)
+		e.AdaptTo(func() pressure.Reading { return reading }, time.Second)
 		after := func(fill float64) Flags {
-			reading.Fill = fill
+			reading.Utilization = fill
 			<-time.After(time.Second) // fake time
 			require.NoError(t, e.ExportSpans(t.Context(), nil))
 			return e.Flags()
@@ -136,7 +136,7 @@ func TestSequenceAttributesArePreserved(t *testing.T) {
 	require.NoError(t, err)
 	p, err := processor.New(e)
 	require.NoError(t, err)
-	e.Follow(p.Pressure, time.Second)
+	e.AdaptTo(p.Pressure, time.Second)
 	e.Set(allFlags)
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(p))
 	_, s := provider.Tracer("").Start(t.Context(), "a", trace.WithAttributes(attribute.String("long", strings.Repeat("x", 65))))

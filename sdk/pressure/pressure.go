@@ -20,33 +20,33 @@ const (
 
 // Reading is a snapshot of an export pipeline.
 type Reading struct {
-	Fill float64 // fraction of the queue in use, 0 to 1
-	Lost uint64  // cumulative spans dropped for any reason
+	Utilization float64 // fraction of the queue in use, 0 to 1
+	Dropped     uint64  // cumulative spans dropped for any reason
 }
 
 // Action is the recommended change in load.
-type Verdict int
+type Action int
 
 // Actions passed to the callback of Monitor.Step.
 const (
-	Stay Verdict = iota
-	GiveWay
+	Hold Action = iota
+	Reduce
 	Recover
 )
 
-func evaluate(dropped uint64, now Reading) Verdict {
+func evaluate(dropped uint64, now Reading) Action {
 	switch {
-	case now.Lost > dropped, now.Fill >= High:
-		return GiveWay
-	case now.Fill <= Low:
+	case now.Dropped > dropped, now.Utilization >= High:
+		return Reduce
+	case now.Utilization <= Low:
 		return Recover
 	default:
-		return Stay
+		return Hold
 	}
 }
 
 // Monitor observes one export pipeline. It is safe for concurrent use.
-type Follower struct {
+type Monitor struct {
 	source   func() Reading
 	interval time.Duration
 	now      func() time.Time
@@ -59,14 +59,14 @@ type Follower struct {
 
 // NewMonitor returns a monitor whose first step is due after one interval. source must not block
 // and must be safe for concurrent use.
-func Follow(source func() Reading, interval time.Duration, now func() time.Time) *Follower {
-	m := &Follower{source: source, interval: interval, now: now, start: now(), dropped: source().Lost}
+func NewMonitor(source func() Reading, interval time.Duration, now func() time.Time) *Monitor {
+	m := &Monitor{source: source, interval: interval, now: now, start: now(), dropped: source().Dropped}
 	m.due.Store(int64(interval))
 	return m
 }
 
 // Step calls act if an interval has elapsed since the last call to it. Calls to act never overlap.
-func (m *Follower) Step(act func(Verdict)) {
+func (m *Monitor) Step(act func(Action)) {
 	elapsed := int64(m.now().Sub(m.start))
 	if elapsed < m.due.Load() || !m.mu.TryLock() {
 		return
@@ -78,6 +78,6 @@ func (m *Follower) Step(act func(Verdict)) {
 	m.due.Store(elapsed + int64(m.interval))
 	reading := m.source()
 	action := evaluate(m.dropped, reading)
-	m.dropped = reading.Lost
+	m.dropped = reading.Dropped
 	act(action)
 }

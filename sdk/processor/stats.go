@@ -52,7 +52,7 @@ func (p *Processor) Stats() Stats {
 // Pressure returns the backpressure reading used by sampler.Adaptive and degrade.Exporter.
 func (p *Processor) Pressure() pressure.Reading {
 	s := p.Stats()
-	return pressure.Reading{Fill: float64(s.Queued) / float64(s.Capacity), Lost: s.Dropped.Total()}
+	return pressure.Reading{Utilization: float64(s.Queued) / float64(s.Capacity), Dropped: s.Dropped.Total()}
 }
 
 // registerMetrics registers observable instruments if a meter provider is configured.

@@ -21,7 +21,7 @@ const (
 // unbiased. Use it with ParentBased. It is safe for concurrent use.
 type Adaptive struct {
 	target, floor float64
-	monitor       *pressure.Follower
+	monitor       *pressure.Monitor
 	ratio         float64 // accessed only by step, which is serialized
 	current       atomic.Pointer[sdktrace.Sampler]
 }
@@ -43,7 +43,7 @@ func NewAdaptive(target, floor float64, interval time.Duration, source func() pr
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	a := &Adaptive{target: target, floor: floor, ratio: target, monitor: pressure.Follow(source, interval, time.Now)}
+	a := &Adaptive{target: target, floor: floor, ratio: target, monitor: pressure.NewMonitor(source, interval, time.Now)}
 	a.set(target)
 	return a, nil
 }
@@ -60,9 +60,9 @@ func (a *Adaptive) ShouldSample(p sdktrace.SamplingParameters) sdktrace.Sampling
 	return (*a.current.Load()).ShouldSample(p)
 }
 
-func (a *Adaptive) step(v pressure.Verdict) {
+func (a *Adaptive) step(v pressure.Action) {
 	switch v {
-	case pressure.GiveWay:
+	case pressure.Reduce:
 		a.set(max(a.floor, a.ratio*decreaseFactor))
 	case pressure.Recover:
 		a.set(min(a.target, a.ratio*increaseFactor))

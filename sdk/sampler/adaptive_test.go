@@ -23,7 +23,7 @@ import (
 
 func TestAdaptiveStaysBetweenFloorAndTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		reading := pressure.Reading{Fill: 1}
+		reading := pressure.Reading{Utilization: 1}
 		a, err := NewAdaptive(0.5, 0.05, time.Second, func() pressure.Reading { return reading })
 		require.NoError(t, err)
 		p := parameters(t, "ffffffffffffffffffffffffffffffff", "")
@@ -65,8 +65,8 @@ func TestAdaptiveSteps(t *testing.T) {
 			{"recovers again", 0, 0, 0.4 * 1.1 * 1.1 * 0.9 * 1.1},
 			{"reaches target", 0, 0, 0.5},
 		} {
-			reading.Fill = step.fill
-			reading.Lost += step.lost
+			reading.Utilization = step.fill
+			reading.Dropped += step.lost
 			<-time.After(time.Second) // fake time
 			for range 3 {             // only one step per interval
 				a.ShouldSample(parameters(t, "ffffffffffffffffffffffffffffffff", ""))
@@ -88,7 +88,7 @@ func TestAdaptiveCountsAreUnbiased(t *testing.T) {
 		for i := range n {
 			if i%perSecond == 0 {
 				<-time.After(time.Second) // fake time
-				reading.Fill = float64(i / perSecond / 50 % 2)
+				reading.Utilization = float64(i / perSecond / 50 % 2)
 			}
 			var id trace.TraceID
 			binary.BigEndian.PutUint64(id[8:], rng.Uint64())
@@ -118,7 +118,7 @@ func adjustedCount(t *testing.T, state trace.TraceState) float64 {
 func TestAdaptiveChildrenKeepRootThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exporter := tracetest.NewInMemoryExporter()
-		a, err := NewAdaptive(1, 0.25, time.Second, func() pressure.Reading { return pressure.Reading{Fill: 1} })
+		a, err := NewAdaptive(1, 0.25, time.Second, func() pressure.Reading { return pressure.Reading{Utilization: 1} })
 		require.NoError(t, err)
 		tracer := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter), sdktrace.WithSampler(sdktrace.ParentBased(a))).Tracer("")
 		ctx, root := tracer.Start(t.Context(), "root")
@@ -179,7 +179,7 @@ func TestNewAdaptiveValidation(t *testing.T) {
 }
 
 func TestAdaptiveConcurrentUse(t *testing.T) {
-	a, err := NewAdaptive(0.5, 0.05, time.Nanosecond, func() pressure.Reading { return pressure.Reading{Fill: rand.Float64()} })
+	a, err := NewAdaptive(0.5, 0.05, time.Nanosecond, func() pressure.Reading { return pressure.Reading{Utilization: rand.Float64()} })
 	require.NoError(t, err)
 	p := parameters(t, "ffffffffffffffffffffffffffffffff", "")
 	var all sync.WaitGroup

@@ -17,7 +17,7 @@ import (
 // too. After Run returns, Push returns ErrStopped.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_METRICS {
-		return handoff.Final(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
+		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
 	}
 	in := input{received: b.ReceiveTime, metrics: &collectorv1.ExportMetricsServiceRequest{}}
 	if in.received.IsZero() {

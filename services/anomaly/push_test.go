@@ -123,7 +123,7 @@ func TestWrongSignalIsRejectedPermanently(t *testing.T) {
 	r := newHarness(t, nil)
 	b := metricsBatch(t, 1)
 	b.Signal, b.Done = handoffv1.Signal_SIGNAL_LOGS, func() { t.Error("rejected batch was acknowledged") }
-	require.True(t, handoff.IsFinal(r.s.Push(t.Context(), b)))
+	require.True(t, handoff.IsPermanent(r.s.Push(t.Context(), b)))
 }
 
 func TestInvalidExemplarIDKeepsPoints(t *testing.T) {

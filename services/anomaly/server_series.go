@@ -44,7 +44,7 @@ func (v *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*
 		return nil, err
 	}
 	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return v.s.store.Instant(ctx, in.GetQuery(), at, o.lookback)
+		return v.s.store.InstantQuery(ctx, in.GetQuery(), at, o.lookback)
 	})
 	return &anomalyv1.QueryResponse{Result: result}, err
 }
@@ -67,7 +67,7 @@ func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeR
 		return nil, err
 	}
 	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return v.s.store.Range(ctx, in.GetQuery(), r, o.lookback)
+		return v.s.store.RangeQuery(ctx, in.GetQuery(), r, o.lookback)
 	})
 	return &anomalyv1.QueryRangeResponse{Result: result}, err
 }
@@ -175,7 +175,7 @@ func (v *seriesServer) parseSelection(in *anomalyv1.Selection, minSelectors int)
 		violations.Add("selection.selectors", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
 	}
 	var err error
-	out.Matchers, err = v.s.store.Select(in.GetSelectors())
+	out.Matchers, err = v.s.store.ParseSelectors(in.GetSelectors())
 	violations.Check("selection.selectors", err)
 	out.Start, out.End = parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
 	return out, violations.Err()
@@ -309,5 +309,5 @@ func (v *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetr
 	case err != nil:
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Refused: uint32(stats.Late + stats.Over + stats.Invalid)}, nil
+	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Refused: uint32(stats.Late + stats.OverLimit + stats.Invalid)}, nil
 }

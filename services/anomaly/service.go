@@ -240,5 +240,5 @@ func (s *Service) sizes() (series, open, active int64) {
 			open++
 		}
 	}
-	return int64(len(s.series)), open, s.store.Len()
+	return int64(len(s.series)), open, s.store.NumSeries()
 }

@@ -44,7 +44,7 @@ func parseCursor(cursor string) (streamCursor, error) {
 	order, name, found := strings.Cut(cursor, " ")
 	n, err := strconv.ParseUint(order, 10, 64)
 	if err != nil || !found {
-		return streamCursor{}, pagination.ErrToken
+		return streamCursor{}, pagination.ErrInvalidToken
 	}
 	return streamCursor{name, n}, nil
 }

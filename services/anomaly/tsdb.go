@@ -15,14 +15,14 @@ import (
 )
 
 // writeTSDB stores metrics for PromQL. It is idempotent, so callers can retry after an error.
-func (s *Service) writeTSDB(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.Tally, error) {
+func (s *Service) writeTSDB(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.WriteStats, error) {
 	s.closeMu.RLock()
 	defer s.closeMu.RUnlock()
 	if err := s.Ready(); err != nil {
-		return metricstore.Tally{}, err
+		return metricstore.WriteStats{}, err
 	}
 	stats, err := s.store.Write(ctx, m, received)
-	for outcome, n := range map[string]int{"stored": stats.Stored, "late": stats.Late, "over_limit": stats.Over, "invalid": stats.Invalid} {
+	for outcome, n := range map[string]int{"stored": stats.Stored, "late": stats.Late, "over_limit": stats.OverLimit, "invalid": stats.Invalid} {
 		if n > 0 {
 			s.metrics.samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", outcome)))
 		}

@@ -96,7 +96,7 @@ func TestExpiredDecisionFallsBackToStore(t *testing.T) {
 	require.Len(t, spansOf(got), 5)
 	require.InDelta(t, 1/0.24, got.GetSummary().GetAdjustedCount(), 1e-3)
 	for _, state := range traceStates(got) {
-		require.Equal(t, "c28f", threshold.ReadState([]byte(state)).Threshold.String())
+		require.Equal(t, "c28f", threshold.ParseState([]byte(state)).Threshold.String())
 	}
 	_, err = h.trace(8)
 	require.Error(t, err)

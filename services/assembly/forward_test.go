@@ -151,7 +151,7 @@ func TestForwardToMultipleDestinations(t *testing.T) {
 	backlog, err := wal.Open(dir, wal.Options{SegmentBytes: 16 << 20, MaxBytes: cfg.MaxBytes, Log: deps.Log})
 	require.NoError(t, err)
 	waiting := make(map[string]uint64)
-	for _, m := range backlog.Marks() {
+	for _, m := range backlog.Checkpoints() {
 		waiting[m.Name] = m.Records
 	}
 	require.Equal(t, map[string]uint64{"": 0, "tempo": 0, "offline": 1}, waiting)

@@ -90,7 +90,7 @@ func observeLimits(m metric.Meter, s *Service) error {
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		overflowed, outOfRange := s.spanMetrics.Discarded()
 		o.ObserveInt64(conflicting, int64(s.flusher.ConflictingCopies()))
-		o.ObserveInt64(rejected, int64(s.local.Clocks.Refused()))
+		o.ObserveInt64(rejected, int64(s.local.Clocks.Rejected()))
 		o.ObserveInt64(used, s.live.SizeBytes())
 		o.ObserveInt64(overflow, int64(overflowed))
 		o.ObserveInt64(outside, int64(outOfRange))

@@ -52,7 +52,7 @@ func TestReusedIDIsStoredSeparately(t *testing.T) {
 	require.Equal(t, first.String(), h.traceByID(second).GetSummary().GetReusedTraceId())
 	require.Contains(t, h.traceByID(first).GetAnomalies()[0].GetDetail(), "stored as "+second.String())
 	require.Equal(t, []string{"reused_trace_id front→front GET / ×2"}, h.listFaults())
-	require.Equal(t, threshold.OfTrace(first), threshold.OfTrace(second), "the derived ID keeps the randomness")
+	require.Equal(t, threshold.TraceIDRandomness(first), threshold.TraceIDRandomness(second), "the derived ID keeps the randomness")
 	require.Equal(t, uint64(3), h.checkLedger().GetTracesKept())
 	h.crash()
 	require.Len(t, h.traceByID(third).GetSpanNotes(), 4)

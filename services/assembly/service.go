@@ -104,7 +104,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, err
 	}
 	store, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
-		SegmentBytes: blockstore.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log,
+		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log,
 	})
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 // payload until it calls hb.Done, once every span has been stored or counted as dropped.
 func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
 	if hb.Signal != handoffv1.Signal_SIGNAL_TRACES {
-		return handoff.Final(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
+		return handoff.Permanent(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
 	}
 	if s.stopped.Load() {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, ErrStopped)

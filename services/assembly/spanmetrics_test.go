@@ -135,13 +135,13 @@ func (a *fakeAnomaly) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetri
 		return &anomalyv1.WriteMetricsResponse{}, err
 	}
 	tally, err := a.store.Write(ctx, request.Metrics(), a.now())
-	a.rejected += tally.Late + tally.Over + tally.Invalid
+	a.rejected += tally.Late + tally.OverLimit + tally.Invalid
 	return &anomalyv1.WriteMetricsResponse{}, err
 }
 
 // promQL evaluates an instant query and returns the sorted series without job and __name__.
 func (h *harness) promQL(query string) []string {
-	q, err := h.anomaly.store.Instant(context.Background(), query, h.clock.read(), 0)
+	q, err := h.anomaly.store.InstantQuery(context.Background(), query, h.clock.read(), 0)
 	require.NoError(h.t, err)
 	defer q.Close()
 	result := q.Exec(context.Background())

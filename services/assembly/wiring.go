@@ -33,7 +33,7 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
 	}
-	registry, estimator := control.NewBoard(query.MaxFaults), newSkewEstimator()
+	registry, estimator := control.NewFaultRegistry(query.MaxFaults), newSkewEstimator()
 	if err := registry.Restore(rec.Faults); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (s *Service) wireSpanMetrics() {
 	}
 }
 
-func (s *Service) wireWritePath(registry *control.Board, estimator *skew.Book) {
+func (s *Service) wireWritePath(registry *control.FaultRegistry, estimator *skew.Estimator) {
 	cfg, deps, m := &s.cfg, &s.deps, s.metrics
 	reportFault := func(f control.Fault, now time.Time) {
 		registry.Add(&f, now)
@@ -116,6 +116,6 @@ func (s *Service) wireWritePath(registry *control.Board, estimator *skew.Book) {
 }
 
 // newSkewEstimator returns an estimator limited to a few megabytes.
-func newSkewEstimator() *skew.Book {
-	return skew.New(skew.Limits{Hosts: 1024, Pairs: 4096, Silence: 10 * time.Minute})
+func newSkewEstimator() *skew.Estimator {
+	return skew.New(skew.Limits{Hosts: 1024, Pairs: 4096, IdleTimeout: 10 * time.Minute})
 }

@@ -52,7 +52,7 @@ func startInstances(t *testing.T, names ...string) map[string]*testInstance {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		dir[name] = t.TempDir()
-		public, err := WitnessKey(filepath.Join(dir[name], "attestation.key"))
+		public, err := AttestationPublicKey(filepath.Join(dir[name], "attestation.key"))
 		require.NoError(t, err)
 		all[name] = &testInstance{rpc: l, publicKey: public}
 		file += fmt.Sprintf("  - {name: %s, address: %q, public_key: %q}\n", name, l.Addr(), public)
@@ -70,7 +70,7 @@ func startInstances(t *testing.T, names ...string) map[string]*testInstance {
 
 func (s *testInstance) start(t *testing.T, name, peers, dir string) {
 	cfg := smallConfig()
-	cfg.Name, cfg.WitnessPeers = name, peers
+	cfg.Name, cfg.AttestationPeers = name, peers
 	to := ingesttest.NewSink()
 	close(to.Open)
 	s.reader = metric.NewManualReader()
@@ -309,9 +309,9 @@ func TestReceiptsAreDeliveredAfterPeerOutage(t *testing.T) {
 	require.NoError(t, err)
 	address := "127.0.0.1:" + ports[0]
 	keyA, keyB, dirB := t.TempDir(), filepath.Join(t.TempDir(), "b.key"), t.TempDir()
-	publicA, err := WitnessKey(filepath.Join(keyA, "attestation.key"))
+	publicA, err := AttestationPublicKey(filepath.Join(keyA, "attestation.key"))
 	require.NoError(t, err)
-	publicB, err := WitnessKey(keyB)
+	publicB, err := AttestationPublicKey(keyB)
 	require.NoError(t, err)
 	peers := filepath.Join(t.TempDir(), "peers.yaml")
 	listenerA, err := net.Listen("tcp", "127.0.0.1:0")
@@ -388,7 +388,7 @@ func TestContradictionReachesBothInstances(t *testing.T) {
 func TestInvalidAttestationConfig(t *testing.T) {
 	t.Parallel()
 	cfg := smallConfig()
-	cfg.WitnessPeers = filepath.Join(t.TempDir(), "peers.yaml")
+	cfg.AttestationPeers = filepath.Join(t.TempDir(), "peers.yaml")
 	to := ingesttest.NewSink()
 	deps := Deps{Log: slog.New(slog.DiscardHandler), Now: time.Now, Rand: rand.Float64, Dir: t.TempDir(), Traces: to, Logs: to, Metrics: to}
 	_, err := New(cfg, deps)

@@ -25,7 +25,7 @@ type Config struct {
 	Tenants                int      `name:"tenants" default:"1000" help:"Maximum number of tracked tenants without explicit limits, 1 to 100000. Additional tenants are counted as 'other'."`
 	LoadShedThreshold      float64  `name:"load-shed-threshold" default:"0.8" help:"Utilization of request memory or of a WAL at which load shedding starts, 0.1 to 0.99."`
 	Routes                 string   `name:"routes" help:"Pipelines and external OTLP destinations: a YAML file, or document:NAME (see 'triflow documents'). Reloaded on change."`
-	WitnessPeers           string   `name:"attestation-peers" help:"YAML file listing the ingestion instances that compare signed receipts. Attestation is disabled without it." type:"path"`
+	AttestationPeers       string   `name:"attestation-peers" help:"YAML file listing the ingestion instances that compare signed receipts. Attestation is disabled without it." type:"path"`
 	AttestationKey         string   `name:"attestation-key" help:"Key file for signing receipts, created if missing. Defaults to attestation.key in the service's data directory." type:"path"`
 	AttestationBatches     int      `name:"attestation-batches" default:"20000" help:"Number of recent receipts retained per instance, 1000 to 1000000."`
 	CORSOrigins            []string `name:"cors-origins" help:"Allowed CORS origins for OTLP/HTTP, such as https://shop.example. Each may contain one * wildcard."`
@@ -49,7 +49,7 @@ func (c Config) Validate() error {
 	check(c.Tenants >= 1 && c.Tenants <= 100_000, "tenants must be between 1 and 100000, got %d", c.Tenants)
 	check(c.LoadShedThreshold >= 0.1 && c.LoadShedThreshold <= 0.99, "load-shed-threshold must be between 0.1 and 0.99, got %v", c.LoadShedThreshold)
 	check(c.AttestationBatches >= 1000 && c.AttestationBatches <= 1_000_000, "attestation-batches must be between 1000 and 1000000, got %d", c.AttestationBatches)
-	var durability wal.Sync
+	var durability wal.SyncPolicy
 	err := durability.UnmarshalText([]byte(c.Durability))
 	check(err == nil, "durability must be always, interval or none, got %q", c.Durability)
 	for i, o := range c.CORSOrigins {
@@ -62,7 +62,7 @@ func (c Config) Validate() error {
 }
 
 // syncPolicy returns the WAL fsync policy. c must be valid.
-func (c Config) syncPolicy() (policy wal.Sync) {
+func (c Config) syncPolicy() (policy wal.SyncPolicy) {
 	_ = policy.UnmarshalText([]byte(c.Durability))
 	return policy
 }

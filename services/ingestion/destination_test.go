@@ -49,7 +49,7 @@ func TestDestinationHeadersAndMerging(t *testing.T) {
 destinations:
   - name: mirror
     tenant_header: X-Tenant
-    join: {items: 3, linger: 1h}
+    batch: {items: 3, linger: 1h}
     endpoints:
       - url: "grpc://%s"
         secrets: {Authorization: {file: %s, prefix: "Bearer "}}

@@ -72,9 +72,9 @@ func TestRemoteFaultsAreReported(t *testing.T) {
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))
 	for kind, want := range map[handoff.FaultKind][2]string{
 		handoff.Unreachable: {"crash", "unreachable"}, handoff.Gap: {"omission", "gap"}, handoff.Duplicate: {"omission", "duplicate"},
-		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Refused: {"response", "refused"},
+		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Rejected: {"response", "refused"},
 	} {
-		owner.report(handoff.Fault{Kind: kind, Text: "batch 7"})
+		owner.report(handoff.Fault{Kind: kind, Message: "batch 7"})
 		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1})
 		require.NoError(t, err)
 		f := list.GetFaults()[0]
@@ -84,8 +84,8 @@ func TestRemoteFaultsAreReported(t *testing.T) {
 	}
 }
 
-func (f *fakeRemote) Known() []partition.Member {
-	return []partition.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Shares: 3, Open: 2}}
+func (f *fakeRemote) Members() []partition.Member {
+	return []partition.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Partitions: 3, Pending: 2}}
 }
 
 func TestConsumerInstancesAreListed(t *testing.T) {
@@ -100,7 +100,7 @@ func TestConsumerInstancesAreListed(t *testing.T) {
 	got := list.GetDestinations()[0].GetEndpoints()
 	require.Len(t, got, 1)
 	require.True(t, proto.Equal(&ingestionv1.Endpoint{
-		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Shares: 3, AllShares: partition.Shares,
+		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Shares: 3, AllShares: partition.Count,
 	}, got[0]), "%v", got[0])
 }
 
@@ -108,7 +108,7 @@ func TestConsumerInstancesAreListed(t *testing.T) {
 type rejectingConsumer struct{}
 
 func (rejectingConsumer) Push(context.Context, handoff.Batch) error {
-	return handoff.Final(errors.New("no such spans"))
+	return handoff.Permanent(errors.New("no such spans"))
 }
 
 func TestPermanentRejectionIsReported(t *testing.T) {

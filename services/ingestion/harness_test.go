@@ -58,7 +58,7 @@ func startWith(t testing.TB, cfg Config, dir string, to *ingesttest.Sink, meter 
 }
 
 // startWithConsumer sends traces to their own consumer and the other signals to the sink.
-func startWithConsumer(t testing.TB, cfg Config, dir string, traces handoff.Receiver, to *ingesttest.Sink, meter metric.Meter, change ...func(*Deps)) *testService {
+func startWithConsumer(t testing.TB, cfg Config, dir string, traces handoff.Consumer, to *ingesttest.Sink, meter metric.Meter, change ...func(*Deps)) *testService {
 	deps := Deps{Log: slog.New(slog.DiscardHandler), Meter: meter, Now: time.Now, Rand: rand.Float64, Dir: dir, Traces: traces, Logs: to, Metrics: to, Dial: dial}
 	for _, c := range change {
 		c(&deps)

@@ -157,7 +157,7 @@ func TestAddMoveAndRemoveDestination(t *testing.T) {
 	send("to one")
 	require.Equal(t, "to one", (<-other.got).GetName())
 	require.Len(t, r.destinations(t), 4)
-	require.Len(t, r.queues[0].WAL().Marks(), 2)
+	require.Len(t, r.queues[0].WAL().Checkpoints(), 2)
 	flow := r.edgeItems(t)
 	require.Contains(t, flow, "batch/other sink/other")
 	require.NotContains(t, flow, "batch/mirror sink/mirror")

@@ -124,7 +124,7 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 
 	cfg.Routes = "" // removing a destination removes its checkpoint
 	r = start(t, cfg, dir, to)
-	require.Len(t, r.queues[0].WAL().Marks(), 1)
+	require.Len(t, r.queues[0].WAL().Checkpoints(), 1)
 }
 
 func TestExcessBacklogIsSkippedAndReported(t *testing.T) {
@@ -156,8 +156,8 @@ func TestInvalidRoutesListAllErrors(t *testing.T) {
 			"destinations[0].name", "destinations[0].max_backlog_bytes must not be negative, got -1", "endpoints[0].url", "pipelines[0].stages[0].filter.drop",
 		},
 		"colour: 3": {"colour"},
-		"destinations: [{name: a, compression: lzma, tenant_header: 'a b', join: {items: -1, linger: -1s}, endpoints: [{url: 'https://a', tls: {insecure_skip_verify: true}}, {url: 'https://b', secrets: {Authorization: {prefix: a}}}]}]": {
-			`compression: "lzma"`, `tenant_header: "a b"`, "join.items: -1", "join.linger: -1s",
+		"destinations: [{name: a, compression: lzma, tenant_header: 'a b', batch: {items: -1, linger: -1s}, endpoints: [{url: 'https://a', tls: {insecure_skip_verify: true}}, {url: 'https://b', secrets: {Authorization: {prefix: a}}}]}]": {
+			`compression: "lzma"`, `tenant_header: "a b"`, "batch.items: -1", "batch.linger: -1s",
 			"endpoints[0].tls.insecure_skip_verify: true, want", "endpoints[1].secrets.Authorization.env and file",
 		},
 		"destinations: [{name: a, endpoints: [{url: 'grpc://a:1'}], split: {items: -1, bytes: 10}}]": {

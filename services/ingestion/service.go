@@ -46,9 +46,9 @@ type Deps struct {
 	// LookupEnv resolves environment variables in the routes file. Optional.
 	LookupEnv func(name string) (value string, ok bool)
 	// Auth provides TLS listeners and authenticates senders. Nil disables both.
-	Access *auth.Control
+	Auth *auth.Authenticator
 	// Traces, Logs and Metrics are the consuming services.
-	Traces, Logs, Metrics handoff.Receiver
+	Traces, Logs, Metrics handoff.Consumer
 	// Assembly and Sampling add detail to the quality and data flow APIs. Optional.
 	Assembly api.AssemblyClient
 	Sampling api.SamplingClient
@@ -153,10 +153,10 @@ func (s *Service) addSetting(name, location string, apply func([]byte) error) er
 }
 
 func (s *Service) listen() (err error) {
-	if s.grpcListener, err = s.deps.Access.Listen(s.cfg.GRPC); err != nil {
+	if s.grpcListener, err = s.deps.Auth.Listen(s.cfg.GRPC); err != nil {
 		return fmt.Errorf("listen for OTLP over gRPC on %s: %w", s.cfg.GRPC, err)
 	}
-	if s.httpListener, err = s.deps.Access.Listen(s.cfg.HTTP); err != nil {
+	if s.httpListener, err = s.deps.Auth.Listen(s.cfg.HTTP); err != nil {
 		return fmt.Errorf("listen for OTLP over HTTP on %s: %w", s.cfg.HTTP, err)
 	}
 	return nil
@@ -164,7 +164,7 @@ func (s *Service) listen() (err error) {
 
 func (s *Service) openQueues() (err error) {
 	opts := wal.Options{
-		SegmentBytes: s.cfg.SegmentBytes, MaxBytes: s.cfg.WALBytes, AsideBytes: s.cfg.WALQuarantineWarnBytes,
+		SegmentBytes: s.cfg.SegmentBytes, MaxBytes: s.cfg.WALBytes, QuarantineWarnBytes: s.cfg.WALQuarantineWarnBytes,
 		Sync: s.cfg.syncPolicy(), Log: s.deps.Log,
 	}
 	for i := range s.queues {
@@ -173,12 +173,12 @@ func (s *Service) openQueues() (err error) {
 			return fmt.Errorf("open %s WAL: %w", signal, err)
 		}
 	}
-	return s.router.Open(s.queues, [3]handoff.Receiver{s.deps.Traces, s.deps.Logs, s.deps.Metrics})
+	return s.router.Open(s.queues, [3]handoff.Consumer{s.deps.Traces, s.deps.Logs, s.deps.Metrics})
 }
 
 func (s *Service) initAttestor() (err error) {
 	s.attestor, err = attestation.New(attestation.Config{
-		Name: s.cfg.Name, PeersFile: s.cfg.WitnessPeers, Batches: s.cfg.AttestationBatches,
+		Name: s.cfg.Name, PeersFile: s.cfg.AttestationPeers, Batches: s.cfg.AttestationBatches,
 		KeyFile: cmp.Or(s.cfg.AttestationKey, filepath.Join(s.deps.Dir, "attestation.key")),
 	}, attestation.Deps{
 		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Rand: s.deps.Rand, Dial: s.deps.Dial,
@@ -191,7 +191,7 @@ func (s *Service) initReceiver() (err error) {
 	s.receiver, err = receiver.New(receiver.Config{
 		MaxBytes: s.cfg.MaxBytes, TenantHeader: s.cfg.TenantHeader, CORSOrigins: s.cfg.CORSOrigins,
 	}, receiver.Deps{
-		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Access,
+		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Auth,
 		Admission: s.admission, Queues: s.queues, Buffers: s.buffers,
 		Senders: s.senders, Faults: s.faults, OnAccept: s.attestor.Offer,
 	})
@@ -312,4 +312,4 @@ func (s *Service) close() error {
 
 // AttestationPublicKey returns the base64 public key of a key file, creating the file if it is
 // missing.
-func WitnessKey(path string) (string, error) { return attestation.PublicKey(path) }
+func AttestationPublicKey(path string) (string, error) { return attestation.PublicKey(path) }

@@ -42,7 +42,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := embedded.Open(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentFor(cfg.MaxBytes), Log: deps.Log})
+	store, err := embedded.Open(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
 	if err != nil {
 		return nil, err
 	}

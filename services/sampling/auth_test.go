@@ -27,9 +27,9 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	dir, ca := t.TempDir(), authority.New(t, "any")
 	ca.Issue(dir, "localhost")
 	in := func(name string) string { return filepath.Join(dir, name) }
-	authority.Write(t, in("token"), []byte("a-long-random-text-of-a-collector"))
-	authority.Write(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
-	authority.Write(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
+	authority.WriteFile(t, in("token"), []byte("a-long-random-text-of-a-collector"))
+	authority.WriteFile(t, in("reader"), []byte("a-long-random-text-of-a-read-only-user"))
+	authority.WriteFile(t, in("access.yaml"), []byte("tokens:\n  - {name: collector, role: send, tenant: any, file: "+in("token")+"}\n  - {name: ann, role: read, file: "+in("reader")+"}\n"))
 	control, err := auth.New(auth.Config{CertFile: in("cert.pem"), KeyFile: in("key.pem"), File: in("access.yaml")},
 		auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})
 	require.NoError(t, err)

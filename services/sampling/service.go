@@ -29,9 +29,9 @@ type Deps struct {
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Access configures TLS and authentication for SDKs and agents. Nil disables both.
-	Access *auth.Control
+	Access *auth.Authenticator
 	// Peers configures TLS between voters. Nil disables it.
-	Peers *certificate.Peers
+	Peers *certificate.PeerTLS
 	// Dial connects to another voter's gRPC address and returns a close function. It may be nil for
 	// a single voter.
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)

@@ -79,7 +79,7 @@ func newNodes(binary, dir string, size int, c config) ([]*node, error) {
 			assemblyFlags = append(assemblyFlags, "--assembly-max-pending-bytes", fmt.Sprint(pendingBytes))
 		}
 		if c.Wait != "" {
-			assemblyFlags = append(assemblyFlags, "--assembly-quiet", c.Wait, "--assembly-deadline", c.Wait)
+			assemblyFlags = append(assemblyFlags, "--assembly-trace-idle-timeout", c.Wait, "--assembly-trace-max-wait", c.Wait)
 		}
 		n := &node{commands: [][]string{
 			slices.Concat([]string{
@@ -171,13 +171,13 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 	}
 	set := &samplingv1.PolicySet{}
 	if len(list) > 0 {
-		var report []importer.Line
+		var report []importer.ReportEntry
 		var err error
 		if set, report, err = importer.Collector([]byte(toJSON(map[string]any{"policies": list}))); err != nil {
 			return nil, err
 		}
 		for _, line := range report {
-			if line.Fate == importer.LeftOut {
+			if line.Status == importer.Skipped {
 				return nil, unknown("policy " + line.String())
 			}
 		}

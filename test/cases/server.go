@@ -30,7 +30,7 @@ type server struct {
 func start(ctx context.Context, binary, dir string) (_ *server, err error) {
 	p := &server{}
 	p.Program, err = program.Start(binary, nil, "all", "--data", dir, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
-		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0", "--assembly-quiet", "2s")
+		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0", "--assembly-trace-idle-timeout", "2s")
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (p *server) close() error {
 
 func (p *server) alive() bool {
 	select {
-	case <-p.Ended():
+	case <-p.Exited():
 		return false
 	default:
 		return true

@@ -67,7 +67,7 @@ func (c *cluster) breakVoters(ctx context.Context, f fault, hosts []int) error {
 
 func (f fault) steps() (begin, end []step) {
 	sigkill, start, revive := func(v *voter) error { return v.Kill() }, (*voter).start, (*voter).restartIfExited
-	repair := func(v *voter) error { return v.disk.Mend() }
+	repair := func(v *voter) error { return v.disk.Remount() }
 	switch f.kind {
 	case kill:
 		return []step{sigkill}, []step{start}
@@ -76,10 +76,10 @@ func (f fault) steps() (begin, end []step) {
 	case pause:
 		return []step{(*voter).halt}, []step{(*voter).resume}
 	case powerLoss: // halt first, so that syncs after the power loss are never acknowledged
-		cut := func(v *voter) error { return v.disk.Cut() }
+		cut := func(v *voter) error { return v.disk.CutPower() }
 		return []step{(*voter).halt, cut, sigkill}, []step{repair, start}
 	case diskError:
-		return []step{func(v *voter) error { return v.disk.Break() }}, []step{sigkill, repair, start}
+		return []step{func(v *voter) error { return v.disk.FailIO() }}, []step{sigkill, repair, start}
 	case diskFull:
 		return []step{func(v *voter) error { return v.disk.Fill() }, sigkill, start}, []step{func(v *voter) error { return v.disk.Free() }, revive}
 	case diskStall:

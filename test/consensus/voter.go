@@ -75,7 +75,7 @@ var anyOutput = regexp.MustCompile(`.`)
 // restartIfExited restarts the process if a disk fault ended it, as a supervisor would.
 func (v *voter) restartIfExited() error {
 	select {
-	case <-v.Ended():
+	case <-v.Exited():
 		return v.start()
 	default:
 		return nil

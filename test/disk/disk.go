@@ -63,19 +63,19 @@ const (
 // CutPower simulates a power failure: unsynced data is lost and all further I/O fails. ext4 may
 // report success for a concurrent fsync whose data is lost, so stop the process under test first or
 // ignore its later acknowledgements.
-func (d *Disk) Cut() error {
+func (d *Disk) CutPower() error {
 	flag := uint32(noLogFlush)
 	return d.ioctl(shutdown, unsafe.Pointer(&flag))
 }
 
 // FailIO flushes all written data and makes further I/O fail.
-func (d *Disk) Break() error {
+func (d *Disk) FailIO() error {
 	flag := uint32(flushAll)
 	return d.ioctl(shutdown, unsafe.Pointer(&flag))
 }
 
 // Remount recovers from CutPower or FailIO. No files may be open.
-func (d *Disk) Mend() error {
+func (d *Disk) Remount() error {
 	if err := d.Close(); err != nil {
 		return err
 	}

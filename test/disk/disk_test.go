@@ -36,9 +36,9 @@ func TestIntegrationPowerCutLosesUnsyncedData(t *testing.T) {
 	require.NoError(t, synced.Sync())
 	require.NoError(t, synced.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(d.Dir, "written"), []byte("gone"), 0o600))
-	require.NoError(t, d.Cut())
+	require.NoError(t, d.CutPower())
 	require.Error(t, os.WriteFile(filepath.Join(d.Dir, "late"), []byte("never"), 0o600))
-	require.NoError(t, d.Mend())
+	require.NoError(t, d.Remount())
 	got, err := os.ReadFile(filepath.Join(d.Dir, "synced"))
 	require.NoError(t, err)
 	require.Equal(t, "here", string(got))
@@ -49,9 +49,9 @@ func TestIntegrationPowerCutLosesUnsyncedData(t *testing.T) {
 func TestIntegrationFailIOKeepsWrittenData(t *testing.T) {
 	d := newDisk(t)
 	require.NoError(t, os.WriteFile(filepath.Join(d.Dir, "written"), []byte("here"), 0o600))
-	require.NoError(t, d.Break())
+	require.NoError(t, d.FailIO())
 	require.Error(t, os.WriteFile(filepath.Join(d.Dir, "late"), []byte("never"), 0o600))
-	require.NoError(t, d.Mend())
+	require.NoError(t, d.Remount())
 	require.FileExists(t, filepath.Join(d.Dir, "written"))
 	require.NoFileExists(t, filepath.Join(d.Dir, "late"))
 }

@@ -47,7 +47,7 @@ func Start(path string, env []string, args ...string) (*Program, error) {
 func (p *Program) PID() int { return p.cmd.Process.Pid }
 
 // Exited returns a channel that is closed when the process has exited.
-func (p *Program) Ended() <-chan struct{} { return p.exited }
+func (p *Program) Exited() <-chan struct{} { return p.exited }
 
 // Output returns the combined stdout and stderr so far.
 func (p *Program) Output() string {

@@ -24,7 +24,7 @@ func TestMatchWhileRunning(t *testing.T) {
 	require.Equal(t, []string{"hello", "7"}, found)
 	require.NoError(t, syscall.Kill(p.PID(), 0), "process must still be running")
 	require.NoError(t, p.Kill())
-	<-p.Ended()
+	<-p.Exited()
 }
 
 func TestMatchFailsAfterExit(t *testing.T) {

@@ -33,7 +33,7 @@ type failingPower struct {
 // cut ignores later acknowledgements, which a machine without power could not send.
 func (w failingPower) cut(l *load) {
 	l.powerOff.Store(true)
-	require.NoError(w.t, w.disk.Cut())
+	require.NoError(w.t, w.disk.CutPower())
 }
 
-func (w failingPower) restore() { require.NoError(w.t, w.disk.Mend()) }
+func (w failingPower) restore() { require.NoError(w.t, w.disk.Remount()) }

@@ -13,7 +13,7 @@ const mib = 1 << 20
 
 // sizes are limits small enough to be reached within seconds.
 var sizes = settings{
-	"--ingestion-max-bytes": 4 * mib, "--ingestion-in-flight-bytes": 32 * mib, "--ingestion-handoff-bytes": 16 * mib,
+	"--ingestion-max-bytes": 4 * mib, "--ingestion-in-flight-bytes": 32 * mib, "--ingestion-max-unacked-bytes": 16 * mib,
 	"--ingestion-segment-bytes": 6 * mib, "--ingestion-wal-bytes": 36 * mib,
 }
 
@@ -33,7 +33,7 @@ func (s settings) args() []string {
 // consumers; that allowance covers buffers, which can be twice the size of their contents.
 func (s settings) memory() int64 {
 	const tail, process = 32 * mib, 96 * mib
-	return s["--ingestion-in-flight-bytes"] + int64(numSignals)*(s["--ingestion-handoff-bytes"]+tail) + process
+	return s["--ingestion-in-flight-bytes"] + int64(numSignals)*(s["--ingestion-max-unacked-bytes"]+tail) + process
 }
 
 const readyTimeout = 30 * time.Second

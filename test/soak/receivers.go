@@ -156,7 +156,7 @@ type receiver struct {
 	items  []uint64 // scratch buffer for sequence numbers
 }
 
-var _ handoff.Receiver = (*receiver)(nil)
+var _ handoff.Consumer = (*receiver)(nil)
 
 // Push records and acknowledges a batch after the delay implied by the current rate.
 func (r *receiver) Push(ctx context.Context, b handoff.Batch) error {

@@ -26,10 +26,10 @@ import (
 func TestAttestationDetectsModifiedBatch(t *testing.T) {
 	t.Parallel()
 	names, data, ports := []string{"east", "west"}, []string{tempPath(t, "east"), tempPath(t, "west")}, freePorts(t, 2)
-	peers := "collectors:\n"
+	peers := "instances:\n"
 	for i, name := range names {
 		require.NoError(t, os.MkdirAll(filepath.Join(data[i], "ingestion"), 0o700))
-		public, err := exec.Command(binaryPath, "attestation-key", filepath.Join(data[i], "ingestion", "witness.key")).Output()
+		public, err := exec.Command(binaryPath, "attestation-key", filepath.Join(data[i], "ingestion", "attestation.key")).Output()
 		require.NoError(t, err)
 		peers += fmt.Sprintf("- {name: %s, address: '127.0.0.1:%s', public_key: '%s'}\n", name, ports[i], strings.TrimSpace(string(public)))
 	}
@@ -38,7 +38,7 @@ func TestAttestationDetectsModifiedBatch(t *testing.T) {
 	var all []*system
 	both := &teeExporter{}
 	for i, name := range names {
-		s := startAll(t, data[i], "--ingestion-name", name, "--ingestion-witness-peers", file, "--attestation-listen", "127.0.0.1:"+ports[i])
+		s := startAll(t, data[i], "--ingestion-name", name, "--ingestion-attestation-peers", file, "--attestation-listen", "127.0.0.1:"+ports[i])
 		e, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(s.otlp), otlptracegrpc.WithInsecure())
 		require.NoError(t, err)
 		all, both.exporters = append(all, s), append(both.exporters, e)

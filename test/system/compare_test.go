@@ -54,7 +54,7 @@ func checkouts(t *testing.T, start time.Time) *collectorpb.ExportTraceServiceReq
 
 func TestCompareTracesGuide(t *testing.T) {
 	t.Parallel()
-	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "1s")
+	s := startAll(t, tempPath(t, "data"), "--assembly-trace-idle-timeout", "1s")
 	request := checkouts(t, time.Now().Add(-2*time.Minute))
 	conn, err := grpc.NewClient(s.otlp, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)

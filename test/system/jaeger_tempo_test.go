@@ -58,7 +58,7 @@ func sendJaegerTraces(t *testing.T, s *system, start time.Time) *collectorpb.Exp
 // The requests mirror those of the Jaeger UI and of Grafana's Jaeger and Tempo data sources.
 func TestJaegerAndTempoAPIs(t *testing.T) {
 	t.Parallel()
-	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "1s")
+	s := startAll(t, tempPath(t, "data"), "--assembly-trace-idle-timeout", "1s")
 	start := time.Now().Add(-time.Minute)
 	sent := sendJaegerTraces(t, s, start)
 	from, until := start.Add(-time.Hour), start.Add(time.Hour)

@@ -11,7 +11,7 @@ import (
 
 func TestConfigEndpoint(t *testing.T) {
 	t.Parallel()
-	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "3s", "--remediation-webhook-secret", "hunter2")
+	s := startAll(t, tempPath(t, "data"), "--assembly-trace-idle-timeout", "3s", "--remediation-webhook-secret", "hunter2")
 	var got struct {
 		Settings []struct{ Name, Value, Default string }
 	}
@@ -20,8 +20,8 @@ func TestConfigEndpoint(t *testing.T) {
 	for _, setting := range got.Settings {
 		values[setting.Name] = setting.Value
 	}
-	require.Equal(t, "3s", values["assembly-quiet"])
-	require.Equal(t, "30s", values["assembly-deadline"])
+	require.Equal(t, "3s", values["assembly-trace-idle-timeout"])
+	require.Equal(t, "30s", values["assembly-trace-max-wait"])
 	require.Equal(t, "***", values["remediation-webhook-secret"])
 }
 

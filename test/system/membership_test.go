@@ -82,7 +82,7 @@ func (c *cluster) newNode(i int, address string, args ...string) *node {
 	dir := fmt.Sprintf("%s/node%d", c.data, i)
 	n := &node{process: start(c.t, append([]string{
 		"assembly", "--data", dir, "--listen", address, "--admin", "127.0.0.1:0", "--peer", "sampling=static:///" + strings.Join(c.rpc, ","),
-		"--peer", unreachablePeer("anomaly"), "--assembly-quiet", "300ms", "--assembly-deadline", "1s",
+		"--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s",
 	}, args...)...)}
 	n.assembly = assemblyv1.NewAssemblyServiceClient(c.dial(address))
 	in := start(c.t, "ingestion", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",

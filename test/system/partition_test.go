@@ -38,7 +38,7 @@ func TestIntegrationAssemblyFailover(t *testing.T) {
 	p := &partitionedSetup{t: t}
 	startAssembly := func(i int) {
 		p.assemblies[i] = start(t, "assembly", "--data", data+"/"+ports[i], "--listen", "127.0.0.1:"+ports[i], "--admin", "127.0.0.1:0",
-			"--peer", "sampling=static:///"+sampling, "--peer", unreachablePeer("anomaly"), "--assembly-quiet", "300ms", "--assembly-deadline", "1s")
+			"--peer", "sampling=static:///"+sampling, "--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s")
 	}
 	for i := range p.assemblies {
 		startAssembly(i)

@@ -16,7 +16,7 @@ import (
 // client.
 func TestPrometheusAPI(t *testing.T) {
 	t.Parallel()
-	s := startAll(t, tempPath(t, "data"), "--assembly-quiet", "1s")
+	s := startAll(t, tempPath(t, "data"), "--assembly-trace-idle-timeout", "1s")
 	startShop(t, s)
 	client, err := api.NewClient(api.Config{Address: s.rest + "/prometheus"})
 	require.NoError(t, err)

@@ -34,7 +34,7 @@ func TestIntegrationDecisionsSurviveLeaderCrash(t *testing.T) {
 	}
 	certificates := t.TempDir()
 	tlsFlags := internalTLSFlags(t, certificates)
-	peerTLS, err := certificate.OpenPeers(certificate.Files{
+	peerTLS, err := certificate.LoadPeerTLS(certificate.Files{
 		CA: filepath.Join(certificates, "ca.pem"), Cert: filepath.Join(certificates, "cert.pem"), Key: filepath.Join(certificates, "key.pem"),
 	}, func(err error) { t.Error(err) })
 	require.NoError(t, err)

@@ -10,7 +10,7 @@ spec:
           env:
             - {name: TRIFLOW_TLS_CERT_FILE, value: /secrets/tls/tls.crt}
             - {name: TRIFLOW_TLS_KEY_FILE, value: /secrets/tls/tls.key}
-            - {name: TRIFLOW_ACCESS, value: /secrets/access/access.yaml}
+            - {name: TRIFLOW_AUTH_FILE, value: /secrets/access/access.yaml}
           volumeMounts:
             - {name: tls, mountPath: /secrets/tls, readOnly: true}
             - {name: access, mountPath: /secrets/access, readOnly: true}

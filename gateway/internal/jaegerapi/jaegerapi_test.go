@@ -74,7 +74,7 @@ func TestShortTraceIDAndUniqueSpanIDs(t *testing.T) {
 	require.Equal(t, http.StatusOK, code, body)
 	var r recording.Recording
 	require.NoError(t, r.Add([]byte(body)))
-	require.Empty(t, r.Refused)
+	require.Empty(t, r.Rejected)
 	trace := r.Traces()[0]
 	require.Len(t, trace.Spans, 3)
 	require.Equal(t, trace.Spans[0].ID, trace.Spans[1].Parent)

@@ -24,7 +24,7 @@ import (
 type database struct{ *metricstore.Store }
 
 func (d database) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest, _ ...grpc.CallOption) (*anomalyv1.QueryRangeResponse, error) {
-	q, err := d.Range(ctx, in.GetQuery(), metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}, 0)
+	q, err := d.RangeQuery(ctx, in.GetQuery(), metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}, 0)
 	if err != nil {
 		return nil, err
 	}

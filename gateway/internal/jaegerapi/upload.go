@@ -36,7 +36,7 @@ func transform(w http.ResponseWriter, r *http.Request) {
 	request, err := decode(body)
 	data := new(tracev1.TracesData)
 	if err == nil {
-		err = proto.Unmarshal(request.Kept(), data)
+		err = proto.Unmarshal(request.Sanitized(), data)
 	}
 	if err != nil {
 		writeError(w, status.Errorf(codes.InvalidArgument, "invalid OTLP/JSON traces: %v", err))
@@ -48,8 +48,8 @@ func transform(w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		if request.Refused > 0 {
-			yield(nil, status.Errorf(codes.InvalidArgument, "%d of %d spans were rejected: %s", request.Refused, request.Items, request.Message(true)))
+		if request.Rejected > 0 {
+			yield(nil, status.Errorf(codes.InvalidArgument, "%d of %d spans were rejected: %s", request.Rejected, request.Items, request.Message(true)))
 		}
 	})
 }

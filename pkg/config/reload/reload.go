@@ -13,7 +13,7 @@ import (
 // Value is a value loaded from files. If a reload fails, for example because related files are
 // being replaced one at a time, the previous value stays active. It is safe for concurrent use.
 type Value[T any] struct {
-	load     func(Read) (T, error)
+	load     func(ReadFunc) (T, error)
 	warn     func(error)
 	interval time.Duration
 
@@ -27,7 +27,7 @@ type Value[T any] struct {
 }
 
 // ReadFunc reads a file and registers it as a dependency of the value.
-type Read func(path string) ([]byte, error)
+type ReadFunc func(path string) ([]byte, error)
 
 // fileStamp detects changes to a file. It follows symbolic links, as used by mounted secrets.
 type fileStamp struct {
@@ -38,7 +38,7 @@ type fileStamp struct {
 
 // New loads the initial value. Files are checked at most once per interval, or on every Get if
 // interval is 0. warn is called for the first of consecutive reload failures.
-func New[T any](load func(Read) (T, error), warn func(error), interval time.Duration) (*Value[T], error) {
+func New[T any](load func(ReadFunc) (T, error), warn func(error), interval time.Duration) (*Value[T], error) {
 	v := &Value[T]{load: load, warn: warn, interval: interval, start: time.Now()}
 	return v, v.reload()
 }

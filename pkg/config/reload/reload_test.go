@@ -15,10 +15,10 @@ import (
 
 func TestReloadKeepsLastGoodValue(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
-	write := func(text string) { authority.Write(t, file, []byte(text)) }
+	write := func(text string) { authority.WriteFile(t, file, []byte(text)) }
 	var warned []error
 	write("one")
-	v, err := reload.New(func(read reload.Read) (string, error) {
+	v, err := reload.New(func(read reload.ReadFunc) (string, error) {
 		text, err := read(file)
 		if err == nil && len(text) == 0 {
 			err = errors.New("empty")
@@ -40,16 +40,16 @@ func TestReloadKeepsLastGoodValue(t *testing.T) {
 
 func TestCheckInterval(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "value")
-	authority.Write(t, file, []byte("one"))
+	authority.WriteFile(t, file, []byte("one"))
 	synctest.Test(t, func(t *testing.T) {
-		v, err := reload.New(func(read reload.Read) (string, error) {
+		v, err := reload.New(func(read reload.ReadFunc) (string, error) {
 			text, err := read(file)
 			return string(text), err
 		}, func(err error) { t.Error(err) }, time.Minute)
 		require.NoError(t, err)
 		time.Sleep(time.Minute) // fake time
 		require.Equal(t, "one", v.Get())
-		authority.Write(t, file, []byte("two"))
+		authority.WriteFile(t, file, []byte("two"))
 		time.Sleep(time.Minute - time.Nanosecond)
 		require.Equal(t, "one", v.Get())
 		time.Sleep(time.Nanosecond)

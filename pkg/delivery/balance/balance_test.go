@@ -86,7 +86,7 @@ func TestRemovingEndpointMovesOnlyItsTraces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 12).Draw(t, "endpoints")
 		removed := rapid.IntRange(0, n-1).Draw(t, "gone")
-		c, moved := NewConsistent(names(n)), 0
+		c, moved := NewConsistentHash(names(n)), 0
 		const count = 2000
 		for _, trace := range traces(rapid.Uint64().Draw(t, "seed"), count) {
 			before := c.Pick(all(n), trace)
@@ -113,7 +113,7 @@ func sigma(count, n int) float64 {
 func TestConsistentHashIgnoresEndpointOrder(t *testing.T) {
 	forward, backward := names(7), names(7)
 	slices.Reverse(backward)
-	a, b := NewConsistent(forward), NewConsistent(backward)
+	a, b := NewConsistentHash(forward), NewConsistentHash(backward)
 	for _, trace := range traces(1, 1000) {
 		require.Equal(t, forward[a.Pick(all(7), trace)], backward[b.Pick(all(7), trace)])
 	}
@@ -121,7 +121,7 @@ func TestConsistentHashIgnoresEndpointOrder(t *testing.T) {
 
 func TestConsistentHashSpreadsSequentialIDs(t *testing.T) {
 	const count, n = 20000, 5
-	c := NewConsistent(names(n))
+	c := NewConsistentHash(names(n))
 	counts := make([]int, n)
 	for i := range count {
 		var trace id.Trace
@@ -139,9 +139,9 @@ func TestHealthThresholds(t *testing.T) {
 	var unhealthy []bool
 	for _, succeeded := range []bool{true, false, false, true, false, false, false, true, false, true, true} {
 		now = now.Add(10 * time.Second)
-		h = h.Probed(succeeded, now, HealthSettings{})
-		require.Equal(t, now.Add(10*time.Second), h.Next)
-		unhealthy = append(unhealthy, h.Ill)
+		h = h.AfterProbe(succeeded, now, HealthSettings{})
+		require.Equal(t, now.Add(10*time.Second), h.NextProbe)
+		unhealthy = append(unhealthy, h.Unhealthy)
 	}
 	require.Equal(t, []bool{false, false, false, false, false, false, true, true, true, true, false}, unhealthy)
 	require.Equal(t, now, h.Changed)
@@ -180,7 +180,7 @@ func TestRoundBoundsAttempts(t *testing.T) {
 			if len(candidates) == 0 {
 				break
 			}
-			more = round.Failed(candidates[0], limit)
+			more = round.RecordFailure(candidates[0], limit)
 		}
 		if attempts != min(n, limit) {
 			t.Fatalf("%d attempts, want %d", attempts, min(n, limit))

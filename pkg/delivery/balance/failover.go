@@ -37,7 +37,7 @@ type Round struct{ failed []int }
 
 // RecordFailure excludes endpoint from the round and reports whether fewer than limit attempts have
 // failed.
-func (r *Round) Failed(endpoint, limit int) bool {
+func (r *Round) RecordFailure(endpoint, limit int) bool {
 	r.failed = append(r.failed, endpoint)
 	return len(r.failed) < limit
 }

@@ -10,7 +10,7 @@ type HealthSettings struct {
 	Timeout time.Duration
 	// The numbers of consecutive failures and successes that change the state. The defaults are 3
 	// and 2.
-	Unhealthy, Healthy int
+	UnhealthyThreshold, HealthyThreshold int
 }
 
 // WithDefaults returns s with unset fields replaced by their defaults.
@@ -21,37 +21,37 @@ func (s HealthSettings) WithDefaults() HealthSettings {
 	if s.Timeout <= 0 {
 		s.Timeout = 5 * time.Second
 	}
-	if s.Unhealthy <= 0 {
-		s.Unhealthy = 3
+	if s.UnhealthyThreshold <= 0 {
+		s.UnhealthyThreshold = 3
 	}
-	if s.Healthy <= 0 {
-		s.Healthy = 2
+	if s.HealthyThreshold <= 0 {
+		s.HealthyThreshold = 2
 	}
 	return s
 }
 
 // Health is the health check state of an endpoint. The zero value is healthy and due for a probe.
 type Health struct {
-	Ill bool
+	Unhealthy bool
 	// Changed is the time of the last state change.
 	Changed time.Time
 	// NextProbe is when the next probe is due.
-	Next time.Time
+	NextProbe time.Time
 	// Streak counts consecutive probe results that contradict the current state.
-	Row int
+	Streak int
 }
 
 // AfterProbe returns the state after a probe that finished at now.
-func (h Health) Probed(succeeded bool, now time.Time, s HealthSettings) Health {
+func (h Health) AfterProbe(succeeded bool, now time.Time, s HealthSettings) Health {
 	s = s.WithDefaults()
-	h.Next = now.Add(s.Interval)
-	if succeeded != h.Ill {
-		h.Row = 0
+	h.NextProbe = now.Add(s.Interval)
+	if succeeded != h.Unhealthy {
+		h.Streak = 0
 		return h
 	}
-	h.Row++
-	if h.Ill && h.Row >= s.Healthy || !h.Ill && h.Row >= s.Unhealthy {
-		h.Ill, h.Changed, h.Row = !h.Ill, now, 0
+	h.Streak++
+	if h.Unhealthy && h.Streak >= s.HealthyThreshold || !h.Unhealthy && h.Streak >= s.UnhealthyThreshold {
+		h.Unhealthy, h.Changed, h.Streak = !h.Unhealthy, now, 0
 	}
 	return h
 }

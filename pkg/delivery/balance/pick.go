@@ -51,11 +51,11 @@ func (l *LeastConnections) Pick(candidates []int, inFlight func(endpoint int) in
 // ConsistentHash implements rendezvous hashing (Thaler and Ravishankar, 1996). Removing an endpoint
 // moves only its keys. The mapping depends on endpoint names and not their order, so all processes
 // with the same endpoints agree.
-type Consistent struct{ seeds []uint64 }
+type ConsistentHash struct{ seeds []uint64 }
 
 // NewConsistentHash returns a picker for the endpoints with the given unique names.
-func NewConsistent(names []string) *Consistent {
-	c := &Consistent{seeds: make([]uint64, len(names))}
+func NewConsistentHash(names []string) *ConsistentHash {
+	c := &ConsistentHash{seeds: make([]uint64, len(names))}
 	for i, name := range names {
 		c.seeds[i] = xxhash.Sum64String(name)
 	}
@@ -63,12 +63,12 @@ func NewConsistent(names []string) *Consistent {
 }
 
 // Pick returns the endpoint for a trace. candidates must not be empty.
-func (c *Consistent) Pick(candidates []int, trace id.Trace) int {
-	return c.PickFor(candidates, xxhash.Sum64(trace[:]))
+func (c *ConsistentHash) Pick(candidates []int, trace id.Trace) int {
+	return c.PickKey(candidates, xxhash.Sum64(trace[:]))
 }
 
 // PickKey returns the endpoint for an arbitrary key. candidates must not be empty.
-func (c *Consistent) PickFor(candidates []int, key uint64) int {
+func (c *ConsistentHash) PickKey(candidates []int, key uint64) int {
 	picked, best := candidates[0], uint64(0)
 	for _, i := range candidates {
 		score := mix(key ^ c.seeds[i])

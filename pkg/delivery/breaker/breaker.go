@@ -42,10 +42,10 @@ var outcomeErrors = [...]error{Ignored: errors.New("ignored"), Success: nil, Fai
 // Settings configures a Breaker. Zero values select the defaults.
 type Settings struct {
 	// FailureThreshold is the number of consecutive failures that open the breaker. The default is 5.
-	Failures int
+	FailureThreshold int
 	// OpenTimeout returns how long the breaker stays open after the nth consecutive trip, starting at
 	// 1. It must not block. The default is always 10s.
-	Wait func(n int) time.Duration
+	OpenTimeout func(n int) time.Duration
 }
 
 // Breaker is a circuit breaker. It is safe for concurrent use.
@@ -60,14 +60,14 @@ type Breaker struct {
 
 // New returns a closed breaker.
 func New(s Settings) *Breaker {
-	if s.Wait == nil {
-		s.Wait = func(int) time.Duration { return 10 * time.Second }
+	if s.OpenTimeout == nil {
+		s.OpenTimeout = func(int) time.Duration { return 10 * time.Second }
 	}
-	b := &Breaker{openTimeout: s.Wait}
+	b := &Breaker{openTimeout: s.OpenTimeout}
 	b.cb = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		MaxRequests: 1,
 		Timeout:     time.Nanosecond, // superseded by openUntil
-		ReadyToTrip: func(c gobreaker.Counts) bool { return int(c.ConsecutiveFailures) >= cmp.Or(s.Failures, 5) },
+		ReadyToTrip: func(c gobreaker.Counts) bool { return int(c.ConsecutiveFailures) >= cmp.Or(s.FailureThreshold, 5) },
 		IsExcluded:  func(err error) bool { return errors.Is(err, outcomeErrors[Ignored]) },
 		OnStateChange: func(_ string, _, to State) {
 			if to == Open {

@@ -26,7 +26,7 @@ func call(b *Breaker, now time.Time, o Outcome) bool {
 }
 
 func TestConsecutiveFailuresOpen(t *testing.T) {
-	b := New(Settings{Failures: 3, Wait: func(int) time.Duration { return time.Second }})
+	b := New(Settings{FailureThreshold: 3, OpenTimeout: func(int) time.Duration { return time.Second }})
 	for _, o := range []Outcome{Failure, Failure, Success, Failure, Failure, Ignored} {
 		require.True(t, call(b, start, o))
 	}
@@ -41,7 +41,7 @@ func TestConsecutiveFailuresOpen(t *testing.T) {
 }
 
 func TestFailedProbeBacksOffAndSuccessfulProbeCloses(t *testing.T) {
-	b := New(Settings{Failures: 1, Wait: func(n int) time.Duration { return time.Duration(n) * time.Second }})
+	b := New(Settings{FailureThreshold: 1, OpenTimeout: func(n int) time.Duration { return time.Duration(n) * time.Second }})
 	now := start
 	call(b, now, Failure)
 	now = now.Add(time.Second)
@@ -59,7 +59,7 @@ func TestInjectedClockWithFrozenWallClock(t *testing.T) {
 }
 
 func TestIgnoredProbeAdmitsNextProbe(t *testing.T) {
-	b := New(Settings{Failures: 1})
+	b := New(Settings{FailureThreshold: 1})
 	call(b, start, Failure)
 	now := start.Add(time.Minute)
 	p, err := b.Allow(now)
@@ -74,7 +74,7 @@ func TestIgnoredProbeAdmitsNextProbe(t *testing.T) {
 }
 
 func TestStaleOutcomeIsIgnored(t *testing.T) {
-	b := New(Settings{Failures: 1})
+	b := New(Settings{FailureThreshold: 1})
 	late, err := b.Allow(start)
 	require.NoError(t, err)
 	call(b, start, Failure)
@@ -92,7 +92,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		failures := rapid.IntRange(1, 4).Draw(t, "failures")
 		wait := func(n int) time.Duration { return time.Duration(n) * time.Second }
-		b := New(Settings{Failures: failures, Wait: wait})
+		b := New(Settings{FailureThreshold: failures, OpenTimeout: wait})
 		type inFlight struct {
 			p    Permit
 			live bool // granted in the current state
@@ -175,7 +175,7 @@ func TestBreakerMatchesModel(t *testing.T) {
 }
 
 func TestConcurrentCallersProbeOneAtATime(t *testing.T) {
-	b := New(Settings{Failures: 1, Wait: func(int) time.Duration { return time.Nanosecond }})
+	b := New(Settings{FailureThreshold: 1, OpenTimeout: func(int) time.Duration { return time.Nanosecond }})
 	call(b, start, Failure)
 	now := start.Add(time.Second)
 	var inFlight, peak atomic.Int64

@@ -12,7 +12,7 @@ import (
 )
 
 // samePriority returns a configuration in which all backends have priority 0.
-func samePriority(policy export.Balance, backends ...*backend) export.Config {
+func samePriority(policy export.BalancePolicy, backends ...*backend) export.Config {
 	cfg := fastConfig(policy, backends...)
 	for i := range cfg.Endpoints {
 		cfg.Endpoints[i].Priority = 0
@@ -21,7 +21,7 @@ func samePriority(policy export.Balance, backends ...*backend) export.Config {
 }
 
 func TestEqualPriorityEndpointsShareLoad(t *testing.T) {
-	for _, policy := range []export.Balance{export.RoundRobin, export.LeastConnections} {
+	for _, policy := range []export.BalancePolicy{export.RoundRobin, export.LeastConnections} {
 		a, b := newBackend(t, "grpc", nil), newBackend(t, "http", nil)
 		r := run(t, samePriority(policy, a, b))
 		for i := range 10 {

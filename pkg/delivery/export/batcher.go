@@ -39,7 +39,7 @@ func (group *batchGroup) request() exportRequest {
 // batcher merges batches into groups. A due group keeps growing until a worker takes it, so a
 // busier backend gets larger requests. It is not safe for concurrent use.
 type batcher struct {
-	limits Join
+	limits BatchConfig
 	open   []*batchGroup // one per tenant, ordered by due time
 	full   []*batchGroup
 }
@@ -104,7 +104,7 @@ func (bt *batcher) pop() {
 
 // runBatcher feeds the workers until ctx is done. It applies backpressure while a full group waits.
 func (x *Exporter) runBatcher(ctx context.Context) {
-	bt := batcher{limits: x.cfg.Join}
+	bt := batcher{limits: x.cfg.Batch}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

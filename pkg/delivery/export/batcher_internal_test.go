@@ -31,7 +31,7 @@ func requestWithSpans(t require.TestingT, names ...string) []byte {
 
 func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		g := batcher{limits: Join{
+		g := batcher{limits: BatchConfig{
 			Items: rapid.IntRange(1, 20).Draw(t, "items"), Bytes: rapid.IntRange(1, 400).Draw(t, "bytes"), Linger: time.Second,
 		}}
 		now, added := noon, uint64(0)
@@ -82,7 +82,7 @@ func TestBatcherRespectsTenantsAndLimits(t *testing.T) {
 }
 
 func TestMergedRequestPreservesOrder(t *testing.T) {
-	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+	g := batcher{limits: BatchConfig{Items: 100, Bytes: 1000, Linger: time.Second}}
 	for _, name := range []string{"one", "two", "three"} {
 		g.add(handoff.Batch{Items: 1, Payload: requestWithSpans(t, name)}, noon)
 	}
@@ -99,7 +99,7 @@ func TestMergedRequestPreservesOrder(t *testing.T) {
 }
 
 func TestTruncatedRequestIsNotMerged(t *testing.T) {
-	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+	g := batcher{limits: BatchConfig{Items: 100, Bytes: 1000, Linger: time.Second}}
 	good := requestWithSpans(t, "good")
 	for _, payload := range [][]byte{good, good[:len(good)-1], good, {0xff}, good} {
 		g.add(handoff.Batch{Items: 1, Payload: payload}, noon)
@@ -109,7 +109,7 @@ func TestTruncatedRequestIsNotMerged(t *testing.T) {
 }
 
 func TestOpenGroupsAreBounded(t *testing.T) {
-	g := batcher{limits: Join{Items: 100, Bytes: 1000, Linger: time.Second}}
+	g := batcher{limits: BatchConfig{Items: 100, Bytes: 1000, Linger: time.Second}}
 	for i := range maxOpenGroups + 3 {
 		g.add(handoff.Batch{Tenant: fmt.Sprint(i), Items: 1}, noon)
 	}
@@ -121,7 +121,7 @@ func TestOpenGroupsAreBounded(t *testing.T) {
 // batchingExporter returns an exporter with one worker and batching enabled.
 func batchingExporter(t *testing.T, script ...outcome) (*Exporter, *scriptedTransport) {
 	x, backends := scriptedExporter(t, 1, script)
-	x.cfg.Join, x.cfg.Concurrency = Join{Items: 100, Bytes: 1000, Linger: time.Second}, 1
+	x.cfg.Batch, x.cfg.Concurrency = BatchConfig{Items: 100, Bytes: 1000, Linger: time.Second}, 1
 	return x, backends[0]
 }
 
@@ -172,7 +172,7 @@ func TestGroupsGrowWhileBackendIsBusy(t *testing.T) {
 func TestBisectionDropsOnlyInvalidBatches(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		bad := rapid.SliceOfN(rapid.Bool(), 1, 40).Draw(rt, "bad")
-		policy := rapid.SampledFrom([]Balance{RoundRobin, TraceID}).Draw(rt, "balance")
+		policy := rapid.SampledFrom([]BalancePolicy{RoundRobin, TraceID}).Draw(rt, "balance")
 		synctest.Test(t, func(t *testing.T) {
 			x, err := New(Config{
 				Name: "tempo", Signal: traces, Balance: policy, Endpoints: []Endpoint{{URL: "http://a:1"}, {URL: "http://b:1"}},
@@ -203,7 +203,7 @@ func TestBisectionDropsOnlyInvalidBatches(t *testing.T) {
 			require.Equal(t, want, p.got)
 			s := x.Stats()
 			require.Equal(t, dropped, int(s.Dropped["InvalidArgument"]))
-			require.Less(t, int(s.Cuts), len(bad), "n batches need at most n-1 splits")
+			require.Less(t, int(s.Splits), len(bad), "n batches need at most n-1 splits")
 			require.Zero(t, s.Retries)
 		})
 	})

@@ -16,7 +16,7 @@ func TestSmallBatchesAreMerged(t *testing.T) {
 	const n = 500
 	b := newBackend(t, "grpc", firstReplies(reply{err: status.Error(codes.Unavailable, "starting")}))
 	cfg := fastConfig(export.RoundRobin, b)
-	cfg.Concurrency, cfg.Join.Items = 1, 100
+	cfg.Concurrency, cfg.Batch.Items = 1, 100
 	r := run(t, cfg)
 	var done []<-chan struct{}
 	var want []string
@@ -77,8 +77,8 @@ func TestPoisonBatchIsIsolated(t *testing.T) {
 func TestPartialSuccessOfMergedRequestIsCountedOnce(t *testing.T) {
 	b := newBackend(t, "http", firstReplies(reply{rejected: 2}))
 	cfg := fastConfig(export.RoundRobin, b)
-	cfg.Join.Items = 6
-	cfg.Join.Linger = 1 << 40
+	cfg.Batch.Items = 6
+	cfg.Batch.Linger = 1 << 40
 	r := run(t, cfg)
 	one, two := r.push(request(t, "one", 1, 2, 3), 3), r.push(request(t, "two", 1, 2, 3), 3)
 	<-one
@@ -90,7 +90,7 @@ func TestPartialSuccessOfMergedRequestIsCountedOnce(t *testing.T) {
 
 func TestValidateBatchingAndTLS(t *testing.T) {
 	cfg := fastConfig(export.RoundRobin, &backend{scheme: "http", address: "a:1"})
-	cfg.Compression, cfg.TenantHeader, cfg.Join = "lzma", "a b", export.Join{Items: -1, Bytes: -1, Linger: -1}
+	cfg.Compression, cfg.TenantHeader, cfg.Batch = "lzma", "a b", export.BatchConfig{Items: -1, Bytes: -1, Linger: -1}
 	cfg.Endpoints = append(cfg.Endpoints, []export.Endpoint{
 		{URL: "https://a:2", TLS: export.TLS{InsecureSkipVerify: true}},
 		{URL: "grpcs://a:3", TLS: export.TLS{CertFile: "cert.pem"}},

@@ -70,11 +70,11 @@ func BenchmarkExport(b *testing.B) {
 	for i := range payloads {
 		payloads[i] = typicalRequest(b, 50, uint64(i))
 	}
-	for name, batch := range map[string]Join{"unbatched": {Items: 1}, "batched": {}} {
+	for name, batch := range map[string]BatchConfig{"unbatched": {Items: 1}, "batched": {}} {
 		for _, kind := range []Compression{None, Gzip, Zstd} {
 			b.Run(name+"/"+string(kind), func(b *testing.B) {
 				x, err := New(Config{
-					Name: "tempo", Signal: traces, Join: batch, Compression: kind, Endpoints: []Endpoint{{URL: "grpc://" + startNoopServer(b, kind)}},
+					Name: "tempo", Signal: traces, Batch: batch, Compression: kind, Endpoints: []Endpoint{{URL: "grpc://" + startNoopServer(b, kind)}},
 				}, Deps{Now: time.Now, Rand: rand.Float64})
 				require.NoError(b, err)
 				ctx, cancel := context.WithCancel(b.Context())

@@ -16,16 +16,16 @@ import (
 )
 
 // BalancePolicy selects among endpoints of equal priority.
-type Balance string
+type BalancePolicy string
 
 const (
 	// RoundRobin uses the endpoints in rotation. It is the default.
-	RoundRobin Balance = "round_robin"
+	RoundRobin BalancePolicy = "round_robin"
 	// LeastConnections prefers the endpoint with the fewest exports in flight.
-	LeastConnections Balance = "least_connections"
+	LeastConnections BalancePolicy = "least_connections"
 	// TraceID splits requests so that all spans of a trace reach the same endpoint. Logs and
 	// metrics use round robin.
-	TraceID Balance = "trace_id"
+	TraceID BalancePolicy = "trace_id"
 )
 
 // Endpoint configures one OTLP backend.
@@ -44,13 +44,13 @@ type Endpoint struct {
 
 // RetryConfig configures exponential backoff with full jitter. The ceiling doubles from Initial to
 // Max.
-type Retry struct {
+type RetryConfig struct {
 	Initial, Max time.Duration
 }
 
 // BatchConfig limits how a tenant's batches are merged into one request. Batches accumulate for
 // Linger, or longer while all workers are busy. A batch over the limits is sent on its own.
-type Join struct {
+type BatchConfig struct {
 	// Items is the maximum item count. The default is 8192; 1 disables merging.
 	Items int `yaml:"items"`
 	// Bytes is the maximum size. The default is 1 MiB; many servers reject more than 4 MiB.
@@ -66,7 +66,7 @@ type Config struct {
 	Name      string           `yaml:"name"`
 	Signal    handoffv1.Signal `yaml:"-"`
 	Endpoints []Endpoint       `yaml:"endpoints"`
-	Balance   Balance          `yaml:"balance"`
+	Balance   BalancePolicy    `yaml:"balance"`
 	// Concurrency is the maximum number of requests in flight. The default is 4.
 	Concurrency int `yaml:"concurrency"`
 	// Timeout limits one export. The default is 10s.
@@ -74,10 +74,10 @@ type Config struct {
 	// Compression defaults to Gzip.
 	Compression Compression `yaml:"compression"`
 	// TenantHeader, if set, names the header that carries the tenant.
-	TenantHeader string `yaml:"tenant_header"`
-	Join         Join   `yaml:"batch"`
+	TenantHeader string      `yaml:"tenant_header"`
+	Batch        BatchConfig `yaml:"batch"`
 	// Retry defaults to an Initial of 1s and a Max of 30s.
-	Retry Retry `yaml:"-"`
+	Retry RetryConfig `yaml:"-"`
 	// Breaker and Health apply to each endpoint separately.
 	Breaker breaker.Settings       `yaml:"-"`
 	Health  balance.HealthSettings `yaml:"-"`
@@ -88,9 +88,9 @@ func (c Config) withDefaults() Config {
 	c.Concurrency = cmp.Or(c.Concurrency, 4)
 	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
 	c.Compression = cmp.Or(c.Compression, Gzip)
-	c.Join.Items = cmp.Or(c.Join.Items, 8192)
-	c.Join.Bytes = cmp.Or(c.Join.Bytes, 1<<20)
-	c.Join.Linger = cmp.Or(c.Join.Linger, 20*time.Millisecond)
+	c.Batch.Items = cmp.Or(c.Batch.Items, 8192)
+	c.Batch.Bytes = cmp.Or(c.Batch.Bytes, 1<<20)
+	c.Batch.Linger = cmp.Or(c.Batch.Linger, 20*time.Millisecond)
 	c.Retry.Initial = cmp.Or(c.Retry.Initial, time.Second)
 	c.Retry.Max = cmp.Or(c.Retry.Max, max(30*time.Second, c.Retry.Initial))
 	c.Health = c.Health.WithDefaults()
@@ -108,16 +108,16 @@ func (c Config) Validate() error {
 	d := c.withDefaults()
 	check(c.Name != "", "name is required")
 	check(httpPath(c.Signal) != "", "signal must be traces, logs or metrics, got %v", c.Signal)
-	check(slices.Contains([]Balance{RoundRobin, LeastConnections, TraceID}, d.Balance),
+	check(slices.Contains([]BalancePolicy{RoundRobin, LeastConnections, TraceID}, d.Balance),
 		"balance must be %s, %s or %s, got %q", RoundRobin, LeastConnections, TraceID, c.Balance)
 	check(d.Concurrency > 0, "concurrency must be positive, got %d", c.Concurrency)
 	check(d.Timeout > 0, "timeout must be positive, got %s", c.Timeout)
 	check(slices.Contains([]Compression{Gzip, Zstd, None}, d.Compression),
 		"compression must be %s, %s or %s, got %q", Gzip, Zstd, None, c.Compression)
 	check(c.TenantHeader == "" || validHeaderName(c.TenantHeader), "tenant_header must be %s, got %q", headerNameRule, c.TenantHeader)
-	check(d.Join.Items > 0, "batch.items must be positive, got %d", c.Join.Items)
-	check(d.Join.Bytes > 0, "batch.bytes must be positive, got %d", c.Join.Bytes)
-	check(d.Join.Linger > 0, "batch.linger must be positive, got %s", c.Join.Linger)
+	check(d.Batch.Items > 0, "batch.items must be positive, got %d", c.Batch.Items)
+	check(d.Batch.Bytes > 0, "batch.bytes must be positive, got %d", c.Batch.Bytes)
+	check(d.Batch.Linger > 0, "batch.linger must be positive, got %s", c.Batch.Linger)
 	check(d.Retry.Initial > 0, "retry.initial must be positive, got %s", c.Retry.Initial)
 	check(d.Retry.Max >= d.Retry.Initial, "retry.max must be at least retry.initial (%s), got %s", d.Retry.Initial, d.Retry.Max)
 	check(len(c.Endpoints) > 0, "endpoints must not be empty")

@@ -106,7 +106,7 @@ func (d *delivery) round(ctx context.Context, pending []exportRequest) []exportR
 			switch {
 			case v == resultRetry:
 				pending = append(pending, s.exportRequest)
-				more = round.Failed(s.endpoint, len(d.x.endpoints)) && more
+				more = round.RecordFailure(s.endpoint, len(d.x.endpoints)) && more
 			case v == resultSplit:
 				pending = append(pending, s.halves()...)
 			}

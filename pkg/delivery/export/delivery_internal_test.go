@@ -58,7 +58,7 @@ func (s *scriptedTransport) close() error { return nil }
 
 // scriptedExporter returns an exporter with one endpoint per script.
 func scriptedExporter(t *testing.T, seed uint64, scripts ...[]outcome) (*Exporter, []*scriptedTransport) {
-	cfg := Config{Name: "tempo", Signal: traces, Concurrency: 3, Join: Join{Items: 1}}
+	cfg := Config{Name: "tempo", Signal: traces, Concurrency: 3, Batch: BatchConfig{Items: 1}}
 	for i := range scripts {
 		cfg.Endpoints = append(cfg.Endpoints, Endpoint{URL: fmt.Sprintf("http://backend-%d:4318", i), Priority: i % 2})
 	}
@@ -225,7 +225,7 @@ func singleFragment(payload []byte, items int) exportRequest {
 }
 
 func TestUnparsableRequestIsNotSplit(t *testing.T) {
-	s := splitter{owners: balance.NewConsistent([]string{"a", "b"})}
+	s := splitter{owners: balance.NewConsistentHash([]string{"a", "b"})}
 	pending := []exportRequest{singleFragment(nil, 0), singleFragment([]byte{0xff}, 7)}
 	require.Equal(t, []assignment{{pending[0], anyEndpoint}, {pending[1], anyEndpoint}}, s.split(pending, []int{0, 1}))
 }

@@ -27,12 +27,12 @@ func Example() {
 			},
 		}, export.Deps{
 			Now: time.Now, Rand: rand.Float64, Log: slog.Default(), LookupEnv: os.LookupEnv,
-			OnFault: func(f export.Finding) { slog.Warn("fault", "kind", f.Kind, "subject", f.Subject) },
+			OnFault: func(f export.Fault) { slog.Warn("fault", "kind", f.Kind, "subject", f.Subject) },
 		})
 		if err != nil {
 			return err
 		}
-		p, err := handoff.NewPump(handoff.PumpConfig{Sender: "ingestion-0", Signal: traces, Log: log, Receiver: x})
+		p, err := handoff.NewDispatcher(handoff.DispatcherConfig{Sender: "ingestion-0", Signal: traces, Source: log, Consumer: x})
 		if err != nil {
 			return err
 		}

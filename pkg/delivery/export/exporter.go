@@ -17,7 +17,7 @@ import (
 )
 
 // Fault describes a problem with an endpoint.
-type Finding struct {
+type Fault struct {
 	Class ingestionv1.FaultClass
 	// Kind is "unreachable", "slow", "validation" or "refused".
 	Kind string
@@ -25,8 +25,8 @@ type Finding struct {
 	Subject string
 	Signal  handoffv1.Signal
 	// Items is the number of items lost.
-	Items uint64
-	Text  string
+	Items   uint64
+	Message string
 }
 
 // Deps holds an exporter's dependencies. Log, LookupEnv and OnFault are optional.
@@ -39,14 +39,14 @@ type Deps struct {
 	LookupEnv func(name string) (value string, ok bool)
 	// OnFault is called for every fault, including repeats. It must be safe for concurrent use and
 	// must not block.
-	OnFault func(Finding)
+	OnFault func(Fault)
 }
 
 // Exporter is a handoff.Consumer that sends batches to OTLP backends.
 type Exporter struct {
 	cfg     Config
 	deps    Deps
-	owners  *balance.Consistent
+	owners  *balance.ConsistentHash
 	in      chan handoff.Batch // from Push to the batcher
 	groups  chan *batchGroup   // to the workers; unbuffered so that a waiting group can still grow
 	stopped chan struct{}      // closed when Run returns
@@ -76,7 +76,7 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 		deps.LookupEnv = func(string) (string, bool) { return "", false }
 	}
 	if deps.OnFault == nil {
-		deps.OnFault = func(Finding) {}
+		deps.OnFault = func(Fault) {}
 	}
 	x := &Exporter{
 		cfg: cfg.withDefaults(), deps: deps, dropped: make(map[string]uint64),
@@ -91,7 +91,7 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 		x.endpoints = append(x.endpoints, ep)
 		names[i] = e.URL
 	}
-	x.owners = balance.NewConsistent(names)
+	x.owners = balance.NewConsistentHash(names)
 	return x, nil
 }
 
@@ -100,7 +100,7 @@ func New(cfg Config, deps Deps) (*Exporter, error) {
 // signal. It is safe for concurrent use.
 func (x *Exporter) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != x.cfg.Signal {
-		return handoff.Final(fmt.Errorf("signal must be %v, got %v", x.cfg.Signal, b.Signal))
+		return handoff.Permanent(fmt.Errorf("signal must be %v, got %v", x.cfg.Signal, b.Signal))
 	}
 	select {
 	case x.in <- b:
@@ -149,7 +149,7 @@ type EndpointStats struct {
 	Sent, Failed uint64
 	LastError    string
 	// Recent and long-term median latency; zero until there are enough samples.
-	Latency, Usual time.Duration
+	Latency, BaselineLatency time.Duration
 }
 
 // Stats holds the cumulative counters of an exporter.
@@ -158,7 +158,7 @@ type Stats struct {
 	// Retries counts retryable failures.
 	Retries uint64
 	// Splits counts merged requests that were bisected after a rejection.
-	Cuts uint64
+	Splits uint64
 	// Dropped counts permanently rejected items by gRPC code or "HTTP <status>".
 	Dropped map[string]uint64
 	// Rejected counts items rejected in partial success responses.
@@ -170,12 +170,12 @@ func (x *Exporter) Stats() Stats {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	s := Stats{Retries: x.retries, Cuts: x.splits, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
+	s := Stats{Retries: x.retries, Splits: x.splits, Dropped: maps.Clone(x.dropped), Rejected: x.rejected}
 	for _, e := range x.endpoints {
 		s.Endpoints = append(s.Endpoints, EndpointStats{
-			Address: e.URL, Priority: e.Priority, Healthy: !e.health.Ill, Changed: e.health.Changed,
+			Address: e.URL, Priority: e.Priority, Healthy: !e.health.Unhealthy, Changed: e.health.Changed,
 			Breaker: e.breaker.State(now), InFlight: e.inFlight, Sent: e.sent, Failed: e.failed, LastError: e.lastError,
-			Latency: e.latency.latest, Usual: e.latency.baseline,
+			Latency: e.latency.latest, BaselineLatency: e.latency.baseline,
 		})
 	}
 	return s

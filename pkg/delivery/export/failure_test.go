@@ -34,7 +34,7 @@ func TestRetryableFailures(t *testing.T) {
 	}{
 		"unavailable":                       {"grpc", reply{err: status.Error(codes.Unavailable, "starting")}},
 		"aborted":                           {"grpc", reply{err: status.Error(codes.Aborted, "again")}},
-		"resource exhausted with RetryInfo": {"grpc", reply{err: rpc.Retry(codes.ResourceExhausted, time.Nanosecond, "busy")}},
+		"resource exhausted with RetryInfo": {"grpc", reply{err: rpc.RetryableError(codes.ResourceExhausted, time.Nanosecond, "busy")}},
 		"invalid rejected count over gRPC":  {"grpc", reply{rejected: 100}},
 		"503":                               {"http", reply{status: 503}},
 		"503 with Retry-After in the past": {
@@ -98,7 +98,7 @@ func TestPartialSuccess(t *testing.T) {
 		<-r.push(request(t, "one", 1, 2), 2)
 		f := r.waitFault("refused")
 		require.Equal(t, uint64(1), f.Items)
-		require.Equal(t, "too old", f.Text)
+		require.Equal(t, "too old", f.Message)
 		require.Equal(t, uint64(1), r.Stats().Rejected)
 		require.Zero(t, r.Stats().Retries)
 	}

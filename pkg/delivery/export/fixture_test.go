@@ -43,17 +43,17 @@ func request(t *testing.T, name string, ids ...byte) []byte {
 type fixture struct {
 	*export.Exporter
 	t      *testing.T
-	faults chan export.Finding
+	faults chan export.Fault
 	stop   func()
 }
 
 // fastConfig returns a configuration with millisecond backoff, probe and breaker intervals.
-func fastConfig(policy export.Balance, backends ...*backend) export.Config {
+func fastConfig(policy export.BalancePolicy, backends ...*backend) export.Config {
 	cfg := export.Config{
 		Name: "tempo", Signal: traces, Balance: policy, Timeout: 20 * time.Second,
-		Retry:   export.Retry{Initial: time.Millisecond, Max: 5 * time.Millisecond},
-		Join:    export.Join{Linger: time.Millisecond},
-		Breaker: breaker.Settings{Wait: func(int) time.Duration { return 5 * time.Millisecond }},
+		Retry:   export.RetryConfig{Initial: time.Millisecond, Max: 5 * time.Millisecond},
+		Batch:   export.BatchConfig{Linger: time.Millisecond},
+		Breaker: breaker.Settings{OpenTimeout: func(int) time.Duration { return 5 * time.Millisecond }},
 		Health:  balance.HealthSettings{Interval: 5 * time.Millisecond},
 	}
 	for i, b := range backends {
@@ -67,8 +67,8 @@ func fastConfig(policy export.Balance, backends ...*backend) export.Config {
 func run(t *testing.T, cfg export.Config) *fixture { return runWith(t, cfg, deps(slog.DiscardHandler)) }
 
 func runWith(t *testing.T, cfg export.Config, d export.Deps) *fixture {
-	r := &fixture{t: t, faults: make(chan export.Finding, 1000)}
-	d.OnFault = func(f export.Finding) {
+	r := &fixture{t: t, faults: make(chan export.Fault, 1000)}
+	d.OnFault = func(f export.Fault) {
 		select {
 		case r.faults <- f:
 		default: // the test is not consuming faults
@@ -101,7 +101,7 @@ func (r *fixture) push(payload []byte, items int) <-chan struct{} {
 }
 
 // waitFault returns the next fault of the given kind.
-func (r *fixture) waitFault(kind string) export.Finding {
+func (r *fixture) waitFault(kind string) export.Fault {
 	r.t.Helper()
 	for {
 		select {

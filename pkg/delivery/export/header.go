@@ -58,7 +58,7 @@ func (s Secret) open(deps Deps) (func() string, error) {
 		value, err := secretValue([]byte(value))
 		return func() string { return value }, err
 	}
-	r, err := reload.New(func(read reload.Read) (string, error) {
+	r, err := reload.New(func(read reload.ReadFunc) (string, error) {
 		content, err := read(s.File)
 		if err != nil {
 			return "", err

@@ -35,7 +35,7 @@ func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			b := newBackend(t, scheme, nil)
 			path := filepath.Join(t.TempDir(), "token")
-			authority.Write(t, path, []byte("first\n"))
+			authority.WriteFile(t, path, []byte("first\n"))
 			cfg := fastConfig(export.RoundRobin, b)
 			cfg.Endpoints[0].Secrets = map[string]export.Secret{
 				"X-Key": {Env: "TOKEN"}, "Authorization": {File: path, Prefix: "Bearer "},
@@ -47,7 +47,7 @@ func TestSecretsFromEnvAndReloadedFile(t *testing.T) {
 				{"", "Bearer second"}, // partially written file
 				{"third", "Bearer third"},
 			} {
-				authority.Write(t, path, []byte(c.content))
+				authority.WriteFile(t, path, []byte(c.content))
 				<-r.push(request(t, "one", 1), 1)
 				b.wait(t, func() bool { return b.header.Get("Authorization") == c.want && b.header.Get("X-Key") == "hunter2" })
 			}
@@ -104,7 +104,7 @@ func TestEchoedSecretIsRedacted(t *testing.T) {
 			r := runWith(t, cfg, deps(slog.NewJSONHandler(log, nil)))
 			<-r.push(request(t, "one", 1), 1)
 			fault := r.waitFault("refused")
-			require.Contains(t, fault.Text, "invalid token Bearer ***?")
+			require.Contains(t, fault.Message, "invalid token Bearer ***?")
 			r.stop()
 			b.wait(t, func() bool { return b.header.Get("Authorization") == "Bearer hunter2" })
 			for _, output := range []string{log.String(), fmt.Sprintf("%+v", fault), fmt.Sprintf("%+v", r.Stats()), fmt.Sprintf("%+v", cfg)} {

@@ -33,7 +33,7 @@ func TestShutdownDoesNotCompleteInFlightBatches(t *testing.T) {
 func TestPushAppliesBackpressure(t *testing.T) {
 	b := newBackend(t, "grpc", func(int) reply { return reply{hang: true} })
 	cfg := fastConfig(export.RoundRobin, b)
-	cfg.Concurrency, cfg.Join.Items = 1, 1
+	cfg.Concurrency, cfg.Batch.Items = 1, 1
 	r := run(t, cfg)
 	r.push(request(t, "in flight", 1), 1)
 	r.push(request(t, "waits", 1), 1)
@@ -44,7 +44,7 @@ func TestPushAppliesBackpressure(t *testing.T) {
 
 func TestWrongSignalIsRejected(t *testing.T) {
 	r := run(t, fastConfig(export.RoundRobin, newBackend(t, "grpc", nil)))
-	require.ErrorIs(t, r.Push(t.Context(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS}), handoff.ErrFinal)
+	require.ErrorIs(t, r.Push(t.Context(), handoff.Batch{Signal: handoffv1.Signal_SIGNAL_LOGS}), handoff.ErrPermanent)
 }
 
 // sliceSource is an in-memory handoff.Source.
@@ -62,7 +62,9 @@ func (l *sliceSource) Next(ctx context.Context, after uint64) (handoff.Entry, er
 }
 
 // Read implements handoff.Source.
-func (l *sliceSource) Read(context.Context, uint64) ([]byte, error) { return nil, handoff.ErrEnded }
+func (l *sliceSource) Read(context.Context, uint64) ([]byte, error) {
+	return nil, handoff.ErrSourceClosed
+}
 
 func (l *sliceSource) Released() uint64 { return 0 }
 
@@ -90,7 +92,7 @@ func TestDispatcherDrainsWALThroughExporter(t *testing.T) {
 			Position: uint64(i + 1), Total: uint64(i + 1), Items: 1, Payload: request(t, fmt.Sprint(i), 1),
 		})
 	}
-	p, err := handoff.NewPump(handoff.PumpConfig{Sender: "a", Signal: traces, Log: l, Receiver: r})
+	p, err := handoff.NewDispatcher(handoff.DispatcherConfig{Sender: "a", Signal: traces, Source: l, Consumer: r})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	runErr := make(chan error, 1)
@@ -111,7 +113,7 @@ func TestDispatcherDrainsWALThroughExporter(t *testing.T) {
 
 func TestValidateReportsAllErrors(t *testing.T) {
 	cfg := export.Config{
-		Balance: "random", Concurrency: -1, Timeout: -1, Retry: export.Retry{Initial: time.Minute, Max: time.Second},
+		Balance: "random", Concurrency: -1, Timeout: -1, Retry: export.RetryConfig{Initial: time.Minute, Max: time.Second},
 		Endpoints: []export.Endpoint{
 			{URL: "grpc://host"},
 			{URL: "ftp://host:1"},

@@ -153,7 +153,7 @@ func clampThrottle(d time.Duration) time.Duration { return min(max(d, 0), maxThr
 
 // backoff returns the delay after round n, counted from 0, using full jitter (Brooker, "Exponential
 // Backoff And Jitter", 2015). jitter is in [0, 1). The delay is never zero, to avoid a busy loop.
-func backoff(r Retry, n int, jitter float64) time.Duration {
+func backoff(r RetryConfig, n int, jitter float64) time.Duration {
 	// Use floating point because a shift could overflow.
 	ceiling := min(float64(r.Max), float64(r.Initial)*math.Pow(2, float64(n)))
 	return time.Duration(max(ceiling*jitter, float64(r.Initial)/10, 1))

@@ -89,7 +89,7 @@ func TestParseRetryAfter(t *testing.T) {
 func TestBackoffBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		initial := time.Duration(rapid.Int64Range(1, int64(time.Hour)).Draw(t, "initial"))
-		r := Retry{initial, initial + time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "more"))}
+		r := RetryConfig{initial, initial + time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "more"))}
 		n := rapid.OneOf(rapid.IntRange(0, 70), rapid.Just(math.MaxInt)).Draw(t, "round")
 		jitter := rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "share")
 		wait := backoff(r, n, jitter)

@@ -20,16 +20,16 @@ func (x *Exporter) runProbes(ctx context.Context, e *endpoint) {
 		}
 		prev := h
 		alive := o.result != resultRetry && !o.serverError || o.retryAfter > 0 // a throttling backend is alive
-		h = h.Probed(alive, x.deps.Now(), x.cfg.Health)
+		h = h.AfterProbe(alive, x.deps.Now(), x.cfg.Health)
 		x.recordProbe(e, h, o)
-		if until := x.deps.Now().Add(o.retryAfter); until.After(h.Next) { // a throttled probe delays only probes, not exports
-			h.Next = until
+		if until := x.deps.Now().Add(o.retryAfter); until.After(h.NextProbe) { // a throttled probe delays only probes, not exports
+			h.NextProbe = until
 		}
-		if h.Ill != prev.Ill {
+		if h.Unhealthy != prev.Unhealthy {
 			x.deps.Log.Warn("endpoint health changed",
-				"destination", x.cfg.Name, "endpoint", e.URL, "healthy", !h.Ill, "error", o.err)
+				"destination", x.cfg.Name, "endpoint", e.URL, "healthy", !h.Unhealthy, "error", o.err)
 		}
-		if h.Ill && o.err != nil {
+		if h.Unhealthy && o.err != nil {
 			x.reportFault(e, classCrash, "unreachable", 0, o.err.Error())
 		}
 	}
@@ -40,7 +40,7 @@ func (x *Exporter) untilProbe(e *endpoint, h balance.Health) time.Duration {
 	now := x.deps.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return max(h.Next.Sub(now), e.notBefore.Sub(now))
+	return max(h.NextProbe.Sub(now), e.notBefore.Sub(now))
 }
 
 func (x *Exporter) recordProbe(e *endpoint, h balance.Health, o outcome) {

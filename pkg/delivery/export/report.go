@@ -54,7 +54,7 @@ const (
 )
 
 func (x *Exporter) reportFault(e *endpoint, class ingestionv1.FaultClass, kind string, items int, text string) {
-	x.deps.OnFault(Finding{
-		Class: class, Kind: kind, Subject: x.cfg.Name + " " + e.URL, Signal: x.cfg.Signal, Items: uint64(items), Text: text,
+	x.deps.OnFault(Fault{
+		Class: class, Kind: kind, Subject: x.cfg.Name + " " + e.URL, Signal: x.cfg.Signal, Items: uint64(items), Message: text,
 	})
 }

@@ -15,7 +15,7 @@ func (x *Exporter) candidates(round *balance.Round) []int {
 	members := make([]balance.Member, len(x.endpoints))
 	for i, e := range x.endpoints {
 		ready, _ := e.ready(now)
-		members[i] = balance.Member{Priority: e.Priority, Healthy: !e.health.Ill, Ready: ready && !round.Tried(i)}
+		members[i] = balance.Member{Priority: e.Priority, Healthy: !e.health.Unhealthy, Ready: ready && !round.Tried(i)}
 	}
 	return balance.Candidates(nil, members)
 }

@@ -16,7 +16,7 @@ func assignAny(pending []exportRequest, _ []int) []assignment {
 
 // splitter divides trace requests among endpoints by trace ID. It is not safe for concurrent use.
 type splitter struct {
-	owners *balance.Consistent
+	owners *balance.ConsistentHash
 	view   otlp.Traces
 }
 

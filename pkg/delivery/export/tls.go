@@ -43,7 +43,7 @@ type reloadingTLS = reload.Value[*tls.Config]
 // loadTLS loads the certificate files. protocols are the ALPN protocols in order of preference.
 func loadTLS(t TLS, deps Deps, protocols ...string) (*reloadingTLS, error) {
 	files := certificate.Files{CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}
-	k, err := files.Open(func(c *tls.Config, caPool *x509.CertPool) {
+	k, err := files.Load(func(c *tls.Config, caPool *x509.CertPool) {
 		c.ServerName, c.NextProtos, c.RootCAs = t.ServerName, protocols, caPool
 	}, func(err error) {
 		deps.Log.Warn("failed to reload certificates; keeping the previous ones", "error", err)

@@ -76,7 +76,7 @@ func TestUntrustedServerGetsNoData(t *testing.T) {
 				b := newTLSBackend(t, scheme, ca, name, "h2")
 				r := run(t, clientTLSConfig(a, t.TempDir(), b))
 				done := r.push(request(t, "one", 1), 1)
-				require.Contains(t, r.waitFault("unreachable").Text, "certificate")
+				require.Contains(t, r.waitFault("unreachable").Message, "certificate")
 				require.Empty(t, b.names())
 				select {
 				case <-done:
@@ -115,7 +115,7 @@ func TestInvalidCertificateReloadKeepsPrevious(t *testing.T) {
 	r := run(t, clientTLSConfig(a, dir, b))
 	<-r.push(request(t, "one", 1), 1)
 	_, key := a.Sign("another")
-	authority.Write(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
+	authority.WriteFile(t, filepath.Join(dir, "key.pem"), key) // does not match the certificate
 	b.kill()
 	b.start(t)
 	<-r.push(request(t, "two", 2), 1)
@@ -133,11 +133,11 @@ func TestInvalidCertificateFailsNew(t *testing.T) {
 	for file, want := range map[string]string{"ca.pem": "certificate", "cert.pem": "certificate", "key.pem": "key"} {
 		content, err := os.ReadFile(filepath.Join(dir, file))
 		require.NoError(t, err)
-		authority.Write(t, filepath.Join(dir, file), bytes.Repeat([]byte("x"), 10))
+		authority.WriteFile(t, filepath.Join(dir, file), bytes.Repeat([]byte("x"), 10))
 		_, err = export.New(cfg, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, "export to tempo: endpoints[0]: tls: read")
 		require.ErrorContains(t, err, want)
-		authority.Write(t, filepath.Join(dir, file), content)
+		authority.WriteFile(t, filepath.Join(dir, file), content)
 	}
 	require.NoError(t, os.Remove(filepath.Join(dir, "ca.pem")))
 	_, err := export.New(cfg, deps(slog.DiscardHandler))

@@ -28,21 +28,21 @@ type Batch struct {
 	// Retain was called.
 	Payload []byte
 	// Checksum is the CRC-32C of Payload, or 0 if not computed.
-	Digest uint32
+	Checksum uint32
 	// Retain, if not nil, transfers ownership of Payload to the consumer. It may be called once,
 	// before Done. The consumer may call free once, at any time; otherwise the payload is garbage
 	// collected.
-	Own func() (free func())
+	Retain func() (free func())
 	// Reload, if not nil, returns a new copy of Payload until Done is called, so a consumer need
 	// not keep it in memory. It fails with the context's error, ErrSourceClosed or a read error.
-	Read func(ctx context.Context) ([]byte, error)
+	Reload func(ctx context.Context) ([]byte, error)
 	// Done must be called exactly once, from any goroutine, when every item has been stored,
 	// counted or decided. It does not block.
 	Done func()
 }
 
 // DoneAfter returns a function that calls done on its nth call, for a batch split into n parts.
-func After(n int, done func()) func() {
+func DoneAfter(n int, done func()) func() {
 	if n <= 1 {
 		return done
 	}
@@ -56,7 +56,7 @@ func After(n int, done func()) func() {
 }
 
 // Consumer processes the batches of one signal.
-type Receiver interface {
+type Consumer interface {
 	// Push takes ownership of b unless it returns an error. It blocks while the consumer is full,
 	// until ctx is done. Each sender pushes from one goroutine in position order. Unfinished
 	// batches are redelivered after either side restarts, so consumers must deduplicate by

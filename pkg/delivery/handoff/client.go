@@ -25,8 +25,8 @@ type ClientOptions struct {
 	MaxBytes   int64 // limit on unacknowledged bytes, at least the consumer's capacity; default 512 MiB
 	// QueueWhileDisconnected lets Push queue reloadable batches without their payloads while no
 	// stream is open, so that one unavailable consumer does not block a sender's other clients.
-	Defer  bool
-	Logger *slog.Logger
+	QueueWhileDisconnected bool
+	Logger                 *slog.Logger
 }
 
 // Client is a Consumer that forwards one sender's batches to a remote Server. It frees a reloadable
@@ -77,7 +77,7 @@ func (c *Client) OnFault(f func(Fault)) { c.onFault = f }
 // permanently rejects is logged and marked done.
 func (c *Client) Push(ctx context.Context, b Batch) error {
 	if b.Signal != c.opts.Signal {
-		return Final(fmt.Errorf("push batch %d of %s: got signal %v, expected %v", b.Position, b.Sender, b.Signal, c.opts.Signal))
+		return Permanent(fmt.Errorf("push batch %d of %s: got signal %v, expected %v", b.Position, b.Sender, b.Signal, c.opts.Signal))
 	}
 	select {
 	case <-c.stopped:
@@ -105,7 +105,7 @@ func (c *Client) Push(ctx context.Context, b Batch) error {
 
 // reserveOutbox waits for outbox capacity, or drops the payload; see QueueWhileDisconnected.
 func (c *Client) reserveOutbox(ctx context.Context, u *unackedBatch) error {
-	if !c.opts.Defer || u.Read == nil {
+	if !c.opts.QueueWhileDisconnected || u.Reload == nil {
 		return c.outbox.acquire(ctx, u.bytes, c.stopped)
 	}
 	c.mu.Lock()
@@ -120,18 +120,18 @@ func (c *Client) reserveOutbox(ctx context.Context, u *unackedBatch) error {
 		return err
 	default:
 	}
-	if u.Own != nil {
-		u.Own()()
+	if u.Retain != nil {
+		u.Retain()()
 	}
 	u.Payload, u.leftOutbox = nil, true
 	return nil
 }
 
 // WaitIdle waits until all pushed batches are done. It returns false if ctx is done first.
-func (c *Client) Idle(ctx context.Context) bool { return c.window.waitIdle(ctx) }
+func (c *Client) WaitIdle(ctx context.Context) bool { return c.window.waitIdle(ctx) }
 
 // Pending returns the number of unacknowledged batches.
-func (c *Client) Open() int {
+func (c *Client) Pending() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.unacked)
@@ -148,7 +148,7 @@ func (c *Client) enqueue(u unackedBatch) (bool, error) {
 	switch {
 	case b.Sender != c.sender:
 		c.mu.Unlock()
-		return false, Final(fmt.Errorf("push batch %d of %s: client is bound to sender %s", b.Position, b.Sender, c.sender))
+		return false, Permanent(fmt.Errorf("push batch %d of %s: client is bound to sender %s", b.Position, b.Sender, c.sender))
 	case n > 0 && b.Position > c.unacked[n-1].Position, n == 0 && b.Position > c.acked:
 		c.unacked = append(c.unacked, u)
 		c.mu.Unlock()
@@ -238,7 +238,7 @@ func (c *Client) stream(ctx context.Context) error {
 			return err
 		}
 		if n := r.GetDuplicates(); n > reportedDuplicates {
-			c.onFault(Fault{Kind: Duplicate, Batches: n - reportedDuplicates, Text: fmt.Sprintf("%d duplicate batches on the stream", n-reportedDuplicates)})
+			c.onFault(Fault{Kind: Duplicate, Batches: n - reportedDuplicates, Message: fmt.Sprintf("%d duplicate batches on the stream", n-reportedDuplicates)})
 			reportedDuplicates = n
 		}
 		c.acknowledge(r.GetDonePosition())
@@ -253,7 +253,7 @@ func (c *Client) send(ctx context.Context, s grpc.ClientStream) {
 			return
 		}
 		f, err := b.frame(ctx, sequence)
-		if ctx.Err() != nil || errors.Is(err, ErrEnded) {
+		if ctx.Err() != nil || errors.Is(err, ErrSourceClosed) {
 			return // the batch is redelivered from the WAL after a restart
 		}
 		if err != nil {
@@ -270,19 +270,19 @@ func (c *Client) send(ctx context.Context, s grpc.ClientStream) {
 
 // frame encodes b, reloading its payload if necessary.
 func (b Batch) frame(ctx context.Context, sequence uint64) (*frame, error) {
-	payload, sum := b.Payload, b.Digest
+	payload, sum := b.Payload, b.Checksum
 	var free func()
 	switch {
 	case payload == nil:
 		var err error
-		if payload, err = b.Read(ctx); err != nil {
+		if payload, err = b.Reload(ctx); err != nil {
 			return nil, err
 		}
-	case b.Own != nil && b.Read != nil:
-		free = b.Own()
+	case b.Retain != nil && b.Reload != nil:
+		free = b.Retain()
 	}
 	if sum == 0 {
-		sum = Digest(payload)
+		sum = Checksum(payload)
 	}
 	return newFrame(b, payload, sum, sequence, free), nil
 }
@@ -295,7 +295,7 @@ func (c *Client) nextUnsent(ctx context.Context) (Batch, bool) {
 		if c.sent < len(c.unacked) {
 			u := &c.unacked[c.sent]
 			b := u.Batch
-			if u.Read != nil {
+			if u.Reload != nil {
 				u.Payload = nil
 			}
 			first := !u.leftOutbox

@@ -14,7 +14,7 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-type connectFunc = func(*testing.T, handoff.Receiver) handoff.Receiver
+type connectFunc = func(*testing.T, handoff.Consumer) handoff.Consumer
 
 // batch returns a batch and a channel that is signaled on each Done.
 func batch(position uint64) (handoff.Batch, chan struct{}) {
@@ -22,7 +22,7 @@ func batch(position uint64) (handoff.Batch, chan struct{}) {
 	payload := fmt.Appendf(nil, "batch %d", position)
 	return handoff.Batch{
 		Sender: "a", Position: position, TotalItems: 3 * position, Items: 3, Signal: traces, Tenant: "shop",
-		ReceiveTime: time.Unix(int64(position), 5).UTC(), Payload: payload, Digest: handoff.Digest(payload),
+		ReceiveTime: time.Unix(int64(position), 5).UTC(), Payload: payload, Checksum: handoff.Checksum(payload),
 		Done: func() { done <- struct{}{} },
 	}, done
 }
@@ -97,7 +97,7 @@ func TestDispatcherSkipsUnreadableAndRejectedBatches(t *testing.T) {
 		r := newRecorder()
 		r.validate = func(b handoff.Batch) error {
 			if b.Position == 5 {
-				return handoff.Final(fmt.Errorf("batch %d is bad", b.Position))
+				return handoff.Permanent(fmt.Errorf("batch %d is bad", b.Position))
 			}
 			return nil
 		}
@@ -156,7 +156,7 @@ func TestTransientErrorIsRetried(t *testing.T) {
 }
 
 func TestInvalidConfig(t *testing.T) {
-	_, err := handoff.NewPump(handoff.PumpConfig{})
+	_, err := handoff.NewDispatcher(handoff.DispatcherConfig{})
 	for _, field := range []string{"sender must be 1 to 128 bytes long, got 0", "signal is required", "source and consumer are required"} {
 		require.ErrorContains(t, err, field)
 	}

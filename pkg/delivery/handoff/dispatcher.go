@@ -22,9 +22,9 @@ type Entry struct {
 	ReceiveTime time.Time
 	Tenant      string // empty if unknown
 	Payload     []byte
-	Digest      uint32 // CRC-32C of Payload; 0 if unknown
+	Checksum    uint32 // CRC-32C of Payload; 0 if unknown
 	// Err is set if the entry cannot be decoded. Such entries are skipped.
-	Fault error
+	Err error
 	// Free, if not nil, is called once when Payload is no longer in use.
 	Free func()
 }
@@ -43,23 +43,23 @@ type Source interface {
 }
 
 // ErrSourceClosed is returned by a closed Source.
-var ErrEnded = errors.New("source is closed")
+var ErrSourceClosed = errors.New("source is closed")
 
 // DispatcherConfig configures a Dispatcher. Sender, Signal, Source and Consumer are required.
-type PumpConfig struct {
+type DispatcherConfig struct {
 	Sender   string // stable name of the WAL, 1 to 128 bytes
 	Signal   handoffv1.Signal
-	Log      Source
-	Receiver Receiver
+	Source   Source
+	Consumer Consumer
 	// OnDone is called from one goroutine each time the checkpoint advances.
-	OnDone     func(position uint64)
-	MaxBatches int           // limit on batches in flight; default 65536
-	MaxBytes   int64         // limit on bytes in flight, at least the consumer's capacity; default 512 MiB
-	Drain      time.Duration // how long shutdown waits for batches in flight; default 2s
-	Logger     *slog.Logger
+	OnDone       func(position uint64)
+	MaxBatches   int           // limit on batches in flight; default 65536
+	MaxBytes     int64         // limit on bytes in flight, at least the consumer's capacity; default 512 MiB
+	DrainTimeout time.Duration // how long shutdown waits for batches in flight; default 2s
+	Logger       *slog.Logger
 }
 
-func (c PumpConfig) validate() error {
+func (c DispatcherConfig) validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -68,22 +68,22 @@ func (c PumpConfig) validate() error {
 	}
 	check(len(c.Sender) >= 1 && len(c.Sender) <= maxSenderBytes, "sender must be 1 to %d bytes long, got %d", maxSenderBytes, len(c.Sender))
 	check(c.Signal != handoffv1.Signal_SIGNAL_UNSPECIFIED, "signal is required")
-	check(c.Log != nil && c.Receiver != nil, "source and consumer are required")
+	check(c.Source != nil && c.Consumer != nil, "source and consumer are required")
 	return errors.Join(errs...)
 }
 
 // DispatcherStats holds the cumulative counters of a Dispatcher.
-type PumpStats struct {
+type DispatcherStats struct {
 	Pushed      uint64 // batches accepted by the consumer
 	Done        uint64 // batches completed or skipped
 	Retries     uint64 // failed pushes that were retried
 	Undecodable uint64 // entries skipped because they could not be decoded
-	Refused     uint64 // batches skipped because of a permanent error
+	Rejected    uint64 // batches skipped because of a permanent error
 }
 
 // Dispatcher pushes entries from a Source to a Consumer and releases them when they are done.
-type Pump struct {
-	cfg      PumpConfig
+type Dispatcher struct {
+	cfg      DispatcherConfig
 	window   *window
 	tracker  Tracker
 	advanced chan struct{} // signaled when the tracker may have advanced
@@ -92,12 +92,12 @@ type Pump struct {
 }
 
 // NewDispatcher validates cfg and returns a dispatcher. Call Run to start it.
-func NewPump(cfg PumpConfig) (*Pump, error) {
+func NewDispatcher(cfg DispatcherConfig) (*Dispatcher, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	if cfg.Drain <= 0 {
-		cfg.Drain = 2 * time.Second
+	if cfg.DrainTimeout <= 0 {
+		cfg.DrainTimeout = 2 * time.Second
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -105,29 +105,29 @@ func NewPump(cfg PumpConfig) (*Pump, error) {
 	if cfg.OnDone == nil {
 		cfg.OnDone = func(uint64) {}
 	}
-	return &Pump{cfg: cfg, window: newWindow(cfg.MaxBatches, cfg.MaxBytes), advanced: make(chan struct{}, 1)}, nil
+	return &Dispatcher{cfg: cfg, window: newWindow(cfg.MaxBatches, cfg.MaxBytes), advanced: make(chan struct{}, 1)}, nil
 }
 
 // Stats returns the current counters. It is safe for concurrent use.
-func (d *Pump) Stats() PumpStats {
-	return PumpStats{
+func (d *Dispatcher) Stats() DispatcherStats {
+	return DispatcherStats{
 		Pushed: d.pushed.Load(), Done: d.done.Load(), Retries: d.retries.Load(),
-		Undecodable: d.undecodable.Load(), Refused: d.rejected.Load(),
+		Undecodable: d.undecodable.Load(), Rejected: d.rejected.Load(),
 	}
 }
 
 // Run dispatches until ctx is done or the source is closed, waits up to DrainTimeout for batches in
 // flight and returns nil. Batches that finish later are redelivered by the next dispatcher. Run
 // must be called only once.
-func (d *Pump) Run(ctx context.Context) error {
+func (d *Dispatcher) Run(ctx context.Context) error {
 	checkpointCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
 	wg.Go(func() { d.runCheckpointer(checkpointCtx) })
 	err := d.push(ctx)
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.Drain)
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.DrainTimeout)
 	defer cancel()
 	if err == nil && !d.window.waitIdle(drain) {
-		d.cfg.Logger.Info("handoff stopped with batches in flight", "sender", d.cfg.Sender, "batches", d.tracker.Open())
+		d.cfg.Logger.Info("handoff stopped with batches in flight", "sender", d.cfg.Sender, "batches", d.tracker.Pending())
 	}
 	stop()
 	wg.Wait()
@@ -135,10 +135,10 @@ func (d *Pump) Run(ctx context.Context) error {
 }
 
 // push returns nil when ctx is done or the source is closed.
-func (d *Pump) push(ctx context.Context) error {
-	for at := d.cfg.Log.Released(); ; {
-		e, err := d.cfg.Log.Next(ctx, at)
-		if ctx.Err() != nil || errors.Is(err, ErrEnded) {
+func (d *Dispatcher) push(ctx context.Context) error {
+	for at := d.cfg.Source.Released(); ; {
+		e, err := d.cfg.Source.Next(ctx, at)
+		if ctx.Err() != nil || errors.Is(err, ErrSourceClosed) {
 			return nil
 		}
 		if err != nil {
@@ -152,7 +152,7 @@ func (d *Pump) push(ctx context.Context) error {
 }
 
 // dispatch delivers one entry. It fails only if ctx is done.
-func (d *Pump) dispatch(ctx context.Context, e Entry) error {
+func (d *Dispatcher) dispatch(ctx context.Context, e Entry) error {
 	// The closures must not capture e, or they would pin a payload that the consumer has freed.
 	position, bytes, free := e.Position, int64(len(e.Payload)), sync.OnceFunc(e.free())
 	if err := d.window.acquire(ctx, bytes, nil); err != nil {
@@ -170,17 +170,17 @@ func (d *Pump) dispatch(ctx context.Context, e Entry) error {
 		release()
 		d.finish(position, bytes)
 	})
-	if e.Fault != nil {
+	if e.Err != nil {
 		d.undecodable.Add(1)
-		d.cfg.Logger.Error("skipping undecodable WAL record", "sender", d.cfg.Sender, "position", position, "error", e.Fault)
+		d.cfg.Logger.Error("skipping undecodable WAL record", "sender", d.cfg.Sender, "position", position, "error", e.Err)
 		finish()
 		return nil
 	}
 	b := Batch{
 		Sender: d.cfg.Sender, Position: position, TotalItems: e.Total, Items: e.Items, Signal: d.cfg.Signal,
-		ReceiveTime: e.ReceiveTime, Tenant: e.Tenant, Payload: e.Payload, Digest: e.Digest, Done: finish,
-		Read: func(ctx context.Context) ([]byte, error) { return d.cfg.Log.Read(ctx, position) },
-		Own: func() func() {
+		ReceiveTime: e.ReceiveTime, Tenant: e.Tenant, Payload: e.Payload, Checksum: e.Checksum, Done: finish,
+		Reload: func(ctx context.Context) ([]byte, error) { return d.cfg.Source.Read(ctx, position) },
+		Retain: func() func() {
 			retained.Store(true)
 			return free
 		},
@@ -189,7 +189,7 @@ func (d *Pump) dispatch(ctx context.Context, e Entry) error {
 	switch {
 	case err == nil:
 		d.pushed.Add(1)
-	case IsFinal(err):
+	case IsPermanent(err):
 		d.rejected.Add(1)
 		d.cfg.Logger.Error("batch permanently rejected", "sender", d.cfg.Sender, "position", position, "items", b.Items, "error", err)
 		finish()
@@ -202,9 +202,9 @@ func (d *Pump) dispatch(ctx context.Context, e Entry) error {
 }
 
 // pushWithRetry retries until b is accepted or permanently rejected, or ctx is done.
-func (d *Pump) pushWithRetry(ctx context.Context, b Batch) error {
+func (d *Dispatcher) pushWithRetry(ctx context.Context, b Batch) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		return struct{}{}, stopIfPermanent(d.cfg.Receiver.Push(ctx, b))
+		return struct{}{}, stopIfPermanent(d.cfg.Consumer.Push(ctx, b))
 	}, backoff.WithBackOff(newBackoff()), backoff.WithMaxElapsedTime(0), backoff.WithNotify(func(err error, wait time.Duration) {
 		d.retries.Add(1)
 		d.cfg.Logger.Warn("push failed; retrying", "sender", d.cfg.Sender, "position", b.Position, "error", err, "wait", wait)
@@ -213,7 +213,7 @@ func (d *Pump) pushWithRetry(ctx context.Context, b Batch) error {
 }
 
 func stopIfPermanent(err error) error {
-	if err != nil && IsFinal(err) {
+	if err != nil && IsPermanent(err) {
 		return backoff.Permanent(err)
 	}
 	return err
@@ -226,7 +226,7 @@ func (e Entry) free() func() {
 	return e.Free
 }
 
-func (d *Pump) finish(position uint64, bytes int64) {
+func (d *Dispatcher) finish(position uint64, bytes int64) {
 	d.tracker.Done(position)
 	d.done.Add(1)
 	select {
@@ -238,8 +238,8 @@ func (d *Pump) finish(position uint64, bytes int64) {
 
 // runCheckpointer advances the checkpoint. It has its own goroutine so that Done never waits for
 // I/O.
-func (d *Pump) runCheckpointer(ctx context.Context) {
-	last := d.cfg.Log.Released()
+func (d *Dispatcher) runCheckpointer(ctx context.Context) {
+	last := d.cfg.Source.Released()
 	for ended := false; !ended; {
 		select {
 		case <-d.advanced:
@@ -250,7 +250,7 @@ func (d *Pump) runCheckpointer(ctx context.Context) {
 		if position <= last {
 			continue
 		}
-		if err := d.cfg.Log.Release(position); err != nil {
+		if err := d.cfg.Source.Release(position); err != nil {
 			d.cfg.Logger.Warn("failed to advance WAL checkpoint", "sender", d.cfg.Sender, "position", position, "error", err)
 			continue
 		}

@@ -11,17 +11,17 @@ import (
 )
 
 // ErrPermanent marks an error that retrying cannot fix; see Permanent.
-var ErrFinal = errors.New("batch permanently rejected")
+var ErrPermanent = errors.New("batch permanently rejected")
 
 // ErrStopped is returned by Push after the consumer has shut down.
 var ErrStopped = errors.New("handoff has stopped")
 
 // Permanent wraps err with ErrPermanent.
-func Final(err error) error { return fmt.Errorf("%w: %w", ErrFinal, err) }
+func Permanent(err error) error { return fmt.Errorf("%w: %w", ErrPermanent, err) }
 
 // IsPermanent reports whether err wraps ErrPermanent or has the gRPC code InvalidArgument.
-func IsFinal(err error) bool {
-	return errors.Is(err, ErrFinal) || status.Code(err) == codes.InvalidArgument
+func IsPermanent(err error) bool {
+	return errors.Is(err, ErrPermanent) || status.Code(err) == codes.InvalidArgument
 }
 
 func newBackoff() *backoff.ExponentialBackOff {

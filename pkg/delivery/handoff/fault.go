@@ -22,7 +22,7 @@ const (
 	// Corrupt means that a payload did not match its checksum.
 	Corrupt
 	// Rejected means that the consumer permanently rejected a batch.
-	Refused
+	Rejected
 )
 
 // Fault is a delivery problem detected by either side and reported by the client.
@@ -31,8 +31,8 @@ type Fault struct {
 	// Batches is the number of affected batches, or 0 if unknown.
 	Batches uint64
 	// Items is the number of lost items, or 0 if unknown.
-	Items uint64
-	Text  string
+	Items   uint64
+	Message string
 }
 
 // Values used in the google.rpc.ErrorInfo with which a server ends a stream.
@@ -87,7 +87,7 @@ func rejectedPosition(err error) (uint64, bool) {
 
 // faultOf classifies the error that ended a stream. Draining and superseded streams are not faults.
 func faultOf(err error) (f Fault, isFault bool) {
-	f = Fault{Text: status.Convert(err).Message()}
+	f = Fault{Message: status.Convert(err).Message()}
 	switch errorInfo(err).GetReason() {
 	case drainingReason:
 		return Fault{}, false
@@ -98,7 +98,7 @@ func faultOf(err error) (f Fault, isFault bool) {
 	case corruptReason:
 		f.Kind, f.Batches = Corrupt, 1
 	case rejectedReason:
-		f.Kind, f.Batches = Refused, 1
+		f.Kind, f.Batches = Rejected, 1
 	}
 	return f, err != nil && status.Code(err) != codes.Aborted
 }

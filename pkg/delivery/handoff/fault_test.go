@@ -53,15 +53,15 @@ func TestStreamFaultsAreReportedAndRecovered(t *testing.T) {
 		"gap": {func(t *tamperedStream, r *handoffv1.PushRequest) error {
 			proto.Reset(r)
 			return t.ServerStream.RecvMsg(r)
-		}, handoff.Fault{Kind: handoff.Gap, Text: "got sequence number 4, expected 3"}},
+		}, handoff.Fault{Kind: handoff.Gap, Message: "got sequence number 4, expected 3"}},
 		"duplicate": {func(t *tamperedStream, r *handoffv1.PushRequest) error {
 			t.replay = proto.CloneOf(r)
 			return nil
-		}, handoff.Fault{Kind: handoff.Duplicate, Batches: 1, Text: "1 duplicate batches on the stream"}},
+		}, handoff.Fault{Kind: handoff.Duplicate, Batches: 1, Message: "1 duplicate batches on the stream"}},
 		"reordered": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Position = 1
 			return nil
-		}, handoff.Fault{Kind: handoff.Reordered, Text: "position 1 is not greater than the previous position 2"}},
+		}, handoff.Fault{Kind: handoff.Reordered, Message: "position 1 is not greater than the previous position 2"}},
 		"corrupt": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Payload[0] ^= 1
 			return nil
@@ -69,10 +69,10 @@ func TestStreamFaultsAreReportedAndRecovered(t *testing.T) {
 		"rejected": {func(_ *tamperedStream, r *handoffv1.PushRequest) error {
 			r.Signal = handoffv1.Signal_SIGNAL_LOGS
 			return nil
-		}, handoff.Fault{Kind: handoff.Refused, Batches: 1, Items: 3, Text: "batch 3: got signal SIGNAL_LOGS, expected SIGNAL_TRACES"}},
+		}, handoff.Fault{Kind: handoff.Rejected, Batches: 1, Items: 3, Message: "batch 3: got signal SIGNAL_LOGS, expected SIGNAL_TRACES"}},
 		"unreachable": {func(*tamperedStream, *handoffv1.PushRequest) error {
 			return fmt.Errorf("connection reset")
-		}, handoff.Fault{Kind: handoff.Unreachable, Text: "connection reset"}},
+		}, handoff.Fault{Kind: handoff.Unreachable, Message: "connection reset"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRecorder()
@@ -89,8 +89,8 @@ func TestStreamFaultsAreReportedAndRecovered(t *testing.T) {
 				require.NoError(t, client.Push(t.Context(), b))
 			}
 			f := <-found
-			if c.want.Text == "" {
-				c.want.Text = f.Text
+			if c.want.Message == "" {
+				c.want.Message = f.Message
 			}
 			require.Equal(t, c.want, f)
 			seen := map[uint64]bool{}
@@ -117,5 +117,5 @@ func TestDrainIsNotAFault(t *testing.T) {
 	w.kill()
 	f := <-found // caused by the failed reconnect
 	require.Equal(t, handoff.Unreachable, f.Kind)
-	require.NotContains(t, f.Text, "draining")
+	require.NotContains(t, f.Message, "draining")
 }

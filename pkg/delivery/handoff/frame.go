@@ -107,6 +107,6 @@ func (frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
 
 // Checksum returns the CRC-32C of a payload. Computing it while the payload is in the CPU cache
 // saves the Client a pass over memory.
-func Digest(payload []byte) uint32 {
+func Checksum(payload []byte) uint32 {
 	return crc32.Checksum(payload, crc32.MakeTable(crc32.Castagnoli)) // MakeTable caches this table
 }

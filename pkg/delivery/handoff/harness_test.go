@@ -92,7 +92,7 @@ type testServer struct {
 	intercept grpc.StreamServerInterceptor // may be nil
 }
 
-func newTestServer(t testing.TB, r handoff.Receiver) *testServer {
+func newTestServer(t testing.TB, r handoff.Consumer) *testServer {
 	t.Helper()
 	w := &testServer{}
 	w.start(t, r)
@@ -109,7 +109,7 @@ func newTestServer(t testing.TB, r handoff.Receiver) *testServer {
 	return w
 }
 
-func (w *testServer) start(t testing.TB, r handoff.Receiver) {
+func (w *testServer) start(t testing.TB, r handoff.Consumer) {
 	t.Helper()
 	service, err := handoff.NewServer(r, traces, noop.Meter{})
 	require.NoError(t, err)
@@ -155,14 +155,14 @@ func background(t testing.TB, run func(context.Context) error) (stop func()) {
 }
 
 // transports must all pass the conformance tests.
-var transports = map[string]func(t *testing.T, r handoff.Receiver) handoff.Receiver{
-	"direct": func(_ *testing.T, r handoff.Receiver) handoff.Receiver { return r },
-	"stream": func(t *testing.T, r handoff.Receiver) handoff.Receiver {
+var transports = map[string]func(t *testing.T, r handoff.Consumer) handoff.Consumer{
+	"direct": func(_ *testing.T, r handoff.Consumer) handoff.Consumer { return r },
+	"stream": func(t *testing.T, r handoff.Consumer) handoff.Consumer {
 		return runClient(t, newTestServer(t, r).conn, 4)
 	},
 }
 
-func forEachTransport(t *testing.T, test func(t *testing.T, connect func(*testing.T, handoff.Receiver) handoff.Receiver)) {
+func forEachTransport(t *testing.T, test func(t *testing.T, connect func(*testing.T, handoff.Consumer) handoff.Consumer)) {
 	t.Helper()
 	for name, connect := range transports {
 		t.Run(name, func(t *testing.T) { test(t, connect) })
@@ -196,7 +196,7 @@ type source struct{ *wal.Log }
 func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	r, err := s.Reader(after + 1).Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
-		return handoff.Entry{}, handoff.ErrEnded
+		return handoff.Entry{}, handoff.ErrSourceClosed
 	}
 	e := handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), ReceiveTime: time.Unix(7, 0).UTC(), Payload: r.Data}
 	e.Free = func() {
@@ -205,7 +205,7 @@ func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 		}
 	}
 	if string(r.Data) == "record 3" {
-		e.Fault = errNotDecodable
+		e.Err = errNotDecodable
 	}
 	return e, err
 }
@@ -217,11 +217,11 @@ func (s source) Read(ctx context.Context, position uint64) ([]byte, error) {
 }
 
 // startDispatcher dispatches l to r and sends released positions to reached.
-func startDispatcher(t *testing.T, l *wal.Log, r handoff.Receiver) (p *handoff.Pump, reached chan uint64, stop func()) {
+func startDispatcher(t *testing.T, l *wal.Log, r handoff.Consumer) (p *handoff.Dispatcher, reached chan uint64, stop func()) {
 	t.Helper()
 	reached = make(chan uint64, 10_000)
-	p, err := handoff.NewPump(handoff.PumpConfig{
-		Sender: "a", Signal: traces, Log: source{l}, Receiver: r, MaxBatches: 8, Drain: time.Millisecond,
+	p, err := handoff.NewDispatcher(handoff.DispatcherConfig{
+		Sender: "a", Signal: traces, Source: source{l}, Consumer: r, MaxBatches: 8, DrainTimeout: time.Millisecond,
 		OnDone: func(position uint64) { reached <- position },
 	})
 	require.NoError(t, err)

@@ -19,11 +19,11 @@ import (
 func reloadableBatch(position uint64, size int) (b handoff.Batch, done, freed chan struct{}) {
 	b, done = batch(position)
 	b.Payload = bytes.Repeat([]byte{byte(position)}, size)
-	b.Digest = handoff.Digest(b.Payload)
+	b.Checksum = handoff.Checksum(b.Payload)
 	freed = make(chan struct{}, 10)
 	kept, payload := bytes.Clone(b.Payload), b.Payload
-	b.Read = func(context.Context) ([]byte, error) { return kept, nil }
-	b.Own = func() func() {
+	b.Reload = func(context.Context) ([]byte, error) { return kept, nil }
+	b.Retain = func() func() {
 		return func() {
 			for i := range payload {
 				payload[i] = 0xff
@@ -83,7 +83,7 @@ func TestUnreadableBatchIsSkipped(t *testing.T) {
 	w := newTestServer(t, r)
 	c := runClient(t, w.conn, 10)
 	lost, lostDone, _ := reloadableBatch(1, 50_000)
-	lost.Read = func(context.Context) ([]byte, error) { return nil, errors.New("damaged") }
+	lost.Reload = func(context.Context) ([]byte, error) { return nil, errors.New("damaged") }
 	intact, intactDone, _ := reloadableBatch(2, 50_000)
 	require.NoError(t, c.Push(t.Context(), lost))
 	require.NoError(t, c.Push(t.Context(), intact))
@@ -104,7 +104,7 @@ func TestBatchFromClosedSourceIsNotSkipped(t *testing.T) {
 	c := runClient(t, w.conn, 10)
 	reloaded := make(chan struct{})
 	b, done, _ := reloadableBatch(1, 50_000)
-	b.Read = func(context.Context) ([]byte, error) { close(reloaded); return nil, handoff.ErrEnded }
+	b.Reload = func(context.Context) ([]byte, error) { close(reloaded); return nil, handoff.ErrSourceClosed }
 	require.NoError(t, c.Push(t.Context(), b))
 	r.wait(t, 1)
 	w.kill()
@@ -157,7 +157,7 @@ func TestQueueWhileDisconnected(t *testing.T) {
 	r := newRecorder()
 	w := newTestServer(t, r)
 	w.kill()
-	c := handoff.NewClient(w.conn, handoff.ClientOptions{Signal: traces, Defer: true})
+	c := handoff.NewClient(w.conn, handoff.ClientOptions{Signal: traces, QueueWhileDisconnected: true})
 	background(t, c.Run)
 	var dones []chan struct{}
 	for p := range uint64(20) {
@@ -165,12 +165,12 @@ func TestQueueWhileDisconnected(t *testing.T) {
 		require.NoError(t, c.Push(t.Context(), b))
 		dones = append(dones, done)
 	}
-	require.Equal(t, 20, c.Open())
+	require.Equal(t, 20, c.Pending())
 	w.start(t, r)
 	for _, done := range dones {
 		<-done
 	}
-	require.True(t, c.Idle(t.Context()))
+	require.True(t, c.WaitIdle(t.Context()))
 	for i, b := range r.wait(t, 20) {
 		require.Equal(t, bytes.Repeat([]byte{byte(i + 1)}, 1<<20), b.Payload)
 	}

@@ -41,8 +41,8 @@ func TestCheckpointNeverPassesUnfinishedBatch(t *testing.T) {
 func finishSome(t *testing.T, rt *rapid.T, l *wal.Log, done map[uint64]bool) {
 	r := newRecorder()
 	r.hold = true
-	p, err := handoff.NewPump(handoff.PumpConfig{
-		Sender: "a", Signal: traces, Log: source{l}, Receiver: r, MaxBatches: 5, Drain: time.Nanosecond,
+	p, err := handoff.NewDispatcher(handoff.DispatcherConfig{
+		Sender: "a", Signal: traces, Source: source{l}, Consumer: r, MaxBatches: 5, DrainTimeout: time.Nanosecond,
 	})
 	require.NoError(rt, err)
 	ctx, cancel := context.WithCancel(context.Background())

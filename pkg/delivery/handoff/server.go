@@ -21,7 +21,7 @@ const (
 // Server implements HandoffService by passing batches to a Consumer.
 type Server struct {
 	handoffv1.UnimplementedHandoffServiceServer
-	consumer Receiver
+	consumer Consumer
 	signal   handoffv1.Signal
 	metrics  *metrics
 	draining chan struct{}
@@ -32,7 +32,7 @@ type Server struct {
 }
 
 // NewServer returns a server for one signal.
-func NewServer(consumer Receiver, signal handoffv1.Signal, meter metric.Meter) (*Server, error) {
+func NewServer(consumer Consumer, signal handoffv1.Signal, meter metric.Meter) (*Server, error) {
 	m, err := newMetrics(meter)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 			}
 			acked, reportedDuplicates = position, duplicates
 		}
-		if read == nil && sess.tracker.Open() == 0 {
+		if read == nil && sess.tracker.Pending() == 0 {
 			return nil
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Server) unregister(sess *session) {
 
 // pushError converts a consumer error to a gRPC status.
 func pushError(position uint64, err error) error {
-	if IsFinal(err) {
+	if IsPermanent(err) {
 		return rejectError(position, err.Error())
 	}
 	return status.Error(codes.Unavailable, err.Error())

@@ -58,7 +58,7 @@ func (s *session) handle(ctx context.Context, r *handoffv1.PushRequest) error {
 	s.tracker.Begin(r.GetPosition())
 	b := Batch{
 		Sender: r.GetSender(), Position: r.GetPosition(), TotalItems: r.GetTotalItems(), Items: int(r.GetItems()),
-		Signal: r.GetSignal(), Tenant: r.GetTenant(), Payload: r.GetPayload(), Digest: r.GetCrc32C(),
+		Signal: r.GetSignal(), Tenant: r.GetTenant(), Payload: r.GetPayload(), Checksum: r.GetCrc32C(),
 		Done: sync.OnceFunc(func() { s.done(r.GetPosition()) }),
 	}
 	if r.GetReceiveTime() != nil {
@@ -93,10 +93,10 @@ func (s *session) check(ctx context.Context, r *handoffv1.PushRequest) (fresh bo
 	case len(r.GetTenant()) > maxTenantBytes:
 		m.rejected.Add(ctx, 1)
 		return false, rejectError(r.GetPosition(), fmt.Sprintf("tenant has %d bytes, exceeding the limit of %d", len(r.GetTenant()), maxTenantBytes))
-	case Digest(r.GetPayload()) != r.GetCrc32C():
+	case Checksum(r.GetPayload()) != r.GetCrc32C():
 		m.corrupt.Add(ctx, 1)
 		return false, reasonError(codes.DataLoss, corruptReason, "batch %d has CRC-32C %08x, expected %08x",
-			r.GetPosition(), Digest(r.GetPayload()), r.GetCrc32C())
+			r.GetPosition(), Checksum(r.GetPayload()), r.GetCrc32C())
 	case r.GetSignal() != s.server.signal:
 		m.rejected.Add(ctx, 1)
 		return false, rejectError(r.GetPosition(), fmt.Sprintf("got signal %v, expected %v", r.GetSignal(), s.server.signal))

@@ -41,9 +41,9 @@ func TestClientIsBoundToSenderAndSignal(t *testing.T) {
 	require.NoError(t, c.Push(t.Context(), b), "redelivery after a dispatcher restart")
 	<-done
 	b.Sender = "b"
-	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrFinal)
+	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrPermanent)
 	b.Signal = handoffv1.Signal_SIGNAL_LOGS
-	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrFinal)
+	require.ErrorIs(t, c.Push(t.Context(), b), handoff.ErrPermanent)
 }
 
 func TestStoppedClientRejectsPush(t *testing.T) {

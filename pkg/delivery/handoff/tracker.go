@@ -56,7 +56,7 @@ func (t *Tracker) Position() uint64 {
 }
 
 // Pending returns the number of batches after Position, including those that are done.
-func (t *Tracker) Open() int {
+func (t *Tracker) Pending() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.pending)

@@ -38,7 +38,7 @@ func TestTrackerMatchesModel(t *testing.T) {
 					want, open = p, open-1
 				}
 				require.Equal(t, want, tr.Position())
-				require.Equal(t, open, tr.Open())
+				require.Equal(t, open, tr.Pending())
 			},
 		})
 	})

@@ -4,15 +4,15 @@ import "github.com/triflow/triflow/pkg/delivery/balance"
 
 // Count is the number of partitions, which limits how many instances can share a WAL. It must never
 // change, because consumers persist their positions per partition.
-const Shares = 12
+const Count = 12
 
 // preferredOwners maps each partition to an index into names, with loads that differ by at most
 // one. It uses rendezvous hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2018), so
 // few partitions move on membership changes and all senders agree.
-func preferredOwners(names []string) [Shares]int {
-	hash, minLoad, extra := balance.NewConsistent(names), Shares/len(names), Shares%len(names)
+func preferredOwners(names []string) [Count]int {
+	hash, minLoad, extra := balance.NewConsistentHash(names), Count/len(names), Count%len(names)
 	load, candidates := make([]int, len(names)), make([]int, 0, len(names))
-	var out [Shares]int
+	var out [Count]int
 	for partition := range out {
 		candidates = candidates[:0]
 		for i, n := range load {
@@ -20,7 +20,7 @@ func preferredOwners(names []string) [Shares]int {
 				candidates = append(candidates, i)
 			}
 		}
-		owner := hash.PickFor(candidates, uint64(partition))
+		owner := hash.PickKey(candidates, uint64(partition))
 		if load[owner] == minLoad {
 			extra--
 		}
@@ -32,7 +32,7 @@ func preferredOwners(names []string) [Shares]int {
 
 // currentOwners is like preferredOwners but moves partitions from unhealthy to healthy members. If
 // no member is healthy it ignores health, because the probes may be wrong.
-func currentOwners(names []string, healthy func(i int) bool) [Shares]int {
+func currentOwners(names []string, healthy func(i int) bool) [Count]int {
 	out := preferredOwners(names)
 	var up []int
 	for i := range names {
@@ -43,10 +43,10 @@ func currentOwners(names []string, healthy func(i int) bool) [Shares]int {
 	if len(up) == 0 {
 		return out
 	}
-	hash := balance.NewConsistent(names)
+	hash := balance.NewConsistentHash(names)
 	for partition, owner := range out {
 		if !healthy(owner) {
-			out[partition] = hash.PickFor(up, uint64(partition))
+			out[partition] = hash.PickKey(up, uint64(partition))
 		}
 	}
 	return out

@@ -56,12 +56,12 @@ func BenchmarkSplit(b *testing.B) {
 	for i := range b.N {
 		c.split(handoff.Batch{
 			Sender: "a", Position: uint64(i + 1), Items: 512, Payload: payload, Done: func() {},
-			Read: func(_ context.Context) ([]byte, error) { return payload, nil },
+			Reload: func(_ context.Context) ([]byte, error) { return payload, nil },
 		})
 		parts, bytes = len(c.parts), 0
 		for p := c.next(); p != nil; p = c.next() {
 			bytes += len(p.Payload)
-			p.Own()()
+			p.Retain()()
 			c.advance()
 		}
 	}

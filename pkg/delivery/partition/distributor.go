@@ -33,10 +33,10 @@ type Config struct {
 
 // Distributor is a handoff.Consumer that distributes one WAL across the instances of a service.
 // Push must not be called concurrently.
-type Receiver struct {
+type Distributor struct {
 	cfg        Config
 	unsplit    *route // used until a second instance appears
-	partitions [Shares]*route
+	partitions [Count]*route
 	rebalance  chan struct{} // signaled when routes may need reassignment
 	onFault    func(handoff.Fault)
 	splitter   splitter // used only by Push
@@ -53,12 +53,12 @@ type route struct {
 }
 
 // New returns a distributor. Call Run to start it.
-func New(cfg Config) *Receiver {
+func New(cfg Config) *Distributor {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	cfg.Health = cfg.Health.WithDefaults()
-	d := &Receiver{cfg: cfg, rebalance: make(chan struct{}, 1), onFault: func(handoff.Fault) {}, splitter: newSplitter(cfg.Signal)}
+	d := &Distributor{cfg: cfg, rebalance: make(chan struct{}, 1), onFault: func(handoff.Fault) {}, splitter: newSplitter(cfg.Signal)}
 	d.unsplit = d.newRoute(false)
 	for i := range d.partitions {
 		d.partitions[i] = d.newRoute(true)
@@ -66,27 +66,27 @@ func New(cfg Config) *Receiver {
 	return d
 }
 
-func (d *Receiver) newRoute(queueWhileDisconnected bool) *route {
+func (d *Distributor) newRoute(queueWhileDisconnected bool) *route {
 	conn := newPartitionConn()
 	return &route{conn: conn, client: handoff.NewClient(conn, handoff.ClientOptions{
-		Signal: d.cfg.Signal, Logger: d.cfg.Logger, Defer: queueWhileDisconnected,
+		Signal: d.cfg.Signal, Logger: d.cfg.Logger, QueueWhileDisconnected: queueWhileDisconnected,
 	})}
 }
 
 // OnFault registers a callback for delivery faults and failed probes. It must be called before Run.
 // f is called concurrently and must not block.
-func (d *Receiver) OnFault(f func(handoff.Fault)) {
+func (d *Distributor) OnFault(f func(handoff.Fault)) {
 	d.onFault = f
 	for _, rt := range d.routes() {
 		rt.client.OnFault(f)
 	}
 }
 
-func (d *Receiver) routes() []*route { return append(d.partitions[:], d.unsplit) }
+func (d *Distributor) routes() []*route { return append(d.partitions[:], d.unsplit) }
 
 // Push implements handoff.Consumer. It blocks until an instance is discovered. When a second
 // instance first appears, it waits for all earlier batches to finish.
-func (d *Receiver) Push(ctx context.Context, b handoff.Batch) error {
+func (d *Distributor) Push(ctx context.Context, b handoff.Batch) error {
 	partitioned, err := d.shouldPartition(ctx)
 	if err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
@@ -105,7 +105,7 @@ func (d *Receiver) Push(ctx context.Context, b handoff.Batch) error {
 }
 
 // shouldPartition reports whether to split batches. Once true, it stays true.
-func (d *Receiver) shouldPartition(ctx context.Context) (bool, error) {
+func (d *Distributor) shouldPartition(ctx context.Context) (bool, error) {
 	d.mu.Lock()
 	partitioned := d.partitioned
 	d.mu.Unlock()
@@ -115,7 +115,7 @@ func (d *Receiver) shouldPartition(ctx context.Context) (bool, error) {
 			return false, nil
 		}
 		if len(addresses) > 1 {
-			if !d.unsplit.client.Idle(ctx) {
+			if !d.unsplit.client.WaitIdle(ctx) {
 				return false, ctx.Err()
 			}
 			d.mu.Lock()
@@ -133,7 +133,7 @@ func (d *Receiver) shouldPartition(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (d *Receiver) requestRebalance() {
+func (d *Distributor) requestRebalance() {
 	select {
 	case d.rebalance <- struct{}{}:
 	default:
@@ -141,7 +141,7 @@ func (d *Receiver) requestRebalance() {
 }
 
 // Run delivers batches until ctx is done. Done is never called for unacknowledged batches.
-func (d *Receiver) Run(ctx context.Context) error {
+func (d *Distributor) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	for _, rt := range d.routes() {
 		wg.Go(func() { _ = rt.client.Run(ctx) }) // always returns nil
@@ -159,7 +159,7 @@ func (d *Receiver) Run(ctx context.Context) error {
 		case <-changed:
 		case <-d.rebalance:
 		case <-noMembers:
-			d.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: "no instances discovered"})
+			d.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: "no instances discovered"})
 		case <-ctx.Done():
 		}
 	}
@@ -169,7 +169,7 @@ func (d *Receiver) Run(ctx context.Context) error {
 }
 
 // updateMembers connects to new addresses and returns the members that were removed.
-func (d *Receiver) updateMembers(ctx context.Context, wg *sync.WaitGroup, addresses []string) (removed []*member) {
+func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, addresses []string) (removed []*member) {
 	before := make(map[string]*member, len(d.members))
 	for _, m := range d.members {
 		before[m.address] = m
@@ -200,16 +200,16 @@ func (d *Receiver) updateMembers(ctx context.Context, wg *sync.WaitGroup, addres
 	return removed
 }
 
-func (d *Receiver) watch(ctx context.Context, m *member) {
+func (d *Distributor) watch(ctx context.Context, m *member) {
 	m.watch(ctx, d.cfg.Health, func(healthy bool) {
 		d.cfg.Logger.Warn("instance health changed", "server.address", m.address, "healthy", healthy)
 		d.requestRebalance()
 	}, func(err error) {
-		d.onFault(handoff.Fault{Kind: handoff.Unreachable, Text: fmt.Sprintf("%s: %v", m.address, err)})
+		d.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: fmt.Sprintf("%s: %v", m.address, err)})
 	})
 }
 
-func (d *Receiver) closeMembers(removed []*member) {
+func (d *Distributor) closeMembers(removed []*member) {
 	for _, m := range removed {
 		m.stopWatch()
 		if err := m.closeConn(); err != nil {
@@ -219,7 +219,7 @@ func (d *Receiver) closeMembers(removed []*member) {
 }
 
 // reassign points each active route at its current owner.
-func (d *Receiver) reassign() {
+func (d *Distributor) reassign() {
 	d.mu.Lock()
 	known, partitioned := d.members, d.partitioned
 	d.mu.Unlock()
@@ -233,7 +233,7 @@ func (d *Receiver) reassign() {
 	healthy := make([]bool, len(known))
 	for i, m := range known {
 		h, _ := m.state()
-		names[i], healthy[i] = m.address, !h.Ill
+		names[i], healthy[i] = m.address, !h.Unhealthy
 	}
 	if !partitioned {
 		at := slices.Index(known, d.unsplit.conn.currentOwner())
@@ -258,30 +258,30 @@ type Member struct {
 	LastError string // set if the last probe failed
 	// Partitions is the number of partitions assigned to the instance, and Pending the number of
 	// its unacknowledged batches.
-	Shares, Open int
+	Partitions, Pending int
 }
 
 // Members returns the status of all discovered instances, sorted by address.
-func (d *Receiver) Known() []Member {
+func (d *Distributor) Members() []Member {
 	d.mu.Lock()
 	known, partitioned := d.members, d.partitioned
 	d.mu.Unlock()
 	out := make([]Member, len(known))
 	for i, m := range known {
 		h, err := m.state()
-		out[i] = Member{Address: m.address, Healthy: !h.Ill, Changed: h.Changed}
+		out[i] = Member{Address: m.address, Healthy: !h.Unhealthy, Changed: h.Changed}
 		if err != nil {
 			out[i].LastError = err.Error()
 		}
 	}
 	count := func(rt *route, partitions int) {
 		if i := slices.Index(known, rt.conn.currentOwner()); i >= 0 {
-			out[i].Shares += partitions
-			out[i].Open += rt.client.Open()
+			out[i].Partitions += partitions
+			out[i].Pending += rt.client.Pending()
 		}
 	}
 	if !partitioned {
-		count(d.unsplit, Shares)
+		count(d.unsplit, Count)
 		return out
 	}
 	for _, rt := range d.partitions {

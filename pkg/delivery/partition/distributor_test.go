@@ -17,7 +17,7 @@ func TestSingleInstanceGetsUnsplitWAL(t *testing.T) {
 	e.startSender()
 	e.await(300)
 	require.Equal(t, []string{"log"}, e.instances[0].senders())
-	require.Equal(t, partition.Shares, e.distributor.Known()[0].Shares)
+	require.Equal(t, partition.Count, e.distributor.Members()[0].Partitions)
 }
 
 func TestTraceAffinityAndDeduplicationAcrossSenderRestarts(t *testing.T) {
@@ -69,8 +69,8 @@ func TestFailoverAndFailback(t *testing.T) {
 	e.startSender()
 	e.await(100)
 	partitions := func() (all []int) {
-		for _, m := range e.distributor.Known() {
-			all = append(all, m.Shares)
+		for _, m := range e.distributor.Members() {
+			all = append(all, m.Partitions)
 		}
 		return all
 	}
@@ -79,8 +79,8 @@ func TestFailoverAndFailback(t *testing.T) {
 	e.fillTo(2000)
 	e.await(2000)
 	require.Zero(t, partitions()[1])
-	require.False(t, e.distributor.Known()[1].Healthy)
-	require.NotEmpty(t, e.distributor.Known()[1].LastError)
+	require.False(t, e.distributor.Members()[1].Healthy)
+	require.NotEmpty(t, e.distributor.Members()[1].LastError)
 	e.instances[1].start(t)
 	require.Eventually(t, func() bool { return slices.Equal(partitions(), []int{4, 4, 4}) }, time.Minute, time.Millisecond)
 	e.fillTo(records)

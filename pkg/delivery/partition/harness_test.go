@@ -176,7 +176,7 @@ type cluster struct {
 	resolver    *manual.Resolver
 	members     *discovery.Members
 	log         *wal.Log
-	distributor *partition.Receiver
+	distributor *partition.Distributor
 	reached     chan uint64 // positions that were released
 }
 
@@ -191,7 +191,7 @@ func newCluster(t *testing.T, instances, known, records int) *cluster {
 	}
 	e.resolver.InitialState(e.state(e.instances[:known]))
 	var err error
-	e.members, err = discovery.Follow("cluster:///all", e.resolver)
+	e.members, err = discovery.Watch("cluster:///all", e.resolver)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, e.members.Close()) })
 	e.log, err = wal.Open(t.TempDir(), wal.Options{SegmentBytes: 1 << 16, Sync: wal.SyncNone})
@@ -252,8 +252,8 @@ func (e *cluster) startSender() (stop func()) {
 	e.distributor = partition.New(partition.Config{
 		Signal: traces, Members: e.members, Dial: e.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
 	})
-	dispatcher, err := handoff.NewPump(handoff.PumpConfig{
-		Sender: "log", Signal: traces, Log: source{e.log}, Receiver: e.distributor, Drain: time.Nanosecond, MaxBatches: 200,
+	dispatcher, err := handoff.NewDispatcher(handoff.DispatcherConfig{
+		Sender: "log", Signal: traces, Source: source{e.log}, Consumer: e.distributor, DrainTimeout: time.Nanosecond, MaxBatches: 200,
 		OnDone: func(position uint64) { e.reached <- position },
 	})
 	require.NoError(e.t, err)
@@ -273,7 +273,7 @@ func (e *cluster) await(position uint64) {
 		select {
 		case <-e.reached:
 		case <-time.After(time.Minute):
-			e.t.Fatalf("checkpoint is at %d, want %d: %+v", e.log.Released(), position, e.distributor.Known())
+			e.t.Fatalf("checkpoint is at %d, want %d: %+v", e.log.Released(), position, e.distributor.Members())
 		}
 	}
 }
@@ -298,7 +298,7 @@ type source struct{ *wal.Log }
 func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 	r, err := s.Reader(after + 1).Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
-		return handoff.Entry{}, handoff.ErrEnded
+		return handoff.Entry{}, handoff.ErrSourceClosed
 	}
 	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data, Free: func() {
 		for i := range r.Data {

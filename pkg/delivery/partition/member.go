@@ -37,9 +37,9 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange f
 			return
 		}
 		m.mu.Lock()
-		before := m.health.Ill
-		m.health, m.err = m.health.Probed(err == nil, time.Now(), s), err
-		unhealthy := m.health.Ill
+		before := m.health.Unhealthy
+		m.health, m.err = m.health.AfterProbe(err == nil, time.Now(), s), err
+		unhealthy := m.health.Unhealthy
 		m.mu.Unlock()
 		if err != nil {
 			onFailure(err)

@@ -20,13 +20,13 @@ type partitioner struct {
 
 	partitions         []uint8 // by item
 	resourcePartitions []uint8 // by resource
-	items              [Shares]int
+	items              [Count]int
 }
 
 // assign computes the partition of each item. It returns the first item's partition and whether all
 // items share it. Empty and malformed requests go to partition 0, where the consumer handles them.
 func (d *partitioner) assign(request []byte, tenant string) (first int, single bool) {
-	d.partitions, d.items = d.partitions[:0], [Shares]int{}
+	d.partitions, d.items = d.partitions[:0], [Count]int{}
 	if err := d.scan(request, tenant); err != nil || len(d.partitions) == 0 {
 		return 0, true
 	}
@@ -44,7 +44,7 @@ func (d *partitioner) scan(request []byte, tenant string) error {
 			return err
 		}
 		for i := range d.traces.Spans {
-			d.partitions = append(d.partitions, uint8(xxhash.Sum64(d.traces.Spans[i].Trace[:])%Shares))
+			d.partitions = append(d.partitions, uint8(xxhash.Sum64(d.traces.Spans[i].Trace[:])%Count))
 		}
 	case handoffv1.Signal_SIGNAL_LOGS:
 		if err := d.logs.Scan(request, otlp.LevelFraming); err != nil {
@@ -79,12 +79,12 @@ func (d *partitioner) assignResources(g *otlp.Groups, tenant string) {
 			name, _ := v.Bytes()
 			_, _ = d.key.Write(name)
 		}
-		d.resourcePartitions = append(d.resourcePartitions, uint8(d.key.Sum64()%Shares))
+		d.resourcePartitions = append(d.resourcePartitions, uint8(d.key.Sum64()%Count))
 	}
 }
 
 // writeTo writes each item of the current request to its partition's writer, skipping nil writers.
-func (d *partitioner) writeTo(writers *[Shares]*otlp.Writer) {
+func (d *partitioner) writeTo(writers *[Count]*otlp.Writer) {
 	for i, s := range d.partitions {
 		w := writers[s]
 		if w == nil {
@@ -121,7 +121,7 @@ func (p *partitionerPool) extract(request []byte, tenant string, partition int) 
 	if d.assign(request, tenant); d.items[partition] == 0 {
 		return nil, fmt.Errorf("reloaded request has no items in partition %d", partition)
 	}
-	var writers [Shares]*otlp.Writer
+	var writers [Count]*otlp.Writer
 	writers[partition] = new(otlp.Writer)
 	d.writeTo(&writers)
 	return writers[partition].Bytes(), nil

@@ -118,7 +118,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 				parts := func(c *splitter) (out []handoff.Batch) {
 					c.split(handoff.Batch{
 						Sender: "log", Position: position, Items: len(all), Signal: signal, Tenant: "shop", Payload: payload, Done: func() { done++ },
-						Read: func(context.Context) ([]byte, error) { return payload, nil },
+						Reload: func(context.Context) ([]byte, error) { return payload, nil },
 					})
 					for p := c.next(); p != nil; p = c.next() {
 						out = append(out, p.Batch)
@@ -140,7 +140,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 						require.Equal(t, owner[i.key], p.Sender, "partition of %s", i.key)
 					}
 					got = append(got, items...)
-					reloaded, err := p.Read(t.Context())
+					reloaded, err := p.Reload(t.Context())
 					require.NoError(t, err)
 					require.Equal(t, p.Payload, reloaded)
 					require.Equal(t, []any{p.Sender, p.Payload}, []any{afterRestart[i].Sender, afterRestart[i].Payload})
@@ -162,10 +162,10 @@ func TestSinglePartitionBatchIsNotCopied(t *testing.T) {
 	require.NoError(t, err)
 	for _, payload := range [][]byte{payload, []byte("this is not a request")} {
 		c := newSplitter(handoffv1.Signal_SIGNAL_LOGS)
-		c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Digest: 7})
+		c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Checksum: 7})
 		require.Len(t, c.parts, 1)
 		require.Same(t, &payload[0], &c.next().Payload[0])
-		require.EqualValues(t, 7, c.next().Digest)
+		require.EqualValues(t, 7, c.next().Checksum)
 	}
 }
 
@@ -196,6 +196,6 @@ func TestAssignmentIsBalancedAndStable(t *testing.T) {
 				moved++
 			}
 		}
-		require.LessOrEqual(t, moved, load[n-1]+Shares/3, "%d processes", n)
+		require.LessOrEqual(t, moved, load[n-1]+Count/3, "%d processes", n)
 	}
 }

@@ -15,7 +15,7 @@ type splitter struct {
 	partitioner partitioner
 	pool        *partitionerPool
 	writers     *sync.Pool // of *otlp.Writer
-	names       [Shares]string
+	names       [Count]string
 	sender      string // the sender from which names were derived
 
 	position uint64 // position of the current batch
@@ -74,7 +74,7 @@ func (s *splitter) advance() {
 }
 
 func (s *splitter) buildParts(b handoff.Batch) {
-	var writers [Shares]*otlp.Writer
+	var writers [Count]*otlp.Writer
 	n := 0
 	for partition, items := range s.partitioner.items {
 		if items > 0 {
@@ -83,27 +83,27 @@ func (s *splitter) buildParts(b handoff.Batch) {
 		}
 	}
 	s.partitioner.writeTo(&writers)
-	done := handoff.After(n, b.Done)
+	done := handoff.DoneAfter(n, b.Done)
 	for partition, w := range writers {
 		if w != nil {
 			s.parts = append(s.parts, part{s.part(b, partition, w, done), partition})
 		}
 	}
-	if b.Own != nil {
-		b.Own()() // free the original; the parts are copies
+	if b.Retain != nil {
+		b.Retain()() // free the original; the parts are copies
 	}
 }
 
 // part builds the batch for one partition. Reloading it reloads b and splits it again.
 func (s *splitter) part(b handoff.Batch, partition int, w *otlp.Writer, done func()) handoff.Batch {
-	read, tenant := b.Read, b.Tenant
-	b.Sender, b.Payload, b.Items, b.Digest = s.names[partition], w.Bytes(), s.partitioner.items[partition], 0
-	b.Done, b.Own, b.Read = done, nil, nil
+	read, tenant := b.Reload, b.Tenant
+	b.Sender, b.Payload, b.Items, b.Checksum = s.names[partition], w.Bytes(), s.partitioner.items[partition], 0
+	b.Done, b.Retain, b.Reload = done, nil, nil
 	if read == nil {
 		return b
 	}
-	b.Own = func() func() { return func() { s.writers.Put(w) } }
-	b.Read = func(ctx context.Context) ([]byte, error) {
+	b.Retain = func() func() { return func() { s.writers.Put(w) } }
+	b.Reload = func(ctx context.Context) ([]byte, error) {
 		payload, err := read(ctx)
 		if err != nil {
 			return nil, err

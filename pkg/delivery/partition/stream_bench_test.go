@@ -46,7 +46,7 @@ func BenchmarkDistribute(b *testing.B) {
 				defer server.Stop()
 				addresses = append(addresses, at.Addr().String())
 			}
-			members, err := discovery.Follow("static:///"+strings.Join(addresses, ","), discovery.NewStatic())
+			members, err := discovery.Watch("static:///"+strings.Join(addresses, ","), discovery.NewStaticBuilder())
 			require.NoError(b, err)
 			defer members.Close()
 			r := partition.New(partition.Config{Signal: traces, Members: members, Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
@@ -66,7 +66,7 @@ func BenchmarkDistribute(b *testing.B) {
 			for i := range b.N {
 				require.NoError(b, r.Push(ctx, handoff.Batch{
 					Sender: "log", Position: uint64(i + 1), Items: 512, Signal: traces, Payload: payload, Done: open.Done,
-					Read: func(context.Context) ([]byte, error) { return payload, nil },
+					Reload: func(context.Context) ([]byte, error) { return payload, nil },
 				}))
 			}
 			open.Wait()

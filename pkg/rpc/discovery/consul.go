@@ -26,7 +26,7 @@ const (
 )
 
 // NewConsulBuilder returns a resolver builder for consul:///NAME targets. log may be nil.
-func NewBuilder(client *api.Client, log *slog.Logger) resolver.Builder {
+func NewConsulBuilder(client *api.Client, log *slog.Logger) resolver.Builder {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}

@@ -47,7 +47,7 @@ func (s testService) register(t *testing.T, client *api.Client) (deregister func
 	t.Helper()
 	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{
 		ID: "shop-" + strconv.Itoa(s.port), Name: "shop", Address: "127.0.0.1", Port: s.port,
-		Meta: map[string]string{"version": "1"}, CheckEvery: time.Second,
+		Meta: map[string]string{"version": "1"}, CheckInterval: time.Second,
 	})
 	require.NoError(t, err)
 	return deregister
@@ -81,7 +81,7 @@ func target(t *testing.T, raw string) resolver.Target {
 func watch(t *testing.T, client *api.Client) *recordingConn {
 	t.Helper()
 	l := &recordingConn{states: make(chan []string, 100), errors: make(chan error, 100)}
-	r, err := discovery.NewBuilder(client, nil).Build(target(t, "consul:///shop"), l, resolver.BuildOptions{})
+	r, err := discovery.NewConsulBuilder(client, nil).Build(target(t, "consul:///shop"), l, resolver.BuildOptions{})
 	require.NoError(t, err)
 	t.Cleanup(r.Close)
 	r.ResolveNow(resolver.ResolveNowOptions{})
@@ -149,7 +149,7 @@ func TestIntegrationDialByServiceName(t *testing.T) { testDialByServiceName(t, s
 func testDialByServiceName(t *testing.T, client *api.Client) {
 	startService(t).register(t, client)
 	conn, err := grpc.NewClient("consul:///shop", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithResolvers(discovery.NewBuilder(client, nil)))
+		grpc.WithResolvers(discovery.NewConsulBuilder(client, nil)))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, conn.Close()) }()
 	watch(t, client).awaitSome(t)
@@ -230,18 +230,18 @@ func (f *fakeAgent) awaitQueries(t *testing.T, n int) int {
 
 func TestStaticResolver(t *testing.T) {
 	l := &recordingConn{states: make(chan []string, 1)}
-	r, err := discovery.NewStatic().Build(target(t, "static:///a:1,b:2"), l, resolver.BuildOptions{})
+	r, err := discovery.NewStaticBuilder().Build(target(t, "static:///a:1,b:2"), l, resolver.BuildOptions{})
 	require.NoError(t, err)
 	r.Close()
 	require.Equal(t, []string{"a:1", "b:2"}, <-l.states)
-	_, err = discovery.NewStatic().Build(target(t, "static:///a:1,b"), l, resolver.BuildOptions{})
+	_, err = discovery.NewStaticBuilder().Build(target(t, "static:///a:1,b"), l, resolver.BuildOptions{})
 	require.ErrorContains(t, err, `address must be host:port, got "b"`)
-	_, err = discovery.NewBuilder(nil, nil).Build(target(t, "consul:///"), l, resolver.BuildOptions{})
+	_, err = discovery.NewConsulBuilder(nil, nil).Build(target(t, "consul:///"), l, resolver.BuildOptions{})
 	require.ErrorContains(t, err, "no service name")
 }
 
 func TestInvalidRegistration(t *testing.T) {
-	_, err := discovery.Register(t.Context(), nil, discovery.Registration{Port: -1, CheckEvery: time.Hour, ForgetAfter: 1})
+	_, err := discovery.Register(t.Context(), nil, discovery.Registration{Port: -1, CheckInterval: time.Hour, DeregisterAfter: 1})
 	for _, field := range []string{"ID is required", "name is required", "address is required", "65535, got -1", "5s, got 1h0m0s", "1m, got 1ns"} {
 		require.ErrorContains(t, err, field)
 	}

@@ -32,7 +32,7 @@ type Members struct {
 
 // Watch resolves a gRPC target continuously, using the given builders or gRPC's own. The caller
 // must close the result.
-func Follow(target string, builders ...resolver.Builder) (*Members, error) {
+func Watch(target string, builders ...resolver.Builder) (*Members, error) {
 	u, builder := findBuilder(target, builders)
 	if builder == nil && !strings.Contains(target, "://") {
 		u, builder = findBuilder("dns:///"+target, builders) // gRPC's default scheme

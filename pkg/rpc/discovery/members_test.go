@@ -15,7 +15,7 @@ import (
 func TestMembersTrackUpdates(t *testing.T) {
 	r := manual.NewBuilderWithScheme("shops")
 	r.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: "b:1"}, {Addr: "a:1"}, {Addr: "b:1"}}})
-	m, err := discovery.Follow("shops:///any", r)
+	m, err := discovery.Watch("shops:///any", r)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, m.Close()) }()
 
@@ -54,7 +54,7 @@ func TestWatchTargetSchemes(t *testing.T) {
 		"127.0.0.1:5":                       {"127.0.0.1:5"},
 	} {
 		t.Run(target, func(t *testing.T) {
-			m, err := discovery.Follow(target, discovery.NewStatic())
+			m, err := discovery.Watch(target, discovery.NewStaticBuilder())
 			require.NoError(t, err)
 			defer func() { require.NoError(t, m.Close()) }()
 			addresses, changed := m.Addresses()
@@ -65,8 +65,8 @@ func TestWatchTargetSchemes(t *testing.T) {
 			require.Equal(t, want, addresses)
 		})
 	}
-	_, err := discovery.Follow("nowhere:///x")
+	_, err := discovery.Watch("nowhere:///x")
 	require.ErrorContains(t, err, `"nowhere:///x" has an unsupported scheme`)
-	_, err = discovery.Follow("static:///x", discovery.NewStatic())
+	_, err = discovery.Watch("static:///x", discovery.NewStaticBuilder())
 	require.ErrorContains(t, err, `address must be host:port, got "x"`)
 }

@@ -22,18 +22,18 @@ type Registration struct {
 	// and enable_agent_tls_for_checks.
 	TLS bool
 	// CheckInterval is the time between health checks, from 1s to 5s. The default is 2s.
-	CheckEvery time.Duration
+	CheckInterval time.Duration
 	// DeregisterAfter is how long a failing instance stays registered. The default is 1m, Consul's
 	// minimum.
-	ForgetAfter time.Duration
+	DeregisterAfter time.Duration
 }
 
 func (r *Registration) normalize() error {
-	if r.CheckEvery == 0 {
-		r.CheckEvery = 2 * time.Second
+	if r.CheckInterval == 0 {
+		r.CheckInterval = 2 * time.Second
 	}
-	if r.ForgetAfter == 0 {
-		r.ForgetAfter = time.Minute
+	if r.DeregisterAfter == 0 {
+		r.DeregisterAfter = time.Minute
 	}
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -45,8 +45,8 @@ func (r *Registration) normalize() error {
 	check(r.Name != "", "name is required")
 	check(r.Address != "", "address is required")
 	check(r.Port >= 1 && r.Port <= 65535, "port must be between 1 and 65535, got %d", r.Port)
-	check(r.CheckEvery >= time.Second && r.CheckEvery <= 5*time.Second, "check interval must be between 1s and 5s, got %v", r.CheckEvery)
-	check(r.ForgetAfter >= time.Minute, "deregistration delay must be at least 1m, got %v", r.ForgetAfter)
+	check(r.CheckInterval >= time.Second && r.CheckInterval <= 5*time.Second, "check interval must be between 1s and 5s, got %v", r.CheckInterval)
+	check(r.DeregisterAfter >= time.Minute, "deregistration delay must be at least 1m, got %v", r.DeregisterAfter)
 	return errors.Join(errs...)
 }
 
@@ -63,9 +63,9 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 			GRPC:                           net.JoinHostPort(r.Address, strconv.Itoa(r.Port)),
 			GRPCUseTLS:                     r.TLS,
 			TLSSkipVerify:                  r.TLS, // certificates do not list the dynamic instance addresses
-			Interval:                       r.CheckEvery.String(),
+			Interval:                       r.CheckInterval.String(),
 			Timeout:                        time.Second.String(),
-			DeregisterCriticalServiceAfter: r.ForgetAfter.String(),
+			DeregisterCriticalServiceAfter: r.DeregisterAfter.String(),
 		},
 	}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // NewStaticBuilder returns a resolver builder for static:///HOST:PORT,HOST:PORT targets.
-func NewStatic() resolver.Builder { return staticBuilder{} }
+func NewStaticBuilder() resolver.Builder { return staticBuilder{} }
 
 type staticBuilder struct{}
 

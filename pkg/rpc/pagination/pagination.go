@@ -14,7 +14,7 @@ import (
 )
 
 // ErrInvalidToken is returned for a malformed token or one issued for a different filter.
-var ErrToken = errors.New("must be the next_page_token of a request with the same filter")
+var ErrInvalidToken = errors.New("must be the next_page_token of a request with the same filter")
 
 // Size validates the page size n and returns it, or def if n is 0.
 func Size(n int32, def, limit int) (int, error) {
@@ -43,7 +43,7 @@ func Decode(filter proto.Message, token string) (string, error) {
 	}
 	b, err := base64.RawURLEncoding.DecodeString(token)
 	if err != nil || len(b) <= 8 || binary.BigEndian.Uint64(b) != hashFilter(filter) {
-		return "", ErrToken
+		return "", ErrInvalidToken
 	}
 	return string(b[8:]), nil
 }

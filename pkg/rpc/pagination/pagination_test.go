@@ -31,10 +31,10 @@ func TestTokenIsBoundToFilter(t *testing.T) {
 	require.Equal(t, "k\x00y", cursor)
 
 	_, err = pagination.Decode(&logsv1.SearchLogsRequest{Service: "stock"}, token)
-	require.ErrorIs(t, err, pagination.ErrToken)
+	require.ErrorIs(t, err, pagination.ErrInvalidToken)
 	for _, bad := range []string{"x", "!", token[:8], token + "="} {
 		_, err = pagination.Decode(first, bad)
-		require.ErrorIs(t, err, pagination.ErrToken, bad)
+		require.ErrorIs(t, err, pagination.ErrInvalidToken, bad)
 	}
 }
 

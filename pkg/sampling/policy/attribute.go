@@ -123,13 +123,13 @@ func (a *attributeMatcher) matchSpan(v *otlp.Traces, s *otlp.Span) bool {
 		return ok && a.matchValue(value)
 	case samplingv1.AttributeSource_ATTRIBUTE_SOURCE_EVENT:
 		for e := range v.Events(s) {
-			if value, ok := v.DetailAttr(e, a.key); ok && a.matchValue(value) {
+			if value, ok := v.EventOrLinkAttr(e, a.key); ok && a.matchValue(value) {
 				return true
 			}
 		}
 	case samplingv1.AttributeSource_ATTRIBUTE_SOURCE_LINK:
 		for l := range v.Links(s) {
-			if value, ok := v.DetailAttr(l, a.key); ok && a.matchValue(value) {
+			if value, ok := v.EventOrLinkAttr(l, a.key); ok && a.matchValue(value) {
 				return true
 			}
 		}

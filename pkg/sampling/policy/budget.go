@@ -92,7 +92,7 @@ func (k *keyState) count(t *Trace) {
 }
 
 // applyBudget assigns thresholds to the traces that claim budget b.
-func (m *Memory) applyBudget(b int, now time.Time, traces []Trace) {
+func (m *State) applyBudget(b int, now time.Time, traces []Trace) {
 	budget, matched := &m.set.budgets[b], 0.0
 	m.items = m.items[:0]
 	for _, c := range m.claims {
@@ -123,7 +123,7 @@ func (m *Memory) applyBudget(b int, now time.Time, traces []Trace) {
 	}
 }
 
-func (m *Memory) effectiveShare() float64 {
+func (m *State) effectiveShare() float64 {
 	if m.Share > 0 {
 		return m.Share
 	}
@@ -131,14 +131,14 @@ func (m *Memory) effectiveShare() float64 {
 }
 
 // keyOf returns the state of the trace's key under p, creating it if necessary.
-func (m *Memory) keyOf(p *policy, t *Trace) *keyState {
+func (m *State) keyOf(p *policy, t *Trace) *keyState {
 	m.keyBuf = p.appendKey(m.keyBuf[:0], t)
 	if k, known := m.keys[keyName{p.name, string(m.keyBuf)}]; known {
 		return k
 	}
 	name := keyName{p.name, string(m.keyBuf)}
 	if m.counts[p.name] >= maxKeys {
-		if name.key = OtherKeys; m.keys[name] != nil {
+		if name.key = OverflowKey; m.keys[name] != nil {
 			return m.keys[name]
 		}
 	}
@@ -149,7 +149,7 @@ func (m *Memory) keyOf(p *policy, t *Trace) *keyState {
 }
 
 // Traffic returns and resets the per-key traffic of policies with a budget. It evicts idle keys.
-func (m *Memory) Traffic() []*samplingv1.KeyTraffic {
+func (m *State) Traffic() []*samplingv1.KeyTraffic {
 	var list []*samplingv1.KeyTraffic
 	for name, k := range m.keys {
 		if k.traces == 0 {

@@ -52,7 +52,7 @@ func Collect(views ...*otlp.Traces) []Trace {
 	traces := make([]Trace, len(all))
 	for i, r := range all {
 		r.findRoot()
-		traces[i] = Summarise(ids[i], r)
+		traces[i] = Summarize(ids[i], r)
 	}
 	return traces
 }

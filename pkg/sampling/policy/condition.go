@@ -34,13 +34,13 @@ const (
 
 // compiler compiles rules to predicates and collects validation errors.
 type compiler struct {
-	errs  []Fault
+	errs  []FieldError
 	env   *celEnv // created on first use
 	depth int
 }
 
 func (c *compiler) errorf(path, format string, args ...any) {
-	c.errs = append(c.errs, Fault{path, fmt.Sprintf(format, args...)})
+	c.errs = append(c.errs, FieldError{path, fmt.Sprintf(format, args...)})
 }
 
 // rule compiles the "rule" oneof, which Policy and Condition define identically.
@@ -227,10 +227,10 @@ func (c *compiler) traceState(path string, r *samplingv1.TraceStateRule, sc scop
 	key, values := r.GetKey(), r.GetValues()
 	return anySpan(sc, func(t *Trace, at int) bool {
 		v, s := t.Spans.At(at)
-		if s.State.Len == 0 {
+		if s.TraceState.Len == 0 {
 			return false
 		}
-		for member := range strings.SplitSeq(v.Text(s.State), ",") {
+		for member := range strings.SplitSeq(v.Text(s.TraceState), ",") {
 			if k, value, _ := strings.Cut(strings.TrimSpace(member), "="); k == key && (len(values) == 0 || slices.Contains(values, value)) {
 				return true
 			}

@@ -80,14 +80,14 @@ func TestAdjustedCountsAreUnbiased(t *testing.T) {
 	slow.Share = &samplingv1.Policy_Ratio{Ratio: 0.5}
 	set := compile(t, setOf(probabilistic("base", 0.03125), cart, errors("errors"), slow))
 	shop, rng := newShop(t), rand.New(rand.NewPCG(1, 1))
-	var m policy.Memory
+	var m policy.State
 	all, squares, variance := newEstimates(), 0.0, 0.0
 	const seeds = 1000
 	for range seeds {
 		one := newEstimates()
 		for range 100 {
 			tr, class := shop.draw(rng)
-			o := set.Judge(&m, testTime, []policy.Trace{tr})[0]
+			o := set.Evaluate(&m, testTime, []policy.Trace{tr})[0]
 			one.add(class, &tr, o)
 			all.add(class, &tr, o)
 		}
@@ -118,7 +118,7 @@ func TestCountsAreUnbiasedUnderChangingLoad(t *testing.T) {
 	kept := 0
 	for seed := range uint64(runs) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		var state policy.Memory
+		var state policy.State
 		m.Thresholds = nil
 		set, one := compile(t, m), newEstimates()
 		for second := range length {
@@ -130,7 +130,7 @@ func TestCountsAreUnbiasedUnderChangingLoad(t *testing.T) {
 			for i := range batch {
 				batch[i], classes[i] = shop.draw(rng)
 			}
-			for i, o := range set.Judge(&state, testTime.Add(time.Duration(second)*time.Second), batch) {
+			for i, o := range set.Evaluate(&state, testTime.Add(time.Duration(second)*time.Second), batch) {
 				one.add(classes[i], &batch[i], o)
 				all.add(classes[i], &batch[i], o)
 				if o.Keep && o.Policy == "rest" {

@@ -11,8 +11,8 @@ import (
 
 // EvaluateEarly decides an incomplete trace if later spans cannot change the outcome. That requires
 // a matching monotonic policy with probability 1, no active drop policy and no upstream sampling.
-func (s *Set) Settled(t *Trace, now time.Time) (o Outcome, decided bool) {
-	if t.Incoming != 0 || !s.Settles(now) {
+func (s *Set) EvaluateEarly(t *Trace, now time.Time) (o Outcome, decided bool) {
+	if t.Incoming != 0 || !s.CanDecideEarly(now) {
 		return Outcome{}, false
 	}
 	for i := range s.policies {
@@ -24,7 +24,7 @@ func (s *Set) Settled(t *Trace, now time.Time) (o Outcome, decided bool) {
 }
 
 // CanDecideEarly reports whether EvaluateEarly can succeed for any trace.
-func (s *Set) Settles(now time.Time) (ok bool) {
+func (s *Set) CanDecideEarly(now time.Time) (ok bool) {
 	for i := range s.policies {
 		p := &s.policies[i]
 		if !p.expire.IsZero() && !now.Before(p.expire) {

@@ -41,7 +41,7 @@ func TestEvaluateEarly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			part := trace(t, c.span)
-			o, decided := readSet(t, c.policies).Settled(&part, testTime)
+			o, decided := readSet(t, c.policies).EvaluateEarly(&part, testTime)
 			require.Equal(t, c.decided, decided)
 			require.Equal(t, c.decided, o.Keep)
 		})
@@ -71,7 +71,7 @@ func TestEarlyOutcomeMatchesFinalOutcome(t *testing.T) {
 			}
 		}
 		part, complete := trace(t, spans[:1+random.IntN(len(spans))]...), trace(t, spans...)
-		early, decided := set.Settled(&part, testTime)
+		early, decided := set.EvaluateEarly(&part, testTime)
 		if seen[decided]++; decided {
 			final := evaluate(set, complete)
 			require.Equal(t, final.Keep, early.Keep)

@@ -24,7 +24,7 @@ type Outcome struct {
 
 // State holds the budget allowances, traffic counters and scratch buffers that persist across
 // batches and policy sets. The zero value is ready to use. It is not safe for concurrent use.
-type Memory struct {
+type State struct {
 	// Share is this evaluator's fraction of each budget; 0 means 1. It limits spending until a set
 	// with thresholds for the current traffic arrives.
 	Share float64
@@ -55,7 +55,7 @@ func (v *verdict) offer(policy int, t threshold.Threshold) {
 }
 
 // Evaluate decides a batch of traces at time now. The result is valid until m is used again.
-func (s *Set) Judge(m *Memory, now time.Time, traces []Trace) []Outcome {
+func (s *Set) Evaluate(m *State, now time.Time, traces []Trace) []Outcome {
 	m.use(s)
 	m.claims, m.verdicts, m.outcomes = m.claims[:0], m.verdicts[:0], m.outcomes[:0]
 	for i := range traces {
@@ -73,7 +73,7 @@ func (s *Set) Judge(m *Memory, now time.Time, traces []Trace) []Outcome {
 }
 
 // use switches m to s, carrying over budget allowances by name.
-func (m *Memory) use(s *Set) {
+func (m *State) use(s *Set) {
 	if m.set == s {
 		return
 	}
@@ -96,7 +96,7 @@ func (m *Memory) use(s *Set) {
 
 // match returns the best policy without a budget for trace i, and records claims for matching
 // policies with a budget.
-func (s *Set) match(m *Memory, now time.Time, traces []Trace, i int) verdict {
+func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
 	t, best, matched, taken, before := &traces[i], verdict{policy: none}, false, uint32(0), len(m.claims)
 	for n := range s.policies {
 		p := &s.policies[n]

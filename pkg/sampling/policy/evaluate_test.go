@@ -68,8 +68,8 @@ func TestDropPolicyOverridesOthers(t *testing.T) {
 	budget := []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1}}}
 	set := compile(t, &samplingv1.PolicySet{Budgets: budget, Policies: []*samplingv1.Policy{budgeted(always("all"), "b"), errors("errors"), noise}})
 	health := span{attributes: map[string]any{"http.route": "/healthz"}, status: tracev1.Status_STATUS_CODE_ERROR}
-	var m policy.Memory
-	got := set.Judge(&m, testTime, []policy.Trace{trace(t, health)})
+	var m policy.State
+	got := set.Evaluate(&m, testTime, []policy.Trace{trace(t, health)})
 	require.Equal(t, policy.Outcome{Policy: "noise", Reason: "policy noise drops traces with http.route /healthz"}, got[0])
 	require.Empty(t, m.Traffic(), "dropped traces must not consume budget")
 	require.True(t, evaluate(set, trace(t, span{status: tracev1.Status_STATUS_CODE_ERROR})).Keep)
@@ -113,9 +113,9 @@ func TestBudgetLimitsBurst(t *testing.T) {
 			set := compile(t, &samplingv1.PolicySet{
 				Budgets: []*samplingv1.Budget{c.target}, Policies: []*samplingv1.Policy{budgeted(always("all"), "b")},
 			})
-			var m policy.Memory
+			var m policy.State
 			kept, estimate := 0, 0.0
-			for _, o := range set.Judge(&m, testTime, uniformTraces(t, 1000, "shop")) {
+			for _, o := range set.Evaluate(&m, testTime, uniformTraces(t, 1000, "shop")) {
 				if o.Keep {
 					kept, estimate = kept+1, estimate+o.Threshold.AdjustedCount()
 				}
@@ -124,7 +124,7 @@ func TestBudgetLimitsBurst(t *testing.T) {
 			require.InEpsilon(t, 1000, estimate, 0.02)
 			kept = 0
 			for i := range 100 {
-				for _, o := range set.Judge(&m, testTime.Add(time.Duration(i)*time.Second), uniformTraces(t, 1000, "shop")) {
+				for _, o := range set.Evaluate(&m, testTime.Add(time.Duration(i)*time.Second), uniformTraces(t, 1000, "shop")) {
 					if o.Keep {
 						kept++
 					}
@@ -140,13 +140,13 @@ func TestPerKeyThresholds(t *testing.T) {
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 1e6}}},
 		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service", "operation", "status", "span.tier", "resource.zone")},
 	}
-	var state policy.Memory
+	var state policy.State
 	known := trace(t, span{service: "shop", name: "GET", attributes: map[string]any{"tier": 3}, resource: map[string]any{"zone": "a"}})
 	other := trace(t, span{service: "cart"})
 	rootless := trace(t, span{service: "cart", parent: 7})
 	traces := []policy.Trace{known, other, rootless, known}
 	traces[3].Incoming = 1 << 55
-	require.Equal(t, "0", compile(t, m).Judge(&state, testTime, traces)[0].Threshold.String(), "unknown keys are kept")
+	require.Equal(t, "0", compile(t, m).Evaluate(&state, testTime, traces)[0].Threshold.String(), "unknown keys are kept")
 
 	traffic := map[string]float64{}
 	for _, k := range state.Traffic() {
@@ -159,7 +159,7 @@ func TestPerKeyThresholds(t *testing.T) {
 	require.Equal(t, map[string]float64{key: 2, "cart\x1f\x1funset\x1f\x1f": 1, "\x1f\x1f\x1f\x1f": 1}, traffic)
 
 	m.Thresholds = []*samplingv1.KeyThreshold{{Policy: "all", Key: key, Threshold: "c"}, {Policy: "all", Threshold: "?"}}
-	out := compile(t, m).Judge(&state, testTime, traces)
+	out := compile(t, m).Evaluate(&state, testTime, traces)
 	require.Equal(t, "c", out[0].Threshold.String())
 	require.False(t, out[0].Keep)
 	require.Equal(t, "0", out[1].Threshold.String())
@@ -174,8 +174,8 @@ func TestFirstMatchingPolicyClaimsBudget(t *testing.T) {
 			{Policy: "all", Threshold: "4"},
 		},
 	})
-	var m policy.Memory
-	out := set.Judge(&m, testTime, []policy.Trace{facts(t, &samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR}), facts(t, &samplingv1.TraceFacts{})})
+	var m policy.State
+	out := set.Evaluate(&m, testTime, []policy.Trace{facts(t, &samplingv1.TraceFacts{Status: samplingv1.StatusCode_STATUS_CODE_ERROR}), facts(t, &samplingv1.TraceFacts{})})
 	require.Equal(t, []string{"errors", "all"}, []string{out[0].Policy, out[1].Policy})
 	require.Len(t, m.Traffic(), 2)
 }
@@ -185,21 +185,21 @@ func TestKeysAreBounded(t *testing.T) {
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_Ratio{Ratio: 0.5}}},
 		Policies: []*samplingv1.Policy{budgeted(always("all"), "b", "service")},
 	})
-	var m policy.Memory
+	var m policy.State
 	one := []policy.Trace{{}}
 	for i := range 700 {
 		one[0] = trace(t, span{service: fmt.Sprint("service-", i)})
-		set.Judge(&m, testTime, one)
+		set.Evaluate(&m, testTime, one)
 	}
 	all := m.Traffic()
 	require.Len(t, all, 501)
 	for _, k := range all {
-		if k.GetKey() == policy.OtherKeys {
+		if k.GetKey() == policy.OverflowKey {
 			require.Equal(t, 200.0, k.GetTraces())
 		}
 	}
 	require.Empty(t, m.Traffic())
-	set.Judge(&m, testTime, one)
+	set.Evaluate(&m, testTime, one)
 	require.Equal(t, "service-699", m.Traffic()[0].GetKey(), "idle keys must be evicted")
 }
 
@@ -216,14 +216,14 @@ func TestEvaluateDoesNotAllocate(t *testing.T) {
 			budgeted(number, "b", "service", "span.tier"),
 		},
 	})
-	var m policy.Memory
-	set.Judge(&m, testTime, traces)
-	require.Zero(t, testing.AllocsPerRun(100, func() { set.Judge(&m, testTime, traces) }))
+	var m policy.State
+	set.Evaluate(&m, testTime, traces)
+	require.Zero(t, testing.AllocsPerRun(100, func() { set.Evaluate(&m, testTime, traces) }))
 }
 
 func TestFromFactsReportsAllErrors(t *testing.T) {
 	_, errs := policy.FromFacts(&samplingv1.TraceFacts{TraceId: "00", Randomness: "x", IncomingThreshold: "0123456789abcdef"})
-	require.Equal(t, []policy.Fault{
+	require.Equal(t, []policy.FieldError{
 		{Path: "trace_id", Text: "2 characters, want 32 hex digits"},
 		{Path: "randomness", Text: "1 characters, want 14 hex digits"},
 		{Path: "incoming_threshold", Text: "16 characters, want 1 to 14 hex digits"},
@@ -285,12 +285,12 @@ func BenchmarkEvaluate(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			compiled := compile(b, set)
-			var m policy.Memory
+			var m policy.State
 			b.ReportAllocs()
 			now := testTime
 			for b.Loop() {
 				now = now.Add(time.Second)
-				compiled.Judge(&m, now, traces)
+				compiled.Evaluate(&m, now, traces)
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(traces)), "ns/trace")
 		})

@@ -17,7 +17,7 @@ import (
 )
 
 // FieldError describes an invalid field of a message.
-type Fault struct {
+type FieldError struct {
 	// Path locates the field, such as "policies[2].latency.min".
 	Path string
 	// Text describes the problem.
@@ -29,17 +29,17 @@ type Fault struct {
 // Policies that inspect spans see synthetic ones: the root and one span per service. The nth value
 // of each attribute is set on the nth span and on its resource. Span-scoped conditions are
 // therefore approximate, and fields that the summary lacks are unset.
-func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
-	var errs []Fault
+func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
+	var errs []FieldError
 	check := func(path string, err error) {
 		if err != nil {
-			errs = append(errs, Fault{path, err.Error()})
+			errs = append(errs, FieldError{path, err.Error()})
 		}
 	}
 	trace, err := id.ParseTrace(m.GetTraceId())
 	check("trace_id", err)
 	t := Trace{
-		ID: trace, Randomness: threshold.OfTrace(trace), Status: uint8(max(m.GetStatus()-1, 0)),
+		ID: trace, Randomness: threshold.TraceIDRandomness(trace), Status: uint8(max(m.GetStatus()-1, 0)),
 		Root: m.GetRootDuration().AsDuration(), Range: m.GetRangeDuration().AsDuration(),
 		Count: int(m.GetSpanCount()), Bytes: int(m.GetSizeBytes()), Spans: &syntheticSpans{facts: m},
 	}
@@ -53,7 +53,7 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []Fault) {
 	}
 	bound := func(path string, n, upper int) {
 		if n > upper {
-			errs = append(errs, Fault{path, fmt.Sprintf("%d, want at most %d", n, upper)})
+			errs = append(errs, FieldError{path, fmt.Sprintf("%d, want at most %d", n, upper)})
 		}
 	}
 	bound("services", len(m.GetServices()), maxFacts)

@@ -53,7 +53,7 @@ func fields() map[string]map[string]field {
 			"service":     spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.trace.Spans.Service(s.index)) }),
 			"duration":    spanField(cel.DurationType, func(s *spanView) ref.Val { return types.Duration{Duration: elapsed(s.span.Start, s.span.End)} }),
 			"is_root":     spanField(cel.BoolType, func(s *spanView) ref.Val { return types.Bool(s.trace.Spans.Root() == s.index) }),
-			"trace_state": spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.State)) }),
+			"trace_state": spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.TraceState)) }),
 			"flags":       spanField(cel.IntType, func(s *spanView) ref.Val { return types.Int(s.span.Flags) }),
 			"status":      spanField(cel.StringType, func(s *spanView) ref.Val { return enumName(s.span.Status, "unset", "ok", "error") }),
 			"status_message": spanField(cel.StringType, func(s *spanView) ref.Val {
@@ -84,8 +84,8 @@ func fields() map[string]map[string]field {
 			"attributes": {attributesType, func(o any) ref.Val {
 				e := o.(*eventView)
 				return &attributes{
-					find: func(key string) (otlp.Value, bool) { return e.view.DetailAttr(e.event, key) },
-					all:  func() iter.Seq2[[]byte, otlp.Value] { return e.view.DetailAttrs(e.event) },
+					find: func(key string) (otlp.Value, bool) { return e.view.EventOrLinkAttr(e.event, key) },
+					all:  func() iter.Seq2[[]byte, otlp.Value] { return e.view.EventOrLinkAttrs(e.event) },
 				}
 			}},
 		},
@@ -124,7 +124,7 @@ func (s *spanView) events() ref.Val {
 // eventView backs the CEL Event type.
 type eventView struct {
 	view  *otlp.Traces
-	event otlp.Detail
+	event otlp.EventOrLink
 }
 
 // object is a trace, span or event as a CEL value. It supports field access and identity

@@ -117,7 +117,7 @@ func compile(t testing.TB, m *samplingv1.PolicySet) *policy.Set {
 }
 
 func evaluate(s *policy.Set, tr policy.Trace) policy.Outcome {
-	return s.Judge(new(policy.Memory), testTime, []policy.Trace{tr})[0]
+	return s.Evaluate(new(policy.State), testTime, []policy.Trace{tr})[0]
 }
 
 func facts(t testing.TB, m *samplingv1.TraceFacts) policy.Trace {

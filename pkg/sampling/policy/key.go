@@ -21,7 +21,7 @@ const (
 )
 
 // OverflowKey collects the traces whose key would exceed the per-policy key limit.
-const OtherKeys = "*"
+const OverflowKey = "*"
 
 type keyName struct{ policy, key string }
 
@@ -31,7 +31,7 @@ func (s *Set) threshold(name keyName) threshold.Threshold {
 	if t, known := s.thresholds[name]; known {
 		return t
 	}
-	if t, known := s.thresholds[keyName{name.policy, OtherKeys}]; known {
+	if t, known := s.thresholds[keyName{name.policy, OverflowKey}]; known {
 		return t
 	}
 	return s.thresholds[keyName{}]

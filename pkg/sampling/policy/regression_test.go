@@ -36,10 +36,10 @@ func TestOverloadRaisesThreshold(t *testing.T) {
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 5}}},
 		Policies: []*samplingv1.Policy{budgeted(always("all"), "b")},
 	})
-	var idle, overloaded policy.Memory
+	var idle, overloaded policy.State
 	few, many := uniformTraces(t, 40, "shop"), uniformTraces(t, 4000, "shop")
-	before := set.Judge(&idle, testTime, few)[0].Threshold
-	for _, o := range set.Judge(&overloaded, testTime, many) {
+	before := set.Evaluate(&idle, testTime, few)[0].Threshold
+	for _, o := range set.Evaluate(&overloaded, testTime, many) {
 		require.Greater(t, o.Threshold, before)
 		require.NotEmpty(t, o.Reason)
 	}
@@ -53,9 +53,9 @@ func TestSpanBudgetIsSharedAcrossNodes(t *testing.T) {
 	})
 	spans := 0
 	for range 4 { // nodes
-		m := policy.Memory{Share: 0.25}
+		m := policy.State{Share: 0.25}
 		traces := uniformTraces(t, 1000, "shop")
-		for i, o := range set.Judge(&m, testTime, traces) {
+		for i, o := range set.Evaluate(&m, testTime, traces) {
 			if o.Keep {
 				spans += traces[i].Count
 			}
@@ -87,9 +87,9 @@ func TestBudgetIsFullyUsedAndAdmitsLargeTraces(t *testing.T) {
 		Budgets:  []*samplingv1.Budget{{Name: "b", Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: 100}}},
 		Policies: []*samplingv1.Policy{first, second},
 	})
-	var m policy.Memory
+	var m policy.State
 	kept := 0
-	for _, o := range set.Judge(&m, testTime, uniformTraces(t, 500, "shop")) { // without errors, the second policy gets the entire budget
+	for _, o := range set.Evaluate(&m, testTime, uniformTraces(t, 500, "shop")) { // without errors, the second policy gets the entire budget
 		if o.Keep {
 			kept++
 		}
@@ -102,7 +102,7 @@ func TestBudgetIsFullyUsedAndAdmitsLargeTraces(t *testing.T) {
 	const seconds = 20_000
 	for i := range seconds {
 		large.Randomness = threshold.Randomness(rng.Uint64N(1 << 56))
-		if set.Judge(&m, testTime.Add(time.Duration(i)*time.Second), []policy.Trace{large})[0].Keep {
+		if set.Evaluate(&m, testTime.Add(time.Duration(i)*time.Second), []policy.Trace{large})[0].Keep {
 			kept++
 		}
 	}

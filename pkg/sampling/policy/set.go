@@ -46,14 +46,14 @@ type policy struct {
 }
 
 // Validate returns all errors in a policy set.
-func Validate(m *samplingv1.PolicySet) []Fault {
+func Validate(m *samplingv1.PolicySet) []FieldError {
 	_, errs := Compile(m)
 	return errs
 }
 
 // Compile compiles a set and returns the same errors as Validate. Invalid and unknown policies
 // match nothing, so that a set written by a newer version remains usable.
-func Compile(m *samplingv1.PolicySet) (*Set, []Fault) {
+func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	s, c := &Set{thresholds: map[keyName]threshold.Threshold{}}, &compiler{}
 	if n := len(m.GetPolicies()); n > maxPolicies {
 		c.errorf("policies", "%d policies, want at most %d", n, maxPolicies)

@@ -48,8 +48,8 @@ type Spans interface {
 }
 
 // Summarize builds a Trace from its spans.
-func Summarise(trace id.Trace, spans Spans) Trace {
-	t := Trace{ID: trace, Randomness: threshold.OfTrace(trace), Count: spans.Len(), Spans: spans}
+func Summarize(trace id.Trace, spans Spans) Trace {
+	t := Trace{ID: trace, Randomness: threshold.TraceIDRandomness(trace), Count: spans.Len(), Spans: spans}
 	var end uint64
 	random, sampled := false, false
 	for i := range t.Count {
@@ -60,14 +60,14 @@ func Summarise(trace id.Trace, spans Spans) Trace {
 			t.Start = s.Start
 		}
 		end = max(end, s.End)
-		if s.State.Len == 0 {
+		if s.TraceState.Len == 0 {
 			continue
 		}
-		state := threshold.ReadState(v.BytesOf(s.State))
-		if state.Random && (!random || state.Randomness < t.Randomness) {
+		state := threshold.ParseState(v.BytesOf(s.TraceState))
+		if state.HasRandomness && (!random || state.Randomness < t.Randomness) {
 			t.Randomness, random = state.Randomness, true
 		}
-		if state.Sampled && (!sampled || state.Threshold < t.Incoming) {
+		if state.HasThreshold && (!sampled || state.Threshold < t.Incoming) {
 			t.Incoming, sampled = state.Threshold, true
 		}
 	}

@@ -75,7 +75,7 @@ func TestValidationErrors(t *testing.T) {
 
 func TestRejectsInvalidDuration(t *testing.T) {
 	p := latency(&samplingv1.LatencyRule{Min: &durationpb.Duration{Seconds: 1, Nanos: -1}})
-	require.Equal(t, []policy.Fault{{Path: "policies[0].latency.min", Text: "1 s and -1 ns, want a valid duration"}}, policy.Validate(setOf(p)))
+	require.Equal(t, []policy.FieldError{{Path: "policies[0].latency.min", Text: "1 s and -1 ns, want a valid duration"}}, policy.Validate(setOf(p)))
 }
 
 func TestSetLimits(t *testing.T) {
@@ -83,7 +83,7 @@ func TestSetLimits(t *testing.T) {
 	for i := range 101 {
 		many.Policies = append(many.Policies, always(fmt.Sprint("p", i)))
 	}
-	require.Equal(t, []policy.Fault{{Path: "policies", Text: "101 policies, want at most 100"}}, policy.Validate(&many))
+	require.Equal(t, []policy.FieldError{{Path: "policies", Text: "101 policies, want at most 100"}}, policy.Validate(&many))
 	many.Policies = many.Policies[:100]
 	require.Empty(t, policy.Validate(&many))
 	large := setOf(attribute(&samplingv1.AttributeRule{Key: "k", Values: []string{strings.Repeat("v", 256<<10)}}))

@@ -89,7 +89,7 @@ func ParseRandomness(s string) (Randomness, error) {
 }
 
 // TraceIDRandomness returns the last 7 bytes of the trace ID, which apply when `rv` is absent.
-func OfTrace(traceID [16]byte) Randomness {
+func TraceIDRandomness(traceID [16]byte) Randomness {
 	return Randomness(binary.BigEndian.Uint64(traceID[8:]) & (space - 1))
 }
 

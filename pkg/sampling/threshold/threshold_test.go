@@ -90,7 +90,7 @@ func TestParseRejectsInvalidHex(t *testing.T) {
 
 func TestTraceIDRandomness(t *testing.T) {
 	trace := [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 0xff, 0x6e, 0x6d, 0x1a, 0x75, 0x83, 0x2a, 0x2f}
-	r := threshold.OfTrace(trace)
+	r := threshold.TraceIDRandomness(trace)
 	require.Equal(t, "6e6d1a75832a2f", r.String())
 	parsed, err := threshold.ParseRandomness(r.String())
 	require.NoError(t, err)

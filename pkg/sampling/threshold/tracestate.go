@@ -13,21 +13,21 @@ type State struct {
 	Randomness Randomness
 	Threshold  Threshold
 	// HasRandomness and HasThreshold report the presence of `rv` and `th`.
-	Random, Sampled bool
+	HasRandomness, HasThreshold bool
 }
 
 // ParseState extracts the sampling state from a tracestate.
-func ReadState(tracestate []byte) State {
+func ParseState(tracestate []byte) State {
 	var s State
 	ot := otMember(tracestate)
 	for key, value := range fields(ot) {
 		switch string(key) {
 		case "rv":
 			r, err := ParseRandomness(string(value))
-			s.Randomness, s.Random = r, err == nil
+			s.Randomness, s.HasRandomness = r, err == nil
 		case "th":
 			t, err := Parse(string(value))
-			s.Threshold, s.Sampled = t, err == nil
+			s.Threshold, s.HasThreshold = t, err == nil
 		}
 	}
 	return s
@@ -38,12 +38,12 @@ func ReadState(tracestate []byte) State {
 // from the end.
 func AppendState(dst, tracestate []byte, s State) []byte {
 	dst = s.Threshold.append(append(dst, "ot=th:"...))
-	if s.Random {
+	if s.HasRandomness {
 		dst = s.Randomness.append(append(dst, ";rv:"...))
 	}
 	ot := otMember(tracestate)
 	for key, value := range fields(ot) {
-		if string(key) != "th" && !(s.Random && string(key) == "rv") {
+		if string(key) != "th" && !(s.HasRandomness && string(key) == "rv") {
 			dst = append(append(append(append(dst, ';'), key...), ':'), value...)
 		}
 	}

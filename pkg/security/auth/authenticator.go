@@ -33,21 +33,21 @@ type Deps struct {
 const reloadInterval = time.Second
 
 // Authenticator secures the public listeners of a process. It is safe for concurrent use.
-type Control struct {
+type Authenticator struct {
 	tlsConfig   *reload.Value[*tls.Config]  // nil if TLS is disabled
 	credentials *reload.Value[*credentials] // nil if authentication is disabled
 	rejected    metric.Int64Counter
 }
 
 // New loads the configured files. For the zero Config it returns nil, which allows all requests.
-func New(cfg Config, deps Deps) (*Control, error) {
+func New(cfg Config, deps Deps) (*Authenticator, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg == (Config{}) {
 		return nil, nil
 	}
-	c := new(Control)
+	c := new(Authenticator)
 	var err error
 	if c.rejected, err = deps.Meter.Int64Counter("triflow.auth.rejected", metric.WithUnit("{request}"),
 		metric.WithDescription("Requests rejected by authentication or authorization, by reason.")); err != nil {
@@ -60,13 +60,13 @@ func New(cfg Config, deps Deps) (*Control, error) {
 	}
 	if cfg.CertFile != "" {
 		files := certificate.Files{CA: cfg.ClientCAFile, Cert: cfg.CertFile, Key: cfg.KeyFile}
-		if c.tlsConfig, err = files.Open(configureServerTLS, warn("certificates")); err != nil {
+		if c.tlsConfig, err = files.Load(configureServerTLS, warn("certificates")); err != nil {
 			return nil, fmt.Errorf("tls: %w", err)
 		}
 	}
 	if cfg.File != "" {
 		var issuers map[string]*issuer // from the last successful load
-		if c.credentials, err = reload.New(func(read reload.Read) (*credentials, error) {
+		if c.credentials, err = reload.New(func(read reload.ReadFunc) (*credentials, error) {
 			creds, err := loadCredentials(cfg.File, read, deps, issuers)
 			if err == nil {
 				issuers = creds.issuers
@@ -89,17 +89,17 @@ func configureServerTLS(c *tls.Config, clients *x509.CertPool) {
 
 // Listen listens on a TCP address. If TLS is enabled, accepted connections are *tls.Conn values
 // whose handshake has not yet run.
-func (c *Control) Listen(address string) (net.Listener, error) {
+func (c *Authenticator) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return c.Secure(l), nil
+	return c.WrapListener(l), nil
 }
 
 // WrapListener adds TLS, if enabled, to an existing listener.
-func (c *Control) Secure(l net.Listener) net.Listener {
-	if !c.Encrypts() {
+func (c *Authenticator) WrapListener(l net.Listener) net.Listener {
+	if !c.TLSEnabled() {
 		return l
 	}
 	return tls.NewListener(l, &tls.Config{
@@ -109,19 +109,19 @@ func (c *Control) Secure(l net.Listener) net.Listener {
 }
 
 // TLSEnabled reports whether listeners use TLS.
-func (c *Control) Encrypts() bool { return c != nil && c.tlsConfig != nil }
+func (c *Authenticator) TLSEnabled() bool { return c != nil && c.tlsConfig != nil }
 
 // RequiresToken reports whether authentication is enabled.
-func (c *Control) Guards() bool { return c != nil && c.credentials != nil }
+func (c *Authenticator) RequiresToken() bool { return c != nil && c.credentials != nil }
 
 // Authenticate returns the caller for an Authorization header, or an *Error. It may block for up to
 // 3s while contacting an OIDC issuer. It must be called only if RequiresToken is true.
-func (c *Control) Identify(ctx context.Context, authorization string) (Caller, error) {
+func (c *Authenticator) Authenticate(ctx context.Context, authorization string) (Caller, error) {
 	caller, err := c.authenticate(ctx, authorization)
 	return caller, c.countRejection(ctx, err)
 }
 
-func (c *Control) authenticate(ctx context.Context, authorization string) (Caller, error) {
+func (c *Authenticator) authenticate(ctx context.Context, authorization string) (Caller, error) {
 	scheme, token, _ := strings.Cut(authorization, " ")
 	if token = strings.Trim(token, " "); !strings.EqualFold(scheme, "bearer") || token == "" {
 		return Caller{}, errNoToken
@@ -130,36 +130,36 @@ func (c *Control) authenticate(ctx context.Context, authorization string) (Calle
 }
 
 // Authorize returns an *Error unless the caller has the required role.
-func (c *Control) Permit(ctx context.Context, caller Caller, required Role) error {
-	if caller.Role.May(required) {
+func (c *Authenticator) Authorize(ctx context.Context, caller Caller, required Role) error {
+	if caller.Role.Includes(required) {
 		return nil
 	}
-	return c.countRejection(ctx, &Refusal{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
+	return c.countRejection(ctx, &Error{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
 }
 
 // AuthorizeSender authenticates a telemetry request and returns the token's tenant. It returns an
 // *Error if the request names a different tenant. If authentication is disabled, it returns the
 // requested tenant.
-func (c *Control) Sender(ctx context.Context, authorization, tenant string) (string, error) {
-	if !c.Guards() {
+func (c *Authenticator) AuthorizeSender(ctx context.Context, authorization, tenant string) (string, error) {
+	if !c.RequiresToken() {
 		return tenant, nil
 	}
-	caller, err := c.Identify(ctx, authorization)
+	caller, err := c.Authenticate(ctx, authorization)
 	if err != nil {
 		return "", err
 	}
-	if err := c.Permit(ctx, caller, Send); err != nil {
+	if err := c.Authorize(ctx, caller, Send); err != nil {
 		return "", err
 	}
 	if tenant != "" && tenant != caller.Tenant {
-		return "", c.countRejection(ctx, &Refusal{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
+		return "", c.countRejection(ctx, &Error{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
 	}
 	return caller.Tenant, nil
 }
 
 // countRejection updates the metric if err is an *Error, and returns err.
-func (c *Control) countRejection(ctx context.Context, err error) error {
-	if authErr := new(Refusal); errors.As(err, &authErr) {
+func (c *Authenticator) countRejection(ctx context.Context, err error) error {
+	if authErr := new(Error); errors.As(err, &authErr) {
 		c.rejected.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", authErr.Reason)))
 	}
 	return err

@@ -60,9 +60,9 @@ func hashed(token string) string {
 }
 
 // withStaticTokens configures one token per role, each from a different source.
-func withStaticTokens(t *testing.T) *auth.Control {
+func withStaticTokens(t *testing.T) *auth.Authenticator {
 	dir := t.TempDir()
-	authority.Write(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
+	authority.WriteFile(t, filepath.Join(dir, "grafana"), []byte(grafanaToken+"\n"))
 	return withAuthFile(t, `
 tokens:
   - {name: shop, role: send, tenant: acme, sha256: `+hashed(shopToken)+`}
@@ -71,9 +71,9 @@ tokens:
 `)
 }
 
-func withAuthFile(t *testing.T, file string) *auth.Control {
+func withAuthFile(t *testing.T, file string) *auth.Authenticator {
 	path := filepath.Join(t.TempDir(), "auth.yaml")
-	authority.Write(t, path, []byte(file))
+	authority.WriteFile(t, path, []byte(file))
 	c, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 	require.NoError(t, err)
 	return c
@@ -87,7 +87,7 @@ func TestAuthenticateStaticToken(t *testing.T) {
 		adminToken:   {Name: "ann", Role: auth.Operate},
 	} {
 		for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
-			got, err := c.Identify(t.Context(), scheme+token)
+			got, err := c.Authenticate(t.Context(), scheme+token)
 			require.NoError(t, err)
 			require.Equal(t, want, got)
 		}
@@ -101,7 +101,7 @@ func TestInvalidTokenIsRejectedAndNotEchoed(t *testing.T) {
 		"Bearer " + hashed(shopToken), "Bearer " + shopToken + "," + shopToken, "Bearer \x00\xff", "Bearer ..", "Bearer a.b.c", "Bearer a.e30.c", "Bearer a.eyJpc3MiOjF9.c",
 		"Bearer a.bnVsbA.c", "Bearer " + strings.Repeat("a.", 1<<16),
 	} {
-		_, err := c.Identify(t.Context(), header)
+		_, err := c.Authenticate(t.Context(), header)
 		require.Equal(t, codes.Unauthenticated, status.Code(err), "%.100q", header)
 		require.NotContains(t, err.Error(), "0123456789")
 	}
@@ -113,7 +113,7 @@ func TestAuthorize(t *testing.T) {
 		auth.Send | auth.Read: {auth.Send, auth.Read},
 	} {
 		for _, required := range []auth.Role{0, auth.Send, auth.Read, auth.Operate} {
-			err := withStaticTokens(t).Permit(t.Context(), auth.Caller{Name: "x", Role: role}, required)
+			err := withStaticTokens(t).Authorize(t.Context(), auth.Caller{Name: "x", Role: role}, required)
 			if slices.Contains(allowed, required) {
 				require.NoError(t, err)
 			} else {
@@ -127,20 +127,20 @@ func TestAuthorize(t *testing.T) {
 func TestTokenDeterminesTenant(t *testing.T) {
 	c := withStaticTokens(t)
 	for _, requested := range []string{"", "acme"} {
-		tenant, err := c.Sender(t.Context(), "Bearer "+shopToken, requested)
+		tenant, err := c.AuthorizeSender(t.Context(), "Bearer "+shopToken, requested)
 		require.NoError(t, err)
 		require.Equal(t, "acme", tenant)
 	}
 	for _, requested := range []string{"other", "ACME", "acme ", "default"} {
-		_, err := c.Sender(t.Context(), "Bearer "+shopToken, requested)
+		_, err := c.AuthorizeSender(t.Context(), "Bearer "+shopToken, requested)
 		require.Equal(t, codes.PermissionDenied, status.Code(err), requested)
 	}
 	for _, token := range []string{grafanaToken, adminToken} {
-		_, err := c.Sender(t.Context(), "Bearer "+token, "")
+		_, err := c.AuthorizeSender(t.Context(), "Bearer "+token, "")
 		require.Equal(t, codes.PermissionDenied, status.Code(err))
 	}
-	var open *auth.Control
-	tenant, err := open.Sender(t.Context(), "", "other")
+	var open *auth.Authenticator
+	tenant, err := open.AuthorizeSender(t.Context(), "", "other")
 	require.NoError(t, err)
 	require.Equal(t, "other", tenant)
 }
@@ -170,7 +170,7 @@ func TestInvalidAuthFile(t *testing.T) {
 		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: read}, ca_file: /none}]": "ca_file: stat /none",
 	} {
 		path := filepath.Join(t.TempDir(), "auth.yaml")
-		authority.Write(t, path, []byte(file))
+		authority.WriteFile(t, path, []byte(file))
 		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
 		require.ErrorContains(t, err, want)
 	}
@@ -181,21 +181,21 @@ func TestAuthFileReload(t *testing.T) {
 	with := func(token string) []byte {
 		return []byte("tokens: [{name: a, role: read, sha256: " + hashed(token) + "}]")
 	}
-	authority.Write(t, path, with(shopToken))
+	authority.WriteFile(t, path, with(shopToken))
 	synctest.Test(t, func(t *testing.T) {
 		log := new(logCounter)
 		c, err := auth.New(auth.Config{File: path}, deps(log))
 		require.NoError(t, err)
 		accepts := func(token string) bool {
-			_, err := c.Identify(t.Context(), "Bearer "+token)
+			_, err := c.Authenticate(t.Context(), "Bearer "+token)
 			return err == nil
 		}
 		require.True(t, accepts(shopToken))
-		authority.Write(t, path, with(adminToken))
+		authority.WriteFile(t, path, with(adminToken))
 		time.Sleep(time.Second) // fake time
 		require.False(t, accepts(shopToken))
 		require.True(t, accepts(adminToken))
-		authority.Write(t, path, []byte("tokens: [{"))
+		authority.WriteFile(t, path, []byte("tokens: [{"))
 		time.Sleep(time.Second)
 		require.True(t, accepts(adminToken))
 		time.Sleep(time.Second)
@@ -212,7 +212,7 @@ func TestIncompleteTLSConfig(t *testing.T) {
 }
 
 // dial performs a TLS handshake with a new listener and returns the connection state.
-func dial(t *testing.T, c *auth.Control, cfg *tls.Config) (*tls.ConnectionState, error) {
+func dial(t *testing.T, c *auth.Authenticator, cfg *tls.Config) (*tls.ConnectionState, error) {
 	l, err := c.Listen("127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -257,7 +257,7 @@ func TestCertificateReload(t *testing.T) {
 	require.Equal(t, "first", serverName())
 	a.Issue(dir, "second")
 	require.Equal(t, "second", serverName())
-	authority.Write(t, filepath.Join(dir, "key.pem"), []byte("no key"))
+	authority.WriteFile(t, filepath.Join(dir, "key.pem"), []byte("no key"))
 	require.Equal(t, "second", serverName())
 	require.Equal(t, "second", serverName())
 	require.EqualValues(t, 1, log.n.Load(), "the failure is logged once")

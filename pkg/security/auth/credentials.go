@@ -45,7 +45,7 @@ type credentials struct {
 
 // loadCredentials reads the auth file and the secrets it references. Unchanged issuers are reused
 // from previous to preserve their caches.
-func loadCredentials(path string, read reload.Read, deps Deps, previous map[string]*issuer) (*credentials, error) {
+func loadCredentials(path string, read reload.ReadFunc, deps Deps, previous map[string]*issuer) (*credentials, error) {
 	text, err := read(path)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func loadCredentials(path string, read reload.Read, deps Deps, previous map[stri
 	return c, errors.Join(errs...)
 }
 
-func (c *credentials) add(e tokenConfig, read reload.Read, deps Deps) error {
+func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error {
 	role, err := ParseRole(e.Role)
 	switch {
 	case e.Name == "":
@@ -108,7 +108,7 @@ func (c *credentials) add(e tokenConfig, read reload.Read, deps Deps) error {
 }
 
 // digest loads the token and returns its hash. Errors never include the token.
-func (e tokenConfig) digest(read reload.Read, deps Deps) (digest, error) {
+func (e tokenConfig) digest(read reload.ReadFunc, deps Deps) (digest, error) {
 	var token string
 	switch {
 	case e.SHA256 != "" && e.Env == "" && e.File == "":

@@ -7,7 +7,7 @@ import (
 
 // Error is an authentication or authorization failure. Its gRPC code is Unauthenticated,
 // PermissionDenied or, if the issuer is unreachable, Unavailable.
-type Refusal struct {
+type Error struct {
 	// Reason is one of no_token, unknown_token, expired_token, issuer, role and tenant.
 	Reason  string
 	code    codes.Code
@@ -15,17 +15,17 @@ type Refusal struct {
 }
 
 var (
-	errNoToken           = &Refusal{"no_token", codes.Unauthenticated, "missing token; set the header Authorization: Bearer <token>"}
-	errInvalidToken      = &Refusal{"unknown_token", codes.Unauthenticated, "invalid token"}
-	errExpired           = &Refusal{"expired_token", codes.Unauthenticated, "token has expired"}
-	errIssuerUnavailable = &Refusal{"issuer", codes.Unavailable, "token issuer is unavailable"}
+	errNoToken           = &Error{"no_token", codes.Unauthenticated, "missing token; set the header Authorization: Bearer <token>"}
+	errInvalidToken      = &Error{"unknown_token", codes.Unauthenticated, "invalid token"}
+	errExpired           = &Error{"expired_token", codes.Unauthenticated, "token has expired"}
+	errIssuerUnavailable = &Error{"issuer", codes.Unavailable, "token issuer is unavailable"}
 )
 
 // Challenge is the WWW-Authenticate value for 401 responses (RFC 6750, section 3).
 const Challenge = `Bearer realm="triflow"`
 
 // Error implements error.
-func (r *Refusal) Error() string { return r.message }
+func (r *Error) Error() string { return r.message }
 
 // GRPCStatus returns the error as a gRPC status.
-func (r *Refusal) GRPCStatus() *status.Status { return status.New(r.code, r.message) }
+func (r *Error) GRPCStatus() *status.Status { return status.New(r.code, r.message) }

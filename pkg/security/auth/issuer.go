@@ -68,7 +68,7 @@ type cachedCaller struct {
 }
 
 // newIssuer validates c. Discovery is deferred until the first token arrives.
-func newIssuer(c issuerConfig, read reload.Read, deps Deps) (*issuer, error) {
+func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error) {
 	i := &issuer{issuerConfig: c, roles: make(map[string]Role), now: deps.Now, log: deps.Log, cache: make(map[digest]cachedCaller)}
 	u, err := url.Parse(c.URL)
 	local := err == nil && u.Scheme == "http" && (u.Hostname() == "127.0.0.1" || u.Hostname() == "localhost")
@@ -90,7 +90,7 @@ func newIssuer(c issuerConfig, read reload.Read, deps Deps) (*issuer, error) {
 		}
 		i.roles[value] = role
 	}
-	caPool, err := certificate.Authorities(read, c.CAFile)
+	caPool, err := certificate.LoadCAPool(read, c.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}

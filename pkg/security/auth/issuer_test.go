@@ -104,7 +104,7 @@ func (i *issuer) signed(alg string, overrides map[string]any, sign func([]byte) 
 }
 
 // withIssuer returns an authenticator that trusts i and reads roles from claim.
-func withIssuer(t *testing.T, i *issuer, claim string) *auth.Control {
+func withIssuer(t *testing.T, i *issuer, claim string) *auth.Authenticator {
 	return withAuthFile(t, `
 issuers:
   - url: `+i.url+`
@@ -134,7 +134,7 @@ func TestClaimsMapToRoleAndTenant(t *testing.T) {
 		"no role":            {"none.of.them", nil, auth.Caller{Name: "17", Tenant: "acme"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := withIssuer(t, i, c.claim).Identify(t.Context(), "Bearer "+i.token(c.overrides))
+			got, err := withIssuer(t, i, c.claim).Authenticate(t.Context(), "Bearer "+i.token(c.overrides))
 			require.NoError(t, err)
 			require.Equal(t, c.want, got)
 		})
@@ -161,7 +161,7 @@ func TestInvalidJWTIsRejected(t *testing.T) {
 		"truncated": i.token(nil)[:100],
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := withIssuer(t, i, "groups").Identify(t.Context(), "Bearer "+token)
+			_, err := withIssuer(t, i, "groups").Authenticate(t.Context(), "Bearer "+token)
 			require.Equal(t, codes.Unauthenticated, status.Code(err), "%v", err)
 		})
 	}
@@ -171,7 +171,7 @@ func TestKeyRotation(t *testing.T) {
 	i := newIssuer(t)
 	c := withIssuer(t, i, "groups")
 	for range 3 {
-		_, err := c.Identify(t.Context(), "Bearer "+i.token(nil))
+		_, err := c.Authenticate(t.Context(), "Bearer "+i.token(nil))
 		require.NoError(t, err)
 		i.rotate()
 	}
@@ -181,17 +181,17 @@ func TestIssuerOutageAllowsOnlyCachedTokens(t *testing.T) {
 	i := newIssuer(t)
 	c := withIssuer(t, i, "groups")
 	i.setDown(true)
-	_, err := c.Identify(t.Context(), "Bearer "+i.token(nil))
+	_, err := c.Authenticate(t.Context(), "Bearer "+i.token(nil))
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	i.setDown(false)
 	known := i.token(nil)
-	_, err = c.Identify(t.Context(), "Bearer "+known)
+	_, err = c.Authenticate(t.Context(), "Bearer "+known)
 	require.NoError(t, err)
 	i.setDown(true)
 	i.rotate()
-	_, err = c.Identify(t.Context(), "Bearer "+i.token(nil))
+	_, err = c.Authenticate(t.Context(), "Bearer "+i.token(nil))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	_, err = c.Identify(t.Context(), "Bearer "+known)
+	_, err = c.Authenticate(t.Context(), "Bearer "+known)
 	require.NoError(t, err)
 }
 
@@ -200,7 +200,7 @@ func TestKeyFetchesAreRateLimited(t *testing.T) {
 	c := withIssuer(t, i, "groups")
 	start := time.Now()
 	for n := range 200 {
-		_, err := c.Identify(t.Context(), "Bearer "+other.token(map[string]any{"iss": i.url, "sub": strconv.Itoa(n)}))
+		_, err := c.Authenticate(t.Context(), "Bearer "+other.token(map[string]any{"iss": i.url, "sub": strconv.Itoa(n)}))
 		require.Error(t, err)
 	}
 	i.mu.Lock()

@@ -36,13 +36,13 @@ func ParseRole(name string) (Role, error) {
 }
 
 // Includes reports whether r has every permission in want. It returns false if want is zero.
-func (r Role) May(want Role) bool { return want != 0 && r&want == want }
+func (r Role) Includes(want Role) bool { return want != 0 && r&want == want }
 
 // String returns the comma-separated role names, omitting implied ones.
 func (r Role) String() string {
 	var names []string
 	for _, known := range roles {
-		if r.May(known.Role) {
+		if r.Includes(known.Role) {
 			names = append(names, known.name)
 			r &^= known.Role
 		}
@@ -61,12 +61,12 @@ type Caller struct {
 type callerKey struct{}
 
 // WithCaller returns a context that carries c.
-func With(ctx context.Context, c Caller) context.Context {
+func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
 // CallerFromContext returns the caller in ctx, or the zero Caller, which has no permissions.
-func From(ctx context.Context) Caller {
+func CallerFromContext(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c
 }

@@ -21,10 +21,10 @@ type Files struct {
 // Load returns a reloading configuration with the certificate and a minimum version of TLS 1.2.
 // configure customizes it on each load; caPool is nil if CA is unset. If a reload fails, warn is
 // called once and the previous configuration stays active.
-func (f Files) Open(configure func(c *tls.Config, caPool *x509.CertPool), warn func(error)) (*reload.Value[*tls.Config], error) {
-	return reload.New(func(read reload.Read) (*tls.Config, error) {
+func (f Files) Load(configure func(c *tls.Config, caPool *x509.CertPool), warn func(error)) (*reload.Value[*tls.Config], error) {
+	return reload.New(func(read reload.ReadFunc) (*tls.Config, error) {
 		c := &tls.Config{MinVersion: tls.VersionTLS12}
-		caPool, err := Authorities(read, f.CA)
+		caPool, err := LoadCAPool(read, f.CA)
 		if err != nil {
 			return nil, err
 		}
@@ -41,7 +41,7 @@ func (f Files) Open(configure func(c *tls.Config, caPool *x509.CertPool), warn f
 }
 
 // LoadCAPool reads a CA bundle. It returns nil if path is empty.
-func Authorities(read reload.Read, path string) (*x509.CertPool, error) {
+func LoadCAPool(read reload.ReadFunc, path string) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -56,7 +56,7 @@ func Authorities(read reload.Read, path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-func (f Files) loadKeyPair(read reload.Read) (tls.Certificate, error) {
+func (f Files) loadKeyPair(read reload.ReadFunc) (tls.Certificate, error) {
 	cert, err := read(f.Cert)
 	if err != nil {
 		return tls.Certificate{}, err

@@ -17,20 +17,20 @@ const PeerName = "triflow"
 
 // PeerTLS provides mutual TLS between services. Both sides must present a certificate for PeerName
 // signed by the CA. A nil PeerTLS uses plaintext. It is safe for concurrent use.
-type Peers struct {
+type PeerTLS struct {
 	config *reload.Value[*tls.Config]
 }
 
 // LoadPeerTLS requires all three files, or none, in which case it returns nil. See Files.Load for
 // warn.
-func OpenPeers(f Files, warn func(error)) (*Peers, error) {
+func LoadPeerTLS(f Files, warn func(error)) (*PeerTLS, error) {
 	if f == (Files{}) {
 		return nil, nil
 	}
 	if f.CA == "" || f.Cert == "" || f.Key == "" {
 		return nil, fmt.Errorf("CA, certificate and key files must be set together, got %q, %q and %q", f.CA, f.Cert, f.Key)
 	}
-	config, err := f.Open(func(c *tls.Config, caPool *x509.CertPool) {
+	config, err := f.Load(func(c *tls.Config, caPool *x509.CertPool) {
 		c.ServerName, c.RootCAs, c.ClientCAs = PeerName, caPool, caPool
 		c.ClientAuth, c.VerifyConnection = tls.RequireAndVerifyClientCert, verifyPeerName
 		c.NextProtos = []string{"h2"}   // required by external gRPC health checks
@@ -39,7 +39,7 @@ func OpenPeers(f Files, warn func(error)) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Peers{config}, nil
+	return &PeerTLS{config}, nil
 }
 
 // verifyPeerName checks the name in the peer's certificate, which crypto/tls does only for servers.
@@ -51,7 +51,7 @@ func verifyPeerName(s tls.ConnectionState) error {
 }
 
 // Listen listens on a TCP address. The handshake runs on the first use of an accepted connection.
-func (p *Peers) Listen(address string) (net.Listener, error) {
+func (p *PeerTLS) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil || p == nil {
 		return l, err
@@ -63,7 +63,7 @@ func (p *Peers) Listen(address string) (net.Listener, error) {
 }
 
 // Dial connects to another process and completes the handshake.
-func (p *Peers) Dial(ctx context.Context, address string) (net.Conn, error) {
+func (p *PeerTLS) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if p == nil {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}

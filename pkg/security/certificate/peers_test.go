@@ -18,18 +18,18 @@ func files(dir string) certificate.Files {
 }
 
 // newPeer returns a PeerTLS with a certificate for name.
-func newPeer(t *testing.T, ca *authority.Authority, name string) *certificate.Peers {
+func newPeer(t *testing.T, ca *authority.Authority, name string) *certificate.PeerTLS {
 	t.Helper()
 	dir := t.TempDir()
 	ca.Issue(dir, name)
-	p, err := certificate.OpenPeers(files(dir), func(err error) { t.Error(err) })
+	p, err := certificate.LoadPeerTLS(files(dir), func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	return p
 }
 
 // roundTrip sends a message from a to b and returns any error from either side. The message is as
 // long as a TLS record header, so a TLS server rejects plaintext without waiting for more.
-func roundTrip(t *testing.T, a, b *certificate.Peers) error {
+func roundTrip(t *testing.T, a, b *certificate.PeerTLS) error {
 	t.Helper()
 	l, err := b.Listen("127.0.0.1:0")
 	require.NoError(t, err)
@@ -74,7 +74,7 @@ func TestPeersVerifyNameAndCA(t *testing.T) {
 	ours, theirs := authority.New(t, "ours"), authority.New(t, "theirs")
 	one, other := newPeer(t, ours, certificate.PeerName), newPeer(t, ours, certificate.PeerName)
 	require.NoError(t, roundTrip(t, one, other))
-	for name, untrusted := range map[string]*certificate.Peers{
+	for name, untrusted := range map[string]*certificate.PeerTLS{
 		"wrong CA": newPeer(t, theirs, certificate.PeerName), "wrong name": newPeer(t, ours, "shop"), "plaintext": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,18 +85,18 @@ func TestPeersVerifyNameAndCA(t *testing.T) {
 }
 
 func TestNoFilesMeansPlaintext(t *testing.T) {
-	p, err := certificate.OpenPeers(certificate.Files{}, nil)
+	p, err := certificate.LoadPeerTLS(certificate.Files{}, nil)
 	require.NoError(t, err)
 	require.Nil(t, p)
 	require.NoError(t, roundTrip(t, p, p))
-	_, err = certificate.OpenPeers(certificate.Files{CA: "ca.pem"}, nil)
+	_, err = certificate.LoadPeerTLS(certificate.Files{CA: "ca.pem"}, nil)
 	require.ErrorContains(t, err, `must be set together, got "ca.pem", "" and ""`)
 }
 
 func TestCARotation(t *testing.T) {
 	dir, before, after := t.TempDir(), authority.New(t, "before"), authority.New(t, "after")
 	before.Issue(dir, certificate.PeerName)
-	p, err := certificate.OpenPeers(files(dir), nil)
+	p, err := certificate.LoadPeerTLS(files(dir), nil)
 	require.NoError(t, err)
 	require.NoError(t, roundTrip(t, p, newPeer(t, before, certificate.PeerName)))
 	after.Issue(dir, certificate.PeerName)

@@ -11,12 +11,12 @@ import (
 type block struct {
 	segment *segment
 	header  blockHeader
-	entries []Found
+	entries []Entry
 	data    [][]byte // data of each chunk; nil until decompressed
 }
 
 // openBlock returns the block at p, or nil if it is dropped or unreadable. Corruption is reported.
-func (st *Archive) openBlock(p Place) *block {
+func (st *Store) openBlock(p Location) *block {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	b, err := st.block(p)
@@ -28,7 +28,7 @@ func (st *Archive) openBlock(p Place) *block {
 }
 
 // block reads the entries of the block at p. The caller must hold mu.
-func (st *Archive) block(p Place) (*block, error) {
+func (st *Store) block(p Location) (*block, error) {
 	if st.tail.contains(p) {
 		return st.tail.block(nil), nil
 	}
@@ -37,7 +37,7 @@ func (st *Archive) block(p Place) (*block, error) {
 		s, offset = next, fileHeaderSize
 	}
 	if s == nil {
-		return nil, ErrGone
+		return nil, ErrDropped
 	}
 	h, err := s.block(offset)
 	if err != nil {
@@ -48,7 +48,7 @@ func (st *Archive) block(p Place) (*block, error) {
 }
 
 // segment returns the segment with the given number, or nil. The caller must hold mu.
-func (st *Archive) segment(number uint64) *segment {
+func (st *Store) segment(number uint64) *segment {
 	i, ok := slices.BinarySearchFunc(st.segments, number, func(s *segment, n uint64) int { return cmp.Compare(s.number, n) })
 	if !ok {
 		return nil

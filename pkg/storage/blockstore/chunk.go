@@ -11,7 +11,7 @@ import (
 )
 
 // Chunk is the unit of storage.
-type Piece struct {
+type Chunk struct {
 	ID id.Trace
 	// Start is in Unix nanoseconds and Duration in nanoseconds.
 	Start, Duration int64
@@ -23,7 +23,7 @@ type Piece struct {
 }
 
 // MaxChunkBytes is the maximum size of a chunk's data.
-const MaxData = 1 << 30
+const MaxChunkBytes = 1 << 30
 
 // Term hashes a pair of strings in a caller-defined namespace. Terms are persisted, so the hash
 // function must not change.
@@ -36,7 +36,7 @@ func Term(kind uint64, a, b []byte) uint64 {
 // AppendTo appends the encoded chunk to dst. Callers use it to persist unflushed chunks:
 //
 //	ID | start, duration (varints) | term count + 1, or 0 if unknown | terms | S2-compressed data
-func (c *Piece) AppendTo(dst []byte) []byte {
+func (c *Chunk) AppendTo(dst []byte) []byte {
 	dst = binary.AppendVarint(binary.AppendVarint(append(dst, c.ID[:]...), c.Start), c.Duration)
 	if c.Terms == nil {
 		dst = append(dst, 0)
@@ -50,18 +50,18 @@ func (c *Piece) AppendTo(dst []byte) []byte {
 }
 
 // ErrCorruptChunk is returned by ParseChunk for malformed input.
-var ErrPiece = errors.New("unflushed chunk is corrupt")
+var ErrCorruptChunk = errors.New("unflushed chunk is corrupt")
 
 // ParseChunk decodes the output of AppendTo. It does not retain b.
-func ParsePiece(b []byte) (c Piece, err error) {
+func ParseChunk(b []byte) (c Chunk, err error) {
 	if len(b) < len(c.ID) {
-		return c, ErrPiece
+		return c, ErrCorruptChunk
 	}
 	r := reader{b[copy(c.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
 	c.Start, c.Duration = r.varint(), r.varint()
 	terms := r.uvarint()
 	if terms > uint64(len(r.b)/8)+1 {
-		return c, ErrPiece
+		return c, ErrCorruptChunk
 	}
 	if terms > 0 {
 		c.Terms = make([]uint64, terms-1)
@@ -70,7 +70,7 @@ func ParsePiece(b []byte) (c Piece, err error) {
 		c.Terms[i] = binary.LittleEndian.Uint64(r.bytes(8))
 	}
 	if c.Data, err = s2.Decode(nil, r.b); err != nil {
-		return c, ErrPiece
+		return c, ErrCorruptChunk
 	}
 	return c, nil
 }

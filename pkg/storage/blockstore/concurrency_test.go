@@ -25,16 +25,16 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 					return
 				default:
 				}
-				_, _, err := store.Search(blockstore.Query{MaxStart: 999, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
+				_, _, err := store.Search(blockstore.Query{MaxStart: 999, Limit: 5, ScanLimit: 99}, func(h *blockstore.Hit) (bool, error) {
 					data, err := h.Data()
 					return string(data) == "data", err
 				})
 				if err == nil {
 					if f, ok := store.Find(idOf(7)); ok {
-						_, err = store.Read(f.Place)
+						_, err = store.Read(f.Location)
 					}
 				}
-				if err != nil && !blockstore.Lost(err) {
+				if err != nil && !blockstore.IsLost(err) {
 					t.Error(err)
 					return
 				}
@@ -42,11 +42,11 @@ func TestConcurrentReadWriteAndDrop(t *testing.T) {
 		})
 	}
 	for i := range 300 {
-		d, err := store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
+		d, err := store.Write(time.Unix(1, 0), []blockstore.Chunk{{ID: idOf(byte(i%9 + 1)), Start: int64(i), Data: []byte("data")}})
 		require.NoError(t, err)
-		store.Keep(d)
+		store.Commit(d)
 		if i%20 == 19 {
-			require.NoError(t, store.Drop())
+			require.NoError(t, store.DropOldest())
 		}
 	}
 	close(done)
@@ -64,7 +64,7 @@ func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 		readers.Go(func() {
 			for before := committed.Load(); before < chunks; before = committed.Load() {
 				seen := make(map[int64]bool)
-				_, _, err := store.Search(blockstore.Query{MinStart: max(before-200, 0), MaxStart: chunks, Limit: chunks, Effort: chunks}, func(h *blockstore.Hit) (bool, error) {
+				_, _, err := store.Search(blockstore.Query{MinStart: max(before-200, 0), MaxStart: chunks, Limit: chunks, ScanLimit: chunks}, func(h *blockstore.Hit) (bool, error) {
 					if seen[h.Start] {
 						t.Error("seen twice", h.Start)
 					}
@@ -84,9 +84,9 @@ func TestSearchSeesEachChunkOnceDuringFlush(t *testing.T) {
 		})
 	}
 	for i := range int64(chunks) {
-		d, err := store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
+		d, err := store.Write(time.Unix(1, 0), []blockstore.Chunk{{ID: idOf(byte(i%200 + 1)), Start: i, Data: []byte("some of it")}})
 		require.NoError(t, err)
-		store.Keep(d)
+		store.Commit(d)
 		committed.Store(i + 1)
 	}
 	readers.Wait()

@@ -20,19 +20,19 @@ func populatedStore(t *testing.T) (*vfs.MemFS, []storedChunk, blockstore.End) {
 	var all []storedChunk
 	var end blockstore.End
 	for i := range 10 {
-		var batch []blockstore.Piece
+		var batch []blockstore.Chunk
 		for j := range 3 {
 			n := byte(3*i + j + 1)
-			batch = append(batch, blockstore.Piece{
+			batch = append(batch, blockstore.Chunk{
 				ID: idOf(n), Start: int64(n), Terms: []uint64{termOf(uint64(n))}, Data: []byte(strings.Repeat(fmt.Sprint(n, " "), 30)),
 			})
 		}
 		d, err := store.Write(time.Unix(1, 0), batch)
 		require.NoError(t, err)
-		store.Keep(d)
+		store.Commit(d)
 		end = d.End
 		for j := range batch {
-			all = append(all, storedChunk{batch[j], d.Places[j]})
+			all = append(all, storedChunk{batch[j], d.Locations[j]})
 		}
 	}
 	require.NoError(t, store.Close())
@@ -67,18 +67,18 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 			}
 			flipBit(t, fs, "a/"+name, at)
 			reported := 0
-			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500, Damaged: func(*blockstore.Damage) { reported++ }}, end, nil)
+			store, err := blockstore.Open(blockstore.Options{FS: fs, Dir: "a", SegmentBytes: 1500, OnCorruption: func(*blockstore.CorruptionError) { reported++ }}, end, nil)
 			require.NoError(t, err)
 			lost := 0
 			for _, p := range all {
-				hits, next, err := store.Search(blockstore.Query{MaxStart: 99, MaxDuration: 1, Terms: p.Terms, Limit: 5, Effort: 99}, func(h *blockstore.Hit) (bool, error) {
+				hits, next, err := store.Search(blockstore.Query{MaxStart: 99, MaxDuration: 1, Terms: p.Terms, Limit: 5, ScanLimit: 99}, func(h *blockstore.Hit) (bool, error) {
 					return h.ID == p.ID, nil
 				})
 				require.NoError(t, err)
 				require.Nil(t, next)
 				data, err := store.Read(p.location)
 				if err != nil {
-					require.True(t, blockstore.Lost(err), err)
+					require.True(t, blockstore.IsLost(err), err)
 					lost++
 					continue
 				}
@@ -86,7 +86,7 @@ func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
 				require.Len(t, hits, 1)
 				found, ok := store.Find(p.ID)
 				require.True(t, ok)
-				require.Equal(t, p.location, found.Place)
+				require.Equal(t, p.location, found.Location)
 			}
 			require.LessOrEqual(t, lost, 3, "%s %d", name, at)
 			require.True(t, lost == 0 || reported > 0 && strings.HasSuffix(name, "segment"))
@@ -120,7 +120,7 @@ func TestUnknownVersionIsRejected(t *testing.T) {
 func TestOversizedChunkIsRejected(t *testing.T) {
 	store, err := blockstore.Open(blockstore.Options{FS: vfs.NewMem(), Dir: "a"}, blockstore.End{}, nil)
 	require.NoError(t, err)
-	_, err = store.Write(time.Unix(1, 0), []blockstore.Piece{{ID: idOf(1), Data: make([]byte, blockstore.MaxData+1)}})
+	_, err = store.Write(time.Unix(1, 0), []blockstore.Chunk{{ID: idOf(1), Data: make([]byte, blockstore.MaxChunkBytes+1)}})
 	require.ErrorContains(t, err, "has 1073741825 bytes, exceeding the limit of 1073741824")
 	require.NoError(t, store.Close())
 }

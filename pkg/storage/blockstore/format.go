@@ -121,7 +121,7 @@ func (p Position) Before(q Position) bool {
 
 // Location identifies a stored chunk. It is assigned before the block is written and remains valid
 // if that block ends up at the start of the next segment.
-type Place struct {
+type Location struct {
 	// Segment and Offset are where the block starts, or would have started.
 	Segment, Offset uint64
 	// Index is the chunk's index within the block.
@@ -129,14 +129,14 @@ type Place struct {
 }
 
 // Entry is the metadata of a chunk.
-type Found struct {
+type Entry struct {
 	Position
 	Duration int64
-	Place    Place
+	Location Location
 	length   uint32
 }
 
-func appendEntry(dst []byte, p *Piece) []byte {
+func appendEntry(dst []byte, p *Chunk) []byte {
 	dst = append(dst, p.ID[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(p.Start))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(p.Duration))
@@ -144,12 +144,12 @@ func appendEntry(dst []byte, p *Piece) []byte {
 }
 
 // parseEntry decodes entry i of block b.
-func parseEntry(at Place, b []byte, i int) Found {
+func parseEntry(at Location, b []byte, i int) Entry {
 	b = b[blockHeaderSize+i*entrySize:][:entrySize]
 	at.Index = uint32(i)
-	return Found{
+	return Entry{
 		Position: Position{ID: id.Trace(b[:16]), Start: int64(binary.LittleEndian.Uint64(b[16:]))},
 		Duration: int64(binary.LittleEndian.Uint64(b[24:])), length: binary.LittleEndian.Uint32(b[32:]),
-		Place: at,
+		Location: at,
 	}
 }

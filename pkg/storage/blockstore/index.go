@@ -33,30 +33,30 @@ type index struct {
 }
 
 // find returns the newest chunk with the given ID.
-func (x *index) find(s *segment, t id.Trace) (Found, bool, error) {
+func (x *index) find(s *segment, t id.Trace) (Entry, bool, error) {
 	if term := termOf(t); !mayContain(x.ids.line(term), term) {
-		return Found{}, false, nil
+		return Entry{}, false, nil
 	}
 	page := sort.Search(len(x.first), func(i int) bool { return x.first[i].Compare(t) > 0 }) - 1
 	if page < 0 {
-		return Found{}, false, nil
+		return Entry{}, false, nil
 	}
 	b := make([]byte, pageSize)
 	if n, err := x.file.ReadAt(b, x.idPagesOffset+int64(page)*pageSize); n < pageSize {
-		return Found{}, false, errors.Join(s.corruption(0, "truncated index"), err)
+		return Entry{}, false, errors.Join(s.corruption(0, "truncated index"), err)
 	}
 	count := int(binary.LittleEndian.Uint32(b[4:]))
 	if binary.LittleEndian.Uint32(b) != checksum(b[4:]) || count > pageRecords {
-		return Found{}, false, s.corruption(0, "index checksum mismatch")
+		return Entry{}, false, s.corruption(0, "index checksum mismatch")
 	}
 	record := func(i int) []byte { return b[8+i*recordSize:][:recordSize] }
 	i := sort.Search(count, func(i int) bool { return id.Trace(record(i)).Compare(t) >= 0 })
 	if i == count || id.Trace(record(i)) != t {
-		return Found{}, false, nil
+		return Entry{}, false, nil
 	}
 	at := binary.LittleEndian.Uint64(record(i)[24:])
-	f := Found{Position: Position{ID: t, Start: int64(binary.LittleEndian.Uint64(record(i)[16:]))}, Place: s.location(at & maxOffset)}
-	f.Place.Index = uint32(at >> 40)
+	f := Entry{Position: Position{ID: t, Start: int64(binary.LittleEndian.Uint64(record(i)[16:]))}, Location: s.location(at & maxOffset)}
+	f.Location.Index = uint32(at >> 40)
 	return f, true, nil
 }
 
@@ -93,12 +93,12 @@ func (s *segment) encodeIndex() []byte {
 		b = binary.LittleEndian.AppendUint32(append(b, 0, 0, 0, 0), uint32(len(page)))
 		for _, t := range page {
 			f := s.newest[t]
-			offset := f.Place.Offset
-			if f.Place.Segment != s.number {
+			offset := f.Location.Offset
+			if f.Location.Segment != s.number {
 				offset = fileHeaderSize
 			}
 			b = binary.LittleEndian.AppendUint64(append(b, t[:]...), uint64(f.Start))
-			b = binary.LittleEndian.AppendUint64(b, offset|uint64(f.Place.Index)<<40)
+			b = binary.LittleEndian.AppendUint64(b, offset|uint64(f.Location.Index)<<40)
 		}
 		b = append(b, make([]byte, start+pageSize-len(b))...)
 		binary.LittleEndian.PutUint32(b[start:], checksum(b[start+4:]))

@@ -17,17 +17,17 @@ import (
 )
 
 type storedChunk struct {
-	blockstore.Piece
-	location blockstore.Place
+	blockstore.Chunk
+	location blockstore.Location
 }
 
 // model drives a store and records the state that a real caller would persist.
 type model struct {
 	t         *rapid.T
 	disk      *faultyFS
-	store     *blockstore.Archive
+	store     *blockstore.Store
 	end       blockstore.End
-	unflushed []blockstore.Piece
+	unflushed []blockstore.Chunk
 	chunks    []storedChunk
 }
 
@@ -35,7 +35,7 @@ func (m *model) open() {
 	var err error
 	m.store, err = blockstore.Open(blockstore.Options{
 		FS: m.disk, Dir: "chunks", SegmentBytes: 1500, BlockBytes: 300,
-		Damaged: func(d *blockstore.Damage) { m.t.Fatal(d) },
+		OnCorruption: func(d *blockstore.CorruptionError) { m.t.Fatal(d) },
 	}, m.end, slices.Clone(m.unflushed))
 	require.NoError(m.t, err)
 }
@@ -48,8 +48,8 @@ func termOf(n uint64) uint64 {
 
 func idOf(n byte) id.Trace { return id.Trace{15: n} }
 
-var chunks = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Piece {
-	p := blockstore.Piece{
+var chunks = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) blockstore.Chunk {
+	p := blockstore.Chunk{
 		ID: idOf(rapid.ByteRange(1, 9).Draw(t, "id")), Start: rapid.Int64Range(-5, 20).Draw(t, "start"),
 		Duration: rapid.Int64Range(0, 9).Draw(t, "duration"), Data: rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "data"),
 	}
@@ -69,38 +69,38 @@ func (m *model) write() {
 		require.ErrorIs(m.t, err, errDisk)
 		return
 	}
-	require.Len(m.t, d.Places, len(all))
+	require.Len(m.t, d.Locations, len(all))
 	if rapid.IntRange(0, 4).Draw(m.t, "commit") == 0 {
 		return // simulate a failure to persist End
 	}
 	m.end = d.End
-	if d.Filled {
+	if d.Flushed {
 		m.unflushed = nil
 	} else {
 		m.unflushed = append(m.unflushed, all...)
 	}
-	m.store.Keep(d)
+	m.store.Commit(d)
 	for i := range all {
-		m.chunks = append(m.chunks, storedChunk{all[i], d.Places[i]})
+		m.chunks = append(m.chunks, storedChunk{all[i], d.Locations[i]})
 	}
 }
 
 func (m *model) drop() {
 	oldest, _ := m.store.Oldest()
-	dropped := make(map[blockstore.Place]bool)
+	dropped := make(map[blockstore.Location]bool)
 	removeDropped := func() {
 		m.chunks = slices.DeleteFunc(m.chunks, func(p storedChunk) bool { return dropped[p.location] })
 	}
-	for _, f := range m.store.Pieces(oldest.Number, oldest.Blocks) {
-		dropped[f.Place], m.unflushed = true, nil
+	for _, f := range m.store.BlockEntries(oldest.Number, oldest.Blocks) {
+		dropped[f.Location], m.unflushed = true, nil
 	}
 	removeDropped()
 	for i := range oldest.Blocks {
-		for _, f := range m.store.Pieces(oldest.Number, i) {
-			dropped[f.Place] = true
+		for _, f := range m.store.BlockEntries(oldest.Number, i) {
+			dropped[f.Location] = true
 		}
 	}
-	if err := m.store.Drop(); err != nil {
+	if err := m.store.DropOldest(); err != nil {
 		require.ErrorIs(m.t, err, errDisk)
 		return
 	}
@@ -134,7 +134,7 @@ func (m *model) check() {
 		want, exists := newest[idOf(n)]
 		require.Equal(m.t, exists, ok)
 		if exists {
-			require.Equal(m.t, want.location, found.Place)
+			require.Equal(m.t, want.location, found.Location)
 			require.Equal(m.t, want.Start, found.Start)
 		}
 	}
@@ -145,19 +145,19 @@ func (m *model) search() {
 	bound := func(name string, from, to int64) int64 { return rapid.Int64Range(from, to).Draw(m.t, name) }
 	q := blockstore.Query{
 		MinStart: bound("from", -6, 10), MaxStart: bound("until", 5, 21), MinDuration: bound("at least", 0, 5), MaxDuration: bound("at most", 4, 10),
-		Limit: rapid.IntRange(1, 5).Draw(m.t, "limit"), Effort: rapid.IntRange(1, 20).Draw(m.t, "scan limit"),
+		Limit: rapid.IntRange(1, 5).Draw(m.t, "limit"), ScanLimit: rapid.IntRange(1, 20).Draw(m.t, "scan limit"),
 	}
 	for range rapid.IntRange(0, 2).Draw(m.t, "terms") {
 		q.Terms = append(q.Terms, termOf(rapid.Uint64Range(0, 11).Draw(m.t, "term")))
 	}
-	at := make(map[blockstore.Place]storedChunk)
+	at := make(map[blockstore.Location]storedChunk)
 	for _, p := range m.chunks {
 		at[p.location] = p
 	}
 	matches := func(p storedChunk) bool {
 		newest, _ := m.store.Find(p.ID)
 		missing := slices.ContainsFunc(q.Terms, func(t uint64) bool { return p.Terms != nil && !slices.Contains(p.Terms, t) })
-		return newest.Place == p.location && !missing
+		return newest.Location == p.location && !missing
 	}
 	var want, got []blockstore.Position
 	for _, p := range m.chunks {
@@ -172,8 +172,8 @@ func (m *model) search() {
 		hits, next, err := m.store.Search(q, func(h *blockstore.Hit) (bool, error) {
 			data, err := h.Data()
 			require.NoError(m.t, err)
-			require.Equal(m.t, string(at[h.Place].Data), string(data))
-			return matches(at[h.Place]), nil
+			require.Equal(m.t, string(at[h.Location].Data), string(data))
+			return matches(at[h.Location]), nil
 		})
 		require.NoError(m.t, err)
 		require.LessOrEqual(m.t, len(hits), q.Limit)
@@ -190,7 +190,7 @@ func (m *model) search() {
 }
 
 // partsOf returns one part per nanosecond of a chunk. The location makes their IDs unique.
-func partsOf(p blockstore.Place, start, duration int64) (parts []blockstore.Position) {
+func partsOf(p blockstore.Location, start, duration int64) (parts []blockstore.Position) {
 	for at := range duration + 1 {
 		parts = append(parts, blockstore.Position{Start: start + at, ID: id.Trace{1, byte(p.Segment), byte(p.Offset >> 8), byte(p.Offset), byte(p.Index)}})
 	}
@@ -204,11 +204,11 @@ func (m *model) searchParts(q blockstore.Query) {
 		return slices.ContainsFunc(q.Terms, func(t uint64) bool { return p.Terms != nil && !slices.Contains(p.Terms, t) })
 	}
 	var want, got []blockstore.Position
-	at := make(map[blockstore.Place]storedChunk)
+	at := make(map[blockstore.Location]storedChunk)
 	for _, p := range m.chunks {
 		at[p.location] = p
 		for _, part := range partsOf(p.location, p.Start, p.Duration) {
-			if !missing(p) && q.Has(part) {
+			if !missing(p) && q.Contains(part) {
 				want = append(want, part)
 			}
 		}
@@ -216,9 +216,9 @@ func (m *model) searchParts(q blockstore.Query) {
 	slices.SortFunc(want, func(a, b blockstore.Position) int { return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID)) })
 	for {
 		hits, next, err := m.store.SearchParts(q, func(h *blockstore.Hit, emit func(blockstore.Position)) (int, error) {
-			parts := partsOf(h.Place, h.Start, h.Duration)
+			parts := partsOf(h.Location, h.Start, h.Duration)
 			for _, part := range parts {
-				if !missing(at[h.Place]) && q.Has(part) {
+				if !missing(at[h.Location]) && q.Contains(part) {
 					emit(part)
 				}
 			}
@@ -239,10 +239,10 @@ func (m *model) searchParts(q blockstore.Query) {
 // scanBlocks checks that the selected blocks contain every matching chunk exactly once.
 func (m *model) scanBlocks(q blockstore.Query, matches func(storedChunk) bool) {
 	q.After = nil
-	seen := make(map[blockstore.Place]int)
-	for _, at := range m.store.Choose(q) {
-		require.NoError(m.t, m.store.Look(&q, at, func(h *blockstore.Hit) error {
-			seen[h.Place]++
+	seen := make(map[blockstore.Location]int)
+	for _, at := range m.store.SelectBlocks(q) {
+		require.NoError(m.t, m.store.ScanBlock(&q, at, func(h *blockstore.Hit) error {
+			seen[h.Location]++
 			return nil
 		}))
 	}
@@ -254,7 +254,7 @@ func (m *model) scanBlocks(q blockstore.Query, matches func(storedChunk) bool) {
 		delete(seen, p.location)
 	}
 	require.Empty(m.t, seen)
-	starts := m.store.Spread(4)
+	starts := m.store.SplitPoints(4)
 	require.True(m.t, len(starts) < 4 && slices.IsSortedFunc(starts, func(a, b int64) int { return cmp.Compare(b, a) }))
 }
 

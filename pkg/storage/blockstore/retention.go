@@ -8,30 +8,30 @@ import (
 )
 
 // SegmentInfo describes a segment, the unit of retention.
-type Segment struct {
+type SegmentInfo struct {
 	Number uint64
 	// Written is the time of the last write in Unix nanoseconds. For the only segment, the start
 	// times of unflushed chunks count as writes.
 	Written int64
 	// MaxEnd is an upper bound on the end time of its chunks in Unix nanoseconds.
-	Over int64
+	MaxEnd int64
 	// Blocks is the number of blocks.
 	Blocks int
 }
 
 // Oldest returns the oldest segment, or false if there is none.
-func (st *Archive) Oldest() (Segment, bool) {
+func (st *Store) Oldest() (SegmentInfo, bool) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	if len(st.segments) == 0 {
-		return Segment{}, false
+		return SegmentInfo{}, false
 	}
 	s := st.segments[0]
-	out := Segment{Number: s.number, Written: s.lastWriteTime(), Blocks: len(s.blocks), Over: s.bounds.maxEnd()}
+	out := SegmentInfo{Number: s.number, Written: s.lastWriteTime(), Blocks: len(s.blocks), MaxEnd: s.bounds.maxEnd()}
 	if len(st.segments) == 1 {
 		for _, f := range st.tail.entries {
 			out.Written = max(out.Written, f.Start)
-			out.Over = max(out.Over, bounds{MaxStart: f.Start, MaxDuration: f.Duration}.maxEnd())
+			out.MaxEnd = max(out.MaxEnd, bounds{MaxStart: f.Start, MaxDuration: f.Duration}.maxEnd())
 		}
 	}
 	return out, true
@@ -39,7 +39,7 @@ func (st *Archive) Oldest() (Segment, bool) {
 
 // BlockEntries returns the entries of a segment's nth block, or nil if it is corrupt. For the only
 // segment, an index past the last block returns the unflushed chunks.
-func (st *Archive) Pieces(segment uint64, block int) []Found {
+func (st *Store) BlockEntries(segment uint64, block int) []Entry {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	s := st.segment(segment)
@@ -58,7 +58,7 @@ func (st *Archive) Pieces(segment uint64, block int) []Found {
 
 // DropOldest deletes the oldest segment. Dropping the only segment also drops the unflushed chunks,
 // so the caller must delete its copies of them first.
-func (st *Archive) Drop() error {
+func (st *Store) DropOldest() error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if len(st.segments) == 0 {

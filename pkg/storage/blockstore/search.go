@@ -20,11 +20,11 @@ type Query struct {
 	After *Position
 	// Limit is the maximum number of results. ScanLimit is the approximate number of segments,
 	// blocks and chunks that one call may examine; reaching it yields a short page.
-	Limit, Effort int
+	Limit, ScanLimit int
 }
 
 // MatchAll returns an unbounded query with zero Limit and ScanLimit.
-func All() Query {
+func MatchAll() Query {
 	return Query{MinStart: math.MinInt64, MaxStart: math.MaxInt64, MaxDuration: math.MaxInt64}
 }
 
@@ -41,8 +41,8 @@ func UnixNano(t time.Time) int64 {
 
 // Hit is a candidate chunk passed to a search callback.
 type Hit struct {
-	Found
-	store *Archive
+	Entry
+	store *Store
 	block *block
 }
 
@@ -54,13 +54,13 @@ func (h *Hit) Data() ([]byte, error) {
 		h.store.report(err)
 		return nil, err
 	}
-	return h.block.data[h.Place.Index], nil
+	return h.block.data[h.Location.Index], nil
 }
 
 // Search returns one page of accepted chunks in Position order, and the cursor for the next page or
 // nil at the end. accept is called in no particular order and may see chunks that lack the terms.
 // Corrupt and concurrently dropped blocks are skipped.
-func (st *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found, next *Position, err error) {
+func (st *Store) Search(q Query, accept func(*Hit) (bool, error)) (hits []Entry, next *Position, err error) {
 	return st.search(&q, func(h *Hit, emit func(Position)) (int, error) {
 		ok, err := accept(h)
 		if ok && err == nil {
@@ -73,34 +73,34 @@ func (st *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Foun
 // SearchParts is like Search but returns parts. visit calls emit for each matching part for which
 // q.Contains is true and returns the number of parts examined, which counts toward ScanLimit.
 // Positions of parts must be unique and have nonzero IDs.
-func (st *Archive) SearchParts(q Query, visit func(h *Hit, emit func(Position)) (scanned int, err error)) (hits []Found, next *Position, err error) {
+func (st *Store) SearchParts(q Query, visit func(h *Hit, emit func(Position)) (scanned int, err error)) (hits []Entry, next *Position, err error) {
 	q.Parts = true
 	return st.search(&q, visit)
 }
 
-func (st *Archive) search(q *Query, visit func(*Hit, func(Position)) (int, error)) (hits []Found, next *Position, err error) {
+func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error)) (hits []Entry, next *Position, err error) {
 	queue := st.candidates(q)
 	for work := 0; len(queue) > 0; {
 		c := heap.Pop(&queue).(candidate)
 		if c.kind == kindChunk {
-			if hits = append(hits, c.Found); len(hits) == q.Limit && len(queue) > 0 {
+			if hits = append(hits, c.Entry); len(hits) == q.Limit && len(queue) > 0 {
 				return hits, &c.Position, nil
 			}
 			continue
 		}
 		// All results before c have been collected. Stop only if the cursor has advanced, so that
 		// pagination always makes progress.
-		if work >= q.Effort && (q.After == nil || c.Start < q.After.Start) {
+		if work >= q.ScanLimit && (q.After == nil || c.Start < q.After.Start) {
 			return hits, &Position{Start: c.Start}, nil
 		}
 		work++
 		if c.kind == kindSegment {
-			st.expandSegment(q, c.Place, &queue)
+			st.expandSegment(q, c.Location, &queue)
 			continue
 		}
 		b := c.block
 		if b == nil {
-			if b = st.openBlock(c.Place); b == nil {
+			if b = st.openBlock(c.Location); b == nil {
 				continue
 			}
 		}
@@ -108,11 +108,11 @@ func (st *Archive) search(q *Query, visit func(*Hit, func(Position)) (int, error
 			if !q.matches(&f) {
 				continue
 			}
-			scanned, err := visit(&Hit{Found: f, store: st, block: b}, func(p Position) {
+			scanned, err := visit(&Hit{Entry: f, store: st, block: b}, func(p Position) {
 				f.Position = p
-				heap.Push(&queue, candidate{Found: f})
+				heap.Push(&queue, candidate{Entry: f})
 			})
-			if err != nil && !Lost(err) {
+			if err != nil && !IsLost(err) {
 				return nil, nil, err
 			}
 			work += scanned
@@ -122,14 +122,14 @@ func (st *Archive) search(q *Query, visit func(*Hit, func(Position)) (int, error
 }
 
 // SelectBlocks returns the blocks that may match q, unordered. It ignores Limit and ScanLimit.
-func (st *Archive) Choose(q Query) (at []Place) {
+func (st *Store) SelectBlocks(q Query) (at []Location) {
 	queue := st.candidates(&q)
 	for len(queue) > 0 {
 		c := heap.Pop(&queue).(candidate)
 		if c.kind == kindSegment {
-			st.expandSegment(&q, c.Place, &queue)
+			st.expandSegment(&q, c.Location, &queue)
 		} else {
-			at = append(at, c.Place)
+			at = append(at, c.Location)
 		}
 	}
 	return at
@@ -137,7 +137,7 @@ func (st *Archive) Choose(q Query) (at []Place) {
 
 // ScanBlock calls visit for each chunk of a block that is within the bounds of q, regardless of
 // terms. A corrupt or dropped block is skipped.
-func (st *Archive) Look(q *Query, at Place, visit func(*Hit) error) error {
+func (st *Store) ScanBlock(q *Query, at Location, visit func(*Hit) error) error {
 	b := st.openBlock(at)
 	if b == nil {
 		return nil
@@ -146,7 +146,7 @@ func (st *Archive) Look(q *Query, at Place, visit func(*Hit) error) error {
 		if !q.matches(&f) {
 			continue
 		}
-		if err := visit(&Hit{Found: f, store: st, block: b}); err != nil && !Lost(err) {
+		if err := visit(&Hit{Entry: f, store: st, block: b}); err != nil && !IsLost(err) {
 			return err
 		}
 	}
@@ -155,7 +155,7 @@ func (st *Archive) Look(q *Query, at Place, visit func(*Hit) error) error {
 
 // SplitPoints returns up to n-1 start times, newest first, that divide the store into n ranges of
 // similar size.
-func (st *Archive) Spread(n int) (starts []int64) {
+func (st *Store) SplitPoints(n int) (starts []int64) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	var all []int64
@@ -172,12 +172,12 @@ func (st *Archive) Spread(n int) (starts []int64) {
 }
 
 // matches reports whether a chunk is within the bounds and after the cursor.
-func (q *Query) matches(f *Found) bool {
+func (q *Query) matches(f *Entry) bool {
 	return q.overlaps(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
 }
 
 // Contains reports whether p is within the time bounds and after the cursor.
-func (q *Query) Has(p Position) bool {
+func (q *Query) Contains(p Position) bool {
 	return p.Start >= q.MinStart && p.Start <= q.MaxStart && (q.After == nil || q.After.Before(p))
 }
 
@@ -204,13 +204,13 @@ func (q *Query) upperBound() int64 {
 
 // candidates returns the segments and unflushed chunks that overlap q. A segment's location is its
 // current end. Later blocks are ignored, so chunks flushed during the search are not seen twice.
-func (st *Archive) candidates(q *Query) candidateHeap {
+func (st *Store) candidates(q *Query) candidateHeap {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	var f candidateHeap
 	for _, s := range st.segments {
 		if q.overlaps(&s.bounds) {
-			f = append(f, q.candidate(kindSegment, &s.bounds, Place{Segment: s.number, Offset: s.end}))
+			f = append(f, q.candidate(kindSegment, &s.bounds, Location{Segment: s.number, Offset: s.end}))
 		}
 	}
 	if b := st.tail.block(q.Terms); len(b.entries) > 0 && q.overlaps(&b.header.bounds) {
@@ -223,7 +223,7 @@ func (st *Archive) candidates(q *Query) candidateHeap {
 }
 
 // expandSegment pushes the blocks of a segment that may match q.
-func (st *Archive) expandSegment(q *Query, end Place, f *candidateHeap) {
+func (st *Store) expandSegment(q *Query, end Location, f *candidateHeap) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	s := st.segment(end.Segment)
@@ -238,13 +238,13 @@ func (st *Archive) expandSegment(q *Query, end Place, f *candidateHeap) {
 	}
 }
 
-func (q *Query) candidate(kind uint8, b *bounds, p Place) candidate {
-	return candidate{Found: Found{Position: Position{Start: min(q.maxStartIn(b), q.upperBound())}, Place: p}, kind: kind}
+func (q *Query) candidate(kind uint8, b *bounds, p Location) candidate {
+	return candidate{Entry: Entry{Position: Position{Start: min(q.maxStartIn(b), q.upperBound())}, Location: p}, kind: kind}
 }
 
 // candidate is an accepted chunk, or a block or segment that has not been expanded yet.
 type candidate struct {
-	Found
+	Entry
 	kind  uint8
 	block *block // set only for unflushed chunks
 }

@@ -15,23 +15,23 @@ import (
 )
 
 // ErrDropped is returned when reading a chunk whose segment has been dropped.
-var ErrGone = errors.New("segment was dropped")
+var ErrDropped = errors.New("segment was dropped")
 
 // CorruptionError describes an unreadable region of the store.
-type Damage struct {
+type CorruptionError struct {
 	Segment, Offset uint64
-	What            string
+	Reason          string
 }
 
 // Error implements error.
-func (d *Damage) Error() string {
-	return fmt.Sprintf("segment %d is corrupt at byte %d: %s", d.Segment, d.Offset, d.What)
+func (d *CorruptionError) Error() string {
+	return fmt.Sprintf("segment %d is corrupt at byte %d: %s", d.Segment, d.Offset, d.Reason)
 }
 
 // IsLost reports whether err indicates dropped or corrupt data rather than an I/O error.
-func Lost(err error) bool {
-	var d *Damage
-	return errors.Is(err, ErrGone) || errors.As(err, &d)
+func IsLost(err error) bool {
+	var d *CorruptionError
+	return errors.Is(err, ErrDropped) || errors.As(err, &d)
 }
 
 // segment is a file of blocks. Store.mu guards its mutable fields.
@@ -47,7 +47,7 @@ type segment struct {
 	// A sealed segment uses index; the active one uses newest and fingerprints. fingerprints has
 	// one list per block, nil if the block's terms are unknown.
 	index        *index
-	newest       map[id.Trace]Found
+	newest       map[id.Trace]Entry
 	fingerprints [][]uint32
 }
 
@@ -58,7 +58,7 @@ func (s *segment) lastWriteTime() int64 {
 	return s.blocks[len(s.blocks)-1].Written
 }
 
-func (s *segment) add(h *blockHeader, found []Found, fingerprints []uint32) {
+func (s *segment) add(h *blockHeader, found []Entry, fingerprints []uint32) {
 	s.blocks, s.fingerprints, s.bounds = append(s.blocks, *h), append(s.fingerprints, fingerprints), s.bounds.union(h.bounds)
 	for _, f := range found {
 		s.newest[f.ID] = f
@@ -76,21 +76,21 @@ func (s *segment) block(offset uint64) (*blockHeader, error) {
 }
 
 // location returns the Location of the block at offset.
-func (s *segment) location(offset uint64) Place {
+func (s *segment) location(offset uint64) Location {
 	if offset == fileHeaderSize && s.previous != 0 {
-		return Place{Segment: s.number - 1, Offset: s.previous}
+		return Location{Segment: s.number - 1, Offset: s.previous}
 	}
-	return Place{Segment: s.number, Offset: offset}
+	return Location{Segment: s.number, Offset: offset}
 }
 
-func (s *segment) corruption(offset uint64, reason string) *Damage {
-	return &Damage{s.number, offset, reason}
+func (s *segment) corruption(offset uint64, reason string) *CorruptionError {
+	return &CorruptionError{s.number, offset, reason}
 }
 
 // read returns n bytes at offset. A short read is reported as corruption.
 func (s *segment) read(offset uint64, n int) ([]byte, error) {
 	if s.file == nil {
-		return nil, ErrGone
+		return nil, ErrDropped
 	}
 	b := make([]byte, n)
 	got, err := s.file.ReadAt(b, int64(offset))
@@ -103,7 +103,7 @@ func (s *segment) read(offset uint64, n int) ([]byte, error) {
 	return nil, fmt.Errorf("read segment %d: %w", s.number, err)
 }
 
-func (s *segment) entries(h *blockHeader) ([]Found, error) {
+func (s *segment) entries(h *blockHeader) ([]Entry, error) {
 	b, err := s.read(h.Offset, blockHeaderSize+int(h.Count)*entrySize)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (s *segment) entries(h *blockHeader) ([]Found, error) {
 	if checksum(b[blockHeaderSize:]) != h.EntriesChecksum {
 		return nil, s.corruption(h.Offset, "entries checksum mismatch")
 	}
-	found := make([]Found, h.Count)
+	found := make([]Entry, h.Count)
 	for i := range found {
 		found[i] = parseEntry(s.location(h.Offset), b, i)
 	}
@@ -156,7 +156,7 @@ func (s *segment) body(h *blockHeader) ([]byte, error) {
 
 // scan rebuilds the block list from the file up to end, reporting and skipping corrupt regions.
 func (s *segment) scan(end uint64, report func(error)) error {
-	s.newest, s.blocks, s.fingerprints, s.bounds = make(map[id.Trace]Found), nil, nil, emptyBounds()
+	s.newest, s.blocks, s.fingerprints, s.bounds = make(map[id.Trace]Entry), nil, nil, emptyBounds()
 	corruptStart := uint64(0) // start of the current corrupt region
 	for at := uint64(fileHeaderSize); at < end; {
 		h, err := s.headerAt(at, end)

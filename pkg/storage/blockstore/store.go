@@ -23,18 +23,18 @@ type Options struct {
 	// default is 256 KiB.
 	BlockBytes int
 	// OnCorruption, if set, is called once per corrupt region, from any goroutine.
-	Damaged func(*Damage)
+	OnCorruption func(*CorruptionError)
 }
 
 // SegmentBytesFor returns a segment size for a store limited to maxBytes: small enough for
 // fine-grained retention and large enough for efficient searches.
-func SegmentFor(maxBytes int64) uint64 { return uint64(min(max(maxBytes/64, 64<<10), 128<<20)) }
+func SegmentBytesFor(maxBytes int64) uint64 { return uint64(min(max(maxBytes/64, 64<<10), 128<<20)) }
 
 // End is the end of the committed data. The zero value denotes an empty store.
 type End struct{ Segment, Offset uint64 }
 
 // Store holds chunks in a directory that it uses exclusively.
-type Archive struct {
+type Store struct {
 	opt Options
 
 	mu       sync.RWMutex // guards segments, their contents and tail; held while reading a block or page
@@ -42,21 +42,21 @@ type Archive struct {
 	tail     tail
 
 	reportMu sync.Mutex // guards reported
-	reported map[Damage]struct{}
+	reported map[CorruptionError]struct{}
 
 	writer writer // used only by Write, Commit and DropOldest
 }
 
 // Open opens or creates a store and discards any data after end. It takes ownership of the
 // unflushed chunks, which must be in write order.
-func Open(opt Options, end End, unflushed []Piece) (*Archive, error) {
+func Open(opt Options, end End, unflushed []Chunk) (*Store, error) {
 	if opt.SegmentBytes == 0 {
 		opt.SegmentBytes = 128 << 20
 	}
 	if opt.BlockBytes == 0 {
 		opt.BlockBytes = 256 << 10
 	}
-	st := &Archive{opt: opt, reported: make(map[Damage]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
+	st := &Store{opt: opt, reported: make(map[CorruptionError]struct{}), writer: writer{next: end.Segment + 1, size: opt.BlockBytes}}
 	if err := opt.FS.MkdirAll(opt.Dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create block store directory: %w", err)
 	}
@@ -87,7 +87,7 @@ func Open(opt Options, end End, unflushed []Piece) (*Archive, error) {
 }
 
 // cleanDir removes temporary and uncommitted files and returns the sorted segment numbers.
-func (st *Archive) cleanDir(end End) ([]uint64, error) {
+func (st *Store) cleanDir(end End) ([]uint64, error) {
 	names, err := st.opt.FS.List(st.opt.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("list block store directory: %w", err)
@@ -112,7 +112,7 @@ func (st *Archive) cleanDir(end End) ([]uint64, error) {
 }
 
 // load opens a segment that ends at end (0 if unknown) and returns the end of its predecessor.
-func (st *Archive) load(s *segment, end uint64, last bool) (previous uint64, err error) {
+func (st *Store) load(s *segment, end uint64, last bool) (previous uint64, err error) {
 	if s.file, err = st.opt.FS.OpenReadWrite(st.path(s.number, "segment"), vfs.WriteCategoryUnspecified); err != nil {
 		return 0, err
 	}
@@ -150,7 +150,7 @@ func (st *Archive) load(s *segment, end uint64, last bool) (previous uint64, err
 }
 
 // Close closes all files. Subsequent lookups find no flushed chunks.
-func (st *Archive) Close() error {
+func (st *Store) Close() error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var errs []error
@@ -173,7 +173,7 @@ func (s *segment) close() (err error) {
 }
 
 // Size returns the size of the segments and unflushed chunks, excluding indexes.
-func (st *Archive) Size() (bytes uint64) {
+func (st *Store) Size() (bytes uint64) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	for _, s := range st.segments {
@@ -183,7 +183,7 @@ func (st *Archive) Size() (bytes uint64) {
 }
 
 // Find returns the newest readable chunk with the given ID. The entry's Duration may be unset.
-func (st *Archive) Find(t id.Trace) (Found, bool) {
+func (st *Store) Find(t id.Trace) (Entry, bool) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	for _, f := range slices.Backward(st.tail.entries) {
@@ -204,17 +204,17 @@ func (st *Archive) Find(t id.Trace) (Found, bool) {
 			return f, true
 		}
 	}
-	return Found{}, false
+	return Entry{}, false
 }
 
 // discardIndex reports a corrupt index and deletes it so that the next Open rebuilds it.
-func (st *Archive) discardIndex(s *segment, err error) {
+func (st *Store) discardIndex(s *segment, err error) {
 	st.report(err)
 	st.report(st.opt.FS.Remove(st.path(s.number, "index")))
 }
 
 // findByScan looks up an ID without using the segment's index.
-func (st *Archive) findByScan(s *segment, t id.Trace) (Found, bool) {
+func (st *Store) findByScan(s *segment, t id.Trace) (Entry, bool) {
 	for i := len(s.blocks) - 1; i >= 0; i-- {
 		found, err := s.entries(&s.blocks[i])
 		st.report(err)
@@ -224,12 +224,12 @@ func (st *Archive) findByScan(s *segment, t id.Trace) (Found, bool) {
 			}
 		}
 	}
-	return Found{}, false
+	return Entry{}, false
 }
 
 // Read returns a chunk's data. It returns ErrDropped if the segment was dropped and a
 // *CorruptionError if the block is corrupt.
-func (st *Archive) Read(p Place) ([]byte, error) {
+func (st *Store) Read(p Location) ([]byte, error) {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	b, err := st.block(p)
@@ -241,13 +241,13 @@ func (st *Archive) Read(p Place) ([]byte, error) {
 		return nil, err
 	}
 	if int(p.Index) >= len(b.data) {
-		return nil, &Damage{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.data), p.Index)}
+		return nil, &CorruptionError{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.data), p.Index)}
 	}
 	return b.data[p.Index], nil
 }
 
 // Verify checks the checksum of a chunk's block without decompressing it. Errors are as for Read.
-func (st *Archive) Check(p Place) error {
+func (st *Store) Verify(p Location) error {
 	st.mu.RLock()
 	defer st.mu.RUnlock()
 	b, err := st.block(p)
@@ -259,8 +259,8 @@ func (st *Archive) Check(p Place) error {
 }
 
 // report passes each distinct CorruptionError to OnCorruption and ignores other errors.
-func (st *Archive) report(err error) {
-	var d *Damage
+func (st *Store) report(err error) {
+	var d *CorruptionError
 	if !errors.As(err, &d) {
 		return
 	}
@@ -268,11 +268,11 @@ func (st *Archive) report(err error) {
 	_, known := st.reported[*d]
 	st.reported[*d] = struct{}{}
 	st.reportMu.Unlock()
-	if !known && st.opt.Damaged != nil {
-		st.opt.Damaged(d)
+	if !known && st.opt.OnCorruption != nil {
+		st.opt.OnCorruption(d)
 	}
 }
 
-func (st *Archive) path(number uint64, kind string) string {
+func (st *Store) path(number uint64, kind string) string {
 	return st.opt.FS.PathJoin(st.opt.Dir, fmt.Sprintf("%016x.%s", number, kind))
 }

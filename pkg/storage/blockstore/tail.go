@@ -4,14 +4,14 @@ import "slices"
 
 // tail is the append-only buffer of unflushed chunks that will form the next block.
 type tail struct {
-	start   Place // location of the first chunk
-	chunks  []Piece
-	entries []Found
+	start   Location // location of the first chunk
+	chunks  []Chunk
+	entries []Entry
 	bytes   int // total data size
 }
 
 // add appends chunks and takes ownership of them. The location is used only if the tail is empty.
-func (t *tail) add(at Place, chunks []Piece) {
+func (t *tail) add(at Location, chunks []Chunk) {
 	if len(t.chunks) == 0 {
 		t.start = at
 	}
@@ -19,12 +19,12 @@ func (t *tail) add(at Place, chunks []Piece) {
 		at := t.start
 		at.Index = uint32(len(t.chunks))
 		t.chunks = append(t.chunks, p)
-		t.entries = append(t.entries, Found{Position{p.Start, p.ID}, p.Duration, at, uint32(len(p.Data))})
+		t.entries = append(t.entries, Entry{Position{p.Start, p.ID}, p.Duration, at, uint32(len(p.Data))})
 		t.bytes += len(p.Data)
 	}
 }
 
-func (t *tail) contains(p Place) bool {
+func (t *tail) contains(p Location) bool {
 	return len(t.chunks) > 0 && p.Segment == t.start.Segment && p.Offset == t.start.Offset
 }
 

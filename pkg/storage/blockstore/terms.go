@@ -11,7 +11,7 @@ func fingerprint(term uint64) uint32 { return uint32(term >> 32) }
 
 // collectFingerprints returns the sorted, unique fingerprints of the chunks, or nil if any chunk's
 // terms are unknown.
-func (w *writer) collectFingerprints(chunks []Piece) []uint32 {
+func (w *writer) collectFingerprints(chunks []Chunk) []uint32 {
 	w.fingerprints = w.fingerprints[:0]
 	for i := range chunks {
 		if chunks[i].Terms == nil {
@@ -86,7 +86,7 @@ func (b blockSet) intersect(other blockSet) {
 }
 
 // matchingBlocks returns the blocks of s that may contain all terms.
-func (st *Archive) matchingBlocks(s *segment, terms []uint64) blockSet {
+func (st *Store) matchingBlocks(s *segment, terms []uint64) blockSet {
 	all, unindexed := newBlockSet(len(s.blocks)), newBlockSet(len(s.blocks))
 	for i := range s.blocks {
 		all.add(i)

@@ -13,20 +13,20 @@ import (
 )
 
 // PendingWrite is the result of a Write that has not been committed.
-type Draft struct {
+type PendingWrite struct {
 	// Locations has one element per chunk, in order.
-	Places []Place
+	Locations []Location
 	// End is the end of the store after Commit.
 	End End
 	// Flushed reports whether these chunks and all earlier unflushed ones are on disk. If false,
 	// the caller must persist the chunks together with End and pass them to the next Open.
-	Filled bool
+	Flushed bool
 
 	segment      *segment
 	blocks       []blockHeader
-	entries      [][]Found
+	entries      [][]Entry
 	fingerprints [][]uint32
-	unflushed    []Piece
+	unflushed    []Chunk
 }
 
 // writer holds the state and reusable buffers of Write.
@@ -43,20 +43,20 @@ type writer struct {
 // Write stages chunks and does not retain them. If they fill a block together with the unflushed
 // chunks, it writes and syncs all of them, overwriting any uncommitted data. Adjacent chunks share
 // a block, so searches are fastest if chunks are ordered by start time.
-func (st *Archive) Write(now time.Time, chunks []Piece) (*Draft, error) {
+func (st *Store) Write(now time.Time, chunks []Chunk) (*PendingWrite, error) {
 	bytes := st.tail.bytes
 	for i := range chunks {
-		if n := len(chunks[i].Data); n > MaxData {
-			return nil, fmt.Errorf("chunk %s has %d bytes, exceeding the limit of %d", chunks[i].ID, n, MaxData)
+		if n := len(chunks[i].Data); n > MaxChunkBytes {
+			return nil, fmt.Errorf("chunk %s has %d bytes, exceeding the limit of %d", chunks[i].ID, n, MaxChunkBytes)
 		}
 		bytes += len(chunks[i].Data)
 	}
 	flush := len(chunks) > 0 && bytes >= st.opt.BlockBytes
 	s, err := st.activeSegment(len(chunks) > 0, flush)
 	if s == nil || err != nil {
-		return &Draft{End: End{Segment: st.writer.next - 1}}, err
+		return &PendingWrite{End: End{Segment: st.writer.next - 1}}, err
 	}
-	d := &Draft{segment: s, End: End{s.number, s.end}, Filled: flush}
+	d := &PendingWrite{segment: s, End: End{s.number, s.end}, Flushed: flush}
 	if !flush {
 		d.buffer(s.location(s.end), len(st.tail.chunks), chunks)
 		return d, nil
@@ -64,7 +64,7 @@ func (st *Archive) Write(now time.Time, chunks []Piece) (*Draft, error) {
 	w := &st.writer
 	w.out = w.out[:0]
 	w.appendBlocks(d, now, append(slices.Clip(st.tail.chunks), chunks...), len(st.tail.chunks), bytes)
-	d.Places = d.Places[len(st.tail.chunks):]
+	d.Locations = d.Locations[len(st.tail.chunks):]
 	if _, err = s.file.WriteAt(w.out, int64(s.end)); err == nil {
 		err = s.file.SyncData()
 	}
@@ -76,17 +76,17 @@ func (st *Archive) Write(now time.Time, chunks []Piece) (*Draft, error) {
 }
 
 // buffer copies chunks that will follow n existing unflushed chunks.
-func (d *Draft) buffer(at Place, n int, chunks []Piece) {
+func (d *PendingWrite) buffer(at Location, n int, chunks []Chunk) {
 	for i, p := range chunks {
 		p.Data, p.Terms = slices.Clone(p.Data), slices.Clone(p.Terms)
 		at.Index = uint32(n + i)
-		d.unflushed, d.Places = append(d.unflushed, p), append(d.Places, at)
+		d.unflushed, d.Locations = append(d.unflushed, p), append(d.Locations, at)
 	}
 }
 
 // appendBlocks encodes chunks into blocks of similar size. The first block must include all
 // previously unflushed chunks, because their locations are already assigned.
-func (w *writer) appendBlocks(d *Draft, now time.Time, chunks []Piece, unflushed, bytes int) {
+func (w *writer) appendBlocks(d *PendingWrite, now time.Time, chunks []Chunk, unflushed, bytes int) {
 	blockBytes := w.size
 	targetBytes := bytes / max((bytes+blockBytes/2)/blockBytes, 1)
 	for n := unflushed; len(chunks) > 0; n = 0 {
@@ -104,7 +104,7 @@ func (w *writer) appendBlocks(d *Draft, now time.Time, chunks []Piece, unflushed
 }
 
 // appendBlock encodes one block to w.out and records it in d.
-func (w *writer) appendBlock(d *Draft, now time.Time, chunks []Piece) {
+func (w *writer) appendBlock(d *PendingWrite, now time.Time, chunks []Chunk) {
 	h := blockHeader{
 		Magic: blockMagic, Segment: d.segment.number, Offset: d.End.Offset, Count: uint32(len(chunks)), Written: now.UnixNano(),
 		bounds: emptyBounds(),
@@ -141,10 +141,10 @@ func (w *writer) appendBlock(d *Draft, now time.Time, chunks []Piece) {
 	w.pad(start)
 	encodeHeader(w.out[start:], &h, blockHeaderSize, blockChecksumEnd)
 
-	found := make([]Found, len(chunks))
+	found := make([]Entry, len(chunks))
 	for i := range found {
 		found[i] = parseEntry(d.segment.location(h.Offset), w.out[start:], i)
-		d.Places = append(d.Places, found[i].Place)
+		d.Locations = append(d.Locations, found[i].Location)
 	}
 	d.blocks, d.entries, d.fingerprints = append(d.blocks, h), append(d.entries, found), append(d.fingerprints, fingerprints)
 	d.End.Offset += uint64(h.size())
@@ -157,23 +157,23 @@ func (w *writer) pad(start int) {
 }
 
 // Commit makes the most recent Write visible to readers.
-func (st *Archive) Keep(d *Draft) {
+func (st *Store) Commit(d *PendingWrite) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if d.Filled {
+	if d.Flushed {
 		st.tail = tail{}
 	}
 	for i := range d.blocks {
 		d.segment.add(&d.blocks[i], d.entries[i], d.fingerprints[i])
 	}
 	if len(d.unflushed) > 0 {
-		st.tail.add(d.Places[0], d.unflushed)
+		st.tail.add(d.Locations[0], d.unflushed)
 	}
 }
 
 // activeSegment returns the last segment. It creates one if needed is set and there is none, or if
 // flushing is set and the last one is full, sealed or failed.
-func (st *Archive) activeSegment(needed, flushing bool) (*segment, error) {
+func (st *Store) activeSegment(needed, flushing bool) (*segment, error) {
 	var last *segment
 	if n := len(st.segments); n > 0 {
 		last = st.segments[n-1]
@@ -181,7 +181,7 @@ func (st *Archive) activeSegment(needed, flushing bool) (*segment, error) {
 	if last == nil && !needed || last != nil && (!flushing || last.index == nil && last.end < st.opt.SegmentBytes && !st.writer.failed) {
 		return last, nil
 	}
-	s := &segment{number: st.writer.next, newest: make(map[id.Trace]Found), bounds: emptyBounds(), end: fileHeaderSize}
+	s := &segment{number: st.writer.next, newest: make(map[id.Trace]Entry), bounds: emptyBounds(), end: fileHeaderSize}
 	switch {
 	case last == nil:
 	case last.end == fileHeaderSize: // the first write failed, so replace the segment
@@ -210,7 +210,7 @@ func (st *Archive) activeSegment(needed, flushing bool) (*segment, error) {
 }
 
 // create atomically creates or replaces a segment file.
-func (st *Archive) create(number, previous uint64) (vfs.File, error) {
+func (st *Store) create(number, previous uint64) (vfs.File, error) {
 	name := st.path(number, "segment")
 	file, err := st.opt.FS.OpenReadWrite(name+".tmp", vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -234,7 +234,7 @@ func (st *Archive) create(number, previous uint64) (vfs.File, error) {
 }
 
 // seal writes the index of a full segment and switches lookups to it.
-func (st *Archive) seal(s *segment) error {
+func (st *Store) seal(s *segment) error {
 	name := st.path(s.number, "index")
 	err := func() error {
 		file, err := st.opt.FS.Create(name+".tmp", vfs.WriteCategoryUnspecified)

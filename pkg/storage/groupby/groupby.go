@@ -11,7 +11,7 @@ import (
 )
 
 // Sample is one observed span or log record.
-type Seen struct {
+type Sample struct {
 	// Weight is the adjusted count: the number of items that this sample represents.
 	Weight float64
 	// Duration is in nanoseconds.
@@ -29,7 +29,7 @@ type Group struct {
 	durations exphist.Histogram[float64]
 }
 
-func (g *Group) add(s *Seen) {
+func (g *Group) add(s *Sample) {
 	g.Kept++
 	g.Count += s.Weight
 	if s.Failed {
@@ -67,7 +67,7 @@ func (g *Group) Durations() iter.Seq2[int, float64] {
 
 // AddBucket adds weight to a bucket numbered as in Durations and reports whether the number is
 // valid.
-func (g *Group) Weigh(bucket int, weight float64) bool {
+func (g *Group) AddBucket(bucket int, weight float64) bool {
 	if bucket < 0 || bucket > exphist.Index(math.MaxUint64, exphist.MaxScale)+bucketOffset {
 		return false
 	}
@@ -98,7 +98,7 @@ type Table struct {
 func New(limit int) *Table { return &Table{limit: limit, groups: make(map[string]*Group)} }
 
 // Add adds s to the group for key. It does not retain key.
-func (t *Table) Add(key []byte, s *Seen) {
+func (t *Table) Add(key []byte, s *Sample) {
 	g := t.groups[string(key)]
 	if g == nil {
 		g = t.group(string(key))
@@ -119,13 +119,13 @@ func (t *Table) group(key string) *Group {
 // Merge adds all groups of o.
 func (t *Table) Merge(o *Table) {
 	for _, r := range o.rows() {
-		t.Join(r)
+		t.MergeRow(r)
 	}
-	t.JoinOther(&o.other)
+	t.MergeOther(&o.other)
 }
 
 // MergeRow adds one group from another table.
-func (t *Table) Join(r Row) {
+func (t *Table) MergeRow(r Row) {
 	g := t.groups[r.Key]
 	if g == nil {
 		g = t.group(r.Key)
@@ -134,7 +134,7 @@ func (t *Table) Join(r Row) {
 }
 
 // MergeOther adds g to the overflow group.
-func (t *Table) JoinOther(g *Group) { t.other.merge(g) }
+func (t *Table) MergeOther(g *Group) { t.other.merge(g) }
 
 // Row is a group with its key.
 type Row struct {

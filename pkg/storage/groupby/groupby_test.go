@@ -14,11 +14,11 @@ import (
 
 type keyedSample struct {
 	key string
-	groupby.Seen
+	groupby.Sample
 }
 
 var keyedSamples = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) keyedSample {
-	return keyedSample{rapid.SampledFrom([]string{"a", "b", "c", ""}).Draw(t, "key"), groupby.Seen{
+	return keyedSample{rapid.SampledFrom([]string{"a", "b", "c", ""}).Draw(t, "key"), groupby.Sample{
 		Weight: float64(rapid.IntRange(1, 9).Draw(t, "weight")), Duration: rapid.Uint64().Draw(t, "duration") >> rapid.IntRange(0, 63).Draw(t, "shift"),
 		Failed: rapid.Bool().Draw(t, "failed"),
 	}}
@@ -45,7 +45,7 @@ func TestGroupsMatchWeightedSamples(t *testing.T) {
 		all, parts := keyedSamples.Draw(t, "samples"), []*groupby.Table{groupby.New(4), groupby.New(4)}
 		want := make(map[string][]keyedSample)
 		for i, s := range all {
-			parts[i%2].Add([]byte(s.key), &s.Seen)
+			parts[i%2].Add([]byte(s.key), &s.Sample)
 			want[s.key] = append(want[s.key], s)
 		}
 		parts[0].Merge(parts[1])
@@ -64,7 +64,7 @@ func TestGroupsMatchWeightedSamples(t *testing.T) {
 			require.Equal(t, []float64{count, failed, float64(len(want[r.Key]))}, []float64{r.Count, r.Failed, float64(r.Kept)})
 			rebuilt := groupby.Group{Count: r.Count, Max: r.Max}
 			for bucket, weight := range r.Durations() {
-				require.True(t, rebuilt.Weigh(bucket, weight))
+				require.True(t, rebuilt.AddBucket(bucket, weight))
 			}
 			for _, q := range []float64{0.01, 0.5, 0.9, 1} {
 				exact := quantile(want[r.Key], q)
@@ -78,10 +78,10 @@ func TestGroupsMatchWeightedSamples(t *testing.T) {
 func TestExcessGroupsOverflow(t *testing.T) {
 	table := groupby.New(2)
 	for _, key := range []string{"a", "b", "c", "a", "d"} {
-		table.Add([]byte(key), &groupby.Seen{Weight: 2, Duration: 5})
+		table.Add([]byte(key), &groupby.Sample{Weight: 2, Duration: 5})
 	}
 	more := groupby.New(2)
-	more.Add([]byte("e"), &groupby.Seen{Weight: 3, Duration: 7, Failed: true})
+	more.Add([]byte("e"), &groupby.Sample{Weight: 3, Duration: 7, Failed: true})
 	table.Merge(more)
 	rows, other := table.Top(1)
 	require.Equal(t, "a", rows[0].Key)

@@ -11,7 +11,7 @@ import (
 // Parallel aggregates parts 0 to parts-1 on all CPUs and returns the merged table, which has at
 // most limit groups. It calls newWorker once per goroutine; the returned function adds one part to
 // that worker's table. Parallel stops at the first error or when ctx is canceled.
-func Share(ctx context.Context, parts, limit int, newWorker func(*Table) func(part int) error) (*Table, error) {
+func Parallel(ctx context.Context, parts, limit int, newWorker func(*Table) func(part int) error) (*Table, error) {
 	tables := make([]*Table, max(min(runtime.GOMAXPROCS(0), parts), 1))
 	var next atomic.Int64
 	g, ctx := errgroup.WithContext(ctx)

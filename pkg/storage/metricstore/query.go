@@ -31,7 +31,7 @@ const (
 
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
 // lookback means five minutes. An error indicates an invalid query.
-func (s *Store) Instant(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
+func (s *Store) InstantQuery(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
 }
 
@@ -42,7 +42,7 @@ type Range struct {
 }
 
 // RangeQuery is like InstantQuery for a range query.
-func (s *Store) Range(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
+func (s *Store) RangeQuery(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
 	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
@@ -59,7 +59,7 @@ type Selection struct {
 }
 
 // ParseSelectors parses series selectors such as up{job="cart"}.
-func (s *Store) Select(selectors []string) ([][]*labels.Matcher, error) {
+func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) {
 	return s.parser.ParseMetricSelectors(selectors)
 }
 

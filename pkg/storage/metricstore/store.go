@@ -87,7 +87,7 @@ func Open(o Options) (*Store, error) {
 }
 
 // NumSeries returns the number of active series: those with samples in the last two to three hours.
-func (s *Store) Len() int64 { return int64(s.db.Head().NumSeries()) }
+func (s *Store) NumSeries() int64 { return int64(s.db.Head().NumSeries()) }
 
 // Close closes the store. No other method may be called concurrently or afterward.
 func (s *Store) Close() error {

@@ -72,7 +72,7 @@ func (b batch) histogram(name string, temporality pmetric.AggregationTemporality
 	e.SetTraceID(pcommon.TraceID{1})
 }
 
-func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
+func write(t testing.TB, s *Store, b batch, at time.Duration) WriteStats {
 	stats, err := s.Write(context.Background(), b.Metrics, baseTime.Add(at))
 	require.NoError(t, err)
 	return stats
@@ -80,7 +80,7 @@ func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
 
 // evaluate runs an instant query and returns the formatted result.
 func evaluate(t testing.TB, s *Store, query string, at time.Duration) string {
-	q, err := s.Instant(context.Background(), query, baseTime.Add(at), 0)
+	q, err := s.InstantQuery(context.Background(), query, baseTime.Add(at), 0)
 	require.NoError(t, err)
 	defer q.Close()
 	result := q.Exec(context.Background())
@@ -95,7 +95,7 @@ func TestPrometheusNaming(t *testing.T) {
 	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
 	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
 	b.histogram("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
-	require.Equal(t, Tally{Stored: 4}, write(t, s, b, 0))
+	require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, 0))
 	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, evaluate(t, s, "http_server_requests_total", 0))
 	require.Contains(t, evaluate(t, s, "io_bytes_total", 0), "=> 8")
 	require.Contains(t, evaluate(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
@@ -165,9 +165,9 @@ func TestSeriesLimit(t *testing.T) {
 	for i := range 10 {
 		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
 	}
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "target_info counts as a series")
-	require.EqualValues(t, 5, s.Len())
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "existing series are still accepted")
+	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "target_info counts as a series")
+	require.EqualValues(t, 5, s.NumSeries())
+	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "existing series are still accepted")
 }
 
 func TestInvalidSamplesAreSkipped(t *testing.T) {
@@ -196,7 +196,7 @@ func TestListSeriesAndLabels(t *testing.T) {
 		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
 	}
 	write(t, s, b, 0)
-	matchers, err := s.Select([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
+	matchers, err := s.ParseSelectors([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
 	require.NoError(t, err)
 	found, warnings, err := s.Series(t.Context(), Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
@@ -222,7 +222,7 @@ func TestQueryCancellation(t *testing.T) {
 	defer func() { require.NoError(t, s.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	q, err := s.Instant(ctx, "vector(1)", baseTime, 0)
+	q, err := s.InstantQuery(ctx, "vector(1)", baseTime, 0)
 	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
 		err = q.Exec(ctx).Err
@@ -261,7 +261,7 @@ func TestRateIncludesInitialValue(t *testing.T) {
 		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
 			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(start)))
 		}
-		require.Equal(t, Tally{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
+		require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
 	}
 	for query, want := range map[string]string{
 		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",

@@ -27,13 +27,13 @@ const (
 )
 
 // WriteStats counts samples by outcome. An explicit-bucket histogram has one sample per bucket.
-type Tally struct {
+type WriteStats struct {
 	// Stored includes exact duplicates of existing samples.
 	Stored int
 	// Late counts samples that are too old, too far in the future or conflict with a stored value.
 	Late int
 	// OverLimit counts samples rejected because of Options.MaxSeries.
-	Over int
+	OverLimit int
 	// Invalid counts samples that lack a temporality or exceed the label limits.
 	Invalid int
 }
@@ -41,7 +41,7 @@ type Tally struct {
 // Write stores OTLP metrics using Prometheus's default translation: unit and _total suffixes, job,
 // instance and target_info from the resource, and native histograms for exponential ones. Deltas
 // are accumulated. On error the caller should retry the whole batch.
-func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received time.Time) (Tally, error) {
+func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received time.Time) (WriteStats, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := &writer{
@@ -54,11 +54,11 @@ func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received tim
 	})
 	if err := ctx.Err(); err != nil {
 		s.totals.invalidate()
-		return Tally{}, errors.Join(err, w.Rollback())
+		return WriteStats{}, errors.Join(err, w.Rollback())
 	}
 	if err := w.Commit(); err != nil {
 		s.totals.invalidate()
-		return Tally{}, fmt.Errorf("write samples: %w", err)
+		return WriteStats{}, fmt.Errorf("write samples: %w", err)
 	}
 	w.stats.Invalid += countErrors(convertErr)
 	return w.stats, nil
@@ -85,7 +85,7 @@ type writer struct {
 	store            *Store
 	earliest, latest int64 // Unix ms
 	family           string
-	stats            Tally
+	stats            WriteStats
 }
 
 // Append implements storage.AppenderV2.
@@ -137,7 +137,7 @@ func (w *writer) count(err error) bool {
 		w.stats.Stored++
 		return true
 	case errors.Is(err, errSeriesLimit):
-		w.stats.Over++
+		w.stats.OverLimit++
 	case errors.Is(err, storage.ErrDuplicateSampleForTimestamp), errors.Is(err, storage.ErrOutOfOrderSample),
 		errors.Is(err, storage.ErrOutOfBounds), errors.Is(err, storage.ErrTooOldSample):
 		w.stats.Late++

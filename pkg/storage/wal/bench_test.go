@@ -11,7 +11,7 @@ import (
 
 // BenchmarkAppend appends concurrently to a real disk and releases after every 64th record.
 func BenchmarkAppend(b *testing.B) {
-	for _, policy := range []Sync{SyncNone, SyncInterval, SyncAlways} {
+	for _, policy := range []SyncPolicy{SyncNone, SyncInterval, SyncAlways} {
 		for _, callers := range []int{1, 8, 64} {
 			for _, kib := range []int{100, 240} {
 				b.Run(fmt.Sprintf("%s/callers=%d/KiB=%d", policy, callers, kib), func(b *testing.B) {
@@ -22,7 +22,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-func benchmarkAppend(b *testing.B, policy Sync, callers, size int) {
+func benchmarkAppend(b *testing.B, policy SyncPolicy, callers, size int) {
 	l := openLog(b, b.TempDir(), Options{SegmentBytes: 64 << 20, MaxBytes: 512 << 20, Sync: policy})
 	payload := make([]byte, size)
 	b.SetBytes(int64(size))

@@ -54,11 +54,11 @@ func TestBitFlipLosesAtMostOneRecord(t *testing.T) {
 				for p, s := range extents {
 					if s.name == name && int64(bit/8) >= s.start && int64(bit/8) < s.end {
 						corrupted = p
-						want = Stats{Damaged: 1, LostRecords: 1, LostWeight: records[p-1].Weight}
+						want = Stats{Corruptions: 1, LostRecords: 1, LostWeight: records[p-1].Weight}
 					}
 				}
 				if bit < 8*headerBytes {
-					want.Damaged = 1
+					want.Corruptions = 1
 				}
 				data[bit/8] ^= 1 << (bit % 8)
 				require.NoError(t, verifyRecovery(d, records, corrupted, want), "bit %d, in record %d", bit, corrupted)
@@ -94,8 +94,8 @@ func verifyRecovery(d *memDisk, records []Record, corrupted uint64, want Stats) 
 		return fmt.Errorf("corrupt record %d was returned", read[0].Position)
 	}
 	s := l.Stats()
-	got := Stats{Damaged: s.Damaged, LostRecords: s.LostRecords, LostWeight: s.LostWeight}
-	if got != want || s.Segments != 2 || s.Torn != 0 {
+	got := Stats{Corruptions: s.Corruptions, LostRecords: s.LostRecords, LostWeight: s.LostWeight}
+	if got != want || s.Segments != 2 || s.TornTails != 0 {
 		return fmt.Errorf("stats are %+v, want %+v", s, want)
 	}
 	return nil

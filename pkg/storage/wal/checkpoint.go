@@ -11,7 +11,7 @@ import (
 
 // Checkpoint tracks the progress of one consumer. The log retains all later records, so the
 // consumer can resume reading at Released()+1. It is safe for concurrent use.
-type Mark struct {
+type Checkpoint struct {
 	log  *Log
 	name string
 	file slotFile
@@ -21,7 +21,7 @@ type Mark struct {
 }
 
 // CheckpointStats describes the position and backlog of a checkpoint.
-type MarkStats struct {
+type CheckpointStats struct {
 	Name          string // empty for the default checkpoint
 	Released      uint64
 	ReleasedTotal uint64 // cumulative weight through Released; see Record.Total
@@ -35,7 +35,7 @@ type MarkStats struct {
 // from a-z, 0-9 and -. A new checkpoint starts at the default checkpoint, since older records may
 // have been deleted. It is durable on return and retains records, across restarts, until it is
 // deleted. After Close the error is ErrClosed.
-func (l *Log) Mark(name string) (*Mark, error) {
+func (l *Log) Checkpoint(name string) (*Checkpoint, error) {
 	if !validCheckpointName(name) {
 		return nil, fmt.Errorf("checkpoint name must match [a-z0-9-]{1,64}, got %q", name)
 	}
@@ -58,14 +58,14 @@ func (l *Log) Mark(name string) (*Mark, error) {
 	return c, nil
 }
 
-func (l *Log) newCheckpoint(name string) *Mark {
-	c := &Mark{log: l, name: name}
+func (l *Log) newCheckpoint(name string) *Checkpoint {
+	c := &Checkpoint{log: l, name: name}
 	c.file = slotFile{disk: l.disk, name: c.fileName()}
 	return c
 }
 
 // lookup returns the named checkpoint, or nil if it does not exist.
-func (l *Log) lookup(name string) (*Mark, error) {
+func (l *Log) lookup(name string) (*Checkpoint, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
@@ -80,14 +80,14 @@ func (l *Log) lookup(name string) (*Mark, error) {
 }
 
 // addCheckpoint inserts a checkpoint in name order. The caller must hold mu.
-func (l *Log) addCheckpoint(c *Mark) {
-	at, _ := slices.BinarySearchFunc(l.checkpoints, c.name, func(c *Mark, name string) int { return cmp.Compare(c.name, name) })
+func (l *Log) addCheckpoint(c *Checkpoint) {
+	at, _ := slices.BinarySearchFunc(l.checkpoints, c.name, func(c *Checkpoint, name string) int { return cmp.Compare(c.name, name) })
 	l.checkpoints = slices.Insert(slices.Clone(l.checkpoints), at, c)
 }
 
 // DeleteCheckpoint deletes the named checkpoint, if it exists, and frees the segments that only it
 // retained. Later calls to its Release method fail.
-func (l *Log) Forget(name string) error {
+func (l *Log) DeleteCheckpoint(name string) error {
 	if !validCheckpointName(name) {
 		return fmt.Errorf("checkpoint name must match [a-z0-9-]{1,64}, got %q", name)
 	}
@@ -103,7 +103,7 @@ func (l *Log) Forget(name string) error {
 	}
 	l.mu.Lock()
 	c.deleted = true
-	l.checkpoints = slices.DeleteFunc(slices.Clone(l.checkpoints), func(other *Mark) bool { return other == c })
+	l.checkpoints = slices.DeleteFunc(slices.Clone(l.checkpoints), func(other *Checkpoint) bool { return other == c })
 	l.mu.Unlock()
 	if err := errors.Join(c.file.close(), l.disk.Sync(), l.freeSegmentsLocked()); err != nil {
 		return fmt.Errorf("delete checkpoint %s: %w", name, err)
@@ -112,10 +112,10 @@ func (l *Log) Forget(name string) error {
 }
 
 // Checkpoints returns the statistics of all checkpoints, sorted by name with the default first.
-func (l *Log) Marks() []MarkStats {
+func (l *Log) Checkpoints() []CheckpointStats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make([]MarkStats, len(l.checkpoints))
+	out := make([]CheckpointStats, len(l.checkpoints))
 	for i, c := range l.checkpoints {
 		out[i] = c.stats()
 	}
@@ -123,24 +123,24 @@ func (l *Log) Marks() []MarkStats {
 }
 
 // Stats returns the checkpoint's current statistics.
-func (c *Mark) Stats() MarkStats {
+func (c *Checkpoint) Stats() CheckpointStats {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	return c.stats()
 }
 
 // stats requires Log.mu to be held.
-func (c *Mark) stats() MarkStats {
+func (c *Checkpoint) stats() CheckpointStats {
 	l := c.log
 	records, bytes := l.backlog(c.cursor)
-	return MarkStats{
+	return CheckpointStats{
 		Name: c.name, Released: c.cursor.position, ReleasedTotal: c.cursor.total,
 		Bytes: bytes, Records: records, Weight: l.total - c.cursor.total,
 	}
 }
 
 // Released returns the highest released position.
-func (c *Mark) Released() uint64 {
+func (c *Checkpoint) Released() uint64 {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	return c.cursor.position
@@ -150,7 +150,7 @@ func (c *Mark) Released() uint64 {
 // backward. Segments that every checkpoint has passed are freed, except the active one. The new
 // position survives a process crash, but a power loss may roll it back. An error means that the
 // position was not persisted or a segment was not freed; the next call retries.
-func (c *Mark) Release(position uint64) error {
+func (c *Checkpoint) Release(position uint64) error {
 	l := c.log
 	if ok, err := c.canAdvance(position); !ok {
 		return err
@@ -176,7 +176,7 @@ func (c *Mark) Release(position uint64) error {
 }
 
 // canAdvance reports whether releasing position would move the checkpoint.
-func (c *Mark) canAdvance(position uint64) (bool, error) {
+func (c *Checkpoint) canAdvance(position uint64) (bool, error) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,12 +190,12 @@ func (c *Mark) canAdvance(position uint64) (bool, error) {
 }
 
 // slot returns the state to persist. The caller must hold Log.mu.
-func (c *Mark) slot() slot {
+func (c *Checkpoint) slot() slot {
 	l := c.log
 	return slot{id: l.id, released: c.cursor.position, last: l.newest, total: l.total, assigned: max(l.position, l.reserved)}
 }
 
-func (c *Mark) fileName() string {
+func (c *Checkpoint) fileName() string {
 	if c.name == "" {
 		return checkpointFileName
 	}

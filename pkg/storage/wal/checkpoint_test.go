@@ -11,7 +11,7 @@ import (
 func TestSlowestCheckpointRetainsSegments(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
-	slow, err := l.Mark("slow-1")
+	slow, err := l.Checkpoint("slow-1")
 	require.NoError(t, err)
 	for range 12 { // four per segment
 		mustAppend(t, l, 2, strings.Repeat("x", 960))
@@ -20,15 +20,15 @@ func TestSlowestCheckpointRetainsSegments(t *testing.T) {
 	require.Len(t, mustReadAll(t, l, 1), 12)
 	require.NoError(t, slow.Release(5))
 	require.Len(t, mustReadAll(t, l, 1), 8)
-	same, err := l.Mark("slow-1")
+	same, err := l.Checkpoint("slow-1")
 	require.NoError(t, err)
 	require.Same(t, slow, same)
-	require.Equal(t, []MarkStats{
+	require.Equal(t, []CheckpointStats{
 		{Released: 10, ReleasedTotal: 20, Bytes: 2 * 1000, Records: 2, Weight: 4},
 		{Name: "slow-1", Released: 5, ReleasedTotal: 10, Bytes: 7 * 1000, Records: 7, Weight: 14},
-	}, l.Marks())
-	require.NoError(t, l.Forget("slow-1"))
-	require.NoError(t, l.Forget("slow-1"), "deletion is idempotent")
+	}, l.Checkpoints())
+	require.NoError(t, l.DeleteCheckpoint("slow-1"))
+	require.NoError(t, l.DeleteCheckpoint("slow-1"), "deletion is idempotent")
 	require.Len(t, mustReadAll(t, l, 1), 4)
 	require.ErrorContains(t, slow.Release(9), "was deleted")
 	require.NotContains(t, d.files, "checkpoint-slow-1")
@@ -38,7 +38,7 @@ func TestCheckpointSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
 	for round := range uint64(3) {
 		l := openLog(t, dir, Options{})
-		m, err := l.Mark("backend")
+		m, err := l.Checkpoint("backend")
 		require.NoError(t, err)
 		require.Equal(t, round*4, m.Released())
 		require.Equal(t, round*12, m.Stats().ReleasedTotal)
@@ -58,7 +58,7 @@ func TestNewCheckpointStartsAtDefault(t *testing.T) {
 		mustAppend(t, l, 1, "x")
 	}
 	require.NoError(t, l.Release(2))
-	m, err := l.Mark("late")
+	m, err := l.Checkpoint("late")
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), m.Released())
 	require.Equal(t, uint64(1), m.Stats().Weight)
@@ -67,7 +67,7 @@ func TestNewCheckpointStartsAtDefault(t *testing.T) {
 func TestCorruptCheckpointRewindsToOldestRecord(t *testing.T) {
 	d := newMemDisk()
 	l := openMemory(t, d, Options{})
-	_, err := l.Mark("hit")
+	_, err := l.Checkpoint("hit")
 	require.NoError(t, err)
 	for range 12 {
 		mustAppend(t, l, 1, strings.Repeat("x", 960))
@@ -79,7 +79,7 @@ func TestCorruptCheckpointRewindsToOldestRecord(t *testing.T) {
 	}
 	l = openMemory(t, d, Options{})
 	require.Equal(t, uint64(6), l.Released())
-	m, err := l.Mark("hit")
+	m, err := l.Checkpoint("hit")
 	require.NoError(t, err)
 	require.Zero(t, m.Released())
 	require.Zero(t, l.Stats().LostRecords)
@@ -88,9 +88,9 @@ func TestCorruptCheckpointRewindsToOldestRecord(t *testing.T) {
 func TestInvalidCheckpointName(t *testing.T) {
 	l := openMemory(t, newMemDisk(), Options{})
 	for _, name := range []string{"", "A", "a/b", "a.tmp", strings.Repeat("x", 65)} {
-		_, err := l.Mark(name)
+		_, err := l.Checkpoint(name)
 		require.ErrorContains(t, err, "must match [a-z0-9-]{1,64}")
-		require.Error(t, l.Forget(name))
+		require.Error(t, l.DeleteCheckpoint(name))
 	}
 }
 
@@ -118,11 +118,11 @@ func TestPositionWithin(t *testing.T) {
 	for range 12 {
 		mustAppend(t, l, 1, strings.Repeat("x", 960))
 	}
-	require.Equal(t, uint64(12), l.Within(0))
-	require.Equal(t, uint64(8), l.Within(5000))
-	require.Zero(t, l.Within(1<<40))
-	require.NoError(t, l.Release(l.Within(5000)))
-	require.LessOrEqual(t, l.Marks()[0].Bytes, int64(5000))
+	require.Equal(t, uint64(12), l.PositionWithin(0))
+	require.Equal(t, uint64(8), l.PositionWithin(5000))
+	require.Zero(t, l.PositionWithin(1<<40))
+	require.NoError(t, l.Release(l.PositionWithin(5000)))
+	require.LessOrEqual(t, l.Checkpoints()[0].Bytes, int64(5000))
 }
 
 func TestReaderSeek(t *testing.T) {
@@ -142,7 +142,7 @@ func TestReaderSeek(t *testing.T) {
 	record, err := r.Next(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, uint64(41), record.Position)
-	require.Zero(t, l.Stats().Damaged)
+	require.Zero(t, l.Stats().Corruptions)
 }
 
 func TestReopenWithLowerMaxBytes(t *testing.T) {
@@ -174,7 +174,7 @@ func TestCheckpointRevealsLostTail(t *testing.T) {
 	l = openMemory(t, d, Options{})
 	require.Equal(t, uint64(1), l.Stats().LostRecords)
 	require.Equal(t, uint64(5), l.Stats().LostWeight)
-	require.Equal(t, uint64(1), l.Stats().Torn)
+	require.Equal(t, uint64(1), l.Stats().TornTails)
 }
 
 func TestCheckpointFileIsRecreatedAfterFailedSync(t *testing.T) {
@@ -196,5 +196,5 @@ func TestCheckpointFileIsRecreatedAfterFailedSync(t *testing.T) {
 	l = openMemory(t, d.crash(crashMode{keepNone, keepNone, allSectors}), Options{})
 	require.Equal(t, uint64(7), l.Released())
 	require.Len(t, mustReadAll(t, l, 1), 8)
-	require.Zero(t, l.Stats().Damaged)
+	require.Zero(t, l.Stats().Corruptions)
 }

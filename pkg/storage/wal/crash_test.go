@@ -21,7 +21,7 @@ type event struct {
 // script records the operations of a log on a journaling disk.
 type script struct {
 	log         *Log
-	checkpoints [2]*Mark
+	checkpoints [2]*Checkpoint
 	disk        *memDisk
 	events      []event
 }
@@ -53,7 +53,7 @@ func runScript(t *testing.T) *script {
 	s.log = openMemory(t, s.disk, Options{})
 	s.checkpoints[0] = s.log.defaultCheckpoint
 	var err error
-	s.checkpoints[1], err = s.log.Mark("second")
+	s.checkpoints[1], err = s.log.Checkpoint("second")
 	require.NoError(t, err)
 	sizes := []int{700, 0, 1300, 513, 900, 60, 1, 1100, 400, 33, 1700, 800, 5, 250, 1200, 600}
 	for i, size := range sizes {
@@ -123,12 +123,12 @@ func (p expectation) verify(d *memDisk) error {
 			return fmt.Errorf("acknowledged record %d is missing", position)
 		}
 	}
-	for i, m := range l.Marks() {
+	for i, m := range l.Checkpoints() {
 		if m.Released > p.released[i] {
 			return fmt.Errorf("checkpoint %q is at %d, want at most %d", m.Name, m.Released, p.released[i])
 		}
 	}
-	if s := l.Stats(); s.Damaged+s.LostRecords+s.LostWeight > 0 {
+	if s := l.Stats(); s.Corruptions+s.LostRecords+s.LostWeight > 0 {
 		return fmt.Errorf("unexpected corruption: %+v", s)
 	}
 	next, err := l.Append(context.Background(), 1, []byte("next"))

@@ -107,7 +107,7 @@ func (l *Log) backlog(p cursor) (records uint64, bytes int64) {
 // PositionWithin returns the earliest indexed position whose backlog is at most the given size, or
 // the newest position if bytes is 0. It may overshoot by 32 KiB plus one record. Releasing the
 // result drops a checkpoint's oldest records; the change in ReleasedTotal is their weight.
-func (l *Log) Within(bytes int64) uint64 {
+func (l *Log) PositionWithin(bytes int64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := len(l.segments) - 1; i >= 0; i-- {

@@ -101,7 +101,7 @@ func TestSequenceOfDiskFaults(t *testing.T) {
 	d.withLock(func() { g.data = g.data[:at+recordHeaderBytes+93]; g.durable = g.data })
 	d, l = crashAndReopen(t, d, processCrash)
 	require.Equal(t, "DEfF", letters(t, l))
-	require.Equal(t, uint64(1), l.Stats().Torn)
+	require.Equal(t, uint64(1), l.Stats().TornTails)
 
 	// Corrupt segments are quarantined on release, and the log remains usable.
 	p := mustAppend(t, l, 1, "H")

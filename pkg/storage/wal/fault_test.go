@@ -126,8 +126,8 @@ func TestCorruptionIsCountedAndQuarantined(t *testing.T) {
 	s := l.Stats()
 	require.Equal(t, uint64(3), s.LostRecords)
 	require.Equal(t, uint64(15), s.LostWeight)
-	require.Equal(t, uint64(2), s.Damaged)
-	require.Zero(t, s.Torn)
+	require.Equal(t, uint64(2), s.Corruptions)
+	require.Zero(t, s.TornTails)
 	var positions []uint64
 	for range 2 { // rereading must not count the same corruption again
 		positions = nil
@@ -137,7 +137,7 @@ func TestCorruptionIsCountedAndQuarantined(t *testing.T) {
 		}
 	}
 	require.Equal(t, []uint64{1, 4, 5, 6, 7, 9, 10, 11, 12}, positions)
-	require.Equal(t, uint64(2), l.Stats().Damaged)
+	require.Equal(t, uint64(2), l.Stats().Corruptions)
 	require.Equal(t, uint64(13), mustAppend(t, l, 5, ""))
 
 	require.NoError(t, l.Release(12))
@@ -188,7 +188,7 @@ func TestReaderSkipsCorruptionAfterOpen(t *testing.T) {
 	records := mustReadAll(t, l, 1)
 	require.Len(t, records, 2)
 	require.Equal(t, uint64(3), records[1].Position)
-	require.Equal(t, uint64(1), l.Stats().Damaged)
+	require.Equal(t, uint64(1), l.Stats().Corruptions)
 }
 
 func TestCheckpointSurvivesLossOfEitherSlot(t *testing.T) {
@@ -224,7 +224,7 @@ func TestPositionsContinueAfterAllSegmentsAreLost(t *testing.T) {
 
 func TestFailedIntervalSyncAbandonsSegment(t *testing.T) {
 	d := newMemDisk()
-	l := openMemory(t, d, Options{Sync: SyncInterval, SyncEvery: 1 << 60})
+	l := openMemory(t, d, Options{Sync: SyncInterval, SyncPeriod: 1 << 60})
 	mustAppend(t, l, 1, strings.Repeat("x", 3000))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -84,5 +84,5 @@ func TestAcknowledgedRecordsSurviveKill(t *testing.T) {
 	for p, data := range acknowledged {
 		require.Equal(t, data, read[p], "record %d", p)
 	}
-	require.Zero(t, l.Stats().Damaged)
+	require.Zero(t, l.Stats().Corruptions)
 }

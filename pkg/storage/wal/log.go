@@ -16,7 +16,7 @@ var (
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("WAL is closed")
 	// ErrLocked is returned when another Log, in any process, has the directory open.
-	ErrInUse = errors.New("directory is already in use")
+	ErrLocked = errors.New("directory is already in use")
 )
 
 // Stats is a snapshot of the log. Counters restart at Open; Position, Total and Released persist.
@@ -33,12 +33,12 @@ type Stats struct {
 	Syncs        uint64 // data syncs; Records/Syncs is the mean commit group size
 	SyncFailures uint64 // failed writes and syncs; each abandons a segment
 
-	Damaged     uint64 // unreadable regions; may include an unacknowledged group after power loss
-	LostRecords uint64 // records in those regions, inferred from adjacent records
-	LostWeight  uint64 // weight of the lost records
-	Torn        uint64 // segments ending in a partial write, normally unacknowledged
-	Quarantined uint64 // segments quarantined
-	Aside       int64  // size of all quarantined files, including older ones; not part of Bytes
+	Corruptions     uint64 // unreadable regions; may include an unacknowledged group after power loss
+	LostRecords     uint64 // records in those regions, inferred from adjacent records
+	LostWeight      uint64 // weight of the lost records
+	TornTails       uint64 // segments ending in a partial write, normally unacknowledged
+	Quarantined     uint64 // segments quarantined
+	QuarantineBytes int64  // size of all quarantined files, including older ones; not part of Bytes
 }
 
 // Log is a write-ahead log stored in a directory. It is safe for concurrent use.
@@ -51,7 +51,7 @@ type Log struct {
 	quit     chan struct{} // closed by Close
 	stopped  chan struct{} // closed when the writer exits
 
-	defaultCheckpoint *Mark
+	defaultCheckpoint *Checkpoint
 	releaseMu         sync.Mutex // serializes releases; guards the checkpoint files and spareBase
 	spareBase         uint64     // base of the segment that was active at the last prepareSpare attempt
 
@@ -59,7 +59,7 @@ type Log struct {
 	closed      bool
 	segments    []*segment // sorted by base; never empty after the first append
 	spares      []spare
-	checkpoints []*Mark       // sorted by name, default first; copy-on-write
+	checkpoints []*Checkpoint // sorted by name, default first; copy-on-write
 	position    uint64        // all positions up to this one are durable or skipped
 	reserved    uint64        // highest position reserved in the checkpoint files; see reserve
 	newest      uint64        // position of the newest durable record
@@ -128,7 +128,7 @@ func (l *Log) Append(ctx context.Context, weight int, parts ...[]byte) (position
 
 // AppendWithChecksum is like Append but takes the precomputed CRC-32C of parts[0], which must
 // exist. A record with a wrong checksum is accepted but cannot be read back.
-func (l *Log) AppendDigested(ctx context.Context, weight int, checksum uint32, parts ...[]byte) (position uint64, err error) {
+func (l *Log) AppendWithChecksum(ctx context.Context, weight int, checksum uint32, parts ...[]byte) (position uint64, err error) {
 	return l.append(ctx, weight, parts, 1, checksum)
 }
 

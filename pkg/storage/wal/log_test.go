@@ -78,16 +78,16 @@ func TestAppendAndRead(t *testing.T) {
 func TestAppendWithChecksum(t *testing.T) {
 	l := openLog(t, t.TempDir(), Options{})
 	first := []byte("he")
-	_, err := l.AppendDigested(t.Context(), 1, crc32.Checksum(first, castagnoli), first, []byte("llo"))
+	_, err := l.AppendWithChecksum(t.Context(), 1, crc32.Checksum(first, castagnoli), first, []byte("llo"))
 	require.NoError(t, err)
-	_, err = l.AppendDigested(t.Context(), 1, 0, nil, []byte("hello"))
+	_, err = l.AppendWithChecksum(t.Context(), 1, 0, nil, []byte("hello"))
 	require.NoError(t, err)
-	_, err = l.AppendDigested(t.Context(), 1, 1, first)
+	_, err = l.AppendWithChecksum(t.Context(), 1, 1, first)
 	require.NoError(t, err)
 	require.Equal(t, uint64(4), mustAppend(t, l, 1, "hello"))
 	require.Equal(t, []Record{{1, 1, 1, []byte("hello")}, {2, 1, 2, []byte("hello")}, {4, 1, 4, []byte("hello")}}, mustReadAll(t, l, 1),
 		"the record with the wrong checksum is skipped")
-	require.Equal(t, uint64(1), l.Stats().Damaged)
+	require.Equal(t, uint64(1), l.Stats().Corruptions)
 }
 
 func TestPositionsContinueAfterFullRelease(t *testing.T) {
@@ -137,7 +137,7 @@ func TestReaderUsesAlloc(t *testing.T) {
 	mustAppend(t, l, 1, "the second")
 	r := l.Reader(0)
 	buf := make([]byte, 64)
-	r.Room = func(n int) []byte { return buf[:n] }
+	r.Alloc = func(n int) []byte { return buf[:n] }
 	for _, want := range []string{"first", "the second"} {
 		rec, err := r.Next(t.Context())
 		require.NoError(t, err)
@@ -170,30 +170,30 @@ func TestInvalidInput(t *testing.T) {
 	require.ErrorIs(t, err, ErrTooLarge)
 	_, err = l.Append(t.Context(), -1, nil)
 	require.ErrorContains(t, err, "weight must not be negative, got -1")
-	_, err = Open(t.TempDir(), Options{SegmentBytes: 100, MaxBytes: 1, Sync: 9, SyncEvery: -1})
+	_, err = Open(t.TempDir(), Options{SegmentBytes: 100, MaxBytes: 1, Sync: 9, SyncPeriod: -1})
 	for _, field := range []string{"segment size must be between 4096", "maximum size must", "sync policy must", "sync period must be positive, got -1ns"} {
 		require.ErrorContains(t, err, field)
 	}
 }
 
 func TestSyncPolicyTextRoundTrip(t *testing.T) {
-	for _, want := range []Sync{SyncAlways, SyncInterval, SyncNone} {
+	for _, want := range []SyncPolicy{SyncAlways, SyncInterval, SyncNone} {
 		text, err := want.MarshalText()
 		require.NoError(t, err)
-		var got Sync
+		var got SyncPolicy
 		require.NoError(t, got.UnmarshalText(text))
 		require.Equal(t, want, got)
 	}
-	var s Sync
+	var s SyncPolicy
 	require.EqualError(t, s.UnmarshalText([]byte("never")), `sync policy must be always, interval or none, got "never"`)
-	require.Equal(t, "SyncPolicy(9)", Sync(9).String())
+	require.Equal(t, "SyncPolicy(9)", SyncPolicy(9).String())
 }
 
 func TestDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()
 	openLog(t, dir, Options{})
 	_, err := Open(dir, Options{})
-	require.ErrorIs(t, err, ErrInUse)
+	require.ErrorIs(t, err, ErrLocked)
 }
 
 func TestUnknownSegmentVersionIsRejected(t *testing.T) {
@@ -212,7 +212,7 @@ func TestUnknownSegmentVersionIsRejected(t *testing.T) {
 }
 
 func TestConcurrentAppends(t *testing.T) {
-	for _, policy := range []Sync{SyncAlways, SyncInterval, SyncNone} {
+	for _, policy := range []SyncPolicy{SyncAlways, SyncInterval, SyncNone} {
 		dir := t.TempDir()
 		l := openLog(t, dir, Options{SegmentBytes: 64 << 10, Sync: policy})
 		want := make([]map[uint64]string, 8)

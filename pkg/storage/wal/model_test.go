@@ -15,7 +15,7 @@ import (
 type model struct {
 	disk     *memDisk
 	log      *Log
-	other    *Mark             // the checkpoint named "second"
+	other    *Checkpoint       // the checkpoint named "second"
 	acked    map[uint64]Record // acknowledged
 	failed   map[string]bool   // payloads of failed appends, which may or may not be readable
 	highest  uint64            // highest position assigned
@@ -57,7 +57,7 @@ func (m *model) requireReleased(t *rapid.T, err error) {
 // openCheckpoint opens or recreates the second checkpoint.
 func (m *model) openCheckpoint(t *rapid.T) {
 	full := m.disk.setFull(false)
-	other, err := m.log.Mark("second")
+	other, err := m.log.Checkpoint("second")
 	require.NoError(t, err)
 	m.disk.setFull(full)
 	m.other = other
@@ -120,7 +120,7 @@ func TestLogMatchesModel(t *testing.T) {
 			},
 			"delete second checkpoint": func(t *rapid.T) {
 				full := m.disk.setFull(false) // see close
-				require.NoError(t, m.log.Forget("second"))
+				require.NoError(t, m.log.DeleteCheckpoint("second"))
 				m.disk.setFull(full)
 				m.openCheckpoint(t) // starts at the default checkpoint
 				m.second = max(m.second, m.released)

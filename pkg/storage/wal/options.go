@@ -9,11 +9,11 @@ import (
 )
 
 // SyncPolicy determines when Append acknowledges a record.
-type Sync int
+type SyncPolicy int
 
 const (
 	// SyncAlways acknowledges after fdatasync.
-	SyncAlways Sync = iota
+	SyncAlways SyncPolicy = iota
 	// SyncInterval acknowledges after the write and syncs every Options.SyncPeriod. A power loss
 	// can lose up to one period of records.
 	SyncInterval
@@ -24,7 +24,7 @@ const (
 var syncNames = [...]string{SyncAlways: "always", SyncInterval: "interval", SyncNone: "none"}
 
 // String returns "always", "interval" or "none".
-func (s Sync) String() string {
+func (s SyncPolicy) String() string {
 	if s < 0 || int(s) >= len(syncNames) {
 		return fmt.Sprintf("SyncPolicy(%d)", int(s))
 	}
@@ -32,15 +32,15 @@ func (s Sync) String() string {
 }
 
 // MarshalText implements encoding.TextMarshaler.
-func (s Sync) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+func (s SyncPolicy) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler, for flags.
-func (s *Sync) UnmarshalText(text []byte) error {
+func (s *SyncPolicy) UnmarshalText(text []byte) error {
 	i := slices.Index(syncNames[:], string(text))
 	if i < 0 {
 		return fmt.Errorf("sync policy must be always, interval or none, got %q", text)
 	}
-	*s = Sync(i)
+	*s = SyncPolicy(i)
 	return nil
 }
 
@@ -53,13 +53,13 @@ type Options struct {
 	MaxBytes int64
 	// QuarantineWarnBytes is the total size of quarantined segments above which an error is logged
 	// for each additional one. They are never deleted. The default is 1 GiB.
-	AsideBytes int64
+	QuarantineWarnBytes int64
 	// MaxRecordBytes limits the size of a record. It defaults to the capacity of a segment.
 	MaxRecordBytes int
 	// Sync defaults to SyncAlways.
-	Sync Sync
+	Sync SyncPolicy
 	// SyncPeriod is the time between syncs under SyncInterval. The default is 1s.
-	SyncEvery time.Duration
+	SyncPeriod time.Duration
 	// Log, if set, receives reports of corruption and I/O errors.
 	Log *slog.Logger
 }
@@ -71,15 +71,15 @@ func (o *Options) normalize() error {
 	if o.MaxBytes == 0 {
 		o.MaxBytes = max(4<<30, 2*o.SegmentBytes)
 	}
-	if o.AsideBytes == 0 {
-		o.AsideBytes = 1 << 30
+	if o.QuarantineWarnBytes == 0 {
+		o.QuarantineWarnBytes = 1 << 30
 	}
 	capacity := o.SegmentBytes - headerBytes - recordHeaderBytes - terminatorBytes - alignment
 	if o.MaxRecordBytes == 0 {
 		o.MaxRecordBytes = int(min(capacity, 1<<30))
 	}
-	if o.SyncEvery == 0 {
-		o.SyncEvery = time.Second
+	if o.SyncPeriod == 0 {
+		o.SyncPeriod = time.Second
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -94,10 +94,10 @@ func (o *Options) normalize() error {
 		maxSegmentBytes-alignment, o.SegmentBytes)
 	check(o.SegmentBytes%alignment == 0, "segment size must be a multiple of %d, got %d", alignment, o.SegmentBytes)
 	check(o.MaxBytes >= 2*o.SegmentBytes, "maximum size must be at least two segments of %d bytes, got %d", o.SegmentBytes, o.MaxBytes)
-	check(o.AsideBytes > 0, "quarantine warning threshold must be positive, got %d", o.AsideBytes)
+	check(o.QuarantineWarnBytes > 0, "quarantine warning threshold must be positive, got %d", o.QuarantineWarnBytes)
 	check(o.MaxRecordBytes > 0 && int64(o.MaxRecordBytes) <= capacity && o.MaxRecordBytes <= 1<<30,
 		"maximum record size must be between 1 and %d bytes, got %d", min(capacity, 1<<30), o.MaxRecordBytes)
 	check(o.Sync >= SyncAlways && o.Sync <= SyncNone, "sync policy must be always, interval or none, got %d", o.Sync)
-	check(o.SyncEvery > 0, "sync period must be positive, got %v", o.SyncEvery)
+	check(o.SyncPeriod > 0, "sync period must be positive, got %v", o.SyncPeriod)
 	return errors.Join(errs...)
 }

@@ -21,7 +21,7 @@ func (l *Log) quarantine(s *segment) error {
 	l.opts.Log.Warn("quarantined corrupt WAL segment", "file.name", name)
 	l.mu.Lock()
 	l.stats.Quarantined++
-	l.stats.Aside += s.size
+	l.stats.QuarantineBytes += s.size
 	l.mu.Unlock()
 	l.checkQuarantineSize()
 	return nil
@@ -33,7 +33,7 @@ func (l *Log) countQuarantined(name string) {
 	if err == nil {
 		var size int64
 		size, err = f.Size()
-		l.stats.Aside += size
+		l.stats.QuarantineBytes += size
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {
@@ -42,9 +42,9 @@ func (l *Log) countQuarantined(name string) {
 }
 
 func (l *Log) checkQuarantineSize() {
-	if bytes := l.Stats().Aside; bytes > l.opts.AsideBytes {
+	if bytes := l.Stats().QuarantineBytes; bytes > l.opts.QuarantineWarnBytes {
 		l.opts.Log.Error("quarantined WAL segments exceed the warning threshold; inspect and delete them",
-			"file.name", "*"+segmentSuffix+quarantineSuffix, "bytes", bytes, "threshold", l.opts.AsideBytes)
+			"file.name", "*"+segmentSuffix+quarantineSuffix, "bytes", bytes, "threshold", l.opts.QuarantineWarnBytes)
 	}
 }
 

@@ -123,7 +123,7 @@ func TestCorruptLastRecordIsQuarantined(t *testing.T) {
 func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
 	d := newMemDisk()
 	var logs bytes.Buffer
-	o := Options{AsideBytes: 10_000, Log: slog.New(slog.NewTextHandler(&logs, nil))}
+	o := Options{QuarantineWarnBytes: 10_000, Log: slog.New(slog.NewTextHandler(&logs, nil))}
 	for i := range 3 {
 		l := openMemory(t, d, o)
 		for range 12 { // four per segment
@@ -132,7 +132,7 @@ func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
 		d.flip(l.segments[0].name, headerBytes+recordHeaderBytes, 1)
 		mustReadAll(t, l, 1)
 		require.NoError(t, l.Release(l.Stats().Position))
-		require.Equal(t, int64((i+1)*4096), l.Stats().Aside)
+		require.Equal(t, int64((i+1)*4096), l.Stats().QuarantineBytes)
 		require.Equal(t, i == 2, strings.Contains(logs.String(), "exceed the warning threshold"))
 		require.NoError(t, l.Close())
 	}
@@ -140,5 +140,5 @@ func TestQuarantineOverThresholdIsLoggedAndKept(t *testing.T) {
 	l := openMemory(t, d, o)
 	require.Contains(t, logs.String(), "bytes=12288 threshold=10000")
 	require.Len(t, d.quarantined(), 3)
-	require.Equal(t, int64(12288), l.Stats().Aside)
+	require.Equal(t, int64(12288), l.Stats().QuarantineBytes)
 }

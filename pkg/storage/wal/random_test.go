@@ -28,8 +28,8 @@ type workload struct {
 // run appends until power is lost.
 func (l *workload) run(log *Log, appender int) {
 	rng := rand.New(rand.NewPCG(l.seed, uint64(appender)))
-	checkpoints := [2]*Mark{log.defaultCheckpoint, log.defaultCheckpoint}
-	if m, err := log.Mark("second"); err == nil {
+	checkpoints := [2]*Checkpoint{log.defaultCheckpoint, log.defaultCheckpoint}
+	if m, err := log.Checkpoint("second"); err == nil {
 		checkpoints[1] = m
 	}
 	for i := 0; ; i++ {
@@ -62,7 +62,7 @@ func (l *workload) acknowledge(p uint64, data string) {
 	l.highest = max(l.highest, p)
 }
 
-func (l *workload) release(checkpoints [2]*Mark, rng *rand.Rand) error {
+func (l *workload) release(checkpoints [2]*Checkpoint, rng *rand.Rand) error {
 	i := rng.IntN(len(checkpoints))
 	l.mu.Lock()
 	to := l.highest - min(l.highest, rng.Uint64N(20))
@@ -117,7 +117,7 @@ func TestRepeatedPowerLossKeepsAcknowledgedRecords(t *testing.T) {
 		records := mustReadAll(t, log, 1)
 		require.NoError(t, l.check(records), "crash %d", l.seed)
 		// The last, unacknowledged group may be partially written, which counts as corruption.
-		require.LessOrEqual(t, log.Stats().Damaged, uint64(1), "crash %d", l.seed)
+		require.LessOrEqual(t, log.Stats().Corruptions, uint64(1), "crash %d", l.seed)
 		require.NoError(t, log.Close())
 	}
 	t.Logf("%d records acknowledged", len(l.acked))

@@ -18,7 +18,7 @@ type Record struct {
 type Reader struct {
 	// Alloc, if set, returns an n-byte buffer for a record's data. If the record is corrupt, the
 	// buffer is discarded and Alloc is called again.
-	Room func(n int) []byte
+	Alloc func(n int) []byte
 
 	log    *Log
 	next   uint64
@@ -35,7 +35,7 @@ func (l *Log) Reader(from uint64) *Reader {
 // Seek moves the reader to the first record at or after position from. It performs no I/O.
 func (r *Reader) Seek(from uint64) {
 	if from = max(from, 1); from != r.next {
-		*r = Reader{Room: r.Room, log: r.log, next: from}
+		*r = Reader{Alloc: r.Alloc, log: r.log, next: from}
 	}
 }
 
@@ -97,7 +97,7 @@ func (r *Reader) acquireSegment() (s *segment, end int64, more <-chan struct{}, 
 
 // read returns the next record of s before end, if any, and advances the reader.
 func (r *Reader) read(s *segment, end int64) (scannedRecord, bool) {
-	sc := scanner{file: s.file, id: r.log.id, offset: r.offset, end: end, after: r.after, alloc: r.Room}
+	sc := scanner{file: s.file, id: r.log.id, offset: r.offset, end: end, after: r.after, alloc: r.Alloc}
 	f, ok := sc.next(r.next)
 	r.offset, r.after = sc.offset, sc.after
 	if ok {
@@ -133,7 +133,7 @@ func (l *Log) reportCorruption(s *segment, at int64) {
 		}
 		s.corruptOffsets[at] = struct{}{}
 		s.corrupt = true
-		l.stats.Damaged++
+		l.stats.Corruptions++
 	}
 	l.mu.Unlock()
 	if !known {

@@ -62,6 +62,6 @@ func TestTransientReadErrorsAreRetried(t *testing.T) {
 	l, err = open(d, o)
 	require.NoError(t, err)
 	require.Len(t, mustReadAll(t, l, 1), 100)
-	require.Zero(t, l.Stats().Damaged)
+	require.Zero(t, l.Stats().Corruptions)
 	require.NoError(t, l.Close())
 }

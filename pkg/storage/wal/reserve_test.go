@@ -7,9 +7,9 @@ import (
 )
 
 func TestPositionsAreNotReusedAfterPowerLoss(t *testing.T) {
-	for _, policy := range []Sync{SyncNone, SyncInterval} {
+	for _, policy := range []SyncPolicy{SyncNone, SyncInterval} {
 		d := newMemDisk()
-		l := openMemory(t, d, Options{Sync: policy, SyncEvery: 1 << 60})
+		l := openMemory(t, d, Options{Sync: policy, SyncPeriod: 1 << 60})
 		for range 3 {
 			mustAppend(t, l, 2, "read but not durable")
 		}
@@ -22,9 +22,9 @@ func TestPositionsAreNotReusedAfterPowerLoss(t *testing.T) {
 		require.Empty(t, mustReadAll(t, l, 1))
 		p := mustAppend(t, l, 2, "another")
 		require.Greater(t, p, uint64(3))
-		require.Equal(t, uint64(1), l.Marks()[0].Records, "skipped positions are not backlog")
+		require.Equal(t, uint64(1), l.Checkpoints()[0].Records, "skipped positions are not backlog")
 		require.NoError(t, l.Release(p))
-		require.Zero(t, l.Marks()[0].Records)
+		require.Zero(t, l.Checkpoints()[0].Records)
 		require.NoError(t, l.Close())
 
 		l = openMemory(t, after, Options{})
@@ -49,7 +49,7 @@ func TestReservationIsRenewed(t *testing.T) {
 
 func TestFailedWriteSyncsEarlierRecords(t *testing.T) {
 	d := newMemDisk()
-	l := openMemory(t, d, Options{Sync: SyncInterval, SyncEvery: 1 << 60})
+	l := openMemory(t, d, Options{Sync: SyncInterval, SyncPeriod: 1 << 60})
 	mustAppend(t, l, 1, "a")
 	mustAppend(t, l, 1, "b")
 	d.withLock(func() { d.freeBytes = 10 })

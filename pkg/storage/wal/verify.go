@@ -35,7 +35,7 @@ func (l *Log) verifySegment(headers []*segmentHeader, i int, next uint64, summar
 	s.corrupt = s.corrupt || newest && header != nil && s.size < header.size
 	sealed := seal != nil && seal.end > 0
 	if torn && !sealed {
-		l.stats.Torn++
+		l.stats.TornTails++
 		l.opts.Log.Warn("WAL segment has a torn tail", "file.name", s.name, "offset", s.end)
 	}
 	next = max(next, s.last+1)
@@ -129,7 +129,7 @@ func (l *Log) countMissing(s *segment, h *segmentHeader, from cursor, summary ch
 		return // no segment is missing, or it was released and a power loss restored an older one
 	}
 	records := h.previousLast() - from.position
-	l.stats.Damaged++
+	l.stats.Corruptions++
 	l.countLost(records, h.baseTotal-min(h.baseTotal, from.total))
 	l.opts.Log.Error("WAL segment is missing", "before", s.name, "records", records)
 }

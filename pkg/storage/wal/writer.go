@@ -32,7 +32,7 @@ func (w *writer) run() {
 	defer close(w.log.stopped)
 	var tick <-chan time.Time
 	if w.log.opts.Sync == SyncInterval {
-		t := time.NewTicker(w.log.opts.SyncEvery)
+		t := time.NewTicker(w.log.opts.SyncPeriod)
 		defer t.Stop()
 		tick = t.C
 	}

@@ -99,11 +99,11 @@ func TestTopDifferencesIncludesAncestors(t *testing.T) {
 	spans[400].end += 3
 	c := Compare(before, trace(spans...))
 	require.Len(t, c.Nodes, 601)
-	list := c.Widest(200)
+	list := c.TopDifferences(200)
 	require.LessOrEqual(t, len(list), 200)
 	require.Equal(t, "GET", list[0].Operation)
 	require.Contains(t, text(Comparison{Nodes: list}), " call 199 1>1 6>3\n  SELECT 1>1 2>5\n")
-	require.Len(t, c.Widest(601), 601)
+	require.Len(t, c.TopDifferences(601), 601)
 }
 
 func anyTrace(t *rapid.T, label string) Trace {

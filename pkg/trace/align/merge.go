@@ -83,7 +83,7 @@ func mostDifferentPair(before, after *callTree, a, b []int32) [2]int32 {
 
 // TopDifferences returns at most limit nodes: those that differ most in critical path time and then
 // in span count, together with their ancestors.
-func (c Comparison) Widest(limit int) []Node {
+func (c Comparison) TopDifferences(limit int) []Node {
 	if len(c.Nodes) <= limit {
 		return c.Nodes
 	}

@@ -16,7 +16,7 @@ import (
 
 // Aggregator sums critical path time by key. The zero value is empty. It is not safe for concurrent
 // use.
-type Tally[K comparable] struct {
+type Aggregator[K comparable] struct {
 	groups []group[K]
 	index  map[K]int
 	all    [2]total
@@ -39,7 +39,7 @@ type total struct{ weight, square, time, timeSquare float64 }
 type sums struct{ time, square, product float64 }
 
 // Add records the path of a trace with adjusted count weight. For gaps, key receives tree.None.
-func (t *Tally[K]) Add(p critical.Path, weight float64, isSlow bool, key func(span int32) K) {
+func (t *Aggregator[K]) Add(p critical.Path, weight float64, isSlow bool, key func(span int32) K) {
 	if t.index == nil {
 		t.index = make(map[K]int)
 	}
@@ -77,7 +77,7 @@ func (t *Tally[K]) Add(p critical.Path, weight float64, isSlow bool, key func(sp
 }
 
 // Contribution is a group's critical path time in a set of traces.
-type Part struct {
+type Contribution struct {
 	// Share is the fraction of total time.
 	Share float64
 	// Mean is in nanoseconds per trace.
@@ -87,14 +87,14 @@ type Part struct {
 // Bottleneck holds the results for one group of spans.
 type Bottleneck[K comparable] struct {
 	Key             K
-	All, Slow, Rest Part
+	All, Slow, Rest Contribution
 	// Difference is Slow.Share minus Rest.Share. Low and High are its 95% confidence interval,
 	// which is [-1, 1] if either set has fewer than two effective samples.
 	Difference, Low, High float64
 }
 
 // List returns the groups by descending slow share, then overall share, then first appearance.
-func (t *Tally[K]) List() []Bottleneck[K] {
+func (t *Aggregator[K]) List() []Bottleneck[K] {
 	list := make([]Bottleneck[K], 0, len(t.groups))
 	for i := range t.groups {
 		g := t.groups[i].sums
@@ -114,11 +114,11 @@ func (t *Tally[K]) List() []Bottleneck[K] {
 	return list
 }
 
-func (t total) contribution(time float64) Part {
+func (t total) contribution(time float64) Contribution {
 	if t.time == 0 {
-		return Part{}
+		return Contribution{}
 	}
-	return Part{Share: time / t.time, Mean: time / t.weight}
+	return Contribution{Share: time / t.time, Mean: time / t.weight}
 }
 
 // size returns Kish's effective sample size.

@@ -23,14 +23,14 @@ func path(elapsed ...float64) (p critical.Path) {
 func identity(i int32) int32 { return i }
 
 func TestSlowTracesComparedWithRest(t *testing.T) {
-	var agg Tally[int32]
+	var agg Aggregator[int32]
 	agg.Add(path(10, 30), 2, false, identity)
 	agg.Add(path(20, 40), 1, false, identity)
 	agg.Add(path(20, 180), 1, true, identity)
 	list := agg.List()
 	require.Equal(t, []int32{1, 0}, []int32{list[0].Key, list[1].Key})
 	require.InDelta(t, 280./340, list[0].All.Share, 1e-12)
-	require.Equal(t, Part{Share: 0.9, Mean: 180}, list[0].Slow)
+	require.Equal(t, Contribution{Share: 0.9, Mean: 180}, list[0].Slow)
 	require.InDelta(t, 100./140, list[0].Rest.Share, 1e-12)
 	require.InDelta(t, 100./3, list[0].Rest.Mean, 1e-12)
 	require.Equal(t, []float64{-1, 1}, []float64{list[0].Low, list[0].High}, "one slow trace is too few for an interval")
@@ -38,7 +38,7 @@ func TestSlowTracesComparedWithRest(t *testing.T) {
 }
 
 func TestEmptyAggregator(t *testing.T) {
-	var agg Tally[int32]
+	var agg Aggregator[int32]
 	require.Empty(t, agg.List())
 	agg.Add(critical.Path{}, 1, true, identity)
 	require.Empty(t, agg.List())
@@ -46,7 +46,7 @@ func TestEmptyAggregator(t *testing.T) {
 
 func TestIntervalMatchesDirectFormula(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	var agg Tally[int32]
+	var agg Aggregator[int32]
 	type drawn struct{ w, a, b float64 }
 	var sets [2][]drawn
 	for n := range 60 {
@@ -75,7 +75,7 @@ func TestIntervalCoverage(t *testing.T) {
 	r, covered := rand.New(rand.NewPCG(2, 1)), 0
 	const rounds = 2000
 	for range rounds {
-		var agg Tally[int32]
+		var agg Aggregator[int32]
 		for n := range 220 {
 			// The first span averages 30% of slow traces and 10% of the rest.
 			share := 0.1

@@ -20,7 +20,7 @@ type call struct {
 }
 
 // calls yields up to maxCalls cross-host calls.
-func (t *Trace) calls(estimator *skew.Book, now time.Time) iter.Seq[*call] {
+func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] {
 	return func(yield func(*call) bool) {
 		left := maxCalls
 		for _, i := range t.Tree.Order {
@@ -53,14 +53,14 @@ func (t *Trace) calls(estimator *skew.Book, now time.Time) iter.Seq[*call] {
 }
 
 // Observe feeds the cross-host calls of t to the estimator.
-func Learn(estimator *skew.Book, t *Trace, now time.Time) {
+func Observe(estimator *skew.Estimator, t *Trace, now time.Time) {
 	for c := range t.calls(estimator, now) {
 		estimator.Observe(&c.Call, now)
 	}
 }
 
 // HostOffset is a host's clock offset from the reference host of a trace.
-type Reading struct {
+type HostOffset struct {
 	Host string
 	skew.Offset
 }
@@ -68,7 +68,7 @@ type Reading struct {
 // Estimate returns the offsets of the hosts reachable through the calls of t. The reference host,
 // which ran the first root or else the first span, comes first. The result is nil if no other host
 // has an estimate.
-func Read(estimator *skew.Book, t *Trace, now time.Time) []Reading {
+func Estimate(estimator *skew.Estimator, t *Trace, now time.Time) []HostOffset {
 	type reached struct {
 		skew.Host
 		skew.Offset
@@ -89,7 +89,7 @@ func Read(estimator *skew.Book, t *Trace, now time.Time) []Reading {
 	if !ok {
 		return nil
 	}
-	all := []reached{{reference, skew.Same(), first}}
+	all := []reached{{reference, skew.Zero(), first}}
 	find := func(h skew.Host) int { return slices.IndexFunc(all, func(r reached) bool { return r.Host == h }) }
 	for before := 0; before < len(all); {
 		before = len(all)
@@ -101,9 +101,9 @@ func Read(estimator *skew.Book, t *Trace, now time.Time) []Reading {
 			}
 			next := reached{c.Server, estimator.Offset(&c.Call), c.server}
 			if from < 0 {
-				from, next = to, reached{c.Client, next.Back(), c.client}
+				from, next = to, reached{c.Client, next.Negate(), c.client}
 			}
-			if next.Offset = all[from].Then(next.Offset); next.Standing != skew.Unknown {
+			if next.Offset = all[from].Add(next.Offset); next.Status != skew.Unknown {
 				all = append(all, next)
 			}
 		}
@@ -111,15 +111,15 @@ func Read(estimator *skew.Book, t *Trace, now time.Time) []Reading {
 	if len(all) == 1 {
 		return nil
 	}
-	offsets := make([]Reading, len(all))
+	offsets := make([]HostOffset, len(all))
 	for i, r := range all {
-		offsets[i] = Reading{t.Name(r.span), r.Offset}
+		offsets[i] = HostOffset{t.HostName(r.span), r.Offset}
 	}
 	return offsets
 }
 
 // ByHost indexes offsets by host name.
-func Of(offsets []Reading) Clocks {
+func ByHost(offsets []HostOffset) Clocks {
 	all := make(Clocks, len(offsets))
 	for _, r := range offsets {
 		all[r.Host] = r.Offset

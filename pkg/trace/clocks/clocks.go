@@ -42,7 +42,7 @@ func Host(request *otlp.Traces, resource int32) []byte {
 }
 
 // HostName returns a span's host as valid UTF-8.
-func (t *Trace) Name(span int32) string { return strings.ToValidUTF8(string(t.Host(span)), "") }
+func (t *Trace) HostName(span int32) string { return strings.ToValidUTF8(string(t.Host(span)), "") }
 
 // Clocks maps the hosts of a trace to their offsets from its reference host.
 type Clocks map[string]skew.Offset
@@ -51,42 +51,42 @@ type Clocks map[string]skew.Offset
 // reference.
 func (c Clocks) between(t *Trace, parent, i int32) skew.Offset {
 	if parent == tree.None {
-		return c[t.Name(i)]
+		return c[t.HostName(i)]
 	}
-	parentHost, host := t.Name(parent), t.Name(i)
+	parentHost, host := t.HostName(parent), t.HostName(i)
 	if parentHost == host {
-		return skew.Same()
+		return skew.Zero()
 	}
-	return c[parentHost].Back().Then(c[host])
+	return c[parentHost].Negate().Add(c[host])
 }
 
 // ExplainsEarlyStart reports whether skew can account for span i starting before its parent.
-func (c Clocks) Explain(t *Trace, i int32) bool {
+func (c Clocks) ExplainsEarlyStart(t *Trace, i int32) bool {
 	parent := t.Tree.Parent[i]
 	o := c.between(t, parent, i)
-	return o.Standing == skew.Known && int64(t.Tree.Spans[i].Start-t.Tree.Spans[parent].Start) >= int64(o.Lower)
+	return o.Status == skew.Known && int64(t.Tree.Spans[i].Start-t.Tree.Spans[parent].Start) >= int64(o.Lower)
 }
 
 // Merge adds another trace's hosts to c, converting offsets through the shared host with the
 // tightest bounds. It returns c.
-func (c Clocks) Join(other Clocks) Clocks {
+func (c Clocks) Merge(other Clocks) Clocks {
 	var from skew.Offset
 	for shared, o := range other {
-		combined := c[shared].Then(o.Back())
-		if combined.Standing == skew.Known && (from.Standing != skew.Known || combined.Upper-combined.Lower < from.Upper-from.Lower) {
+		combined := c[shared].Add(o.Negate())
+		if combined.Status == skew.Known && (from.Status != skew.Known || combined.Upper-combined.Lower < from.Upper-from.Lower) {
 			from = combined
 		}
 	}
 	for host, o := range other {
 		if _, ok := c[host]; !ok {
-			c[host] = from.Then(o)
+			c[host] = from.Add(o)
 		}
 	}
 	return c
 }
 
 // HasSkew reports whether the bounds of any offset exclude zero.
-func (c Clocks) Differ() bool {
+func (c Clocks) HasSkew() bool {
 	for _, o := range c {
 		if o.Lower > 0 || o.Upper < 0 {
 			return true
@@ -98,13 +98,13 @@ func (c Clocks) Differ() bool {
 // Align returns a tree with corrected timestamps, or t.Tree if there is no skew. guessed lists the
 // server spans that were moved without a known offset.
 func (c Clocks) Align(t *Trace) (aligned *tree.Tree, guessed []int32) {
-	if !c.Differ() {
+	if !c.HasSkew() {
 		return t.Tree, nil
 	}
 	clocks := c.Order(t)
 	o := order.WithClocks(t.Tree, nil, clocks)
 	for _, m := range o.Moved {
-		if clocks[m.Span].Unsure == order.Unbounded {
+		if clocks[m.Span].Uncertainty == order.Unbounded {
 			guessed = append(guessed, m.Span)
 		}
 	}
@@ -131,10 +131,10 @@ func shifted(at uint64, by time.Duration) uint64 {
 func (c Clocks) Order(t *Trace) []order.Clock {
 	all := make([]order.Clock, len(t.Spans))
 	for i, parent := range t.Tree.Parent {
-		if o := c.between(t, parent, int32(i)); o.Standing == skew.Known {
-			all[i].Ahead, all[i].Unsure = o.Middle()
+		if o := c.between(t, parent, int32(i)); o.Status == skew.Known {
+			all[i].Ahead, all[i].Uncertainty = o.Midpoint()
 		} else {
-			all[i].Unsure = order.Unbounded
+			all[i].Uncertainty = order.Unbounded
 		}
 	}
 	return all

@@ -15,7 +15,7 @@ import (
 const noon = uint64(1_767_268_800_000_000_000) // 2026-01-01 12:00 UTC
 
 func known(ahead, uncertainty time.Duration) skew.Offset {
-	return skew.Offset{Standing: skew.Known, Lower: ahead - uncertainty, Upper: ahead + uncertainty}
+	return skew.Offset{Status: skew.Known, Lower: ahead - uncertainty, Upper: ahead + uncertainty}
 }
 
 func span(n, parentHost uint64, kind tree.Kind, start, end time.Duration) tree.Span {
@@ -36,7 +36,7 @@ func TestAlignCorrectsOnlyCertainSkew(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ahead := time.Duration(rapid.Int64Range(-1e13, 1e13).Draw(t, "ahead"))
 		trace := skewedCall(ahead)
-		c := Clocks{"a": skew.Same(), "b": known(ahead, 0)}
+		c := Clocks{"a": skew.Zero(), "b": known(ahead, 0)}
 		aligned, guessed := c.Align(trace)
 		require.Empty(t, guessed)
 		require.Equal(t, skewedCall(0).Tree.Spans, aligned.Spans)
@@ -49,7 +49,7 @@ func TestAlignCorrectsOnlyCertainSkew(t *testing.T) {
 
 func TestAlignGuessesUnknownServerClock(t *testing.T) {
 	trace := skewedCall(time.Hour)
-	aligned, guessed := Clocks{"a": skew.Same(), "elsewhere": known(time.Second, 0)}.Align(trace)
+	aligned, guessed := Clocks{"a": skew.Zero(), "elsewhere": known(time.Second, 0)}.Align(trace)
 	require.Equal(t, []int32{1}, guessed)
 	require.Empty(t, aligned.Findings)
 	require.Equal(t, 50*time.Millisecond, time.Duration(aligned.End-aligned.Start))
@@ -58,13 +58,13 @@ func TestAlignGuessesUnknownServerClock(t *testing.T) {
 func TestExplainsEarlyStart(t *testing.T) {
 	trace := skewedCall(-time.Second)
 	require.Equal(t, tree.StartsBeforeParent, trace.Tree.Findings[0].Kind)
-	require.True(t, Clocks{"a": skew.Same(), "b": known(-time.Second, 0)}.Explain(trace, 1))
-	require.False(t, Clocks{"a": skew.Same(), "b": known(0, time.Millisecond)}.Explain(trace, 1))
-	require.False(t, Clocks{}.Explain(trace, 1))
+	require.True(t, Clocks{"a": skew.Zero(), "b": known(-time.Second, 0)}.ExplainsEarlyStart(trace, 1))
+	require.False(t, Clocks{"a": skew.Zero(), "b": known(0, time.Millisecond)}.ExplainsEarlyStart(trace, 1))
+	require.False(t, Clocks{}.ExplainsEarlyStart(trace, 1))
 }
 
 func TestMergeUsesTightestSharedHost(t *testing.T) {
-	c := Clocks{"a": skew.Same(), "b": known(10, 1), "c": known(20, 5)}.Join(Clocks{"b": skew.Same(), "c": known(10, 5), "d": known(5, 1)})
+	c := Clocks{"a": skew.Zero(), "b": known(10, 1), "c": known(20, 5)}.Merge(Clocks{"b": skew.Zero(), "c": known(10, 5), "d": known(5, 1)})
 	require.Equal(t, known(15, 2), c["d"])
 	require.Equal(t, known(10, 1), c["b"])
 }

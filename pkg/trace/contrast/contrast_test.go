@@ -95,11 +95,11 @@ func TestInjectedCauseRanksFirst(t *testing.T) {
 	report := c.Report(0.05)
 	require.NotEmpty(t, report.Findings)
 	first := report.Findings[0]
-	require.Equal(t, []Fact{{Kind: ResourceAttribute, Service: "cart", Name: "service.version", Value: "2", Valued: true}}, first.Facts)
+	require.Equal(t, []Feature{{Kind: ResourceAttribute, Service: "cart", Name: "service.version", Value: "2", HasValue: true}}, first.Features)
 	require.Greater(t, first.Difference.Low, 0.4)
 	require.Less(t, first.Difference.P, 1e-6)
 	require.Len(t, report.Findings, 1)
-	require.Equal(t, "1", first.Instead[0].Value)
+	require.Equal(t, "1", first.Complement[0].Value)
 	require.Empty(t, report.Shifts)
 	require.InDelta(t, 0, report.Duration.Difference.Value, 1e-9)
 }
@@ -114,11 +114,11 @@ func TestCooccurringFeaturesAreOneFinding(t *testing.T) {
 	}
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
-	require.Equal(t, []Fact{
-		{Kind: Failure, Service: "cart", Name: "get", Value: "no cart", Valued: true},
-		{Kind: EventAttribute, Service: "cart", Name: "exception.type", Value: "Timeout", Valued: true},
+	require.Equal(t, []Feature{
+		{Kind: Failure, Service: "cart", Name: "get", Value: "no cart", HasValue: true},
+		{Kind: EventAttribute, Service: "cart", Name: "exception.type", Value: "Timeout", HasValue: true},
 		{Kind: Event, Service: "cart", Name: "exception"},
-	}, report.Findings[0].Facts)
+	}, report.Findings[0].Features)
 	require.Equal(t, []float64{1, 0}, []float64{report.Findings[0].Selected, report.Findings[0].Baseline})
 }
 
@@ -135,9 +135,9 @@ func TestFrequenciesAreConditionalOnParent(t *testing.T) {
 	}
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 2)
-	require.ElementsMatch(t, []string{"pay", "pay card=old"}, []string{report.Findings[0].Facts[0].String(), report.Findings[1].Facts[0].String()})
-	card := report.Findings[slices.IndexFunc(report.Findings, func(f Finding) bool { return f.Facts[0].Kind != Service })]
-	require.Equal(t, "pay card=new", card.Instead[0].String())
+	require.ElementsMatch(t, []string{"pay", "pay card=old"}, []string{report.Findings[0].Features[0].String(), report.Findings[1].Features[0].String()})
+	card := report.Findings[slices.IndexFunc(report.Findings, func(f Finding) bool { return f.Features[0].Kind != Service })]
+	require.Equal(t, "pay card=new", card.Complement[0].String())
 	require.InDeltaSlice(t, []float64{0.8, 0.2}, []float64{card.Selected, card.Baseline}, 0.1)
 }
 
@@ -155,7 +155,7 @@ func TestDeepestFailureComesFirst(t *testing.T) {
 	}
 	report := c.Report(0.05)
 	require.Len(t, report.Findings, 1)
-	require.Equal(t, "[bank POST fails checkout POST fails front POST fails]", fmt.Sprint(report.Findings[0].Facts))
+	require.Equal(t, "[bank POST fails checkout POST fails front POST fails]", fmt.Sprint(report.Findings[0].Features))
 }
 
 func TestOneFindingPerAttribute(t *testing.T) {
@@ -198,7 +198,7 @@ func TestHighCardinalityAttributeIsPartial(t *testing.T) {
 		c.Add(Set(n%2), makeTrace(t, n, scenario{region: fmt.Sprint(n % 2)}))
 	}
 	report := c.Report(0.05)
-	require.Equal(t, []Fact{{Kind: SpanAttribute, Service: "front", Name: "request.id"}}, report.Partial)
+	require.Equal(t, []Feature{{Kind: SpanAttribute, Service: "front", Name: "request.id"}}, report.Partial)
 	require.Len(t, report.Findings, 1)
 	require.Less(t, report.Compared, 10)
 	require.False(t, report.Full)
@@ -217,12 +217,12 @@ func TestPathsStartAtRoot(t *testing.T) {
 }
 
 func TestFeatureString(t *testing.T) {
-	for want, f := range map[string]Fact{
+	for want, f := range map[string]Feature{
 		"cart":                      {Kind: Service, Service: "cart"},
 		"cart get":                  {Kind: Operation, Service: "cart", Name: "get"},
 		"cart get fails":            {Kind: Failure, Service: "cart", Name: "get"},
-		`cart get fails: "no cart"`: {Kind: Failure, Service: "cart", Name: "get", Value: "no cart", Valued: true},
-		"cart region=eu":            {Kind: ResourceAttribute, Service: "cart", Name: "region", Value: "eu", Valued: true},
+		`cart get fails: "no cart"`: {Kind: Failure, Service: "cart", Name: "get", Value: "no cart", HasValue: true},
+		"cart region=eu":            {Kind: ResourceAttribute, Service: "cart", Name: "region", Value: "eu", HasValue: true},
 		"cart region=any":           {Kind: SpanAttribute, Service: "cart", Name: "region"},
 		"cart event exception":      {Kind: Event, Service: "cart", Name: "exception"},
 	} {
@@ -278,7 +278,7 @@ func TestFalseDiscoveryRate(t *testing.T) {
 			report := c.Report(rate)
 			others := 0
 			for _, f := range report.Findings {
-				if slices.ContainsFunc(f.Facts, func(f Fact) bool { return f.Name == "cause" || f.Name == "follows" }) {
+				if slices.ContainsFunc(f.Features, func(f Feature) bool { return f.Name == "cause" || f.Name == "follows" }) {
 					found++
 				} else {
 					others++

@@ -134,7 +134,7 @@ func (c *Contrast) recordSpan(t Trace, i int32, f flame.Frame, self uint64) {
 	c.recordAttributes(service, SpanAttribute, f.Service, request.SpanAttrs(s))
 	for e := range request.Events(s) {
 		c.record(service, Event, f.Service, request.BytesOf(e.Name))
-		c.recordAttributes(service, EventAttribute, f.Service, request.DetailAttrs(e))
+		c.recordAttributes(service, EventAttribute, f.Service, request.EventOrLinkAttrs(e))
 	}
 }
 

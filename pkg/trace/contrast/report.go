@@ -22,30 +22,30 @@ type Report struct {
 	// Compared is the number of testable hypotheses. Co-occurring features count once.
 	Compared int
 	// Partial lists the features whose values exceeded the cardinality limit.
-	Partial []Fact
+	Partial []Feature
 	// Full reports that the overall feature limit was exceeded.
 	Full bool
 }
 
 // Feature is a boolean property of a trace.
-type Fact struct {
+type Feature struct {
 	Kind    Kind
 	Service string
 	// Name of the operation, attribute or event.
 	Name string
 	// Value is the attribute value or error message. Without HasValue, any value matches.
-	Value  string
-	Valued bool
+	Value    string
+	HasValue bool
 	// Ancestors is the call path from the top of the trace to the caller.
-	Above []flame.Frame
+	Ancestors []flame.Frame
 }
 
 // Finding is a group of co-occurring features whose frequency differs between the sets.
 type Finding struct {
 	// Features is ordered most general first.
-	Facts []Fact
+	Features []Feature
 	// Complement lists features that occur exactly where Features could occur but do not.
-	Instead []Fact
+	Complement []Feature
 	// Others counts further significant values of the same attribute.
 	Others int
 	// Selected and Baseline are the conditional frequencies of the first feature, from 0 to 1.
@@ -98,7 +98,7 @@ func (c *Contrast) Report(rate float64) Report {
 	p, _ := c.durations.rank().test()
 	r.Duration = c.durations.shift(p, math.Sqrt2*math.Erfcinv(rate))
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(b.Difference.minEffect(), a.Difference.minEffect()), compareFeatures(a.Facts[0], b.Facts[0]))
+		return cmp.Or(cmp.Compare(b.Difference.minEffect(), a.Difference.minEffect()), compareFeatures(a.Features[0], b.Features[0]))
 	})
 	r.Findings = collapseValues(r.Findings)
 	slices.SortStableFunc(r.Shifts, func(a, b Shift) int {
@@ -119,9 +119,9 @@ func collapseValues(findings []Finding) []Finding {
 	at := make(map[attribute]int)
 	kept := findings[:0]
 	for _, f := range findings {
-		lead := f.Facts[0]
+		lead := f.Features[0]
 		key := attribute{lead.Kind, lead.Service, lead.Name}
-		if i, known := at[key]; known && lead.Valued {
+		if i, known := at[key]; known && lead.HasValue {
 			kept[i].Others++
 			continue
 		}
@@ -148,7 +148,7 @@ func (c *Contrast) testFeatures() (hypotheses []*hypothesis) {
 		hypotheses = append(hypotheses, &hypothesis{p: p, minP: minP, report: func(r *Report, p, z float64) {
 			low, high := difference(a, b, z)
 			r.Findings = append(r.Findings, Finding{
-				Facts: c.list(g.features), Instead: c.list(g.complement), Selected: a.value, Baseline: b.value,
+				Features: c.list(g.features), Complement: c.list(g.complement), Selected: a.value, Baseline: b.value,
 				Difference: Estimate{a.value - b.value, low, high, p},
 			})
 		}})
@@ -166,7 +166,7 @@ func (c *Contrast) proportion(set Set, feature int32) proportion {
 }
 
 // list decodes features, omitting a bare key if one of its values is also listed.
-func (c *Contrast) list(features []int32) (list []Fact) {
+func (c *Contrast) list(features []int32) (list []Feature) {
 	valued := make(map[string]bool)
 	for _, i := range features {
 		key := c.features[i].key
@@ -215,9 +215,9 @@ func (h histogram) shift(p, z float64) Shift {
 }
 
 // feature decodes a key.
-func (c *Contrast) feature(key string) Fact {
+func (c *Contrast) feature(key string) Feature {
 	parts := strings.SplitN(key[1:], string([]byte{separator}), 3)
-	f := Fact{Kind: Kind(key[0]), Service: parts[0]}
+	f := Feature{Kind: Kind(key[0]), Service: parts[0]}
 	if len(parts) > 1 {
 		f.Name = strings.ToValidUTF8(parts[1], "") // truncation may have split a rune
 	}
@@ -225,41 +225,41 @@ func (c *Contrast) feature(key string) Fact {
 		return f
 	}
 	if f.Kind != Path {
-		f.Value, f.Valued = strings.ToValidUTF8(parts[2], ""), true
+		f.Value, f.HasValue = strings.ToValidUTF8(parts[2], ""), true
 		return f
 	}
 	for parent, err := strconv.Atoi(parts[2]); err == nil && parent != int(none); {
 		caller := strings.SplitN(c.features[parent].key[1:], string([]byte{separator}), 3)
-		f.Above = append(f.Above, flame.Frame{Service: caller[0], Operation: caller[1]})
+		f.Ancestors = append(f.Ancestors, flame.Frame{Service: caller[0], Operation: caller[1]})
 		parent, err = strconv.Atoi(caller[2])
 	}
-	slices.Reverse(f.Above)
+	slices.Reverse(f.Ancestors)
 	return f
 }
 
-func compareFeatures(a, b Fact) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.Above), len(b.Above)), cmp.Compare(a.Service, b.Service),
+func compareFeatures(a, b Feature) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.Ancestors), len(b.Ancestors)), cmp.Compare(a.Service, b.Service),
 		cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value))
 }
 
 // String returns a one-line description.
-func (f Fact) String() string {
+func (f Feature) String() string {
 	named := f.Service + " " + f.Name
 	switch {
 	case f.Kind == Service:
 		return f.Service
-	case f.Kind == Failure && f.Valued:
+	case f.Kind == Failure && f.HasValue:
 		return fmt.Sprintf("%s fails: %q", named, f.Value)
 	case f.Kind == Failure:
 		return named + " fails"
 	case f.Kind == Event:
 		return f.Service + " event " + f.Name
 	case f.Kind == Path:
-		for _, c := range slices.Backward(f.Above) {
+		for _, c := range slices.Backward(f.Ancestors) {
 			named = c.String() + " > " + named
 		}
 		return named
-	case f.Valued:
+	case f.HasValue:
 		return named + "=" + f.Value
 	case f.Kind != Operation:
 		return named + "=any"

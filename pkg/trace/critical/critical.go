@@ -35,7 +35,7 @@ type Segment struct {
 	Span       int32
 	Start, End uint64
 	// Warning is non-zero if the attribution is uncertain.
-	Doubt Doubt
+	Warning Warning
 }
 
 // Path is the critical path of a trace.
@@ -67,7 +67,7 @@ type walk struct {
 
 	queue [][]int32 // remaining children per span by ascending end; built lazily
 	// guess accumulates warnings that apply to all earlier segments.
-	guess Doubt
+	guess Warning
 	// message is the enclosing consumer span that its producer may not have awaited, or tree.None.
 	message int32
 }
@@ -90,7 +90,7 @@ func (w *walk) run() {
 		now = w.addSelfTime(at, min(w.from[at], now), now)
 		at, now = w.leave(at, now)
 	}
-	w.add(Segment{Span: tree.None, Start: w.tree.Start, End: now, Doubt: Skewed}) // covers spans that start before their parent
+	w.add(Segment{Span: tree.None, Start: w.tree.Start, End: now, Warning: Skewed}) // covers spans that start before their parent
 }
 
 // waitedFor returns the child of i that ended last at or before now. Ties go to the earliest start.
@@ -152,7 +152,7 @@ func (w *walk) enter(now uint64, left int32) (int32, uint64) {
 
 // resumeAt moves to span i, adding a gap if it ended before now.
 func (w *walk) resumeAt(i int32, now uint64) (int32, uint64) {
-	return i, w.add(Segment{Span: tree.None, Start: min(w.end(i), now), End: now, Doubt: w.warnings[i] & Unmeasured})
+	return i, w.add(Segment{Span: tree.None, Start: min(w.end(i), now), End: now, Warning: w.warnings[i] & Unmeasured})
 }
 
 // addSelfTime attributes [from, to) to span i and returns from.
@@ -161,7 +161,7 @@ func (w *walk) addSelfTime(i int32, from, to uint64) uint64 {
 	if since, ok := w.unmeasuredSince[i]; ok && since < to {
 		warnings |= Unmeasured
 	}
-	return w.add(Segment{Span: i, Start: from, End: to, Doubt: warnings})
+	return w.add(Segment{Span: i, Start: from, End: to, Warning: warnings})
 }
 
 // add extends the path backwards by s and returns the path's new start.
@@ -169,11 +169,11 @@ func (w *walk) add(s Segment) uint64 {
 	if s.Start >= s.End {
 		return s.End
 	}
-	s.Doubt |= w.guess
+	s.Warning |= w.guess
 	if w.message != tree.None {
-		s.Doubt |= Unawaited
+		s.Warning |= Unawaited
 	}
-	if n := len(w.segments); n > 0 && w.segments[n-1].Span == s.Span && w.segments[n-1].Doubt == s.Doubt {
+	if n := len(w.segments); n > 0 && w.segments[n-1].Span == s.Span && w.segments[n-1].Warning == s.Warning {
 		w.segments[n-1].Start = s.Start
 		return s.Start
 	}

@@ -38,7 +38,7 @@ func text(t *tree.Tree, p Path) string {
 			name = fmt.Sprint(number(t.Spans[s.Span].ID))
 		}
 		mark := ""
-		if s.Doubt != 0 {
+		if s.Warning != 0 {
 			mark = "?"
 		}
 		parts = append(parts, fmt.Sprintf("%s:%d-%d%s", name, s.Start-base, s.End-base, mark))
@@ -215,62 +215,62 @@ func TestSegmentWarnings(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		spans []tree.Span
-		want  []Doubt
+		want  []Warning
 	}{
-		{"nothing", []tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60)}, []Doubt{0, 0, 0}},
+		{"nothing", []tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 60)}, []Warning{0, 0, 0}},
 		{
 			"orphan overlaps a child",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 30), span(3, 1, in, 40, 80), span(4, 77, in, 50, 70)},
-			[]Doubt{0, 0, 0, Orphaned, 0},
+			[]Warning{0, 0, 0, Orphaned, 0},
 		},
 		{
 			"orphan after an unlinked root",
 			[]tree.Span{span(1, 0, srv, 0, 20), span(2, 0, in, 30, 50), span(3, 77, in, 60, 90)},
-			[]Doubt{Orphaned | Unlinked, Orphaned | Unlinked, Orphaned, Orphaned, 0},
+			[]Warning{Orphaned | Unlinked, Orphaned | Unlinked, Orphaned, Orphaned, 0},
 		},
 		{
 			"several detached trees",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 0, in, 10, 30), span(3, 3, in, 20, 25), span(4, 77, in, 60, 70), span(5, 1, in, 40, 50)},
-			[]Doubt{Unlinked | Circular, 0, Orphaned},
+			[]Warning{Unlinked | Circular, 0, Orphaned},
 		},
-		{"only a cycle", []tree.Span{span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular, Circular, Circular}},
-		{"concurrent cycle", []tree.Span{span(1, 0, srv, 0, 100), span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Doubt{Circular}},
+		{"only a cycle", []tree.Span{span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Warning{Circular, Circular, Circular}},
+		{"concurrent cycle", []tree.Span{span(1, 0, srv, 0, 100), span(2, 3, in, 10, 30), span(3, 2, in, 15, 20)}, []Warning{Circular}},
 		{
 			"child without an end",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, in, 10, 30), {ID: id.Span{9}, Parent: span(1, 0, 0, 0, 0).ID, Start: base + 50}},
-			[]Doubt{0, 0, Unmeasured},
+			[]Warning{0, 0, Unmeasured},
 		},
 		{
 			"root without timestamps",
 			[]tree.Span{{ID: span(1, 0, 0, 0, 0).ID}, span(2, 1, in, 10, 30), span(3, 1, in, 40, 50)},
-			[]Doubt{Unmeasured, Unmeasured, 0},
+			[]Warning{Unmeasured, Unmeasured, 0},
 		},
 		{
 			"server starts after client ends",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, cli, 10, 50), span(3, 2, srv, 60, 90)},
-			[]Doubt{0, Skewed, 0},
+			[]Warning{0, Skewed, 0},
 		},
 		{
 			"server ends slightly after client",
 			[]tree.Span{span(1, 0, srv, 0, 100), span(2, 1, cli, 10, 50), span(3, 2, srv, 20, 51)},
-			[]Doubt{0, 0, 0, 0},
+			[]Warning{0, 0, 0, 0},
 		},
 		{
 			"consumer runs during producer",
 			[]tree.Span{span(1, 0, tree.Producer, 0, 100), span(2, 1, cons, 10, 50), span(3, 2, in, 20, 40)},
-			[]Doubt{0, Unawaited, Unawaited, Unawaited, 0},
+			[]Warning{0, Unawaited, Unawaited, Unawaited, 0},
 		},
 		{
 			"nested consumers",
 			[]tree.Span{span(1, 0, cons, 0, 100), span(2, 1, cons, 10, 50)},
-			[]Doubt{0, 0, 0},
+			[]Warning{0, 0, 0},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, p := find(c.spans)
-			var got []Doubt
+			var got []Warning
 			for _, s := range p.Segments {
-				got = append(got, s.Doubt)
+				got = append(got, s.Warning)
 			}
 			require.Equal(t, c.want, got)
 		})

@@ -38,9 +38,9 @@ func TestPathMatchesReference(t *testing.T) {
 func TestWellFormedTraceHasNoWarnings(t *testing.T) {
 	checkMany(t, func(t *rapid.T) {
 		tr, p := find(nested(t))
-		require.Empty(t, p.Doubts(tr))
+		require.Empty(t, p.Warnings(tr))
 		for _, s := range p.Segments {
-			require.Zero(t, s.Doubt)
+			require.Zero(t, s.Warning)
 		}
 	})
 }
@@ -50,12 +50,12 @@ func TestSegmentWarningImpliesPathWarning(t *testing.T) {
 		spans := rapid.SliceOfN(anySpan(), 1, 12).Draw(t, "spans")
 		tr := new(tree.Builder).Build(spans)
 		p := Find(tr, anyLinks(t, len(spans)))
-		var warnings Doubt
+		var warnings Warning
 		for _, s := range p.Segments {
-			warnings |= s.Doubt
+			warnings |= s.Warning
 		}
 		if warnings != 0 {
-			require.NotEmpty(t, p.Doubts(tr), "%s", warnings)
+			require.NotEmpty(t, p.Warnings(tr), "%s", warnings)
 		}
 	})
 }

@@ -10,7 +10,7 @@ type Share[K comparable] struct {
 	Key         K
 	Nanoseconds uint64
 	// Fraction is relative to the entire path, including gaps.
-	Of float64
+	Fraction float64
 }
 
 // Shares sums the path by group, largest first, with ties in order of appearance. It omits gaps.
@@ -33,7 +33,7 @@ func Shares[K comparable](p Path, group func(span int32) K) []Share[K] {
 		shares[i].Nanoseconds += s.End - s.Start
 	}
 	for i := range shares {
-		shares[i].Of = float64(shares[i].Nanoseconds) / float64(total)
+		shares[i].Fraction = float64(shares[i].Nanoseconds) / float64(total)
 	}
 	slices.SortStableFunc(shares, func(x, y Share[K]) int { return cmp.Compare(y.Nanoseconds, x.Nanoseconds) })
 	return shares

@@ -11,10 +11,10 @@ import (
 // timeline holds the clipped intervals and causal links that the walk uses.
 type timeline struct {
 	tree            *tree.Tree
-	positions       []tree.Place
+	positions       []tree.Position
 	from            []uint64         // start, clipped to the parent's start
 	until           []uint64         // end as seen by the parent
-	warnings        []Doubt          // per span
+	warnings        []Warning        // per span
 	unmeasuredSince map[int32]uint64 // by parent: earliest start of a child without a valid duration
 
 	causes map[int32][]int32 // linked predecessors per span
@@ -33,7 +33,7 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 	n := len(t.Spans)
 	times, indexes := make([]uint64, 3*n), make([]int32, 3*n)
 	s := timeline{
-		tree: t, positions: t.Places(), from: times[:n], until: times[n : 2*n], treeStart: times[2*n:], warnings: make([]Doubt, n),
+		tree: t, positions: t.Positions(), from: times[:n], until: times[n : 2*n], treeStart: times[2*n:], warnings: make([]Warning, n),
 		top: indexes[:n], last: indexes[n : 2*n], rank: indexes[2*n:], linked: make([]bool, n),
 	}
 	for _, i := range guessed {

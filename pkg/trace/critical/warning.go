@@ -9,12 +9,12 @@ import (
 
 // Warning is a set of reasons why a segment may be misattributed. The first three concern a
 // detached tree that either overlaps the segment or forced the walk to guess where to continue.
-type Doubt uint8
+type Warning uint8
 
 // Warning flags.
 const (
 	// Orphaned means that a parent span is missing.
-	Orphaned Doubt = 1 << iota
+	Orphaned Warning = 1 << iota
 	// Unlinked means that an additional root has no link to the rest of the trace.
 	Unlinked
 	// Circular means that parent references form a cycle.
@@ -33,7 +33,7 @@ var reasons = [...]string{
 }
 
 // String returns the reasons separated by semicolons.
-func (d Doubt) String() string {
+func (d Warning) String() string {
 	var all []string
 	for k, reason := range reasons {
 		if d>>k&1 == 1 {
@@ -44,13 +44,13 @@ func (d Doubt) String() string {
 }
 
 // origin returns the reason why a top-level span is detached.
-func (s *timeline) origin(top int32) Doubt {
+func (s *timeline) origin(top int32) Warning {
 	switch {
 	case !s.tree.Timed(top):
 		return Unmeasured
-	case s.positions[top] == tree.Lost:
+	case s.positions[top] == tree.Orphaned:
 		return Orphaned
-	case s.positions[top] == tree.Cut:
+	case s.positions[top] == tree.CycleRoot:
 		return Circular
 	}
 	return Unlinked
@@ -61,7 +61,7 @@ func (s *timeline) isFirst(top int32) bool { return len(s.tree.Roots) > 0 && s.t
 
 // warnDetached marks the segments that overlap a detached tree.
 func (w *walk) warnDetached() {
-	detached := make(map[Doubt][]int32)
+	detached := make(map[Warning][]int32)
 	for _, i := range w.tops {
 		if warnings := w.origin(i); warnings != Unlinked || !w.isFirst(i) && !w.linked[i] {
 			detached[warnings] = append(detached[warnings], i)
@@ -74,7 +74,7 @@ func (w *walk) warnDetached() {
 
 // warnOverlapping marks the segments that overlap one of the given trees other than their own. tops
 // must be sorted by start.
-func (w *walk) warnOverlapping(tops []int32, warnings Doubt) {
+func (w *walk) warnOverlapping(tops []int32, warnings Warning) {
 	latest, second := tree.None, tree.None // the two last-ending trees started so far
 	end := func(top int32) uint64 {
 		if top == tree.None {
@@ -96,13 +96,13 @@ func (w *walk) warnOverlapping(tops []int32, warnings Doubt) {
 			other = second
 		}
 		if end(other) > s.Start {
-			s.Doubt |= warnings
+			s.Warning |= warnings
 		}
 	}
 }
 
 // Warnings describes the problems in t that make the path uncertain, if any.
-func (p Path) Doubts(t *tree.Tree) []string {
+func (p Path) Warnings(t *tree.Tree) []string {
 	var warnings []string
 	if len(p.Segments) == 0 {
 		warnings = append(warnings, "the trace has zero duration")
@@ -122,9 +122,9 @@ func (p Path) Doubts(t *tree.Tree) []string {
 			warnings = append(warnings, fmt.Sprintf(many, n))
 		}
 	}
-	var union Doubt
+	var union Warning
 	for _, s := range p.Segments {
-		union |= s.Doubt
+		union |= s.Warning
 	}
 	addCount(count[tree.Orphan], "1 span has a missing parent", "%d spans have missing parents")
 	if union&Unlinked != 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 // AttributeTime returns the nanoseconds attributed to each span, as defined in the package comment.
-func Charge(t *tree.Tree) []float64 {
+func AttributeTime(t *tree.Tree) []float64 {
 	n := len(t.Spans)
 	s := sweep{tree: t, attributed: make([]float64, n), since: make([]float64, n), runningChildren: make([]int32, n), running: make([]bool, n)}
 	var starts []int32

@@ -39,7 +39,7 @@ func shop() *tree.Tree {
 func shopFrame(i int32) Frame { return Frame{"shop", []string{"buy", "a;b", "<pay>"}[i]} }
 
 func TestConcurrentSpansShareTime(t *testing.T) {
-	require.Equal(t, []float64{3e6, 6e6, 3e6}, Charge(shop()))
+	require.Equal(t, []float64{3e6, 6e6, 3e6}, AttributeTime(shop()))
 }
 
 func TestAttributedTimeEqualsCoveredTime(t *testing.T) {
@@ -75,7 +75,7 @@ func TestAttributedTimeEqualsCoveredTime(t *testing.T) {
 				covered -= n.Total
 			}
 		}
-		require.InDeltaSlice(t, want, Charge(tr), 1e-9)
+		require.InDeltaSlice(t, want, AttributeTime(tr), 1e-9)
 		require.InDelta(t, 0, covered, 1e-9)
 	})
 }
@@ -97,15 +97,15 @@ func compared() Profile {
 	baseline.Add(shop(), 1, shopFrame)
 	baseline.Add(shop(), 1, func(i int32) Frame { return Frame{"shop", []string{"buy", "gone", "<pay>"}[i]} })
 	baseline.Add(shop(), 2, shopFrame)
-	return now.Against(baseline)
+	return now.Diff(baseline)
 }
 
 func TestDiffNormalizesByTraceCount(t *testing.T) {
 	require.Equal(t, []Node{
-		{Frame: Frame{"shop", "buy"}, Self: 6e6, Total: 24e6, Was: 6e6, WasTotal: 24e6, Spans: 2},
-		{Frame: Frame{"shop", "<pay>"}, Depth: 1, Self: 6e6, Total: 6e6, Was: 6e6, WasTotal: 6e6, Spans: 2},
-		{Frame: Frame{"shop", "a;b"}, Depth: 1, Self: 12e6, Total: 12e6, Was: 9e6, WasTotal: 9e6, Spans: 2},
-		{Frame: Frame{"shop", "gone"}, Depth: 1, Was: 3e6, WasTotal: 3e6},
+		{Frame: Frame{"shop", "buy"}, Self: 6e6, Total: 24e6, BaselineSelf: 6e6, BaselineTotal: 24e6, Spans: 2},
+		{Frame: Frame{"shop", "<pay>"}, Depth: 1, Self: 6e6, Total: 6e6, BaselineSelf: 6e6, BaselineTotal: 6e6, Spans: 2},
+		{Frame: Frame{"shop", "a;b"}, Depth: 1, Self: 12e6, Total: 12e6, BaselineSelf: 9e6, BaselineTotal: 9e6, Spans: 2},
+		{Frame: Frame{"shop", "gone"}, Depth: 1, BaselineSelf: 3e6, BaselineTotal: 3e6},
 	}, compared().Nodes)
 	var out bytes.Buffer
 	require.NoError(t, compared().Folded(&out))
@@ -210,7 +210,7 @@ func TestText(t *testing.T) {
 	}, g.Profile().Text(48))
 	baseline := new(Graph)
 	baseline.Add(build(span(1, 0, 0, 12)), 1, func(int32) Frame { return Frame{"shop", "buy"} })
-	require.Equal(t, "|<pay> +25% |a;b +50% --------------", g.Against(baseline).Text(48)[1])
+	require.Equal(t, "|<pay> +25% |a;b +50% --------------", g.Diff(baseline).Text(48)[1])
 	require.Empty(t, Profile{}.Text(48))
 }
 

@@ -45,7 +45,7 @@ type nodeKey struct{ parent, frame int32 }
 
 // Add adds a trace with adjusted count weight, using frame to name its spans.
 func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) {
-	attributed := Charge(t)
+	attributed := AttributeTime(t)
 	at := make([]int32, len(t.Spans))
 	for stack := slices.Clone(t.Tops); len(stack) > 0; {
 		i := stack[len(stack)-1]
@@ -103,7 +103,7 @@ type Node struct {
 	// Self is the time attributed to the frame. Total includes its descendants.
 	Self, Total float64
 	// BaselineSelf and BaselineTotal are the baseline's times, scaled to the same trace count.
-	Was, WasTotal float64
+	BaselineSelf, BaselineTotal float64
 	// Spans is the weighted span count.
 	Spans float64
 }
@@ -112,7 +112,7 @@ type Node struct {
 func (g *Graph) Profile() Profile { return Profile{Nodes: g.list()} }
 
 // Diff returns a differential flame graph of g against baseline.
-func (g *Graph) Against(baseline *Graph) Profile {
+func (g *Graph) Diff(baseline *Graph) Profile {
 	both := new(Graph)
 	at := make([]int32, max(len(g.nodes), len(baseline.nodes)))
 	for i, n := range g.nodes {
@@ -121,7 +121,7 @@ func (g *Graph) Against(baseline *Graph) Profile {
 	}
 	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)
-		both.nodes[at[i]].Was = n.Self * g.weight / baseline.weight
+		both.nodes[at[i]].BaselineSelf = n.Self * g.weight / baseline.weight
 	}
 	return Profile{Nodes: both.list(), Compared: true}
 }
@@ -140,12 +140,12 @@ func (g *Graph) list() []Node {
 	nodes := slices.Clone(g.nodes)
 	children := make([][]int32, len(nodes)+1) // the last entry holds the top level
 	for i, n := range slices.Backward(nodes) {
-		nodes[i].Total, nodes[i].WasTotal = n.Total+n.Self, n.WasTotal+n.Was
+		nodes[i].Total, nodes[i].BaselineTotal = n.Total+n.Self, n.BaselineTotal+n.BaselineSelf
 		parent := len(nodes)
 		if n.parent != tree.None {
 			parent = int(n.parent)
 			nodes[parent].Total += nodes[i].Total
-			nodes[parent].WasTotal += nodes[i].WasTotal
+			nodes[parent].BaselineTotal += nodes[i].BaselineTotal
 		}
 		children[parent] = append(children[parent], int32(i))
 	}

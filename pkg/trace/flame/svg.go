@@ -52,7 +52,7 @@ func (p Profile) box(out *bufio.Writer, n *Node, x, total float64) {
 	width, y := n.Total/total*svgWidth, n.Depth*svgRow
 	title := fmt.Sprintf("%s: %s, %.1f%%; self %s", n.Frame, roundDuration(n.Total), 100*n.Total/total, roundDuration(n.Self))
 	if p.Compared {
-		title += fmt.Sprintf("; baseline %s, self %s", roundDuration(n.WasTotal), roundDuration(n.Was))
+		title += fmt.Sprintf("; baseline %s, self %s", roundDuration(n.BaselineTotal), roundDuration(n.BaselineSelf))
 	}
 	fmt.Fprintf(out, `<g><title>%s</title><rect x="%.2f" y="%d" width="%.2f" height="%d" fill="%s" stroke="#fff" stroke-width=".5"/>`,
 		escape(title), x, y, width, svgRow, p.colour(n))
@@ -72,7 +72,7 @@ func (p Profile) colour(n *Node) string {
 		_, _ = io.WriteString(h, n.Service)
 		return fmt.Sprintf("hsl(%d 65%% 75%%)", h.Sum32()%360)
 	}
-	growth := (n.Total - n.WasTotal) / max(n.Total, n.WasTotal)
+	growth := (n.Total - n.BaselineTotal) / max(n.Total, n.BaselineTotal)
 	if growth < 0 {
 		return fmt.Sprintf("hsl(215 80%% %.0f%%)", 95+35*growth)
 	}

@@ -18,7 +18,7 @@ func (p Profile) Text(width int) []string {
 	for _, n := range p.Nodes {
 		if n.Depth == 0 {
 			total += n.Total
-			before += n.WasTotal
+			before += n.BaselineTotal
 		}
 	}
 	if total == 0 {
@@ -47,7 +47,7 @@ func (p Profile) Text(width int) []string {
 		}
 		share := fmt.Sprintf("%.0f%%", 100*n.Total/total)
 		if p.Compared {
-			share = fmt.Sprintf("%+.0f%%", 100*(n.Total/total-n.WasTotal/max(before, 1)))
+			share = fmt.Sprintf("%+.0f%%", 100*(n.Total/total-n.BaselineTotal/max(before, 1)))
 		}
 		rows[n.Depth] = append(row, box(name+" "+share, to-from)...)
 	})

@@ -34,7 +34,7 @@ func (p Profile) Folded(w io.Writer) error {
 		names[i] = clean.Replace(p.Nodes[i].String())
 	}
 	p.stacks(func(n *Node, stack []int) {
-		if ns(n.Self) == 0 && ns(n.Was) == 0 {
+		if ns(n.Self) == 0 && ns(n.BaselineSelf) == 0 {
 			return
 		}
 		for k, i := range stack {
@@ -44,7 +44,7 @@ func (p Profile) Folded(w io.Writer) error {
 			fmt.Fprint(out, names[i])
 		}
 		if p.Compared {
-			fmt.Fprintf(out, " %d", ns(n.Was))
+			fmt.Fprintf(out, " %d", ns(n.BaselineSelf))
 		}
 		fmt.Fprintf(out, " %d\n", ns(n.Self))
 	})
@@ -68,7 +68,7 @@ func (p Profile) PProf(w io.Writer) error {
 			locations[n.Frame], out.Function, out.Location = location, append(out.Function, f), append(out.Location, location)
 		}
 		at[stack[len(stack)-1]] = location
-		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.Was)}}
+		s := &profile.Sample{Value: []int64{ns(n.Spans), ns(n.Self) - ns(n.BaselineSelf)}}
 		for k := range stack {
 			s.Location = append(s.Location, at[stack[len(stack)-1-k]])
 		}

@@ -8,7 +8,7 @@ import (
 
 // Interval is one unit of work for a key, in Unix nanoseconds. Negative lengths are treated as
 // zero.
-type Stay[K comparable] struct {
+type Interval[K comparable] struct {
 	Key        K
 	Start, End uint64
 }
@@ -23,14 +23,14 @@ type Load[K comparable] struct {
 	// Rate is in intervals per second, or 0 for an empty window.
 	Rate float64
 	// Peak and Mean are numbers of concurrent intervals.
-	Most int
+	Peak int
 	Mean float64
 	// Busy is the fraction of the window covered by at least one interval.
 	Busy float64
 }
 
 // Compute returns each key's load over the window that spans all intervals, by descending Mean.
-func Of[K comparable](intervals []Stay[K]) []Load[K] {
+func Compute[K comparable](intervals []Interval[K]) []Load[K] {
 	if len(intervals) == 0 {
 		return nil
 	}
@@ -38,13 +38,13 @@ func Of[K comparable](intervals []Stay[K]) []Load[K] {
 	for _, s := range intervals {
 		from, to = min(from, s.Start), max(to, s.Start, s.End)
 	}
-	return Within(from, to, intervals)
+	return ComputeWithin(from, to, intervals)
 }
 
 // ComputeWithin is like Compute for a window, in Unix nanoseconds, that contains all intervals.
-func Within[K comparable](from, to uint64, intervals []Stay[K]) []Load[K] {
+func ComputeWithin[K comparable](from, to uint64, intervals []Interval[K]) []Load[K] {
 	index := make(map[K]int)
-	var groups [][]Stay[K]
+	var groups [][]Interval[K]
 	for _, s := range intervals {
 		s.End = max(s.End, s.Start)
 		at, known := index[s.Key]
@@ -62,11 +62,11 @@ func Within[K comparable](from, to uint64, intervals []Stay[K]) []Load[K] {
 	return all
 }
 
-func measure[K comparable](intervals []Stay[K], window float64) Load[K] {
+func measure[K comparable](intervals []Interval[K], window float64) Load[K] {
 	n := len(intervals)
 	l := Load[K]{Key: intervals[0].Key, Count: n}
 	lengths, last := make([]uint64, n), make([]uint64, n)
-	slices.SortFunc(intervals, func(x, y Stay[K]) int { return cmp.Compare(x.Start, y.Start) })
+	slices.SortFunc(intervals, func(x, y Interval[K]) int { return cmp.Compare(x.Start, y.Start) })
 	var sum, busy float64
 	var until uint64
 	for i, s := range intervals {
@@ -87,7 +87,7 @@ func measure[K comparable](intervals []Stay[K], window float64) Load[K] {
 		for last[ended] < s.Start {
 			ended++
 		}
-		l.Most = max(l.Most, i+1-ended)
+		l.Peak = max(l.Peak, i+1-ended)
 	}
 	if window > 0 {
 		l.Rate, l.Mean, l.Busy = float64(n)*1e9/window, sum/window, min(busy/window, 1)

@@ -79,7 +79,7 @@ func Messages(t *tree.Tree, message func(span int32) string) []Link {
 func (o *Order) link(links []Link) {
 	for _, l := range links {
 		if cmp.Or(cmp.Compare(o.from[l.From], o.from[l.To]), cmp.Compare(o.pre[l.From], o.pre[l.To])) >= 0 {
-			o.Refused = append(o.Refused, l)
+			o.Rejected = append(o.Rejected, l)
 			continue
 		}
 		if o.links == nil {

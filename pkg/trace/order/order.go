@@ -50,7 +50,7 @@ type Clock struct {
 	// Ahead is negative if the clock is behind.
 	Ahead time.Duration
 	// Uncertainty is the maximum error of Ahead.
-	Unsure time.Duration
+	Uncertainty time.Duration
 }
 
 // Unbounded is the Uncertainty of an unknown offset.
@@ -59,7 +59,7 @@ const Unbounded = time.Duration(maxTime)
 // Order is the happened-before relation of a trace. It is safe for concurrent use.
 type Order struct {
 	// Rejected lists links whose cause starts after their effect.
-	Refused []Link
+	Rejected []Link
 	// Moved lists the corrected server spans, parents first.
 	Moved []Move
 
@@ -91,7 +91,7 @@ func (o *Order) Explain(name func(span int32) string) []string {
 	for _, m := range o.Moved {
 		all = append(all, fmt.Sprintf("%s: clock skew of at least %v relative to its client", name(m.Span), time.Duration(m.By).Abs()))
 	}
-	for _, l := range o.Refused {
+	for _, l := range o.Rejected {
 		all = append(all, fmt.Sprintf("%s: links to %s, which starts later", name(l.To), name(l.From)))
 	}
 	return all
@@ -196,9 +196,9 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 	if o.clocks == nil {
 		return
 	}
-	o.early[i], o.late[i] = max(o.from[i]-int64(clock.Unsure), earliest), o.to[i]
+	o.early[i], o.late[i] = max(o.from[i]-int64(clock.Uncertainty), earliest), o.to[i]
 	if o.to[i] != never {
-		o.late[i] += int64(clock.Unsure)
+		o.late[i] += int64(clock.Uncertainty)
 	}
 	if within {
 		o.late[i] = min(o.late[i], o.to[p])
@@ -211,7 +211,7 @@ func (o *Order) clock(i int32) Clock {
 		return Clock{}
 	}
 	c := o.clocks[i]
-	c.Ahead, c.Unsure = min(max(c.Ahead, -Unbounded), Unbounded), min(c.Unsure, Unbounded)
+	c.Ahead, c.Uncertainty = min(max(c.Ahead, -Unbounded), Unbounded), min(c.Uncertainty, Unbounded)
 	if o.tree.Parent[i] == tree.None {
 		c.Ahead -= o.bias
 	}

@@ -69,7 +69,7 @@ func TestLinksOrderSeparateTrees(t *testing.T) {
 	o = New(tr, []Link{{0, 2}, {3, 1}})
 	require.True(t, o.Before(Start(0), End(3)))
 	require.True(t, o.Concurrent(1, 3))
-	require.Equal(t, []Link{{3, 1}}, o.Refused)
+	require.Equal(t, []Link{{3, 1}}, o.Rejected)
 }
 
 func TestServerIsMovedIntoClient(t *testing.T) {
@@ -92,7 +92,7 @@ func TestMatchesVectorClocks(t *testing.T) {
 		spans, links := drawTrace(t)
 		tr := build(spans...)
 		o := New(tr, links)
-		r := newReference(tr, spans, links, o.Refused, nil)
+		r := newReference(tr, spans, links, o.Rejected, nil)
 		vectorClocks := r.vectorClocks()
 		for x, a := range r.moments {
 			for y, b := range r.moments {
@@ -117,9 +117,9 @@ func TestProducerPrecedesConsumers(t *testing.T) {
 func TestLinksUseCorrectedTimes(t *testing.T) {
 	tr := build(span(1, 0, tree.Producer, 200, 210), span(2, 0, tree.Consumer, 120, 130), span(3, 2, tree.Internal, 121, 125))
 	links := []Link{{0, 1}}
-	require.Equal(t, links, New(tr, links).Refused)
+	require.Equal(t, links, New(tr, links).Rejected)
 	o := WithClocks(tr, links, []Clock{{Ahead: 10}, {Ahead: -90}, {}})
-	require.Empty(t, o.Refused)
+	require.Empty(t, o.Rejected)
 	require.True(t, o.Before(Start(0), End(2)))
 	require.Equal(t, time.Duration(-10), o.Shift(0))
 	require.Equal(t, time.Duration(90), o.Shift(2))
@@ -202,11 +202,11 @@ func TestMatchesTransitiveClosure(t *testing.T) {
 		var clocks []Clock
 		if rapid.Bool().Draw(t, "known clocks") {
 			clocks = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Clock {
-				return Clock{Ahead: time.Duration(rapid.IntRange(-5, 5).Draw(t, "ahead")), Unsure: rapid.SampledFrom([]time.Duration{0, 0, 1, 3, Unbounded}).Draw(t, "unsure")}
+				return Clock{Ahead: time.Duration(rapid.IntRange(-5, 5).Draw(t, "ahead")), Uncertainty: rapid.SampledFrom([]time.Duration{0, 0, 1, 3, Unbounded}).Draw(t, "unsure")}
 			}), len(spans), len(spans)).Draw(t, "clocks")
 		}
 		o := WithClocks(tr, links, clocks)
-		r := newReference(tr, spans, links, o.Refused, clocks)
+		r := newReference(tr, spans, links, o.Rejected, clocks)
 		for x, a := range r.moments {
 			for y, b := range r.moments {
 				want := r.before[x]>>y&1 == 1
@@ -215,7 +215,7 @@ func TestMatchesTransitiveClosure(t *testing.T) {
 				}
 			}
 		}
-		for _, l := range o.Refused { // only backward or simultaneous links may be rejected
+		for _, l := range o.Rejected { // only backward or simultaneous links may be rejected
 			require.True(t, r.from[l.From] > r.from[l.To] || r.from[l.From] == r.from[l.To], l)
 		}
 		for _, s := range o.Sections() {

@@ -95,7 +95,7 @@ func (r *reference) align(t *tree.Tree, spans []tree.Span, i int, done []bool) {
 	}
 	by, uncertainty := 0.0, 0.0
 	if r.clocks != nil {
-		by, uncertainty = -float64(r.clocks[i].Ahead), float64(r.clocks[i].Unsure)
+		by, uncertainty = -float64(r.clocks[i].Ahead), float64(r.clocks[i].Uncertainty)
 	}
 	from, to := float64(s.Start)+r.moved[i], float64(s.End)+r.moved[i]
 	known := s.Start != 0 && s.End >= s.Start

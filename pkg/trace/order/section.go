@@ -73,7 +73,7 @@ func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 		if k > 0 && until <= o.early[c] {
 			return k, shape
 		}
-		uncertainty := int64(o.clock(c).Unsure)
+		uncertainty := int64(o.clock(c).Uncertainty)
 		from, to := o.from[c]+uncertainty, o.to[c]-uncertainty
 		if k > 0 {
 			shape = max(shape, Concurrent)

@@ -16,20 +16,20 @@ func Align(traces []*Trace) {
 	for _, all := range [][]*Trace{traces, backward} {
 		estimator := skew.New(skew.Limits{Hosts: 1 << 16, Pairs: 1 << 18})
 		for _, t := range all {
-			clocks.Learn(estimator, &t.original, time.Time{})
-			if found := clocks.Read(estimator, &t.original, time.Time{}); countKnown(found) > countKnown(t.Clocks) {
+			clocks.Observe(estimator, &t.original, time.Time{})
+			if found := clocks.Estimate(estimator, &t.original, time.Time{}); countKnown(found) > countKnown(t.Clocks) {
 				t.Clocks = found
 			}
 		}
 	}
 	for _, t := range traces {
-		t.Tree, t.guessed = clocks.Of(t.Clocks).Align(&t.original)
+		t.Tree, t.guessed = clocks.ByHost(t.Clocks).Align(&t.original)
 	}
 }
 
-func countKnown(all []clocks.Reading) (n int) {
+func countKnown(all []clocks.HostOffset) (n int) {
 	for _, r := range all {
-		if r.Standing == skew.Known {
+		if r.Status == skew.Known {
 			n++
 		}
 	}

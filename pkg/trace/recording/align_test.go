@@ -39,11 +39,11 @@ func TestAlignCorrectsSkew(t *testing.T) {
 		require.Empty(t, one.Tree.Findings)
 		require.Equal(t, 100*time.Millisecond, time.Duration(one.Tree.End-one.Tree.Start))
 		require.Equal(t, []string{"front", "cart"}, []string{one.Clocks[0].Host, one.Clocks[1].Host})
-		require.Equal(t, skew.Known, one.Clocks[1].Standing)
-		ahead, uncertainty := one.Clocks[1].Middle()
+		require.Equal(t, skew.Known, one.Clocks[1].Status)
+		ahead, uncertainty := one.Clocks[1].Midpoint()
 		require.InDelta(t, -time.Hour, ahead, float64(uncertainty))
 		path := one.Path()
-		require.Empty(t, path.Doubts(one.Tree))
+		require.Empty(t, path.Warnings(one.Tree))
 		require.Len(t, path.Segments, 5)
 	}
 }
@@ -53,7 +53,7 @@ func TestAlignNeedsEnoughCalls(t *testing.T) {
 	Align(all)
 	for _, one := range all {
 		require.False(t, one.Aligned())
-		require.NotEmpty(t, one.Path().Doubts(one.Tree))
+		require.NotEmpty(t, one.Path().Warnings(one.Tree))
 	}
 }
 

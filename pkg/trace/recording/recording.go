@@ -43,7 +43,7 @@ type Recording struct {
 	// Requests holds the valid spans.
 	Requests []*otlp.Traces
 	// Rejected describes the invalid spans.
-	Refused []otlp.Refusal
+	Rejected []otlp.Rejection
 
 	remaining int // bytes left of MaxBytes
 }
@@ -54,7 +54,7 @@ func (r *Recording) Add(b []byte) error {
 	if err := next.read(b, maxLayers); err != nil {
 		return err
 	}
-	r.Requests, r.Refused = append(r.Requests, next.Requests...), append(r.Refused, next.Refused...)
+	r.Requests, r.Rejected = append(r.Requests, next.Requests...), append(r.Rejected, next.Rejected...)
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (r *Recording) document(text []byte) error {
 	return r.transcoded(request, nil, err)
 }
 
-func (r *Recording) transcoded(request []byte, marks []otlp.Mark, err error) error {
+func (r *Recording) transcoded(request []byte, marks []otlp.ItemError, err error) error {
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (r *Recording) transcoded(request []byte, marks []otlp.Mark, err error) err
 }
 
 // request reads a protobuf export request.
-func (r *Recording) request(b []byte, marks []otlp.Mark) error {
+func (r *Recording) request(b []byte, marks []otlp.ItemError) error {
 	var in otlp.Request
 	if err := in.Scan(otlp.SignalTraces, b, marks); err != nil {
 		return err
@@ -183,9 +183,9 @@ func (r *Recording) request(b []byte, marks []otlp.Mark) error {
 		return errTooLarge
 	}
 	view := new(otlp.Traces)
-	if err := view.Scan(in.Kept(), otlp.LevelFraming); err != nil {
+	if err := view.Scan(in.Sanitized(), otlp.LevelFraming); err != nil {
 		return err
 	}
-	r.Requests, r.Refused = append(r.Requests, view), append(r.Refused, in.Refusals()...)
+	r.Requests, r.Rejected = append(r.Requests, view), append(r.Rejected, in.Rejections()...)
 	return nil
 }

@@ -67,7 +67,7 @@ func TestFormats(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r Recording
 			require.NoError(t, r.Add([]byte(text)))
-			require.Empty(t, r.Refused)
+			require.Empty(t, r.Rejected)
 			all := r.Traces()
 			require.Len(t, all, 1)
 			require.Len(t, all[0].Spans, 2)
@@ -124,8 +124,8 @@ func TestInvalidSpansAreReported(t *testing.T) {
 		var r Recording
 		require.NoError(t, r.Add([]byte(text)))
 		require.Len(t, r.Traces()[0].Spans, 1)
-		require.Len(t, r.Refused, 1)
-		require.Contains(t, r.Refused[0].Path, want)
+		require.Len(t, r.Rejected, 1)
+		require.Contains(t, r.Rejected[0].Path, want)
 	}
 }
 
@@ -156,7 +156,7 @@ func TestDuplicateWithLatestEndWins(t *testing.T) {
 	require.NoError(t, r.Add([]byte(strings.Replace(otlpJSON, "5600000005000", "5600000000000", 1))))
 	require.NoError(t, r.Add([]byte(otlpJSON)))
 	all := r.Traces()
-	require.Equal(t, 2, all[0].Copies)
+	require.Equal(t, 2, all[0].Duplicates)
 	require.EqualValues(t, 1767225600000005000, all[0].Spans[0].End)
 }
 
@@ -175,7 +175,7 @@ func FuzzAdd(f *testing.F) {
 		spans := 0
 		for _, trace := range r.Traces() {
 			require.False(t, trace.ID.IsZero())
-			spans += len(trace.Spans) + trace.Copies
+			spans += len(trace.Spans) + trace.Duplicates
 			for i := range trace.Spans {
 				require.False(t, trace.Spans[i].ID.IsZero())
 				for range trace.Linked(int32(i)) {

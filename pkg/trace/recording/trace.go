@@ -19,11 +19,11 @@ type Trace struct {
 	ID    id.Trace
 	Spans []Span
 	// Duplicates counts the discarded duplicate spans.
-	Copies int
+	Duplicates int
 	// Tree uses the indexes of Spans. Align corrects its timestamps.
 	Tree *tree.Tree
 	// Clocks holds the offsets that Align estimated, if any, with the reference host first.
-	Clocks []clocks.Reading
+	Clocks []clocks.HostOffset
 
 	original clocks.Trace
 	// guessed lists the server spans that Align moved without a known offset.
@@ -50,7 +50,7 @@ func (t *Trace) Linked(i int32) iter.Seq[id.Span] {
 	s := &t.Spans[i]
 	return func(yield func(id.Span) bool) {
 		for l := range s.Request.Links(&s.Span) {
-			if trace, span := s.Request.Linked(l); trace == t.ID && !yield(span) {
+			if trace, span := s.Request.LinkTarget(l); trace == t.ID && !yield(span) {
 				return
 			}
 		}
@@ -73,7 +73,7 @@ func (t *Trace) Order() *order.Order {
 	if len(t.Clocks) == 0 {
 		return order.New(t.Tree, t.Links())
 	}
-	return order.WithClocks(t.original.Tree, t.Links(), clocks.Of(t.Clocks).Order(&t.original))
+	return order.WithClocks(t.original.Tree, t.Links(), clocks.ByHost(t.Clocks).Order(&t.original))
 }
 
 func (t *Trace) message(i int32) string {
@@ -121,7 +121,7 @@ func (r *Recording) Traces() []*Trace {
 			case s.End > t.Spans[at].End:
 				t.Spans[at] = span
 			}
-			t.Copies++
+			t.Duplicates++
 		}
 	}
 	for _, t := range all {

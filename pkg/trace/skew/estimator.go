@@ -23,11 +23,11 @@ type Limits struct {
 	// Maximum hosts and host pairs. Further ones are rejected and counted.
 	Hosts, Pairs int
 	// IdleTimeout is the time after which an inactive host or pair may be evicted.
-	Silence time.Duration
+	IdleTimeout time.Duration
 }
 
 // Estimator estimates clock offsets from observed calls. It is safe for concurrent use.
-type Book struct {
+type Estimator struct {
 	limits Limits
 
 	mu       sync.Mutex // guards the fields below
@@ -56,12 +56,12 @@ type pairState struct {
 }
 
 // New returns an empty Estimator.
-func New(l Limits) *Book {
-	return &Book{limits: l, ids: make(map[string]Host), pairs: make(map[pair]*pairState)}
+func New(l Limits) *Estimator {
+	return &Estimator{limits: l, ids: make(map[string]Host), pairs: make(map[pair]*pairState)}
 }
 
 // Host returns the ID for name, or false if the host limit is reached. It does not retain name.
-func (est *Book) Host(name []byte, now time.Time) (h Host, ok bool) {
+func (est *Estimator) Host(name []byte, now time.Time) (h Host, ok bool) {
 	est.mu.Lock()
 	defer est.mu.Unlock()
 	if h, ok := est.ids[string(name)]; ok {
@@ -85,7 +85,7 @@ func (est *Book) Host(name []byte, now time.Time) (h Host, ok bool) {
 }
 
 // Observe records a call. At most one call per Spacing is sampled for each pair of hosts.
-func (est *Book) Observe(c *Call, now time.Time) {
+func (est *Estimator) Observe(c *Call, now time.Time) {
 	if c.Client == c.Server || !plausible(c.Sent) || !plausible(c.Received) {
 		return
 	}
@@ -137,9 +137,9 @@ func (c *Call) pair() (key pair, at int64, swapped bool) {
 func plausible(ns uint64) bool { return ns != 0 && ns < 1<<62 }
 
 // Offset returns the offset of the server's clock from the client's at the time of c.
-func (est *Book) Offset(c *Call) Offset {
+func (est *Estimator) Offset(c *Call) Offset {
 	if c.Client == c.Server {
-		return Same()
+		return Zero()
 	}
 	est.mu.Lock()
 	defer est.mu.Unlock()
@@ -149,13 +149,13 @@ func (est *Book) Offset(c *Call) Offset {
 		return Offset{}
 	}
 	if swapped {
-		return l.offset(at).Back()
+		return l.offset(at).Negate()
 	}
 	return l.offset(at)
 }
 
 // Rejected returns the number of hosts and calls ignored because of Limits.
-func (est *Book) Refused() uint64 {
+func (est *Estimator) Rejected() uint64 {
 	est.mu.Lock()
 	defer est.mu.Unlock()
 	return est.rejected
@@ -163,12 +163,12 @@ func (est *Book) Refused() uint64 {
 
 // sweep evicts idle hosts and pairs. It scans all entries, so it is rate-limited. The caller holds
 // mu.
-func (est *Book) sweep(now time.Time) {
-	if now.Before(est.swept.Add(est.limits.Silence / 8)) {
+func (est *Estimator) sweep(now time.Time) {
+	if now.Before(est.swept.Add(est.limits.IdleTimeout / 8)) {
 		return
 	}
 	est.swept = now
-	before := now.Add(-est.limits.Silence)
+	before := now.Add(-est.limits.IdleTimeout)
 	for key, l := range est.pairs {
 		if l.seen.Before(before) {
 			delete(est.pairs, key)

@@ -19,7 +19,7 @@ type Clock struct {
 // Clocks returns the reference host and every host's current offset from it, sorted by name. An
 // empty reference selects the host with the most peers. The returned reference is empty if it is
 // unknown.
-func (est *Book) Clocks(reference string, now time.Time) (string, []Clock) {
+func (est *Estimator) Clocks(reference string, now time.Time) (string, []Clock) {
 	est.mu.Lock()
 	clocks := make([]Clock, len(est.hosts))
 	for name, h := range est.ids {
@@ -69,31 +69,31 @@ type edge struct {
 // reached through it are Inconsistent.
 func propagate(n int, edges []edge, from Host) []Offset {
 	at, via := make([]Offset, n), make([]Host, n)
-	at[from], via[from] = Same(), from
+	at[from], via[from] = Zero(), from
 	for changed := true; changed; {
 		changed = false
 		reach := func(a, b Host, o Offset) {
-			if combined := at[a].Then(o); b != from && combined.better(at[b]) {
+			if combined := at[a].Add(o); b != from && combined.better(at[b]) {
 				at[b], via[b], changed = combined, a, true
 			}
 		}
 		for _, e := range edges {
 			reach(e.a, e.b, e.Offset)
-			reach(e.b, e.a, e.Back())
+			reach(e.b, e.a, e.Negate())
 		}
 	}
 	wrong := make([]bool, n)
 	for _, e := range edges {
-		if combined := at[e.a].Back().Then(at[e.b]); combined.contradicts(e.Offset) {
+		if combined := at[e.a].Negate().Add(at[e.b]); combined.contradicts(e.Offset) {
 			wrong[e.a] = wrong[e.a] || at[e.a].width() >= at[e.b].width()
 			wrong[e.b] = wrong[e.b] || at[e.b].width() >= at[e.a].width()
 		}
 	}
 	wrong[from] = false
 	for h := range at {
-		for k := Host(h); at[h].Standing == Known && k != from; k = via[k] {
+		for k := Host(h); at[h].Status == Known && k != from; k = via[k] {
 			if wrong[k] {
-				at[h] = Offset{Standing: Inconsistent}
+				at[h] = Offset{Status: Inconsistent}
 			}
 		}
 	}
@@ -104,12 +104,12 @@ func (o Offset) width() time.Duration { return o.Upper - o.Lower }
 
 // better reports whether o is more informative than p.
 func (o Offset) better(p Offset) bool {
-	if o.Standing != Known || p.Standing != Known {
-		return o.Standing == Known && p.Standing != Known || o.Standing == Inconsistent && p.Standing == Unknown
+	if o.Status != Known || p.Status != Known {
+		return o.Status == Known && p.Status != Known || o.Status == Inconsistent && p.Status == Unknown
 	}
 	return o.width() < p.width()
 }
 
 func (o Offset) contradicts(p Offset) bool {
-	return o.Standing == Known && p.Standing == Known && (o.Upper < p.Lower || p.Upper < o.Lower)
+	return o.Status == Known && p.Status == Known && (o.Upper < p.Lower || p.Upper < o.Lower)
 }

@@ -25,8 +25,8 @@ const (
 	Drift = 100e-6
 	// MaxSamples is the number of calls kept per host pair, and Spacing the minimum time between
 	// them.
-	Kept    = 16
-	Spacing = 250 * time.Millisecond
+	MaxSamples = 16
+	Spacing    = 250 * time.Millisecond
 	// minSamples is the smallest number of bounds that tolerates an outlier.
 	minSamples = 4
 
@@ -35,12 +35,12 @@ const (
 )
 
 // Status reports whether an offset is known.
-type Standing uint8
+type Status uint8
 
 // Status values.
 const (
 	// Unknown means that there are too few calls to bound both sides.
-	Unknown Standing = iota
+	Unknown Status = iota
 	// Known means that the offset is within its bounds.
 	Known
 	// Inconsistent means that calls contradict each other, because of a clock step or excessive
@@ -50,18 +50,18 @@ const (
 
 // Offset estimates how far one clock is ahead of another.
 type Offset struct {
-	Standing Standing
+	Status Status
 	// Lower and Upper are inclusive bounds. They are 0 unless Status is Known.
 	Lower, Upper time.Duration
 }
 
 // Zero returns the offset of a clock from itself.
-func Same() Offset { return Offset{Standing: Known} }
+func Zero() Offset { return Offset{Status: Known} }
 
 func newOffset(lower, upper time.Duration) Offset {
 	switch {
 	case lower > upper:
-		return Offset{Standing: Inconsistent}
+		return Offset{Status: Inconsistent}
 	case lower < -maxOffset || upper > maxOffset:
 		return Offset{}
 	}
@@ -69,21 +69,21 @@ func newOffset(lower, upper time.Duration) Offset {
 }
 
 // Midpoint returns the centre of the bounds and its maximum error.
-func (o Offset) Middle() (at, uncertainty time.Duration) {
+func (o Offset) Midpoint() (at, uncertainty time.Duration) {
 	half := (o.Upper - o.Lower + 1) / 2
 	return o.Upper - half, half
 }
 
 // Add composes the offset of b from a with that of c from b. Uncertainties accumulate.
-func (o Offset) Then(next Offset) Offset {
-	if o.Standing != Known || next.Standing != Known {
-		return Offset{Standing: max(o.Standing, next.Standing) &^ Known} // Inconsistent if one is, else Unknown
+func (o Offset) Add(next Offset) Offset {
+	if o.Status != Known || next.Status != Known {
+		return Offset{Status: max(o.Status, next.Status) &^ Known} // Inconsistent if one is, else Unknown
 	}
 	return newOffset(o.Lower+next.Lower, o.Upper+next.Upper)
 }
 
 // Negate returns the offset in the opposite direction.
-func (o Offset) Back() Offset { return Offset{o.Standing, -o.Upper, -o.Lower} }
+func (o Offset) Negate() Offset { return Offset{o.Status, -o.Upper, -o.Lower} }
 
 // bound is an upper or lower bound derived from one call.
 type bound struct {
@@ -96,7 +96,7 @@ type evidence struct{ upper, lower []bound }
 
 // put appends b, evicting the oldest bound if full.
 func put(all []bound, b bound) []bound {
-	if len(all) == Kept {
+	if len(all) == MaxSamples {
 		all = slices.Delete(all, 0, 1)
 	}
 	return append(all, b)
@@ -118,7 +118,7 @@ func robustBound(all []bound, at, sign int64) (time.Duration, bool) {
 	if len(all) < minSamples {
 		return 0, false
 	}
-	var values [Kept]int64
+	var values [MaxSamples]int64
 	for i, b := range all {
 		age := at - b.at
 		values[i] = sign*int64(b.value) + int64(Drift*float64(max(age, -age)))

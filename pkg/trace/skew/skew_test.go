@@ -14,7 +14,7 @@ const noon = uint64(1_767_268_800_000_000_000) // 2026-01-01 12:00 UTC
 
 // simulation models a network of hosts with inaccurate clocks.
 type simulation struct {
-	estimator *Book
+	estimator *Estimator
 	rng       *rand.Rand
 	truth     uint64
 	clock     map[string]func(truth uint64) uint64
@@ -24,7 +24,7 @@ type simulation struct {
 
 func newSimulation(seed uint64) *simulation {
 	w := &simulation{
-		estimator: New(Limits{Hosts: 100, Pairs: 1000, Silence: time.Hour}), rng: rand.New(rand.NewPCG(seed, 1)), truth: noon,
+		estimator: New(Limits{Hosts: 100, Pairs: 1000, IdleTimeout: time.Hour}), rng: rand.New(rand.NewPCG(seed, 1)), truth: noon,
 		clock: make(map[string]func(uint64) uint64),
 	}
 	w.delay = func(string, string) time.Duration { return time.Duration(200_000 + 300_000*w.rng.ExpFloat64()) }
@@ -73,7 +73,7 @@ func (w *simulation) run(d, step time.Duration, wrong float64, client, server st
 }
 
 func requireContains(t require.TestingT, o Offset, truth time.Duration, msgAndArgs ...any) {
-	require.Equal(t, Known, o.Standing, msgAndArgs...)
+	require.Equal(t, Known, o.Status, msgAndArgs...)
 	require.LessOrEqual(t, o.Lower, truth, msgAndArgs...)
 	require.GreaterOrEqual(t, o.Upper, truth, msgAndArgs...)
 }
@@ -99,7 +99,7 @@ func TestBoundsContainTrueOffset(t *testing.T) {
 			requireContains(t, w.estimator.Offset(&forward), truth)
 			back, _ := w.call("b", "a")
 			requireContains(t, w.estimator.Offset(&back), -truth)
-			_, uncertainty := w.estimator.Offset(&forward).Middle()
+			_, uncertainty := w.estimator.Offset(&forward).Midpoint()
 			require.Less(t, uncertainty, 2*time.Millisecond)
 		}
 	})
@@ -115,8 +115,8 @@ func TestRecoversFromClockStep(t *testing.T) {
 	w.clock["b"] = driftingClock(-time.Minute, 0)
 	w.run(2*time.Second, 50*time.Millisecond, 0, "a", "b")
 	c, _ = w.call("a", "b")
-	require.Equal(t, Offset{Standing: Inconsistent}, w.estimator.Offset(&c))
-	w.run(Kept*300*time.Millisecond, 50*time.Millisecond, 0, "a", "b")
+	require.Equal(t, Offset{Status: Inconsistent}, w.estimator.Offset(&c))
+	w.run(MaxSamples*300*time.Millisecond, 50*time.Millisecond, 0, "a", "b")
 	c, truth = w.call("a", "b")
 	requireContains(t, w.estimator.Offset(&c), truth)
 }
@@ -131,7 +131,7 @@ func TestOneWayMessagesNeedBothDirections(t *testing.T) {
 		w.estimator.Observe(&c, w.now())
 		return c
 	}
-	for range Kept {
+	for range MaxSamples {
 		c := send("a", "b")
 		require.Equal(t, Offset{}, w.estimator.Offset(&c))
 	}
@@ -145,18 +145,18 @@ func TestOneWayMessagesNeedBothDirections(t *testing.T) {
 func TestTimedOutCallHasNoLowerBound(t *testing.T) {
 	w := newSimulation(3)
 	w.clock["a"], w.clock["b"] = driftingClock(0, 0), driftingClock(0, 0)
-	for range Kept {
+	for range MaxSamples {
 		w.truth += uint64(time.Second)
 		c, _ := w.call("a", "b")
 		c.Replied += uint64(time.Minute)
 		w.estimator.Observe(&c, w.now())
-		require.Equal(t, Unknown, w.estimator.Offset(&c).Standing)
+		require.Equal(t, Unknown, w.estimator.Offset(&c).Status)
 	}
 }
 
 func TestBoundsTolerateQuarterOutliers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		n := rapid.IntRange(1, Kept).Draw(t, "calls")
+		n := rapid.IntRange(1, MaxSamples).Draw(t, "calls")
 		var e evidence
 		for range n {
 			e.lower = put(e.lower, bound{0, time.Duration(rapid.IntRange(-12, 6).Draw(t, "lower"))})
@@ -172,13 +172,13 @@ func TestBoundsTolerateQuarterOutliers(t *testing.T) {
 			if n < minSamples || 4*above > n || 4*below > n {
 				continue
 			}
-			if want.Standing != Known {
+			if want.Status != Known {
 				want = Offset{Known, x, x}
 			}
 			want.Upper = x
 		}
-		if n >= minSamples && want.Standing != Known {
-			want.Standing = Inconsistent
+		if n >= minSamples && want.Status != Known {
+			want.Status = Inconsistent
 		}
 		require.Equal(t, want, e.offset(0))
 	})
@@ -219,7 +219,7 @@ func TestOffsetsPropagateAcrossHosts(t *testing.T) {
 	require.Equal(t, "h1", reference, "the first host with the most peers is the default")
 	reference, clocks = w.estimator.Clocks("elsewhere", w.now())
 	require.Empty(t, reference)
-	require.Equal(t, Unknown, clocks[0].Standing)
+	require.Equal(t, Unknown, clocks[0].Status)
 	reference, clocks = New(Limits{}).Clocks("", w.now())
 	require.Empty(t, reference)
 	require.Empty(t, clocks)
@@ -230,8 +230,8 @@ func TestContradictoryCallsAreInconsistent(t *testing.T) {
 	got := propagate(6, []edge{
 		at(0, 1, 0, 1), at(0, 2, 5, 9), at(1, 2, 20, 30), at(2, 3, 0, 0), at(1, 4, 3, 2), at(4, 5, 0, 1),
 	}, 0)
-	wrong := Offset{Standing: Inconsistent}
-	require.Equal(t, []Offset{Same(), {Known, 0, 1}, wrong, wrong, wrong, wrong}, got)
+	wrong := Offset{Status: Inconsistent}
+	require.Equal(t, []Offset{Zero(), {Known, 0, 1}, wrong, wrong, wrong, wrong}, got)
 }
 
 func TestPropagatedBoundsContainTrueOffset(t *testing.T) {
@@ -249,8 +249,8 @@ func TestPropagatedBoundsContainTrueOffset(t *testing.T) {
 			edges = append(edges, edge{pair{Host(a), Host(b)}, newOffset(offset-time.Duration(below), offset+time.Duration(above))})
 		}
 		for h, o := range propagate(n, edges, 0) {
-			require.NotEqual(t, Inconsistent, o.Standing)
-			if o.Standing == Known {
+			require.NotEqual(t, Inconsistent, o.Status)
+			if o.Status == Known {
 				requireContains(t, o, time.Duration(truth[h]-truth[0]))
 			}
 		}
@@ -259,16 +259,16 @@ func TestPropagatedBoundsContainTrueOffset(t *testing.T) {
 
 func TestLimitsAndEviction(t *testing.T) {
 	w := newSimulation(5)
-	w.estimator = New(Limits{Hosts: 3, Pairs: 1, Silence: time.Minute})
+	w.estimator = New(Limits{Hosts: 3, Pairs: 1, IdleTimeout: time.Minute})
 	for _, name := range []string{"a", "b", "c", "d"} {
 		w.clock[name] = driftingClock(0, 0)
 	}
 	w.run(time.Minute, time.Second, 0, "a", "b")
 	w.run(time.Second, time.Second, 0, "a", "c")
-	require.Equal(t, uint64(1), w.estimator.Refused())
+	require.Equal(t, uint64(1), w.estimator.Rejected())
 	_, ok := w.estimator.Host([]byte("d"), w.now())
 	require.False(t, ok)
-	require.Equal(t, uint64(2), w.estimator.Refused())
+	require.Equal(t, uint64(2), w.estimator.Rejected())
 	w.truth += uint64(2 * time.Minute)
 	w.run(time.Minute, time.Second, 0, "c", "d")
 	c, truth := w.call("c", "d")
@@ -279,7 +279,7 @@ func TestLimitsAndEviction(t *testing.T) {
 
 func TestExtremeTimestamps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := New(Limits{Hosts: 2, Pairs: 1, Silence: time.Hour})
+		b := New(Limits{Hosts: 2, Pairs: 1, IdleTimeout: time.Hour})
 		for range 10 {
 			c := Call{
 				Client: 1, Sent: rapid.Uint64().Draw(t, "sent"), Received: rapid.Uint64().Draw(t, "received"),

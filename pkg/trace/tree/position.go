@@ -8,23 +8,23 @@ import (
 )
 
 // Position describes how a span is attached to the forest.
-type Place uint8
+type Position uint8
 
 // All positions except Child are top-level.
 const (
 	// Child is attached to its parent.
-	Child Place = iota + 1
+	Child Position = iota + 1
 	// Root has no parent ID.
 	Root
 	// Orphaned refers to a missing parent.
-	Lost
+	Orphaned
 	// CycleRoot was detached from its parent to break a cycle.
-	Cut
+	CycleRoot
 )
 
 // Positions returns the position of every span.
-func (t *Tree) Places() []Place {
-	places := make([]Place, len(t.Spans))
+func (t *Tree) Positions() []Position {
+	places := make([]Position, len(t.Spans))
 	for i := range t.Spans {
 		switch {
 		case t.Parent[i] != None:
@@ -32,17 +32,17 @@ func (t *Tree) Places() []Place {
 		case t.Spans[i].Parent.IsZero():
 			places[i] = Root
 		default:
-			places[i] = Lost
+			places[i] = Orphaned
 		}
 	}
 	for _, c := range t.Cycles {
-		places[c[0]] = Cut
+		places[c[0]] = CycleRoot
 	}
 	return places
 }
 
 // MissingParents returns the sorted, distinct IDs of missing parents.
-func (t *Tree) Missing() []id.Span {
+func (t *Tree) MissingParents() []id.Span {
 	var ids []id.Span
 	for _, f := range t.Findings {
 		if f.Kind == Orphan {

@@ -37,21 +37,21 @@ func name(s *Span) string { return fmt.Sprintf("%d/%d/%d", number(s.ID), s.Kind,
 // shape describes a tree independently of input order.
 type shape struct {
 	Parent   map[string]string
-	Place    map[string]Place
+	Place    map[string]Position
 	Cycles   [][]string
 	Roots    []string
 	Findings []string
 }
 
 func shapeOf(t *Tree) shape {
-	sh := shape{Parent: map[string]string{}, Place: map[string]Place{}, Findings: describeFindings(t)}
+	sh := shape{Parent: map[string]string{}, Place: map[string]Position{}, Findings: describeFindings(t)}
 	names := func(indexes []int32) (list []string) {
 		for _, i := range indexes {
 			list = append(list, name(&t.Spans[i]))
 		}
 		return list
 	}
-	places := t.Places()
+	places := t.Positions()
 	for i := range t.Spans {
 		self := name(&t.Spans[i])
 		sh.Place[self] = places[i]
@@ -68,7 +68,7 @@ func shapeOf(t *Tree) shape {
 
 // reference is a brute-force implementation of the rules in the package comment.
 func reference(spans []Span) shape {
-	sh := shape{Parent: map[string]string{}, Place: map[string]Place{}}
+	sh := shape{Parent: map[string]string{}, Place: map[string]Position{}}
 	parent := make([]int, len(spans))
 	for i := range spans {
 		parent[i] = referenceParent(spans, i)
@@ -107,14 +107,14 @@ func reference(spans []Span) shape {
 		self := name(&spans[i])
 		switch {
 		case cut[i]:
-			sh.Place[self] = Cut
+			sh.Place[self] = CycleRoot
 		case parent[i] >= 0:
 			sh.Place[self], sh.Parent[self] = Child, name(&spans[parent[i]])
 		case spans[i].Parent.IsZero():
 			sh.Place[self] = Root
 			sh.Roots = append(sh.Roots, self)
 		default:
-			sh.Place[self] = Lost
+			sh.Place[self] = Orphaned
 		}
 	}
 	return sh

@@ -51,7 +51,7 @@ func TestBuildMalformedTrace(t *testing.T) {
 		require.Equal(t, []uint64{6, 7}, numbers(tr, tr.Children(tr.Order[4])))
 		require.Equal(t, []string{"4 cycle of 1", "2 several roots", "5 cycle of 2", "6 cycle of 2", "8 orphan"}, describeFindings(tr))
 		require.Equal(t, [][]uint64{{4}, {5, 6}}, [][]uint64{numbers(tr, tr.Cycles[0]), numbers(tr, tr.Cycles[1])})
-		require.Equal(t, []id.Span{span(99, 0, 0, 0, 0).ID}, tr.Missing())
+		require.Equal(t, []id.Span{span(99, 0, 0, 0, 0).ID}, tr.MissingParents())
 	})
 }
 
@@ -151,7 +151,7 @@ func TestRequestSelfTimeExcludesCallees(t *testing.T) {
 	require.Len(t, w.Requests, 2)
 	require.Equal(t, uint64(30+20+10), w.Requests[0].Self)
 	require.Equal(t, uint64(10), w.Requests[1].Self)
-	require.Equal(t, []int32{0, 0, 0, 1, 1, None}, w.Of)
+	require.Equal(t, []int32{0, 0, 0, 1, 1, None}, w.RequestOf)
 }
 
 func TestOwnErrorBelongsToDeepestRequest(t *testing.T) {

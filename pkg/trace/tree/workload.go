@@ -15,20 +15,20 @@ type Workload struct {
 	// Self is each span's duration not covered by any child.
 	Self []uint64
 	// RequestOf maps each span to an index into Requests, or None if its local root is missing.
-	Of []int32
+	RequestOf []int32
 	// Requests is sorted by start.
 	Requests []Request
 }
 
 // Measure fills w from t.
 func (w *Workload) Measure(t *Tree) {
-	w.Self, w.Of, w.Requests = w.Self[:0], w.Of[:0], w.Requests[:0]
+	w.Self, w.RequestOf, w.Requests = w.Self[:0], w.RequestOf[:0], w.Requests[:0]
 	for i := range t.Spans {
-		w.Self, w.Of = append(w.Self, t.selfTime(int32(i))), append(w.Of, unknown)
+		w.Self, w.RequestOf = append(w.Self, t.selfTime(int32(i))), append(w.RequestOf, unknown)
 	}
 	for _, i := range t.Order {
 		if t.LocalRoot(i) {
-			w.Of[i] = int32(len(w.Requests))
+			w.RequestOf[i] = int32(len(w.Requests))
 			s := &t.Spans[i]
 			w.Requests = append(w.Requests, Request{Root: i, OwnError: s.Error})
 		}
@@ -48,20 +48,20 @@ const unknown = None - 1
 // each edge is traversed once.
 func (w *Workload) assign(t *Tree, i int32) {
 	at, request := i, None
-	for at != None && w.Of[at] == unknown {
+	for at != None && w.RequestOf[at] == unknown {
 		at = t.Parent[at]
 	}
 	if at != None {
-		request = w.Of[at]
+		request = w.RequestOf[at]
 	}
 	for ; i != at; i = t.Parent[i] {
-		w.Of[i] = request
+		w.RequestOf[i] = request
 	}
 }
 
 // accumulate applies the self time and error status of span i to the affected requests.
 func (w *Workload) accumulate(t *Tree, i int32) {
-	request, s := w.Of[i], &t.Spans[i]
+	request, s := w.RequestOf[i], &t.Spans[i]
 	if request != None && (!s.Kind.Sends() || len(t.Children(i)) > 0) {
 		w.Requests[request].Self += w.Self[i]
 	}
@@ -71,8 +71,8 @@ func (w *Workload) accumulate(t *Tree, i int32) {
 	// Attribute a failed call to the callee, even if that is uninstrumented.
 	p := t.Parent[i]
 	switch {
-	case p != None && w.Of[p] != None && w.Of[p] != request:
-		w.Requests[w.Of[p]].OwnError = false
+	case p != None && w.RequestOf[p] != None && w.RequestOf[p] != request:
+		w.Requests[w.RequestOf[p]].OwnError = false
 	case request != None && s.Kind.Sends() && i != w.Requests[request].Root:
 		w.Requests[request].OwnError = false
 	}

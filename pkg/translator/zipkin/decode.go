@@ -19,7 +19,7 @@ const (
 	// maxMicros is the largest timestamp or duration that fits an int64 as nanoseconds.
 	maxMicros = math.MaxInt64 / 1000
 	// maxElements limits a span's attributes and events, leaving room for otlp.QualityKey.
-	maxElements = otlp.MaxCount - 1
+	maxElements = otlp.MaxElements - 1
 )
 
 // decoder reads spans. It replaces SpanModel.UnmarshalJSON, which has no size limit and rejects
@@ -28,8 +28,8 @@ type decoder struct {
 	*jsonreader.Reader
 	path     []string
 	span     model.SpanModel
-	elements int        // attributes and events of span
-	itemErr  *otlp.Mark // first error in span
+	elements int             // attributes and events of span
+	itemErr  *otlp.ItemError // first error in span
 }
 
 func (d *decoder) readSpan() {
@@ -37,26 +37,26 @@ func (d *decoder) readSpan() {
 	d.object(d.spanField)
 	switch {
 	case d.span.TraceID.Empty():
-		d.within(".traceId", func() { d.reject(otlp.FaultTraceID, "missing, want an ID") })
+		d.within(".traceId", func() { d.reject(otlp.ViolationTraceID, "missing, want an ID") })
 	case d.span.ID == 0:
-		d.within(".id", func() { d.reject(otlp.FaultSpanID, "missing, want an ID") })
+		d.within(".id", func() { d.reject(otlp.ViolationSpanID, "missing, want an ID") })
 	}
 }
 
 func (d *decoder) spanField(key string) {
 	switch s := &d.span; key {
 	case "traceId":
-		s.TraceID = d.id(32, otlp.FaultTraceID)
+		s.TraceID = d.id(32, otlp.ViolationTraceID)
 	case "id":
-		s.ID = model.ID(d.id(16, otlp.FaultSpanID).Low)
+		s.ID = model.ID(d.id(16, otlp.ViolationSpanID).Low)
 	case "parentId":
-		s.ParentID = new(model.ID(d.id(16, otlp.FaultParentID).Low))
+		s.ParentID = new(model.ID(d.id(16, otlp.ViolationParentID).Low))
 	case "name":
 		s.Name = d.string()
 	case "kind":
 		s.Kind = model.Kind(d.string())
 		if s.Kind != model.Client && s.Kind != model.Server && s.Kind != model.Producer && s.Kind != model.Consumer {
-			d.reject(otlp.FaultValue, "%s, want CLIENT, SERVER, PRODUCER or CONSUMER", jsonreader.Quote([]byte(s.Kind)))
+			d.reject(otlp.ViolationValue, "%s, want CLIENT, SERVER, PRODUCER or CONSUMER", jsonreader.Quote([]byte(s.Kind)))
 		}
 	case "timestamp":
 		s.Timestamp = time.UnixMicro(d.integer(maxMicros))
@@ -130,13 +130,13 @@ func (d *decoder) annotation() {
 	}
 }
 
-func (d *decoder) id(digits int, violation otlp.Fault) model.TraceID {
+func (d *decoder) id(digits int, violation otlp.Violation) model.TraceID {
 	text := d.string()
 	id, err := model.TraceIDFromHex(text)
 	switch {
 	case err != nil || len(text) > digits:
 		d.reject(violation, "%s, want 1 to %d hex digits", jsonreader.Quote([]byte(text)), digits)
-	case id.Empty() && violation != otlp.FaultParentID:
+	case id.Empty() && violation != otlp.ViolationParentID:
 		d.reject(violation, "all zero, want a valid ID")
 	}
 	return id
@@ -149,7 +149,7 @@ func (d *decoder) integer(limit uint64) int64 {
 	text := d.Text()
 	v, ok := jsonreader.Integer(string(text), 0, limit)
 	if !ok {
-		d.reject(otlp.FaultValue, "%s, want an integer from 0 to %d", jsonreader.Quote(text), limit)
+		d.reject(otlp.ViolationValue, "%s, want an integer from 0 to %d", jsonreader.Quote(text), limit)
 		return 0
 	}
 	return int64(v)
@@ -203,7 +203,7 @@ func (d *decoder) expect(kinds, want string) bool {
 	if strings.IndexByte(kinds, byte(d.Peek())) >= 0 {
 		return true
 	}
-	d.reject(otlp.FaultValue, "%s, want %s", d.Describe(), want)
+	d.reject(otlp.ViolationValue, "%s, want %s", d.Describe(), want)
 	d.Skip()
 	return false
 }
@@ -211,13 +211,13 @@ func (d *decoder) expect(kinds, want string) bool {
 // addElement counts an attribute or event and reports whether it is within the limit.
 func (d *decoder) addElement() bool {
 	if d.elements++; d.elements > maxElements {
-		d.reject(otlp.FaultCount, "more than %d tags and annotations", maxElements)
+		d.reject(otlp.ViolationCount, "more than %d tags and annotations", maxElements)
 	}
 	return d.elements <= maxElements
 }
 
-func (d *decoder) reject(violation otlp.Fault, format string, args ...any) {
+func (d *decoder) reject(violation otlp.Violation, format string, args ...any) {
 	if d.itemErr == nil {
-		d.itemErr = &otlp.Mark{Path: d.pathText(), Text: fmt.Sprintf(format, args...), Fault: violation}
+		d.itemErr = &otlp.ItemError{Path: d.pathText(), Text: fmt.Sprintf(format, args...), Violation: violation}
 	}
 }

@@ -26,7 +26,7 @@ const (
 //
 // An error rejects the entire array. It wraps otlp.ErrTooLarge if the output and its bookkeeping
 // exceed limit bytes.
-func Transcode(dst, body []byte, limit int) (request []byte, itemErrs []otlp.Mark, err error) {
+func Transcode(dst, body []byte, limit int) (request []byte, itemErrs []otlp.ItemError, err error) {
 	var d decoder
 	b := builder{limit: limit, resources: map[string]int{}, byKey: map[groupKey]*group{}}
 	err = jsonreader.Read(body, maxDepth, func(r *jsonreader.Reader) {
@@ -74,11 +74,11 @@ type groupKey struct {
 type group struct {
 	otlp.Writer
 	resource, spans int
-	itemErrs        []otlp.Mark // Item is relative to the group
+	itemErrs        []otlp.ItemError // Item is relative to the group
 }
 
 // add adds the only span of an encoded request.
-func (b *builder) add(request []byte, itemErr *otlp.Mark) error {
+func (b *builder) add(request []byte, itemErr *otlp.ItemError) error {
 	v := &b.view
 	if err := v.Scan(request, otlp.LevelFraming); err != nil {
 		return err
@@ -100,8 +100,8 @@ func (b *builder) add(request []byte, itemErr *otlp.Mark) error {
 		itemErr.Item = g.spans
 		g.itemErrs = append(g.itemErrs, *itemErr)
 		b.size += itemErrorBytes + len(itemErr.Path) + len(itemErr.Text)
-		if b.invalid++; b.invalid > otlp.MaxMarks {
-			return fmt.Errorf("%w: more than %d spans are invalid", otlp.ErrTooLarge, otlp.MaxMarks)
+		if b.invalid++; b.invalid > otlp.MaxItemErrors {
+			return fmt.Errorf("%w: more than %d spans are invalid", otlp.ErrTooLarge, otlp.MaxItemErrors)
 		}
 	}
 	if b.size > b.limit {
@@ -112,7 +112,7 @@ func (b *builder) add(request []byte, itemErr *otlp.Mark) error {
 	return nil
 }
 
-func (b *builder) appendRequest(dst []byte) (request []byte, itemErrs []otlp.Mark, err error) {
+func (b *builder) appendRequest(dst []byte) (request []byte, itemErrs []otlp.ItemError, err error) {
 	slices.SortStableFunc(b.groups, func(x, y *group) int { return x.resource - y.resource })
 	parts, spans := make([][]byte, len(b.groups)), 0
 	for i, g := range b.groups {

@@ -35,7 +35,7 @@ func transcoded(t *testing.T, body []byte) *collectorv1.ExportTraceServiceReques
 	require.Empty(t, itemErrs)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
-	require.Empty(t, r.Refusals())
+	require.Empty(t, r.Rejections())
 	m := new(collectorv1.ExportTraceServiceRequest)
 	require.NoError(t, proto.Unmarshal(b, m))
 	for _, r := range m.ResourceSpans {
@@ -182,48 +182,48 @@ func TestGroupsByServiceAndScope(t *testing.T) {
 func TestRejectsOnlyInvalidSpan(t *testing.T) {
 	for name, c := range map[string]struct {
 		json, path, text string
-		violation        otlp.Fault
+		violation        otlp.Violation
 	}{
 		"not an object":     {"", "", "", 0},
-		"no trace id":       {`"id":"1"`, "traceId", "missing, want an ID", otlp.FaultTraceID},
-		"no id":             {`"traceId":"1"`, "id", "missing, want an ID", otlp.FaultSpanID},
-		"long trace id":     {`"id":"1","traceId":"` + strings.Repeat("a", 33) + `"`, "traceId", `"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", want 1 to 32 hex digits`, otlp.FaultTraceID},
-		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "all zero, want a valid ID", otlp.FaultTraceID},
-		"empty trace id":    {`"id":"1","traceId":""`, "traceId", `"", want 1 to 32 hex digits`, otlp.FaultTraceID},
-		"id not in hex":     {`"traceId":"1","id":"xyz"`, "id", `"xyz", want 1 to 16 hex digits`, otlp.FaultSpanID},
-		"long parent":       {ids + `,"parentId":"12345678901234567"`, "parentId", `"12345678901234567", want 1 to 16 hex digits`, otlp.FaultParentID},
-		"number as id":      {`"id":"1","traceId":5`, "traceId", "a number, want a string", otlp.FaultValue},
-		"unknown kind":      {ids + `,"kind":"LOCAL"`, "kind", `"LOCAL", want CLIENT, SERVER, PRODUCER or CONSUMER`, otlp.FaultValue},
-		"negative time":     {ids + `,"timestamp":-1`, "timestamp", `"-1", want an integer from 0 to 9223372036854775`, otlp.FaultValue},
-		"late time":         {ids + `,"timestamp":9223372036854776`, "timestamp", `"9223372036854776", want an integer from 0 to 9223372036854775`, otlp.FaultValue},
-		"half a duration":   {ids + `,"duration":0.5`, "duration", `"0.5", want an integer from 0 to 9223372036854775`, otlp.FaultValue},
-		"large port":        {ids + `,"remoteEndpoint":{"port":65536}`, "remoteEndpoint.port", `"65536", want an integer from 0 to 65535`, otlp.FaultValue},
-		"endpoint as text":  {ids + `,"localEndpoint":"cart"`, "localEndpoint", "a string, want an object", otlp.FaultValue},
-		"tags as a list":    {ids + `,"tags":[]`, "tags", "an array, want an object", otlp.FaultValue},
-		"an object as tag":  {ids + `,"tags":{"a":{"b":1}}`, "tags.a", "an object, want a string", otlp.FaultValue},
-		"annotation":        {ids + `,"annotations":[{},5]`, "annotations[1]", "a number, want an object", otlp.FaultValue},
-		"annotations":       {ids + `,"annotations":{}`, "annotations", "an object, want an array", otlp.FaultValue},
-		"annotation's time": {ids + `,"annotations":[{"timestamp":[]}]`, "annotations[0].timestamp", "an array, want an integer", otlp.FaultValue},
-		"debug in quotes":   {ids + `,"debug":"true"`, "debug", "a string, want true or false", otlp.FaultValue},
-		"too many tags":     {ids + `,"tags":{` + strings.Repeat(`"a":"",`, otlp.MaxCount-1) + `"b":""}`, "tags.b", "more than 16383 tags and annotations", otlp.FaultCount},
+		"no trace id":       {`"id":"1"`, "traceId", "missing, want an ID", otlp.ViolationTraceID},
+		"no id":             {`"traceId":"1"`, "id", "missing, want an ID", otlp.ViolationSpanID},
+		"long trace id":     {`"id":"1","traceId":"` + strings.Repeat("a", 33) + `"`, "traceId", `"aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", want 1 to 32 hex digits`, otlp.ViolationTraceID},
+		"zero trace id":     {`"id":"1","traceId":"00"`, "traceId", "all zero, want a valid ID", otlp.ViolationTraceID},
+		"empty trace id":    {`"id":"1","traceId":""`, "traceId", `"", want 1 to 32 hex digits`, otlp.ViolationTraceID},
+		"id not in hex":     {`"traceId":"1","id":"xyz"`, "id", `"xyz", want 1 to 16 hex digits`, otlp.ViolationSpanID},
+		"long parent":       {ids + `,"parentId":"12345678901234567"`, "parentId", `"12345678901234567", want 1 to 16 hex digits`, otlp.ViolationParentID},
+		"number as id":      {`"id":"1","traceId":5`, "traceId", "a number, want a string", otlp.ViolationValue},
+		"unknown kind":      {ids + `,"kind":"LOCAL"`, "kind", `"LOCAL", want CLIENT, SERVER, PRODUCER or CONSUMER`, otlp.ViolationValue},
+		"negative time":     {ids + `,"timestamp":-1`, "timestamp", `"-1", want an integer from 0 to 9223372036854775`, otlp.ViolationValue},
+		"late time":         {ids + `,"timestamp":9223372036854776`, "timestamp", `"9223372036854776", want an integer from 0 to 9223372036854775`, otlp.ViolationValue},
+		"half a duration":   {ids + `,"duration":0.5`, "duration", `"0.5", want an integer from 0 to 9223372036854775`, otlp.ViolationValue},
+		"large port":        {ids + `,"remoteEndpoint":{"port":65536}`, "remoteEndpoint.port", `"65536", want an integer from 0 to 65535`, otlp.ViolationValue},
+		"endpoint as text":  {ids + `,"localEndpoint":"cart"`, "localEndpoint", "a string, want an object", otlp.ViolationValue},
+		"tags as a list":    {ids + `,"tags":[]`, "tags", "an array, want an object", otlp.ViolationValue},
+		"an object as tag":  {ids + `,"tags":{"a":{"b":1}}`, "tags.a", "an object, want a string", otlp.ViolationValue},
+		"annotation":        {ids + `,"annotations":[{},5]`, "annotations[1]", "a number, want an object", otlp.ViolationValue},
+		"annotations":       {ids + `,"annotations":{}`, "annotations", "an object, want an array", otlp.ViolationValue},
+		"annotation's time": {ids + `,"annotations":[{"timestamp":[]}]`, "annotations[0].timestamp", "an array, want an integer", otlp.ViolationValue},
+		"debug in quotes":   {ids + `,"debug":"true"`, "debug", "a string, want true or false", otlp.ViolationValue},
+		"too many tags":     {ids + `,"tags":{` + strings.Repeat(`"a":"",`, otlp.MaxElements-1) + `"b":""}`, "tags.b", "more than 16383 tags and annotations", otlp.ViolationCount},
 	} {
 		t.Run(name, func(t *testing.T) {
 			body, want := list(`"localEndpoint":{"serviceName":"a"},`+ids, c.json, ids, `"localEndpoint":{"serviceName":"a"},`+ids), c
 			path := "[1]." + c.path
 			if c.violation == 0 {
 				body = []byte(`[{` + ids + `},null,{` + ids + `},{` + ids + `}]`)
-				path, want.text, want.violation = "[1]", "null, want an object", otlp.FaultValue
+				path, want.text, want.violation = "[1]", "null, want an object", otlp.ViolationValue
 			}
 			b, itemErrs, err := zipkin.Transcode(nil, body, limit)
 			require.NoError(t, err)
 			var r otlp.Request
 			require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
-			require.Equal(t, []int{4, 1}, []int{r.Items, r.Refused})
-			got := r.Refusals()
+			require.Equal(t, []int{4, 1}, []int{r.Items, r.Rejected})
+			got := r.Rejections()
 			require.Len(t, got, 1)
-			require.Equal(t, []any{path, want.text, want.violation}, []any{got[0].Path, got[0].Text, got[0].Fault})
+			require.Equal(t, []any{path, want.text, want.violation}, []any{got[0].Path, got[0].Text, got[0].Violation})
 			var m collectorv1.ExportTraceServiceRequest
-			require.NoError(t, proto.Unmarshal(r.Kept(), &m))
+			require.NoError(t, proto.Unmarshal(r.Sanitized(), &m))
 		})
 	}
 }
@@ -234,9 +234,9 @@ func TestInvalidUTF8IsRepaired(t *testing.T) {
 	require.Empty(t, itemErrs)
 	var r otlp.Request
 	require.NoError(t, r.Scan(otlp.SignalTraces, b, nil))
-	require.Zero(t, r.Refused)
+	require.Zero(t, r.Rejected)
 	var m collectorv1.ExportTraceServiceRequest
-	require.NoError(t, proto.Unmarshal(r.Kept(), &m))
+	require.NoError(t, proto.Unmarshal(r.Sanitized(), &m))
 	require.Equal(t, "caf\uFFFD", m.ResourceSpans[0].ScopeSpans[0].Spans[0].Name)
 }
 
@@ -275,10 +275,10 @@ func TestSizeLimit(t *testing.T) {
 		require.ErrorIs(t, err, otlp.ErrTooLarge)
 		require.Nil(t, b)
 	}
-	bad := strings.Repeat("1,", otlp.MaxMarks)
+	bad := strings.Repeat("1,", otlp.MaxItemErrors)
 	_, itemErrs, err := zipkin.Transcode(nil, []byte(`[`+strings.TrimSuffix(bad, ",")+`]`), limit)
 	require.NoError(t, err)
-	require.Len(t, itemErrs, otlp.MaxMarks)
+	require.Len(t, itemErrs, otlp.MaxItemErrors)
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), limit)
 	require.EqualError(t, err, "request too large: more than 65536 spans are invalid")
 	_, _, err = zipkin.Transcode(nil, []byte(`[`+bad+`1]`), 1<<20)
@@ -302,10 +302,10 @@ func FuzzSpanCountIsPreserved(f *testing.F) {
 		require.NoError(t, json.Unmarshal(body, &spans))
 		var r otlp.Request
 		require.NoError(t, r.Scan(otlp.SignalTraces, b, itemErrs))
-		require.Equal(t, []int{len(spans), len(itemErrs)}, []int{r.Items, r.Refused})
+		require.Equal(t, []int{len(spans), len(itemErrs)}, []int{r.Items, r.Rejected})
 		kept := 0
 		var m collectorv1.ExportTraceServiceRequest
-		require.NoError(t, proto.Unmarshal(r.Kept(), &m))
+		require.NoError(t, proto.Unmarshal(r.Sanitized(), &m))
 		for _, from := range m.ResourceSpans {
 			for _, in := range from.ScopeSpans {
 				kept += len(in.Spans)

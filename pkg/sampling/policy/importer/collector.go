@@ -18,7 +18,7 @@ type collector struct{ builder }
 
 // Collector translates the tail_sampling processors in an OpenTelemetry Collector YAML
 // configuration, or the settings of a single such processor. It returns an error for other input.
-func Collector(b []byte) (*samplingv1.PolicySet, []Line, error) {
+func Collector(b []byte) (*samplingv1.PolicySet, []ReportEntry, error) {
 	root, err := parse(b)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read Collector configuration: %w", err)
@@ -67,7 +67,7 @@ func (c *collector) policy(s setting) {
 	case "drop":
 		sel, ok := c.conjunction(s.get("drop").get("drop_sub_policy"))
 		if ok && sel.partial() {
-			c.report(s, LeftOut, "dropping only a fraction of matching traces is unsupported; use a policy that keeps the rest")
+			c.report(s, Skipped, "dropping only a fraction of matching traces is unsupported; use a policy that keeps the rest")
 			ok = false
 		}
 		if !ok {
@@ -122,7 +122,7 @@ func (c *collector) composite(name string, s setting) {
 	for _, p := range subPolicies {
 		chosen, ok := c.parseSelection(p)
 		if ok && chosen.partial() {
-			c.report(p, LeftOut, "a nested ratio or rate limit is unsupported in composite policy %s", name)
+			c.report(p, Skipped, "a nested ratio or rate limit is unsupported in composite policy %s", name)
 			ok = false
 		}
 		if !ok {
@@ -149,7 +149,7 @@ func (c *collector) conjunction(s setting) (selection, bool) {
 		}
 		joined.conditions = append(joined.conditions, one.conditions...)
 		if one.partial() && joined.partial() {
-			c.report(p, LeftOut, "a policy can have only one ratio or rate limit")
+			c.report(p, Skipped, "a policy can have only one ratio or rate limit")
 			return selection{}, false
 		}
 		if one.partial() {
@@ -176,7 +176,7 @@ func (c *collector) parseSelection(s setting) (selection, bool) {
 			return one, false
 		}
 		if one.partial() || len(one.conditions) == 0 {
-			c.report(s, LeftOut, "cannot negate a ratio, a rate limit or always_sample")
+			c.report(s, Skipped, "cannot negate a ratio, a rate limit or always_sample")
 			return selection{}, false
 		}
 		return selection{conditions: []*samplingv1.Condition{not(allOf(one.conditions))}}, true
@@ -187,7 +187,7 @@ func (c *collector) parseSelection(s setting) (selection, bool) {
 	case "ottl_condition":
 		condition, err := ottl(config.get("span").texts(), config.get("spanevent").texts())
 		if err != nil {
-			c.report(s, LeftOut, "%v", err)
+			c.report(s, Skipped, "%v", err)
 			return selection{}, false
 		}
 		config.get("error_mode").text()
@@ -195,7 +195,7 @@ func (c *collector) parseSelection(s setting) (selection, bool) {
 	}
 	condition := c.condition(kind, config)
 	if condition == nil {
-		c.report(s, LeftOut, "unknown type %q, or its settings are missing", kind)
+		c.report(s, Skipped, "unknown type %q, or its settings are missing", kind)
 		return selection{}, false
 	}
 	return selection{conditions: []*samplingv1.Condition{condition}}, true
@@ -204,7 +204,7 @@ func (c *collector) parseSelection(s setting) (selection, bool) {
 func (c *collector) probabilistic(s setting) (selection, bool) {
 	percent := s.get("sampling_percentage").number()
 	if percent <= 0 {
-		c.report(s, LeftOut, "the policy keeps no traces")
+		c.report(s, Skipped, "the policy keeps no traces")
 		return selection{}, false
 	}
 	if salt := s.get("hash_salt"); salt.text() != "" {

@@ -19,7 +19,7 @@ import (
 var update = flag.Bool("update", false, "write the golden files")
 
 func TestImportGolden(t *testing.T) {
-	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, []importer.Line, error){
+	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, []importer.ReportEntry, error){
 		"collector.yaml": importer.Collector, "refinery.yaml": importer.Refinery, "refinery.toml": importer.Refinery,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,7 +86,7 @@ func FuzzImportedSetIsValid(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, translate := range []func([]byte) (*samplingv1.PolicySet, []importer.Line, error){importer.Collector, importer.Refinery} {
+		for _, translate := range []func([]byte) (*samplingv1.PolicySet, []importer.ReportEntry, error){importer.Collector, importer.Refinery} {
 			if set, _, err := translate(b); err == nil {
 				require.Empty(t, policy.Validate(set))
 			}

@@ -25,7 +25,7 @@ type refinery struct{ builder }
 
 // Refinery translates a Refinery rules file in YAML, JSON or TOML. It returns an error for other
 // input.
-func Refinery(b []byte) (*samplingv1.PolicySet, []Line, error) {
+func Refinery(b []byte) (*samplingv1.PolicySet, []ReportEntry, error) {
 	root, err := parse(b)
 	if err != nil {
 		var tree map[string]any
@@ -126,7 +126,7 @@ func (r *refinery) rule(environment string, s setting, within []*samplingv1.Cond
 		p.Share = &samplingv1.Policy_Drop{Drop: true}
 		r.add(s, p, "")
 	case !rate.exists():
-		r.report(s, LeftOut, "one of SampleRate, Drop or Sampler is required")
+		r.report(s, Skipped, "one of SampleRate, Drop or Sampler is required")
 	default:
 		r.add(s, oneIn(rate.number(), conditions).policy(r.name(environment, name)), "")
 	}
@@ -157,7 +157,7 @@ func (r *refinery) sample(name string, s setting, within []*samplingv1.Condition
 			r.report(goal, Approximated, "the goal is cluster-wide, whereas Refinery applies it per node")
 		}
 	default:
-		r.report(s, LeftOut, "unknown sampler")
+		r.report(s, Skipped, "unknown sampler")
 		s.skip()
 		return
 	}
@@ -173,7 +173,7 @@ func (r *refinery) sample(name string, s setting, within []*samplingv1.Condition
 	} {
 		if t := settings.get(tuning); t.exists() {
 			t.skip()
-			r.report(t, LeftOut, "adaptive thresholds do not need this setting")
+			r.report(t, Skipped, "adaptive thresholds do not need this setting")
 		}
 	}
 	r.add(s, p, "per-key thresholds adapt to cluster-wide traffic")
@@ -196,7 +196,7 @@ func (r *refinery) keyFields(s setting) []string {
 		switch {
 		case slices.Contains(fields, field):
 		case len(fields) == maxKeyFields:
-			r.report(item, LeftOut, "more than %d fields", maxKeyFields)
+			r.report(item, Skipped, "more than %d fields", maxKeyFields)
 		default:
 			fields = append(fields, field)
 			if !onRoot {

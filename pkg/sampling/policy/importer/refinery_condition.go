@@ -33,7 +33,7 @@ func (r *refinery) conditions(s setting) ([]*samplingv1.Condition, bool) {
 			field, onRoot := strings.CutPrefix(name, "root.")
 			c := fieldCondition(field, operator, item.get("Value"))
 			if c == nil {
-				r.report(item, LeftOut, "unsupported field %q with operator %q", name, operator)
+				r.report(item, Skipped, "unsupported field %q with operator %q", name, operator)
 				return nil, false
 			}
 			if onRoot {
@@ -42,7 +42,7 @@ func (r *refinery) conditions(s setting) ([]*samplingv1.Condition, bool) {
 			alternatives = append(alternatives, c)
 		}
 		if len(alternatives) == 0 {
-			r.report(item, LeftOut, "Field or Fields is required")
+			r.report(item, Skipped, "Field or Fields is required")
 			return nil, false
 		}
 		if len(alternatives) > 1 {

@@ -10,53 +10,53 @@ import (
 )
 
 // Status describes how a setting was imported.
-type Fate string
+type Status string
 
 // Import statuses.
 const (
-	Translated   Fate = "translated"
-	Approximated Fate = "approximated"
-	LeftOut      Fate = "skipped"
+	Translated   Status = "translated"
+	Approximated Status = "approximated"
+	Skipped      Status = "skipped"
 )
 
 // ReportEntry describes how one setting was imported.
-type Line struct {
+type ReportEntry struct {
 	// Line is the 1-based line in the input, or 0 if unknown, as for TOML.
-	Number int
+	Line int
 	// Path locates the setting.
-	Path string
-	Fate Fate
+	Path   string
+	Status Status
 	// Text is an optional explanation.
 	Text string
 }
 
 // String formats the entry as one line.
-func (l Line) String() string {
+func (l ReportEntry) String() string {
 	at := l.Path
-	if l.Number > 0 {
-		at = fmt.Sprintf("%d: %s", l.Number, at)
+	if l.Line > 0 {
+		at = fmt.Sprintf("%d: %s", l.Line, at)
 	}
 	if l.Text == "" {
-		return fmt.Sprintf("%s: %s", at, l.Fate)
+		return fmt.Sprintf("%s: %s", at, l.Status)
 	}
-	return fmt.Sprintf("%s: %s: %s", at, l.Fate, l.Text)
+	return fmt.Sprintf("%s: %s: %s", at, l.Status, l.Text)
 }
 
 // builder accumulates a policy set and its report.
 type builder struct {
 	set   samplingv1.PolicySet
-	lines []Line
+	lines []ReportEntry
 }
 
-func (d *builder) report(s setting, result Fate, format string, args ...any) {
+func (d *builder) report(s setting, result Status, format string, args ...any) {
 	if s.path == "" {
 		s.path = "(top level)"
 	}
-	d.lines = append(d.lines, Line{s.line(), s.path, result, fmt.Sprintf(format, args...)})
+	d.lines = append(d.lines, ReportEntry{s.line(), s.path, result, fmt.Sprintf(format, args...)})
 }
 
 // finish removes invalid policies and unused budgets, reports unread settings and sorts the report.
-func (d *builder) finish(root setting) (*samplingv1.PolicySet, []Line) {
+func (d *builder) finish(root setting) (*samplingv1.PolicySet, []ReportEntry) {
 	d.set.Policies = slices.DeleteFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool {
 		alone := &samplingv1.PolicySet{Policies: []*samplingv1.Policy{p}}
 		for _, b := range d.set.GetBudgets() {
@@ -66,15 +66,15 @@ func (d *builder) finish(root setting) (*samplingv1.PolicySet, []Line) {
 		}
 		errs := policy.Validate(alone)
 		for _, f := range errs {
-			d.lines = append(d.lines, Line{0, p.GetName(), LeftOut, f.Path + ": " + f.Text})
+			d.lines = append(d.lines, ReportEntry{0, p.GetName(), Skipped, f.Path + ": " + f.Text})
 		}
 		return len(errs) > 0
 	})
 	d.set.Budgets = slices.DeleteFunc(d.set.GetBudgets(), func(b *samplingv1.Budget) bool {
 		return !slices.ContainsFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetBudget() == b.GetName() })
 	})
-	root.unread(func(s setting) { d.report(s, LeftOut, "no equivalent policy setting") })
-	slices.SortStableFunc(d.lines, func(a, b Line) int { return a.Number - b.Number })
+	root.unread(func(s setting) { d.report(s, Skipped, "no equivalent policy setting") })
+	slices.SortStableFunc(d.lines, func(a, b ReportEntry) int { return a.Line - b.Line })
 	return &d.set, d.lines
 }
 

@@ -61,12 +61,12 @@ func (a *Authority) Sign(name string) (cert, key []byte) {
 func (a *Authority) Issue(dir, name string) {
 	cert, key := a.Sign(name)
 	for file, content := range map[string][]byte{"ca.pem": a.PEM, "cert.pem": cert, "key.pem": key} {
-		Write(a.t, filepath.Join(dir, file), content)
+		WriteFile(a.t, filepath.Join(dir, file), content)
 	}
 }
 
 // WriteFile writes a file and ensures that its modification time changes, even with a coarse clock.
-func Write(t testing.TB, path string, content []byte) {
+func WriteFile(t testing.TB, path string, content []byte) {
 	before, err := os.Stat(path)
 	require.NoError(t, os.WriteFile(path, content, 0o600))
 	if err == nil {

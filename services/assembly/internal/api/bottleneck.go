@@ -52,7 +52,7 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	}
 	slow := bottleneck.Slowest(durations, share)
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
-	var shares bottleneck.Tally[flame.Frame]
+	var shares bottleneck.Aggregator[flame.Frame]
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		t := found.Traces[i]
 		shares.Add(critical.Find(tv.Tree, tv.Links(t.ID)), t.Weight, slow[i], func(span int32) flame.Frame {

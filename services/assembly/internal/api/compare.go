@@ -87,7 +87,7 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 	}
 	for _, f := range r.Findings[:min(len(r.Findings), maxDifferences)] {
 		resp.Facts = append(resp.Facts, &assemblyv1.FactDifference{
-			Facts: factsToProto(f.Facts, maxCorrelated), Instead: factsToProto(f.Instead, maxCorrelated),
+			Facts: factsToProto(f.Features, maxCorrelated), Instead: factsToProto(f.Complement, maxCorrelated),
 			Selected: f.Selected, Baseline: f.Baseline, Difference: estimate(f.Difference), OtherValues: uint32(f.Others),
 		})
 	}
@@ -116,13 +116,13 @@ func estimate(e contrast.Estimate) *assemblyv1.Difference {
 }
 
 // factsToProto converts up to limit facts.
-func factsToProto(all []contrast.Fact, limit int) (list []*assemblyv1.Fact) {
+func factsToProto(all []contrast.Feature, limit int) (list []*assemblyv1.Fact) {
 	for _, f := range all[:min(len(all), limit)] {
 		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: f.Service, Name: f.Name}
-		if f.Valued {
+		if f.HasValue {
 			fact.Value = &f.Value
 		}
-		for _, c := range f.Above {
+		for _, c := range f.Ancestors {
 			fact.Callers = append(fact.Callers, &assemblyv1.Caller{Service: c.Service, Operation: c.Operation})
 		}
 		list = append(list, fact)
@@ -171,7 +171,7 @@ func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.Compare
 	one.View.Align(one.Summary.Clocks())
 	other.View.Align(other.Summary.Clocks())
 	c := align.Compare(alignInput(one), alignInput(other))
-	nodes := c.Widest(maxAligned)
+	nodes := c.TopDifferences(maxAligned)
 	resp := &assemblyv1.CompareTwoTracesResponse{
 		Duration: durationProto(one.View.Tree.End - one.View.Tree.Start), OtherDuration: durationProto(other.View.Tree.End - other.View.Tree.Start),
 		Gap: durationProto(c.Gaps[0]), OtherGap: durationProto(c.Gaps[1]), More: len(nodes) < len(c.Nodes),

@@ -39,7 +39,7 @@ func (srv *Server) GetFlameGraph(ctx context.Context, req *assemblyv1.GetFlameGr
 		if resp.BaseTraces, more, err = srv.addToFlameGraph(ctx, baseGraph, base, limit); err != nil {
 			return nil, toStatus(err)
 		}
-		profile, resp.More = graph.Against(baseGraph), resp.GetMore() || more
+		profile, resp.More = graph.Diff(baseGraph), resp.GetMore() || more
 	}
 	return resp, renderProfile(resp, profile, req.GetFormat())
 }
@@ -87,7 +87,7 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 				Self: roundedDuration(n.Self), Total: roundedDuration(n.Total), Spans: n.Spans,
 			}
 			if p.Compared {
-				f.BaseSelf, f.BaseTotal = roundedDuration(n.Was), roundedDuration(n.WasTotal)
+				f.BaseSelf, f.BaseTotal = roundedDuration(n.BaselineSelf), roundedDuration(n.BaselineTotal)
 			}
 			resp.Frames = append(resp.Frames, f)
 		}

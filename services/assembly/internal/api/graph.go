@@ -74,23 +74,23 @@ func (srv *Server) graph(ctx context.Context, window *durationpb.Duration, servi
 	for i := range r.Nodes {
 		n := &r.Nodes[i]
 		g.services = append(g.services, &assemblyv1.Service{
-			Name: n.Name, Kind: query.NodeKind(n.Kind), Red: redProto(&n.Figures, span), LastSeenTime: timestamppb.New(model.Time(n.Last)),
+			Name: n.Name, Kind: query.NodeKind(n.Kind), Red: redProto(&n.Stats, span), LastSeenTime: timestamppb.New(model.Time(n.Last)),
 		})
 	}
 	for i := range r.Edges {
 		e := &r.Edges[i]
 		g.edges = append(g.edges, &assemblyv1.Edge{
-			Client: e.Client, Server: e.Server, Asynchronous: e.Asynchronous*2 > e.Requests, Red: redProto(&e.Figures, span),
+			Client: e.Client, Server: e.Server, Asynchronous: e.Asynchronous*2 > e.Requests, Red: redProto(&e.Stats, span),
 		})
 	}
 	for i := range r.Operations[:min(len(r.Operations), 500)] {
 		o := &r.Operations[i]
-		g.operations = append(g.operations, &assemblyv1.Operation{Name: o.Name, WaitsByDesign: o.WaitsByDesign, Red: redProto(&o.Figures, span)})
+		g.operations = append(g.operations, &assemblyv1.Operation{Name: o.Name, WaitsByDesign: o.LongRunning, Red: redProto(&o.Stats, span)})
 	}
 	return g, nil
 }
 
-func redProto(f *red.Figures, span red.Span) *assemblyv1.Red {
+func redProto(f *red.Stats, span red.Window) *assemblyv1.Red {
 	out := &assemblyv1.Red{
 		Rate: float64(f.Requests) / span.Seconds(), Requests: f.Requests,
 		MeanConcurrency: f.Load.Mean, PeakConcurrency: f.Load.Peak, Utilisation: f.Load.Utilisation,
@@ -103,7 +103,7 @@ func redProto(f *red.Figures, span red.Span) *assemblyv1.Red {
 	return out
 }
 
-func quantile(f *red.Figures, q float64) *durationpb.Duration {
+func quantile(f *red.Stats, q float64) *durationpb.Duration {
 	ns, ok := f.Duration.Quantile(q)
 	if !ok {
 		return nil

@@ -72,7 +72,7 @@ func (srv *Server) crossTraceRelation(ctx context.Context, r *query.Trace, req *
 	if err != nil {
 		return 0, toStatus(err)
 	}
-	o := executionOrder(both, r.Summary.Clocks().Join(other.Summary.Clocks()), r.Summary.ID(), other.Summary.ID())
+	o := executionOrder(both, r.Summary.Clocks().Merge(other.Summary.Clocks()), r.Summary.ID(), other.Summary.ID())
 	return spanRelation(both, o, req)
 }
 
@@ -129,17 +129,17 @@ func findSpan(tv *model.TraceView, field, hex string) (int32, error) {
 
 // operationLoads returns the latency and concurrency of each operation.
 func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
-	intervals := make([]occupancy.Stay[flame.Frame], 0, len(tv.Entries))
+	intervals := make([]occupancy.Interval[flame.Frame], 0, len(tv.Entries))
 	for i, s := range tv.Tree.Spans {
 		if tv.Tree.Timed(int32(i)) {
-			intervals = append(intervals, occupancy.Stay[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
+			intervals = append(intervals, occupancy.Interval[flame.Frame]{Key: tv.Frame(int32(i)), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.Of(intervals) {
+	for _, l := range occupancy.Compute(intervals) {
 		all = append(all, &assemblyv1.OperationLoad{
 			Service: l.Key.Service, Operation: l.Key.Operation, Spans: uint32(l.Count),
 			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
-			Rate: l.Rate, MaxConcurrency: uint32(l.Most), MeanConcurrency: l.Mean, Utilisation: l.Busy,
+			Rate: l.Rate, MaxConcurrency: uint32(l.Peak), MeanConcurrency: l.Mean, Utilisation: l.Busy,
 		})
 	}
 	return all
@@ -148,17 +148,17 @@ func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
 // serviceLoads returns the request latency and concurrency of each service.
 func serviceLoads(tv *model.TraceView) (all []*assemblyv1.ServiceLoad) {
 	tv.Workload.Measure(tv.Tree)
-	var intervals []occupancy.Stay[string]
+	var intervals []occupancy.Interval[string]
 	for _, r := range tv.Workload.Requests {
 		if s := &tv.Tree.Spans[r.Root]; tv.Tree.Timed(r.Root) {
-			intervals = append(intervals, occupancy.Stay[string]{Key: tv.Service(r.Root), Start: s.Start, End: s.End})
+			intervals = append(intervals, occupancy.Interval[string]{Key: tv.Service(r.Root), Start: s.Start, End: s.End})
 		}
 	}
-	for _, l := range occupancy.Within(tv.Tree.Start, tv.Tree.End, intervals) {
+	for _, l := range occupancy.ComputeWithin(tv.Tree.Start, tv.Tree.End, intervals) {
 		all = append(all, &assemblyv1.ServiceLoad{
 			Service: l.Key, Requests: uint32(l.Count),
 			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
-			Rate: l.Rate, MaxConcurrency: uint32(l.Most), MeanConcurrency: l.Mean, Utilisation: l.Busy,
+			Rate: l.Rate, MaxConcurrency: uint32(l.Peak), MeanConcurrency: l.Mean, Utilisation: l.Busy,
 		})
 	}
 	return all

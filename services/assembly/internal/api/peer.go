@@ -139,10 +139,10 @@ func (srv *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTra
 
 func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
 	resp := &assemblyv1.ReadFiguresResponse{Node: srv.node}
-	var r red.Reading
+	var r red.Snapshot
 	if end := req.GetStepEnd(); end != nil {
 		step, complete := srv.local.SpanMetrics.Step(end.AsTime())
-		r, resp.Partial = step.Reading, !complete
+		r, resp.Partial = step.Snapshot, !complete
 	} else {
 		window, err := parseWindow(req.GetWindow(), srv.local.Now())
 		if err != nil {
@@ -151,17 +151,17 @@ func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFigure
 		r = srv.local.SpanMetrics.Stats(window, req.GetService())
 	}
 	for i := range r.Nodes {
-		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Figures)
+		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Stats)
 		m.Kind, m.Last = query.NodeKind(r.Nodes[i].Kind), r.Nodes[i].Last
 		resp.Services = append(resp.Services, m)
 	}
 	for i := range r.Operations {
-		m := query.EncodeStats(r.Operations[i].Name, &r.Operations[i].Figures)
-		m.WaitsByDesign = r.Operations[i].WaitsByDesign
+		m := query.EncodeStats(r.Operations[i].Name, &r.Operations[i].Stats)
+		m.WaitsByDesign = r.Operations[i].LongRunning
 		resp.Operations = append(resp.Operations, m)
 	}
 	for i := range r.Edges {
-		m := query.EncodeStats(r.Edges[i].Server, &r.Edges[i].Figures)
+		m := query.EncodeStats(r.Edges[i].Server, &r.Edges[i].Stats)
 		m.Client = r.Edges[i].Client
 		resp.Edges = append(resp.Edges, m)
 	}

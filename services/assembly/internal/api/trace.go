@@ -42,7 +42,7 @@ func findings(r *query.Trace) []*assemblyv1.Finding {
 	for _, f := range r.View.Tree.Findings {
 		all = append(all, &assemblyv1.Finding{
 			Kind: findingKinds[f.Kind], SpanId: r.View.Entries[f.Span].ID.String(), Detail: r.View.Tree.Explain(f, r.View.Title),
-			ExplainedByClocks: f.Kind == tree.StartsBeforeParent && known.Explain(timed, f.Span),
+			ExplainedByClocks: f.Kind == tree.StartsBeforeParent && known.ExplainsEarlyStart(timed, f.Span),
 		})
 	}
 	return all
@@ -64,7 +64,7 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 	resp := &assemblyv1.GetCriticalPathResponse{Status: assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE}
 	for _, s := range path.Segments {
 		seg := &assemblyv1.Segment{
-			StartTime: timestamppb.New(model.Time(s.Start)), Duration: durationpb.New(model.Duration(s.End - s.Start)), Doubt: s.Doubt.String(),
+			StartTime: timestamppb.New(model.Time(s.Start)), Duration: durationpb.New(model.Duration(s.End - s.Start)), Doubt: s.Warning.String(),
 		}
 		if s.Span != tree.None {
 			seg.SpanId = r.View.Entries[s.Span].ID.String()
@@ -76,10 +76,10 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 	groupOf := func(i int32) group { return group{r.View.Service(i), r.View.Operation(i)} }
 	for _, s := range critical.Shares(path, groupOf) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
-			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Of,
+			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Fraction,
 		})
 	}
-	warnings := path.Doubts(r.View.Tree)
+	warnings := path.Warnings(r.View.Tree)
 	if r.Summary.Proto.GetLeftOutSpanCount() > 0 {
 		warnings = append([]string{model.ReasonTruncated}, warnings...)
 	}
@@ -100,17 +100,17 @@ func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
 	tv, known := r.View, r.Summary.Clocks()
 	timed := tv.ClockTrace()
 	all := make([]*assemblyv1.SpanNote, len(tv.Entries))
-	for i, place := range tv.Tree.Places() {
+	for i, place := range tv.Tree.Positions() {
 		at := int32(i)
 		e, received := &tv.Entries[i], tv.Sources[tv.Entries[i].Part].Received
 		n := &assemblyv1.SpanNote{
 			SpanId: e.ID.String(), Service: tv.Service(at), Place: spanPlace(place),
 			EventTime: timestampOrNil(cmp.Or(e.Start, e.End, uint64(received))), ReceiveTime: timestampOrNil(uint64(received)),
 			Duration: durationpb.New(model.Duration(tv.Tree.Duration(at))), QualityFlags: qualityFlags(tv, at),
-			Host: timed.Name(at),
+			Host: timed.HostName(at),
 		}
-		if o := known[n.Host]; o.Standing == skew.Known && e.Start != 0 {
-			ahead, uncertainty := o.Middle()
+		if o := known[n.Host]; o.Status == skew.Known && e.Start != 0 {
+			ahead, uncertainty := o.Midpoint()
 			n.CorrectedStartTime, n.ClockUncertainty = timestamppb.New(model.Time(e.Start).Add(-ahead)), durationpb.New(uncertainty)
 		}
 		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None {
@@ -130,15 +130,15 @@ func timestampOrNil(ns uint64) *timestamppb.Timestamp {
 	return timestamppb.New(model.Time(ns))
 }
 
-func spanPlace(p tree.Place) assemblyv1.SpanPlace {
+func spanPlace(p tree.Position) assemblyv1.SpanPlace {
 	switch p {
 	case tree.Child:
 		return assemblyv1.SpanPlace_SPAN_PLACE_CHILD
 	case tree.Root:
 		return assemblyv1.SpanPlace_SPAN_PLACE_ROOT
-	case tree.Lost:
+	case tree.Orphaned:
 		return assemblyv1.SpanPlace_SPAN_PLACE_ORPHAN
-	case tree.Cut:
+	case tree.CycleRoot:
 		return assemblyv1.SpanPlace_SPAN_PLACE_CYCLE_CUT
 	}
 	return assemblyv1.SpanPlace_SPAN_PLACE_UNSPECIFIED
@@ -184,7 +184,7 @@ func spanIDs(tv *model.TraceView, spans []int32) []string {
 // missingParents returns the IDs of parents that were not received.
 func missingParents(r *query.Trace) []string {
 	var all []string
-	for _, m := range r.View.Tree.Missing() {
+	for _, m := range r.View.Tree.MissingParents() {
 		all = append(all, m.String())
 	}
 	return all
@@ -213,7 +213,7 @@ func controlAnomalies(r *query.Trace) []*assemblyv1.ControlAnomaly {
 		}
 	}
 	t := r.Summary.ID()
-	faults := new(control.Examiner).Look(&model.ControlTrace{TraceView: tv, TraceID: t}).Faults
+	faults := new(control.Analyzer).Analyze(&model.ControlTrace{TraceView: tv, TraceID: t}).Faults
 	if f, ok := tv.ReuseFault(t); ok {
 		faults = append(faults, f)
 	}

@@ -81,13 +81,13 @@ func parseTime(violations *rpc.Violations, field string, t *timestamppb.Timestam
 }
 
 // parseWindow validates a lookback window, which defaults to one minute.
-func parseWindow(d *durationpb.Duration, now time.Time) (red.Span, error) {
+func parseWindow(d *durationpb.Duration, now time.Time) (red.Window, error) {
 	length := time.Minute
 	if d != nil {
 		length = d.AsDuration()
 	}
 	if length < time.Second || length > red.Retention {
-		return red.Span{}, rpc.InvalidArgument("window", fmt.Sprintf("must be between 1s and 1h, got %v", length))
+		return red.Window{}, rpc.InvalidArgument("window", fmt.Sprintf("must be between 1s and 1h, got %v", length))
 	}
 	return red.Last(length, now), nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Analysis is the result of analyzing a closed trace. A healthy trace causes no allocations.
-type Signs struct {
+type Analysis struct {
 	Faults []Fault
 	// Orphans are not yet faults, because their parents may still arrive.
 	Orphans []Orphan
@@ -19,7 +19,7 @@ type Signs struct {
 
 // Orphan is a span whose parent has not arrived.
 type Orphan struct {
-	Place
+	Location
 	Span, Parent id.Span
 }
 
@@ -27,11 +27,11 @@ type Orphan struct {
 const maxOrphans = 8
 
 // Analyzer finds faults within one trace and reuses its buffers. The zero value is ready to use.
-type Examiner struct{ loops loopDetector }
+type Analyzer struct{ loops loopDetector }
 
 // Analyze checks t in time linear in its number of spans.
-func (e *Examiner) Look(t Trace) Signs {
-	var s Signs
+func (e *Analyzer) Analyze(t Trace) Analysis {
+	var s Analysis
 	if c := t.Tree().Cycles; len(c) > 0 {
 		s.Faults = append(s.Faults, parentCycle(t, c[0]))
 	}
@@ -44,12 +44,12 @@ func (e *Examiner) Look(t Trace) Signs {
 }
 
 func parentCycle(t Trace, cycle []int32) Fault {
-	p := Place{Client: t.Service(cycle[len(cycle)-1]), Service: t.Service(cycle[0]), Operation: string(t.Name(cycle[0]))}
+	p := Location{Client: t.Service(cycle[len(cycle)-1]), Service: t.Service(cycle[0]), Operation: string(t.Name(cycle[0]))}
 	detail := fmt.Sprintf("%s %s is its own parent", p.Service, p.Operation)
 	if len(cycle) > 1 {
 		detail = fmt.Sprintf("%s %s is part of a parent cycle of %d spans", p.Service, p.Operation, len(cycle))
 	}
-	return Fault{Cause: ParentCycle, Place: p, Trace: t.ID(), Spans: ids(t, cycle), Detail: detail}
+	return Fault{Cause: ParentCycle, Location: p, Trace: t.ID(), Spans: ids(t, cycle), Detail: detail}
 }
 
 // checkOwnExport detects an exporter that traces its own exports. Only root spans qualify, because
@@ -68,7 +68,7 @@ func checkOwnExport(t Trace, faults []Fault) []Fault {
 		}
 		p := locate(t, i)
 		return append(faults, Fault{
-			Cause: OwnExport, Place: p, Trace: t.ID(), Spans: ids(t, []int32{i}),
+			Cause: OwnExport, Location: p, Trace: t.ID(), Spans: ids(t, []int32{i}),
 			Detail: fmt.Sprintf("%s traces its own span exports to %s, so every export triggers another", p.Service, target),
 		})
 	}
@@ -93,7 +93,7 @@ func orphans(t Trace) []Orphan {
 		if flags := t.Flags(f.Span); flags&flagRemoteKnown != 0 && flags&flagRemote == 0 {
 			p.Client = p.Service // the parent was in the same process
 		}
-		all = append(all, Orphan{Place: p, Span: s.ID, Parent: s.Parent})
+		all = append(all, Orphan{Location: p, Span: s.ID, Parent: s.Parent})
 	}
 	return all
 }

@@ -125,8 +125,8 @@ func TestLoopDetailNamesIntermediary(t *testing.T) {
 	m := chain(20, func(int) []span {
 		return append(call("cart", "price", "GET /price", "/7"), call("price", "cart", "GET /cart", "/7")...)
 	})
-	f := new(Examiner).Look(m).Faults[0]
-	require.Equal(t, Place{Client: "cart", Service: "price", Operation: "GET /price"}, f.Place)
+	f := new(Analyzer).Analyze(m).Faults[0]
+	require.Equal(t, Location{Client: "cart", Service: "price", Operation: "GET /price"}, f.Location)
 	require.Equal(t, "price GET /price received the same request 19 more times while handling it, via cart", f.Detail)
 	require.Len(t, f.Spans, MaxSpans)
 }
@@ -162,9 +162,9 @@ func healthy(t *rapid.T) *fakeTrace {
 }
 
 func TestHealthyTraceHasNoFaults(t *testing.T) {
-	e := new(Examiner)
+	e := new(Analyzer)
 	rapid.Check(t, func(t *rapid.T) {
-		s := e.Look(healthy(t))
+		s := e.Analyze(healthy(t))
 		require.Empty(t, s.Faults)
 		require.Empty(t, s.Orphans)
 	})
@@ -188,20 +188,20 @@ func TestHealthyTraceDoesNotAllocate(t *testing.T) {
 	for i := range 30 {
 		spans = append(spans, span{parent: i, service: "a", name: "x", kind: tree.Kind(i%3 + 1), flags: sampledLocal, state: "ot=th:8", argument: fmt.Sprint(i)})
 	}
-	m, e := trace(spans...), new(Examiner)
-	e.Look(m)
-	require.Zero(t, testing.AllocsPerRun(100, func() { e.Look(m) }))
+	m, e := trace(spans...), new(Analyzer)
+	e.Analyze(m)
+	require.Zero(t, testing.AllocsPerRun(100, func() { e.Analyze(m) }))
 }
 
 func TestOneOrphanPerMissingParent(t *testing.T) {
-	s := new(Examiner).Look(trace(
+	s := new(Analyzer).Analyze(trace(
 		span{service: "a", name: "root"}, span{parent: 50, service: "b", name: "x", flags: flagRemoteKnown | flagRemote | flagSampled},
 		span{parent: 50, service: "b", name: "y"}, span{parent: 60, service: "b", name: "z", flags: sampledLocal},
 	))
 	require.Empty(t, s.Faults)
 	require.Len(t, s.Orphans, 2)
-	require.Equal(t, Place{Service: "b", Operation: "x"}, s.Orphans[0].Place)
-	require.Equal(t, Place{Client: "b", Service: "b", Operation: "z"}, s.Orphans[1].Place, "its parent was in the same process")
+	require.Equal(t, Location{Service: "b", Operation: "x"}, s.Orphans[0].Location)
+	require.Equal(t, Location{Client: "b", Service: "b", Operation: "z"}, s.Orphans[1].Location, "its parent was in the same process")
 }
 
 func BenchmarkAnalyze(b *testing.B) {
@@ -209,10 +209,10 @@ func BenchmarkAnalyze(b *testing.B) {
 	for i := range 8 {
 		spans = append(spans, span{parent: i / 2, service: "a", name: "x", kind: tree.Kind(i%3 + 1), flags: sampledLocal})
 	}
-	m, e := trace(spans...), new(Examiner)
+	m, e := trace(spans...), new(Analyzer)
 	b.ReportAllocs()
 	for b.Loop() {
-		e.Look(m)
+		e.Analyze(m)
 	}
 }
 

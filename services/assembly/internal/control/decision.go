@@ -16,9 +16,9 @@ const (
 func (v Verdict) String() string { return [...]string{"undecided", "keep", "drop"}[v%3] }
 
 // DecisionInfo describes the sampling decisions for a trace or its late spans.
-type Ruling struct {
+type DecisionInfo struct {
 	// Final is the authoritative verdict, or Undecided if it has expired.
-	Stands Verdict
+	Final Verdict
 	// Proposed is this instance's verdict, or Undecided if it proposed none.
 	Proposed Verdict
 	// Provisional reports that Proposed was applied locally before it could be committed.
@@ -35,18 +35,18 @@ type Ruling struct {
 
 // Conflict returns the most significant disagreement between decisions, or empty strings. Dropping
 // a head-sampled trace is not a conflict, nor is a different proposal based only on late spans.
-func (r *Ruling) Conflict() (cause Cause, detail string) {
-	differs := r.Proposed != Undecided && r.Stands != Undecided && r.Proposed != r.Stands
+func (r *DecisionInfo) Conflict() (cause Cause, detail string) {
+	differs := r.Proposed != Undecided && r.Final != Undecided && r.Proposed != r.Final
 	switch {
 	case r.Provisional && differs:
-		return ProvisionalChanged, fmt.Sprintf("provisional decision %v was made while no voter was reachable, but the final decision is %v", r.Proposed, r.Stands)
+		return ProvisionalChanged, fmt.Sprintf("provisional decision %v was made while no voter was reachable, but the final decision is %v", r.Proposed, r.Final)
 	case r.Upgraded:
 		return UpgradedDrop, "the decision was upgraded from drop to keep"
-	case r.Late && r.Failed && r.Stands == Drop:
+	case r.Late && r.Failed && r.Final == Drop:
 		return LateError, "an error span arrived after the trace was dropped"
 	case !r.Late && differs:
-		return EarlierDecision, fmt.Sprintf("this instance proposed %v, but another had already decided %v", r.Proposed, r.Stands)
-	case !r.Late && r.Unsampled && r.Stands == Keep:
+		return EarlierDecision, fmt.Sprintf("this instance proposed %v, but another had already decided %v", r.Proposed, r.Final)
+	case !r.Late && r.Unsampled && r.Final == Keep:
 		return FlagAgainstDecision, "the trace was kept although its spans are flagged as not sampled"
 	}
 	return "", ""

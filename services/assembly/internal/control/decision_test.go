@@ -8,23 +8,23 @@ import (
 
 func TestDecisionConflicts(t *testing.T) {
 	for name, c := range map[string]struct {
-		info Ruling
+		info DecisionInfo
 		want Cause
 	}{
-		"as proposed":                       {Ruling{Stands: Drop, Proposed: Drop}, ""},
-		"expired":                           {Ruling{Proposed: Drop, Provisional: true}, ""},
-		"no proposal":                       {Ruling{Stands: Drop}, ""},
-		"different earlier decision":        {Ruling{Stands: Keep, Proposed: Drop}, EarlierDecision},
-		"different proposal for late spans": {Ruling{Stands: Keep, Proposed: Drop, Late: true}, ""},
-		"an error after a drop":             {Ruling{Stands: Drop, Late: true, Failed: true}, LateError},
-		"an error after a keep":             {Ruling{Stands: Keep, Late: true, Failed: true}, ""},
-		"an error in a dropped trace":       {Ruling{Stands: Drop, Failed: true}, ""},
-		"an upgrade":                        {Ruling{Stands: Keep, Proposed: Keep, Late: true, Failed: true, Upgraded: true}, UpgradedDrop},
-		"provisional decision confirmed":    {Ruling{Stands: Keep, Proposed: Keep, Provisional: true}, ""},
-		"provisional decision overridden":   {Ruling{Stands: Keep, Proposed: Drop, Provisional: true, Late: true}, ProvisionalChanged},
-		"unsampled trace kept":              {Ruling{Stands: Keep, Unsampled: true}, FlagAgainstDecision},
-		"unsampled trace dropped":           {Ruling{Stands: Drop, Unsampled: true}, ""},
-		"sampled trace dropped":             {Ruling{Stands: Drop}, ""},
+		"as proposed":                       {DecisionInfo{Final: Drop, Proposed: Drop}, ""},
+		"expired":                           {DecisionInfo{Proposed: Drop, Provisional: true}, ""},
+		"no proposal":                       {DecisionInfo{Final: Drop}, ""},
+		"different earlier decision":        {DecisionInfo{Final: Keep, Proposed: Drop}, EarlierDecision},
+		"different proposal for late spans": {DecisionInfo{Final: Keep, Proposed: Drop, Late: true}, ""},
+		"an error after a drop":             {DecisionInfo{Final: Drop, Late: true, Failed: true}, LateError},
+		"an error after a keep":             {DecisionInfo{Final: Keep, Late: true, Failed: true}, ""},
+		"an error in a dropped trace":       {DecisionInfo{Final: Drop, Failed: true}, ""},
+		"an upgrade":                        {DecisionInfo{Final: Keep, Proposed: Keep, Late: true, Failed: true, Upgraded: true}, UpgradedDrop},
+		"provisional decision confirmed":    {DecisionInfo{Final: Keep, Proposed: Keep, Provisional: true}, ""},
+		"provisional decision overridden":   {DecisionInfo{Final: Keep, Proposed: Drop, Provisional: true, Late: true}, ProvisionalChanged},
+		"unsampled trace kept":              {DecisionInfo{Final: Keep, Unsampled: true}, FlagAgainstDecision},
+		"unsampled trace dropped":           {DecisionInfo{Final: Drop, Unsampled: true}, ""},
+		"sampled trace dropped":             {DecisionInfo{Final: Drop}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cause, detail := c.info.Conflict()

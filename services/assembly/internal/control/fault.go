@@ -37,7 +37,7 @@ const (
 )
 
 // Location is the call at which a fault occurred.
-type Place struct {
+type Location struct {
 	// Client is the calling service, or empty if unknown.
 	Client             string
 	Service, Operation string
@@ -46,7 +46,7 @@ type Place struct {
 // Fault is one occurrence of a control flow fault.
 type Fault struct {
 	Cause Cause
-	Place
+	Location
 	Trace id.Trace
 	// Spans lists up to MaxSpans spans as evidence.
 	Spans []id.Span
@@ -82,8 +82,8 @@ const (
 )
 
 // locate returns the location of a span, with its parent's service as the client.
-func locate(t Trace, span int32) Place {
-	p := Place{Service: t.Service(span), Operation: string(t.Name(span))}
+func locate(t Trace, span int32) Location {
+	p := Location{Service: t.Service(span), Operation: string(t.Name(span))}
 	if parent := t.Tree().Parent[span]; parent != tree.None {
 		p.Client = t.Service(parent)
 	}

@@ -160,7 +160,7 @@ func (l *loopDetector) explain(t Trace, last int32) Fault {
 	for i := last; i != tree.None && len(spans) < MaxSpans; i = l.visits[i].previous {
 		spans = append(spans, i)
 	}
-	f := Fault{Place: locate(t, last), Trace: t.ID(), Spans: ids(t, spans)}
+	f := Fault{Location: locate(t, last), Trace: t.ID(), Spans: ids(t, spans)}
 	via := ""
 	for i := tr.Parent[last]; i != tree.None && i != l.visits[last].previous; i = tr.Parent[i] {
 		if s := t.Service(i); s != f.Service {

@@ -11,13 +11,13 @@ import (
 )
 
 // MergedFaults holds the faults of several registries, aggregated by cause and location.
-type Joined []*assemblyv1.ControlFault
+type MergedFaults []*assemblyv1.ControlFault
 
 // MergeFaults combines fault lists and takes ownership of their elements.
-func Join(lists ...[]*assemblyv1.ControlFault) Joined {
+func MergeFaults(lists ...[]*assemblyv1.ControlFault) MergedFaults {
 	known := make(map[faultKey]*assemblyv1.ControlFault)
 	for _, f := range slices.Concat(lists...) {
-		key := faultKey{Cause(f.GetCause()), Place{f.GetClient(), f.GetService(), f.GetOperation()}}
+		key := faultKey{Cause(f.GetCause()), Location{f.GetClient(), f.GetService(), f.GetOperation()}}
 		merged := known[key]
 		if merged == nil {
 			known[key] = f
@@ -37,7 +37,7 @@ func Join(lists ...[]*assemblyv1.ControlFault) Joined {
 			}
 		}
 	}
-	all := make(Joined, 0, len(known))
+	all := make(MergedFaults, 0, len(known))
 	for _, f := range known {
 		all = append(all, f)
 	}
@@ -61,7 +61,7 @@ func (r sortKey) compare(o sortKey) int {
 }
 
 // List is like FaultRegistry.List.
-func (j Joined) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
+func (j MergedFaults) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	var after sortKey
 	if q.Cursor != "" {
 		if _, err := fmt.Sscanf(q.Cursor, "%d-%x", &after.last, &after.digest); err != nil {

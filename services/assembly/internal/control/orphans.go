@@ -10,14 +10,14 @@ import (
 
 // OrphanTracker detects parent spans that never arrive. A parent may end long after its children,
 // so it is reported only once its trace has been idle for a timeout.
-type Absences struct {
+type OrphanTracker struct {
 	timeout   time.Duration
 	maxTraces int
 
 	tracked map[id.Trace]*orphanedTrace
 	checks  []scheduledCheck // one entry per tracked trace
 	// Dropped counts traces that were not tracked because the limit was reached.
-	Unwatched uint64
+	Dropped uint64
 }
 
 type orphanedTrace struct {
@@ -31,17 +31,17 @@ type scheduledCheck struct {
 }
 
 // NewOrphanTracker returns a tracker for at most maxTraces traces.
-func NewAbsences(timeout time.Duration, maxTraces int) *Absences {
-	return &Absences{timeout: timeout, maxTraces: maxTraces, tracked: make(map[id.Trace]*orphanedTrace)}
+func NewOrphanTracker(timeout time.Duration, maxTraces int) *OrphanTracker {
+	return &OrphanTracker{timeout: timeout, maxTraces: maxTraces, tracked: make(map[id.Trace]*orphanedTrace)}
 }
 
 // Watch starts waiting for the parents of orphans. It takes ownership of the slice.
-func (a *Absences) Watch(t id.Trace, orphans []Orphan, now time.Time) {
+func (a *OrphanTracker) Watch(t id.Trace, orphans []Orphan, now time.Time) {
 	if a.Watched(t) || len(orphans) == 0 {
 		return
 	}
 	if len(a.tracked) >= a.maxTraces {
-		a.Unwatched++
+		a.Dropped++
 		return
 	}
 	deadline := now.Add(a.timeout)
@@ -50,13 +50,13 @@ func (a *Absences) Watch(t id.Trace, orphans []Orphan, now time.Time) {
 }
 
 // Watched reports whether t is tracked, in which case its late spans must be passed to ObserveSpan.
-func (a *Absences) Watched(t id.Trace) bool {
+func (a *OrphanTracker) Watched(t id.Trace) bool {
 	_, ok := a.tracked[t]
 	return ok
 }
 
 // ObserveSpan resolves the orphans of a late span and restarts the trace's timeout.
-func (a *Absences) Came(t id.Trace, span id.Span, now time.Time) {
+func (a *OrphanTracker) ObserveSpan(t id.Trace, span id.Span, now time.Time) {
 	if w := a.tracked[t]; w != nil {
 		w.deadline = now.Add(a.timeout)
 		w.orphans = slices.DeleteFunc(w.orphans, func(o Orphan) bool { return o.Parent == span })
@@ -64,7 +64,7 @@ func (a *Absences) Came(t id.Trace, span id.Span, now time.Time) {
 }
 
 // Expire stops tracking timed-out traces and returns a fault for each missing parent.
-func (a *Absences) Lost(now time.Time) []Fault {
+func (a *OrphanTracker) Expire(now time.Time) []Fault {
 	var faults []Fault
 	n := 0
 	for ; n < len(a.checks) && !a.checks[n].at.After(now); n++ {
@@ -89,7 +89,7 @@ func (o *Orphan) fault(t id.Trace, timeout time.Duration) Fault {
 		from = "the same process"
 	}
 	return Fault{
-		Cause: ParentMissing, Place: o.Place, Trace: t, Spans: []id.Span{o.Span},
+		Cause: ParentMissing, Location: o.Location, Trace: t, Spans: []id.Span{o.Span},
 		Detail: fmt.Sprintf("%s %s: parent %s from %s is still missing after the trace was idle for %v", o.Service, o.Operation, o.Parent, from, timeout),
 	}
 }

@@ -41,7 +41,7 @@ type Request struct {
 //
 // Calls are evaluated in windows, which bounds memory and lets the traces of both sides close
 // first.
-type Seams struct {
+type PropagationDetector struct {
 	closeDelay time.Duration
 	callees    map[string]*callee
 	score      map[pair]float64
@@ -72,13 +72,13 @@ type callee struct {
 
 // NewPropagationDetector returns a detector for traces that close at most closeDelay after their
 // last span ends.
-func NewSeams(closeDelay time.Duration) *Seams {
-	return &Seams{closeDelay: closeDelay, callees: make(map[string]*callee), score: make(map[pair]float64)}
+func NewPropagationDetector(closeDelay time.Duration) *PropagationDetector {
+	return &PropagationDetector{closeDelay: closeDelay, callees: make(map[string]*callee), score: make(map[pair]float64)}
 }
 
 // WantsCall reports whether AddCall would record a call in this interval, so that callers can skip
 // building it. It opens a window for a new callee.
-func (s *Seams) Looks(to string, start, end uint64, now time.Time) bool {
+func (s *PropagationDetector) WantsCall(to string, start, end uint64, now time.Time) bool {
 	window := s.callees[to]
 	if window == nil {
 		if len(s.callees) >= maxCallees {
@@ -93,8 +93,8 @@ func (s *Seams) Looks(to string, start, end uint64, now time.Time) bool {
 }
 
 // AddCall records an unmatched call to a service or address.
-func (s *Seams) Waits(to string, c Call, now time.Time) {
-	if s.Looks(to, c.Start, c.End, now) {
+func (s *PropagationDetector) AddCall(to string, c Call, now time.Time) {
+	if s.WantsCall(to, c.Start, c.End, now) {
 		window := s.callees[to]
 		window.calls = append(window.calls, c)
 		s.shrink(window)
@@ -102,24 +102,26 @@ func (s *Seams) Waits(to string, c Call, now time.Time) {
 }
 
 // WantsRequest reports whether a request in this interval may fall into an open window.
-func (s *Seams) Listens(start, end uint64) bool { return s.from <= start && end < s.to }
+func (s *PropagationDetector) WantsRequest(start, end uint64) bool {
+	return s.from <= start && end < s.to
+}
 
 // updateRange recomputes from and to.
-func (s *Seams) updateRange() {
+func (s *PropagationDetector) updateRange() {
 	s.from, s.to = math.MaxUint64, 0
 	for _, c := range s.callees {
 		s.from, s.to = min(s.from, c.from), max(s.to, c.to)
 	}
 }
 
-func (s *Seams) shrink(c *callee) {
+func (s *PropagationDetector) shrink(c *callee) {
 	if c.shrink() {
 		s.updateRange()
 	}
 }
 
 // AddRequest records a request that started a new trace.
-func (s *Seams) Comes(r Request) {
+func (s *PropagationDetector) AddRequest(r Request) {
 	for _, name := range []string{r.Service, r.Address} {
 		if window := s.callees[name]; window != nil && window.within(r.Start, r.End) {
 			window.requests = append(window.requests, r)
@@ -149,7 +151,7 @@ func (c *callee) shrink() (cut bool) {
 }
 
 // Detect returns the faults in all finished windows and opens new ones.
-func (s *Seams) Broken(now time.Time) []Fault {
+func (s *PropagationDetector) Detect(now time.Time) []Fault {
 	var faults []Fault
 	defer s.updateRange()
 	for name, c := range s.callees {
@@ -167,7 +169,7 @@ func (s *Seams) Broken(now time.Time) []Fault {
 }
 
 // evaluate matches a window's calls to its requests in time order.
-func (s *Seams) evaluate(name string, c *callee, faults []Fault) []Fault {
+func (s *PropagationDetector) evaluate(name string, c *callee, faults []Fault) []Fault {
 	slices.SortFunc(c.calls, func(x, y Call) int { return cmp.Compare(x.Start, y.Start) })
 	slices.SortFunc(c.requests, func(x, y Request) int { return cmp.Compare(x.Start, y.Start) })
 	inside := make([]int, len(c.requests)) // number of calls that contain each request
@@ -210,7 +212,7 @@ func (c *callee) match(call *Call, inside []int) int {
 
 // add updates a pair's statistic and reports whether it reached the threshold. The statistic is
 // capped there so that it falls promptly on recovery.
-func (s *Seams) add(p pair, evidence float64) bool {
+func (s *PropagationDetector) add(p pair, evidence float64) bool {
 	sum := s.score[p] + evidence
 	if sum <= 0 {
 		delete(s.score, p)
@@ -225,7 +227,7 @@ func (s *Seams) add(p pair, evidence float64) bool {
 
 func contextDroppedFault(c *Call, r *Request) Fault {
 	return Fault{
-		Cause: ContextDropped, Place: Place{Client: c.Client, Service: r.Service, Operation: r.Operation}, Trace: r.Trace, Spans: []id.Span{r.Span, c.Span},
+		Cause: ContextDropped, Location: Location{Client: c.Client, Service: r.Service, Operation: r.Operation}, Trace: r.Trace, Spans: []id.Span{r.Span, c.Span},
 		Detail: fmt.Sprintf("%s %s started a new trace instead of continuing the call from %s in trace %s; nearly all calls between them lose context", r.Service, r.Operation, c.Client, c.Trace),
 	}
 }

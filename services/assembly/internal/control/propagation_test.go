@@ -22,16 +22,16 @@ type traffic struct {
 // simulate runs the given number of windows and returns the fault count.
 func (c traffic) simulate(seed uint64, windows int) int {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	s := NewSeams(testCloseDelay)
+	s := NewPropagationDetector(testCloseDelay)
 	now, faults := noon(), 0
-	s.Waits("price", Call{Client: "cart"}, now) // opens the first window
+	s.AddCall("price", Call{Client: "cart"}, now) // opens the first window
 	request := func(at time.Time, length time.Duration, path string) {
-		s.Comes(Request{Service: "price", Operation: "GET", Path: path, Start: uint64(at.UnixNano()), End: uint64(at.Add(length).UnixNano())})
+		s.AddRequest(Request{Service: "price", Operation: "GET", Path: path, Start: uint64(at.UnixNano()), End: uint64(at.Add(length).UnixNano())})
 	}
 	for range windows {
 		end := now.Add(windowLength)
 		for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / c.calls * 1e9)) {
-			s.Waits("price", Call{Client: "cart", URL: "http://price/price", Start: uint64(at.UnixNano()), End: uint64(at.Add(c.length).UnixNano())}, at)
+			s.AddCall("price", Call{Client: "cart", URL: "http://price/price", Start: uint64(at.UnixNano()), End: uint64(at.Add(c.length).UnixNano())}, at)
 			if c.broken && (!c.halfSampled || rng.IntN(2) == 0) {
 				request(at.Add(c.length/4), c.length/2, "/price")
 			}
@@ -42,7 +42,7 @@ func (c traffic) simulate(seed uint64, windows int) int {
 			}
 		}
 		now = end.Add(testCloseDelay)
-		faults += len(s.Broken(now))
+		faults += len(s.Detect(now))
 	}
 	return faults
 }
@@ -73,7 +73,7 @@ func TestPartiallySampledCalleeIsNotReported(t *testing.T) {
 }
 
 func TestPropagationAlarmClearsOnRecovery(t *testing.T) {
-	s := NewSeams(testCloseDelay)
+	s := NewPropagationDetector(testCloseDelay)
 	key := pair{"cart", "price"}
 	for range 21 {
 		s.add(key, 0.9)
@@ -87,18 +87,18 @@ func TestPropagationAlarmClearsOnRecovery(t *testing.T) {
 }
 
 func TestFullWindowIsShortened(t *testing.T) {
-	s := NewSeams(testCloseDelay)
+	s := NewPropagationDetector(testCloseDelay)
 	for i := range 10 * maxWindowSpans {
 		at := noon().Add(time.Duration(i) * time.Millisecond)
-		s.Waits("price", Call{Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())}, noon())
-		s.Comes(Request{Service: "x", Address: "price", Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())})
+		s.AddCall("price", Call{Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())}, noon())
+		s.AddRequest(Request{Service: "x", Address: "price", Start: uint64(at.UnixNano()), End: uint64(at.UnixNano())})
 	}
 	c := s.callees["price"]
 	require.LessOrEqual(t, len(c.calls), maxWindowSpans)
 	require.Equal(t, len(c.calls), len(c.requests), "each call still has its request")
 	require.NotEmpty(t, c.calls)
 	for i := range 2 * maxCallees {
-		s.Waits(string(rune('a'+i)), Call{}, noon())
+		s.AddCall(string(rune('a'+i)), Call{}, noon())
 	}
 	require.Len(t, s.callees, maxCallees)
 }

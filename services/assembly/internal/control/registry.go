@@ -28,7 +28,7 @@ const (
 
 // FaultRegistry aggregates recent faults by cause and location, evicting the least recently seen
 // when full. It is safe for concurrent use.
-type Board struct {
+type FaultRegistry struct {
 	capacity int
 
 	mu      sync.Mutex // guards the fields below
@@ -41,7 +41,7 @@ type Board struct {
 
 type faultKey struct {
 	cause    Cause
-	location Place
+	location Location
 }
 
 // entry is an aggregated fault. Its slot is stable until eviction and serves as its storage key.
@@ -53,8 +53,8 @@ type entry struct {
 }
 
 // NewFaultRegistry returns an empty registry of the given capacity.
-func NewBoard(capacity int) *Board {
-	return &Board{capacity: capacity, entries: make(map[faultKey]*list.Element), recent: list.New(), changed: make(map[int]*entry)}
+func NewFaultRegistry(capacity int) *FaultRegistry {
+	return &FaultRegistry{capacity: capacity, entries: make(map[faultKey]*list.Element), recent: list.New(), changed: make(map[int]*entry)}
 }
 
 // Pattern returns the category of c.
@@ -69,8 +69,8 @@ func (c Cause) Pattern() assemblyv1.ControlPattern {
 }
 
 // Add records an occurrence of f.
-func (b *Board) Add(f *Fault, now time.Time) {
-	at := Place{truncate(f.Client), truncate(f.Service), truncate(f.Operation)}
+func (b *FaultRegistry) Add(f *Fault, now time.Time) {
+	at := Location{truncate(f.Client), truncate(f.Service), truncate(f.Operation)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reports++
@@ -103,14 +103,14 @@ func (b *Board) Add(f *Fault, now time.Time) {
 	b.changed[r.slot] = r
 }
 
-func (b *Board) pushFront(r *entry) *list.Element {
+func (b *FaultRegistry) pushFront(r *entry) *list.Element {
 	e := b.recent.PushFront(r)
 	b.entries[r.key] = e
 	return e
 }
 
 // allocateSlot returns an unused slot, evicting the oldest entry if necessary.
-func (b *Board) allocateSlot() int {
+func (b *FaultRegistry) allocateSlot() int {
 	if len(b.entries) < b.capacity {
 		return len(b.entries)
 	}
@@ -121,7 +121,7 @@ func (b *Board) allocateSlot() int {
 }
 
 // Evicted returns the number of entries evicted so far.
-func (b *Board) Forgotten() uint64 {
+func (b *FaultRegistry) Evicted() uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.evicted
@@ -143,7 +143,7 @@ type Query struct {
 // List returns a page of faults, most recent first, and the next cursor, which is empty on the last
 // page. A fault that recurs during pagination may be missed but is never repeated. Errors wrap
 // ErrCursor.
-func (b *Board) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
+func (b *FaultRegistry) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	below := ^uint64(0)
 	if q.Cursor != "" {
 		if below, err = strconv.ParseUint(q.Cursor, 10, 64); err != nil {
@@ -174,42 +174,42 @@ func (q *Query) matches(f *assemblyv1.ControlFault) bool {
 }
 
 // SavedFault is the persistent form of an entry. It replaces any earlier value in the same slot.
-type Saved struct {
+type SavedFault struct {
 	Slot uint64
 	// Data is the sequence number as a uvarint followed by the encoded ControlFault.
-	Row []byte
+	Data []byte
 }
 
 // Changes returns the entries modified since the last call.
-func (b *Board) Changes() ([]Saved, error) {
+func (b *FaultRegistry) Changes() ([]SavedFault, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var all []Saved
+	var all []SavedFault
 	for slot, r := range b.changed {
 		data, err := proto.MarshalOptions{}.MarshalAppend(binary.AppendUvarint(nil, r.sequence), r.ControlFault)
 		if err != nil {
 			return nil, fmt.Errorf("encode control fault: %w", err)
 		}
-		all = append(all, Saved{uint64(slot), data})
+		all = append(all, SavedFault{uint64(slot), data})
 	}
 	clear(b.changed)
 	return all, nil
 }
 
 // Restore loads saved entries into an empty registry.
-func (b *Board) Restore(saved []Saved) error {
+func (b *FaultRegistry) Restore(saved []SavedFault) error {
 	rows := make([]*entry, 0, len(saved))
 	for _, s := range saved {
 		r := &entry{slot: int(s.Slot), ControlFault: new(assemblyv1.ControlFault)}
-		sequence, n := binary.Uvarint(s.Row)
+		sequence, n := binary.Uvarint(s.Data)
 		if n <= 0 {
 			return fmt.Errorf("decode control fault %d: missing sequence number", s.Slot)
 		}
-		if err := proto.Unmarshal(s.Row[n:], r.ControlFault); err != nil {
+		if err := proto.Unmarshal(s.Data[n:], r.ControlFault); err != nil {
 			return fmt.Errorf("decode control fault %d: %w", s.Slot, err)
 		}
 		r.sequence = sequence
-		r.key = faultKey{Cause(r.GetCause()), Place{r.GetClient(), r.GetService(), r.GetOperation()}}
+		r.key = faultKey{Cause(r.GetCause()), Location{r.GetClient(), r.GetService(), r.GetOperation()}}
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(x, y *entry) int { return cmp.Compare(x.sequence, y.sequence) })

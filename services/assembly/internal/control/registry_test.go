@@ -16,10 +16,10 @@ import (
 )
 
 func faultAt(service string, trace byte) *Fault {
-	return &Fault{Cause: RequestLoop, Place: Place{Client: "edge", Service: service, Operation: "GET"}, Trace: id.Trace{trace}, Spans: []id.Span{{trace}}, Detail: fmt.Sprint(trace)}
+	return &Fault{Cause: RequestLoop, Location: Location{Client: "edge", Service: service, Operation: "GET"}, Trace: id.Trace{trace}, Spans: []id.Span{{trace}}, Detail: fmt.Sprint(trace)}
 }
 
-func mustList(t require.TestingT, b *Board, q Query) ([]*assemblyv1.ControlFault, string) {
+func mustList(t require.TestingT, b *FaultRegistry, q Query) ([]*assemblyv1.ControlFault, string) {
 	q.Limit = max(q.Limit, 1)
 	page, next, err := b.List(q)
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func services(page []*assemblyv1.ControlFault) string {
 }
 
 func TestRegistryAggregatesByLocation(t *testing.T) {
-	b := NewBoard(10)
+	b := NewFaultRegistry(10)
 	for i := range 8 {
 		b.Add(faultAt("cart", byte(i)), noon().Add(time.Duration(i)*time.Second))
 	}
@@ -57,10 +57,10 @@ func TestRegistryAggregatesByLocation(t *testing.T) {
 }
 
 func TestRegistryFilters(t *testing.T) {
-	b := NewBoard(10)
+	b := NewFaultRegistry(10)
 	b.Add(faultAt("cart", 1), noon())
-	b.Add(&Fault{Cause: LateError, Place: Place{Service: "edge"}}, noon().Add(time.Minute))
-	b.Add(&Fault{Cause: ContextDropped, Place: Place{Service: "mail"}}, noon().Add(2*time.Minute))
+	b.Add(&Fault{Cause: LateError, Location: Location{Service: "edge"}}, noon().Add(time.Minute))
+	b.Add(&Fault{Cause: ContextDropped, Location: Location{Service: "mail"}}, noon().Add(2*time.Minute))
 	for want, q := range map[string]Query{
 		"mail edge cart": {},
 		"edge cart":      {Service: "edge"},
@@ -80,7 +80,7 @@ func TestRegistryFilters(t *testing.T) {
 
 func TestPaginationWithRecurringFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := NewBoard(10)
+		b := NewFaultRegistry(10)
 		names := rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f", "g", "h"})
 		for _, name := range rapid.SliceOfN(names, 1, 30).Draw(t, "before") {
 			b.Add(faultAt(name, 1), noon())
@@ -113,12 +113,12 @@ func TestPaginationWithRecurringFaults(t *testing.T) {
 
 func TestRegistryRestore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, disk := NewBoard(10), map[uint64][]byte{}
+		b, disk := NewFaultRegistry(10), map[uint64][]byte{}
 		save := func() {
 			changed, err := b.Changes()
 			require.NoError(t, err)
 			for _, s := range changed {
-				disk[s.Slot] = s.Row
+				disk[s.Slot] = s.Data
 			}
 		}
 		for range rapid.IntRange(0, 5).Draw(t, "rounds") {
@@ -126,10 +126,10 @@ func TestRegistryRestore(t *testing.T) {
 				b.Add(faultAt(fmt.Sprint(n), byte(n)), noon())
 			}
 			save()
-			again := NewBoard(10)
-			var saved []Saved
+			again := NewFaultRegistry(10)
+			var saved []SavedFault
 			for slot, row := range disk {
-				saved = append(saved, Saved{slot, row})
+				saved = append(saved, SavedFault{slot, row})
 			}
 			require.NoError(t, again.Restore(saved))
 			want, _ := mustList(t, b, Query{Limit: 100})
@@ -142,13 +142,13 @@ func TestRegistryRestore(t *testing.T) {
 			b = again
 		}
 	})
-	require.ErrorContains(t, NewBoard(10).Restore([]Saved{{Slot: 3}}), "control fault 3")
-	require.ErrorContains(t, NewBoard(10).Restore([]Saved{{Slot: 3, Row: []byte{1, 0xff}}}), "control fault 3")
+	require.ErrorContains(t, NewFaultRegistry(10).Restore([]SavedFault{{Slot: 3}}), "control fault 3")
+	require.ErrorContains(t, NewFaultRegistry(10).Restore([]SavedFault{{Slot: 3, Data: []byte{1, 0xff}}}), "control fault 3")
 }
 
 func TestRegistryTruncatesAtRuneBoundary(t *testing.T) {
-	b := NewBoard(10)
-	b.Add(&Fault{Cause: LateError, Place: Place{Service: "a" + strings.Repeat("ü", maxText), Operation: "\xff"}}, noon())
+	b := NewFaultRegistry(10)
+	b.Add(&Fault{Cause: LateError, Location: Location{Service: "a" + strings.Repeat("ü", maxText), Operation: "\xff"}}, noon())
 	page, _ := mustList(t, b, Query{})
 	require.Equal(t, "a"+strings.Repeat("ü", maxText/2-1), page[0].GetService())
 	require.Empty(t, page[0].GetOperation())

@@ -42,7 +42,7 @@ func checkThresholds(t Trace, faults []Fault) []Fault {
 		state, current = s, parseSampling(s)
 		switch {
 		case !current.hasRandomness:
-			current.r = threshold.OfTrace(t.ID())
+			current.r = threshold.TraceIDRandomness(t.ID())
 		case firstSpan == tree.None:
 			first, firstSpan = current, i
 		case current.r != first.r:
@@ -57,7 +57,7 @@ func checkThresholds(t Trace, faults []Fault) []Fault {
 
 // conflict returns a fault for span b contradicting span a, or itself if a is tree.None.
 func conflict(t Trace, cause Cause, a, b int32, reason string) Fault {
-	f := Fault{Cause: cause, Place: Place{Service: t.Service(b), Operation: string(t.Name(b))}, Trace: t.ID()}
+	f := Fault{Cause: cause, Location: Location{Service: t.Service(b), Operation: string(t.Name(b))}, Trace: t.ID()}
 	if a == tree.None {
 		f.Spans = ids(t, []int32{b})
 		f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, reason)

@@ -33,13 +33,13 @@ const (
 )
 
 // TransitionError reports an event that is invalid in a state.
-type IllegalMove struct {
+type TransitionError struct {
 	State State
 	Event Event
 }
 
 // Error implements error.
-func (e *IllegalMove) Error() string {
+func (e *TransitionError) Error() string {
 	return fmt.Sprintf("event %v is invalid in control state %v", e.Event, e.State)
 }
 
@@ -51,7 +51,7 @@ func (s State) Next(e Event) (State, error) {
 	case s < StateTerminate && e == Event(s)+1:
 		return s + 1, nil
 	}
-	return s, &IllegalMove{s, e}
+	return s, &TransitionError{s, e}
 }
 
 // String returns the state's name.

@@ -21,7 +21,7 @@ func TestStateTransitions(t *testing.T) {
 				continue
 			}
 			require.Equal(t, s, next, "a rejected event must not change the state")
-			require.Equal(t, &IllegalMove{s, e}, err)
+			require.Equal(t, &TransitionError{s, e}, err)
 			require.ErrorContains(t, err, s.String())
 			require.ErrorContains(t, err, e.String())
 		}

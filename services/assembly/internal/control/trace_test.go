@@ -77,7 +77,7 @@ func (m *fakeTrace) Text(i int32, _ ...string) string { return m.spans[i].url }
 // causes returns the causes of the faults in m.
 func causes(m *fakeTrace) []Cause {
 	var all []Cause
-	for _, f := range new(Examiner).Look(m).Faults {
+	for _, f := range new(Analyzer).Analyze(m).Faults {
 		all = append(all, f.Cause)
 	}
 	return all

@@ -149,7 +149,7 @@ func (dc *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, erro
 	}
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
 	for i := range view.Entries[:min(1, len(view.Entries))] { // all spans carry the same threshold
-		if state := threshold.ReadState(view.Request(int32(i)).BytesOf(view.Entries[i].State)); state.Sampled {
+		if state := threshold.ParseState(view.Request(int32(i)).BytesOf(view.Entries[i].State)); state.HasThreshold {
 			d.Threshold = state.Threshold.String()
 		}
 	}

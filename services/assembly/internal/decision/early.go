@@ -17,13 +17,13 @@ func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error
 	p, now := &dc.proposer, dc.cfg.Now()
 	q := &samplingv1.Proposals{Epoch: p.epoch}
 	var outcomes []policy.Outcome
-	if p.epoch == 0 || p.outdated || !p.set.Settles(now) {
+	if p.epoch == 0 || p.outdated || !p.set.CanDecideEarly(now) {
 		live.DrainFailed(nil)
 		return nil
 	}
 	live.DrainFailed(func(t *livetraces.Trace) {
-		summary := policy.Summarise(t.ID, &policySpans{t, p, rootOf(t)})
-		o, certain := p.set.Settled(&summary, now)
+		summary := policy.Summarize(t.ID, &policySpans{t, p, rootOf(t)})
+		o, certain := p.set.EvaluateEarly(&summary, now)
 		if !certain {
 			return
 		}

@@ -30,7 +30,7 @@ type proposer struct {
 	// upgrades is set if a late error span turns a drop into a keep.
 	upgrades bool
 	set      *policy.Set
-	memory   policy.Memory
+	memory   policy.State
 	shadow   *shadowSet // nil without a shadow policy set
 	report   trafficReport
 	// linked maps each trace being evaluated to the decision on its link target.
@@ -70,7 +70,7 @@ func (ps *policySpans) Len() int { return len(ps.Entries) }
 func (ps *policySpans) At(i int) (*otlp.Traces, *otlp.Span) {
 	e, s := &ps.Entries[i], &ps.owner.span
 	s.Trace, s.ID, s.Parent, s.Start, s.End = ps.ID, e.ID, e.Parent, e.Start, e.End
-	s.Name, s.State, s.Raw, s.Keys, s.Flags = e.Name, e.State, e.Raw, e.Keys, uint32(e.Flags)
+	s.Name, s.TraceState, s.Raw, s.Keys, s.Flags = e.Name, e.State, e.Raw, e.Keys, uint32(e.Flags)
 	s.Resource, s.Scope, s.Kind, s.Status = e.Resource, e.Scope, e.Kind, e.Status
 	return &ps.Parts[e.Part].Batch.View, s
 }
@@ -217,12 +217,12 @@ func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
 	q.Epoch, q.Outcomes = p.epoch, q.Outcomes[:0]
 	q.TraceIds, q.OutcomeIndexes, q.StartSeconds = q.TraceIds[:0], q.OutcomeIndexes[:0], q.StartSeconds[:0]
 	for i, t := range traces {
-		p.traces = append(p.traces, policy.Summarise(t.ID, &p.spans[i]))
+		p.traces = append(p.traces, policy.Summarize(t.ID, &p.spans[i]))
 		if t.Linked {
 			p.follow(t, &p.traces[i])
 		}
 	}
-	p.outcomes = p.set.Judge(&p.memory, now, p.traces)
+	p.outcomes = p.set.Evaluate(&p.memory, now, p.traces)
 	clear(p.outcomeIndex)
 	p.decisions = p.decisions[:0]
 	for i, t := range traces {

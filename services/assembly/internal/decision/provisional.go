@@ -135,7 +135,7 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		if int(at) >= len(q.GetOutcomeIndexes()) {
 			return fmt.Errorf("reconcile provisional decisions: index %d out of range for %d proposals", at, len(q.GetOutcomeIndexes()))
 		}
-		r := control.Ruling{Provisional: true, Stands: ControlVerdict(e.GetDecision()), Proposed: control.Drop}
+		r := control.DecisionInfo{Provisional: true, Final: ControlVerdict(e.GetDecision()), Proposed: control.Drop}
 		if q.GetOutcomes()[q.GetOutcomeIndexes()[at]].GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 			r.Proposed = control.Keep
 		}
@@ -143,7 +143,7 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		if cause, detail := r.Conflict(); cause != "" {
 			dc.cfg.ReportFault(control.Fault{Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
 		}
-		if r.Proposed != control.Keep || r.Stands != control.Keep {
+		if r.Proposed != control.Keep || r.Final != control.Keep {
 			continue
 		}
 		f, err := dc.amend(t, e.GetDecision())

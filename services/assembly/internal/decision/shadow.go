@@ -14,7 +14,7 @@ import (
 type shadowSet struct {
 	message *samplingv1.PolicySet
 	set     *policy.Set
-	memory  policy.Memory
+	memory  policy.State
 	counts  map[verdictPair]*samplingv1.TrialCount
 }
 
@@ -42,7 +42,7 @@ func (s *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Tra
 		return
 	}
 	s.memory.Share = p.memory.Share // otherwise every replica would spend the entire budget
-	for i, o := range s.set.Judge(&s.memory, now, p.traces) {
+	for i, o := range s.set.Evaluate(&s.memory, now, p.traces) {
 		active := &p.outcomes[i]
 		key := verdictPair{active.Keep, o.Keep, active.Policy, o.Policy}
 		c := s.counts[key]

@@ -182,7 +182,7 @@ func (p *Peers) departedAddresses() (addresses []string) {
 func (p *Peers) connect(address string) *peer {
 	o := &peer{
 		address: address, status: periodic.Task{Name: "query assembly replica " + address},
-		breaker: breaker.New(breaker.Settings{Failures: BreakerFailures, Wait: func(int) time.Duration { return BreakerTimeout }}),
+		breaker: breaker.New(breaker.Settings{FailureThreshold: BreakerFailures, OpenTimeout: func(int) time.Duration { return BreakerTimeout }}),
 	}
 	conn, closeConn, err := p.dial(address)
 	if err != nil {

@@ -89,7 +89,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	}
 	fl.cfg.SpanMetrics.RecordExemplars(t.ID, &fl.view, t.Quality != nil)
 	state := model.SamplingState(r.Decision)
-	state.Randomness, state.Random = t.Randomness, t.Follows
+	state.Randomness, state.HasRandomness = t.Randomness, t.Follows
 	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
 	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
 		fl.out = otlp.Writer{} // release its equally large buffer

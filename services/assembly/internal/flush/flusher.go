@@ -46,8 +46,8 @@ type Config struct {
 	Store       tracestore.Store
 	Forwarder   *forwarder.Forwarder // optional
 	SpanMetrics *spanmetrics.Recorder
-	Clocks      *skew.Book
-	Faults      *control.Board // changes are committed with each round
+	Clocks      *skew.Estimator
+	Faults      *control.FaultRegistry // changes are committed with each round
 	ReportFault func(control.Fault, time.Time)
 
 	Now        func() time.Time

@@ -32,7 +32,7 @@ func (fl *Flusher) inspect(traces []*livetraces.Trace) {
 		fl.load(t)
 		fl.examine(t, fl.cfg.SpanMetrics.RecordTrace(&fl.view, now), now)
 		if i < inspectSample {
-			clocks.Learn(fl.cfg.Clocks, fl.view.ClockTrace(), now)
+			clocks.Observe(fl.cfg.Clocks, fl.view.ClockTrace(), now)
 			t.Quality = &model.TraceQuality{
 				Services: slices.Clone(fl.view.Services), Complete: model.MissingSpans(fl.view.Tree) == 0, Conflicting: t.Conflicting > 0,
 			}
@@ -56,17 +56,17 @@ const maxOrphanedTraces = 10_000
 
 // faultDetectors holds the state of control-flow fault detection.
 type faultDetectors struct {
-	perTrace    control.Examiner
-	orphans     *control.Absences
-	propagation *control.Seams
+	perTrace    control.Analyzer
+	orphans     *control.OrphanTracker
+	propagation *control.PropagationDetector
 	trace       model.ControlTrace
 }
 
 func newFaultDetectors(cfg *Config) faultDetectors {
 	return faultDetectors{
-		orphans: control.NewAbsences(cfg.OrphanTimeout, maxOrphanedTraces),
+		orphans: control.NewOrphanTracker(cfg.OrphanTimeout, maxOrphanedTraces),
 		// Spans arrive soon after they end, and a trace closes when idle or at its maximum wait.
-		propagation: control.NewSeams(cfg.TraceMaxWait + 2*cfg.TraceIdleTimeout),
+		propagation: control.NewPropagationDetector(cfg.TraceMaxWait + 2*cfg.TraceIdleTimeout),
 	}
 }
 
@@ -74,7 +74,7 @@ func newFaultDetectors(cfg *Config) faultDetectors {
 func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
 	w, tv := &fl.detectors, &fl.view
 	w.trace = model.ControlTrace{TraceView: tv, TraceID: t.ID}
-	t.Signs = w.perTrace.Look(&w.trace)
+	t.Signs = w.perTrace.Analyze(&w.trace)
 	for i := range t.Signs.Faults {
 		fl.cfg.ReportFault(t.Signs.Faults[i], now)
 	}
@@ -85,18 +85,18 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 	fl.conflicting.Add(t.Conflicting)
 	for _, c := range unmatched {
 		e := &tv.Entries[c.Span]
-		if !w.propagation.Looks(c.Server, e.Start, e.End, now) {
+		if !w.propagation.WantsCall(c.Server, e.Start, e.End, now) {
 			continue
 		}
-		w.propagation.Waits(c.Server, control.Call{
+		w.propagation.AddCall(c.Server, control.Call{
 			Trace: t.ID, Span: e.ID, Client: tv.Service(c.Span), Start: e.Start, End: e.End,
 			URL: tv.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
 	for _, i := range tv.Tree.Roots {
 		// A root with a link started a new trace deliberately.
-		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.Listens(e.Start, e.End) {
-			w.propagation.Comes(control.Request{
+		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.WantsRequest(e.Start, e.End) {
+			w.propagation.AddRequest(control.Request{
 				Trace: t.ID, Span: e.ID, Service: tv.Service(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
 				Address: tv.AttrText(i, "server.address", "net.host.name"), Path: tv.AttrText(i, "url.path", "http.target"),
 			})
@@ -112,7 +112,7 @@ func (fl *Flusher) detectControlFaults(decided []decision.DecidedTrace, outcomes
 			fl.detectors.orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
 		} else if fl.detectors.orphans.Watched(t.ID) {
 			for j := range t.Entries {
-				fl.detectors.orphans.Came(t.ID, t.Entries[j].ID, c.Time)
+				fl.detectors.orphans.ObserveSpan(t.ID, t.Entries[j].ID, c.Time)
 			}
 		}
 		fl.conflicting.Add(outcomes[i].Conflicting)
@@ -132,11 +132,11 @@ func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome
 		before = r.Trace.Due // another replica may have kept it early while it was open here
 	}
 	elsewhere := decideTime != nil && decideTime.AsTime().UnixNano() < before
-	q := control.Ruling{
+	q := control.DecisionInfo{
 		Late: elsewhere || o.Late(), Failed: r.Trace.Failed, Unsampled: r.Trace.Signs.Unsampled,
 		Upgraded: r.Decision.GetUpgraded() && o.NewKept, // report only the first fragment
 	}
-	q.Stands, q.Proposed = decision.ControlVerdict(r.Decision), decision.ControlVerdict(r.Proposed)
+	q.Final, q.Proposed = decision.ControlVerdict(r.Decision), decision.ControlVerdict(r.Proposed)
 	cause, detail := q.Conflict()
 	if cause == "" {
 		return
@@ -144,14 +144,14 @@ func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome
 	fl.load(r.Trace)
 	tv := &fl.view
 	at, _ := tv.First()
-	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Place: control.Place{Service: tv.Service(at), Operation: tv.Operation(at)}}
+	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Location: control.Location{Service: tv.Service(at), Operation: tv.Operation(at)}}
 	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
 	fl.cfg.ReportFault(f, now)
 }
 
 // reportOverdue reports parents and propagated contexts that have not arrived in time.
 func (fl *Flusher) reportOverdue(now time.Time) {
-	for _, found := range [][]control.Fault{fl.detectors.orphans.Lost(now), fl.detectors.propagation.Broken(now)} {
+	for _, found := range [][]control.Fault{fl.detectors.orphans.Expire(now), fl.detectors.propagation.Detect(now)} {
 		for i := range found {
 			fl.cfg.ReportFault(found[i], now)
 		}

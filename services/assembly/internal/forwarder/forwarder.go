@@ -44,9 +44,9 @@ type Forwarder struct {
 
 // destination is one OTLP backend with its WAL checkpoint.
 type destination struct {
-	checkpoint *wal.Mark
+	checkpoint *wal.Checkpoint
 	exporter   *export.Exporter
-	dispatcher *handoff.Pump
+	dispatcher *handoff.Dispatcher
 }
 
 // record is a WAL record being built. Concatenated OTLP requests form a valid request.
@@ -88,11 +88,11 @@ func (f *Forwarder) open(dest export.Config, deps export.Deps) (w destination, e
 	if w.exporter, err = export.New(dest, deps); err != nil {
 		return w, err
 	}
-	if w.checkpoint, err = f.wal.Mark(dest.Name); err != nil {
+	if w.checkpoint, err = f.wal.Checkpoint(dest.Name); err != nil {
 		return w, err
 	}
-	w.dispatcher, err = handoff.NewPump(handoff.PumpConfig{
-		Sender: senderName, Signal: dest.Signal, Log: &walSource{Mark: w.checkpoint, wal: f.wal}, Receiver: w.exporter, Logger: deps.Log,
+	w.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{
+		Sender: senderName, Signal: dest.Signal, Source: &walSource{Checkpoint: w.checkpoint, wal: f.wal}, Consumer: w.exporter, Logger: deps.Log,
 	})
 	return w, err
 }
@@ -100,9 +100,9 @@ func (f *Forwarder) open(dest export.Config, deps export.Deps) (w destination, e
 // pruneCheckpoints removes the checkpoints of destinations that are no longer configured. The
 // default checkpoint, where new destinations start, is kept at the end of the WAL.
 func (f *Forwarder) pruneCheckpoints() error {
-	for _, m := range f.wal.Marks()[1:] {
+	for _, m := range f.wal.Checkpoints()[1:] {
 		if !slices.ContainsFunc(f.destinations, func(w destination) bool { return w.checkpoint.Stats().Name == m.Name }) {
-			if err := f.wal.Forget(m.Name); err != nil {
+			if err := f.wal.DeleteCheckpoint(m.Name); err != nil {
 				return err
 			}
 		}
@@ -169,7 +169,7 @@ func split(request otlp.Part) ([]otlp.Part, error) {
 		resource := &view.Resources[scope.Parent]
 		limit = max(limit, 2*int(resource.Self.Len+resource.Schema.Len+scope.Self.Len+scope.Schema.Len))
 	}
-	return otlp.Split(otlp.SignalTraces, request.Bytes, otlp.Bounds{Bytes: limit})
+	return otlp.Split(otlp.SignalTraces, request.Bytes, otlp.Limits{Bytes: limit})
 }
 
 // write appends r, unless it is empty, and resets it.
@@ -217,7 +217,7 @@ func (f *Forwarder) append(ctx context.Context, spans int, parts [][]byte) error
 }
 
 func (f *Forwarder) discardOldest(ctx context.Context) error {
-	upTo := f.wal.Within(f.limit / 2)
+	upTo := f.wal.PositionWithin(f.limit / 2)
 	for _, w := range f.destinations {
 		before := w.checkpoint.Stats().ReleasedTotal
 		if err := w.checkpoint.Release(upTo); err != nil {
@@ -230,7 +230,7 @@ func (f *Forwarder) discardOldest(ctx context.Context) error {
 
 // walSource adapts the WAL to handoff.Source.
 type walSource struct {
-	*wal.Mark
+	*wal.Checkpoint
 	wal    *wal.Log
 	reader *wal.Reader
 }
@@ -255,7 +255,7 @@ func (s *walSource) Read(ctx context.Context, position uint64) ([]byte, error) {
 
 func (s *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
 	if errors.Is(err, wal.ErrClosed) {
-		err = handoff.ErrEnded
+		err = handoff.ErrSourceClosed
 	}
 	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data}, err
 }

@@ -76,7 +76,7 @@ type batchParser struct {
 	next     []int32 // per span: the next span of its group, or -1
 	table    []int32 // open-addressing table from trace ID to group index + 1
 	spans    int     // total over all groups
-	keys     []otlp.Keys
+	keys     []otlp.KeyFilter
 	keyIndex []int32    // per span: index into keys
 	keyCache [128]int32 // by hash: index + 1 into keys
 	fresh    []int32
@@ -115,7 +115,7 @@ func (parser *batchParser) parse(payload []byte) error {
 	parser.keyIndex, parser.keys = slices.Grow(parser.keyIndex[:0], n)[:n], parser.keys[:0]
 	clear(parser.keyCache[:])
 	for i := range parser.view.Spans {
-		if parser.view.Spans[i].Fault == 0 {
+		if parser.view.Spans[i].Violation == 0 {
 			parser.addToGroup(int32(i))
 			parser.keyIndex[i] = parser.internKeys(&parser.view.Spans[i].Keys)
 			parser.spans++
@@ -125,7 +125,7 @@ func (parser *batchParser) parse(payload []byte) error {
 }
 
 // internKeys returns the index of an attribute key filter. Most spans of a batch share a few.
-func (parser *batchParser) internKeys(k *otlp.Keys) int32 {
+func (parser *batchParser) internKeys(k *otlp.KeyFilter) int32 {
 	at := &parser.keyCache[k.Hash()%uint64(len(parser.keyCache))]
 	if *at == 0 || parser.keys[*at-1] != *k {
 		parser.keys = append(parser.keys, *k)

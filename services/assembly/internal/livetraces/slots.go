@@ -107,7 +107,7 @@ func (s *spanRef) entry(parts []checkpoint.Part) model.Entry {
 		Raw: otlp.Range{Off: s.offset, Len: s.size >> partBits}, Scope: int32(s.scope), Resource: from.View.Scopes[s.scope].Parent, Keys: from.Keys[s.keys],
 		Flags: uint32(s.flags & (1<<flagBits - 1)), Status: uint8(s.flags >> flagBits & (1<<statusBits - 1)), Links: uint32(s.flags >> (flagBits + statusBits)),
 	}
-	from.View.Head(&span)
+	from.View.ScanHead(&span)
 	return model.NewEntry(&span, int32(n))
 }
 
@@ -209,7 +209,7 @@ func (s *slotTable) refs(l *slot) []spanRef {
 
 func (s *slotTable) idOf(l *slot, ref *spanRef) id.Span {
 	span := otlp.Span{Raw: otlp.Range{Off: ref.offset, Len: ref.size >> partBits}}
-	s.batches.all[l.batch[ref.size&(slotParts-1)]].View.Head(&span)
+	s.batches.all[l.batch[ref.size&(slotParts-1)]].View.ScanHead(&span)
 	return span.ID
 }
 

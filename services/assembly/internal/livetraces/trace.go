@@ -42,7 +42,7 @@ type Trace struct {
 	// table is an open-addressing table from span ID to entry index + 1, used for large traces.
 	table []int32
 	// Signs is set by inspection. State is guarded by Buffer.waitingMu.
-	Signs control.Signs
+	Signs control.Analysis
 	State control.State
 }
 
@@ -172,7 +172,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 		e := &t.Entries[i]
 		v := &t.Parts[e.Part].Batch.View
 		if e.State.Len > 0 {
-			if s := threshold.ReadState(v.BytesOf(e.State)); s.Random || s.Sampled {
+			if s := threshold.ParseState(v.BytesOf(e.State)); s.HasRandomness || s.HasThreshold {
 				return id.Trace{}, false
 			}
 		}
@@ -180,7 +180,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 			continue
 		}
 		for l := range v.Links(&otlp.Span{Raw: e.Raw}) {
-			if other, _ := v.Linked(l); !other.IsZero() && other != t.ID {
+			if other, _ := v.LinkTarget(l); !other.IsZero() && other != t.ID {
 				target, ok = other, true
 				break
 			}

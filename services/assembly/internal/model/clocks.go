@@ -15,7 +15,7 @@ import (
 func (ts *TraceSummary) Clocks() clocks.Clocks {
 	all := make(clocks.Clocks)
 	for _, c := range ts.Proto.GetClocks() {
-		all[c.GetHost()] = skew.Offset{Standing: skew.Standing(max(c.GetStanding(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
+		all[c.GetHost()] = skew.Offset{Status: skew.Status(max(c.GetStanding(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
 	}
 	return all
 }
@@ -35,9 +35,9 @@ func (tv *TraceView) Align(c clocks.Clocks) (guessed []int32) {
 // SetClocks records the clock offsets of the trace and corrects its start and duration where the
 // skew is certain. The offsets in stored, which may be nil, win unless they cover fewer hosts,
 // because they were estimated closer to the time of the trace.
-func (ts *TraceSummary) SetClocks(estimator *skew.Book, stored *TraceSummary, tv *TraceView, now time.Time) {
+func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummary, tv *TraceView, now time.Time) {
 	ts.Proto.Clocks = nil
-	for _, r := range clocks.Read(estimator, tv.ClockTrace(), now) {
+	for _, r := range clocks.Estimate(estimator, tv.ClockTrace(), now) {
 		ts.Proto.Clocks = append(ts.Proto.Clocks, ClockOffset(r.Host, r.Offset))
 	}
 	if stored != nil && len(stored.Proto.GetClocks()) >= len(ts.Proto.GetClocks()) {
@@ -55,8 +55,8 @@ func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
 
 // ClockOffset converts an offset to its protobuf form.
 func ClockOffset(host string, o skew.Offset) *assemblyv1.ClockOffset {
-	m := &assemblyv1.ClockOffset{Host: host, Standing: assemblyv1.ClockStanding(o.Standing + 1)}
-	if o.Standing == skew.Known {
+	m := &assemblyv1.ClockOffset{Host: host, Standing: assemblyv1.ClockStanding(o.Status + 1)}
+	if o.Status == skew.Known {
 		m.Lower, m.Upper = durationpb.New(o.Lower), durationpb.New(o.Upper)
 	}
 	return m

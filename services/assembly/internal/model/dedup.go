@@ -64,5 +64,5 @@ func Deduplicate(spans []Spans) ([]Spans, *TraceView, error) {
 // Content returns the encoding of span i without its tracestate, which sampling rewrites.
 func (tv *TraceView) Content(i int32) []byte {
 	e := &tv.Entries[i]
-	return tv.Request(i).AppendStateless(nil, &otlp.Span{Raw: e.Raw, State: e.State})
+	return tv.Request(i).AppendWithoutTraceState(nil, &otlp.Span{Raw: e.Raw, TraceState: e.State})
 }

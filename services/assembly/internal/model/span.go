@@ -13,7 +13,7 @@ type Source struct {
 	// Services holds the service name of each resource.
 	Services []string
 	// Keys holds the distinct attribute key filters of the spans.
-	Keys []otlp.Keys
+	Keys []otlp.KeyFilter
 	// Received is the ingestion time in Unix nanoseconds, or 0 if unknown.
 	Received int64
 	// Tenant is empty if unknown.
@@ -28,7 +28,7 @@ type Entry struct {
 	Raw        otlp.Range
 	Name       otlp.Range
 	State      otlp.Range
-	Keys       otlp.Keys
+	Keys       otlp.KeyFilter
 	Resource   int32
 	Scope      int32
 	// Part is the index of the span's Source within its trace.
@@ -44,7 +44,7 @@ type Entry struct {
 // NewEntry returns the entry of a span in the source with the given index.
 func NewEntry(s *otlp.Span, part int32) Entry {
 	return Entry{
-		ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End, Raw: s.Raw, Name: s.Name, State: s.State, Keys: s.Keys,
+		ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End, Raw: s.Raw, Name: s.Name, State: s.TraceState, Keys: s.Keys,
 		Resource: s.Resource, Scope: s.Scope, Part: part, Kind: s.Kind, Status: s.Status,
 		Flags: uint16(s.Flags), Links: uint8(min(s.Links, math.MaxUint8)),
 	}

@@ -171,7 +171,7 @@ func (tv *TraceView) Received() uint64 {
 
 // MissingSpans returns a lower bound on the number of spans not received.
 func MissingSpans(t *tree.Tree) int {
-	if n := len(t.Missing()); n > 0 || len(t.Roots) > 0 {
+	if n := len(t.MissingParents()); n > 0 || len(t.Roots) > 0 {
 		return n
 	}
 	return 1 // the root; in the case above it may be one of the missing parents

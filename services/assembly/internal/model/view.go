@@ -88,7 +88,7 @@ func (tv *TraceView) Operation(i int32) string { return tv.Request(i).Text(tv.En
 
 func (tv *TraceView) attr(i int32, key string) (otlp.Value, bool) {
 	e := &tv.Entries[i]
-	if !e.Keys.May(key) { // fast path
+	if !e.Keys.MayContain(key) { // fast path
 		return otlp.Value{}, false
 	}
 	return tv.Request(i).SpanAttr(&otlp.Span{Raw: e.Raw, Keys: e.Keys}, key)
@@ -156,7 +156,7 @@ func (tv *TraceView) deepestFailure() int32 {
 // SamplingState returns the tracestate values for spans kept by d.
 func SamplingState(d *samplingv1.Decision) threshold.State {
 	t, err := threshold.Parse(d.GetThreshold())
-	return threshold.State{Threshold: t, Sampled: err == nil}
+	return threshold.State{Threshold: t, HasThreshold: err == nil}
 }
 
 // ParseView scans encoded spans into a new view, preserving their order.
@@ -223,13 +223,13 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 			arrivals = append(arrivals, Arrival{Time: from.Received, Tenant: from.Tenant})
 		}
 		arrivals[len(arrivals)-1].Spans++
-		v, span := &sources[e.Part].View, otlp.Span{Raw: e.Raw, Scope: e.Scope, State: e.State}
-		if !sampled.Sampled {
+		v, span := &sources[e.Part].View, otlp.Span{Raw: e.Raw, Scope: e.Scope, TraceState: e.State}
+		if !sampled.HasThreshold {
 			w.AddSpan(v, &span)
 			continue
 		}
 		state = threshold.AppendState(state[:0], v.BytesOf(e.State), sampled)
-		w.AddSpanWithState(v, &span, state)
+		w.AddSpanWithTraceState(v, &span, state)
 	}
 	return Spans{Request: w.Bytes(), Arrivals: arrivals}
 }
@@ -268,7 +268,7 @@ func (tv *TraceView) linked(trace id.Trace, i int32) iter.Seq[id.Span] {
 		}
 		view := tv.Request(i)
 		for l := range view.Links(&otlp.Span{Raw: tv.Entries[i].Raw}) {
-			if t, span := view.Linked(l); t == trace && !yield(span) {
+			if t, span := view.LinkTarget(l); t == trace && !yield(span) {
 				return
 			}
 		}

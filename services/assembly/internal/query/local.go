@@ -25,8 +25,8 @@ type Local struct {
 	Live          *livetraces.Buffer
 	Store         tracestore.Store
 	SpanMetrics   *spanmetrics.Recorder
-	FaultRegistry *control.Board
-	Clocks        *skew.Book
+	FaultRegistry *control.FaultRegistry
+	Clocks        *skew.Estimator
 	Ledger        func() *assemblyv1.GetLedgerResponse
 	Quality       func() *assemblyv1.ListQualityResponse
 	Now           func() time.Time

@@ -38,7 +38,7 @@ func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracest
 
 // Stats returns the RED statistics of all replicas over a window, including the operations of
 // service if it is not empty.
-func (qr *Querier) Stats(ctx context.Context, window red.Span, service string) (all red.Reading, err error) {
+func (qr *Querier) Stats(ctx context.Context, window red.Window, service string) (all red.Snapshot, err error) {
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		all = qr.local.SpanMetrics.Stats(window, service)
 		return nil
@@ -50,7 +50,7 @@ func (qr *Querier) Stats(ctx context.Context, window red.Span, service string) (
 		return parseStats(resp)
 	})
 	for _, o := range remote {
-		all.Merge(o.Reading)
+		all.Merge(o.Snapshot)
 	}
 	return all, err
 }
@@ -134,7 +134,7 @@ func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assembl
 	for _, o := range remote {
 		lists = append(lists, o.GetFaults())
 	}
-	return control.Join(lists...).List(q)
+	return control.MergeFaults(lists...).List(q)
 }
 
 // DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If

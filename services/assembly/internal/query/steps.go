@@ -56,7 +56,7 @@ func (m *StepMerger) Step(ctx context.Context, end time.Time) (step red.Step, ok
 			return step, false, err
 		}
 		for _, part := range parts {
-			step.Merge(part.Reading)
+			step.Merge(part.Snapshot)
 			ok = ok && !part.partial
 		}
 	}

@@ -109,13 +109,13 @@ func parseTable(resp *assemblyv1.TallyTracesResponse) (*peerTable, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.Join(groupby.Row{Key: string(m.GetKey()), Group: g})
+		t.MergeRow(groupby.Row{Key: string(m.GetKey()), Group: g})
 	}
 	other, err := parseGroup(resp.GetOther())
 	if err != nil {
 		return nil, err
 	}
-	t.JoinOther(other)
+	t.MergeOther(other)
 	return t, nil
 }
 
@@ -123,7 +123,7 @@ func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
 	g := &groupby.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
 	at := 0
 	for i, delta := range m.GetBuckets() {
-		if at += int(delta); i >= len(m.GetWeights()) || !g.Weigh(at, m.GetWeights()[i]) {
+		if at += int(delta); i >= len(m.GetWeights()) || !g.AddBucket(at, m.GetWeights()[i]) {
 			return nil, errors.New("invalid histogram bucket in aggregate group")
 		}
 	}
@@ -144,7 +144,7 @@ func EncodeGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
 type peerStats struct {
 	node    string
 	partial bool // the peer started during the step
-	red.Reading
+	red.Snapshot
 }
 
 // GetNode implements fanout.Response.
@@ -152,24 +152,24 @@ func (r *peerStats) GetNode() string { return r.node }
 
 func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
 	r, valid := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
-	parse := func(m *assemblyv1.NamedFigures) red.Figures {
-		all, ok := red.SketchOf(m.GetFirstBucket(), m.GetBuckets())
-		own, selfOK := red.SketchOf(m.GetFirstOwnBucket(), m.GetOwnBuckets())
+	parse := func(m *assemblyv1.NamedFigures) red.Stats {
+		all, ok := red.SketchFromBuckets(m.GetFirstBucket(), m.GetBuckets())
+		own, selfOK := red.SketchFromBuckets(m.GetFirstOwnBucket(), m.GetOwnBuckets())
 		valid = valid && ok && selfOK
-		return red.Figures{
+		return red.Stats{
 			Requests: m.GetRequests(), Errors: m.GetErrors(), Asynchronous: m.GetAsynchronous(), Duration: all,
 			Done: m.GetDone(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
 			Load: red.Load{Mean: m.GetMeanConcurrency(), Peak: m.GetPeakConcurrency(), Utilisation: m.GetUtilisation()},
 		}
 	}
 	for _, m := range resp.GetServices() {
-		r.Nodes = append(r.Nodes, red.NodeFigures{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Figures: parse(m)})
+		r.Nodes = append(r.Nodes, red.NodeStats{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Stats: parse(m)})
 	}
 	for _, m := range resp.GetOperations() {
-		r.Operations = append(r.Operations, red.OperationFigures{Name: m.GetName(), WaitsByDesign: m.GetWaitsByDesign(), Figures: parse(m)})
+		r.Operations = append(r.Operations, red.OperationStats{Name: m.GetName(), LongRunning: m.GetWaitsByDesign(), Stats: parse(m)})
 	}
 	for _, m := range resp.GetEdges() {
-		r.Edges = append(r.Edges, red.EdgeFigures{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Figures: parse(m)})
+		r.Edges = append(r.Edges, red.EdgeStats{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Stats: parse(m)})
 	}
 	if !valid {
 		return nil, errors.New("invalid histogram bucket in RED statistics")
@@ -178,7 +178,7 @@ func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
 }
 
 // EncodeStats converts RED statistics for a peer response.
-func EncodeStats(name string, f *red.Figures) *assemblyv1.NamedFigures {
+func EncodeStats(name string, f *red.Stats) *assemblyv1.NamedFigures {
 	m := &assemblyv1.NamedFigures{
 		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, Done: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
 		MeanConcurrency: f.Load.Mean, PeakConcurrency: f.Load.Peak, Utilisation: f.Load.Utilisation,

@@ -22,7 +22,7 @@ import (
 const Other = "other"
 
 // MaxClockSkew is how far in the future a span may end.
-const Ahead = 10 * time.Second
+const MaxClockSkew = 10 * time.Second
 
 const (
 	fineSteps   = 36
@@ -57,7 +57,7 @@ const (
 type Edge struct{ Client, Server string }
 
 // Aggregator accumulates RED statistics. It is not safe for concurrent use.
-type Book struct {
+type Aggregator struct {
 	limits         Limits
 	fine           resolution
 	coarse         resolution
@@ -88,7 +88,7 @@ type operation struct {
 }
 
 // SlowThreshold is the minimum duration of a long-running span in nanoseconds, about one second.
-const Held = 1 << 30
+const SlowThreshold = 1 << 30
 
 // isLongRunning reports whether at least half of the slow spans were expected to be slow.
 func (o *operation) isLongRunning() bool { return o.longRunning > 0 && 2*o.longRunning >= o.slow }
@@ -107,7 +107,7 @@ type Request struct {
 	// Asynchronous reports that the caller did not wait for a response.
 	Asynchronous bool
 	// LongRunning excludes a call from its edge's latency. See Node.IsLongRunning.
-	Waits bool
+	LongRunning bool
 	// Kind and Status are OTLP enum values.
 	Kind, Status uint8
 }
@@ -122,25 +122,25 @@ type Work struct {
 }
 
 // New returns an empty Aggregator.
-func New(l Limits) *Book {
-	return &Book{
+func New(l Limits) *Aggregator {
+	return &Aggregator{
 		limits: l, fine: newResolution(l.Step, fineSteps), coarse: newResolution(coarseStep, coarseSteps),
 		services: make(map[string]*Node), edges: make(map[Edge]*edgeState),
 	}
 }
 
 // Overflow returns how often a key was aggregated under Other.
-func (a *Book) Overflow() uint64 { return a.overflow }
+func (a *Aggregator) Overflow() uint64 { return a.overflow }
 
 // InRange reports whether a span that ended at end, in Unix nanoseconds, can be recorded now.
 func InRange(end uint64, now time.Time) bool {
 	at := now.UnixNano()
-	return end > uint64(at-int64(Retention)) && end <= uint64(at+int64(Ahead))
+	return end > uint64(at-int64(Retention)) && end <= uint64(at+int64(MaxClockSkew))
 }
 
 // Node returns the named node, creating it if necessary, and raises its kind to at least k. The
 // node is valid until the next call to Expire.
-func (a *Book) Node(name string, k Kind) *Node {
+func (a *Aggregator) Node(name string, k Kind) *Node {
 	n, ok := a.services[name]
 	if !ok {
 		if len(a.services) >= a.limits.Services && name != Other {
@@ -155,11 +155,11 @@ func (a *Book) Node(name string, k Kind) *Node {
 }
 
 // Touch marks the node as active at end, in Unix nanoseconds.
-func (n *Node) See(end uint64) { n.requests.last = max(n.requests.last, end) }
+func (n *Node) Touch(end uint64) { n.requests.last = max(n.requests.last, end) }
 
 // RecordRequest records a request for a node and one of its operations. Long-running operations are
 // excluded from the node's latency. It does not retain name.
-func (a *Book) Request(n *Node, name []byte, r Request) {
+func (a *Aggregator) RecordRequest(n *Node, name []byte, r Request) {
 	o := a.operation(n.operations, name)
 	a.addTotal(&o.series, r)
 	a.count(&o.history, r, true)
@@ -167,34 +167,34 @@ func (a *Book) Request(n *Node, name []byte, r Request) {
 }
 
 // RecordSpan records a span that is not a request.
-func (a *Book) Inner(n *Node, name []byte, r Request) {
+func (a *Aggregator) RecordSpan(n *Node, name []byte, r Request) {
 	o := a.operation(n.otherSpans, name)
 	o.last = max(o.last, r.End)
 	a.addTotal(&o.series, r)
 }
 
 // SlowSpan describes a span that lasted at least SlowThreshold.
-type Slow struct {
+type SlowSpan struct {
 	Name []byte // not retained
 	// Kind is an OTLP enum value.
 	Kind uint8
 	// LongRunning reports that the span is expected to be slow, such as a stream or long poll.
-	Waits bool
+	LongRunning bool
 }
 
 // RecordSlow classifies a slow span that has already been recorded.
-func (a *Book) Slow(n *Node, s Slow) {
+func (a *Aggregator) RecordSlow(n *Node, s SlowSpan) {
 	o := a.operation(n.operationsOfKind(s.Kind), s.Name)
 	o.slow++
-	o.longRunning += uint32(boolToCount(s.Waits))
-	a.hasLongRunning = a.hasLongRunning || s.Waits
+	o.longRunning += uint32(boolToCount(s.LongRunning))
+	a.hasLongRunning = a.hasLongRunning || s.LongRunning
 }
 
 // HasLongRunning reports whether any long-running span has been recorded.
-func (a *Book) Waiting() bool { return a.hasLongRunning }
+func (a *Aggregator) HasLongRunning() bool { return a.hasLongRunning }
 
 // IsLongRunning reports whether most slow spans of this name and OTLP kind are expected to be slow.
-func (n *Node) Waits(name []byte, kind uint8) bool {
+func (n *Node) IsLongRunning(name []byte, kind uint8) bool {
 	o := n.operationsOfKind(kind)[string(name)]
 	return o != nil && o.isLongRunning()
 }
@@ -206,7 +206,7 @@ func (n *Node) operationsOfKind(kind uint8) map[string]*operation {
 	return n.otherSpans
 }
 
-func (a *Book) operation(names map[string]*operation, name []byte) *operation {
+func (a *Aggregator) operation(names map[string]*operation, name []byte) *operation {
 	o, ok := names[string(name)]
 	if !ok {
 		name := string(name)
@@ -225,11 +225,11 @@ func (a *Book) operation(names map[string]*operation, name []byte) *operation {
 // RecordCall records a call on an edge. r is the client's view, and served is the server's or,
 // without a server span, the client's again. For an uninstrumented server, the call also counts as
 // its request.
-func (a *Book) Call(e Edge, server Kind, r, served Request) {
+func (a *Aggregator) RecordCall(e Edge, server Kind, r, served Request) {
 	n := a.Node(e.Server, server)
 	e = Edge{a.Node(e.Client, 0).name, n.name}
 	if n.kind != Service {
-		a.count(&n.requests, r, !r.Waits)
+		a.count(&n.requests, r, !r.LongRunning)
 	}
 	l, ok := a.edges[e]
 	if !ok {
@@ -242,10 +242,10 @@ func (a *Book) Call(e Edge, server Kind, r, served Request) {
 			a.edges[e] = l
 		}
 	}
-	a.count(&l.history, r, !r.Waits)
+	a.count(&l.history, r, !r.LongRunning)
 	t := &l.totals[ConnectionOf(server, r.Asynchronous)]
 	if *t == nil {
-		*t = &Traffic{Client: Histogram{Since: a.lastCollected}, Server: Histogram{Since: a.lastCollected}}
+		*t = &Traffic{Client: Histogram{StartTime: a.lastCollected}, Server: Histogram{StartTime: a.lastCollected}}
 	}
 	(*t).Failed += boolToCount(r.Error || served.Error)
 	(*t).Client.Add(r.Duration)
@@ -253,7 +253,7 @@ func (a *Book) Call(e Edge, server Kind, r, served Request) {
 }
 
 // RecordWork records the self time and error origin of a request.
-func (a *Book) Work(n *Node, k Work) {
+func (a *Aggregator) RecordWork(n *Node, k Work) {
 	a.each(&n.requests, k.End, func(f *slot) {
 		f.Done++
 		f.Self.Add(k.Self)
@@ -262,7 +262,7 @@ func (a *Book) Work(n *Node, k Work) {
 	})
 }
 
-func (a *Book) count(w *history, r Request, latency bool) {
+func (a *Aggregator) count(w *history, r Request, latency bool) {
 	start := r.End - min(r.Duration, r.End)
 	long := a.fine.crossesTick(start, r.End)
 	if long {
@@ -283,7 +283,7 @@ func (a *Book) count(w *history, r Request, latency bool) {
 }
 
 // each calls add for the fine and the coarse step that contain end.
-func (a *Book) each(w *history, end uint64, add func(*slot)) {
+func (a *Aggregator) each(w *history, end uint64, add func(*slot)) {
 	w.last = max(w.last, end)
 	if s := w.fine.at(int64(end)/int64(a.limits.Step), fineSteps); s != nil {
 		add(s)
@@ -294,7 +294,7 @@ func (a *Book) each(w *history, end uint64, add func(*slot)) {
 }
 
 // Expire removes keys that have been idle for Retention.
-func (a *Book) Forget(now time.Time) {
+func (a *Aggregator) Expire(now time.Time) {
 	before := uint64(now.Add(-Retention).UnixNano())
 	for name, n := range a.services {
 		for _, names := range []map[string]*operation{n.operations, n.otherSpans} {

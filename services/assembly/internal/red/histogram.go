@@ -23,9 +23,9 @@ const (
 // its scale to stay within 160 buckets. The zero value is empty.
 type Histogram struct {
 	exphist.Histogram[uint64]
-	Since uint64 // start time in Unix ns
-	Count uint64
-	Sum   uint64 // ns
+	StartTime uint64 // start time in Unix ns
+	Count     uint64
+	Sum       uint64 // ns
 	// Exemplar is the slowest kept span since the last collection, or zero.
 	Exemplar Exemplar
 }
@@ -52,7 +52,7 @@ func (h *Histogram) Add(ns uint64) {
 }
 
 // CountUpTo returns the number of durations of at most 2^exponent seconds.
-func (h *Histogram) UpTo(exponent int) uint64 {
+func (h *Histogram) CountUpTo(exponent int) uint64 {
 	n := h.Zero
 	for i, c := range h.Buckets {
 		if h.First+i < exponent<<h.Scale {
@@ -82,7 +82,7 @@ type Sketch struct{ counts exphist.Histogram[uint32] }
 
 // SketchFromBuckets is the inverse of Buckets. It takes ownership of counts and reports whether the
 // buckets are in range.
-func SketchOf(first uint32, counts []uint32) (s Sketch, ok bool) {
+func SketchFromBuckets(first uint32, counts []uint32) (s Sketch, ok bool) {
 	if uint64(first)+uint64(len(counts)) > sketchBuckets {
 		return s, false
 	}

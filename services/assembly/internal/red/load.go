@@ -64,7 +64,7 @@ func (r *ring) addActivity(start, end uint64, res *resolution) {
 	}
 }
 
-func (a *Book) load(w *history, s Span) (l Load) {
+func (a *Aggregator) load(w *history, s Window) (l Load) {
 	r, res, from, until := a.steps(w, s)
 	busyTicks := 0
 	for step := range r.within(from, until) {
@@ -78,7 +78,7 @@ func (a *Book) load(w *history, s Span) (l Load) {
 }
 
 // Loads returns the load of a service and of each of its operations.
-func (a *Book) Loads(service string, s Span) (own Load, operations map[string]Load) {
+func (a *Aggregator) Loads(service string, s Window) (own Load, operations map[string]Load) {
 	n := a.services[service]
 	if n == nil {
 		return own, nil

@@ -18,7 +18,7 @@ func TestLoadMatchesQueueingTheory(t *testing.T) {
 		for _, duration := range []time.Duration{2 * time.Millisecond, 100 * time.Millisecond, 3 * time.Second} {
 			b, rng := New(limits()), rand.New(rand.NewPCG(1, 2))
 			n := b.Node("cart", Service)
-			parts := []*Book{New(limits()), New(limits())}
+			parts := []*Aggregator{New(limits()), New(limits())}
 			rate := mean / duration.Seconds()
 			requests := 0
 			for now := -60.0; ; requests++ { // warm up to a steady state
@@ -27,9 +27,9 @@ func TestLoadMatchesQueueingTheory(t *testing.T) {
 				}
 				end := now + rng.ExpFloat64()*duration.Seconds()
 				r := Request{End: at(time.Duration(end * 1e9)), Duration: uint64((end - now) * 1e9)}
-				b.Request(n, []byte("get"), r)
+				b.RecordRequest(n, []byte("get"), r)
 				part := parts[requests*7/3%2]
-				part.Request(part.Node("cart", Service), []byte("get"), r)
+				part.RecordRequest(part.Node("cart", Service), []byte("get"), r)
 			}
 			window := Last(length, start().Add(length))
 			own, operations := b.Loads("cart", window)
@@ -40,8 +40,8 @@ func TestLoadMatchesQueueingTheory(t *testing.T) {
 			require.GreaterOrEqual(t, own.Peak, own.Mean)
 			require.InDelta(t, 1-math.Exp(-mean), own.Utilisation, min(noise, 0.3)+0.08, "mean %v of %v", mean, duration)
 
-			all := parts[0].Over(window, "cart")
-			all.Merge(parts[1].Over(window, "cart"))
+			all := parts[0].Snapshot(window, "cart")
+			all.Merge(parts[1].Snapshot(window, "cart"))
 			require.InDelta(t, own.Mean, all.Nodes[0].Load.Mean, 1e-9)
 			require.GreaterOrEqual(t, all.Nodes[0].Load.Peak, own.Peak-1e-9)
 			require.InDelta(t, 1-math.Exp(-mean), all.Operations[0].Load.Utilisation, min(noise, 0.3)+0.08, "mean %v of %v in parts", mean, duration)
@@ -53,7 +53,7 @@ func TestLongRequestLoadsEveryOverlappingStep(t *testing.T) {
 	for _, window := range []time.Duration{time.Minute, 30 * time.Minute} {
 		b := New(limits())
 		for range 3 {
-			b.Request(b.Node("cart", Service), []byte("watch"), Request{End: at(time.Hour), Duration: uint64(window / 2)})
+			b.RecordRequest(b.Node("cart", Service), []byte("watch"), Request{End: at(time.Hour), Duration: uint64(window / 2)})
 		}
 		l, _ := b.Loads("cart", Last(window, start().Add(time.Hour)))
 		require.InDelta(t, 1.5, l.Mean, 1e-9)
@@ -64,7 +64,7 @@ func TestLongRequestLoadsEveryOverlappingStep(t *testing.T) {
 
 func TestRequestLongerThanRingLoadsAllSteps(t *testing.T) {
 	b := New(limits())
-	b.Request(b.Node("cart", Service), []byte("watch"), Request{End: at(0), Duration: math.MaxUint64})
+	b.RecordRequest(b.Node("cart", Service), []byte("watch"), Request{End: at(0), Duration: math.MaxUint64})
 	for _, window := range []time.Duration{time.Minute, time.Hour} {
 		l, _ := b.Loads("cart", Last(window, start()))
 		require.InDelta(t, 1, l.Mean, 1e-9)

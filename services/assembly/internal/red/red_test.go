@@ -66,8 +66,8 @@ func TestSketchIsBounded(t *testing.T) {
 func TestRequestCountsInEndStep(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
-	b.Request(n, []byte("get"), Request{End: at(4 * time.Second), Duration: 1e6})
-	b.Request(n, []byte("get"), Request{End: at(5 * time.Second), Duration: 1e6, Error: true})
+	b.RecordRequest(n, []byte("get"), Request{End: at(4 * time.Second), Duration: 1e6})
+	b.RecordRequest(n, []byte("get"), Request{End: at(5 * time.Second), Duration: 1e6, Error: true})
 	first, second := b.Step(start().Add(5*time.Second)), b.Step(start().Add(10*time.Second))
 	require.Equal(t, uint64(1), first.Nodes[0].Requests)
 	require.Zero(t, first.Nodes[0].Errors)
@@ -76,11 +76,11 @@ func TestRequestCountsInEndStep(t *testing.T) {
 
 func TestIdleServiceReportsZeros(t *testing.T) {
 	b := New(limits())
-	b.Request(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6})
+	b.RecordRequest(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6})
 	step := b.Step(start().Add(10 * time.Minute))
 	require.Len(t, step.Nodes, 1)
 	require.Zero(t, step.Nodes[0].Requests)
-	b.Forget(start().Add(2 * time.Hour))
+	b.Expire(start().Add(2 * time.Hour))
 	require.Empty(t, b.Step(start().Add(2*time.Hour)).Nodes)
 }
 
@@ -88,7 +88,7 @@ func TestWindowsSumSteps(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
 	for i := range 120 {
-		b.Request(n, []byte("get"), Request{End: at(time.Duration(i) * time.Second), Duration: 1e6})
+		b.RecordRequest(n, []byte("get"), Request{End: at(time.Duration(i) * time.Second), Duration: 1e6})
 	}
 	now := start().Add(120 * time.Second)
 	for window, want := range map[time.Duration]uint64{10 * time.Second: 10, 60 * time.Second: 60, time.Hour: 120} {
@@ -101,9 +101,9 @@ func TestExcessKeysOverflow(t *testing.T) {
 	for i := range 5 {
 		n := b.Node(fmt.Sprint("s", i), Service)
 		for j := range 5 {
-			b.Request(n, fmt.Appendf(nil, "op%d", j), Request{End: at(0)})
+			b.RecordRequest(n, fmt.Appendf(nil, "op%d", j), Request{End: at(0)})
 		}
-		b.Call(Edge{"s0", fmt.Sprint("s", i)}, Service, Request{End: at(0)}, Request{})
+		b.RecordCall(Edge{"s0", fmt.Sprint("s", i)}, Service, Request{End: at(0)}, Request{})
 	}
 	s := Last(time.Minute, start().Add(time.Second))
 	require.Equal(t, 4, len(b.Nodes(s)), "three services plus Other")
@@ -126,8 +126,8 @@ func TestInRange(t *testing.T) {
 func TestOldRequestOnlyAffectsCoarseSteps(t *testing.T) {
 	b := New(limits())
 	n := b.Node("cart", Service)
-	b.Request(n, []byte("get"), Request{End: at(30 * time.Minute)})
-	b.Request(n, []byte("get"), Request{End: at(0)})
+	b.RecordRequest(n, []byte("get"), Request{End: at(30 * time.Minute)})
+	b.RecordRequest(n, []byte("get"), Request{End: at(0)})
 	now := start().Add(30*time.Minute + time.Second)
 	require.Equal(t, uint64(1), b.Nodes(Last(time.Minute, now))[0].Requests)
 	require.Equal(t, uint64(2), b.Nodes(Last(time.Hour, now))[0].Requests)
@@ -135,7 +135,7 @@ func TestOldRequestOnlyAffectsCoarseSteps(t *testing.T) {
 
 func TestDependencyIsPromotedToService(t *testing.T) {
 	b := New(limits())
-	b.Call(Edge{"cart", "redis"}, Database, Request{End: at(0), Duration: 5}, Request{})
+	b.RecordCall(Edge{"cart", "redis"}, Database, Request{End: at(0), Duration: 5}, Request{})
 	s := Last(time.Minute, start().Add(time.Second))
 	require.Equal(t, Database, b.Nodes(s)[1].Kind)
 	require.Equal(t, uint64(1), b.Nodes(s)[1].Requests)
@@ -149,19 +149,19 @@ func BenchmarkRequest(b *testing.B) {
 	op := []byte("GET /cart")
 	b.ReportAllocs()
 	for b.Loop() {
-		agg.Request(n, op, Request{End: at(0), Duration: 1e6})
+		agg.RecordRequest(n, op, Request{End: at(0), Duration: 1e6})
 	}
 }
 
 func TestSketchBucketsRoundTrip(t *testing.T) {
 	var s Sketch
 	for _, ns := range []uint64{1e6, 0, 1 << 63, 1e9} {
-		got, ok := SketchOf(s.Buckets())
+		got, ok := SketchFromBuckets(s.Buckets())
 		require.True(t, ok)
 		got.Add(ns)
 		s.Add(ns)
 		require.Equal(t, s, got)
 	}
-	_, ok := SketchOf(sketchBuckets, []uint32{1})
+	_, ok := SketchFromBuckets(sketchBuckets, []uint32{1})
 	require.False(t, ok)
 }

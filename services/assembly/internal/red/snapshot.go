@@ -6,16 +6,16 @@ import (
 )
 
 // Snapshot holds the statistics of a window from one or more aggregators.
-type Reading struct {
-	Nodes []NodeFigures // by name
-	Edges []EdgeFigures // by client, then server
+type Snapshot struct {
+	Nodes []NodeStats // by name
+	Edges []EdgeStats // by client, then server
 	// Operations belong to a single node and are sorted busiest first.
-	Operations []OperationFigures
+	Operations []OperationStats
 }
 
 // Snapshot returns all nodes and edges and, if service is not empty, its operations.
-func (a *Book) Over(s Span, service string) Reading {
-	r := Reading{Nodes: a.Nodes(s), Edges: a.Edges(s)}
+func (a *Aggregator) Snapshot(s Window, service string) Snapshot {
+	r := Snapshot{Nodes: a.Nodes(s), Edges: a.Edges(s)}
 	if service != "" {
 		r.Operations = a.Operations(service, s)
 	}
@@ -23,24 +23,24 @@ func (a *Book) Over(s Span, service string) Reading {
 }
 
 // Merge adds a snapshot of the same window that covers different requests. It takes ownership of o.
-func (r *Reading) Merge(o Reading) {
-	r.Nodes = mergeSorted(r.Nodes, o.Nodes, func(x, y NodeFigures) int { return cmp.Compare(x.Name, y.Name) }, func(x, y *NodeFigures) {
+func (r *Snapshot) Merge(o Snapshot) {
+	r.Nodes = mergeSorted(r.Nodes, o.Nodes, func(x, y NodeStats) int { return cmp.Compare(x.Name, y.Name) }, func(x, y *NodeStats) {
 		last := max(x.Last, y.Last)
 		switch {
 		case x.Kind < y.Kind: // x inferred from client spans the same requests that y counted directly
 			*x = *y
 		case x.Kind == y.Kind:
-			x.merge(&y.Figures)
+			x.merge(&y.Stats)
 		}
 		x.Last = last
 	})
-	r.Edges = mergeSorted(r.Edges, o.Edges, compareEdges, func(x, y *EdgeFigures) { x.merge(&y.Figures) })
-	byName := func(x, y OperationFigures) int { return cmp.Compare(x.Name, y.Name) }
-	r.Operations = mergeSorted(r.Operations, o.Operations, byName, func(x, y *OperationFigures) {
+	r.Edges = mergeSorted(r.Edges, o.Edges, compareEdges, func(x, y *EdgeStats) { x.merge(&y.Stats) })
+	byName := func(x, y OperationStats) int { return cmp.Compare(x.Name, y.Name) }
+	r.Operations = mergeSorted(r.Operations, o.Operations, byName, func(x, y *OperationStats) {
 		if y.Requests > x.Requests {
-			x.WaitsByDesign = y.WaitsByDesign
+			x.LongRunning = y.LongRunning
 		}
-		x.merge(&y.Figures)
+		x.merge(&y.Stats)
 	})
 	slices.SortFunc(r.Operations, compareOperations)
 }

@@ -24,16 +24,16 @@ func slotOf(kind, status uint8) int {
 
 // addTotal records a span in its cumulative histogram. Beyond Limits.Series it uses a shared
 // histogram that is reported without a name under the service Other.
-func (a *Book) addTotal(in *series, r Request) {
+func (a *Aggregator) addTotal(in *series, r Request) {
 	at := slotOf(r.Kind, r.Status)
 	h := in[at]
 	if h == nil {
 		if a.seriesCount < a.limits.Series {
 			a.seriesCount++
-			h = &Histogram{Since: a.lastCollected}
+			h = &Histogram{StartTime: a.lastCollected}
 		} else {
 			if a.overflowSeries[at] == nil {
-				a.overflowSeries[at] = &Histogram{Since: a.lastCollected}
+				a.overflowSeries[at] = &Histogram{StartTime: a.lastCollected}
 			}
 			h = a.overflowSeries[at]
 		}
@@ -46,7 +46,7 @@ func (a *Book) addTotal(in *series, r Request) {
 }
 
 // release stops counting an expired operation's histograms towards Limits.Series.
-func (a *Book) release(in *series) {
+func (a *Aggregator) release(in *series) {
 	for i, h := range in {
 		if h != nil && h != a.overflowSeries[i] {
 			a.seriesCount--
@@ -92,7 +92,7 @@ type SpanTotals struct {
 	// Kind and Status are OTLP enum values.
 	Kind, Status uint8
 	// LongRunning is described in OperationStats.
-	WaitsByDesign bool
+	LongRunning bool
 	Histogram
 }
 
@@ -105,10 +105,10 @@ type EdgeTotals struct {
 
 // MarkCollected sets the start time of series created from now on. Call it at startup and after
 // each collection.
-func (a *Book) Read(at time.Time) { a.lastCollected = uint64(at.UnixNano()) }
+func (a *Aggregator) MarkCollected(at time.Time) { a.lastCollected = uint64(at.UnixNano()) }
 
 // Names returns the instrumented services and Other.
-func (a *Book) Names() []string {
+func (a *Aggregator) Names() []string {
 	names := []string{Other}
 	for name, n := range a.services {
 		if n.kind == Service && name != Other {
@@ -119,11 +119,11 @@ func (a *Book) Names() []string {
 }
 
 // Totals returns a service's cumulative span totals and clears their exemplars.
-func (a *Book) Totals(service string) (all []SpanTotals) {
+func (a *Aggregator) Totals(service string) (all []SpanTotals) {
 	read := func(name string, from *series, longRunning bool) {
 		for i, h := range from {
 			if h != nil && (h != a.overflowSeries[i] || from == &a.overflowSeries) {
-				all = append(all, SpanTotals{Name: name, Kind: uint8(i / statuses), Status: uint8(i % statuses), WaitsByDesign: longRunning, Histogram: h.collect()})
+				all = append(all, SpanTotals{Name: name, Kind: uint8(i / statuses), Status: uint8(i % statuses), LongRunning: longRunning, Histogram: h.collect()})
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func (a *Book) Totals(service string) (all []SpanTotals) {
 }
 
 // EdgeTotals returns the cumulative totals of all edges and clears their exemplars.
-func (a *Book) EdgeTotals() (all []EdgeTotals) {
+func (a *Aggregator) EdgeTotals() (all []EdgeTotals) {
 	for e, l := range a.edges {
 		for connection, t := range l.totals {
 			if t != nil {
@@ -154,7 +154,7 @@ func (a *Book) EdgeTotals() (all []EdgeTotals) {
 }
 
 // OfferCallExemplar offers both sides of a call in a kept trace as exemplars for its edge.
-func (a *Book) ShowCall(e Edge, c Connection, client, server Exemplar) {
+func (a *Aggregator) OfferCallExemplar(e Edge, c Connection, client, server Exemplar) {
 	if l := a.edges[e]; l != nil && l.totals[c] != nil {
 		l.totals[c].Client.offerExemplar(client)
 		l.totals[c].Server.offerExemplar(server)
@@ -162,7 +162,7 @@ func (a *Book) ShowCall(e Edge, c Connection, client, server Exemplar) {
 }
 
 // OfferExemplar offers a span of a kept trace as an exemplar for its histogram.
-func (a *Book) Show(service string, name []byte, kind, status uint8, e Exemplar) {
+func (a *Aggregator) OfferExemplar(service string, name []byte, kind, status uint8, e Exemplar) {
 	n := a.services[service]
 	if n == nil {
 		return

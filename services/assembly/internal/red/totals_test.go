@@ -30,8 +30,8 @@ func TestUpperBoundIsInclusive(t *testing.T) {
 		var h Histogram
 		h.Add(ns)
 		require.Equal(t, exponent<<h.Scale-1, h.First)
-		require.EqualValues(t, 1, h.UpTo(exponent))
-		require.Zero(t, h.UpTo(exponent-1))
+		require.EqualValues(t, 1, h.CountUpTo(exponent))
+		require.Zero(t, h.CountUpTo(exponent-1))
 	}
 }
 
@@ -70,10 +70,10 @@ func TestTotalsOverflowSeriesLimit(t *testing.T) {
 	b := New(l)
 	n := b.Node("cart", Service)
 	for i := range 4 {
-		b.Request(n, fmt.Appendf(nil, "op%d", i), Request{End: at(0), Duration: 1e6, Kind: 2})
+		b.RecordRequest(n, fmt.Appendf(nil, "op%d", i), Request{End: at(0), Duration: 1e6, Kind: 2})
 	}
-	b.Request(n, []byte("op0"), Request{End: at(0), Duration: 1e6, Kind: 2})
-	b.Inner(n, []byte("op0"), Request{End: at(0), Duration: 1e6, Kind: 3, Status: 2})
+	b.RecordRequest(n, []byte("op0"), Request{End: at(0), Duration: 1e6, Kind: 2})
+	b.RecordSpan(n, []byte("op0"), Request{End: at(0), Duration: 1e6, Kind: 3, Status: 2})
 	counts := func(all []SpanTotals) (lines []string) {
 		for _, s := range all {
 			lines = append(lines, fmt.Sprintf("%s %d %d: %d", s.Name, s.Kind, s.Status, s.Count))
@@ -85,30 +85,30 @@ func TestTotalsOverflowSeriesLimit(t *testing.T) {
 	require.EqualValues(t, 2, b.Overflow())
 	require.ElementsMatch(t, []string{"cart", Other}, b.Names())
 
-	b.Forget(start().Add(2 * time.Hour))
-	b.Request(b.Node("cart", Service), []byte("op9"), Request{End: at(0), Kind: 2})
+	b.Expire(start().Add(2 * time.Hour))
+	b.RecordRequest(b.Node("cart", Service), []byte("op9"), Request{End: at(0), Kind: 2})
 	require.Equal(t, []string{"op9 2 0: 1"}, counts(b.Totals("cart")), "expired series must free capacity")
 }
 
 func TestSlowestExemplarIsCollectedOnce(t *testing.T) {
 	b := New(limits())
-	b.Request(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
+	b.RecordRequest(b.Node("cart", Service), []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
 	for i, ns := range []uint64{5, 9, 7} {
-		b.Show("cart", []byte("get"), 2, 0, Exemplar{Trace: id.Trace{byte(i + 1)}, Duration: ns})
+		b.OfferExemplar("cart", []byte("get"), 2, 0, Exemplar{Trace: id.Trace{byte(i + 1)}, Duration: ns})
 	}
-	b.Show("cart", []byte("unknown"), 2, 0, Exemplar{Trace: id.Trace{9}, Duration: 99})
-	b.Show("nobody", nil, 2, 0, Exemplar{Trace: id.Trace{9}, Duration: 99})
+	b.OfferExemplar("cart", []byte("unknown"), 2, 0, Exemplar{Trace: id.Trace{9}, Duration: 99})
+	b.OfferExemplar("nobody", nil, 2, 0, Exemplar{Trace: id.Trace{9}, Duration: 99})
 	require.Equal(t, id.Trace{2}, b.Totals("cart")[0].Exemplar.Trace)
 	require.True(t, b.Totals("cart")[0].Exemplar.Trace.IsZero())
 }
 
 func TestEdgeTotalsByConnectionType(t *testing.T) {
 	b := New(limits())
-	b.Call(Edge{"cart", "orders"}, Database, Request{End: at(0), Duration: 4e6}, Request{Duration: 4e6})
-	b.Call(Edge{"cart", "stock"}, Service, Request{End: at(0), Duration: 9e6}, Request{Duration: 5e6, Error: true})
-	b.Call(Edge{"cart", "stock"}, Service, Request{End: at(0), Duration: 1e6, Asynchronous: true}, Request{Duration: 2e6})
-	b.ShowCall(Edge{"cart", "stock"}, Direct, Exemplar{Trace: id.Trace{1}}, Exemplar{Trace: id.Trace{2}})
-	b.ShowCall(Edge{"cart", "nobody"}, Direct, Exemplar{Trace: id.Trace{3}}, Exemplar{Trace: id.Trace{3}})
+	b.RecordCall(Edge{"cart", "orders"}, Database, Request{End: at(0), Duration: 4e6}, Request{Duration: 4e6})
+	b.RecordCall(Edge{"cart", "stock"}, Service, Request{End: at(0), Duration: 9e6}, Request{Duration: 5e6, Error: true})
+	b.RecordCall(Edge{"cart", "stock"}, Service, Request{End: at(0), Duration: 1e6, Asynchronous: true}, Request{Duration: 2e6})
+	b.OfferCallExemplar(Edge{"cart", "stock"}, Direct, Exemplar{Trace: id.Trace{1}}, Exemplar{Trace: id.Trace{2}})
+	b.OfferCallExemplar(Edge{"cart", "nobody"}, Direct, Exemplar{Trace: id.Trace{3}}, Exemplar{Trace: id.Trace{3}})
 	got := map[string]Traffic{}
 	for _, e := range b.EdgeTotals() {
 		got[fmt.Sprint(e.Server, e.Connection)] = e.Traffic
@@ -127,22 +127,22 @@ func TestLongRunningOperationDetection(t *testing.T) {
 	n := b.Node("cart", Service)
 	slow := Request{End: at(0), Duration: 30e9, Kind: 2}
 	request := func(longRunning bool) {
-		b.Request(n, []byte("watch"), slow)
-		b.Slow(n, Slow{Name: []byte("watch"), Kind: 2, Waits: longRunning})
+		b.RecordRequest(n, []byte("watch"), slow)
+		b.RecordSlow(n, SlowSpan{Name: []byte("watch"), Kind: 2, LongRunning: longRunning})
 	}
 	request(false)
-	require.False(t, b.Operations("cart", s)[0].WaitsByDesign)
+	require.False(t, b.Operations("cart", s)[0].LongRunning)
 	request(true)
-	require.True(t, b.Operations("cart", s)[0].WaitsByDesign)
-	b.Request(n, []byte("watch"), slow)
-	b.Request(n, []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
+	require.True(t, b.Operations("cart", s)[0].LongRunning)
+	b.RecordRequest(n, []byte("watch"), slow)
+	b.RecordRequest(n, []byte("get"), Request{End: at(0), Duration: 1e6, Kind: 2})
 	longest, ok := b.Nodes(s)[0].Duration.Quantile(1)
 	require.True(t, ok)
 	require.InDelta(t, 30e9, longest, 1e9, "requests before the classification still count")
 	require.EqualValues(t, 3, b.Nodes(s)[0].Duration.Count())
 	require.EqualValues(t, 4, b.Nodes(s)[0].Requests)
 	request(false)
-	require.False(t, b.Operations("cart", s)[0].WaitsByDesign)
+	require.False(t, b.Operations("cart", s)[0].LongRunning)
 }
 
 func BenchmarkRecordSpan(b *testing.B) {
@@ -150,6 +150,6 @@ func BenchmarkRecordSpan(b *testing.B) {
 	n, name := agg.Node("cart", Service), []byte("call stock")
 	b.ReportAllocs()
 	for i := uint64(0); b.Loop(); i++ {
-		agg.Inner(n, name, Request{End: at(0), Duration: 1e6 + i%1e6, Kind: 3})
+		agg.RecordSpan(n, name, Request{End: at(0), Duration: 1e6 + i%1e6, Kind: 3})
 	}
 }

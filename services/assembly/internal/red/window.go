@@ -3,7 +3,7 @@ package red
 import "iter"
 
 // Stats holds the statistics of one key over a time range.
-type Figures struct {
+type Stats struct {
 	Requests, Errors uint64
 	Duration         Sketch
 	// Asynchronous counts requests whose caller did not wait.
@@ -16,7 +16,7 @@ type Figures struct {
 	Load Load
 }
 
-func (f *Figures) merge(g *Figures) {
+func (f *Stats) merge(g *Stats) {
 	f.Requests += g.Requests
 	f.Errors += g.Errors
 	f.Asynchronous += g.Asynchronous
@@ -28,17 +28,17 @@ func (f *Figures) merge(g *Figures) {
 	f.Load.merge(g.Load)
 }
 
-func (f *Figures) reset() {
+func (f *Stats) reset() {
 	f.Duration.reset()
 	f.Self.reset()
-	*f = Figures{Duration: f.Duration, Self: f.Self}
+	*f = Stats{Duration: f.Duration, Self: f.Self}
 }
 
 // slot holds one step of a ring.
 type slot struct {
 	number int64 // time / step
 	activity
-	Figures
+	Stats
 }
 
 // ring is a circular buffer of the latest steps at one resolution.
@@ -77,9 +77,9 @@ func (r *ring) within(from, until int64) iter.Seq[*slot] {
 	}
 }
 
-func (r *ring) sum(into *Figures, from, until int64) {
+func (r *ring) sum(into *Stats, from, until int64) {
 	for s := range r.within(from, until) {
-		into.merge(&s.Figures)
+		into.merge(&s.Stats)
 	}
 }
 

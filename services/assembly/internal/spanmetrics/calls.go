@@ -19,7 +19,7 @@ const maxAddresses = 10_000
 // to the dependency named by its attributes, unless exactly one service has been seen at that
 // address, in which case its span is assumed to be late.
 type callCounter struct {
-	stats *red.Book
+	stats *red.Aggregator
 	// services maps an address key to the service seen there, or to "" if there were several.
 	services map[string]string
 	key      []byte // buffer for addressKey
@@ -43,7 +43,7 @@ func (c *callCounter) count(tv *model.TraceView, now time.Time) {
 		if red.InRange(s.End, now) {
 			root := tv.Tree.Parent[r.Root] == tree.None && s.Parent.IsZero()
 			node := c.stats.Node(tv.Service(r.Root), red.Service)
-			c.stats.Work(node, red.Work{End: s.End, Self: r.Self, OwnError: r.OwnError, Root: root})
+			c.stats.RecordWork(node, red.Work{End: s.End, Self: r.Self, OwnError: r.OwnError, Root: root})
 			c.recordSlow(tv, r.Root, node)
 		}
 	}
@@ -62,8 +62,8 @@ func (c *callCounter) count(tv *model.TraceView, now time.Time) {
 
 // recordSlow records span i if it lasted long enough to be a long poll.
 func (c *callCounter) recordSlow(tv *model.TraceView, i int32, node *red.Node) {
-	if e := &tv.Entries[i]; e.Start != 0 && e.Start < e.End && e.End-e.Start >= red.Held {
-		c.stats.Slow(node, red.Slow{Name: tv.Request(i).BytesOf(e.Name), Kind: e.Kind, Waits: isLongRunning(tv, i)})
+	if e := &tv.Entries[i]; e.Start != 0 && e.Start < e.End && e.End-e.Start >= red.SlowThreshold {
+		c.stats.RecordSlow(node, red.SlowSpan{Name: tv.Request(i).BytesOf(e.Name), Kind: e.Kind, LongRunning: isLongRunning(tv, i)})
 	}
 }
 
@@ -84,8 +84,8 @@ func (c *callCounter) countMatched(tv *model.TraceView, parentIndex, i int32, no
 	r, s := newRequest(e.Start, e.End, e.Kind, e.Status), &tv.Entries[i]
 	r.Asynchronous = r.Asynchronous || s.Kind == otlp.KindConsumer
 	if red.InRange(r.End, now) {
-		r.Waits = c.stats.Waiting() && c.stats.Node(server, red.Service).Waits(tv.Request(i).BytesOf(s.Name), s.Kind)
-		c.stats.Call(red.Edge{Client: client, Server: server}, red.Service, r, newRequest(s.Start, s.End, s.Kind, s.Status))
+		r.LongRunning = c.stats.HasLongRunning() && c.stats.Node(server, red.Service).IsLongRunning(tv.Request(i).BytesOf(s.Name), s.Kind)
+		c.stats.RecordCall(red.Edge{Client: client, Server: server}, red.Service, r, newRequest(s.Start, s.End, s.Kind, s.Status))
 	}
 }
 
@@ -120,8 +120,8 @@ func (c *callCounter) countUnmatched(tv *model.TraceView, i int32, now time.Time
 		if r := newRequest(e.Start, e.End, e.Kind, e.Status); red.InRange(r.End, now) {
 			node := c.stats.Node(client, red.Service)
 			c.recordSlow(tv, i, node)
-			r.Waits = c.stats.Waiting() && node.Waits(tv.Request(i).BytesOf(e.Name), e.Kind)
-			c.stats.Call(red.Edge{Client: client, Server: server}, kind, r, r)
+			r.LongRunning = c.stats.HasLongRunning() && node.IsLongRunning(tv.Request(i).BytesOf(e.Name), e.Kind)
+			c.stats.RecordCall(red.Edge{Client: client, Server: server}, kind, r, r)
 		}
 	}
 }

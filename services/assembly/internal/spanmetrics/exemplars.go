@@ -28,7 +28,7 @@ func (rec *Recorder) RecordExemplars(t id.Trace, tv *model.TraceView, allKinds b
 		e, parentIndex := &tv.Entries[i], tv.Tree.Parent[i]
 		receives := tree.Kind(e.Kind).Receives()
 		if receives || allKinds {
-			rec.stats.Show(tv.Service(i), tv.Request(i).BytesOf(e.Name), e.Kind, e.Status, exemplar(i))
+			rec.stats.OfferExemplar(tv.Service(i), tv.Request(i).BytesOf(e.Name), e.Kind, e.Status, exemplar(i))
 		}
 		if !receives {
 			continue
@@ -36,13 +36,13 @@ func (rec *Recorder) RecordExemplars(t id.Trace, tv *model.TraceView, allKinds b
 		if parentIndex != tree.None && tree.Kind(tv.Entries[parentIndex].Kind).Sends() {
 			matched = append(matched, parentIndex)
 			asynchronous := e.Kind == otlp.KindConsumer || tv.Entries[parentIndex].Kind == otlp.KindProducer
-			rec.stats.ShowCall(red.Edge{Client: tv.Service(parentIndex), Server: tv.Service(i)}, red.ConnectionOf(red.Service, asynchronous), exemplar(parentIndex), exemplar(i))
+			rec.stats.OfferCallExemplar(red.Edge{Client: tv.Service(parentIndex), Server: tv.Service(i)}, red.ConnectionOf(red.Service, asynchronous), exemplar(parentIndex), exemplar(i))
 		}
 	}
 	for _, i := range first {
 		if e := &tv.Entries[i]; tree.Kind(e.Kind).Sends() && !slices.Contains(matched, i) {
 			server, kind := dependency(tv, i)
-			rec.stats.ShowCall(red.Edge{Client: tv.Service(i), Server: server}, red.ConnectionOf(kind, e.Kind == otlp.KindProducer), exemplar(i), exemplar(i))
+			rec.stats.OfferCallExemplar(red.Edge{Client: tv.Service(i), Server: server}, red.ConnectionOf(kind, e.Kind == otlp.KindProducer), exemplar(i), exemplar(i))
 		}
 	}
 }

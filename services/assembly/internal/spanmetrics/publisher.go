@@ -60,7 +60,7 @@ func (pub *Publisher) PublishSteps(ctx context.Context) error {
 	}
 	for ; !pub.nextStep.Add(pub.Grace).After(now); pub.nextStep = pub.nextStep.Add(pub.Recorder.step) {
 		pub.Recorder.mu.Lock()
-		pub.Recorder.stats.Forget(now)
+		pub.Recorder.stats.Expire(now)
 		pub.Recorder.mu.Unlock()
 		step, ok, err := pub.ReadStep(ctx, pub.nextStep)
 		if err != nil {
@@ -115,7 +115,7 @@ type pointBuilder struct {
 	points  []*anomalyv1.Point
 }
 
-func (p *pointBuilder) node(n *red.NodeFigures) {
+func (p *pointBuilder) node(n *red.NodeStats) {
 	labels := map[string]string{"service": n.Name}
 	p.add("service.request.rate", labels, float64(n.Requests)/p.seconds, n.Requests)
 	p.ratio("service.error.ratio", labels, n.Errors, n.Requests)
@@ -125,7 +125,7 @@ func (p *pointBuilder) node(n *red.NodeFigures) {
 	p.ratio("service.root.ratio", labels, n.Roots, n.Done)
 }
 
-func (p *pointBuilder) edge(e *red.EdgeFigures, requests uint64) {
+func (p *pointBuilder) edge(e *red.EdgeStats, requests uint64) {
 	labels := map[string]string{"client": e.Client, "server": e.Server}
 	p.add("edge.request.rate", labels, float64(e.Requests)/p.seconds, e.Requests)
 	p.ratio("edge.error.ratio", labels, e.Errors, e.Requests)

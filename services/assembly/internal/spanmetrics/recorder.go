@@ -17,7 +17,7 @@ type Recorder struct {
 	started time.Time
 
 	mu         sync.Mutex // guards the fields below
-	stats      *red.Book
+	stats      *red.Aggregator
 	calls      callCounter
 	nodes      []*red.Node // reused by RecordSpans
 	outOfRange uint64
@@ -26,7 +26,7 @@ type Recorder struct {
 // NewRecorder returns a recorder whose counts start at now.
 func NewRecorder(limits red.Limits, now time.Time) *Recorder {
 	stats := red.New(limits)
-	stats.Read(now)
+	stats.MarkCollected(now)
 	return &Recorder{
 		step: limits.Step, started: now, stats: stats,
 		calls: callCounter{stats: stats, services: make(map[string]string)},
@@ -48,11 +48,11 @@ func (rec *Recorder) RecordSpans(request *otlp.Traces, services []string, indexe
 			rec.outOfRange++
 			continue
 		}
-		node.See(sp.End)
+		node.Touch(sp.End)
 		if r := newRequest(sp.Start, sp.End, sp.Kind, sp.Status); tree.Kind(sp.Kind).Receives() {
-			rec.stats.Request(node, request.BytesOf(sp.Name), r)
+			rec.stats.RecordRequest(node, request.BytesOf(sp.Name), r)
 		} else {
-			rec.stats.Inner(node, request.BytesOf(sp.Name), r)
+			rec.stats.RecordSpan(node, request.BytesOf(sp.Name), r)
 		}
 	}
 }
@@ -75,10 +75,10 @@ func (rec *Recorder) Discarded() (overflow, outOfRange uint64) {
 }
 
 // Stats returns the RED statistics over a window, including the operations of service.
-func (rec *Recorder) Stats(window red.Span, service string) red.Reading {
+func (rec *Recorder) Stats(window red.Window, service string) red.Snapshot {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	return rec.stats.Over(window, service)
+	return rec.stats.Snapshot(window, service)
 }
 
 // Step returns the statistics of a step and reports whether the recorder ran for all of it.

@@ -63,7 +63,7 @@ func (pub *Publisher) PublishTotals(ctx context.Context) error {
 		return err
 	}
 	pub.Recorder.mu.Lock()
-	pub.Recorder.stats.Read(now)
+	pub.Recorder.stats.MarkCollected(now)
 	pub.Recorder.mu.Unlock()
 	pub.nextTotals = now.Add(totalsInterval)
 	return nil
@@ -131,16 +131,16 @@ func (b *metricsBuilder) span(service string, t *red.SpanTotals) {
 	request := tree.Kind(t.Kind).Receives()
 	attrs := labels{{"span.name", t.Name}, {"span.kind", "SPAN_KIND_" + spanKinds[t.Kind]}, {"status.code", "STATUS_CODE_" + spanStatuses[t.Status]}}
 	byService := append(slices.Clone(attrs), [2]string{"service.name", service})
-	b.count("traces.span.metrics.calls", t.Since, t.Count, byService)
+	b.count("traces.span.metrics.calls", t.StartTime, t.Count, byService)
 	b.duration("traces.span.metrics.duration", "s", &t.Histogram, byService)
 	if request {
 		b.buckets("traces.span.metrics.duration", "s", &t.Histogram, byService)
 		inTempo := append(slices.Clone(attrs), [2]string{"service", service})
-		b.count("traces_spanmetrics_calls", t.Since, t.Count, inTempo)
+		b.count("traces_spanmetrics_calls", t.StartTime, t.Count, inTempo)
 		b.duration("traces_spanmetrics_latency", "", &t.Histogram, inTempo)
 		b.buckets("traces_spanmetrics_latency", "", &t.Histogram, inTempo)
 	}
-	if operation := service + "\x1f" + t.Name; t.WaitsByDesign && operation != b.lastFlagged {
+	if operation := service + "\x1f" + t.Name; t.LongRunning && operation != b.lastFlagged {
 		b.lastFlagged = operation
 		b.gauge("triflow.operation.waits_by_design", 1, labels{{"service.name", service}, {"span.name", t.Name}})
 	}
@@ -156,8 +156,8 @@ func (b *metricsBuilder) load(prefix string, l red.Load, attrs labels) {
 // edge adds the service graph series of one edge.
 func (b *metricsBuilder) edge(t *red.EdgeTotals) {
 	attrs := labels{{"client", t.Client}, {"server", t.Server}, {"connection_type", connections[t.Connection]}}
-	b.count("traces_service_graph_request", t.Traffic.Client.Since, t.Traffic.Client.Count, attrs)
-	b.count("traces_service_graph_request_failed", t.Traffic.Client.Since, t.Traffic.Failed, attrs)
+	b.count("traces_service_graph_request", t.Traffic.Client.StartTime, t.Traffic.Client.Count, attrs)
+	b.count("traces_service_graph_request_failed", t.Traffic.Client.StartTime, t.Traffic.Failed, attrs)
 	for name, h := range map[string]*red.Histogram{
 		"traces_service_graph_request_client": &t.Traffic.Client, "traces_service_graph_request_server": &t.Traffic.Server,
 	} {
@@ -203,7 +203,7 @@ func (b *metricsBuilder) duration(name, unit string, h *red.Histogram, attrs lab
 		m.SetUnit(unit)
 		m.SetEmptyExponentialHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}).ExponentialHistogram().DataPoints().AppendEmpty()
-	p.SetStartTimestamp(pcommon.Timestamp(h.Since))
+	p.SetStartTimestamp(pcommon.Timestamp(h.StartTime))
 	p.SetTimestamp(b.now)
 	p.SetCount(h.Count)
 	p.SetSum(float64(h.Sum) / 1e9)
@@ -236,13 +236,13 @@ func (b *metricsBuilder) buckets(name, unit string, h *red.Histogram, attrs labe
 		m.SetUnit(unit)
 		m.SetEmptyHistogram().SetAggregationTemporality(pmetric.AggregationTemporalityCumulative)
 	}).Histogram().DataPoints().AppendEmpty()
-	p.SetStartTimestamp(pcommon.Timestamp(h.Since))
+	p.SetStartTimestamp(pcommon.Timestamp(h.StartTime))
 	p.SetTimestamp(b.now)
 	p.SetCount(h.Count)
 	p.SetSum(float64(h.Sum) / 1e9)
 	below := uint64(0)
 	for exponent := lowestBound; exponent <= highestBound; exponent++ {
-		n := h.UpTo(exponent)
+		n := h.CountUpTo(exponent)
 		p.ExplicitBounds().Append(math.Ldexp(1, exponent))
 		p.BucketCounts().Append(n - below)
 		below = n

@@ -80,7 +80,7 @@ func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
 		return v.SpanAttr(s, k.Attribute)
 	}
 	for e := range v.Events(s) {
-		if value, ok := v.DetailAttr(e, k.Attribute); ok {
+		if value, ok := v.EventOrLinkAttr(e, k.Attribute); ok {
 			return value, true
 		}
 	}
@@ -89,7 +89,7 @@ func (k *GroupKey) value(v *otlp.Traces, s *otlp.Span) (otlp.Value, bool) {
 
 // ValueText formats a value. Strings are not copied.
 func ValueText(v otlp.Value) []byte {
-	if b, ok := v.Chars(); ok {
+	if b, ok := v.StringBytes(); ok {
 		return b
 	}
 	return []byte(v.Text())

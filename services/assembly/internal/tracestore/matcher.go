@@ -74,7 +74,7 @@ func hasAttribute(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
 		return true
 	}
 	for e := range v.Events(s) {
-		if value, ok := v.DetailAttr(e, a.Key); ok && string(ValueText(value)) == a.Value {
+		if value, ok := v.EventOrLinkAttr(e, a.Key); ok && string(ValueText(value)) == a.Value {
 			return true
 		}
 	}

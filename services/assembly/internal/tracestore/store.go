@@ -84,7 +84,7 @@ type Commit struct {
 	// Markers record finished groups beyond their sender's offset.
 	Markers []Marker
 	// Faults holds the control-flow faults that changed.
-	Faults []control.Saved
+	Faults []control.SavedFault
 }
 
 // Fragment is a set of spans added to a kept trace.
@@ -136,7 +136,7 @@ type Recovered struct {
 	Totals  Totals
 	Senders []SenderOffset
 	Markers []Marker
-	Faults  []control.Saved
+	Faults  []control.SavedFault
 }
 
 // Start returns the start of the trace in Unix nanoseconds.

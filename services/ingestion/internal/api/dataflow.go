@@ -116,8 +116,8 @@ func (g *graph) addStream(st *router.Stream) {
 		g.edges = append(g.edges, edge(received, consumer, st.Signal, items, bytes))
 		return
 	}
-	const service = "sink/" + pipeline.Service
-	nodes, edges := sets[pipeline.Service].Graph()
+	const service = "sink/" + pipeline.DefaultDestination
+	nodes, edges := sets[pipeline.DefaultDestination].Graph()
 	for _, n := range nodes {
 		if n.GetId() != service {
 			g.addNode(n.GetId(), n.GetRole(), n.GetName())
@@ -125,7 +125,7 @@ func (g *graph) addStream(st *router.Stream) {
 	}
 	kind := edge("", "", st.Signal, 0, 0).GetType()
 	for _, e := range edges {
-		if to, toSink := strings.CutPrefix(e.GetTo(), "sink/"); e.GetType() != kind || toSink && to != pipeline.Service {
+		if to, toSink := strings.CutPrefix(e.GetTo(), "sink/"); e.GetType() != kind || toSink && to != pipeline.DefaultDestination {
 			continue
 		}
 		if e.GetTo() == service {

@@ -108,7 +108,7 @@ func New(cfg Config, deps Deps) (_ *Attestor, err error) {
 // received and is retained. It is nil for a transcoded request, which gets no receipt. Offer does
 // not block.
 func (a *Attestor) Offer(tenant string, r *otlp.Request, b *buffer.Buffer) {
-	if a == nil || r.Refused == r.Items {
+	if a == nil || r.Rejected == r.Items {
 		return
 	}
 	batch, markers := batchOf(tenant, r)

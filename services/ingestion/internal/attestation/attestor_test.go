@@ -75,7 +75,7 @@ func TestPeerErrorsAreReported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newTestAttestor(t)
-			fake := &peerClient{attestor: a, name: "b", client: test.peer, breaker: breaker.New(breaker.Settings{Failures: 1})}
+			fake := &peerClient{attestor: a, name: "b", client: test.peer, breaker: breaker.New(breaker.Settings{FailureThreshold: 1})}
 			fake.enqueue(ingesttest.SignReceipt(t, "a", "a", 1, "x"))
 			require.Equal(t, test.peer.err == nil, fake.send(t.Context()))
 			found, _, err := a.deps.Faults.List(fault.Query{Class: test.class, Limit: 10})

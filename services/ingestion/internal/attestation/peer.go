@@ -54,7 +54,7 @@ func (a *Attestor) openPeer(c instance) (*peerClient, error) {
 	pause := func(failures int) time.Duration { return backoff(failures, a.deps.Rand()) }
 	return &peerClient{
 		attestor: a, name: c.Name, client: ingestionv1.NewWitnessServiceClient(conn), closeConn: closeConn,
-		breaker: breaker.New(breaker.Settings{Failures: 1, Wait: pause}),
+		breaker: breaker.New(breaker.Settings{FailureThreshold: 1, OpenTimeout: pause}),
 	}, nil
 }
 

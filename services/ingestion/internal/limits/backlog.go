@@ -22,7 +22,7 @@ type BacklogMonitor struct {
 // Update measures each queue. elapsed is the time since the previous call.
 func (m *BacklogMonitor) Update(elapsed time.Duration) {
 	for i, q := range m.Queues {
-		checkpoints := q.WAL().Marks()
+		checkpoints := q.WAL().Checkpoints()
 		primary, backlog, drained := checkpoints[0], int64(0), 0.0
 		for _, c := range checkpoints {
 			backlog = max(backlog, c.Bytes) // the slowest destination determines the WAL size

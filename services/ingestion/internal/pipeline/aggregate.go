@@ -81,7 +81,7 @@ func (w *reachability) reaches(stages []*stage) bool {
 			return false
 		}
 	}
-	return w.to == Service
+	return w.to == DefaultDestination
 }
 
 func (w *reachability) target(t *target) bool {

@@ -106,8 +106,8 @@ func TestAggregateSums(t *testing.T) {
 		},
 	} {
 		out := runValid(t, load(t, stages(s, c.stage)), s, encode(t, sums(c.in, c.all...)))
-		require.Equal(t, c.want, read(t, part(out, pipeline.Service).Payload), name)
-		require.Equal(t, len(c.all)-len(c.want), out.Dropped[pipeline.Joined], name)
+		require.Equal(t, c.want, read(t, part(out, pipeline.DefaultDestination).Payload), name)
+		require.Equal(t, len(c.all)-len(c.want), out.Dropped[pipeline.Aggregated], name)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestAggregateGauges(t *testing.T) {
 	}}}}}})
 	for method, want := range map[string]float64{"last": 2, "min": 2, "max": 9, "mean": 5, "sum": 15, "": 2} {
 		out := runValid(t, load(t, stages(s, fmt.Sprintf(`{aggregate: {drop: [pod], gauge: %q}}`, method))), s, payload)
-		got := decode(t, s, part(out, pipeline.Service).Payload).(*metricsv1.MetricsData).ResourceMetrics[0].ScopeMetrics[0].Metrics
+		got := decode(t, s, part(out, pipeline.DefaultDestination).Payload).(*metricsv1.MetricsData).ResourceMetrics[0].ScopeMetrics[0].Metrics
 		require.Len(t, got[0].GetGauge().GetDataPoints(), 1)
 		require.Empty(t, got[0].GetGauge().GetDataPoints()[0].Attributes)
 		require.Equal(t, want, got[0].GetGauge().GetDataPoints()[0].GetAsDouble()+float64(got[0].GetGauge().GetDataPoints()[0].GetAsInt()), method)
@@ -180,7 +180,7 @@ func TestAggregateLogs(t *testing.T) {
 		},
 	} {
 		out := runValid(t, load(t, stages(s, c.stage)), s, encode(t, logsData(c.in...)))
-		got := decode(t, s, part(out, pipeline.Service).Payload)
+		got := decode(t, s, part(out, pipeline.DefaultDestination).Payload)
 		if want := logsData(c.want...); !proto.Equal(want, got) {
 			require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), name)
 		}
@@ -220,8 +220,8 @@ pipelines:
       - aggregate: {window: 9s}
   - {name: b, signal: logs, match: 'false', stages: [{aggregate: {window: 5s}}, {route: {to: [far]}}, ]}
 `, "near", "far", "none")
-	for destination, want := range map[string]time.Duration{"near": 2 * time.Second, "far": 5 * time.Second, "none": 0, pipeline.Service: 9 * time.Second} {
+	for destination, want := range map[string]time.Duration{"near": 2 * time.Second, "far": 5 * time.Second, "none": 0, pipeline.DefaultDestination: 9 * time.Second} {
 		require.Equal(t, want, set.Window(otlp.SignalLogs, destination), destination)
 	}
-	require.Zero(t, set.Window(otlp.SignalMetrics, pipeline.Service))
+	require.Zero(t, set.Window(otlp.SignalMetrics, pipeline.DefaultDestination))
 }

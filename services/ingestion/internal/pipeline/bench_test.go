@@ -45,7 +45,7 @@ func BenchmarkRun(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(payload)))
 			for b.Loop() {
-				if err := set.Run(in, out); err != nil || out.Overrun > 0 || out.Dropped[pipeline.Budget] > 0 {
+				if err := set.Run(in, out); err != nil || out.Overrun > 0 || out.Dropped[pipeline.OverLimit] > 0 {
 					b.Fatal(err, out)
 				}
 			}
@@ -94,7 +94,7 @@ func BenchmarkAggregate(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			set, payload := load(b, stages(c.signal, c.stage)), encode(b, c.message)
-			in := pipeline.Input{Signal: c.signal, Payload: payload, Items: items, Tenant: "acme", To: pipeline.Service}
+			in := pipeline.Input{Signal: c.signal, Payload: payload, Items: items, Tenant: "acme", To: pipeline.DefaultDestination}
 			out := &pipeline.Output{}
 			b.ReportAllocs()
 			b.SetBytes(int64(len(payload)))

@@ -25,7 +25,7 @@ const (
 )
 
 // DefaultDestination receives all telemetry that is not routed elsewhere.
-const Service = "service"
+const DefaultDestination = "service"
 
 // pipelinePrefix distinguishes pipelines from destinations in route targets.
 const pipelinePrefix = "pipeline:"

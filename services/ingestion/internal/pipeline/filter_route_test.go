@@ -32,7 +32,7 @@ func TestFilter(t *testing.T) {
 		} {
 			payload := encode(t, message(s, cart(), item{"a", []*commonv1.KeyValue{pair("x", number(1))}}, item{Name: "b"}, item{Name: "c"}))
 			out := runValid(t, load(t, stages(s, "{"+c.stage+"}")), s, payload)
-			require.Equal(t, c.want, names(t, s, part(out, pipeline.Service).Payload), c.stage)
+			require.Equal(t, c.want, names(t, s, part(out, pipeline.DefaultDestination).Payload), c.stage)
 			require.Equal(t, 3-len(c.want), out.Dropped[pipeline.Filtered], c.stage)
 		}
 	}
@@ -54,7 +54,7 @@ pipelines:
     stages: [{filter: {drop: 'true'}}]
 `, s, nameField(s)), "backend")
 		out := runValid(t, set, s, encode(t, message(s, cart(), item{Name: "other"}, item{Name: "a"}, item{Name: "b"}, item{Name: "c"})))
-		require.Equal(t, []string{"other", "a", "c"}, names(t, s, part(out, pipeline.Service).Payload))
+		require.Equal(t, []string{"other", "a", "c"}, names(t, s, part(out, pipeline.DefaultDestination).Payload))
 		require.Equal(t, []string{"a", "b"}, names(t, s, part(out, "backend").Payload))
 		require.Equal(t, 1, out.Dropped[pipeline.Filtered])
 	}
@@ -65,7 +65,7 @@ func TestPassThroughWithoutPipelines(t *testing.T) {
 	in := pipeline.Input{Signal: otlp.SignalTraces, Payload: []byte("not parsed"), Items: 3}
 	out := &pipeline.Output{}
 	require.NoError(t, set.Run(in, out))
-	require.Equal(t, []pipeline.Part{{Destination: pipeline.Service, Payload: in.Payload, Items: 3}}, out.Parts)
+	require.Equal(t, []pipeline.Part{{Destination: pipeline.DefaultDestination, Payload: in.Payload, Items: 3}}, out.Parts)
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		if err := set.Run(in, out); err != nil {
 			t.Error(err)
@@ -95,9 +95,9 @@ func TestOverLimitItemsGoToDefaultDestination(t *testing.T) {
 			in.Elapsed = func() time.Duration { return time.Second }
 		}
 		require.NoError(t, set.Run(in, out))
-		require.Equal(t, want, names(t, s, part(out, pipeline.Service).Payload), limit)
+		require.Equal(t, want, names(t, s, part(out, pipeline.DefaultDestination).Payload), limit)
 		require.Equal(t, len(want), out.Overrun, limit)
-		require.Zero(t, out.Dropped[pipeline.Budget])
+		require.Zero(t, out.Dropped[pipeline.OverLimit])
 	}
 }
 
@@ -116,7 +116,7 @@ func TestKeepAndDropAreComplementary(t *testing.T) {
 			return
 		}
 		require.Equal(t, payload, part(kept, "b").Payload, "an unmodified request must be forwarded verbatim")
-		rest := itemsOf(t, s, part(run(t, drop, s, payload), pipeline.Service).Payload)
-		require.ElementsMatch(t, all, append(itemsOf(t, s, part(kept, pipeline.Service).Payload), rest...))
+		rest := itemsOf(t, s, part(run(t, drop, s, payload), pipeline.DefaultDestination).Payload)
+		require.ElementsMatch(t, all, append(itemsOf(t, s, part(kept, pipeline.DefaultDestination).Payload), rest...))
 	})
 }

@@ -80,15 +80,15 @@ func FuzzRun(f *testing.F) {
 			return
 		}
 		out := &pipeline.Output{}
-		in := pipeline.Input{Signal: s, Payload: r.Kept(), Tenant: "acme", To: []string{"", "backend", pipeline.Service}[signal/3%3]}
+		in := pipeline.Input{Signal: s, Payload: r.Sanitized(), Tenant: "acme", To: []string{"", "backend", pipeline.DefaultDestination}[signal/3%3]}
 		require.NoError(t, set.Run(in, out))
-		for _, f := range out.Fates {
-			require.EqualValues(t, r.Items-r.Refused, f.Items())
+		for _, f := range out.Counts {
+			require.EqualValues(t, r.Items-r.Rejected, f.Items())
 		}
 		for _, p := range out.Parts {
 			got := &otlp.Request{}
 			require.NoError(t, got.Scan(s, p.Payload, nil))
-			require.Empty(t, got.Refusals())
+			require.Empty(t, got.Rejections())
 		}
 		again := &pipeline.Output{}
 		require.NoError(t, set.Run(in, again))

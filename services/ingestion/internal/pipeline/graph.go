@@ -24,7 +24,7 @@ func (s *Set) Graph() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 		g.signal = signal
 		source := nodeReceived + signal.String()
 		g.node(source, ingestionv1.FlowRole_FLOW_ROLE_STAGE, signal.String())
-		g.edge(source, nodeSink+Service, &s.unmatched[signal], edgeLabel{})
+		g.edge(source, nodeSink+DefaultDestination, &s.unmatched[signal], edgeLabel{})
 		for _, p := range s.bySignal[signal] {
 			g.edge(source, p.node(0), &p.matched, edgeLabel{})
 			for i := range p.stages {
@@ -46,7 +46,7 @@ func (s *Set) Received(signal otlp.Signal) uint64 { return s.received[signal].it
 // node returns the node ID of stage i, or of DefaultDestination if i is past the last stage.
 func (p *pipeline) node(i int) string {
 	if i == len(p.stages) {
-		return nodeSink + Service
+		return nodeSink + DefaultDestination
 	}
 	return fmt.Sprintf("pipeline/%s/%d", p.name, i)
 }
@@ -118,7 +118,7 @@ func (g *graph) stage(s *Set, p *pipeline, i int) {
 		g.edge(id, nodeAggregated, &st.aggregated, m)
 	}
 	if st.bypassed.items.Load() > 0 {
-		g.edge(id, nodeSink+Service, &st.bypassed, edgeLabel{}) // these items bypassed the stage
+		g.edge(id, nodeSink+DefaultDestination, &st.bypassed, edgeLabel{}) // these items bypassed the stage
 	}
 	if r, ok := st.op.(*route); ok {
 		for j := range r.to {

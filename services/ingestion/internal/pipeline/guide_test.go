@@ -85,7 +85,7 @@ func TestDocumentedTransforms(t *testing.T) {
 		},
 	} {
 		out := runValid(t, set, s, encode(t, c[0]))
-		got := decode(t, s, part(out, pipeline.Service).Payload)
+		got := decode(t, s, part(out, pipeline.DefaultDestination).Payload)
 		require.True(t, proto.Equal(c[1], got), "%v", got)
 	}
 }

@@ -5,34 +5,34 @@ import "slices"
 // ItemCounts accounts for items from the perspective of one destination:
 //
 //	items + Copied = Routed + Aggregated + Filtered + Dropped + RoutedElsewhere
-type Fates struct {
+type ItemCounts struct {
 	// Routed counts items sent to the destination, including copies.
-	Led uint64
+	Routed uint64
 	// Aggregated counts items merged into another item.
-	Joined uint64
+	Aggregated uint64
 	// Filtered counts items removed by a filter.
 	Filtered uint64
 	// Dropped counts items that exceeded a limit before a mask or hash.
 	Dropped uint64
 	// RoutedElsewhere counts items sent only to other destinations.
-	Elsewhere uint64
+	RoutedElsewhere uint64
 	// Copied counts the additional copies of items routed to the destination more than once.
 	Copied uint64
 }
 
 // Add adds o to f.
-func (f *Fates) Add(o Fates) {
-	f.Led += o.Led
-	f.Joined += o.Joined
+func (f *ItemCounts) Add(o ItemCounts) {
+	f.Routed += o.Routed
+	f.Aggregated += o.Aggregated
 	f.Filtered += o.Filtered
 	f.Dropped += o.Dropped
-	f.Elsewhere += o.Elsewhere
+	f.RoutedElsewhere += o.RoutedElsewhere
 	f.Copied += o.Copied
 }
 
 // Items returns the number of input items.
-func (f Fates) Items() uint64 {
-	return f.Led + f.Joined + f.Filtered + f.Dropped + f.Elsewhere - f.Copied
+func (f ItemCounts) Items() uint64 {
+	return f.Routed + f.Aggregated + f.Filtered + f.Dropped + f.RoutedElsewhere - f.Copied
 }
 
 // itemResult records what happened to one input item.
@@ -65,28 +65,28 @@ func (r *run) countItems() {
 	results := r.results
 	for _, n := range r.in.Requests {
 		n = min(n, len(results))
-		r.out.Fates = append(r.out.Fates, countResults(results[:n]))
+		r.out.Counts = append(r.out.Counts, countResults(results[:n]))
 		results = results[n:]
 	}
 	if len(r.in.Requests) == 0 {
-		r.out.Fates = append(r.out.Fates, countResults(results))
+		r.out.Counts = append(r.out.Counts, countResults(results))
 	}
 }
 
-func countResults(items []itemResult) (all Fates) {
+func countResults(items []itemResult) (all ItemCounts) {
 	for _, f := range items {
 		switch {
 		case f.routed > 0:
-			all.Led += uint64(f.routed)
+			all.Routed += uint64(f.routed)
 			all.Copied += uint64(f.routed - 1)
 		case !f.dropped:
-			all.Elsewhere++
+			all.RoutedElsewhere++
 		case f.reason == Filtered:
 			all.Filtered++
-		case f.reason == Budget:
+		case f.reason == OverLimit:
 			all.Dropped++
 		default:
-			all.Joined++
+			all.Aggregated++
 		}
 	}
 	return all
@@ -94,9 +94,9 @@ func countResults(items []itemResult) (all Fates) {
 
 // passThrough sends the unchanged request to DefaultDestination.
 func (o *Output) passThrough(in *Input) {
-	routed := in.To == "" || in.To == Service
+	routed := in.To == "" || in.To == DefaultDestination
 	if routed {
-		o.Parts = append(o.Parts, Part{Destination: Service, Payload: in.Payload, Items: in.Items})
+		o.Parts = append(o.Parts, Part{Destination: DefaultDestination, Payload: in.Payload, Items: in.Items})
 	}
 	requests := in.Requests
 	if in.To == "" {
@@ -107,9 +107,9 @@ func (o *Output) passThrough(in *Input) {
 	}
 	for _, n := range requests {
 		if routed {
-			o.Fates = append(o.Fates, Fates{Led: uint64(n)})
+			o.Counts = append(o.Counts, ItemCounts{Routed: uint64(n)})
 		} else {
-			o.Fates = append(o.Fates, Fates{Elsewhere: uint64(n)})
+			o.Counts = append(o.Counts, ItemCounts{RoutedElsewhere: uint64(n)})
 		}
 	}
 }

@@ -61,13 +61,13 @@ func TestItemCountsBalance(t *testing.T) {
 		}
 		full := &pipeline.Output{}
 		require.NoError(t, load(t, text, "backend", "other").Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests}, full))
-		for _, to := range []string{pipeline.Service, "backend", "other"} {
+		for _, to := range []string{pipeline.DefaultDestination, "backend", "other"} {
 			set, out := load(t, text, "backend", "other"), &pipeline.Output{}
 			require.NoError(t, set.Run(pipeline.Input{Signal: s, Payload: payload, Items: all, Tenant: "acme", Requests: requests, To: to}, out))
 			routed := 0
-			for i, f := range out.Fates {
+			for i, f := range out.Counts {
 				require.EqualValues(t, requests[i], f.Items())
-				routed += int(f.Led)
+				routed += int(f.Routed)
 			}
 			require.Equal(t, part(full, to), part(out, to), "selecting a destination must not change its output")
 			require.Equal(t, part(out, to).Items, routed)

@@ -83,7 +83,7 @@ func Load(text []byte, destinations []string, lookup func(name string) (value st
 	if err != nil {
 		return nil, err
 	}
-	c := &compiler{lookup: lookup, env: env, set: &Set{destinations: []string{Service}}, byName: map[string]*pipeline{}}
+	c := &compiler{lookup: lookup, env: env, set: &Set{destinations: []string{DefaultDestination}}, byName: map[string]*pipeline{}}
 	for _, d := range destinations {
 		if !slices.Contains(c.set.destinations, d) {
 			c.set.destinations = append(c.set.destinations, d)

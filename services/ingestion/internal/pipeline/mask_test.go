@@ -75,7 +75,7 @@ func TestMaskKeysAndPatterns(t *testing.T) {
 					return append(all, pair("z", number(1)))
 				}
 				in := message(s, pairs(c.in), item{"n", pairs(c.in)}, item{"m", pairs(nil)})
-				out := part(runValid(t, set, s, encode(t, in)), pipeline.Service)
+				out := part(runValid(t, set, s, encode(t, in)), pipeline.DefaultDestination)
 				require.True(t, proto.Equal(message(s, pairs(want), item{"n", pairs(want)}, item{"m", pairs(nil)}), decode(t, s, out.Payload)), "%s %s %s", c.name, action, s)
 			}
 		}
@@ -102,7 +102,7 @@ func TestMaskNestedFieldsAndFreeText(t *testing.T) {
 		}}}}}}},
 	} {
 		s := map[protoreflect.Name]otlp.Signal{"TracesData": 0, "LogsData": 1, "MetricsData": 2}[in.ProtoReflect().Descriptor().Name()]
-		out := part(runValid(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in)), pipeline.Service)
+		out := part(runValid(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in)), pipeline.DefaultDestination)
 		requireMasked(t, decode(t, s, out.Payload))
 		if strings.Contains(string(encode(t, in)), "now") {
 			require.Contains(t, string(out.Payload), "pay *** now")
@@ -141,10 +141,10 @@ func TestMaskIsCompleteAndIdempotent(t *testing.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		payload := encode(t, anyMessage(s).Draw(t, "request"))
 		set := load(t, stages(s, maskStage(rapid.SampledFrom([]string{"redact", "drop"}).Draw(t, "action"))))
-		once := part(run(t, set, s, payload), pipeline.Service)
+		once := part(run(t, set, s, payload), pipeline.DefaultDestination)
 		requireMasked(t, decode(t, s, once.Payload))
 		require.Len(t, itemsOf(t, s, payload), once.Items)
-		require.Equal(t, once, part(run(t, set, s, once.Payload), pipeline.Service))
+		require.Equal(t, once, part(run(t, set, s, once.Payload), pipeline.DefaultDestination))
 	})
 }
 
@@ -153,7 +153,7 @@ func TestMaskPreservesUnmatchedData(t *testing.T) {
 		s := rapid.SampledFrom(signals).Draw(t, "signal")
 		in := anyMessage(s).Draw(t, "request")
 		payload := encode(t, in)
-		out := part(run(t, load(t, stages(s, "{mask: {keys: [never], patterns: [never]}}")), s, payload), pipeline.Service)
+		out := part(run(t, load(t, stages(s, "{mask: {keys: [never], patterns: [never]}}")), s, payload), pipeline.DefaultDestination)
 		require.Equal(t, itemsOf(t, s, payload), itemsOf(t, s, out.Payload))
 		if out.Items > 0 {
 			prune(t, in.ProtoReflect())
@@ -199,8 +199,8 @@ func TestStepLimitBeforeMaskDropsItems(t *testing.T) {
 		"- {name: q, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}, {filter: {keep: 'true'}}]}"
 	for limit, want := range map[string][]string{"max_steps: 1": nil, "max_steps: 13": nil, "max_steps: 21": {"a"}, "max_steps: 100": {"a", "b", "c"}} {
 		out := runValid(t, load(t, fmt.Sprintf(format, limit)), s, payload)
-		require.Equal(t, want, names(t, s, part(out, pipeline.Service).Payload), limit)
-		require.Equal(t, 3-len(want), out.Dropped[pipeline.Budget]+out.Overrun, limit)
+		require.Equal(t, want, names(t, s, part(out, pipeline.DefaultDestination).Payload), limit)
+		require.Equal(t, 3-len(want), out.Dropped[pipeline.OverLimit]+out.Overrun, limit)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestHopLimitBeforeMaskDropsItems(t *testing.T) {
 	s := otlp.SignalTraces
 	set := load(t, fanOut(s, 1, "max_hops: 1", "'pipeline:m'")+"- {name: m, signal: traces, match: 'false', stages: [{mask: {keys: [x]}}]}")
 	out := runValid(t, set, s, encode(t, message(s, nil, item{Name: "a"})))
-	require.Equal(t, 2, out.Dropped[pipeline.Budget])
+	require.Equal(t, 2, out.Dropped[pipeline.OverLimit])
 	require.Empty(t, out.Parts)
 }
 
@@ -216,7 +216,7 @@ func TestMaskRedactsEntireTextIfStillMatching(t *testing.T) {
 	s := otlp.SignalTraces
 	set := load(t, stages(s, `{mask: {patterns: ['a\*+b', 'secret']}}`))
 	out := runValid(t, set, s, encode(t, message(s, nil, item{Name: "a secret b"}, item{Name: "asecretb"})))
-	require.Equal(t, []string{"a *** b", "***"}, names(t, s, part(out, pipeline.Service).Payload))
+	require.Equal(t, []string{"a *** b", "***"}, names(t, s, part(out, pipeline.DefaultDestination).Payload))
 }
 
 func TestMaskDropsMalformedItem(t *testing.T) {
@@ -227,7 +227,7 @@ func TestMaskDropsMalformedItem(t *testing.T) {
 	out := &pipeline.Output{}
 	require.NoError(t, load(t, stages(s, maskStage("redact"))).Run(pipeline.Input{Signal: s, Payload: payload, Items: 1}, out))
 	require.Empty(t, out.Parts)
-	require.Equal(t, 1, out.Dropped[pipeline.Budget])
+	require.Equal(t, 1, out.Dropped[pipeline.OverLimit])
 }
 
 func TestMaskRemovesEmptyResource(t *testing.T) {
@@ -237,7 +237,7 @@ func TestMaskRemovesEmptyResource(t *testing.T) {
 		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{pair("password", text("s3cret"))}},
 	})
 	out := runValid(t, load(t, stages(s, maskStage("redact"))), s, encode(t, in))
-	require.NotContains(t, string(part(out, pipeline.Service).Payload), "s3cret")
+	require.NotContains(t, string(part(out, pipeline.DefaultDestination).Payload), "s3cret")
 }
 
 func TestMaskConfigErrors(t *testing.T) {

@@ -9,9 +9,9 @@ const (
 	// Filtered means that a filter dropped the item.
 	Filtered Reason = iota
 	// OverLimit means that the item exceeded a limit before a mask or hash.
-	Budget
+	OverLimit
 	// Aggregated means that the item was merged into another.
-	Joined
+	Aggregated
 
 	numReasons
 )
@@ -27,7 +27,7 @@ type Output struct {
 	Parts []Part
 	// Counts has one element per Input.Requests, or a single one if that is nil. It is set only if
 	// Input.To is.
-	Fates []Fates
+	Counts []ItemCounts
 	// Dropped counts removed items by Reason.
 	Dropped [numReasons]int
 	// Overrun counts items that exceeded a limit and went directly to DefaultDestination.

@@ -72,7 +72,7 @@ func newRun(s *Set) *run {
 // DefaultDestination unparsed; otherwise a request without items produces no output. An error wraps
 // record.ErrMalformed and leaves out empty.
 func (s *Set) Run(in Input, out *Output) error {
-	*out = Output{Parts: out.Parts[:0], Fates: out.Fates[:0]}
+	*out = Output{Parts: out.Parts[:0], Counts: out.Counts[:0]}
 	if len(s.bySignal[in.Signal]) == 0 {
 		all := volume{in.Items, len(in.Payload)}
 		s.received[in.Signal].add(all)
@@ -137,7 +137,7 @@ func (r *run) assign(e *entry) {
 			p.matched.add(volumeOf(e.Raw))
 			p.stages[0].in.add(volumeOf(e.Raw))
 			p.stages[0].dropped.add(volumeOf(e.Raw))
-			r.drop(e, Budget)
+			r.drop(e, OverLimit)
 			return
 		case !ok:
 			skipped = true
@@ -189,10 +189,10 @@ func (r *run) stage(s *stage, items []entry) []entry {
 			r.drop(&e, Filtered)
 			dropped.plus(size)
 		case result == outcomeMerged:
-			r.drop(&e, Joined)
+			r.drop(&e, Aggregated)
 			aggregated.plus(size)
 		case result == outcomeOverLimit && s.redactionAhead:
-			r.drop(&e, Budget)
+			r.drop(&e, OverLimit)
 			dropped.plus(size)
 		case result == outcomeOverLimit:
 			r.out.Overrun++
@@ -229,7 +229,7 @@ func (r *run) enter(p *pipeline, e entry) {
 	first := p.stages[0]
 	first.in.add(volumeOf(e.Raw))
 	if first.redactionAhead {
-		r.drop(&e, Budget)
+		r.drop(&e, OverLimit)
 		first.dropped.add(volumeOf(e.Raw))
 		return
 	}

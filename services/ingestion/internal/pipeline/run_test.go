@@ -69,7 +69,7 @@ func TestStepLimitBoundsFanOut(t *testing.T) {
 		set := load(t, fanOut(s, 20, fmt.Sprintf("max_hops: 64, max_steps: %d", steps), "service"))
 		out := runValid(t, set, s, encode(t, message(s, nil, item{Name: "a"}, item{Name: "b"})))
 		require.Positive(t, out.Overrun)
-		require.LessOrEqual(t, part(out, pipeline.Service).Items, 2*steps+2)
+		require.LessOrEqual(t, part(out, pipeline.DefaultDestination).Items, 2*steps+2)
 		require.Zero(t, out.Dropped)
 	})
 }
@@ -85,11 +85,11 @@ func TestTimeoutAtAnyStage(t *testing.T) {
 			return time.Duration(min(calls, 0)) * -time.Hour
 		}}
 		require.NoError(t, set.Run(in, out))
-		require.Positive(t, out.Dropped[pipeline.Budget])
+		require.Positive(t, out.Dropped[pipeline.OverLimit])
 		require.Zero(t, out.Overrun, "no item may bypass the mask")
 	}
 	require.NoError(t, set.Run(pipeline.Input{Signal: s, Payload: payload, Items: 1}, out))
-	require.Equal(t, 1<<10, part(out, pipeline.Service).Items)
+	require.Equal(t, 1<<10, part(out, pipeline.DefaultDestination).Items)
 }
 
 func TestEachRouteTargetCostsAStep(t *testing.T) {
@@ -110,9 +110,9 @@ func TestExpressionCostLimit(t *testing.T) {
 	payload := encode(t, message(s, nil, it, item{Name: "b"}))
 	filter := `{filter: {drop: 'attributes.all(a, attributes.all(b, a != "x"))'}}`
 	out := runValid(t, load(t, stages(s, filter)), s, payload)
-	require.Equal(t, []string{"a"}, names(t, s, part(out, pipeline.Service).Payload))
+	require.Equal(t, []string{"a"}, names(t, s, part(out, pipeline.DefaultDestination).Payload))
 	require.Equal(t, 1, out.Overrun)
 	out = runValid(t, load(t, stages(s, filter+", {mask: {keys: [x]}}")), s, payload)
 	require.Empty(t, out.Parts)
-	require.Equal(t, 1, out.Dropped[pipeline.Budget])
+	require.Equal(t, 1, out.Dropped[pipeline.OverLimit])
 }

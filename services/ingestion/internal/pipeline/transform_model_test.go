@@ -370,7 +370,7 @@ func TestTransformMatchesModel(t *testing.T) {
 				}
 			})
 			if len(itemsOf(t, s, payload)) > 0 {
-				got := decode(t, s, part(out, pipeline.Service).Payload)
+				got := decode(t, s, part(out, pipeline.DefaultDestination).Payload)
 				prune(t, got.ProtoReflect()) // an unchanged request keeps its empty groups
 				require.True(t, proto.Equal(in, got), "%s\n%v\n%v", stage, in, got)
 			}

@@ -95,7 +95,7 @@ func TestTransformTargets(t *testing.T) {
 		},
 	} {
 		out := runValid(t, load(t, stages(c.signal, "{"+stage+"}")), c.signal, encode(t, c.in))
-		got := decode(t, c.signal, part(out, pipeline.Service).Payload)
+		got := decode(t, c.signal, part(out, pipeline.DefaultDestination).Payload)
 		require.True(t, proto.Equal(c.want, got), "%s: %v", stage, got)
 		require.Zero(t, out.Failed, stage)
 	}
@@ -109,7 +109,7 @@ func TestInvalidSpanFieldValueIsSkipped(t *testing.T) {
 	} {
 		in := message(s, nil, item{Name: "a"})
 		out := runValid(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
-		require.Equal(t, encode(t, in), part(out, pipeline.Service).Payload, stage)
+		require.Equal(t, encode(t, in), part(out, pipeline.DefaultDestination).Payload, stage)
 		require.Equal(t, failed, out.Failed, stage)
 	}
 }
@@ -123,7 +123,7 @@ func TestInvalidLogFieldValueIsSkipped(t *testing.T) {
 		`fields: {trace_id: '"abc"'}`, `fields: {trace_id: '"0000000000000001"'}`, `fields: {span_id: '"0000000000000000"'}`, `fields: {span_id: 'item.body.parseJSON()'}`,
 	} {
 		out := runValid(t, load(t, stages(s, "{transform: {"+stage+"}}")), s, encode(t, in))
-		require.Equal(t, encode(t, in), part(out, pipeline.Service).Payload, stage)
+		require.Equal(t, encode(t, in), part(out, pipeline.DefaultDestination).Payload, stage)
 		require.Equal(t, 1, out.Failed, stage)
 	}
 }
@@ -134,7 +134,7 @@ func TestLimitBeforeHashDropsItems(t *testing.T) {
 	for stage, dropped := range map[string]int{`{transform: {hash: {keys: [user], salt_env: SALT}}}`: 2, `{transform: {truncate: {bytes: 1}}}`: 0} {
 		text := "pipelines: [{name: p, signal: traces, limits: {max_steps: 1}, stages: [" + stage + "]}]"
 		out := runValid(t, load(t, text), s, encode(t, in))
-		require.Equal(t, dropped, out.Dropped[pipeline.Budget], stage)
+		require.Equal(t, dropped, out.Dropped[pipeline.OverLimit], stage)
 		require.Equal(t, 2-dropped, out.Overrun, stage)
 	}
 }

@@ -40,7 +40,7 @@ func TestTransformSetAndDelete(t *testing.T) {
 		for _, s := range signals {
 			set := load(t, stages(s, "{transform: {"+c.stage+"}}"))
 			out := runValid(t, set, s, encode(t, message(s, cart(), item{"one", pairs{x}}, item{Name: "two"})))
-			got := decode(t, s, part(out, pipeline.Service).Payload)
+			got := decode(t, s, part(out, pipeline.DefaultDestination).Payload)
 			want := message(s, c.resource, item{"one", c.one}, item{"two", c.two})
 			setDropped(want, c.dropped)
 			require.True(t, proto.Equal(want, got), "%s of %s: %v", c.stage, s, got)
@@ -65,7 +65,7 @@ func TestResourceTransformIsCopyOnWrite(t *testing.T) {
 		set := load(t, stages(s, `{route: {when: '`+nameField(s)+` == "a"', to: [b]}}, {transform: {on: resource, delete: [service.name]}}`), "b")
 		out := runValid(t, set, s, encode(t, message(s, cart(), item{Name: "a"}, item{Name: "c"})))
 		require.Equal(t, encode(t, message(s, cart(), item{Name: "a"})), part(out, "b").Payload)
-		require.NotContains(t, string(part(out, pipeline.Service).Payload), "cart")
+		require.NotContains(t, string(part(out, pipeline.DefaultDestination).Payload), "cart")
 	}
 }
 
@@ -76,7 +76,7 @@ func TestTransformPreservesUnmatchedBytes(t *testing.T) {
 		set := load(t, stages(s, `{transform: {rename: {never: new}, delete: [never], hash: {keys: [never], salt_env: SALT}, truncate: {bytes: 1000}}},
 			{transform: {on: resource, delete: ["never*"], truncate: {bytes: 1000}}}, {transform: {on: scope, when: 'scope.name == "never"', set: {x: '1'}}}`))
 		if len(itemsOf(t, s, payload)) > 0 {
-			require.Equal(t, payload, part(run(t, set, s, payload), pipeline.Service).Payload)
+			require.Equal(t, payload, part(run(t, set, s, payload), pipeline.DefaultDestination).Payload)
 		}
 	})
 }

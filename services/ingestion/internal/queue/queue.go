@@ -49,8 +49,8 @@ func (q *Queue) SetReaders(n int) { q.tail.setReaders(n) }
 // Append writes a nonempty payload and waits as the fsync policy requires. If payload is a prefix of
 // b, the queue retains b; otherwise it takes ownership of payload. Errors are those of the WAL.
 func (q *Queue) Append(ctx context.Context, now time.Time, tenant string, items int, b *buffer.Buffer, payload []byte) error {
-	digest := handoff.Digest(payload) // computed once, while the payload is in the CPU cache
-	position, err := q.wal.AppendDigested(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
+	digest := handoff.Checksum(payload) // computed once, while the payload is in the CPU cache
+	position, err := q.wal.AppendWithChecksum(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
 	if err != nil {
 		return err
 	}

@@ -66,23 +66,23 @@ func (r *Reader) Next(ctx context.Context, after uint64) (handoff.Entry, error) 
 		r.total += uint64(s.items) // positions are consecutive
 		return handoff.Entry{
 			Position: s.position, Total: r.total, Items: s.items, ReceiveTime: s.at, Tenant: s.tenant,
-			Payload: s.payload, Digest: s.digest, Free: s.buffer.Release,
+			Payload: s.payload, Checksum: s.digest, Free: s.buffer.Release,
 		}, nil
 	}
 	if r.reader == nil || r.next != after+1 {
 		r.reader = r.queue.wal.Reader(after + 1)
-		r.reader.Room = r.allocate
+		r.reader.Alloc = r.allocate
 	}
 	rec, err := r.reader.Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
-		return handoff.Entry{}, handoff.ErrEnded
+		return handoff.Entry{}, handoff.ErrSourceClosed
 	}
 	if err != nil {
 		return handoff.Entry{}, err
 	}
 	r.next, r.total, r.totalKnown = rec.Position+1, rec.Total, true
 	e := handoff.Entry{Position: rec.Position, Total: rec.Total, Items: int(rec.Weight)}
-	e.Fault = decodeRecord(rec.Data, &e)
+	e.Err = decodeRecord(rec.Data, &e)
 	e.Free, r.spare = r.spare.Release, nil
 	return e, nil
 }
@@ -116,7 +116,7 @@ func (r *Reader) Read(ctx context.Context, position uint64) ([]byte, error) {
 	r.rereader.Seek(position)
 	rec, err := r.rereader.Next(ctx)
 	if errors.Is(err, wal.ErrClosed) {
-		return nil, handoff.ErrEnded
+		return nil, handoff.ErrSourceClosed
 	}
 	if err != nil {
 		return nil, err

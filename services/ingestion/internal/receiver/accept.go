@@ -27,7 +27,7 @@ type exportResult struct {
 }
 
 // accept validates a request and appends its valid items to the WAL.
-func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buffer.Buffer, marks []otlp.Mark, f format) (exportResult, *rejection) {
+func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buffer.Buffer, marks []otlp.ItemError, f format) (exportResult, *rejection) {
 	rcv, st := req.rcv, req.target
 	if rcv.draining.Load() {
 		return exportResult{}, req.rejectUnparsed(rejectf(draining, "server is shutting down"))
@@ -52,18 +52,18 @@ func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buf
 		b = nil // transcoded
 	}
 	rcv.deps.OnAccept(req.ticket.Tenant(), r, b)
-	if r.Refused > 0 {
-		for _, invalid := range r.Refusals() {
-			st.rejected.add(invalid.Fault.String(), invalid.Items)
-			req.ticket.Reject(reasonOf(invalid.Fault.String()), invalid.Items)
+	if r.Rejected > 0 {
+		for _, invalid := range r.Rejections() {
+			st.rejected.add(invalid.Violation.String(), invalid.Items)
+			req.ticket.Reject(reasonOf(invalid.Violation.String()), invalid.Items)
 		}
 	}
-	return exportResult{rejected: r.Refused, message: r.Message(f == otlpJSON)}, nil
+	return exportResult{rejected: r.Rejected, message: r.Message(f == otlpJSON)}, nil
 }
 
 // store charges the tenant's rate limits and appends the valid items to the WAL.
 func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.Buffer) *rejection {
-	items := r.Items - r.Refused
+	items := r.Items - r.Rejected
 	if items == 0 {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.
 	if rej := admissionRejection(req.ticket.Charge(now, items, len(b.Bytes))); rej != nil {
 		return req.reject(rej, items)
 	}
-	kept := r.Kept()
+	kept := r.Sanitized()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := req.target.queue.Append(ctx, now, req.ticket.Tenant(), items, b, kept); err != nil {
@@ -86,9 +86,9 @@ func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.
 func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
 	now := req.rcv.deps.Now()
 	b := senderstats.Batch{Tenant: req.ticket.Tenant(), Address: req.address, Credential: req.credential, Request: r, Rejected: reason}
-	if r.Refused > 0 {
-		b.Item = func(f otlp.Refusal) string {
-			return string(otlp.AppendItemJSON(nil, r.MessageAt(f.Item), r.Bytes[f.Item.Off:f.Item.Off+f.Item.Len], sampleBytes))
+	if r.Rejected > 0 {
+		b.Item = func(f otlp.Rejection) string {
+			return string(otlp.AppendItemJSON(nil, r.MessageTypeAt(f.Item), r.Bytes[f.Item.Off:f.Item.Off+f.Item.Len], sampleBytes))
 		}
 	}
 	for _, f := range req.rcv.deps.Senders.Record(now, b) {

@@ -41,7 +41,7 @@ func startSecure(t *testing.T, sink *ingesttest.Sink) (*testReceiver, *tls.Confi
 		sum := sha256.Sum256([]byte(token))
 		return hex.EncodeToString(sum[:])
 	}
-	authority.Write(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sendToken)+"}, {name: b, role: read, sha256: "+hashed(readToken)+"}]"))
+	authority.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: a, role: send, tenant: acme, sha256: "+hashed(sendToken)+"}, {name: b, role: read, sha256: "+hashed(readToken)+"}]"))
 	control, err := auth.New(auth.Config{
 		CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem"), File: filepath.Join(dir, "access.yaml"),
 	}, auth.Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now})

@@ -58,7 +58,7 @@ func (f format) allowedTypes() string {
 }
 
 // transcode converts a JSON body to OTLP protobuf. See otlp.Transcode.
-func (f format) transcode(dst []byte, s otlp.Signal, body []byte, limit int) ([]byte, []otlp.Mark, error) {
+func (f format) transcode(dst []byte, s otlp.Signal, body []byte, limit int) ([]byte, []otlp.ItemError, error) {
 	if f == zipkinJSON {
 		return zipkin.Transcode(dst, body, limit)
 	}

@@ -72,8 +72,8 @@ func start(t testing.TB, cfg Config, sink *ingesttest.Sink, options ...func(*Dep
 	ctx := t.Context()
 	var group errgroup.Group
 	for i, q := range rcv.deps.Queues {
-		dispatcher, err := handoff.NewPump(handoff.PumpConfig{
-			Sender: "test", Signal: queue.ProtoSignal(otlp.Signal(i)), Log: q.PrimaryReader(q.WAL()), Receiver: sink, Logger: rcv.deps.Log,
+		dispatcher, err := handoff.NewDispatcher(handoff.DispatcherConfig{
+			Sender: "test", Signal: queue.ProtoSignal(otlp.Signal(i)), Source: q.PrimaryReader(q.WAL()), Consumer: sink, Logger: rcv.deps.Log,
 		})
 		require.NoError(t, err)
 		group.Go(func() error { return dispatcher.Run(ctx) })

@@ -102,7 +102,7 @@ func (rcv *Receiver) exportHTTP(r *http.Request, signal otlp.Signal) (_ exportRe
 	if rej != nil {
 		return exportResult{}, req.rejectUnparsed(rej)
 	}
-	var marks []otlp.Mark
+	var marks []otlp.ItemError
 	if f != otlpProtobuf {
 		var out *buffer.Buffer
 		out, marks, rej = req.transcode(f, signal, b)

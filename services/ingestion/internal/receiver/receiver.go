@@ -46,7 +46,7 @@ type Deps struct {
 	Log       *slog.Logger
 	Meter     metric.Meter
 	Now       func() time.Time
-	Auth      *auth.Control
+	Auth      *auth.Authenticator
 	Admission *admission.Controller
 	Queues    [3]*queue.Queue // by signal
 	Buffers   *buffer.Pool

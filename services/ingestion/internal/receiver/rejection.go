@@ -78,7 +78,7 @@ func (r *rejection) GRPCStatus() *status.Status {
 	case r.field != "":
 		return status.Convert(rpc.InvalidArgument(r.field, r.text))
 	case r.retryable():
-		return status.Convert(rpc.Retry(r.grpc, r.delay, r.text))
+		return status.Convert(rpc.RetryableError(r.grpc, r.delay, r.text))
 	}
 	return status.New(r.grpc, r.text)
 }
@@ -114,7 +114,7 @@ func sizeRejection(bytes int) *rejection {
 
 func parseRejection(err error) *rejection {
 	r := rejectf(malformed, "%v", err)
-	var bad *otlp.Malformed
+	var bad *otlp.MalformedError
 	if errors.As(err, &bad) {
 		r.field = bad.Path
 	}

@@ -49,7 +49,7 @@ func (req *exportRequest) begin(ctx context.Context, authorization string) *reje
 	req.target.requests.Add(1)
 	claimed := req.tenant
 	req.tenant = "" // unknown until authenticated
-	tenant, err := req.rcv.deps.Auth.Sender(ctx, authorization, claimed)
+	tenant, err := req.rcv.deps.Auth.AuthorizeSender(ctx, authorization, claimed)
 	if err != nil {
 		return authRejection(err)
 	}
@@ -62,7 +62,7 @@ func (req *exportRequest) begin(ctx context.Context, authorization string) *reje
 // unverifiedTenant returns the tenant to which an unauthenticated request is attributed. With
 // authentication enabled that is none, because the header could be forged.
 func (rcv *Receiver) unverifiedTenant(tenant string) string {
-	if rcv.deps.Auth.Guards() {
+	if rcv.deps.Auth.RequiresToken() {
 		return ""
 	}
 	return cmp.Or(tenant, defaultTenant)
@@ -170,7 +170,7 @@ func (req *exportRequest) readAll(op string, src io.Reader, length int64) (*buff
 
 // transcode converts a JSON body to protobuf and reserves memory for the result, which can be
 // larger: a one-digit number may take 8 bytes.
-func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer.Buffer) (*buffer.Buffer, []otlp.Mark, *rejection) {
+func (req *exportRequest) transcode(f format, signal otlp.Signal, body *buffer.Buffer) (*buffer.Buffer, []otlp.ItemError, *rejection) {
 	size := int64(len(body.Bytes))
 	if rej := req.reserve(size); rej != nil {
 		return nil, nil, rej

@@ -85,7 +85,7 @@ func (bt *batcher) export(ctx context.Context, batches []handoff.Batch) bool {
 	if err == nil {
 		return true
 	}
-	if !handoff.IsFinal(err) {
+	if !handoff.IsPermanent(err) {
 		return false
 	}
 	bt.route.stream.opts.Log.Error("batches rejected permanently", "destination", bt.route.Name, "position", batches[0].Position, "batches", len(batches), "error", err)

@@ -62,8 +62,8 @@ func (s splitConfig) validate(path string) (errs []error) {
 	return errs
 }
 
-func (s splitConfig) bounds() otlp.Bounds {
-	return otlp.Bounds{Items: s.Items, Bytes: cmp.Or(s.Bytes, defaultSplitBytes)}
+func (s splitConfig) bounds() otlp.Limits {
+	return otlp.Limits{Items: s.Items, Bytes: cmp.Or(s.Bytes, defaultSplitBytes)}
 }
 
 // parse parses and validates a routes file. The error lists every problem.
@@ -99,7 +99,7 @@ func parseConfig(text []byte, lookup lookupFunc) (*config, error) {
 	var errs []error
 	for i, dest := range cfg.Destinations {
 		path := fmt.Sprintf("destinations[%d]", i)
-		if dest.Name == pipeline.Service || slices.Contains(cfg.names, dest.Name) {
+		if dest.Name == pipeline.DefaultDestination || slices.Contains(cfg.names, dest.Name) {
 			errs = append(errs, fmt.Errorf("%s.name %q is already in use", path, dest.Name))
 		}
 		if dest.MaxBacklogBytes < 0 {
@@ -139,7 +139,7 @@ func (cfg *config) compile(signal otlp.Signal) (*pipelineVersion, error) {
 	if !cfg.hasPipelines[signal] {
 		return e, nil
 	}
-	for _, dest := range append([]string{pipeline.Service}, cfg.names...) {
+	for _, dest := range append([]string{pipeline.DefaultDestination}, cfg.names...) {
 		set, err := pipeline.Load(cfg.pipelinesYAML, cfg.names, cfg.lookup)
 		if err != nil {
 			return nil, err
@@ -161,7 +161,7 @@ func (d destination) exportConfig(signal otlp.Signal) export.Config {
 	c := d.Config
 	c.Signal = queue.ProtoSignal(signal)
 	// Merged requests must stay within the split limits.
-	c.Join.Items, c.Join.Bytes = minLimit(c.Join.Items, d.Split.Items), minLimit(c.Join.Bytes, d.Split.Bytes)
+	c.Batch.Items, c.Batch.Bytes = minLimit(c.Batch.Items, d.Split.Items), minLimit(c.Batch.Bytes, d.Split.Bytes)
 	return c
 }
 

@@ -18,7 +18,7 @@ import (
 // It is safe for concurrent use.
 type ledger struct {
 	queue.Cursor
-	checkpoint  func() wal.MarkStats
+	checkpoint  func() wal.CheckpointStats
 	onRelease   func(last time.Time) // optional; gets the receive time of the newest released batch
 	doneAtStart uint64               // items done before this process started
 
@@ -26,7 +26,7 @@ type ledger struct {
 
 	mu        sync.Mutex // guards the fields below
 	done      uint64     // items
-	counts    pipeline.Fates
+	counts    pipeline.ItemCounts
 	missing   uint64 // done, but rejected, skipped or lost on disk
 	delivered uint64 // highest value reported so far
 	pending   []pendingBatch
@@ -36,10 +36,10 @@ type ledger struct {
 type pendingBatch struct {
 	position, total uint64 // total is the cumulative item count, this batch included
 	at              time.Time
-	counts          pipeline.Fates // zero until recorded
+	counts          pipeline.ItemCounts // zero until recorded
 }
 
-func newLedger(c queue.Cursor, checkpoint func() wal.MarkStats) *ledger {
+func newLedger(c queue.Cursor, checkpoint func() wal.CheckpointStats) *ledger {
 	before := checkpoint().ReleasedTotal
 	return &ledger{Cursor: c, checkpoint: checkpoint, doneAtStart: before, done: before}
 }
@@ -54,7 +54,7 @@ func (l *ledger) begin(b handoff.Batch) {
 }
 
 // record sets the item counts of a pending batch.
-func (l *ledger) record(position uint64, f pipeline.Fates) {
+func (l *ledger) record(position uint64, f pipeline.ItemCounts) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if u := l.find(position); u != nil {
@@ -68,7 +68,7 @@ func (l *ledger) reject(position uint64) {
 	defer l.mu.Unlock()
 	if u := l.find(position); u != nil {
 		f := &u.counts
-		f.Dropped, f.Led, f.Copied = f.Dropped+f.Led-f.Copied, 0, 0
+		f.Dropped, f.Routed, f.Copied = f.Dropped+f.Routed-f.Copied, 0, 0
 	}
 }
 
@@ -99,7 +99,7 @@ func (l *ledger) skip(position uint64) (items uint64, err error) {
 	before := l.done
 	for i := range l.pending {
 		if l.pending[i].position <= position {
-			l.pending[i].counts = pipeline.Fates{}
+			l.pending[i].counts = pipeline.ItemCounts{}
 		}
 	}
 	l.mu.Unlock()
@@ -118,7 +118,7 @@ func (l *ledger) countReleased() {
 	for ; n < len(l.pending) && l.pending[n].position <= checkpoint.Released; n++ {
 		l.count(l.pending[n].total, l.pending[n].counts)
 	}
-	l.count(checkpoint.ReleasedTotal, pipeline.Fates{})
+	l.count(checkpoint.ReleasedTotal, pipeline.ItemCounts{})
 	var last time.Time
 	if n > 0 {
 		last = l.pending[n-1].at
@@ -131,13 +131,13 @@ func (l *ledger) countReleased() {
 }
 
 // count advances done to total. Items that f does not cover are missing. mu must be held.
-func (l *ledger) count(total uint64, f pipeline.Fates) {
+func (l *ledger) count(total uint64, f pipeline.ItemCounts) {
 	if total <= l.done {
 		return
 	}
 	items := total - l.done
 	if f.Items() > items { // inconsistent counts
-		f = pipeline.Fates{}
+		f = pipeline.ItemCounts{}
 	}
 	l.counts.Add(f)
 	l.missing += items - f.Items()
@@ -157,9 +157,9 @@ func (l *ledger) fillStatus(d *ingestionv1.Destination, rejected uint64) {
 	checkpoint := l.checkpoint()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.delivered = max(l.delivered, l.counts.Led-min(l.counts.Led, rejected))
+	l.delivered = max(l.delivered, l.counts.Routed-min(l.counts.Routed, rejected))
 	d.Done, d.DoneBefore, d.Delivered = l.done, l.doneAtStart, l.delivered
 	d.BehindItems, d.BehindBytes = checkpoint.ReleasedTotal+checkpoint.Weight-min(l.done, checkpoint.ReleasedTotal+checkpoint.Weight), uint64(checkpoint.Bytes)
-	d.Filtered, d.Aggregated, d.Elsewhere, d.Copied = l.counts.Filtered, l.counts.Joined, l.counts.Elsewhere, l.counts.Copied
-	d.Dropped = l.counts.Dropped + l.missing + l.counts.Led - l.delivered
+	d.Filtered, d.Aggregated, d.Elsewhere, d.Copied = l.counts.Filtered, l.counts.Aggregated, l.counts.RoutedElsewhere, l.counts.Copied
+	d.Dropped = l.counts.Dropped + l.missing + l.counts.Routed - l.delivered
 }

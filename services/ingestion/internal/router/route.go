@@ -30,9 +30,9 @@ type Route struct {
 	runner          *pipelineRunner
 	batcher         *batcher // nil if window is 0
 	exporter        *export.Exporter
-	checkpoint      *wal.Mark
+	checkpoint      *wal.Checkpoint
 	reader          *queue.Reader
-	dispatcher      *handoff.Pump
+	dispatcher      *handoff.Dispatcher
 	maxBacklogBytes int64
 	sentItems       atomic.Uint64 // accepted by the exporter
 	sentBytes       atomic.Uint64
@@ -48,14 +48,14 @@ func (s *Stream) newRoute(dest destination, window time.Duration) (_ *Route, err
 	if rt.maxBacklogBytes == 0 {
 		rt.maxBacklogBytes = min(s.opts.WALBytes/2, s.opts.backlogLimit())
 	}
-	rt.exporter, err = export.New(dest.exportConfig(s.Signal), export.Deps{Now: opts.Now, Rand: opts.Rand, Log: opts.Log, LookupEnv: opts.LookupEnv, OnFault: func(f export.Finding) {
-		s.opts.Faults.Report(opts.Now(), fault.Finding{Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Items: f.Items, Text: f.Text})
+	rt.exporter, err = export.New(dest.exportConfig(s.Signal), export.Deps{Now: opts.Now, Rand: opts.Rand, Log: opts.Log, LookupEnv: opts.LookupEnv, OnFault: func(f export.Fault) {
+		s.opts.Faults.Report(opts.Now(), fault.Finding{Class: f.Class, Kind: f.Kind, Subject: f.Subject, Signal: f.Signal, Items: f.Items, Text: f.Message})
 	}})
 	if err != nil {
 		return nil, err
 	}
 	rt.reader = s.queue.NewReader()
-	rt.dispatcher, err = handoff.NewPump(handoff.PumpConfig{Sender: s.senderID(), Signal: queue.ProtoSignal(s.Signal), Receiver: rt, Logger: opts.Log, Log: rt.reader})
+	rt.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{Sender: s.senderID(), Signal: queue.ProtoSignal(s.Signal), Consumer: rt, Logger: opts.Log, Source: rt.reader})
 	return rt, err
 }
 
@@ -93,12 +93,12 @@ func (rt *Route) export(ctx context.Context, batches []handoff.Batch) error {
 
 // countingConsumer counts the items and bytes that a route's exporter accepts.
 type countingConsumer struct {
-	handoff.Receiver
+	handoff.Consumer
 	route *Route
 }
 
 func (t countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
-	err := t.Receiver.Push(ctx, b)
+	err := t.Consumer.Push(ctx, b)
 	if err == nil {
 		t.route.sentItems.Add(uint64(b.Items))
 		t.route.sentBytes.Add(uint64(len(b.Payload)))
@@ -132,7 +132,7 @@ func (rt *Route) trimBacklog() {
 	if prev.Bytes <= rt.maxBacklogBytes {
 		return
 	}
-	position := rt.stream.wal.Within(rt.maxBacklogBytes)
+	position := rt.stream.wal.PositionWithin(rt.maxBacklogBytes)
 	rt.reader.SkipTo(position)
 	items, err := rt.ledger.skip(position)
 	rt.stream.opts.Faults.Report(rt.stream.opts.Now(), fault.Finding{
@@ -157,8 +157,8 @@ func (rt *Route) Status() *ingestionv1.Destination {
 		if e.Latency > 0 {
 			out.Latency = durationpb.New(e.Latency)
 		}
-		if e.Usual > 0 {
-			out.UsualLatency = durationpb.New(e.Usual)
+		if e.BaselineLatency > 0 {
+			out.UsualLatency = durationpb.New(e.BaselineLatency)
 		}
 		if !e.Changed.IsZero() {
 			out.ChangedTime = timestamppb.New(e.Changed)
@@ -195,4 +195,4 @@ func breakerState(s breaker.State) ingestionv1.BreakerState {
 func (rt *Route) Sent() (items, bytes uint64) { return rt.sentItems.Load(), rt.sentBytes.Load() }
 
 // DispatchStats returns the counters of the route's dispatcher.
-func (rt *Route) DispatchStats() handoff.PumpStats { return rt.dispatcher.Stats() }
+func (rt *Route) DispatchStats() handoff.DispatcherStats { return rt.dispatcher.Stats() }

@@ -53,7 +53,7 @@ func New(opts Options) *Router {
 }
 
 // Open connects each signal's queue to its consuming service.
-func (r *Router) Open(queues [3]*queue.Queue, consumers [3]handoff.Receiver) error {
+func (r *Router) Open(queues [3]*queue.Queue, consumers [3]handoff.Consumer) error {
 	for i, q := range queues {
 		st, err := newStream(&r.opts, otlp.Signal(i), q, consumers[i])
 		if err != nil {

@@ -18,7 +18,7 @@ type pipelineRunner struct {
 	signal      otlp.Signal
 	history     *versionHistory
 	destination string
-	bounds      otlp.Bounds // size limits of an output batch
+	bounds      otlp.Limits // size limits of an output batch
 	ledger      *ledger
 	now         func() time.Time
 
@@ -32,13 +32,13 @@ type pipelineRunner struct {
 //
 // After a consumer error, calling push with the same batches resumes where it stopped. Undecodable
 // input is a permanent error.
-func (p *pipelineRunner) push(ctx context.Context, batches []handoff.Batch, consumer handoff.Receiver) error {
+func (p *pipelineRunner) push(ctx context.Context, batches []handoff.Batch, consumer handoff.Consumer) error {
 	if last := batches[len(batches)-1].Position; p.position != last {
 		if err := p.process(batches); err != nil {
 			for _, b := range batches {
 				p.ledger.reject(b.Position)
 			}
-			return handoff.Final(fmt.Errorf("run pipelines on batch %d: %w", last, err))
+			return handoff.Permanent(fmt.Errorf("run pipelines on batch %d: %w", last, err))
 		}
 		p.position = last
 	}
@@ -75,7 +75,7 @@ func (p *pipelineRunner) process(batches []handoff.Batch) error {
 	set := p.pipelinesAt(b.Position)
 	if set == nil { // the batch predates the destination, whose initial checkpoint was not persisted
 		for _, b := range batches {
-			p.ledger.record(b.Position, pipeline.Fates{Elsewhere: uint64(b.Items)})
+			p.ledger.record(b.Position, pipeline.ItemCounts{RoutedElsewhere: uint64(b.Items)})
 		}
 		p.pending = p.pending[:0]
 		done()
@@ -87,16 +87,16 @@ func (p *pipelineRunner) process(batches []handoff.Batch) error {
 		return err
 	}
 	for i, b := range batches {
-		p.ledger.record(b.Position, p.out.Fates[i])
+		p.ledger.record(b.Position, p.out.Counts[i])
 	}
 	parts, err := p.split()
 	if err != nil {
 		return err
 	}
 	p.pending = slices.Grow(p.pending[:0], len(parts))
-	b.Done = handoff.After(len(parts), done)
+	b.Done = handoff.DoneAfter(len(parts), done)
 	if len(parts) > 0 && (len(batches) > 1 || len(parts[0].Bytes) != len(b.Payload) || &parts[0].Bytes[0] != &b.Payload[0]) {
-		b.Own, b.Read, b.Digest = nil, nil, 0 // the payload no longer matches the WAL record
+		b.Retain, b.Reload, b.Checksum = nil, nil, 0 // the payload no longer matches the WAL record
 	}
 	for _, part := range parts {
 		b.Payload, b.Items = part.Bytes, part.Items

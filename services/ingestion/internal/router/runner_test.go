@@ -59,8 +59,8 @@ func (j *simulation) total(position uint64) uint64 {
 	return j.batches[position-1].TotalItems
 }
 
-func (j *simulation) stats() wal.MarkStats {
-	m := wal.MarkStats{Released: j.released, ReleasedTotal: j.total(j.released)}
+func (j *simulation) stats() wal.CheckpointStats {
+	m := wal.CheckpointStats{Released: j.released, ReleasedTotal: j.total(j.released)}
 	m.Weight = j.total(uint64(len(j.batches))) - m.ReleasedTotal
 	return m
 }
@@ -95,13 +95,13 @@ func (j *simulation) push(t *rapid.T) {
 		return
 	}
 	err := j.runner.push(context.Background(), j.current, j)
-	if handoff.IsFinal(err) {
+	if handoff.IsPermanent(err) {
 		for _, b := range j.current {
 			j.ledger.reject(b.Position)
 			b.Done()
 		}
 	}
-	if err == nil || handoff.IsFinal(err) {
+	if err == nil || handoff.IsPermanent(err) {
 		j.current = nil
 	}
 }
@@ -157,7 +157,7 @@ func TestLedgerConservesItems(t *testing.T) {
 		to := rapid.SampledFrom([]string{"service", "mirror"}).Draw(t, "destination")
 		j.runner = &pipelineRunner{
 			signal: otlp.SignalLogs, history: &versionHistory{}, destination: to,
-			bounds: otlp.Bounds{Items: rapid.IntRange(0, 3).Draw(t, "max items")}, ledger: j.ledger, now: func() time.Time { return time.Time{} },
+			bounds: otlp.Limits{Items: rapid.IntRange(0, 3).Draw(t, "max items")}, ledger: j.ledger, now: func() time.Time { return time.Time{} },
 		}
 		change(j.runner.history, to)
 		final := false
@@ -169,8 +169,8 @@ func TestLedgerConservesItems(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"append": j.append,
 			"push": func(t *rapid.T) {
-				j.outcome = rapid.SampledFrom([]error{nil, nil, nil, errors.New("busy"), handoff.Final(errors.New("bad"))}).Draw(t, "outcome")
-				final = final || handoff.IsFinal(j.outcome)
+				j.outcome = rapid.SampledFrom([]error{nil, nil, nil, errors.New("busy"), handoff.Permanent(errors.New("bad"))}).Draw(t, "outcome")
+				final = final || handoff.IsPermanent(j.outcome)
 				j.push(t)
 			},
 			"finish": func(t *rapid.T) {
@@ -218,7 +218,7 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 	for i := range uint64(2) {
 		j.batches = append(j.batches, handoff.Batch{Position: i + 1, TotalItems: 10 * (i + 1), Items: 10})
 		a.begin(j.batches[i])
-		a.record(i+1, pipeline.Fates{Led: 10})
+		a.record(i+1, pipeline.ItemCounts{Routed: 10})
 	}
 	snapshot := func(rejected uint64) [3]uint64 {
 		d := &ingestionv1.Destination{}
@@ -236,7 +236,7 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
 	history := &versionHistory{}
 	history.add(&pipelineVersion{}, 0)
-	l := newLedger(nil, func() wal.MarkStats { return wal.MarkStats{} })
+	l := newLedger(nil, func() wal.CheckpointStats { return wal.CheckpointStats{} })
 	p := &pipelineRunner{signal: otlp.SignalLogs, history: history, destination: "mirror", ledger: l, now: time.Now}
 	done := 0
 	var all []handoff.Batch
@@ -248,6 +248,6 @@ func TestRecordsOlderThanDestinationAreSkipped(t *testing.T) {
 	require.NoError(t, p.push(t.Context(), all, nil), "nothing is pushed")
 	require.Equal(t, 2, done)
 	for _, b := range all {
-		require.Equal(t, pipeline.Fates{Elsewhere: 1}, l.find(b.Position).counts)
+		require.Equal(t, pipeline.ItemCounts{RoutedElsewhere: 1}, l.find(b.Position).counts)
 	}
 }

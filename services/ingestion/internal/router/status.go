@@ -18,7 +18,7 @@ func (s *Stream) reportPushError(b handoff.Batch, err error) {
 	f := fault.Finding{
 		Class: ingestionv1.FaultClass_FAULT_CLASS_CRASH, Kind: fault.Unreachable, Text: fmt.Sprintf("failed to deliver batch: %v", err),
 	}
-	if handoff.IsFinal(err) {
+	if handoff.IsPermanent(err) {
 		f = fault.Finding{
 			Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Rejected, Items: uint64(b.Items),
 			Text: fmt.Sprintf("batch rejected permanently: %v", err),
@@ -33,7 +33,7 @@ type remoteConsumer interface {
 }
 
 func (s *Stream) reportRemoteFault(found handoff.Fault) {
-	f := fault.Finding{Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION, Items: found.Items, Text: found.Text}
+	f := fault.Finding{Class: ingestionv1.FaultClass_FAULT_CLASS_OMISSION, Items: found.Items, Text: found.Message}
 	switch found.Kind {
 	case handoff.Unreachable:
 		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_CRASH, fault.Unreachable
@@ -45,7 +45,7 @@ func (s *Stream) reportRemoteFault(found handoff.Fault) {
 		f.Kind = fault.Reordering
 	case handoff.Corrupt:
 		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Digest
-	case handoff.Refused:
+	case handoff.Rejected:
 		f.Class, f.Kind = ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, fault.Rejected
 	}
 	s.report(f)
@@ -65,10 +65,10 @@ func (s *Stream) Status() *ingestionv1.Destination {
 	d := &ingestionv1.Destination{Name: s.ServiceName(), Signal: queue.ProtoSignal(s.Signal), Retries: s.dispatcher.Stats().Retries}
 	s.ledger.fillStatus(d, 0)
 	if partitioned, ok := s.consumer.(partitionedConsumer); ok {
-		for _, m := range partitioned.Known() {
+		for _, m := range partitioned.Members() {
 			e := &ingestionv1.Endpoint{
-				Address: m.Address, Healthy: m.Healthy, InFlight: uint32(m.Open), LastError: m.LastError,
-				Shares: uint32(m.Shares), AllShares: partition.Shares,
+				Address: m.Address, Healthy: m.Healthy, InFlight: uint32(m.Pending), LastError: m.LastError,
+				Shares: uint32(m.Partitions), AllShares: partition.Count,
 			}
 			if !m.Changed.IsZero() {
 				e.ChangedTime = timestamppb.New(m.Changed)
@@ -80,10 +80,10 @@ func (s *Stream) Status() *ingestionv1.Destination {
 }
 
 // partitionedConsumer distributes batches over the instances of a service.
-type partitionedConsumer interface{ Known() []partition.Member }
+type partitionedConsumer interface{ Members() []partition.Member }
 
 // DispatchStats returns the counters of the consuming service's dispatcher.
-func (s *Stream) DispatchStats() handoff.PumpStats { return s.dispatcher.Stats() }
+func (s *Stream) DispatchStats() handoff.DispatcherStats { return s.dispatcher.Stats() }
 
 // Partitioned reports whether the consuming service runs as remote instances, which Status lists.
 func (s *Stream) Partitioned() bool {

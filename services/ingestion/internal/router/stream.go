@@ -22,8 +22,8 @@ type Stream struct {
 	opts       *Options
 	queue      *queue.Queue
 	wal        *wal.Log
-	dispatcher *handoff.Pump
-	consumer   handoff.Receiver
+	dispatcher *handoff.Dispatcher
+	consumer   handoff.Consumer
 	ledger     *ledger
 	history    versionHistory
 	runner     *pipelineRunner
@@ -33,23 +33,23 @@ type Stream struct {
 	sentBytes  atomic.Uint64
 }
 
-func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Receiver) (_ *Stream, err error) {
+func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Consumer) (_ *Stream, err error) {
 	log := q.WAL()
 	st := &Stream{
 		Signal: signal, opts: opts, queue: q, wal: log, consumer: to,
 		history: versionHistory{file: filepath.Join(opts.Dir, signal.String()+".pipelines.json"), walID: log.ID(), log: opts.Log},
 	}
 	st.history.restore(log.Stats().Position, signal, opts.LookupEnv)
-	st.ledger = newLedger(log, func() wal.MarkStats { return log.Marks()[0] })
+	st.ledger = newLedger(log, func() wal.CheckpointStats { return log.Checkpoints()[0] })
 	st.ledger.onRelease = func(last time.Time) { opts.Senders.RecordDelivery(queue.ProtoSignal(signal), opts.Now().Sub(last)) }
 	st.dispatched.Store(st.ledger.doneAtStart)
 	if client, ok := to.(remoteConsumer); ok {
 		client.OnFault(st.reportRemoteFault)
 	}
-	st.runner = &pipelineRunner{signal: signal, history: &st.history, destination: pipeline.Service, ledger: st.ledger, now: opts.Now}
-	st.dispatcher, err = handoff.NewPump(handoff.PumpConfig{
-		Sender: st.senderID(), Signal: queue.ProtoSignal(signal), Log: q.PrimaryReader(st.ledger),
-		Receiver: st, MaxBytes: opts.MaxUnackedBytes, Logger: opts.Log,
+	st.runner = &pipelineRunner{signal: signal, history: &st.history, destination: pipeline.DefaultDestination, ledger: st.ledger, now: opts.Now}
+	st.dispatcher, err = handoff.NewDispatcher(handoff.DispatcherConfig{
+		Sender: st.senderID(), Signal: queue.ProtoSignal(signal), Source: q.PrimaryReader(st.ledger),
+		Consumer: st, MaxBytes: opts.MaxUnackedBytes, Logger: opts.Log,
 	})
 	return st, err
 }
@@ -65,7 +65,7 @@ func (s *Stream) Push(ctx context.Context, b handoff.Batch) error {
 	s.ledger.begin(b) // first, because b may be acknowledged before Push returns
 	var err error
 	if s.runner.pipelinesAt(b.Position) == nil {
-		s.ledger.record(b.Position, pipeline.Fates{Led: uint64(b.Items)})
+		s.ledger.record(b.Position, pipeline.ItemCounts{Routed: uint64(b.Items)})
 		items, bytes := uint64(b.Items), uint64(len(b.Payload))
 		if err = s.consumer.Push(ctx, b); err == nil {
 			s.sentItems.Add(items)
@@ -77,7 +77,7 @@ func (s *Stream) Push(ctx context.Context, b handoff.Batch) error {
 	switch {
 	case err == nil:
 		s.dispatched.Store(b.TotalItems)
-	case handoff.IsFinal(err):
+	case handoff.IsPermanent(err):
 		s.ledger.reject(b.Position)
 		s.reportPushError(b, err)
 	case ctx.Err() == nil:

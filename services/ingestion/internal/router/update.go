@@ -72,7 +72,7 @@ func (u *update) prepare(cfg *config) (err error) {
 		if !u.hasCheckpoint(dest.Name) {
 			u.created = append(u.created, dest.Name)
 		}
-		if rt.checkpoint, err = u.wal.Mark(dest.Name); err != nil {
+		if rt.checkpoint, err = u.wal.Checkpoint(dest.Name); err != nil {
 			return fmt.Errorf("destination %s: %w", dest.Name, err)
 		}
 	}
@@ -84,12 +84,12 @@ func (cfg *config) samePipelines(o *config) bool {
 }
 
 func (s *Stream) hasCheckpoint(name string) bool {
-	return slices.ContainsFunc(s.wal.Marks(), func(m wal.MarkStats) bool { return m.Name == name })
+	return slices.ContainsFunc(s.wal.Checkpoints(), func(m wal.CheckpointStats) bool { return m.Name == name })
 }
 
 // minCheckpoint returns the position that all destinations have passed.
 func (s *Stream) minCheckpoint() uint64 {
-	checkpoints := s.wal.Marks()
+	checkpoints := s.wal.Checkpoints()
 	released := checkpoints[0].Released
 	for _, m := range checkpoints {
 		released = min(released, m.Released)
@@ -142,12 +142,12 @@ func (u *update) commit() {
 
 // removeCheckpoints deletes the checkpoints of destinations that are no longer configured.
 func (u *update) removeCheckpoints() {
-	for _, m := range u.wal.Marks()[1:] {
+	for _, m := range u.wal.Checkpoints()[1:] {
 		if slices.ContainsFunc(u.next, func(rt *Route) bool { return rt.Name == m.Name }) {
 			continue
 		}
 		u.opts.Log.Info("destination removed", "destination", m.Name, "signal", u.Signal.String(), "backlog_items", m.Weight)
-		u.logCheckpointError(m.Name, u.wal.Forget(m.Name))
+		u.logCheckpointError(m.Name, u.wal.DeleteCheckpoint(m.Name))
 	}
 }
 
@@ -169,7 +169,7 @@ func (u *update) rollback() error {
 		}
 	}
 	for _, name := range u.created {
-		errs = append(errs, u.wal.Forget(name))
+		errs = append(errs, u.wal.DeleteCheckpoint(name))
 	}
 	return errors.Join(errs...)
 }

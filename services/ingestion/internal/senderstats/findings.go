@@ -25,26 +25,26 @@ const maxExplained = 4
 // explain returns rejections by source index. Beyond maxExplained, a source's items are counted
 // under its first reason, without a sample.
 func explain(b *Batch) map[int][]rejection {
-	if b.Request.Refused == 0 {
+	if b.Request.Rejected == 0 {
 		return nil
 	}
 	all := map[int][]rejection{}
 	for i, s := range b.Request.Sources() {
 		switch {
-		case s.Refused == 0:
+		case s.Rejected == 0:
 		case len(all) < maxExplained:
-			for _, f := range b.Request.RefusalsOf(i) {
+			for _, f := range b.Request.SourceRejections(i) {
 				all[i] = append(all[i], b.describe(f))
 			}
 		default:
-			all[i] = []rejection{{reason: s.Fault.String(), items: s.Refused}}
+			all[i] = []rejection{{reason: s.Violation.String(), items: s.Rejected}}
 		}
 	}
 	return all
 }
 
-func (b *Batch) describe(f otlp.Refusal) rejection {
-	r := rejection{reason: f.Fault.String(), path: truncate(f.Path, maxText), text: truncate(f.Text, maxText), items: f.Items}
+func (b *Batch) describe(f otlp.Rejection) rejection {
+	r := rejection{reason: f.Violation.String(), path: truncate(f.Path, maxText), text: truncate(f.Text, maxText), items: f.Items}
 	if b.Item != nil {
 		r.item = truncate(b.Item(f), maxItem)
 	}

@@ -95,7 +95,7 @@ const maxClockSkew = time.Second
 // recordLag records the lags of a source. It returns the number of items at least maxClockSkew in
 // the future.
 func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
-	if s.Timed == 0 {
+	if s.Timestamped == 0 {
 		return 0
 	}
 	h, arrived := r.lags.at(now), uint64(now.UnixNano())
@@ -109,14 +109,14 @@ func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
 		}
 		h.add(bucket(arrived-at), items)
 	}
-	if s.Timed == 1 {
+	if s.Timestamped == 1 {
 		add(s.Latest, 1)
 		return future
 	}
 	add(s.Earliest, 1)
 	add(s.Latest, 1)
-	if s.Timed > 2 {
-		add(s.Mean(), uint64(s.Timed-2))
+	if s.Timestamped > 2 {
+		add(s.MeanTime(), uint64(s.Timestamped-2))
 	}
 	return future
 }

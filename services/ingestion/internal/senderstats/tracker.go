@@ -39,7 +39,7 @@ type Batch struct {
 	// ignored, because the client may retry.
 	Rejected string
 	// Item renders a rejected item as OTLP/JSON. It is optional and only called during Record.
-	Item func(otlp.Refusal) string
+	Item func(otlp.Rejection) string
 }
 
 // Tracker collects statistics per sender. Create one with NewTracker.
@@ -88,16 +88,16 @@ func (t *Tracker) Record(now time.Time, batch Batch) []fault.Finding {
 		r := t.row(now, &batch, s)
 		r.countBatch(t.batches)
 		r.items += uint64(s.Items)
-		r.invalid += uint64(s.Refused)
-		r.implausible += uint64(s.Impossible)
+		r.invalid += uint64(s.Rejected)
+		r.implausible += uint64(s.InvalidTimes)
 		for _, f := range rejections[i] {
 			found = append(found, r.recordRejection(now, f))
 		}
 		if batch.Rejected != "" {
-			r.countRejected(batch.Rejected, s.Items-s.Refused)
+			r.countRejected(batch.Rejected, s.Items-s.Rejected)
 			continue
 		}
-		r.accepted += uint64(s.Items - s.Refused)
+		r.accepted += uint64(s.Items - s.Rejected)
 		r.bytes += uint64(s.Bytes)
 		if n := r.recordLag(now, s); n > 0 {
 			found = append(found, r.finding(fault.Clock, n, fmt.Sprintf("%d items have timestamps up to %v in the future", n, time.Duration(s.Latest-uint64(now.UnixNano())))))

@@ -99,7 +99,7 @@ func TestRejectedItemsAreReported(t *testing.T) {
 	bad := &tracev1.Span{TraceId: []byte("short"), SpanId: []byte("01234567")}
 	worse := &tracev1.Span{TraceId: []byte("0123456789abcdef")}
 	in := batch(t, resourceSpans("cart", span(start), bad, worse, bad), resourceSpans("stock", span(start)))
-	in.Item = func(r otlp.Refusal) string { return r.Fault.String() + strings.Repeat("x", 5000) }
+	in.Item = func(r otlp.Rejection) string { return r.Violation.String() + strings.Repeat("x", 5000) }
 	found := b.Record(start, in)
 
 	const path = "resource_spans[0].scope_spans[0].spans[2].span_id"

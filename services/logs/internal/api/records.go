@@ -78,7 +78,7 @@ func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, vio
 	violations.Check("page_size", err)
 	q.Cursor, err = pagination.Decode(in, in.GetPageToken())
 	if err == nil && q.Cursor != "" && len(q.Cursor) != logstore.CursorSize {
-		err = pagination.ErrToken
+		err = pagination.ErrInvalidToken
 	}
 	violations.Check("page_token", err)
 	return q, violations

@@ -45,7 +45,7 @@ func NewServer(store logstore.Store, templates Templates, scanLimit int) logsv1.
 
 // toStatus maps a store error to a gRPC status.
 func toStatus(err error) error {
-	var damage *blockstore.Damage
+	var damage *blockstore.CorruptionError
 	switch {
 	case errors.Is(err, logstore.ErrClosed):
 		return rpc.Unavailable(time.Second, "logs service is shutting down")

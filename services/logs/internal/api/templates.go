@@ -60,7 +60,7 @@ func parseCursor(s string) (cursor, error) {
 	count, id, _ := strings.Cut(s, " ")
 	n, err := strconv.ParseUint(count, 10, 64)
 	if _, e := hex.DecodeString(id); err != nil || e != nil || id == "" {
-		return cursor{}, pagination.ErrToken
+		return cursor{}, pagination.ErrInvalidToken
 	}
 	return cursor{set: true, count: n, id: id}, nil
 }

@@ -25,10 +25,10 @@ type line struct {
 func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
 	v := new(otlp.Logs)
 	err := v.Scan(payload, otlp.LevelAll)
-	if err == nil && slices.ContainsFunc(v.Records, func(r otlp.LogRecord) bool { return r.Fault != 0 }) {
+	if err == nil && slices.ContainsFunc(v.Records, func(r otlp.LogRecord) bool { return r.Violation != 0 }) {
 		var r otlp.Request
 		if err = r.Scan(otlp.SignalLogs, payload, nil); err == nil {
-			err = v.Scan(slices.Clone(r.Kept()), otlp.LevelFraming)
+			err = v.Scan(slices.Clone(r.Sanitized()), otlp.LevelFraming)
 		}
 	}
 	if err != nil {
@@ -48,7 +48,7 @@ func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
 
 // miningText returns the text from which the record's template is mined.
 func miningText(v *otlp.Logs, r *otlp.LogRecord) string {
-	if text, ok := v.Body(r).Chars(); ok && len(text) > 0 {
+	if text, ok := v.Body(r).StringBytes(); ok && len(text) > 0 {
 		return string(text)
 	}
 	var b commonv1.AnyValue

@@ -106,7 +106,7 @@ func New(cfg Config, deps Deps, st logstore.Store) (*Ingester, error) {
 // during shutdown may never be acknowledged and is redelivered after the restart.
 func (s *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_LOGS {
-		return handoff.Final(fmt.Errorf("push %s/%d: signal must be logs, got %v", b.Sender, b.Position, b.Signal))
+		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be logs, got %v", b.Sender, b.Position, b.Signal))
 	}
 	if err := s.Ready(); err != nil {
 		return err

@@ -238,7 +238,7 @@ func parseFacts(list []*samplingv1.TraceFacts) ([]policy.Trace, error) {
 	var violations rpc.Violations
 	facts := make([]policy.Trace, len(list))
 	for i, m := range list {
-		var invalid []policy.Fault
+		var invalid []policy.FieldError
 		facts[i], invalid = policy.FromFacts(m)
 		for _, f := range invalid {
 			violations.Add(fmt.Sprintf("traces[%d].%s", i, f.Path), f.Text)

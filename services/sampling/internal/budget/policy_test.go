@@ -44,7 +44,7 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 3))
 		now := time.Unix(1_767_225_600, 0)
 		controller := budget.NewController(nil, now)
-		var states [nodes]policy.Memory
+		var states [nodes]policy.State
 		compiled, violations := policy.Compile(set)
 		require.Empty(t, violations)
 		actual, estimated := map[string]float64{}, map[string]float64{}
@@ -67,7 +67,7 @@ func TestBudgetWithRealPolicies(t *testing.T) {
 						batch, services = append(batch, one), append(services, service)
 					}
 				}
-				for i, o := range compiled.Judge(&states[n], now, batch) {
+				for i, o := range compiled.Evaluate(&states[n], now, batch) {
 					actual[services[i]] += batch[i].Incoming.AdjustedCount()
 					if o.Keep {
 						estimated[services[i]] += o.Threshold.AdjustedCount()

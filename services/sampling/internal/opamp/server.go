@@ -37,7 +37,7 @@ const (
 type Server struct {
 	log      *slog.Logger
 	now      func() time.Time
-	access   *auth.Control
+	access   *auth.Authenticator
 	listener *trackingListener
 
 	mu    sync.Mutex // guards the fields below
@@ -46,7 +46,7 @@ type Server struct {
 }
 
 // NewServer listens on address. An empty address disables the server.
-func NewServer(address string, access *auth.Control, log *slog.Logger, now func() time.Time) (*Server, error) {
+func NewServer(address string, access *auth.Authenticator, log *slog.Logger, now func() time.Time) (*Server, error) {
 	s := &Server{log: log, now: now, access: access, fleet: fleet.New(), conns: map[fleet.ID]types.Connection{}}
 	if address == "" {
 		return s, nil
@@ -78,7 +78,7 @@ func (s *Server) Run(ctx context.Context, m *fsm.FSM) error {
 		ReadHeaderTimeout: readHeaderTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout,
 	}
 	var group errgroup.Group
-	group.Go(func() error { return srv.Serve(s.access.Secure(s.listener)) })
+	group.Go(func() error { return srv.Serve(s.access.WrapListener(s.listener)) })
 	s.watchDocuments(ctx, m)
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
@@ -138,7 +138,7 @@ func (s *Server) pushConfigs(ctx context.Context, documents []*samplingv1.Docume
 
 // accept requires the send role. The content type distinguishes HTTP polling from WebSocket.
 func (s *Server) accept(r *http.Request) types.ConnectionResponse {
-	if _, err := s.access.Sender(r.Context(), r.Header.Get("Authorization"), ""); err != nil {
+	if _, err := s.access.AuthorizeSender(r.Context(), r.Header.Get("Authorization"), ""); err != nil {
 		return types.ConnectionResponse{
 			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": auth.Challenge},
 		}

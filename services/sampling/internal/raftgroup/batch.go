@@ -68,7 +68,7 @@ func (r *Replica) Decide(ctx context.Context, facts []policy.Trace) ([]decide.De
 	}
 	indexes := map[decide.Outcome]uint32{}
 	r.evalMu.Lock()
-	for i, o := range rules.Compiled.Judge(&r.evalState, r.deps.Now(), undecided) {
+	for i, o := range rules.Compiled.Evaluate(&r.evalState, r.deps.Now(), undecided) {
 		outcome := decide.Outcome{Keep: o.Keep, Matched: o.Matched, Threshold: o.Threshold, Policy: o.Policy, Reason: o.Reason}
 		idx, ok := indexes[outcome]
 		if !ok {

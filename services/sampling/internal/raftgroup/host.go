@@ -23,7 +23,7 @@ type Host struct {
 }
 
 // LocalHost returns a Host that uses the operating system and the TLS settings of peers.
-func LocalHost(peers *certificate.Peers) Host {
+func LocalHost(peers *certificate.PeerTLS) Host {
 	return Host{
 		Listen: peers.Listen, Dial: peers.Dial, FS: vfs.Default, OpenSnapshots: openSnapshots,
 	}

@@ -46,7 +46,7 @@ type Replica struct {
 	policies *fsm.FSM // state of group 0, whose policies apply to all groups
 
 	evalMu    sync.Mutex // guards evalState
-	evalState policy.Memory
+	evalState policy.State
 	queue     chan commitRequest
 	stopped   chan struct{} // closed by Stop
 	state     atomic.Pointer[replicaState]

@@ -32,7 +32,7 @@ type Config struct {
 	// GRPC and HTTP are listen addresses.
 	GRPC, HTTP string
 	// Access provides TLS. Nil disables it.
-	Access *auth.Control
+	Access *auth.Authenticator
 }
 
 // Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Requests are not

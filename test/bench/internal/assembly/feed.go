@@ -55,8 +55,8 @@ func (f *feed) batch(at time.Time) handoff.Batch {
 	*body = append((*body)[:0], f.request.Next(at)...)
 	return handoff.Batch{
 		Payload: *body,
-		Own:     func() func() { return func() { f.bodies.Put(body) } },
-		Read: func(context.Context) ([]byte, error) {
+		Retain:  func() func() { return func() { f.bodies.Put(body) } },
+		Reload: func(context.Context) ([]byte, error) {
 			replay := replay
 			replay.Body = slices.Clone(f.sample)
 			return replay.Next(at), nil

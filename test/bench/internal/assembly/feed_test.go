@@ -24,7 +24,7 @@ func TestFeedRegeneratesIdenticalBatch(t *testing.T) {
 	f.request.UserCount = 1000
 	first, second := f.batch(time.Now()), f.batch(time.Now())
 	for _, b := range []handoff.Batch{first, second} {
-		retryable, err := b.Read(t.Context())
+		retryable, err := b.Reload(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, b.Payload, retryable)
 	}

@@ -32,7 +32,7 @@ type liveTraces struct {
 
 // measure sends the traces and reads memory usage before any times out.
 func (o *liveTraces) measure(ctx context.Context, binary, dir string, c *harness.Cluster) (err error) {
-	a, err := startAssembly(ctx, binary, dir, c, 2, "--assembly-quiet", "50s", "--assembly-deadline", "50s", "--assembly-max-pending-bytes", fmt.Sprint(feedWindow))
+	a, err := startAssembly(ctx, binary, dir, c, 2, "--assembly-trace-idle-timeout", "50s", "--assembly-trace-max-wait", "50s", "--assembly-max-pending-bytes", fmt.Sprint(feedWindow))
 	if err != nil {
 		return err
 	}

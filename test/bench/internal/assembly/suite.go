@@ -146,7 +146,7 @@ Cost from received batch to stored spans, measured for %v after a warm-up of %v:
 	}
 	store := &s.stored
 	fmt.Fprintf(&b, `
-With a longer timeout (`+"`--assembly-quiet 50s`"+`), %s.
+With a longer timeout (`+"`--assembly-trace-idle-timeout 50s`"+`), %s.
 
 ### Stored spans
 

@@ -30,7 +30,7 @@ type Sink struct {
 	changed chan struct{} // closed with the next batch
 }
 
-var _ handoff.Receiver = (*Sink)(nil)
+var _ handoff.Consumer = (*Sink)(nil)
 
 // NewSink starts one handoff server per signal. The caller must call Close.
 func NewSink(ctx context.Context) (_ *Sink, err error) {

@@ -72,7 +72,7 @@ func (s *Suite) measureMemory(ctx context.Context, c *harness.Cluster) error {
 	for _, v := range c.Voters {
 		var decisions, bytes float64
 		if err := harness.Scrape(ctx, v.Admin, map[string]*float64{
-			"triflow_sampling_decisions_remembered": &decisions, "triflow_sampling_decisions_memory_bytes": &bytes,
+			"triflow_sampling_decisions_retained": &decisions, "triflow_sampling_decisions_memory_bytes": &bytes,
 		}); err != nil {
 			return err
 		}

@@ -256,7 +256,7 @@ func awaitListener(ctx context.Context, address string, p *program.Program) erro
 			return conn.Close()
 		}
 		select {
-		case <-p.Ended():
+		case <-p.Exited():
 			return fmt.Errorf("the Collector exited; output:\n%s", p.Output())
 		default:
 		}

@@ -79,7 +79,7 @@ func (s *Suite) Section() report.Section {
 		b.WriteString("\n")
 	}
 	b.WriteString("\n¹ Draining lasts from the end of the load until every span is decided and stored.\n" +
-		"² Includes the 6 s wait for late spans (`--assembly-quiet`).\n")
+		"² Includes the 6 s wait for late spans (`--assembly-trace-idle-timeout`).\n")
 	return report.Section{Title: "All services", Text: b.String()}
 }
 

@@ -46,15 +46,15 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	var parts int
 	var count func(c *aggregator, part int) error
 	if len(q.Attributes) > 0 || by.HasAttributes() {
-		at := s.spans.Choose(bounds)
+		at := s.spans.SelectBlocks(bounds)
 		parts = len(at)
-		count = func(c *aggregator, part int) error { return s.spans.Look(&bounds, at[part], c.countChunk) }
+		count = func(c *aggregator, part int) error { return s.spans.ScanBlock(&bounds, at[part], c.countChunk) }
 	} else {
 		keys := s.ranges(&bounds)
 		parts = len(keys) - 1
 		count = func(c *aggregator, part int) error { return c.countRange(ctx, keys[part], keys[part+1]) }
 	}
-	table, err := groupby.Share(ctx, parts, tracestore.MaxAggregateGroups, func(t *groupby.Table) func(part int) error {
+	table, err := groupby.Parallel(ctx, parts, tracestore.MaxAggregateGroups, func(t *groupby.Table) func(part int) error {
 		c := &aggregator{searcher: newSearcher(s, snapshot, &q), by: &by, table: t}
 		return func(part int) error { return count(c, part) }
 	})
@@ -71,7 +71,7 @@ func (s *Store) ranges(q *blockstore.Query) [][]byte {
 		first, end = summaryKey(q.MaxStart, id.Trace{}), summaryKey(q.MinStart-1, id.Trace{})
 	}
 	keys := [][]byte{first}
-	for _, start := range s.spans.Spread(summaryRanges) {
+	for _, start := range s.spans.SplitPoints(summaryRanges) {
 		if key := summaryKey(start-1, id.Trace{}); bytes.Compare(keys[len(keys)-1], key) < 0 && bytes.Compare(key, end) < 0 {
 			keys = append(keys, key)
 		}
@@ -233,7 +233,7 @@ func (a *aggregator) add(service, operation []byte, o *model.SpanOutline) {
 			a.key = codec.AppendBytes(a.key, truncateValue(a.values[i]))
 		}
 	}
-	a.table.Add(a.key, &groupby.Seen{Weight: a.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
+	a.table.Add(a.key, &groupby.Sample{Weight: a.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
 }
 
 // serviceName returns the service name of a resource without copying it.

@@ -13,7 +13,7 @@ import (
 
 // chunkBuilder converts fragments to block store chunks, reusing its buffers.
 type chunkBuilder struct {
-	all   []blockstore.Piece
+	all   []blockstore.Chunk
 	bytes []byte
 	terms []uint64
 	view  otlp.Traces
@@ -53,7 +53,7 @@ func (b *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error 
 			}
 		}
 	}
-	chunk := blockstore.Piece{
+	chunk := blockstore.Chunk{
 		ID: f.Trace, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
 		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
 	}
@@ -75,9 +75,9 @@ func chunkKind(f *tracestore.Fragment, earlier []model.Spans) model.ChunkKind {
 }
 
 // readUnflushed returns the chunks of the partial block.
-func (s *Store) readUnflushed() (all []blockstore.Piece, err error) {
+func (s *Store) readUnflushed() (all []blockstore.Chunk, err error) {
 	err = scanPrefix(s.db, []byte{prefixUnflushed}, func(_, value []byte) error {
-		p, err := blockstore.ParsePiece(value)
+		p, err := blockstore.ParseChunk(value)
 		all, s.hasUnflushed = append(all, p), true
 		return err
 	})
@@ -122,7 +122,7 @@ func (b *chunkBuilder) attributes(spans *model.Spans) error {
 			continue
 		}
 		for e := range b.view.Events(s) {
-			for key, value := range b.view.DetailAttrs(e) {
+			for key, value := range b.view.EventOrLinkAttrs(e) {
 				b.attribute(key, value)
 			}
 		}
@@ -151,7 +151,7 @@ func (b *chunkBuilder) resource(i int32) {
 }
 
 func (b *chunkBuilder) attribute(key []byte, v otlp.Value) {
-	text, ok := v.Chars()
+	text, ok := v.StringBytes()
 	if !ok {
 		b.text = v.AppendText(b.text[:0])
 		text = b.text

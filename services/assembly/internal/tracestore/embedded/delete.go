@@ -28,7 +28,7 @@ func (s *Store) Delete(ctx context.Context, now time.Time, tenant string) (trace
 	defer done()
 	byTenant := unboundedQuery()
 	byTenant.Terms = []uint64{blockstore.Term(termTenant, []byte(tenant), nil)}
-	for _, at := range s.spans.Choose(byTenant) {
+	for _, at := range s.spans.SelectBlocks(byTenant) {
 		n := 0
 		if err = ctx.Err(); err == nil {
 			n, err = s.deleteInBlock(db, now, tenant, at)
@@ -44,14 +44,14 @@ func (s *Store) Delete(ctx context.Context, now time.Time, tenant string) (trace
 }
 
 // deleteInBlock deletes the tenant's spans from the traces in a block and counts those traces.
-func (s *Store) deleteInBlock(db *pebble.DB, now time.Time, tenant string, at blockstore.Place) (int, error) {
+func (s *Store) deleteInBlock(db *pebble.DB, now time.Time, tenant string, at blockstore.Location) (int, error) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	w := batchWriter{batch: db.NewBatch()}
 	defer w.batch.Close()
 	others, seen := tracestore.Commit{Time: now, Totals: s.totals}, make(map[id.Trace]struct{})
 	all := unboundedQuery()
-	err := s.spans.Look(&all, at, func(h *blockstore.Hit) error {
+	err := s.spans.ScanBlock(&all, at, func(h *blockstore.Hit) error {
 		found, err := readRecord(db, h.Start, h.ID)
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted
 			found, err = s.lookup(db, h.ID)

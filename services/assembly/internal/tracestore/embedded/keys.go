@@ -101,7 +101,7 @@ func prefixEnd(prefix []byte) []byte {
 type traceRecord struct {
 	summary *model.TraceSummary
 	// locations lists the chunks in commit order.
-	locations []blockstore.Place
+	locations []blockstore.Location
 }
 
 func appendRecord(dst []byte, s *traceRecord) ([]byte, error) {
@@ -126,9 +126,9 @@ func parseRecord(b []byte) (*traceRecord, error) {
 }
 
 // readLocations decodes chunk locations and appends them.
-func readLocations(r *codec.Reader, to []blockstore.Place) []blockstore.Place {
+func readLocations(r *codec.Reader, to []blockstore.Location) []blockstore.Location {
 	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		to = append(to, blockstore.Place{Segment: r.Uvarint(), Offset: r.Uvarint(), Index: uint32(r.Uvarint())})
+		to = append(to, blockstore.Location{Segment: r.Uvarint(), Offset: r.Uvarint(), Index: uint32(r.Uvarint())})
 	}
 	return to
 }

@@ -46,7 +46,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 		if len(key) != 1+8 {
 			return corruptIf(true, "control fault")
 		}
-		rec.Faults = append(rec.Faults, control.Saved{Slot: binary.BigEndian.Uint64(key[1:]), Row: slices.Clone(value)})
+		rec.Faults = append(rec.Faults, control.SavedFault{Slot: binary.BigEndian.Uint64(key[1:]), Data: slices.Clone(value)})
 		return nil
 	})
 	return rec, err
@@ -128,11 +128,11 @@ func readRecord(r pebble.Reader, start int64, t id.Trace) (found *traceRecord, e
 
 // readChunks returns the deduplicated spans at the given locations. It skips chunks that are
 // corrupt or being deleted, which the block store reports.
-func (s *Store) readChunks(locations []blockstore.Place) (all []model.Spans, corrupt bool, err error) {
+func (s *Store) readChunks(locations []blockstore.Location) (all []model.Spans, corrupt bool, err error) {
 	replaced := false
 	for _, p := range locations {
 		data, err := s.spans.Read(p)
-		if blockstore.Lost(err) {
+		if blockstore.IsLost(err) {
 			corrupt = true
 			continue
 		}
@@ -156,13 +156,13 @@ const maxCheckedChunks = 16
 
 // flagCorrupt marks the summaries of traces with unreadable chunks. Each block is checked once.
 func (s *Store) flagCorrupt(found []*traceRecord) {
-	intact := make(map[blockstore.Place]bool)
+	intact := make(map[blockstore.Location]bool)
 	for _, f := range found {
 		for _, p := range f.locations[:min(maxCheckedChunks, len(f.locations))] {
 			p.Index = 0
 			ok, known := intact[p]
 			if !known {
-				ok = !blockstore.Lost(s.spans.Check(p))
+				ok = !blockstore.IsLost(s.spans.Verify(p))
 				intact[p] = ok
 			}
 			if !ok {

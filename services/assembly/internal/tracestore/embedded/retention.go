@@ -56,7 +56,7 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 		chunks, summaries, err = s.sweepBlock(db, s.swept, last)
 		scanned, n = scanned+chunks, n+summaries
 		if s.swept.blocks++; last && err == nil {
-			err = s.spans.Drop()
+			err = s.spans.DropOldest()
 		}
 	}
 	return n, fmt.Errorf("retain: %w", err)
@@ -90,7 +90,7 @@ func (s *Store) expire(db *pebble.DB, before int64) (n int, err error) {
 func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summaries int, err error) {
 	w := batchWriter{batch: db.NewBatch()}
 	defer w.batch.Close()
-	chunks := s.spans.Pieces(at.segment, at.blocks)
+	chunks := s.spans.BlockEntries(at.segment, at.blocks)
 	for _, f := range chunks {
 		found, err := readRecord(db, f.Start, f.ID)
 		if errors.Is(err, tracestore.ErrNotFound) { // the start changed or the trace was deleted

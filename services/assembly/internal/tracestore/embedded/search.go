@@ -53,8 +53,8 @@ func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
 
 // unboundedQuery matches all chunks.
 func unboundedQuery() blockstore.Query {
-	q := blockstore.All()
-	q.Effort = maxSearchScan
+	q := blockstore.MatchAll()
+	q.ScanLimit = maxSearchScan
 	return q
 }
 
@@ -136,7 +136,7 @@ func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err
 		if err := sr.summary.parse(h.Start, v); err != nil {
 			return err
 		}
-		if sr.summary.locations[len(sr.summary.locations)-1] == h.Place {
+		if sr.summary.locations[len(sr.summary.locations)-1] == h.Location {
 			match, checkSpans = sr.summary.matches(sr.query)
 			sr.summary.detach()
 		}

@@ -36,7 +36,7 @@ const (
 type Store struct {
 	closeMu sync.RWMutex // read-locked by every operation so that Close waits
 	db      *pebble.DB   // nil once closed
-	spans   *blockstore.Archive
+	spans   *blockstore.Store
 
 	// publishMu is held from a summary update until the block store has indexed its chunk.
 	publishMu sync.RWMutex
@@ -74,7 +74,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	}
 	s := &Store{db: db, aggregating: make(chan struct{}, 1)}
 	end, err := s.readTotals()
-	var unflushed []blockstore.Piece
+	var unflushed []blockstore.Chunk
 	if err == nil {
 		unflushed, err = s.readUnflushed()
 	}
@@ -84,7 +84,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	if err == nil {
 		s.spans, err = blockstore.Open(blockstore.Options{
 			FS: fs, Dir: fs.PathJoin(dir, "spans"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-			Damaged: func(d *blockstore.Damage) { o.Log.Error("stored spans are corrupt", "error", d) },
+			OnCorruption: func(d *blockstore.CorruptionError) { o.Log.Error("stored spans are corrupt", "error", d) },
 		}, end, unflushed)
 	}
 	if err != nil {
@@ -156,7 +156,7 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 		w.deleteRange(markerPrefix(a.Sender, 0), markerPrefix(a.Sender, a.Position+1))
 	}
 	for _, f := range c.Faults {
-		w.set(faultKey(f.Slot), f.Row)
+		w.set(faultKey(f.Slot), f.Data)
 	}
 	w.set([]byte{prefixTotals}, appendTotals(nil, c.Totals, draft.End))
 	s.publishMu.Lock()
@@ -164,15 +164,15 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	if err := w.commit(pebble.Sync); err != nil {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
-	s.spans.Keep(draft)
-	s.hasUnflushed = !draft.Filled && (s.hasUnflushed || len(c.Fragments) > 0)
+	s.spans.Commit(draft)
+	s.hasUnflushed = !draft.Flushed && (s.hasUnflushed || len(c.Fragments) > 0)
 	s.totals = c.Totals
 	dropped()
 	return nil
 }
 
 // putFragments writes spans to the block store and their summaries to w.
-func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit) (*blockstore.Draft, error) {
+func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit) (*blockstore.PendingWrite, error) {
 	// Sorting by start lets searches read fewer blocks and gives Pebble ordered keys.
 	fragments := slices.Clone(c.Fragments)
 	slices.SortFunc(fragments, func(a, b tracestore.Fragment) int { return cmp.Compare(b.Start(), a.Start()) })
@@ -197,12 +197,12 @@ func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit
 	if err != nil {
 		return nil, err
 	}
-	if draft.Filled && s.hasUnflushed {
+	if draft.Flushed && s.hasUnflushed {
 		w.deleteRange([]byte{prefixUnflushed}, []byte{prefixUnflushed + 1})
 	}
 	for i, f := range fragments {
-		if !draft.Filled {
-			w.set(unflushedKey(draft.Places[i].Index), s.chunks.all[i].AppendTo(nil))
+		if !draft.Flushed {
+			w.set(unflushedKey(draft.Locations[i].Index), s.chunks.all[i].AppendTo(nil))
 		}
 		now := traceRecord{summary: f.Summary}
 		if prev := before[i]; prev != nil {
@@ -213,7 +213,7 @@ func (s *Store) putFragments(db *pebble.DB, w *batchWriter, c *tracestore.Commit
 				w.delete(summaryKey(start, f.Trace))
 			}
 		}
-		now.locations = append(now.locations, draft.Places[i])
+		now.locations = append(now.locations, draft.Locations[i])
 		if w.value, err = appendRecord(w.value[:0], &now); err != nil {
 			return nil, err
 		}

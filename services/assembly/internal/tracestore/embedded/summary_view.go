@@ -13,7 +13,7 @@ import (
 
 // summaryView is a reusable zero-copy view of a stored summary.
 type summaryView struct {
-	locations []blockstore.Place
+	locations []blockstore.Location
 	start     int64 // Unix ns
 	duration  int64 // ns
 	errors    uint64

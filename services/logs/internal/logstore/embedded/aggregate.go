@@ -34,11 +34,11 @@ func (s *Store) aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 		return nil, err
 	}
 	searcher.numberLimit = numberLimit
-	blocks := s.records.Choose(searcher.blockQuery)
-	table, err := groupby.Share(ctx, len(blocks), logstore.MaxGroups, func(t *groupby.Table) func(part int) error {
+	blocks := s.records.SelectBlocks(searcher.blockQuery)
+	table, err := groupby.Parallel(ctx, len(blocks), logstore.MaxGroups, func(t *groupby.Table) func(part int) error {
 		local := *searcher
 		c := &aggregator{searcher: &local, by: &by, table: t}
-		return func(part int) error { return s.records.Look(&searcher.blockQuery, blocks[part], c.count) }
+		return func(part int) error { return s.records.ScanBlock(&searcher.blockQuery, blocks[part], c.count) }
 	})
 	if err != nil {
 		return nil, fmt.Errorf("aggregate logs: %w", err)
@@ -61,9 +61,9 @@ func (c *aggregator) count(h *blockstore.Hit) error {
 		return err
 	}
 	for i := range c.chunk.logs.Records {
-		if at := c.chunk.position(i); c.blockQuery.Has(at) && c.matches(i) {
+		if at := c.chunk.position(i); c.blockQuery.Contains(at) && c.matches(i) {
 			c.key = appendGroupKey(c.key[:0], c.by, &c.chunk, i, at.Start)
-			c.table.Add(c.key, &groupby.Seen{Weight: 1})
+			c.table.Add(c.key, &groupby.Sample{Weight: 1})
 		}
 	}
 	return nil

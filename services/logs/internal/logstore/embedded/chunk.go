@@ -25,7 +25,7 @@ const (
 
 // chunkBuilder encodes batches as block store chunks, reusing its buffers.
 type chunkBuilder struct {
-	all    []blockstore.Piece
+	all    []blockstore.Chunk
 	refs   []recordRef
 	bytes  []byte
 	out    otlp.Writer
@@ -74,7 +74,7 @@ func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 
 // add encodes one chunk. refs must be sorted by time.
 func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uint64) {
-	chunk := blockstore.Piece{ID: recordID(first, 0), Start: refs[0].time, Duration: refs[len(refs)-1].time - refs[0].time}
+	chunk := blockstore.Chunk{ID: recordID(first, 0), Start: refs[0].time, Duration: refs[len(refs)-1].time - refs[0].time}
 	// Restore arrival order so that adjacent records share their resource and scope.
 	slices.SortFunc(refs, func(a, b recordRef) int {
 		return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))

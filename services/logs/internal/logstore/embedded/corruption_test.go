@@ -51,7 +51,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 		r, err := id.ParseTrace(l.GetId())
 		require.NoError(t, err)
 		if _, err = s.Record(r); err != nil {
-			require.True(t, blockstore.Lost(err) || errors.Is(err, logstore.ErrNotFound), err)
+			require.True(t, blockstore.IsLost(err) || errors.Is(err, logstore.ErrNotFound), err)
 			lost++
 		}
 	}

@@ -22,8 +22,8 @@ func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
 	if !ok {
 		return nil, logstore.ErrNotFound
 	}
-	data, err := s.records.Read(chunk.Place)
-	if errors.Is(err, blockstore.ErrGone) {
+	data, err := s.records.Read(chunk.Location)
+	if errors.Is(err, blockstore.ErrDropped) {
 		return nil, logstore.ErrNotFound
 	}
 	var o chunkView

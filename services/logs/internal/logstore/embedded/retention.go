@@ -36,7 +36,7 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 	err = s.expire(db, limit)
 	for err == nil {
 		oldest, ok := s.records.Oldest()
-		if !ok || oldest.Over >= limit && int64(s.records.Size()) <= maxBytes {
+		if !ok || oldest.MaxEnd >= limit && int64(s.records.Size()) <= maxBytes {
 			return int(s.first.Load() - first), nil
 		}
 		err = s.drop(db, oldest)
@@ -50,10 +50,10 @@ func (s *Store) expire(db *pebble.DB, before int64) error {
 	if before <= s.meta.before {
 		return nil
 	}
-	older, updated := blockstore.All(), s.meta
+	older, updated := blockstore.MatchAll(), s.meta
 	older.Parts, older.MinStart, older.MaxStart = true, s.meta.before, before-1
 	updated.before = before
-	if len(s.records.Choose(older)) > 0 {
+	if len(s.records.SelectBlocks(older)) > 0 {
 		if err := db.Set([]byte{kindMeta}, updated.append(nil), pebble.Sync); err != nil {
 			return err
 		}
@@ -64,14 +64,14 @@ func (s *Store) expire(db *pebble.DB, before int64) error {
 }
 
 // drop deletes the oldest segment and the tombstones that this makes obsolete.
-func (s *Store) drop(db *pebble.DB, oldest blockstore.Segment) error {
-	if s.unflushed && len(s.records.Pieces(oldest.Number, oldest.Blocks)) > 0 { // the segment owns the unflushed chunks
+func (s *Store) drop(db *pebble.DB, oldest blockstore.SegmentInfo) error {
+	if s.unflushed && len(s.records.BlockEntries(oldest.Number, oldest.Blocks)) > 0 { // the segment owns the unflushed chunks
 		if err := db.DeleteRange([]byte{kindUnflushed}, []byte{kindUnflushed + 1}, pebble.Sync); err != nil {
 			return err
 		}
 		s.unflushed = false
 	}
-	if err := s.records.Drop(); err != nil {
+	if err := s.records.DropOldest(); err != nil {
 		return err
 	}
 	first := s.oldest()
@@ -96,7 +96,7 @@ func (s *Store) drop(db *pebble.DB, oldest blockstore.Segment) error {
 func (s *Store) oldest() uint64 {
 	oldest, ok := s.records.Oldest()
 	for block := 0; ok && block <= oldest.Blocks; block++ {
-		if chunks := s.records.Pieces(oldest.Number, block); len(chunks) > 0 {
+		if chunks := s.records.BlockEntries(oldest.Number, block); len(chunks) > 0 {
 			number, _ := splitRecordID(chunks[0].ID)
 			return number
 		}

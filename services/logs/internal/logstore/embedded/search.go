@@ -21,16 +21,16 @@ func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
 	if err != nil {
 		return logstore.Page{}, err
 	}
-	found := make(map[blockstore.Place]*matchedChunk)
+	found := make(map[blockstore.Location]*matchedChunk)
 	hits, next, err := s.records.SearchParts(searcher.blockQuery, func(h *blockstore.Hit, take func(blockstore.Position)) (int, error) {
 		data, candidate, err := searcher.open(h)
 		if !candidate || err != nil {
 			return len(data)/recordBytes + 1, err
 		}
 		for i := range searcher.chunk.logs.Records {
-			if at := searcher.chunk.position(i); searcher.blockQuery.Has(at) && searcher.matches(i) {
-				if found[h.Place] == nil {
-					found[h.Place] = &matchedChunk{chunk: h.ID, data: slices.Clone(data)} // avoid retaining the entire block
+			if at := searcher.chunk.position(i); searcher.blockQuery.Contains(at) && searcher.matches(i) {
+				if found[h.Location] == nil {
+					found[h.Location] = &matchedChunk{chunk: h.ID, data: slices.Clone(data)} // avoid retaining the entire block
 				}
 				take(at)
 			}
@@ -41,7 +41,7 @@ func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
 		return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 	}
 	for _, h := range hits {
-		log, err := found[h.Place].record(h.ID)
+		log, err := found[h.Location].record(h.ID)
 		if err != nil {
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 		}
@@ -76,8 +76,8 @@ func (s *matchedChunk) record(r logstore.RecordID) (*logsv1.LogRecord, error) {
 
 // blockQuery translates q to a block store query.
 func blockQuery(q *logstore.Query) (blockstore.Query, error) {
-	in := blockstore.All()
-	in.Parts, in.Terms, in.Limit, in.Effort = true, queryTerms(q), q.Limit, q.ScanLimit
+	in := blockstore.MatchAll()
+	in.Parts, in.Terms, in.Limit, in.ScanLimit = true, queryTerms(q), q.Limit, q.ScanLimit
 	if !q.From.IsZero() {
 		in.MinStart = blockstore.UnixNano(q.From)
 	}

@@ -113,7 +113,7 @@ func (l *searcher) matches(i int) bool {
 }
 
 func (l *searcher) bodyContains(value []byte) bool {
-	text, ok := otlp.ValueOf(value).Chars()
+	text, ok := otlp.ValueOf(value).StringBytes()
 	switch {
 	case ok && l.ascii:
 		l.text = fold.Append(l.text[:0], text)
@@ -133,7 +133,7 @@ func hasAttribute(v *otlp.Logs, r *otlp.LogRecord, a logstore.Attribute) bool {
 
 // textOf returns the string form of v. String values are not copied.
 func textOf(v otlp.Value) []byte {
-	if b, ok := v.Chars(); ok {
+	if b, ok := v.StringBytes(); ok {
 		return b
 	}
 	return v.AppendText(nil)

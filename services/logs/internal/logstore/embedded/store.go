@@ -27,7 +27,7 @@ import (
 type Store struct {
 	closeMu sync.RWMutex // read-locked by operations so that Close waits for them
 	db      *pebble.DB   // nil once closed
-	records *blockstore.Archive
+	records *blockstore.Store
 
 	// tombstones is copy-on-write.
 	tombstones atomic.Pointer[tombstones]
@@ -69,9 +69,9 @@ func (s *Store) open(fs vfs.FS, dir string, o Options) error {
 	if err := s.readMeta(); err != nil {
 		return err
 	}
-	var unflushed []blockstore.Piece
+	var unflushed []blockstore.Chunk
 	err := scanPrefix(s.db, kindUnflushed, func(_, value []byte) error {
-		p, err := blockstore.ParsePiece(value)
+		p, err := blockstore.ParseChunk(value)
 		unflushed = append(unflushed, p)
 		return err
 	})
@@ -81,7 +81,7 @@ func (s *Store) open(fs vfs.FS, dir string, o Options) error {
 	s.unflushed = len(unflushed) > 0
 	s.records, err = blockstore.Open(blockstore.Options{
 		FS: fs, Dir: dir, SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-		Damaged: func(d *blockstore.Damage) { o.Log.Error("stored log records cannot be read", "error", d) },
+		OnCorruption: func(d *blockstore.CorruptionError) { o.Log.Error("stored log records cannot be read", "error", d) },
 	}, s.meta.end, unflushed)
 	if err != nil {
 		return err
@@ -191,12 +191,12 @@ func (s *Store) Commit(c *logstore.Commit) error {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
 	}
 	updated.end = draft.End
-	if draft.Filled && s.unflushed {
+	if draft.Flushed && s.unflushed {
 		w.clear(kindUnflushed)
 	}
 	for i := range s.chunks.all {
-		if !draft.Filled {
-			w.set(unflushedKey(draft.Places[i].Index), s.chunks.all[i].AppendTo(nil))
+		if !draft.Flushed {
+			w.set(unflushedKey(draft.Locations[i].Index), s.chunks.all[i].AppendTo(nil))
 		}
 	}
 	w.templates(c)
@@ -207,8 +207,8 @@ func (s *Store) Commit(c *logstore.Commit) error {
 	if err := w.commit(); err != nil {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
 	}
-	s.records.Keep(draft)
-	s.unflushed = !draft.Filled && (s.unflushed || len(s.chunks.all) > 0)
+	s.records.Commit(draft)
+	s.unflushed = !draft.Flushed && (s.unflushed || len(s.chunks.all) > 0)
 	s.meta = updated
 	s.stored.Store(updated.stored)
 	return nil

@@ -91,7 +91,7 @@ func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID)
 }
 
 func (t *termBuilder) attribute(key []byte, v otlp.Value) {
-	text, ok := v.Chars()
+	text, ok := v.StringBytes()
 	if !ok {
 		t.text = v.AppendText(t.text[:0])
 		text = t.text

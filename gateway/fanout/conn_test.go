@@ -1,4 +1,4 @@
-package collectors_test
+package fanout_test
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/triflow/triflow/gateway/collectors"
+	"github.com/triflow/triflow/gateway/fanout"
 	"github.com/triflow/triflow/pkg/rpc"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -56,7 +56,7 @@ func newCluster(t *testing.T, members map[string]*fakeInstance, at ...string) *c
 	}
 	merge, _, err := dial("a")
 	require.NoError(t, err)
-	conn := collectors.New(merge, func() []string { return s.addresses }, dial)
+	conn := fanout.New(merge, func() []string { return s.addresses }, dial)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
 	s.IngestionServiceClient = ingestionv1.NewIngestionServiceClient(conn)
 	return s

@@ -6,4 +6,4 @@
 // Pagination is stateless because the next page may be requested from another gateway. Senders and
 // faults are ordered by last activity, which changes between pages, so the page token lists the
 // rows already returned.
-package collectors
+package fanout
