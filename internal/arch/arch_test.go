@@ -17,25 +17,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// file is one Go file of a tree. All files are read whatever their build tags: a rule holds on every system.
+// file is a parsed Go file. Build tags are ignored, so the rules apply on every platform.
 type file struct {
-	path   string // from the root of the tree, with slashes
-	pkg    string // the folder
+	path   string // slash-separated, relative to the root
+	pkg    string // directory
 	test   bool
 	set    *token.FileSet
 	syntax *ast.File
 }
 
 type violation struct {
-	where string // path:line
-	what  string
+	position string // path:line
+	message  string
 }
 
-func (f file) at(n ast.Node, what string) violation {
-	return violation{fmt.Sprintf("%s:%d", f.path, f.set.Position(n.Pos()).Line), what}
+func (f file) at(n ast.Node, message string) violation {
+	return violation{fmt.Sprintf("%s:%d", f.path, f.set.Position(n.Pos()).Line), message}
 }
 
-// imports gives the path behind each name that a file uses for a package.
+// imports maps the package names used in f to import paths.
 func (f file) imports() map[string]string {
 	names := map[string]string{}
 	for _, spec := range f.syntax.Imports {
@@ -49,22 +49,22 @@ func (f file) imports() map[string]string {
 	return names
 }
 
-func TestThePackagesImportInOneDirectionAndCoresArePure(t *testing.T) {
-	files := tree(t, filepath.Join("..", ".."))
-	require.Greater(t, len(files), 50, "the walk missed the tree")
+func TestImportRules(t *testing.T) {
+	files := parseTree(t, filepath.Join("..", ".."))
+	require.Greater(t, len(files), 50, "too few files found")
 	for _, f := range files {
 		for _, v := range f.violations() {
-			t.Errorf("%s: %s", v.where, v.what)
+			t.Errorf("%s: %s", v.position, v.message)
 		}
 	}
 }
 
-// The fixture breaks each rule. A line that does ends in "// want: " and a part of what has to be said about it.
-func TestEveryRuleFiresOnWhatBreaksIt(t *testing.T) {
+// Each violation in the fixture is marked with "// want: " and part of the expected message.
+func TestRulesDetectViolations(t *testing.T) {
 	root := filepath.Join("testdata", "bad")
 	want, got := map[string]string{}, map[string]string{}
 	mark := regexp.MustCompile(`// want: (.+)$`)
-	for _, f := range tree(t, root) {
+	for _, f := range parseTree(t, root) {
 		text, err := os.ReadFile(filepath.Join(root, f.path))
 		require.NoError(t, err)
 		for i, line := range strings.Split(string(text), "\n") {
@@ -73,21 +73,21 @@ func TestEveryRuleFiresOnWhatBreaksIt(t *testing.T) {
 			}
 		}
 		for _, v := range f.violations() {
-			got[v.where] = v.what
+			got[v.position] = v.message
 		}
 	}
 	require.NotEmpty(t, want)
-	for where, what := range got {
-		require.Contains(t, want, where, what)
-		require.Contains(t, what, want[where], where)
+	for position, message := range got {
+		require.Contains(t, want, position, message)
+		require.Contains(t, message, want[position], position)
 	}
-	for where, what := range want {
-		require.Contains(t, got, where, "nothing was said of: %s", what)
+	for position, message := range want {
+		require.Contains(t, got, position, "violation not reported: %s", message)
 	}
 }
 
-// tree parses the Go files below root, without what belongs to other modules.
-func tree(t *testing.T, root string) []file {
+// parseTree parses the Go files under root, except for the test and tools modules.
+func parseTree(t *testing.T, root string) []file {
 	t.Helper()
 	var files []file
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {

@@ -1,7 +1,8 @@
-// Package arch holds the rules of which package may import which, as a test. It has no other content.
+// Package arch enforces the repository's import rules in a test.
 //
 //	cmd ──► services, gateway, tilt ──► proto/gen, pkg
 //
-// A service never sees another service, nor the gateway: what they have to say to each other is in the contracts.
-// A package below services/<service>/internal or pkg/trace is a core, a function of what it is given, and reads no clock.
+// Services communicate only through the protobuf API. Within a service, internal packages are
+// layered and never import the service's root package. Algorithm packages perform no I/O, start no
+// goroutines and receive time and randomness as arguments.
 package arch

@@ -7,92 +7,161 @@ import (
 	"strings"
 )
 
-// module is the path of the product's module.
 const module = "github.com/triflow/triflow/"
 
-// row says what the packages below a folder may import of ours. "." stands for the folder itself, and in services/*
-// for one's own service.
-type row struct {
-	from string
-	may  []string
-	why  string
+// allowedImports lists, per top-level directory, the other directories it may import. Each service
+// counts as its own directory. Tests outside the SDK may also import the helpers in internal.
+var allowedImports = map[string][]string{
+	"cmd":      {"services", "gateway", "tilt", "pkg", "proto/gen"},
+	"services": {"pkg", "proto/gen"},
+	"gateway":  {"pkg", "proto/gen"},
+	"tilt":     {"pkg", "proto/gen"},
+	"internal": {"pkg", "proto/gen"},
+	"pkg":      {"proto/gen"},
+	"proto":    nil,
+	"sdk":      nil,
 }
 
-var rows = []row{
-	{"cmd", []string{".", "services", "gateway", "tilt", "pkg", "proto/gen", "internal"}, "cmd puts the parts together"},
-	{"services/*", []string{".", "pkg", "proto/gen"}, "a service knows its neighbours only by their contracts"},
-	{"gateway", []string{".", "pkg", "proto/gen"}, "the gateway knows the services only by their contracts"},
-	{"tilt", []string{".", "pkg", "proto/gen"}, "the shop is an outsider that sends telemetry"},
-	{"pkg", []string{".", "proto/gen"}, "pkg never looks up"},
-	{"proto", []string{"."}, "contracts stand alone"},
-	{"sdk", []string{"."}, "an application that links the SDK links nothing else of ours"},
-	{"internal", []string{".", "pkg", "proto/gen"}, "checks of the tree use no part of the product"},
+// serviceImports lists, per service, the internal packages that may perform I/O and which of the
+// others each may import. Any internal package not listed here is an algorithm package, which the
+// entire service may import. Storage engines appear in no list: only the service root imports them.
+var serviceImports = map[string]map[string][]string{
+	"assembly": {
+		"api":                 {"query", "fanout", "tracestore"},
+		"query":               {"fanout", "livetraces", "spanmetrics", "tracestore"},
+		"flush":               {"livetraces", "decision", "spanmetrics", "forwarder", "checkpoint", "tracestore", "periodic"},
+		"decision":            {"livetraces", "tracestore", "periodic"},
+		"livetraces":          {"checkpoint", "tracestore"},
+		"checkpoint":          {"tracestore"},
+		"forwarder":           {"tracestore"},
+		"fanout":              {"periodic"},
+		"spanmetrics":         {"periodic"},
+		"tracestore/embedded": {"tracestore"},
+		"spantest":            {"tracestore"},
+		"tracestore":          nil,
+		"periodic":            nil,
+	},
+	"ingestion": {
+		"api":         {"receiver", "router", "attestation", "runtimecfg"},
+		"receiver":    {"queue"},
+		"router":      {"queue", "atomicfile"},
+		"attestation": {"queue"},
+		"limits":      {"queue", "quota"},
+		"runtimecfg":  {"atomicfile"},
+		"queue":       nil,
+		"quota":       nil,
+		"atomicfile":  nil,
+		"ingesttest":  nil,
+	},
+	"sampling": {
+		"api":       {"cluster", "raftgroup", "adaptive", "remote", "opamp", "fsm", "transport"},
+		"cluster":   {"raftgroup", "transport"},
+		"raftgroup": {"fsm", "transport", "raftlog"},
+		"adaptive":  {"remote"},
+		"opamp":     {"fsm"},
+		"remote":    nil,
+		"fsm":       nil,
+		"transport": nil,
+		"raftlog":   nil,
+	},
+	"logs": {
+		"api":               {"logstore"},
+		"ingest":            {"logstore"},
+		"logstore/embedded": {"logstore"},
+		"logstore":          nil,
+	},
 }
 
-// impure are the packages, with all below them, that a core does not import: its effects go out as values.
-var impure = []string{
+// algorithmDirs lists the directories of pkg that contain only algorithm packages.
+var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance"}
+
+// ioPackages lists the import path prefixes that algorithm packages must not use.
+var ioPackages = []string{
 	"net", "os", "log", "syscall", "database/sql",
 	"google.golang.org/grpc", "connectrpc.com/connect", "go.opentelemetry.io/otel",
 	"github.com/cockroachdb/pebble", "github.com/hashicorp", "github.com/redis", "github.com/ClickHouse",
-	module + "pkg/rpc", module + "pkg/rpc/pubsub", module + "pkg/storage/table", module + "cmd/triflow/internal/telemetry", module + "pkg/storage/wal",
+	module + "pkg/rpc", module + "pkg/storage/wal", module + "pkg/storage/table", module + "pkg/storage/metricstore",
 }
 
-// clock and global are functions whose answer is not in their arguments. A *rand.Rand that was given is welcome.
 var (
-	clock  = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"}
-	seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
+	clockFuncs = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"}
+	// seededRand lists the names in math/rand that do not use the global source.
+	seededRand = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 )
 
-// violations gives what file does against the rules, each on its line.
+// violations returns the rule violations in f.
 func (f file) violations() []violation {
-	var found []violation
-	r, own, known := rule(f.pkg)
-	if !known {
-		found = append(found, f.at(f.syntax.Name, "no row says what "+f.pkg+" may import"))
+	top, _, _ := strings.Cut(f.pkg, "/")
+	if _, ok := allowedImports[top]; !ok {
+		return []violation{f.at(f.syntax.Name, "no import rule covers "+f.pkg)}
 	}
-	core := (strings.HasPrefix(f.pkg, "services/") && strings.Contains(f.pkg+"/", "/internal/") || below(f.pkg, "pkg/trace")) && !f.test
+	var found []violation
+	pure := isAlgorithm(f.pkg) && !f.test
 	for _, spec := range f.syntax.Imports {
 		to := strings.Trim(spec.Path.Value, `"`)
-		if inside, ours := strings.CutPrefix(to, module); ours && known && !allowed(inside, r, own) {
-			found = append(found, f.at(spec, f.pkg+" imports "+inside+": "+r.why))
-		}
-		if core && slices.ContainsFunc(impure, func(p string) bool { return below(to, p) }) {
-			found = append(found, f.at(spec, "the core "+f.pkg+" imports "+to))
-		}
-		if to == "C" {
-			found = append(found, f.at(spec, f.pkg+" needs C: the product is pure Go"))
+		local, inModule := strings.CutPrefix(to, module)
+		switch {
+		case to == "C":
+			found = append(found, f.at(spec, f.pkg+" uses cgo, but the product must be pure Go"))
+		case inModule && !f.mayImport(local):
+			found = append(found, f.at(spec, f.pkg+" must not import "+local))
+		case pure && within(to, ioPackages...):
+			found = append(found, f.at(spec, "algorithm package must not import "+to))
 		}
 	}
-	if core {
-		found = append(found, f.effects()...)
+	if pure {
+		found = append(found, f.sideEffects()...)
 	}
 	return found
 }
 
-// effects finds in a core the goroutines and the calls whose answer is not in their arguments.
-func (f file) effects() []violation {
+// mayImport reports whether f may import a package of this module.
+func (f file) mayImport(to string) bool {
+	top, _, _ := strings.Cut(f.pkg, "/")
+	service, from := splitService(f.pkg)
+	if !within(to, path.Join(top, service)) {
+		isTest := f.test || strings.HasSuffix(f.pkg, "test") // includes test helper packages
+		return within(to, allowedImports[top]...) || isTest && top != "sdk" && within(to, "internal")
+	}
+	_, name := splitService(to)
+	return from == "" || f.test || isAlgorithm(to) || slices.Contains(serviceImports[service][from], name)
+}
+
+// splitService returns the service that pkg belongs to and its path under the service's internal
+// directory. Either may be empty.
+func splitService(pkg string) (service, name string) {
+	rest, ok := strings.CutPrefix(pkg, "services/")
+	if !ok {
+		return "", ""
+	}
+	service, name, _ = strings.Cut(rest, "/")
+	return service, strings.TrimPrefix(name, "internal/")
+}
+
+func isAlgorithm(pkg string) bool {
+	service, name := splitService(pkg)
+	_, doesIO := serviceImports[service][name]
+	return name != "" && !doesIO || within(pkg, algorithmDirs...)
+}
+
+// sideEffects finds goroutines and uses of the clock or of global randomness.
+func (f file) sideEffects() []violation {
 	names := f.imports()
 	var found []violation
 	ast.Inspect(f.syntax, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.GoStmt:
-			found = append(found, f.at(n, "the core "+f.pkg+" starts a goroutine"))
+			found = append(found, f.at(n, "algorithm package starts a goroutine"))
 		case *ast.SelectorExpr:
 			x, ok := n.X.(*ast.Ident)
-			if !ok || x.Obj != nil { // a variable that is called like the package
+			if !ok || x.Obj != nil { // a variable that shadows a package name
 				return true
 			}
-			switch names[x.Name] {
-			case "time":
-				if slices.Contains(clock, n.Sel.Name) {
-					found = append(found, f.at(n, "the core "+f.pkg+" reads the clock by time."+n.Sel.Name))
-				}
-			case "math/rand", "math/rand/v2":
-				if !slices.Contains(seeded, n.Sel.Name) {
-					found = append(found, f.at(n, "the core "+f.pkg+" takes chance from rand."+n.Sel.Name))
-				}
-			case "crypto/rand":
-				found = append(found, f.at(n, "the core "+f.pkg+" takes chance from crypto/rand"))
+			pkg, name := names[x.Name], n.Sel.Name
+			if pkg == "crypto/rand" ||
+				pkg == "time" && slices.Contains(clockFuncs, name) ||
+				within(pkg, "math/rand") && !slices.Contains(seededRand, name) {
+				found = append(found, f.at(n, "algorithm package uses "+pkg+"."+name))
 			}
 		}
 		return true
@@ -100,29 +169,7 @@ func (f file) effects() []violation {
 	return found
 }
 
-// rule finds the row of a package and the folder that is its own.
-func rule(pkg string) (r row, own string, known bool) {
-	for _, r := range rows {
-		head, tail, _ := strings.Cut(pkg, "/")
-		switch {
-		case r.from == head:
-			return r, head, true
-		case r.from == head+"/*" && tail != "":
-			service, _, _ := strings.Cut(tail, "/")
-			return r, path.Join(head, service), true
-		}
-	}
-	return row{}, "", false
+// within reports whether p is one of dirs or is nested in one.
+func within(p string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") })
 }
-
-func allowed(to string, r row, own string) bool {
-	return slices.ContainsFunc(r.may, func(may string) bool {
-		if may == "." {
-			may = own
-		}
-		return below(to, may)
-	})
-}
-
-// below reports whether p is folder or stands below it.
-func below(p, folder string) bool { return p == folder || strings.HasPrefix(p, folder+"/") }

@@ -1,7 +1,7 @@
-// Package gateway breaks the rule of the gateway.
+// Package gateway violates the rules for the gateway.
 package gateway
 
-import "github.com/triflow/triflow/services/beta" // want: gateway imports services/beta
+import "github.com/triflow/triflow/services/beta" // want: gateway must not import services/beta
 
 // X is used.
 var X = beta.X

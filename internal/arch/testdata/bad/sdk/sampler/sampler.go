@@ -1,6 +1,6 @@
-// Package sampler breaks the rule of the SDK.
+// Package sampler violates the rules for the SDK.
 package sampler
 
-import "github.com/triflow/triflow/pkg/rpc/pagination" // want: sdk/sampler imports pkg/rpc/pagination
+import "github.com/triflow/triflow/pkg/page" // want: sdk/sampler must not import pkg/page
 
 var _ = page.X

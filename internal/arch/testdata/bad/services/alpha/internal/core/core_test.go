@@ -5,5 +5,5 @@ import (
 	"time"
 )
 
-// A test of a core may read a file and the clock.
+// A test of an algorithm package may read a file and the clock.
 var _ = []any{os.ReadFile, time.Now}

@@ -1,2 +1,0 @@
-// Package drawer stands where no row knows it.
-package drawer // want: no row says what drawer may import
