@@ -91,7 +91,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "RollbackDocument", "UpdateDocument", "UpdatePolicySet", "UpdateTrial", "UpdateVoters",
+	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "RollbackDocument", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

@@ -223,14 +223,14 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 		return errors.New("an empty policy set would drop every trace; to stop shadow evaluation, add --shadow")
 	}
 	if c.Shadow {
-		if _, err := c.sampling().UpdateTrial(ctx, connect.NewRequest(&samplingv1.UpdateTrialRequest{PolicySet: set, Author: c.Author, Comment: c.Comment})); err != nil {
+		if _, err := c.sampling().UpdateShadow(ctx, connect.NewRequest(&samplingv1.UpdateShadowRequest{PolicySet: set, Author: c.Author, Comment: c.Comment})); err != nil {
 			return fmt.Errorf("apply shadow policies: %w", err)
 		}
 		if len(set.GetPolicies()) == 0 {
 			_, err = fmt.Fprintln(out, "shadow evaluation stopped")
 			return err
 		}
-		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", len(set.GetPolicies()), c.Server)
+		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/shadow\n", len(set.GetPolicies()), c.Server)
 		return err
 	}
 	current, err := c.sampling().GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))

@@ -164,8 +164,8 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 		require.NoError(t, err)
 		return !slices.ContainsFunc(append(want.GetSignals(), got.GetSignals()...), func(s *ingestionv1.SignalLedger) bool { return s.GetDone() < s.GetAccepted() })
 	}, time.Minute, 5*time.Millisecond)
-	require.EqualValues(t, 3, got.GetCoverage().GetCollectors())
-	require.Empty(t, got.GetCoverage().GetSilent())
+	require.EqualValues(t, 3, got.GetCoverage().GetInstances())
+	require.Empty(t, got.GetCoverage().GetUnreachable())
 	for _, s := range append(want.GetSignals(), got.GetSignals()...) {
 		s.WalBytes = 0 // each WAL has its own header
 	}
@@ -199,7 +199,7 @@ func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionService
 	require.NoError(t, err)
 	for _, row := range append(want.GetTenants(), got.GetTenants()...) {
 		row.InFlightShareBytes = 0 // each instance has its own memory budget
-		slices.SortFunc(row.GetRefused(), func(a, b *ingestionv1.RefusedCount) int { return cmp.Compare(a.GetReason(), b.GetReason()) })
+		slices.SortFunc(row.GetRejected(), func(a, b *ingestionv1.RejectedCount) int { return cmp.Compare(a.GetReason(), b.GetReason()) })
 	}
 	requireEqualResponses(t, want, got)
 }

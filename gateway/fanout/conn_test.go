@@ -76,14 +76,14 @@ func TestReportsUnreachableInstances(t *testing.T) {
 	s := newCluster(t, all, "a", "b", "c")
 	accepted, coverage := s.ledger(t)
 	require.EqualValues(t, 321, accepted)
-	require.EqualValues(t, 3, coverage.GetCollectors())
-	require.Empty(t, coverage.GetSilent())
+	require.EqualValues(t, 3, coverage.GetInstances())
+	require.Empty(t, coverage.GetUnreachable())
 
 	all["b"].err = down
 	accepted, coverage = s.ledger(t)
 	require.EqualValues(t, 301, accepted)
-	require.EqualValues(t, 3, coverage.GetCollectors())
-	require.Equal(t, []string{"b"}, coverage.GetSilent())
+	require.EqualValues(t, 3, coverage.GetInstances())
+	require.Equal(t, []string{"b"}, coverage.GetUnreachable())
 
 	all["a"].err, all["c"].err = down, errors.New("out of order")
 	_, err := s.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})

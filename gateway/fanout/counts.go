@@ -12,12 +12,12 @@ func mergeLedgers(responses []*ingestionv1.GetLedgerResponse, coverage *ingestio
 	type response = ingestionv1.GetLedgerResponse
 	type signal = ingestionv1.SignalLedger
 	return &response{
-		Coverage: coverage, Refused: mergeRejections(responses, (*response).GetRefused),
+		Coverage: coverage, Rejected: mergeRejections(responses, (*response).GetRejected),
 		Signals: mergeByKey(flatten(responses, (*response).GetSignals), (*signal).GetSignal, func(p []*signal) *signal {
 			return &signal{
 				Signal: p[0].GetSignal(), Accepted: sum(p, (*signal).GetAccepted), Done: sum(p, (*signal).GetDone), Backlog: sum(p, (*signal).GetBacklog),
 				Requests: sum(p, (*signal).GetRequests), WalBytes: sum(p, (*signal).GetWalBytes), Lost: sum(p, (*signal).GetLost),
-				Refused: mergeRejections(p, (*signal).GetRefused),
+				Rejected: mergeRejections(p, (*signal).GetRejected),
 			}
 		}),
 	}
@@ -35,7 +35,7 @@ func mergeServiceQuality(responses []*ingestionv1.ListQualityResponse, coverage 
 	}
 	rows := mergeByKey(flatten(responses, (*response).GetServices), func(r *row) key { return key{r.GetSignal(), r.GetService()} }, func(p []*row) *row {
 		return &row{
-			Signal: p[0].GetSignal(), Service: p[0].GetService(), Items: sum(p, (*row).GetItems), Ahead: sum(p, (*row).GetAhead),
+			Signal: p[0].GetSignal(), Service: p[0].GetService(), Items: sum(p, (*row).GetItems), FutureItems: sum(p, (*row).GetFutureItems),
 			Lag: mergeLag(p, (*row).GetLag), Quality: mergeQuality(p, (*row).GetItems),
 		}
 	})
@@ -52,12 +52,12 @@ func mergeTenants(responses []*ingestionv1.ListTenantsResponse, coverage *ingest
 		return &row{
 			Name: p[0].GetName(), RequestsPerSecond: p[0].GetRequestsPerSecond(), ItemsPerSecond: p[0].GetItemsPerSecond(), BytesPerSecond: p[0].GetBytesPerSecond(),
 			InFlightBytes: sum(p, (*row).GetInFlightBytes), InFlightShareBytes: sum(p, (*row).GetInFlightShareBytes),
-			Accepted: sum(p, (*row).GetAccepted), RecentBytes: sum(p, (*row).GetRecentBytes), Refused: mergeRejections(p, (*row).GetRefused),
+			Accepted: sum(p, (*row).GetAccepted), RecentBytes: sum(p, (*row).GetRecentBytes), Rejected: mergeRejections(p, (*row).GetRejected),
 		}
 	})
 	slices.SortFunc(rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(b.GetRecentBytes(), a.GetRecentBytes()), cmp.Compare(b.GetAccepted(), a.GetAccepted()), cmp.Compare(a.GetName(), b.GetName()))
 	})
-	global := !slices.ContainsFunc(responses, func(a *response) bool { return !a.GetTogether() })
-	return &response{Tenants: rows, Together: global, Coverage: coverage}
+	global := !slices.ContainsFunc(responses, func(a *response) bool { return !a.GetGlobalLimits() })
+	return &response{Tenants: rows, GlobalLimits: global, Coverage: coverage}
 }

@@ -22,9 +22,9 @@ func mergeDestinations(responses []*ingestionv1.ListDestinationsResponse, covera
 		Destinations: mergeByKey(flatten(responses, (*response).GetDestinations), func(r *row) key { return key{r.GetName(), r.GetSignal()} }, func(p []*row) *row {
 			return &row{
 				Name: p[0].GetName(), Signal: p[0].GetSignal(), Endpoints: mergeEndpoints(flatten(p, (*row).GetEndpoints)),
-				Done: sum(p, (*row).GetDone), DoneBefore: sum(p, (*row).GetDoneBefore), BehindItems: sum(p, (*row).GetBehindItems), BehindBytes: sum(p, (*row).GetBehindBytes),
+				Done: sum(p, (*row).GetDone), DoneBefore: sum(p, (*row).GetDoneBefore), BacklogItems: sum(p, (*row).GetBacklogItems), BacklogBytes: sum(p, (*row).GetBacklogBytes),
 				Dropped: sum(p, (*row).GetDropped), Retries: sum(p, (*row).GetRetries), Delivered: sum(p, (*row).GetDelivered), Filtered: sum(p, (*row).GetFiltered),
-				Aggregated: sum(p, (*row).GetAggregated), Elsewhere: sum(p, (*row).GetElsewhere), Copied: sum(p, (*row).GetCopied),
+				Aggregated: sum(p, (*row).GetAggregated), RoutedElsewhere: sum(p, (*row).GetRoutedElsewhere), Copied: sum(p, (*row).GetCopied),
 			}
 		}),
 	}
@@ -57,8 +57,8 @@ func mergeEndpoints(rows []*ingestionv1.Endpoint) []*ingestionv1.Endpoint {
 			Address: worst.GetAddress(), Priority: worst.GetPriority(), Healthy: worst.GetHealthy(), Breaker: worst.GetBreaker(),
 			LastError: worst.GetLastError(), ChangedTime: worst.GetChangedTime(),
 			InFlight: sum(p, (*row).GetInFlight), Sent: sum(p, (*row).GetSent), Failed: sum(p, (*row).GetFailed),
-			Latency: meanLatency((*row).GetLatency), UsualLatency: meanLatency((*row).GetUsualLatency),
-			Shares: sum(p, (*row).GetShares), AllShares: sum(p, (*row).GetAllShares),
+			Latency: meanLatency((*row).GetLatency), BaselineLatency: meanLatency((*row).GetBaselineLatency),
+			Partitions: sum(p, (*row).GetPartitions), TotalPartitions: sum(p, (*row).GetTotalPartitions),
 		}
 	})
 }
@@ -83,7 +83,7 @@ func mergeEdges(rows []*ingestionv1.FlowEdge) []*ingestionv1.FlowEdge {
 	keyOf := func(r *row) key { return key{r.GetFrom(), r.GetTo(), r.GetType(), r.GetTransform(), r.GetEffect()} }
 	return mergeByKey(rows, keyOf, func(p []*row) *row {
 		newest := slices.MaxFunc(p, func(a, b *row) int { return cmp.Compare(a.GetItems(), b.GetItems()) }) // counts only increase, so this is the newest
-		if newest.GetWhole() {
+		if newest.GetClusterWide() {
 			return newest
 		}
 		return &row{

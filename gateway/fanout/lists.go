@@ -26,7 +26,7 @@ func listSenders(ctx context.Context, members []member, q *ingestionv1.ListSende
 		out.Senders, err = readAllPages(func(token string) ([]*ingestionv1.Sender, string, error) {
 			q.PageToken = token
 			got, err := c.ListSenders(ctx, q)
-			out.Forgotten = got.GetForgotten()
+			out.Evicted = got.GetEvicted()
 			return got.GetSenders(), got.GetNextPageToken(), err
 		})
 		return out, err
@@ -36,7 +36,7 @@ func listSenders(ctx context.Context, members []member, q *ingestionv1.ListSende
 	}
 	rows := mergeByKey(flatten(responses, (*response).GetSenders), senderOf, mergeSender)
 	slices.SortStableFunc(rows, func(a, b *ingestionv1.Sender) int { return compareTime(b.GetLastTime(), a.GetLastTime()) })
-	out := &response{Forgotten: sum(responses, (*response).GetForgotten), Coverage: coverage}
+	out := &response{Evicted: sum(responses, (*response).GetEvicted), Coverage: coverage}
 	out.Senders, out.NextPageToken = nextPage(p, rows, senderOf)
 	return out, nil
 }
@@ -53,16 +53,16 @@ func senderOf(s *ingestionv1.Sender) senderKey {
 func mergeSender(p []*ingestionv1.Sender) *ingestionv1.Sender {
 	type row = ingestionv1.Sender
 	items := func(r *row) uint64 {
-		return r.GetAccepted() + sum(r.GetRefused(), (*ingestionv1.RefusedCount).GetItems)
+		return r.GetAccepted() + sum(r.GetRejected(), (*ingestionv1.RejectedCount).GetItems)
 	}
 	return &row{
 		Signal: p[0].GetSignal(), Tenant: p[0].GetTenant(), Service: p[0].GetService(), Sdk: p[0].GetSdk(),
 		Address: p[0].GetAddress(), Credential: p[0].GetCredential(),
 		FirstTime: earliest(p, (*row).GetFirstTime).GetFirstTime(), LastTime: latest(p, (*row).GetLastTime).GetLastTime(),
-		Batches: sum(p, (*row).GetBatches), Accepted: sum(p, (*row).GetAccepted), Ahead: sum(p, (*row).GetAhead),
-		Refused: mergeRejections(p, (*row).GetRefused),
-		Sample:  latest(p, func(r *row) *timestamppb.Timestamp { return r.GetSample().GetTime() }).GetSample(),
-		Lag:     mergeLag(p, (*row).GetLag), Quality: mergeQuality(p, items),
+		Batches: sum(p, (*row).GetBatches), Accepted: sum(p, (*row).GetAccepted), FutureItems: sum(p, (*row).GetFutureItems),
+		Rejected: mergeRejections(p, (*row).GetRejected),
+		Sample:   latest(p, func(r *row) *timestamppb.Timestamp { return r.GetSample().GetTime() }).GetSample(),
+		Lag:      mergeLag(p, (*row).GetLag), Quality: mergeQuality(p, items),
 	}
 }
 

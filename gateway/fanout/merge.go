@@ -99,8 +99,8 @@ func earliest[R any](parts []R, at func(R) *timestamppb.Timestamp) R {
 }
 
 // mergeRejections sums counts by reason and sorts them by reason.
-func mergeRejections[R any](parts []R, get func(R) []*ingestionv1.RefusedCount) []*ingestionv1.RefusedCount {
-	type count = ingestionv1.RefusedCount
+func mergeRejections[R any](parts []R, get func(R) []*ingestionv1.RejectedCount) []*ingestionv1.RejectedCount {
+	type count = ingestionv1.RejectedCount
 	all := mergeByKey(flatten(parts, get), (*count).GetReason, func(same []*count) *count {
 		return &count{Reason: same[0].GetReason(), Items: sum(same, (*count).GetItems)}
 	})

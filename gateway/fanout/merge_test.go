@@ -89,7 +89,7 @@ func requireAllFieldsSet[M proto.Message](t *testing.T, merge func([]M) M, excep
 }
 
 func TestMergePreservesAllFields(t *testing.T) {
-	coverage := &ingestionv1.Coverage{Collectors: 2, Silent: []string{"a"}}
+	coverage := &ingestionv1.Coverage{Instances: 2, Unreachable: []string{"a"}}
 	requireAllFieldsSet(t, func(p []*ingestionv1.GetLedgerResponse) *ingestionv1.GetLedgerResponse {
 		return mergeLedgers(p, coverage)
 	})
@@ -107,10 +107,10 @@ func TestMergePreservesAllFields(t *testing.T) {
 	})
 	requireAllFieldsSet(t, func(p []*ingestionv1.FlowEdge) *ingestionv1.FlowEdge {
 		for _, e := range p {
-			e.Whole = false
+			e.ClusterWide = false
 		}
 		return mergeEdges(p)[0]
-	}, "whole")
+	}, "cluster_wide")
 	requireAllFieldsSet(t, mergeSender)
 	requireAllFieldsSet(t, mergeFault)
 }
@@ -118,17 +118,17 @@ func TestMergePreservesAllFields(t *testing.T) {
 func TestMergeSender(t *testing.T) {
 	requireMerged(t, mergeSender, `{
 		"signal": 1, "tenant": "acme", "service": "cart", "address": "10.0.0.7", "firstTime": "2026-01-01T00:00:01Z", "lastTime": "2026-01-01T00:00:09Z",
-		"batches": 6, "accepted": 390, "ahead": 3, "refused": [{"reason": "rate", "items": 8}, {"reason": "span_id", "items": 2}],
+		"batches": 6, "accepted": 390, "futureItems": 3, "rejected": [{"reason": "rate", "items": 8}, {"reason": "span_id", "items": 2}],
 		"sample": {"time": "2026-01-01T00:00:08Z", "reason": "rate"},
 		"lag": {"p50": "0.400s", "p99": "2s", "items": 100},
 		"quality": {"accuracy": 0.75, "completeness": 0.5, "timelinessSeconds": 2}
 	}`, `{
 		"signal": 1, "tenant": "acme", "service": "cart", "address": "10.0.0.7", "firstTime": "2026-01-01T00:00:03Z", "lastTime": "2026-01-01T00:00:09Z",
-		"batches": 1, "accepted": 98, "ahead": 3, "refused": [{"reason": "span_id", "items": 2}], "sample": {"time": "2026-01-01T00:00:04Z", "reason": "span_id"},
+		"batches": 1, "accepted": 98, "futureItems": 3, "rejected": [{"reason": "span_id", "items": 2}], "sample": {"time": "2026-01-01T00:00:04Z", "reason": "span_id"},
 		"lag": {"p50": "0.100s", "p99": "5s", "items": 25}, "quality": {"accuracy": 0, "completeness": 0.5, "timelinessSeconds": 5}
 	}`, `{
 		"signal": 1, "tenant": "acme", "service": "cart", "address": "10.0.0.7", "firstTime": "2026-01-01T00:00:01Z", "lastTime": "2026-01-01T00:00:08Z",
-		"batches": 5, "accepted": 292, "refused": [{"reason": "rate", "items": 8}], "sample": {"time": "2026-01-01T00:00:08Z", "reason": "rate"},
+		"batches": 5, "accepted": 292, "rejected": [{"reason": "rate", "items": 8}], "sample": {"time": "2026-01-01T00:00:08Z", "reason": "rate"},
 		"lag": {"p50": "0.500s", "p99": "1s", "items": 75}, "quality": {"accuracy": 1, "timelinessSeconds": 1}
 	}`)
 }
@@ -150,10 +150,10 @@ func TestMergeEndpointKeepsWorstState(t *testing.T) {
 		require.Len(t, out, 1)
 		return out[0]
 	}
-	requireMerged(t, merge, `{"name": "archive", "signal": 2, "done": 30, "behindItems": 6, "dropped": 1, "endpoints": [
+	requireMerged(t, merge, `{"name": "archive", "signal": 2, "done": 30, "backlogItems": 6, "dropped": 1, "endpoints": [
 		{"address": "x:1", "healthy": false, "breaker": 2, "lastError": "refused", "changedTime": "2026-01-01T00:00:01Z", "inFlight": 3, "sent": 40, "failed": 9, "latency": "0.175s"},
 		{"address": "y:1", "priority": 1, "healthy": true, "breaker": 3, "sent": 2}
-	]}`, `{"name": "archive", "signal": 2, "done": 10, "behindItems": 6, "endpoints": [
+	]}`, `{"name": "archive", "signal": 2, "done": 10, "backlogItems": 6, "endpoints": [
 		{"address": "x:1", "healthy": false, "breaker": 2, "lastError": "refused", "changedTime": "2026-01-01T00:00:01Z", "sent": 10, "failed": 9, "latency": "0.400s"},
 		{"address": "y:1", "priority": 1, "healthy": true, "breaker": 1, "sent": 1}
 	]}`, `{"name": "archive", "signal": 2, "done": 20, "dropped": 1, "endpoints": [
@@ -169,27 +169,27 @@ func TestClusterWideEdgesAreNotSummed(t *testing.T) {
 	requireMerged(t, merge, `{
 		"nodes": [{"id": "sink/assembly", "role": 2}, {"id": "assembly/kept", "role": 3}, {"id": "producer/cart", "role": 1}],
 		"edges": [{"from": "received", "to": "sink/assembly", "items": 30, "bytes": 300, "itemsPerSecond": 3, "bytesPerSecond": 30},
-			{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "whole": true}]
+			{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "clusterWide": true}]
 	}`, `{
 		"nodes": [{"id": "sink/assembly", "role": 3}],
 		"edges": [{"from": "received", "to": "sink/assembly", "items": 10, "bytes": 100, "itemsPerSecond": 1, "bytesPerSecond": 10}]
 	}`, `{
 		"nodes": [{"id": "sink/assembly", "role": 2}, {"id": "assembly/kept", "role": 3}, {"id": "producer/cart", "role": 1}],
 		"edges": [{"from": "received", "to": "sink/assembly", "items": 20, "bytes": 200, "itemsPerSecond": 2, "bytesPerSecond": 20},
-			{"from": "sink/assembly", "to": "assembly/kept", "items": 11, "itemsPerSecond": 1, "whole": true}]
-	}`, `{"edges": [{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "whole": true}]}`)
+			{"from": "sink/assembly", "to": "assembly/kept", "items": 11, "itemsPerSecond": 1, "clusterWide": true}]
+	}`, `{"edges": [{"from": "sink/assembly", "to": "assembly/kept", "items": 12, "itemsPerSecond": 1.5, "clusterWide": true}]}`)
 }
 
 func TestTenantsSortedByVolume(t *testing.T) {
 	got := mergeTenants(parseMessages[*ingestionv1.ListTenantsResponse](t,
-		`{"tenants": [{"name": "a", "recentBytes": 5, "itemsPerSecond": 7}, {"name": "b", "recentBytes": 4}], "together": true}`,
+		`{"tenants": [{"name": "a", "recentBytes": 5, "itemsPerSecond": 7}, {"name": "b", "recentBytes": 4}], "globalLimits": true}`,
 		`{"tenants": [{"name": "b", "recentBytes": 2}, {"name": "c", "accepted": 1}, {"name": "a", "itemsPerSecond": 7}]}`,
 	), nil)
 	want := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"tenants": [
 		{"name": "b", "recentBytes": 6}, {"name": "a", "recentBytes": 5, "itemsPerSecond": 7}, {"name": "c", "accepted": 1}]}`)[0]
 	require.True(t, proto.Equal(want, got), "%v", got)
-	all := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"together": true}`, `{"together": true}`)
-	require.True(t, mergeTenants(all, nil).GetTogether())
+	all := parseMessages[*ingestionv1.ListTenantsResponse](t, `{"globalLimits": true}`, `{"globalLimits": true}`)
+	require.True(t, mergeTenants(all, nil).GetGlobalLimits())
 }
 
 func TestPaginationSurvivesReordering(t *testing.T) {

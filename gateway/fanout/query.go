@@ -23,14 +23,14 @@ type method func(ctx context.Context, members []member, req proto.Message) (prot
 
 // methods lists the RPCs that fan out. All others go to a single member.
 var methods = map[string]method{
-	ingestionv1.IngestionService_GetLedger_FullMethodName:        merged(client.GetLedger, mergeLedgers),
-	ingestionv1.IngestionService_ListQuality_FullMethodName:      merged(client.ListQuality, mergeServiceQuality),
-	ingestionv1.IngestionService_ListTenants_FullMethodName:      merged(client.ListTenants, mergeTenants),
-	ingestionv1.IngestionService_ListDestinations_FullMethodName: merged(client.ListDestinations, mergeDestinations),
-	ingestionv1.IngestionService_GetDataFlow_FullMethodName:      merged(client.GetDataFlow, mergeDataFlows),
-	ingestionv1.IngestionService_ListLiveSettings_FullMethodName: merged(client.ListLiveSettings, mergeRuntimeConfigs),
-	ingestionv1.IngestionService_ListSenders_FullMethodName:      typed(listSenders),
-	ingestionv1.IngestionService_ListFaults_FullMethodName:       typed(listFaults),
+	ingestionv1.IngestionService_GetLedger_FullMethodName:          merged(client.GetLedger, mergeLedgers),
+	ingestionv1.IngestionService_ListQuality_FullMethodName:        merged(client.ListQuality, mergeServiceQuality),
+	ingestionv1.IngestionService_ListTenants_FullMethodName:        merged(client.ListTenants, mergeTenants),
+	ingestionv1.IngestionService_ListDestinations_FullMethodName:   merged(client.ListDestinations, mergeDestinations),
+	ingestionv1.IngestionService_GetDataFlow_FullMethodName:        merged(client.GetDataFlow, mergeDataFlows),
+	ingestionv1.IngestionService_ListRuntimeConfigs_FullMethodName: merged(client.ListRuntimeConfigs, mergeRuntimeConfigs),
+	ingestionv1.IngestionService_ListSenders_FullMethodName:        typed(listSenders),
+	ingestionv1.IngestionService_ListFaults_FullMethodName:         typed(listFaults),
 }
 
 // merged returns a method that sends the unmodified request to every member.
@@ -69,7 +69,7 @@ func queryAll[A any](ctx context.Context, members []member, call func(context.Co
 	}
 	wg.Wait()
 	var got []A
-	coverage := &ingestionv1.Coverage{Collectors: uint32(len(members))}
+	coverage := &ingestionv1.Coverage{Instances: uint32(len(members))}
 	for i, err := range errs {
 		switch {
 		case err == nil:
@@ -77,7 +77,7 @@ func queryAll[A any](ctx context.Context, members []member, call func(context.Co
 		case status.Code(err) == codes.InvalidArgument:
 			return nil, nil, err
 		default:
-			coverage.Silent = append(coverage.Silent, members[i].address)
+			coverage.Unreachable = append(coverage.Unreachable, members[i].address)
 		}
 	}
 	if len(got) == 0 {

@@ -11,15 +11,15 @@ type settingKey struct{ Name, Source, Version, Fault string }
 
 // mergeRuntimeConfigs returns each distinct state of a configuration once, which reveals instances
 // that disagree.
-func mergeRuntimeConfigs(all []*ingestionv1.ListLiveSettingsResponse, coverage *ingestionv1.Coverage) *ingestionv1.ListLiveSettingsResponse {
-	type row = ingestionv1.LiveSetting
-	out := &ingestionv1.ListLiveSettingsResponse{Coverage: coverage}
-	out.Settings = mergeByKey(flatten(all, (*ingestionv1.ListLiveSettingsResponse).GetSettings), func(s *row) settingKey {
-		return settingKey{s.GetName(), s.GetSource(), s.GetVersion(), s.GetFault()}
+func mergeRuntimeConfigs(all []*ingestionv1.ListRuntimeConfigsResponse, coverage *ingestionv1.Coverage) *ingestionv1.ListRuntimeConfigsResponse {
+	type row = ingestionv1.RuntimeConfig
+	out := &ingestionv1.ListRuntimeConfigsResponse{Coverage: coverage}
+	out.Settings = mergeByKey(flatten(all, (*ingestionv1.ListRuntimeConfigsResponse).GetSettings), func(s *row) settingKey {
+		return settingKey{s.GetName(), s.GetSource(), s.GetVersion(), s.GetError()}
 	}, func(same []*row) *row {
 		return &row{
-			Name: same[0].GetName(), Source: same[0].GetSource(), Version: same[0].GetVersion(), Fault: same[0].GetFault(),
-			InForceTime: earliest(same, (*row).GetInForceTime).GetInForceTime(), FaultTime: earliest(same, (*row).GetFaultTime).GetFaultTime(),
+			Name: same[0].GetName(), Source: same[0].GetSource(), Version: same[0].GetVersion(), Error: same[0].GetError(),
+			ActivateTime: earliest(same, (*row).GetActivateTime).GetActivateTime(), ErrorTime: earliest(same, (*row).GetErrorTime).GetErrorTime(),
 		}
 	})
 	slices.SortStableFunc(out.Settings, func(a, b *row) int { return cmp.Compare(a.GetName(), b.GetName()) })

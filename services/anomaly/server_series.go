@@ -309,5 +309,5 @@ func (v *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetr
 	case err != nil:
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Refused: uint32(stats.Late + stats.OverLimit + stats.Invalid)}, nil
+	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Rejected: uint32(stats.Late + stats.OverLimit + stats.Invalid)}, nil
 }

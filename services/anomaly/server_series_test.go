@@ -247,7 +247,7 @@ func TestWriteMetricsSkipsDetection(t *testing.T) {
 	got, err := r.promQL().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: b.Payload})
 	require.NoError(t, err)
 	require.EqualValues(t, 1, got.GetStored())
-	require.EqualValues(t, 1, got.GetRefused())
+	require.EqualValues(t, 1, got.GetRejected())
 	require.Empty(t, r.s.series)
 	response, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "red"})
 	require.NoError(t, err)

@@ -73,7 +73,7 @@ func (s *Service) metricStreams(q metricQuery) (rows []*anomalyv1.MetricStream, 
 func (q metricQuery) row(m *meter.Stream) *anomalyv1.MetricStream {
 	out := &anomalyv1.MetricStream{
 		Name: m.Name, Labels: m.Labels, Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
-		Type: metricTypes[m.Type], Temporality: temporality(m), Figures: streamStats(m),
+		Type: metricTypes[m.Type], Temporality: temporality(m), Stats: streamStats(m),
 	}
 	for _, p := range m.Points {
 		at := time.Unix(0, p.At)
@@ -102,9 +102,9 @@ func temporality(m *meter.Stream) anomalyv1.Temporality {
 	return anomalyv1.Temporality_TEMPORALITY_CUMULATIVE
 }
 
-func streamStats(m *meter.Stream) *anomalyv1.StreamFigures {
+func streamStats(m *meter.Stream) *anomalyv1.StreamStats {
 	f := m.Stats
-	out := &anomalyv1.StreamFigures{
+	out := &anomalyv1.StreamStats{
 		FiniteCount: f.Finite, NonFiniteCount: f.NonFinite, Gaps: f.Gaps, Resets: f.Resets, Duplicates: f.Duplicates, Late: f.Late,
 	}
 	if f.Finite > 0 && m.IsNumeric() {

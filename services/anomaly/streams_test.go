@@ -77,9 +77,9 @@ func TestEmptyHistogramHasNoQuantiles(t *testing.T) {
 		require.Equal(t, []anomalyv1.PointMark{anomalyv1.PointMark_POINT_MARK_NON_FINITE, anomalyv1.PointMark_POINT_MARK_FIRST}, got.GetPoints()[0].GetMarks())
 		require.True(t, math.IsNaN(got.GetPoints()[0].GetSum()))
 		require.Nil(t, got.GetPoints()[0].DeltaCount)
-		require.Nil(t, got.GetFigures().FiniteMean)
-		require.Equal(t, name == "zeros", got.GetFigures().P50 != nil)
-		require.Zero(t, got.GetFigures().GetP50())
+		require.Nil(t, got.GetStats().FiniteMean)
+		require.Equal(t, name == "zeros", got.GetStats().P50 != nil)
+		require.Zero(t, got.GetStats().GetP50())
 	}
 }
 

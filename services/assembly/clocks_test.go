@@ -101,7 +101,7 @@ func TestClockSkewIsEstimatedAndCorrected(t *testing.T) {
 	node := resp.GetClocks()[1]
 	require.Equal(t, "node-7", node.GetHost())
 	require.Equal(t, uint64(10), node.GetCalls())
-	require.Equal(t, assemblyv1.ClockStanding_CLOCK_STANDING_KNOWN, node.GetStanding())
+	require.Equal(t, assemblyv1.ClockStatus_CLOCK_STATUS_KNOWN, node.GetStatus())
 	require.LessOrEqual(t, node.GetLower().AsDuration(), -time.Second)
 	require.GreaterOrEqual(t, node.GetUpper().AsDuration(), -time.Second)
 	resp, err = list("node-7")

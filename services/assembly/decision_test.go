@@ -150,7 +150,7 @@ func TestTrafficIsReportedOnce(t *testing.T) {
 	h.sampler.policies = &samplingv1.PolicySet{
 		Epoch: 1, Budgets: []*samplingv1.Budget{{Name: "all", Target: &samplingv1.Budget_SpansPerSecond{SpansPerSecond: 1e6}}},
 		Policies: []*samplingv1.Policy{{Name: "shared", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}, Share: &samplingv1.Policy_Budget{Budget: "all"}}},
-		Trial:    probabilistic(1, 0.001),
+		Shadow:   probabilistic(1, 0.001),
 	}
 	h.push(1, ShopTrace(7)...)
 	h.push(2, ShopTrace(8)...)
@@ -174,8 +174,8 @@ func TestTrafficIsReportedOnce(t *testing.T) {
 	require.Equal(t, 8.0, r.GetKeys()[0].GetSpans())
 	require.Equal(t, "front", r.GetRoots()[0].GetService())
 	require.Equal(t, uint64(2), r.GetRoots()[0].GetTraces())
-	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, r.GetTrial()[0].GetVerdict())
-	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, r.GetTrial()[0].GetTrialVerdict())
+	require.Equal(t, samplingv1.Verdict_VERDICT_KEEP, r.GetShadow()[0].GetVerdict())
+	require.Equal(t, samplingv1.Verdict_VERDICT_DROP, r.GetShadow()[0].GetShadowVerdict())
 }
 
 func TestShadowSetUsesBudgetShare(t *testing.T) {
@@ -183,7 +183,7 @@ func TestShadowSetUsesBudgetShare(t *testing.T) {
 	for _, part := range []float64{1, 0.25} {
 		h := newHarness(t)
 		h.sampler.budgetShare = part
-		h.sampler.policies.Trial = &samplingv1.PolicySet{
+		h.sampler.policies.Shadow = &samplingv1.PolicySet{
 			Budgets:  []*samplingv1.Budget{{Name: "few", Target: &samplingv1.Budget_TracesPerSecond{TracesPerSecond: 20}}},
 			Policies: []*samplingv1.Policy{{Name: "few", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}, Share: &samplingv1.Policy_Budget{Budget: "few"}}},
 		}
@@ -199,8 +199,8 @@ func TestShadowSetUsesBudgetShare(t *testing.T) {
 		}
 		turn()
 		for _, r := range h.sampler.reports {
-			for _, c := range r.GetTrial() {
-				if c.GetTrialVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+			for _, c := range r.GetShadow() {
+				if c.GetShadowVerdict() == samplingv1.Verdict_VERDICT_KEEP {
 					kept[part] += c.GetTraces()
 				}
 			}

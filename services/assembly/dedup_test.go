@@ -111,6 +111,6 @@ func TestTruncatedTraceIsIncomplete(t *testing.T) {
 	}
 	h.crash()
 	got := requireIncomplete(t, h, 1, model.ReasonTruncated)
-	require.Equal(t, uint32(3), got.GetSummary().GetLeftOutSpanCount())
+	require.Equal(t, uint32(3), got.GetSummary().GetTruncatedSpanCount())
 	require.Equal(t, 5.0/8, got.GetSummary().GetCompleteness())
 }

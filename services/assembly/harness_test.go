@@ -161,7 +161,7 @@ func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTraf
 		return nil, errDown
 	}
 	s.reports = append(s.reports, proto.CloneOf(in))
-	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetPart: s.budgetShare}, nil
+	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetFraction: s.budgetShare}, nil
 }
 
 // fakeAnomaly records the points and metrics that it receives.

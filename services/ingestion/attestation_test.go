@@ -39,7 +39,7 @@ type testInstance struct {
 	rpc       net.Listener
 	publicKey string
 	reader    *metric.ManualReader
-	client    ingestionv1.WitnessServiceClient
+	client    ingestionv1.AttestationServiceClient
 	serve     func() // starts the attestation endpoint
 }
 
@@ -80,7 +80,7 @@ func (s *testInstance) start(t *testing.T, name, peers, dir string) {
 	s.Register(g)
 	conn, err := grpc.NewClient("passthrough:///"+s.rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
-	s.client = ingestionv1.NewWitnessServiceClient(conn)
+	s.client = ingestionv1.NewAttestationServiceClient(conn)
 	ended := make(chan struct{})
 	served := false
 	s.serve = func() {
@@ -369,7 +369,7 @@ func TestInvalidReceiptsAreRejected(t *testing.T) {
 	require.EqualValues(t, 2, all["a"].counterSum(t, "triflow.ingestion.attestation.rejected"))
 	out, err := all["a"].client.Compare(t.Context(), &ingestionv1.CompareRequest{})
 	require.NoError(t, err)
-	require.Empty(t, out.GetContradictions())
+	require.Empty(t, out.GetConflicts())
 }
 
 func TestContradictionReachesBothInstances(t *testing.T) {

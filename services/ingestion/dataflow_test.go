@@ -36,7 +36,7 @@ func TestDataFlowIncludesPeerServices(t *testing.T) {
 				{InstanceId: "02", Attributes: map[string]string{"service.name": "collector"}, Documents: []string{"agent.collector"}},
 				{InstanceId: "03"},
 			},
-			RemoteSamplers: []*samplingv1.RemoteSampler{{Service: "unknown_service", Answers: 7}},
+			RemoteSamplers: []*samplingv1.RemoteSampler{{Service: "unknown_service", Responses: 7}},
 		}}
 	})
 	r.RequireServing(t)

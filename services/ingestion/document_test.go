@@ -82,15 +82,15 @@ func (l *documentServer) connect(t *testing.T) func(*Deps) {
 
 func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	t.Parallel()
-	ok := func(version string) func(*ingestionv1.LiveSetting) bool {
-		return func(s *ingestionv1.LiveSetting) bool { return s.GetVersion() == version && s.GetFault() == "" }
+	ok := func(version string) func(*ingestionv1.RuntimeConfig) bool {
+		return func(s *ingestionv1.RuntimeConfig) bool { return s.GetVersion() == version && s.GetError() == "" }
 	}
 	l, sink, dir := newDocumentServer(), ingesttest.NewSink(), t.TempDir()
 	close(sink.Open)
 	cfg := smallConfig()
 	cfg.Routes, cfg.Limits = "document:routes", "document:tenants"
 	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
-	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "read ingestion.routes: document:routes: no version received yet")
+	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.RuntimeConfig) bool { return true }).GetError(), "read ingestion.routes: document:routes: no version received yet")
 	_, err := r.Export(t, ingesttest.Request(t, namedSpan("secret", 1), namedSpan("GET /cart", 2)))
 	require.NoError(t, err, "requests are accepted before routes are loaded")
 	require.Empty(t, sink.Got, "nothing is forwarded before routes are loaded")
@@ -99,10 +99,10 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 	require.Equal(t, 1, (<-sink.Got).Items)
 	r.waitForSetting(t, "ingestion.routes", ok("1"))
 	l.put("routes", "pipelines: 3")
-	invalid := r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != "" })
+	invalid := r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" })
 	require.Equal(t, "1", invalid.GetVersion())
 	l.put("routes", "deleted")
-	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != invalid.GetFault() }).GetFault(), "deleted in version 3")
+	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != invalid.GetError() }).GetError(), "deleted in version 3")
 	l.put("tenants", "tenants: {acme: {items_per_second: 9}}")
 	r.waitForSetting(t, "ingestion.limits", ok("1"))
 	r.stop()
@@ -117,7 +117,7 @@ func TestLastValidDocumentSurvivesSamplingOutage(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ingestion.routes.document"), []byte("x"), 0o600))
 	r = startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
-	require.NotEmpty(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.LiveSetting) bool { return true }).GetFault(), "a corrupt cache is ignored")
+	require.NotEmpty(t, r.waitForSetting(t, "ingestion.routes", func(*ingestionv1.RuntimeConfig) bool { return true }).GetError(), "a corrupt cache is ignored")
 }
 
 func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
@@ -130,10 +130,10 @@ func TestInvalidCachedDocumentDoesNotPreventStart(t *testing.T) {
 	cfg, l := smallConfig(), newDocumentServer()
 	cfg.Routes = "document:routes"
 	r := startWith(t, cfg, dir, sink, noop.Meter{}, l.connect(t))
-	r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != "" })
+	r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" })
 	l.put("routes", "")
 	l.put("routes", "pipelines: []")
-	r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool { return s.GetVersion() == "2" })
+	r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool { return s.GetVersion() == "2" })
 }
 
 func TestDocumentRequiresSamplingService(t *testing.T) {

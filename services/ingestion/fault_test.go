@@ -100,7 +100,7 @@ func TestConsumerInstancesAreListed(t *testing.T) {
 	got := list.GetDestinations()[0].GetEndpoints()
 	require.Len(t, got, 1)
 	require.True(t, proto.Equal(&ingestionv1.Endpoint{
-		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Shares: 3, AllShares: partition.Count,
+		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Partitions: 3, TotalPartitions: partition.Count,
 	}, got[0]), "%v", got[0])
 }
 

@@ -81,7 +81,7 @@ func registerMetrics(m metric.Meter, s *Service) error {
 			state, changes := set.Status()
 			attrs := metric.WithAttributes(attribute.String("setting", state.GetName()))
 			o.ObserveInt64(i.reloads, int64(changes), attrs)
-			o.ObserveInt64(i.reloadFailed, int64(min(len(state.GetFault()), 1)), attrs)
+			o.ObserveInt64(i.reloadFailed, int64(min(len(state.GetError()), 1)), attrs)
 		}
 		return nil
 	}, all...)
@@ -122,7 +122,7 @@ func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.St
 	}
 }
 
-func (i *instruments) observeRejections(o metric.Observer, signal string, all []*ingestionv1.RefusedCount) {
+func (i *instruments) observeRejections(o metric.Observer, signal string, all []*ingestionv1.RejectedCount) {
 	for _, r := range all {
 		o.ObserveInt64(i.rejected, int64(r.GetItems()), metric.WithAttributes(attribute.String("signal", signal), attribute.String("reason", r.GetReason())))
 	}

@@ -95,7 +95,7 @@ func TestMetricsMatchLedger(t *testing.T) {
 	}, 10*time.Second, time.Millisecond)
 	l := traceLedger(t, r.Service)
 	got := map[string]uint64{}
-	for _, c := range l.GetRefused() {
+	for _, c := range l.GetRejected() {
 		got[c.GetReason()] = c.GetItems()
 		require.EqualValues(t, c.GetItems(), traceMetric(t, reader, "rejected", "reason", c.GetReason()))
 	}

@@ -97,7 +97,7 @@ pipelines:
 
 	r = start(t, cfg, dir, sink)
 	all := r.destinations(t)
-	require.EqualValues(t, []uint64{5, 0}, []uint64{all[3].GetDone(), all[3].GetBehindItems()}, "items flushed at shutdown are not resent")
+	require.EqualValues(t, []uint64{5, 0}, []uint64{all[3].GetDone(), all[3].GetBacklogItems()}, "items flushed at shutdown are not resent")
 }
 
 // edgeItems validates the data flow graph and returns the item count of each used edge.
@@ -153,11 +153,11 @@ pipelines:
 	require.Equal(t, [][]string{{"copy"}, {"copy"}}, [][]string{<-to.got, <-to.got}, "split")
 	require.Eventually(t, func() bool {
 		all := r.destinations(t)
-		return all[1].GetBehindItems()+all[3].GetBehindItems() == 0
+		return all[1].GetBacklogItems()+all[3].GetBacklogItems() == 0
 	}, 10*time.Second, time.Millisecond)
 	all := r.destinations(t)
 	snapshot := func(d *ingestionv1.Destination) []uint64 {
-		return []uint64{d.GetDone(), d.GetDelivered(), d.GetFiltered(), d.GetAggregated(), d.GetElsewhere(), d.GetDropped()}
+		return []uint64{d.GetDone(), d.GetDelivered(), d.GetFiltered(), d.GetAggregated(), d.GetRoutedElsewhere(), d.GetDropped()}
 	}
 	require.Equal(t, []uint64{5, 3, 1, 1, 0, 0}, snapshot(all[1]))
 	require.Equal(t, []uint64{5, 2, 1, 1, 1, 0}, snapshot(all[3]))

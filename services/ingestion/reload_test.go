@@ -43,9 +43,9 @@ func mountedRoutes(t *testing.T, text string) Config {
 }
 
 // waitForSetting returns a setting's state once it satisfies cond.
-func (r *testService) waitForSetting(t *testing.T, name string, cond func(*ingestionv1.LiveSetting) bool) (found *ingestionv1.LiveSetting) {
+func (r *testService) waitForSetting(t *testing.T, name string, cond func(*ingestionv1.RuntimeConfig) bool) (found *ingestionv1.RuntimeConfig) {
 	require.Eventually(t, func() bool {
-		list, err := r.api.ListLiveSettings(t.Context(), nil)
+		list, err := r.api.ListRuntimeConfigs(t.Context(), nil)
 		require.NoError(t, err)
 		for _, s := range list.GetSettings() {
 			if s.GetName() == name && cond(s) {
@@ -63,9 +63,9 @@ func fileVersion(text string) string {
 }
 
 // waitForActive waits until text is the active version of a setting.
-func (r *testService) waitForActive(t *testing.T, name, text string) *ingestionv1.LiveSetting {
-	return r.waitForSetting(t, name, func(s *ingestionv1.LiveSetting) bool {
-		return s.GetVersion() == fileVersion(text) && s.GetFault() == ""
+func (r *testService) waitForActive(t *testing.T, name, text string) *ingestionv1.RuntimeConfig {
+	return r.waitForSetting(t, name, func(s *ingestionv1.RuntimeConfig) bool {
+		return s.GetVersion() == fileVersion(text) && s.GetError() == ""
 	})
 }
 
@@ -91,7 +91,7 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 	sent := 0
 	for _, to := range []string{"service", "mirror", "service", "mirror", "service"} {
 		mount(t, cfg.Routes, text(to))
-		r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool {
+		r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool {
 			_, err := r.Export(t, ingesttest.Request(t, namedSpan(strconv.Itoa(sent), 1)))
 			require.NoError(t, err)
 			sent++
@@ -100,7 +100,7 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 	}
 	require.Eventually(t, func() bool {
 		for _, d := range r.destinations(t) {
-			if d.GetBehindItems() > 0 {
+			if d.GetBacklogItems() > 0 {
 				return false
 			}
 		}
@@ -117,7 +117,7 @@ func TestReloadDeliversEachSpanOnce(t *testing.T) {
 	require.Equal(t, sent, len(mirrored)+len(sink.Got), "no span is lost or duplicated")
 	all := r.destinations(t)
 	require.EqualValues(t, sent, all[0].GetDelivered()+all[3].GetDelivered())
-	require.EqualValues(t, sent, all[0].GetElsewhere()+all[3].GetElsewhere())
+	require.EqualValues(t, sent, all[0].GetRoutedElsewhere()+all[3].GetRoutedElsewhere())
 }
 
 func TestAddMoveAndRemoveDestination(t *testing.T) {
@@ -184,24 +184,24 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 
 	mount(t, cfg.Routes, strings.ReplaceAll(good, "item.name", "item.nam")+"\ndestinations: [{name: a, max_backlog_bytes: -1, endpoints: [{url: 'grpc://a:1'}]}]")
 	mount(t, cfg.Limits, "tenants: {acme: {items_per_second: -7}}")
-	invalid := func(s *ingestionv1.LiveSetting) bool { return s.GetFault() != "" }
+	invalid := func(s *ingestionv1.RuntimeConfig) bool { return s.GetError() != "" }
 	now := r.waitForSetting(t, "ingestion.routes", invalid)
-	require.Contains(t, now.GetFault(), "pipelines[0].stages[0].filter.drop")
-	require.Contains(t, now.GetFault(), "destinations[0].max_backlog_bytes must not be negative, got -1")
+	require.Contains(t, now.GetError(), "pipelines[0].stages[0].filter.drop")
+	require.Contains(t, now.GetError(), "destinations[0].max_backlog_bytes must not be negative, got -1")
 	require.Equal(t, first.GetVersion(), now.GetVersion())
-	require.Equal(t, first.GetInForceTime().AsTime(), now.GetInForceTime().AsTime())
-	require.Contains(t, r.waitForSetting(t, "ingestion.limits", invalid).GetFault(), "tenants.acme.items_per_second must not be negative, got -7")
+	require.Equal(t, first.GetActivateTime().AsTime(), now.GetActivateTime().AsTime())
+	require.Contains(t, r.waitForSetting(t, "ingestion.limits", invalid).GetError(), "tenants.acme.items_per_second must not be negative, got -7")
 	require.EqualValues(t, 1, metricValue(t, reader, "config.reload.failed", "setting", "ingestion.limits"))
 	_, err := r.Export(t, ingesttest.Request(t, namedSpan("bad", 1), namedSpan("good", 2)))
 	require.NoError(t, err)
 	require.Equal(t, 1, (<-sink.Got).Items, "the previous pipelines apply")
 
 	require.NoError(t, os.Remove(cfg.Routes))
-	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.LiveSetting) bool {
-		return strings.Contains(s.GetFault(), "no such file")
+	require.Contains(t, r.waitForSetting(t, "ingestion.routes", func(s *ingestionv1.RuntimeConfig) bool {
+		return strings.Contains(s.GetError(), "no such file")
 	}).GetVersion(), first.GetVersion())
 	mount(t, cfg.Routes, good)
-	require.Equal(t, first.GetInForceTime().AsTime(), r.waitForActive(t, "ingestion.routes", good).GetInForceTime().AsTime(), "the version stayed active")
+	require.Equal(t, first.GetActivateTime().AsTime(), r.waitForActive(t, "ingestion.routes", good).GetActivateTime().AsTime(), "the version stayed active")
 
 	const limits = "tenants: {acme: {items_per_second: 9}}"
 	mount(t, cfg.Limits, limits)

@@ -91,8 +91,8 @@ func TestListTenants(t *testing.T) {
 	}
 	require.EqualValues(t, 2, found["acme"].GetAccepted())
 	require.InDelta(t, 1e6, found["acme"].GetItemsPerSecond(), 0)
-	require.Equal(t, "span_id", found["acme"].GetRefused()[0].GetReason())
-	require.Equal(t, "malformed", found["default"].GetRefused()[0].GetReason())
+	require.Equal(t, "span_id", found["acme"].GetRejected()[0].GetReason())
+	require.Equal(t, "malformed", found["default"].GetRejected()[0].GetReason())
 	require.InDelta(t, 1, found["default"].GetItemsPerSecond(), 0)
 }
 
@@ -124,5 +124,5 @@ func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
 	require.Eventually(t, func() bool { return limit() == 50 }, 10*time.Second, time.Millisecond)
 	list, err := r.api.ListTenants(t.Context(), nil)
 	require.NoError(t, err)
-	require.True(t, list.GetTogether())
+	require.True(t, list.GetGlobalLimits())
 }

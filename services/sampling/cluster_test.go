@@ -243,29 +243,29 @@ func TestReportToFollowerUpdatesAllVoters(t *testing.T) {
 		p.Rule = &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}
 	}
 	setPolicies(t, follower.client, set)
-	_, err := follower.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: halfPolicySet()})
+	_, err := follower.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: halfPolicySet()})
 	require.NoError(t, err)
 	report := &samplingv1.ReportTrafficRequest{
 		Node: "n", Sequence: 1, Period: durationpb.New(10 * time.Second), Epoch: math.MaxUint64,
-		Keys:  []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}},
-		Trial: []*samplingv1.TrialCount{{Traces: 7}},
+		Keys:   []*samplingv1.KeyTraffic{{Policy: "p", Key: "a", Traces: 1000}},
+		Shadow: []*samplingv1.ShadowCount{{Traces: 7}},
 	}
 	for range 2 { // the duplicate must be ignored
 		out, err := follower.client.ReportTraffic(t.Context(), report)
 		require.NoError(t, err)
 		require.NotZero(t, out.GetEpoch())
 	}
-	trial, err := follower.client.GetTrial(t.Context(), &samplingv1.GetTrialRequest{})
+	shadow, err := follower.client.GetShadow(t.Context(), &samplingv1.GetShadowRequest{})
 	require.NoError(t, err)
-	require.Equal(t, uint64(7), trial.GetCounts()[0].GetTraces())
+	require.Equal(t, uint64(7), shadow.GetCounts()[0].GetTraces())
 	for _, v := range c.voters {
 		require.Eventually(t, func() bool {
 			got, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 			return err == nil && len(got.GetPolicySet().GetThresholds()) == 1 && got.GetPolicySet().GetThresholds()[0].GetThreshold() != "0"
 		}, testTimeout, testTick)
 	}
-	_, err = follower.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{})
+	_, err = follower.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{})
 	require.NoError(t, err)
-	_, err = follower.client.GetTrial(t.Context(), &samplingv1.GetTrialRequest{})
+	_, err = follower.client.GetShadow(t.Context(), &samplingv1.GetShadowRequest{})
 	require.Equal(t, codes.NotFound, status.Code(err))
 }

@@ -10,7 +10,7 @@
 //     the decision and counted as a conflict.
 //   - Decisions are retained for Config.Retention, up to Config.MaxDecisions. Older traces are
 //     reported as expired and not decided again; see internal/decide for the effects of clock skew.
-//   - Documents are updated by compare-and-set. Each change to "policies", "trial" or "thresholds"
+//   - Documents are updated by compare-and-set. Each change to "policies", "shadow" or "thresholds"
 //     starts a new epoch. The initial policies keep every trace.
 //   - A lease has one holder and expires according to the timestamps in the log.
 //

@@ -63,9 +63,9 @@ func TestPolicyVersionRecordsAuthorAndComment(t *testing.T) {
 		PolicySet: halfPolicySet(), Etag: old.GetPolicySet().GetEtag(), Author: "me", Comment: "half is enough",
 	})
 	require.NoError(t, err)
-	_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies(), Author: "you", Comment: "is it?"})
+	_, err = v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: fsm.DefaultPolicies(), Author: "you", Comment: "is it?"})
 	require.NoError(t, err)
-	for name, want := range map[string][2]string{"policies": {"me", "half is enough"}, "trial": {"you", "is it?"}} {
+	for name, want := range map[string][2]string{"policies": {"me", "half is enough"}, "shadow": {"you", "is it?"}} {
 		got, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: name})
 		require.NoError(t, err)
 		require.Equal(t, want, [2]string{got.GetDocument().GetAuthor(), got.GetDocument().GetComment()})
@@ -88,22 +88,22 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 	require.Equal(t, uint64(1), get().GetEpoch())
 
 	set := setPolicies(t, v.client, halfPolicySet())
-	_, err := v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{PolicySet: fsm.DefaultPolicies()})
+	_, err := v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: fsm.DefaultPolicies()})
 	require.NoError(t, err)
 	thresholds, err := v.node.Primary().PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
 	require.NoError(t, err)
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
-	require.Equal(t, set.GetEtag(), now.GetEtag(), "trial and threshold updates must not change the etag")
-	require.Equal(t, "everything", now.GetTrial().GetPolicies()[0].GetName())
+	require.Equal(t, set.GetEtag(), now.GetEtag(), "shadow and threshold updates must not change the etag")
+	require.Equal(t, "everything", now.GetShadow().GetPolicies()[0].GetName())
 	require.Equal(t, "8", now.GetThresholds()[0].GetThreshold())
 	require.True(t, proto.Equal(thresholds, v.node.Primary().Document("thresholds")))
 
-	for range 2 { // ending a trial is idempotent
-		_, err = v.client.UpdateTrial(t.Context(), &samplingv1.UpdateTrialRequest{})
+	for range 2 { // ending a shadow evaluation is idempotent
+		_, err = v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{})
 		require.NoError(t, err)
 	}
-	require.Nil(t, get().GetTrial())
+	require.Nil(t, get().GetShadow())
 	require.Equal(t, uint64(5), get().GetEpoch())
 	again, err := v.documents.GetDocument(t.Context(), &samplingv1.GetDocumentRequest{Name: "policies"})
 	require.NoError(t, err)
@@ -135,7 +135,7 @@ func TestRejectsInvalidDocument(t *testing.T) {
 		{"a b", "", "name: invalid character ' ' at offset 1"},
 		{"policies", "{", "content: "},
 		{"policies", `{"polices": []}`, "content: "},
-		{"trial", "policies:\n- name: x\n", "content.policies[0]: line 2: "},
+		{"shadow", "policies:\n- name: x\n", "content.policies[0]: line 2: "},
 		{"thresholds", `{"thresholds": [{"threshold": "x"}]}`, "content.thresholds[0].threshold"},
 		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service is required"},
 		{"big", strings.Repeat("x", 1<<20+1), "content: must be 0 to 1048576 bytes, got 1048577"},

@@ -84,7 +84,7 @@ func TestClusterGrowsAndShrinksUnderLoad(t *testing.T) {
 		state, err := all[i].client.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 		require.NoError(t, err)
 		require.Len(t, state.GetVoters(), 3)
-		require.Len(t, state.GetLogs(), 2)
+		require.Len(t, state.GetRaftGroups(), 2)
 		in := &samplingv1.BatchGetDecisionsRequest{}
 		l.mu.Lock()
 		for trace := range l.acks {

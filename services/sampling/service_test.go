@@ -227,17 +227,17 @@ func TestRequestIsForwardedOnlyOnce(t *testing.T) {
 
 func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
 	v := startSingle(t, t.TempDir(), nil)
-	// Trial updates advance the epoch too, and are often applied in the same batch.
+	// Shadow updates advance the epoch too, and are often applied in the same batch.
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	var trialEpochs sync.Map
+	var shadowEpochs sync.Map
 	wg.Go(func() {
 		for primary := v.node.Primary(); ctx.Err() == nil; {
-			in := &samplingv1.UpdateDocumentRequest{Name: document.Trial, Content: "{}", Etag: primary.Document(document.Trial).GetEtag()}
+			in := &samplingv1.UpdateDocumentRequest{Name: document.Shadow, Content: "{}", Etag: primary.Document(document.Shadow).GetEtag()}
 			if result, err := primary.Change(in); err == nil {
-				trialEpochs.Store(result.Policies.GetEpoch(), true)
+				shadowEpochs.Store(result.Policies.GetEpoch(), true)
 			}
 		}
 	})
@@ -248,7 +248,7 @@ func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
 	cancel()
 	wg.Wait()
 	for _, epoch := range epochs {
-		_, found := trialEpochs.Load(epoch)
-		require.False(t, found, "the response has epoch %d of a later trial update", epoch)
+		_, found := shadowEpochs.Load(epoch)
+		require.False(t, found, "the response has epoch %d of a later shadow update", epoch)
 	}
 }

@@ -208,7 +208,7 @@ func TestLeaderWithFailedDiskIsReplaced(t *testing.T) {
 				require.ErrorContains(t, old.service.Ready(), "Raft group 0: replica is offline: ")
 				state, err := old.service.api.GetCluster(t.Context(), &samplingv1.GetClusterRequest{})
 				require.NoError(t, err)
-				require.NotEmpty(t, state.GetLogs()[0].GetFault())
+				require.NotEmpty(t, state.GetRaftGroups()[0].GetError())
 				fault(old, false)
 				w.awaitConvergence(t)
 			})

@@ -12,10 +12,10 @@ import (
 
 // metricStream is a metric with one label set, as returned by the API.
 type metricStream struct {
-	Name    string
-	Labels  map[string]string
-	Points  []metricPoint
-	Figures map[string]any
+	Name   string
+	Labels map[string]string
+	Points []metricPoint
+	Stats  map[string]any
 }
 
 // metricPoint is a data point, keyed by API field name.
@@ -166,7 +166,7 @@ func checkSeries(r *run, want any) (failures []error) {
 }
 
 func (s metricStream) checkStatistic(name string, want any) error {
-	return errorUnless(same(s.Figures[name], want), "%s, want %s", toJSON(s.Figures[name]), toJSON(want))
+	return errorUnless(same(s.Stats[name], want), "%s, want %s", toJSON(s.Stats[name]), toJSON(want))
 }
 
 // gapAt checks the timestamps of gaps, in Unix nanoseconds.
@@ -198,7 +198,7 @@ func (s metricStream) deltas(field string, want any) error {
 
 // quantile checks a quantile to within 5%. "no_data" requires it to be absent.
 func (s metricStream) quantile(name string, want any) error {
-	got, present := s.Figures[name].(float64)
+	got, present := s.Stats[name].(float64)
 	if want == "no_data" {
 		return errorUnless(!present, "%v, want none", got)
 	}
@@ -206,5 +206,5 @@ func (s metricStream) quantile(name string, want any) error {
 	if err != nil {
 		return unknown("quantile " + toJSON(want))
 	}
-	return errorUnless(present && math.Abs(got-spec) <= 0.05*math.Abs(spec), "%s, want %v", toJSON(s.Figures[name]), spec)
+	return errorUnless(present && math.Abs(got-spec) <= 0.05*math.Abs(spec), "%s, want %v", toJSON(s.Stats[name]), spec)
 }

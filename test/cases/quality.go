@@ -39,7 +39,7 @@ func (r *run) violations(service string) (int, error) {
 	var list struct {
 		Senders []struct {
 			Service, Accepted string
-			Refused           []struct{ Items string }
+			Rejected          []struct{ Items string }
 			Quality           struct{ Accuracy *float64 }
 		}
 	}
@@ -49,7 +49,7 @@ func (r *run) violations(service string) (int, error) {
 	}
 	s := list.Senders[0]
 	items := number(s.Accepted)
-	for _, rejected := range s.Refused {
+	for _, rejected := range s.Rejected {
 		items += number(rejected.Items)
 	}
 	return int(math.Round((1 - *s.Quality.Accuracy) * float64(items))), nil

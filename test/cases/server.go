@@ -116,7 +116,7 @@ func (p *server) ledger() (ledger, error) {
 	var in struct {
 		Signals []struct {
 			Accepted, Backlog string
-			Refused           []struct{ Items string }
+			Rejected          []struct{ Items string }
 		}
 	}
 	if _, err := p.getJSON("/api/v1/ingestion/ledger", &in); err != nil {
@@ -130,7 +130,7 @@ func (p *server) ledger() (ledger, error) {
 	for _, s := range in.Signals {
 		a.accepted += number(s.Accepted)
 		a.backlog += number(s.Backlog)
-		for _, r := range s.Refused {
+		for _, r := range s.Rejected {
 			a.rejected += number(r.Items)
 		}
 	}

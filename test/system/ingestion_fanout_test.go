@@ -19,8 +19,8 @@ import (
 
 // coverage reports which ingestion instances contributed to a response.
 type coverage struct {
-	Collectors int
-	Silent     []string
+	Instances   int
+	Unreachable []string
 }
 
 // Two ingestion instances share a Redis and receive spans from the same service.
@@ -44,18 +44,18 @@ func TestIntegrationGatewayMergesIngestionInstances(t *testing.T) {
 	accepted, batches, cov := s.ingested()
 	require.Equal(t, uint64(3+4), accepted)
 	require.Equal(t, uint64(2), batches)
-	require.Equal(t, coverage{Collectors: 2}, cov)
-	var tenants struct{ Together bool }
+	require.Equal(t, coverage{Instances: 2}, cov)
+	var tenants struct{ GlobalLimits bool }
 	s.gateway.await(time.Minute, "tenant limits shared through Redis", func() bool {
 		require.Equal(t, http.StatusOK, s.get("/api/v1/ingestion/tenants", &tenants))
-		return tenants.Together
+		return tenants.GlobalLimits
 	})
 
 	instances[0].kill()
 	accepted, batches, cov = s.ingested()
 	require.Equal(t, uint64(4), accepted)
 	require.Equal(t, uint64(1), batches)
-	require.Equal(t, coverage{Collectors: 2, Silent: []string{"127.0.0.1:" + ports[0]}}, cov)
+	require.Equal(t, coverage{Instances: 2, Unreachable: []string{"127.0.0.1:" + ports[0]}}, cov)
 
 	instances[1].kill()
 	require.Equal(t, http.StatusServiceUnavailable, s.get("/api/v1/ingestion/ledger", nil))
@@ -76,8 +76,8 @@ func (s *system) ingested() (accepted, batches uint64, cov coverage) {
 	require.Equal(s.t, http.StatusOK, s.get("/api/v1/ingestion/senders?service=cart", &list))
 	require.Len(s.t, list.Senders, 1)
 	require.Equal(s.t, s.accepted(), list.Senders[0].Accepted)
-	if len(ledger.Coverage.Silent) == 0 {
-		ledger.Coverage.Silent, list.Coverage.Silent = nil, nil
+	if len(ledger.Coverage.Unreachable) == 0 {
+		ledger.Coverage.Unreachable, list.Coverage.Unreachable = nil, nil
 	}
 	require.Equal(s.t, ledger.Coverage, list.Coverage)
 	return s.accepted(), list.Senders[0].Batches, list.Coverage

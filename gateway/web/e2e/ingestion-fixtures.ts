@@ -17,7 +17,7 @@ const cart = {
   lastTime: at(60),
   batches: 12n,
   accepted: 480n,
-  refused: [
+  rejected: [
     { reason: "span_id", items: 2n },
     { reason: "trace_id", items: 18n },
   ],
@@ -41,7 +41,7 @@ const minimalSender: Partial<typeof cart> & { service: string } = {
   lastTime: at(2),
   batches: 1n,
   accepted: 3n,
-  refused: [],
+  rejected: [],
 };
 
 const forward = { direction: 1, effect: 1 };
@@ -71,7 +71,7 @@ const open = {
 /** Serves total senders (at least two) in pages of 100. */
 export function senders(total: number): Handlers {
   const all = [cart, minimalSender];
-  for (let i = all.length; i < total; i++) all.push({ ...cart, service: `edge-${i}`, refused: [] });
+  for (let i = all.length; i < total; i++) all.push({ ...cart, service: `edge-${i}`, rejected: [] });
   return {
     "IngestionService/ListSenders": (request) => {
       const r = request as unknown as { signal: number; tenant: string; service: string; pageToken: string };
@@ -95,7 +95,7 @@ export function ingestionHandlers(): Handlers {
     ...senders(2),
     "IngestionService/GetLedger": () => ({
       signals: [
-        { signal: 1, accepted: 100n, done: 94n, backlog: 6n, requests: 9n, refused: [{ reason: "rate", items: 20n }] },
+        { signal: 1, accepted: 100n, done: 94n, backlog: 6n, requests: 9n, rejected: [{ reason: "rate", items: 20n }] },
         { signal: 2, accepted: 3n, done: 3n, requests: 1n, lost: 1n },
       ],
     }),
@@ -108,7 +108,7 @@ export function ingestionHandlers(): Handlers {
     "IngestionService/ListDestinations": () => ({
       destinations: [
         { name: "assembly", signal: 1, done: 480n },
-        { name: "archive", signal: 1, done: 30n, behindItems: 450n, behindBytes: 81_000n, endpoints: [open, closed] },
+        { name: "archive", signal: 1, done: 30n, backlogItems: 450n, backlogBytes: 81_000n, endpoints: [open, closed] },
       ],
     }),
     "IngestionService/ListFaults": () => ({

@@ -302,7 +302,7 @@ test("filters senders and keeps loaded pages on refresh", async () => {
 });
 
 test("warns about unreachable ingestion instances", async () => {
-  const coverage = { collectors: 2, silent: ["10.0.0.2:7401"] };
+  const coverage = { instances: 2, unreachable: ["10.0.0.2:7401"] };
   const handlers = shopHandlers();
   const withCoverage = (method: string): Handlers => ({ [method]: (r) => ({ ...handlers[method]!(r), coverage }) });
   mock.handlers = {
@@ -328,7 +328,7 @@ test("labels limits as global or per instance", async () => {
   for (const globalLimits of [true, false]) {
     mock.handlers = {
       ...handlers,
-      [list]: (r) => ({ ...handlers[list]!(r), together: globalLimits, coverage: { collectors: 2 } }),
+      [list]: (r) => ({ ...handlers[list]!(r), globalLimits, coverage: { instances: 2 } }),
     };
     await page.goto("/ingestion?view=tenants");
     await page.getByRole("row", { name: globalLimits ? /acme.*global/ : /acme.*per instance/ }).waitFor();

@@ -31,7 +31,7 @@ export function samplingHandlers(decided: string): Handlers {
     epoch: version,
     etag: `e${version}`,
     updateTime: at(20),
-    trial: hasShadow ? shadowSet : undefined,
+    shadow: hasShadow ? shadowSet : undefined,
   });
   return {
     "SamplingService/GetPolicySet": () => ({ policySet: activeSet() }),
@@ -53,19 +53,19 @@ export function samplingHandlers(decided: string): Handlers {
         },
       };
     },
-    "SamplingService/GetTrial": () => {
+    "SamplingService/GetShadow": () => {
       if (!hasShadow) throw new RpcError("not_found", "no shadow policies");
       const count = { verdict: keep, policy: "rest", traces: 30n, spans: 90n, exampleTraceId: decided };
       return {
         policySet: shadowSet,
         startTime: at(30),
         counts: [
-          { ...count, verdict: drop, trialVerdict: drop, traces: 70n, spans: 210n },
-          { ...count, trialVerdict: drop },
+          { ...count, verdict: drop, shadowVerdict: drop, traces: 70n, spans: 210n },
+          { ...count, shadowVerdict: drop },
         ],
       };
     },
-    "SamplingService/UpdateTrial": () => {
+    "SamplingService/UpdateShadow": () => {
       hasShadow = false;
       return {};
     },
@@ -73,9 +73,9 @@ export function samplingHandlers(decided: string): Handlers {
       nodeId: "n1",
       leaderId: "n1",
       voters: ["n1", "n2", "n3"].map((nodeId) => ({ nodeId, raftAddress: `${nodeId}:7420` })),
-      logs: [
+      raftGroups: [
         { leaderId: "n1", term: 2n, appliedIndex: 40n, decisions: 8n },
-        { number: 1, term: 3n, fault: "disk write timed out" },
+        { number: 1, term: 3n, error: "disk write timed out" },
       ],
     }),
     "DocumentService/ListDocumentVersions": () => ({

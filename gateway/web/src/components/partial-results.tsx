@@ -4,11 +4,11 @@ import { Status } from "./status";
 
 /** Warns that results are partial when ingestion instances are unreachable. */
 export function PartialResultsWarning({ coverage }: { coverage: Coverage | undefined }) {
-  if (!coverage || coverage.silent.length === 0) return null;
+  if (!coverage || coverage.unreachable.length === 0) return null;
   return (
     <p class="partial-results" role="status">
-      <Status tone="warn">{`${coverage.silent.length} of ${pluralize(coverage.collectors, "ingestion instance")} unreachable`}</Status>
-      <span class="muted">Results exclude: {coverage.silent.join(", ")}</span>
+      <Status tone="warn">{`${coverage.unreachable.length} of ${pluralize(coverage.instances, "ingestion instance")} unreachable`}</Status>
+      <span class="muted">Results exclude: {coverage.unreachable.join(", ")}</span>
     </p>
   );
 }

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
-import { RefusedCountSchema, SenderSchema } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import { RejectedCountSchema, SenderSchema } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import {
   batchesText,
   parseSenderKey,
@@ -67,7 +67,7 @@ test("lists rejection reasons by descending count", () => {
     ["rate", 3n],
     ["trace_id", 12n],
   ] as const;
-  const counts = rejected.map(([reason, items]) => create(RefusedCountSchema, { reason, items }));
+  const counts = rejected.map(([reason, items]) => create(RejectedCountSchema, { reason, items }));
   expect(rejectionSummary(counts)).toBe("12 trace_id, 3 rate");
   expect(rejectedItems(counts)).toBe(15n);
   expect(rejectionSummary([])).toBe("none");

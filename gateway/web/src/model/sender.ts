@@ -1,7 +1,7 @@
 // Sender identity, ordering and formatting.
 
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
-import type { RefusedCount, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import type { RejectedCount, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { formatCount } from "./number";
 import { millis } from "./time";
 
@@ -62,12 +62,12 @@ export function sortSenders(rows: readonly Sender[]): Sender[] {
   );
 }
 
-export function rejectedItems(rejected: readonly RefusedCount[]): bigint {
+export function rejectedItems(rejected: readonly RejectedCount[]): bigint {
   return rejected.reduce((sum, r) => sum + r.items, 0n);
 }
 
 /** Lists rejection reasons by descending count: "12 trace_id, 3 rate", or "none". */
-export function rejectionSummary(rejected: readonly RefusedCount[]): string {
+export function rejectionSummary(rejected: readonly RejectedCount[]): string {
   const sorted = [...rejected].sort((a, b) => Number(b.items - a.items));
   return sorted.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none";
 }

@@ -1,11 +1,11 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { TrialCountSchema } from "../gen/triflow/sampling/v1/sampling_pb";
+import { ShadowCountSchema } from "../gen/triflow/sampling/v1/sampling_pb";
 import { changedFirst, summarizeShadow } from "./shadow";
 
 const [keep, drop] = [1, 2];
 const count = (verdict: number, shadowVerdict: number, traces: bigint, spans: bigint) =>
-  create(TrialCountSchema, { verdict, trialVerdict: shadowVerdict, traces, spans });
+  create(ShadowCountSchema, { verdict, shadowVerdict: shadowVerdict, traces, spans });
 const counts = [
   count(keep, keep, 10n, 40n),
   count(keep, drop, 6n, 20n),

@@ -1,4 +1,4 @@
-import { type TrialCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
+import { type ShadowCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
 
 /** A comparison of the active and shadow policies. Ratios are NaN until a trace has been evaluated. */
 export interface ShadowSummary {
@@ -11,10 +11,10 @@ export interface ShadowSummary {
   shadowOnly: bigint;
 }
 
-export function summarizeShadow(counts: readonly TrialCount[]): ShadowSummary {
+export function summarizeShadow(counts: readonly ShadowCount[]): ShadowSummary {
   const sum = (field: "traces" | "spans", include: (active: boolean, shadow: boolean) => boolean) =>
     counts
-      .filter((c) => include(c.verdict === Verdict.KEEP, c.trialVerdict === Verdict.KEEP))
+      .filter((c) => include(c.verdict === Verdict.KEEP, c.shadowVerdict === Verdict.KEEP))
       .reduce((total, c) => total + c[field], 0n);
   const spans = Number(sum("spans", () => true));
   return {
@@ -27,7 +27,7 @@ export function summarizeShadow(counts: readonly TrialCount[]): ShadowSummary {
 }
 
 /** Sorts changed decisions first, then by descending trace count. */
-export function changedFirst(counts: readonly TrialCount[]): TrialCount[] {
-  const same = (c: TrialCount) => Number(c.verdict === c.trialVerdict);
+export function changedFirst(counts: readonly ShadowCount[]): ShadowCount[] {
+  const same = (c: ShadowCount) => Number(c.verdict === c.shadowVerdict);
   return [...counts].sort((a, b) => same(a) - same(b) || Number(b.traces - a.traces));
 }

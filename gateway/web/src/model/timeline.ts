@@ -99,7 +99,7 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
     const row = rows.get(key(s.spanId, s.service)) ?? trace.rowByKey.get(s.spanId);
     const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
     const from = Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6; // segments use adjusted time
-    const segment = { from, to: from + durationMillis(s.duration), warning: s.doubt };
+    const segment = { from, to: from + durationMillis(s.duration), warning: s.warning };
     if (row === undefined) {
       out.gaps.push(segment);
       continue;

@@ -113,7 +113,7 @@ test("maps critical path segments to rows and gaps", () => {
     spanId,
     startTime: { seconds: 1n, nanos: from * 1e6 },
     duration: { seconds: 0n, nanos: 5e6 },
-    doubt: from ? "clocks differ" : "",
+    warning: from ? "clocks differ" : "",
   });
   const rows = criticalRows(t, [segment("01".repeat(8), 0), segment("", 10)] as never);
   expect(rows.byRow.get(0)).toEqual([{ from: 0, to: 5, warning: "" }]);

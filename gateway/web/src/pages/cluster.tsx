@@ -15,7 +15,7 @@ export function ClusterView() {
 }
 
 function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
-  const groupsLedBy = (node: string) => c.logs.filter((l) => l.leaderId === node).map((l) => l.number);
+  const groupsLedBy = (node: string) => c.raftGroups.filter((l) => l.leaderId === node).map((l) => l.number);
   return (
     <>
       <dl class="stats">
@@ -25,8 +25,8 @@ function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
         <Stat label="Voters" note={`quorum of ${Math.floor(c.voters.length / 2) + 1}`}>
           {c.voters.length}
         </Stat>
-        <Stat label="Stored decisions" note={`in ${pluralize(c.logs.length, "Raft group")}`}>
-          {formatCount(c.logs.reduce((sum, l) => sum + l.decisions, 0n))}
+        <Stat label="Stored decisions" note={`in ${pluralize(c.raftGroups.length, "Raft group")}`}>
+          {formatCount(c.raftGroups.reduce((sum, l) => sum + l.decisions, 0n))}
         </Stat>
       </dl>
       <Section title="Voters" flush note={`Reported by ${c.nodeId}`}>
@@ -50,17 +50,17 @@ function Cluster({ cluster: c }: { cluster: GetClusterResponse }) {
       <Section title="Raft groups" flush note="Traces are partitioned by trace ID">
         <Table
           label="Raft groups"
-          rows={c.logs}
+          rows={c.raftGroups}
           id={(l) => String(l.number)}
           columns={[
             { title: "Group", width: "70px", cell: (l) => l.number },
             {
               title: "State",
               cell: (l) =>
-                l.fault ? (
+                l.error ? (
                   <>
                     <Status tone="bad">Unavailable</Status>
-                    <span class="secondary name">{l.fault}</span>
+                    <span class="secondary name">{l.error}</span>
                   </>
                 ) : l.leaderId ? (
                   <Status tone="good">Healthy</Status>

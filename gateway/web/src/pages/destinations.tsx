@@ -58,8 +58,8 @@ function Progress({ rows }: { rows: Destination[] }) {
           width: "120px",
           cell: (d) => (
             <>
-              {formatCount(d.behindItems)}
-              <span class="secondary">{formatBytes(d.behindBytes)}</span>
+              {formatCount(d.backlogItems)}
+              <span class="secondary">{formatBytes(d.backlogBytes)}</span>
             </>
           ),
         },
@@ -95,7 +95,9 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
               <span class="name">{e.address}</span>
               <span class="secondary">
                 {d.name}, {signalLabels[d.signal].toLowerCase()},{" "}
-                {e.allShares > 0 ? `${e.shares} of ${e.allShares} partitions` : `priority ${e.priority}`}
+                {e.totalPartitions > 0
+                  ? `${e.partitions} of ${e.totalPartitions} partitions`
+                  : `priority ${e.priority}`}
               </span>
               {e.lastError && <span class="secondary name tone-bad">{e.lastError}</span>}
             </>
@@ -106,7 +108,7 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
           title: "Circuit breaker",
           width: "110px",
           cell: ({ endpoint: e }) => {
-            if (e.allShares > 0) {
+            if (e.totalPartitions > 0) {
               return null; // Triflow services have no circuit breaker
             }
             const [tone, label] = breakerLabels[e.breaker];
@@ -120,7 +122,7 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
           hideSmall: true,
           cell: ({ endpoint: e }) => (
             <>
-              {e.allShares === 0 && formatCount(e.sent)}
+              {e.totalPartitions === 0 && formatCount(e.sent)}
               <span class="secondary">{formatCount(e.inFlight)} in flight</span>
             </>
           ),
@@ -130,7 +132,7 @@ function Endpoints({ destinations }: { destinations: Destination[] }) {
           alignRight: true,
           width: "76px",
           hideSmall: true,
-          cell: ({ endpoint: e }) => e.allShares === 0 && formatCount(e.failed),
+          cell: ({ endpoint: e }) => e.totalPartitions === 0 && formatCount(e.failed),
         },
       ]}
     />

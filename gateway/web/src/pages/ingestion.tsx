@@ -68,7 +68,7 @@ function IngestionStats() {
 }
 
 function Accepted({ signal, ledger }: { signal: keyof typeof signalLabels; ledger: SignalLedger | undefined }) {
-  const rejected = rejectedItems(ledger?.refused ?? []);
+  const rejected = rejectedItems(ledger?.rejected ?? []);
   return (
     <Stat
       label={`${signalLabels[signal]} accepted`}

@@ -34,9 +34,9 @@ export function PolicyEditor({
   const conflict = activeSet.etag !== draft.etag;
   const save = async (e: SubmitEvent) => {
     e.preventDefault();
-    const isShadow = (e.submitter as HTMLButtonElement | null)?.value === "trial";
+    const isShadow = (e.submitter as HTMLButtonElement | null)?.value === "shadow";
     const target = isShadow
-      ? { name: "trial", etag: activeSet.trial?.etag ?? "" }
+      ? { name: "shadow", etag: activeSet.shadow?.etag ?? "" }
       : { name: "policies", etag: draft.etag };
     setError(undefined);
     setBusy(true);
@@ -91,7 +91,7 @@ export function PolicyEditor({
             <button type="button" class="button" onClick={() => onDraft(undefined)}>
               Cancel
             </button>
-            <button type="submit" class="button" value="trial" disabled={busy}>
+            <button type="submit" class="button" value="shadow" disabled={busy}>
               Test in shadow mode
             </button>
             <button type="submit" class="button is-primary" disabled={busy || conflict}>

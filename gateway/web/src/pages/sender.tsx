@@ -3,7 +3,7 @@ import { CopyButton, OptionalNumber, Page, RelativeTime, Section, Stat } from ".
 import { PartialResultsWarning } from "../components/partial-results";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
-import type { Quality, RefusedItem, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
+import type { Quality, RejectedItem, Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { rejectionLabels } from "../model/ingestion";
 import { indentJson } from "../model/json";
 import { signalLabels } from "../model/labels";
@@ -52,7 +52,7 @@ export function SenderPage() {
 
 function Content({ sender: s }: { sender: Sender }) {
   const lag = (quantile: "p50" | "p99") => (s.lag && s.lag.items > 0n ? durationMillis(s.lag[quantile]) : undefined);
-  const rejected = rejectedItems(s.refused);
+  const rejected = rejectedItems(s.rejected);
   return (
     <>
       <dl class="stats">
@@ -71,9 +71,9 @@ function Content({ sender: s }: { sender: Sender }) {
         <Stat label="Lag (p99)" note="over the last few minutes">
           <OptionalNumber verbose value={lag("p99")} format={formatDuration} />
         </Stat>
-        {s.ahead > 0n && (
+        {s.futureItems > 0n && (
           <Stat label="Future timestamps" note="sender clock is ahead">
-            <span class="tone-bad">{formatCount(s.ahead)}</span>
+            <span class="tone-bad">{formatCount(s.futureItems)}</span>
           </Stat>
         )}
         <Stat label="Last batch" note={<FirstSeen ms={millis(s.firstTime)} />}>
@@ -89,12 +89,12 @@ function Content({ sender: s }: { sender: Sender }) {
       </Section>
       <QualitySection quality={s.quality} />
       <Section title="Rejections" flush note="Since startup">
-        {s.refused.length === 0 ? (
+        {s.rejected.length === 0 ? (
           <Empty title="No rejected items" />
         ) : (
           <Table
             label="Rejections by reason"
-            rows={[...s.refused].sort((a, b) => Number(b.items - a.items))}
+            rows={[...s.rejected].sort((a, b) => Number(b.items - a.items))}
             id={(r) => r.reason}
             columns={[
               { title: "Reason", width: "130px", cell: (r) => <code>{r.reason}</code> },
@@ -148,7 +148,7 @@ function QualitySection({ quality: q }: { quality: Quality | undefined }) {
 }
 
 /** The most recently rejected item, with its error and its path in the request. */
-function Sample({ item }: { item: RefusedItem }) {
+function Sample({ item }: { item: RejectedItem }) {
   return (
     <Section title="Latest rejected item" note={<RelativeTime ms={millis(item.time)} />}>
       <div class="sample">

@@ -32,7 +32,7 @@ export function Senders() {
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     ingestion
       .listSenders({ ...filter, pageSize: 100, pageToken }, { signal })
-      .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.forgotten }));
+      .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.evicted }));
   const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
   const filtered = filter.signal !== 0 || filter.tenant !== "" || filter.service !== "";
   return (
@@ -159,7 +159,7 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           title: "Rejected",
           width: "104px",
           cell: (s) => (
-            <span class={s.refused.length ? "tone-bad strong" : "muted"}>{rejectionSummary(s.refused)}</span>
+            <span class={s.rejected.length ? "tone-bad strong" : "muted"}>{rejectionSummary(s.rejected)}</span>
           ),
         },
         { title: "Lag", alignRight: true, width: "100px", hideSmall: true, cell: (s) => <Lag sender={s} /> },

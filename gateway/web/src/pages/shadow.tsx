@@ -5,7 +5,7 @@ import { RelativeTime, Section, Stat } from "../components/page";
 import { Empty, ErrorAlert, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
-import type { GetTrialResponse, PolicySet, TrialCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
+import type { GetShadowResponse, PolicySet, ShadowCount, Verdict } from "../gen/triflow/sampling/v1/sampling_pb";
 import { formatCount, formatPercent } from "../model/number";
 import { policyYaml } from "../model/policy";
 import { verdictLabels } from "../model/sampling";
@@ -26,7 +26,7 @@ export function ShadowPolicies({
   onEdit: (from: PolicySet) => void;
   onChange: () => void;
 }) {
-  const result = useQuery(`shadow ${activeSet.trial?.etag}`, (signal) => sampling.getTrial({}, { signal }), {
+  const result = useQuery(`shadow ${activeSet.shadow?.etag}`, (signal) => sampling.getShadow({}, { signal }), {
     intervalMillis: 5000,
   });
   const none = result.error ? isNotFound(result.error) : result.data && !result.data.policySet;
@@ -69,7 +69,7 @@ function ShadowResults({
   onEdit,
   onChange,
 }: {
-  shadow: GetTrialResponse;
+  shadow: GetShadowResponse;
   set: PolicySet;
   activeSet: PolicySet;
   onEdit: (from: PolicySet) => void;
@@ -79,7 +79,7 @@ function ShadowResults({
   const [error, setError] = useState<ApiError>();
   const summary = summarizeShadow(shadow.counts);
   const end = async () => {
-    await sampling.updateTrial({});
+    await sampling.updateShadow({});
     onChange();
   };
   const promote = async (author: string) => {
@@ -149,15 +149,15 @@ function ShadowResults({
   );
 }
 
-function CountTable({ rows }: { rows: TrialCount[] }) {
+function CountTable({ rows }: { rows: ShadowCount[] }) {
   return (
     <Table
       label="Decisions"
       rows={rows}
-      id={(c) => JSON.stringify([c.verdict, c.policy, c.trialVerdict, c.trialPolicy])}
+      id={(c) => JSON.stringify([c.verdict, c.policy, c.shadowVerdict, c.shadowPolicy])}
       columns={[
         { title: "Active", cell: (c) => <DecisionCell verdict={c.verdict} policy={c.policy} /> },
-        { title: "Shadow", cell: (c) => <DecisionCell verdict={c.trialVerdict} policy={c.trialPolicy} /> },
+        { title: "Shadow", cell: (c) => <DecisionCell verdict={c.shadowVerdict} policy={c.shadowPolicy} /> },
         { title: "Traces", alignRight: true, width: "110px", cell: (c) => formatCount(c.traces) },
         { title: "Spans", alignRight: true, width: "110px", hideSmall: true, cell: (c) => formatCount(c.spans) },
         {

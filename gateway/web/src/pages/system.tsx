@@ -106,7 +106,7 @@ function IngestionTotals() {
               {
                 title: "Rejected",
                 width: "280px",
-                cell: (s) => s.refused.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none",
+                cell: (s) => s.rejected.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none",
               },
             ]}
           />

@@ -14,13 +14,13 @@ export function Tenants() {
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
-        {({ tenants, together: globalLimits, coverage }) =>
+        {({ tenants, globalLimits, coverage }) =>
           tenants.length === 0 ? (
             <Empty title="No tenants" />
           ) : (
             <TenantTable
               rows={tenants}
-              limitScope={coverage && coverage.collectors > 1 ? (globalLimits ? "global" : "per instance") : ""}
+              limitScope={coverage && coverage.instances > 1 ? (globalLimits ? "global" : "per instance") : ""}
             />
           )
         }
@@ -68,7 +68,7 @@ function TenantTable({ rows, limitScope }: { rows: Tenant[]; limitScope: string 
           width: "200px",
           hideSmall: true,
           cell: (t) => (
-            <span class={t.refused.length ? "tone-bad strong" : "muted"}>{rejectionSummary(t.refused)}</span>
+            <span class={t.rejected.length ? "tone-bad strong" : "muted"}>{rejectionSummary(t.rejected)}</span>
           ),
         },
       ]}

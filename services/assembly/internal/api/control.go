@@ -67,7 +67,7 @@ func (srv *Server) GetControlFlow(ctx context.Context, req *assemblyv1.GetContro
 // the decision is unknown.
 func controlFlow(state control.State, r *query.Trace, d *samplingv1.Decision) *assemblyv1.GetControlFlowResponse {
 	resp := &assemblyv1.GetControlFlowResponse{State: assemblyv1.ControlState(state + 1)}
-	moves := [...]*assemblyv1.ControlMove{{}, {}, {}, {}, {}}
+	moves := [...]*assemblyv1.ControlTransition{{}, {}, {}, {}, {}}
 	decided := "kept"
 	if r == nil || d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP {
 		decided = "dropped"

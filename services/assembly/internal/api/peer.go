@@ -77,7 +77,7 @@ func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesR
 	}
 	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
 	err = srv.local.StartTimes(traces, func(i int, start int64) {
-		resp.Places = append(resp.Places, &assemblyv1.TracePlace{Index: uint32(i), Start: start})
+		resp.Positions = append(resp.Positions, &assemblyv1.TracePosition{Index: uint32(i), Start: start})
 	})
 	if err != nil {
 		return nil, toStatus(err)
@@ -85,7 +85,7 @@ func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesR
 	return resp, nil
 }
 
-func (srv *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsRequest) (*assemblyv1.SearchRowsResponse, error) {
+func (srv *peerServer) SearchStored(_ context.Context, req *assemblyv1.SearchStoredRequest) (*assemblyv1.SearchStoredResponse, error) {
 	q, violations := parseQuery(req.GetTraces())
 	if err := violations.Err(); err != nil {
 		return nil, err
@@ -95,32 +95,32 @@ func (srv *peerServer) SearchRows(_ context.Context, req *assemblyv1.SearchRowsR
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	resp := &assemblyv1.SearchRowsResponse{Node: srv.node, Cursor: []byte(page.Cursor)}
+	resp := &assemblyv1.SearchStoredResponse{Node: srv.node, Cursor: []byte(page.Cursor)}
 	for _, summary := range page.Traces {
 		summary.Outline = nil // only needed for aggregation
 		b, err := model.AppendSummary(nil, summary)
 		if err != nil {
 			return nil, toStatus(err)
 		}
-		resp.Rows = append(resp.Rows, b)
+		resp.Summaries = append(resp.Summaries, b)
 	}
 	return resp, nil
 }
 
-func (srv *peerServer) SearchOpen(_ context.Context, req *assemblyv1.SearchOpenRequest) (*assemblyv1.SearchOpenResponse, error) {
+func (srv *peerServer) SearchLive(_ context.Context, req *assemblyv1.SearchLiveRequest) (*assemblyv1.SearchLiveResponse, error) {
 	q, violations := parseQuery(req.GetTraces())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	found, more := srv.local.Live.Search(&q)
-	resp := &assemblyv1.SearchOpenResponse{Node: srv.node, More: more}
+	resp := &assemblyv1.SearchLiveResponse{Node: srv.node, More: more}
 	for _, at := range found {
-		resp.Places = append(resp.Places, &assemblyv1.OpenPlace{TraceId: at.ID[:], Start: at.Start})
+		resp.Positions = append(resp.Positions, &assemblyv1.LiveTracePosition{TraceId: at.ID[:], Start: at.Start})
 	}
 	return resp, nil
 }
 
-func (srv *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTracesRequest) (*assemblyv1.TallyTracesResponse, error) {
+func (srv *peerServer) AggregateTraces(ctx context.Context, req *assemblyv1.PeerServiceAggregateTracesRequest) (*assemblyv1.PeerServiceAggregateTracesResponse, error) {
 	q, by, _, err := parseAggregation(req.GetTraces())
 	if err != nil {
 		return nil, err
@@ -130,15 +130,15 @@ func (srv *peerServer) TallyTraces(ctx context.Context, req *assemblyv1.TallyTra
 		return nil, toStatus(err)
 	}
 	groups, other := table.Top(tracestore.MaxAggregateGroups)
-	resp := &assemblyv1.TallyTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
+	resp := &assemblyv1.PeerServiceAggregateTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
 	for _, r := range groups {
 		resp.Groups = append(resp.Groups, query.EncodeGroup(r.Key, r.Group))
 	}
 	return resp, nil
 }
 
-func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFiguresRequest) (*assemblyv1.ReadFiguresResponse, error) {
-	resp := &assemblyv1.ReadFiguresResponse{Node: srv.node}
+func (srv *peerServer) GetRedMetrics(_ context.Context, req *assemblyv1.GetRedMetricsRequest) (*assemblyv1.GetRedMetricsResponse, error) {
+	resp := &assemblyv1.GetRedMetricsResponse{Node: srv.node}
 	var r red.Snapshot
 	if end := req.GetStepEnd(); end != nil {
 		step, complete := srv.local.SpanMetrics.Step(end.AsTime())
@@ -152,7 +152,7 @@ func (srv *peerServer) ReadFigures(_ context.Context, req *assemblyv1.ReadFigure
 	}
 	for i := range r.Nodes {
 		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Stats)
-		m.Kind, m.Last = query.NodeKind(r.Nodes[i].Kind), r.Nodes[i].Last
+		m.Kind, m.LastEndTime = query.NodeKind(r.Nodes[i].Kind), r.Nodes[i].Last
 		resp.Services = append(resp.Services, m)
 	}
 	for i := range r.Operations {

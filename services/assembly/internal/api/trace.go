@@ -64,7 +64,7 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 	resp := &assemblyv1.GetCriticalPathResponse{Status: assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE}
 	for _, s := range path.Segments {
 		seg := &assemblyv1.Segment{
-			StartTime: timestamppb.New(model.Time(s.Start)), Duration: durationpb.New(model.Duration(s.End - s.Start)), Doubt: s.Warning.String(),
+			StartTime: timestamppb.New(model.Time(s.Start)), Duration: durationpb.New(model.Duration(s.End - s.Start)), Warning: s.Warning.String(),
 		}
 		if s.Span != tree.None {
 			seg.SpanId = r.View.Entries[s.Span].ID.String()
@@ -80,7 +80,7 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 		})
 	}
 	warnings := path.Warnings(r.View.Tree)
-	if r.Summary.Proto.GetLeftOutSpanCount() > 0 {
+	if r.Summary.Proto.GetTruncatedSpanCount() > 0 {
 		warnings = append([]string{model.ReasonTruncated}, warnings...)
 	}
 	if r.Summary.Corrupt {

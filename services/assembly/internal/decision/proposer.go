@@ -275,6 +275,6 @@ func (p *proposer) loadPolicies(ctx context.Context) error {
 	m := resp.GetPolicySet()
 	p.set, _ = policy.Compile(m) // unknown rules match nothing
 	p.epoch, p.upgrades = m.GetEpoch(), m.GetUpgradeLateErrors()
-	p.shadow = p.shadow.update(m.GetTrial())
+	p.shadow = p.shadow.update(m.GetShadow())
 	return nil
 }

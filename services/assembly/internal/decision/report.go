@@ -60,7 +60,7 @@ func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p 
 		}
 		r.sequence++
 		m := &samplingv1.ReportTrafficRequest{
-			Node: node, Sequence: r.sequence, Period: durationpb.New(period), Keys: p.memory.Traffic(), Trial: p.shadow.drain(), Epoch: p.epoch,
+			Node: node, Sequence: r.sequence, Period: durationpb.New(period), Keys: p.memory.Traffic(), Shadow: p.shadow.drain(), Epoch: p.epoch,
 		}
 		for _, t := range r.roots {
 			m.Roots = append(m.Roots, t)
@@ -77,7 +77,7 @@ func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p 
 	if err != nil {
 		return err
 	}
-	r.unacked, p.memory.Share = nil, resp.GetBudgetPart()
+	r.unacked, p.memory.Share = nil, resp.GetBudgetFraction()
 	p.outdated = p.outdated || resp.GetEpoch() != p.epoch
 	return nil
 }

@@ -15,7 +15,7 @@ type shadowSet struct {
 	message *samplingv1.PolicySet
 	set     *policy.Set
 	memory  policy.State
-	counts  map[verdictPair]*samplingv1.TrialCount
+	counts  map[verdictPair]*samplingv1.ShadowCount
 }
 
 // verdictPair holds the outcomes of the active and the shadow set for one trace.
@@ -33,7 +33,7 @@ func (s *shadowSet) update(m *samplingv1.PolicySet) *shadowSet {
 		return s
 	}
 	set, _ := policy.Compile(m)
-	return &shadowSet{message: m, set: set, counts: make(map[verdictPair]*samplingv1.TrialCount)}
+	return &shadowSet{message: m, set: set, counts: make(map[verdictPair]*samplingv1.ShadowCount)}
 }
 
 // observe evaluates the traces that p just evaluated.
@@ -47,8 +47,8 @@ func (s *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Tra
 		key := verdictPair{active.Keep, o.Keep, active.Policy, o.Policy}
 		c := s.counts[key]
 		if c == nil {
-			c = &samplingv1.TrialCount{
-				Verdict: verdict(active.Keep), Policy: active.Policy, TrialVerdict: verdict(o.Keep), TrialPolicy: o.Policy, ExampleTraceId: traces[i].ID.String(),
+			c = &samplingv1.ShadowCount{
+				Verdict: verdict(active.Keep), Policy: active.Policy, ShadowVerdict: verdict(o.Keep), ShadowPolicy: o.Policy, ExampleTraceId: traces[i].ID.String(),
 			}
 			s.counts[key] = c
 		}
@@ -58,11 +58,11 @@ func (s *shadowSet) observe(now time.Time, p *proposer, traces []*livetraces.Tra
 }
 
 // drain returns and resets the counts.
-func (s *shadowSet) drain() []*samplingv1.TrialCount {
+func (s *shadowSet) drain() []*samplingv1.ShadowCount {
 	if s == nil {
 		return nil
 	}
-	list := make([]*samplingv1.TrialCount, 0, len(s.counts))
+	list := make([]*samplingv1.ShadowCount, 0, len(s.counts))
 	for _, c := range s.counts {
 		list = append(list, c)
 	}

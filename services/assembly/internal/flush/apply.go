@@ -99,7 +99,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	summary.SetClocks(fl.cfg.Clocks, stored, m.view, c.Time)
 	summary.Proto.SettleTime = timestamppb.New(c.Time)
 	if stored != nil {
-		summary.Annotate(stored.Proto.GetLeftOutSpanCount(), stored.Proto.GetConflictingCopies())
+		summary.Annotate(stored.Proto.GetTruncatedSpanCount(), stored.Proto.GetConflictingCopies())
 	}
 	summary.Annotate(0, conflicting)
 	f := tracestore.Fragment{Trace: key, Summary: summary, Spans: spans, ReplacesSome: m.replaced > 0}

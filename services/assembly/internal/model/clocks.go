@@ -15,7 +15,7 @@ import (
 func (ts *TraceSummary) Clocks() clocks.Clocks {
 	all := make(clocks.Clocks)
 	for _, c := range ts.Proto.GetClocks() {
-		all[c.GetHost()] = skew.Offset{Status: skew.Status(max(c.GetStanding(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
+		all[c.GetHost()] = skew.Offset{Status: skew.Status(max(c.GetStatus(), 1) - 1), Lower: c.GetLower().AsDuration(), Upper: c.GetUpper().AsDuration()}
 	}
 	return all
 }
@@ -55,7 +55,7 @@ func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
 
 // ClockOffset converts an offset to its protobuf form.
 func ClockOffset(host string, o skew.Offset) *assemblyv1.ClockOffset {
-	m := &assemblyv1.ClockOffset{Host: host, Standing: assemblyv1.ClockStanding(o.Status + 1)}
+	m := &assemblyv1.ClockOffset{Host: host, Status: assemblyv1.ClockStatus(o.Status + 1)}
 	if o.Status == skew.Known {
 		m.Lower, m.Upper = durationpb.New(o.Lower), durationpb.New(o.Upper)
 	}

@@ -101,11 +101,11 @@ func Summarize(t id.Trace, tv *TraceView, phase assemblyv1.TracePhase, d *sampli
 // Annotate adds to the counts of truncated spans and conflicting copies.
 func (ts *TraceSummary) Annotate(truncated, conflicting uint32) {
 	s := ts.Proto
-	s.LeftOutSpanCount += truncated
+	s.TruncatedSpanCount += truncated
 	s.ConflictingCopies += conflicting
-	if s.LeftOutSpanCount > 0 {
+	if s.TruncatedSpanCount > 0 {
 		ts.markIncomplete(ReasonTruncated)
-		s.Completeness = float64(s.SpanCount) / (float64(s.SpanCount) + float64(s.MissingSpanCount) + float64(s.LeftOutSpanCount))
+		s.Completeness = float64(s.SpanCount) / (float64(s.SpanCount) + float64(s.MissingSpanCount) + float64(s.TruncatedSpanCount))
 	}
 }
 
@@ -243,7 +243,7 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 // Inherit copies the fields that cannot be derived from spans from the summary of a part.
 func (ts *TraceSummary) Inherit(part *TraceSummary) {
 	s, src := ts.Proto, part.Proto
-	ts.Annotate(src.GetLeftOutSpanCount(), src.GetConflictingCopies())
+	ts.Annotate(src.GetTruncatedSpanCount(), src.GetConflictingCopies())
 	if part.Corrupt {
 		ts.MarkCorrupt()
 	}

@@ -74,12 +74,12 @@ func (qr *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestor
 		page, err = qr.local.Store.Search(q)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerPage, error) {
-		resp, err := c.SearchRows(ctx, &assemblyv1.SearchRowsRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
+		resp, err := c.SearchStored(ctx, &assemblyv1.SearchStoredRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
 		if err != nil {
 			return nil, err
 		}
 		r := &peerPage{node: resp.GetNode(), Page: tracestore.Page{Cursor: string(resp.GetCursor())}}
-		for _, b := range resp.GetRows() {
+		for _, b := range resp.GetSummaries() {
 			summary, err := model.ParseSummary(b)
 			if err != nil {
 				return nil, err
@@ -145,14 +145,14 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		found, more = qr.local.Live.Search(&q)
 		return nil
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchOpenResponse, error) {
-		return c.SearchOpen(ctx, &assemblyv1.SearchOpenRequest{Traces: searchRequest(&q)})
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.SearchLiveResponse, error) {
+		return c.SearchLive(ctx, &assemblyv1.SearchLiveRequest{Traces: searchRequest(&q)})
 	})
 	if err != nil {
 		return nil, false, err
 	}
 	for _, o := range remote {
-		for _, p := range o.GetPlaces() {
+		for _, p := range o.GetPositions() {
 			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
 				found = append(found, blockstore.Position{Start: p.GetStart(), ID: id.Trace(t)})
 			}
@@ -206,7 +206,7 @@ func (qr *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts []
 		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
 	})
 	for _, o := range remote {
-		for _, p := range o.GetPlaces() {
+		for _, p := range o.GetPositions() {
 			if i := p.GetIndex(); int(i) < len(starts) {
 				starts[i] = append(starts[i], p.GetStart())
 			}

@@ -24,7 +24,7 @@ func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracest
 		table, err = qr.local.Store.Aggregate(ctx, q, by)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTable, error) {
-		resp, err := c.TallyTraces(ctx, &assemblyv1.TallyTracesRequest{Traces: aggregateRequest(&by, &q)})
+		resp, err := c.AggregateTraces(ctx, &assemblyv1.PeerServiceAggregateTracesRequest{Traces: aggregateRequest(&by, &q)})
 		if err != nil {
 			return nil, err
 		}
@@ -43,7 +43,7 @@ func (qr *Querier) Stats(ctx context.Context, window red.Window, service string)
 		all = qr.local.SpanMetrics.Stats(window, service)
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
-		resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{Window: durationpb.New(window.Length()), Service: service})
+		resp, err := c.GetRedMetrics(ctx, &assemblyv1.GetRedMetricsRequest{Window: durationpb.New(window.Length()), Service: service})
 		if err != nil {
 			return nil, err
 		}

@@ -46,7 +46,7 @@ func (m *StepMerger) Step(ctx context.Context, end time.Time) (step red.Step, ok
 	ok = !slices.ContainsFunc(remote, func(o *assemblyv1.FindTracesResponse) bool { return o.GetNode() < m.Peers.Node() })
 	if ok {
 		parts, err := fanout.Call(ctx, m.Peers, fanout.QueryTimeout, local, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
-			resp, err := c.ReadFigures(ctx, &assemblyv1.ReadFiguresRequest{StepEnd: timestamppb.New(end)})
+			resp, err := c.GetRedMetrics(ctx, &assemblyv1.GetRedMetricsRequest{StepEnd: timestamppb.New(end)})
 			if err != nil {
 				return nil, err
 			}

@@ -56,26 +56,26 @@ func EncodePart(r *Trace, err error) (*assemblyv1.TracePart, error) {
 	case errors.Is(err, tracestore.ErrClosed):
 		return nil, err
 	case err != nil:
-		part.Fault = err.Error()
+		part.Error = err.Error()
 		return part, nil
 	}
-	part.Damaged, part.State = r.Summary.Corrupt, assemblyv1.ControlState(r.State+1)
+	part.Corrupt, part.State = r.Summary.Corrupt, assemblyv1.ControlState(r.State+1)
 	for i := range r.Spans {
 		part.Spans = append(part.Spans, model.AppendChunk(nil, &r.Spans[i], model.ChunkComplete))
 	}
-	part.Row, err = model.AppendSummary(nil, r.Summary)
+	part.Summary, err = model.AppendSummary(nil, r.Summary)
 	return part, err
 }
 
 // parsePart is the inverse of EncodePart.
 func parsePart(part *assemblyv1.TracePart) (*Trace, error) {
-	if part.GetFault() != "" {
-		return nil, errors.New(part.GetFault())
+	if part.GetError() != "" {
+		return nil, errors.New(part.GetError())
 	}
-	if len(part.GetRow()) == 0 {
+	if len(part.GetSummary()) == 0 {
 		return nil, tracestore.ErrNotFound
 	}
-	summary, err := model.ParseSummary(part.GetRow())
+	summary, err := model.ParseSummary(part.GetSummary())
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func parsePart(part *assemblyv1.TracePart) (*Trace, error) {
 		}
 		r.Spans = append(r.Spans, spans)
 	}
-	if part.GetDamaged() {
+	if part.GetCorrupt() {
 		summary.MarkCorrupt()
 	}
 	return r, nil
@@ -102,7 +102,7 @@ type peerTable struct {
 // GetNode implements fanout.Response.
 func (t *peerTable) GetNode() string { return t.node }
 
-func parseTable(resp *assemblyv1.TallyTracesResponse) (*peerTable, error) {
+func parseTable(resp *assemblyv1.PeerServiceAggregateTracesResponse) (*peerTable, error) {
 	t := &peerTable{resp.GetNode(), groupby.New(tracestore.MaxAggregateGroups)}
 	for _, m := range resp.GetGroups() {
 		g, err := parseGroup(m)
@@ -119,7 +119,7 @@ func parseTable(resp *assemblyv1.TallyTracesResponse) (*peerTable, error) {
 	return t, nil
 }
 
-func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
+func parseGroup(m *assemblyv1.PartialAggregate) (*groupby.Group, error) {
 	g := &groupby.Group{Kept: m.GetKept(), Count: m.GetCount(), Failed: m.GetFailed(), Max: m.GetMax()}
 	at := 0
 	for i, delta := range m.GetBuckets() {
@@ -131,8 +131,8 @@ func parseGroup(m *assemblyv1.TallyGroup) (*groupby.Group, error) {
 }
 
 // EncodeGroup converts an aggregate group for a peer response.
-func EncodeGroup(key string, g *groupby.Group) *assemblyv1.TallyGroup {
-	m := &assemblyv1.TallyGroup{Key: []byte(key), Kept: g.Kept, Count: g.Count, Failed: g.Failed, Max: g.Max}
+func EncodeGroup(key string, g *groupby.Group) *assemblyv1.PartialAggregate {
+	m := &assemblyv1.PartialAggregate{Key: []byte(key), Kept: g.Kept, Count: g.Count, Failed: g.Failed, Max: g.Max}
 	before := 0
 	for at, weight := range g.Durations() {
 		m.Buckets, m.Weights, before = append(m.Buckets, uint32(at-before)), append(m.Weights, weight), at
@@ -150,20 +150,20 @@ type peerStats struct {
 // GetNode implements fanout.Response.
 func (r *peerStats) GetNode() string { return r.node }
 
-func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
+func parseStats(resp *assemblyv1.GetRedMetricsResponse) (*peerStats, error) {
 	r, valid := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
-	parse := func(m *assemblyv1.NamedFigures) red.Stats {
+	parse := func(m *assemblyv1.RedStats) red.Stats {
 		all, ok := red.SketchFromBuckets(m.GetFirstBucket(), m.GetBuckets())
-		own, selfOK := red.SketchFromBuckets(m.GetFirstOwnBucket(), m.GetOwnBuckets())
+		own, selfOK := red.SketchFromBuckets(m.GetFirstSelfTimeBucket(), m.GetSelfTimeBuckets())
 		valid = valid && ok && selfOK
 		return red.Stats{
 			Requests: m.GetRequests(), Errors: m.GetErrors(), Asynchronous: m.GetAsynchronous(), Duration: all,
-			Done: m.GetDone(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
+			Done: m.GetSelfTimeRequests(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
 			Load: red.Load{Mean: m.GetMeanConcurrency(), Peak: m.GetPeakConcurrency(), Utilisation: m.GetUtilisation()},
 		}
 	}
 	for _, m := range resp.GetServices() {
-		r.Nodes = append(r.Nodes, red.NodeStats{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLast(), Stats: parse(m)})
+		r.Nodes = append(r.Nodes, red.NodeStats{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLastEndTime(), Stats: parse(m)})
 	}
 	for _, m := range resp.GetOperations() {
 		r.Operations = append(r.Operations, red.OperationStats{Name: m.GetName(), LongRunning: m.GetWaitsByDesign(), Stats: parse(m)})
@@ -178,13 +178,13 @@ func parseStats(resp *assemblyv1.ReadFiguresResponse) (*peerStats, error) {
 }
 
 // EncodeStats converts RED statistics for a peer response.
-func EncodeStats(name string, f *red.Stats) *assemblyv1.NamedFigures {
-	m := &assemblyv1.NamedFigures{
-		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, Done: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
+func EncodeStats(name string, f *red.Stats) *assemblyv1.RedStats {
+	m := &assemblyv1.RedStats{
+		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, SelfTimeRequests: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
 		MeanConcurrency: f.Load.Mean, PeakConcurrency: f.Load.Peak, Utilisation: f.Load.Utilisation,
 	}
 	m.FirstBucket, m.Buckets = f.Duration.Buckets()
-	m.FirstOwnBucket, m.OwnBuckets = f.Self.Buckets()
+	m.FirstSelfTimeBucket, m.SelfTimeBuckets = f.Self.Buckets()
 	return m
 }
 

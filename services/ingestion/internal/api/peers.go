@@ -86,7 +86,7 @@ func (t *peerStats) addTo(g *graph) {
 	}
 	const remote, opamp = "configuration/remote-sampling", "configuration/opamp"
 	for _, s := range t.agents.GetRemoteSamplers() {
-		g.addConfigEdge(remote, "remote sampling", s.GetService(), s.GetAnswers())
+		g.addConfigEdge(remote, "remote sampling", s.GetService(), s.GetResponses())
 	}
 	configured := map[string]uint64{}
 	for _, a := range t.agents.GetAgents() {
@@ -111,7 +111,7 @@ func (t *peerStats) addSampling(g *graph) {
 		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_SINK, name)
 		e := edge(assembly, id, otlp.SignalTraces, spans, 0)
 		e.Transform, e.Effect = ingestionv1.FlowTransform_FLOW_TRANSFORM_SAMPLE, ingestionv1.FlowEffect_FLOW_EFFECT_LOSSY
-		e.Whole = true
+		e.ClusterWide = true
 		g.edges = append(g.edges, e)
 	}
 	dropped := uint64(0)
@@ -140,6 +140,6 @@ func (g *graph) addConfigEdge(from, name, service string, count uint64) {
 	g.addNode(from, ingestionv1.FlowRole_FLOW_ROLE_STAGE, name)
 	g.edges = append(g.edges, &ingestionv1.FlowEdge{
 		From: from, To: id, Items: count, Type: ingestionv1.FlowType_FLOW_TYPE_EVENT,
-		Effect: ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS, Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_REVERSE, Whole: true,
+		Effect: ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS, Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_REVERSE, ClusterWide: true,
 	})
 }

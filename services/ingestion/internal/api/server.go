@@ -62,10 +62,10 @@ func (s *Server) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ing
 	out := &ingestionv1.GetLedgerResponse{}
 	for _, st := range s.deps.Router.Streams() {
 		l := st.Ledger()
-		l.Requests, l.Refused = s.deps.Receiver.Requests(st.Signal), s.deps.Receiver.Rejected(st.Signal)
+		l.Requests, l.Rejected = s.deps.Receiver.Requests(st.Signal), s.deps.Receiver.Rejected(st.Signal)
 		out.Signals = append(out.Signals, l)
 	}
-	out.Refused = s.deps.Receiver.Unrouted()
+	out.Rejected = s.deps.Receiver.Unrouted()
 	return out, nil
 }
 
@@ -88,7 +88,7 @@ func (s *Server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequ
 	for _, sender := range found {
 		s.peers.fillQuality(sender.GetSignal(), sender.GetService(), sender.GetQuality())
 	}
-	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Forgotten: s.deps.Senders.Evicted()}, nil
+	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Evicted: s.deps.Senders.Evicted()}, nil
 }
 
 // ListQuality returns the data quality of the busiest services.
@@ -96,7 +96,7 @@ func (s *Server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequ
 	out := &ingestionv1.ListQualityResponse{}
 	for _, f := range s.ServiceStats(1000, req.GetSignal(), req.GetService()) {
 		out.Services = append(out.Services, &ingestionv1.ServiceQuality{
-			Signal: f.Signal, Service: f.Service, Items: f.Items, Ahead: f.Ahead, Lag: f.Lag, Quality: f.Quality,
+			Signal: f.Signal, Service: f.Service, Items: f.Items, FutureItems: f.Ahead, Lag: f.Lag, Quality: f.Quality,
 		})
 	}
 	return out, nil
@@ -104,7 +104,7 @@ func (s *Server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequ
 
 // ListTenants returns the limits and usage of each tenant.
 func (s *Server) ListTenants(context.Context, *ingestionv1.ListTenantsRequest) (*ingestionv1.ListTenantsResponse, error) {
-	out := &ingestionv1.ListTenantsResponse{Together: s.deps.GlobalLimits}
+	out := &ingestionv1.ListTenantsResponse{GlobalLimits: s.deps.GlobalLimits}
 	for _, u := range s.deps.Admission.Usage(s.deps.Now()) {
 		out.Tenants = append(out.Tenants, tenantOf(u))
 	}
@@ -118,7 +118,7 @@ func tenantOf(u admission.Usage) *ingestionv1.Tenant {
 		RecentBytes: u.Recent,
 	}
 	for _, r := range u.Rejected {
-		t.Refused = append(t.Refused, &ingestionv1.RefusedCount{Reason: r.Reason.String(), Items: r.Items})
+		t.Rejected = append(t.Rejected, &ingestionv1.RejectedCount{Reason: r.Reason.String(), Items: r.Items})
 	}
 	return t
 }
@@ -144,9 +144,9 @@ func (s *Server) GetDataFlow(context.Context, *ingestionv1.GetDataFlowRequest) (
 	return &ingestionv1.GetDataFlowResponse{Nodes: nodes, Edges: edges}, nil
 }
 
-// ListLiveSettings returns the state of the reloadable settings.
-func (s *Server) ListLiveSettings(context.Context, *ingestionv1.ListLiveSettingsRequest) (*ingestionv1.ListLiveSettingsResponse, error) {
-	out := &ingestionv1.ListLiveSettingsResponse{}
+// ListRuntimeConfigs returns the state of the reloadable settings.
+func (s *Server) ListRuntimeConfigs(context.Context, *ingestionv1.ListRuntimeConfigsRequest) (*ingestionv1.ListRuntimeConfigsResponse, error) {
+	out := &ingestionv1.ListRuntimeConfigsResponse{}
 	for _, set := range s.deps.Settings {
 		state, _ := set.Status()
 		out.Settings = append(out.Settings, state)

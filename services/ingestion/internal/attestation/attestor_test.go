@@ -65,13 +65,13 @@ func TestPeerErrorsAreReported(t *testing.T) {
 		"rejects":        {fakePeer{err: status.Error(codes.PermissionDenied, "not known")}, response, "refused", "not known", 1, 0},
 		"unimplemented":  {fakePeer{err: status.Error(codes.Unimplemented, "unknown service")}, response, "refused", "unknown service", 1, 0},
 		"unreachable":    {fakePeer{err: errors.New("no route")}, crash, "unreachable", "no route", 0, 1},
-		"forged receipt": {fakePeer{out: &ingestionv1.CompareResponse{Contradictions: []*ingestionv1.Receipt{forged}}}, response, "validation", "signature", 0, 0},
+		"forged receipt": {fakePeer{out: &ingestionv1.CompareResponse{Conflicts: []*ingestionv1.Receipt{forged}}}, response, "validation", "signature", 0, 0},
 		"too many receipts": {
-			fakePeer{out: &ingestionv1.CompareResponse{Contradictions: []*ingestionv1.Receipt{forged, forged}}},
+			fakePeer{out: &ingestionv1.CompareResponse{Conflicts: []*ingestionv1.Receipt{forged, forged}}},
 			response, "validation",
 			"more receipts than were sent", 0, 0,
 		},
-		"malformed receipt": {fakePeer{out: &ingestionv1.CompareResponse{Contradictions: make([]*ingestionv1.Receipt, 1)}}, response, "validation", "instance name must be", 0, 0},
+		"malformed receipt": {fakePeer{out: &ingestionv1.CompareResponse{Conflicts: make([]*ingestionv1.Receipt, 1)}}, response, "validation", "instance name must be", 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newTestAttestor(t)

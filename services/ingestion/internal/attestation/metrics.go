@@ -60,7 +60,7 @@ func (a *Attestor) DataFlow() (nodes []*ingestionv1.FlowNode, edges []*ingestion
 	lateral := func(from, to string, receipts uint64) *ingestionv1.FlowEdge {
 		return &ingestionv1.FlowEdge{
 			From: from, To: to, Items: receipts, Type: ingestionv1.FlowType_FLOW_TYPE_EVENT,
-			Effect: ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS, Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_LATERAL, Whole: true,
+			Effect: ingestionv1.FlowEffect_FLOW_EFFECT_LOSSLESS, Direction: ingestionv1.FlowDirection_FLOW_DIRECTION_LATERAL, ClusterWide: true,
 		}
 	}
 	id := func(name string) string { return "collector/" + name }

@@ -53,7 +53,7 @@ func (a *Attestor) openPeer(c instance) (*peerClient, error) {
 	}
 	pause := func(failures int) time.Duration { return backoff(failures, a.deps.Rand()) }
 	return &peerClient{
-		attestor: a, name: c.Name, client: ingestionv1.NewWitnessServiceClient(conn), closeConn: closeConn,
+		attestor: a, name: c.Name, client: ingestionv1.NewAttestationServiceClient(conn), closeConn: closeConn,
 		breaker: breaker.New(breaker.Settings{FailureThreshold: 1, OpenTimeout: pause}),
 	}, nil
 }
@@ -149,9 +149,9 @@ func (p *peerClient) send(ctx context.Context) bool {
 // handleResponse verifies and records the contradicting receipts that the peer returned.
 func (p *peerClient) handleResponse(resp *ingestionv1.CompareResponse, sent []receipt.Receipt) {
 	err := errors.New("peer returned more receipts than were sent")
-	if len(resp.GetContradictions()) <= len(sent) {
+	if len(resp.GetConflicts()) <= len(sent) {
 		var conflicting []receipt.Receipt
-		conflicting, err = parseReceipts(resp.GetContradictions())
+		conflicting, err = parseReceipts(resp.GetConflicts())
 		if err == nil {
 			var found []*receipt.Contradiction
 			found, err = p.attestor.store.Add(conflicting...)

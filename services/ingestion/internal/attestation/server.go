@@ -18,13 +18,13 @@ import (
 )
 
 type server struct {
-	ingestionv1.UnimplementedWitnessServiceServer
+	ingestionv1.UnimplementedAttestationServiceServer
 	attestor *Attestor
 }
 
 // Register registers the attestation gRPC service. A nil Attestor rejects all calls.
 func (a *Attestor) Register(r grpc.ServiceRegistrar) {
-	ingestionv1.RegisterWitnessServiceServer(r, &server{attestor: a})
+	ingestionv1.RegisterAttestationServiceServer(r, &server{attestor: a})
 }
 
 func (s *server) Compare(ctx context.Context, req *ingestionv1.CompareRequest) (*ingestionv1.CompareResponse, error) {
@@ -49,7 +49,7 @@ func (s *server) Compare(ctx context.Context, req *ingestionv1.CompareRequest) (
 	}
 	out := &ingestionv1.CompareResponse{}
 	for _, r := range conflicting {
-		out.Contradictions = append(out.Contradictions, r.Proto())
+		out.Conflicts = append(out.Conflicts, r.Proto())
 	}
 	return out, nil
 }

@@ -63,8 +63,8 @@ func ExhaustMemory(t testing.TB, ctrl *admission.Controller) (release func()) {
 
 // RequireConserved checks that d accounts for every accepted item exactly once.
 func RequireConserved(t require.TestingT, d *ingestionv1.Destination, accepted uint64) {
-	require.Equal(t, accepted, d.GetDone()+d.GetBehindItems())
-	require.Equal(t, d.GetDone()-d.GetDoneBefore()+d.GetCopied(), d.GetDelivered()+d.GetFiltered()+d.GetAggregated()+d.GetElsewhere()+d.GetDropped(), d)
+	require.Equal(t, accepted, d.GetDone()+d.GetBacklogItems())
+	require.Equal(t, d.GetDone()-d.GetDoneBefore()+d.GetCopied(), d.GetDelivered()+d.GetFiltered()+d.GetAggregated()+d.GetRoutedElsewhere()+d.GetDropped(), d)
 }
 
 // StartRedis runs a Redis server until the test ends or stop is called.

@@ -44,7 +44,7 @@ type Receipt struct {
 // FromProto converts m without verifying its signature. The error lists every invalid field.
 func FromProto(m *ingestionv1.Receipt) (Receipt, error) {
 	r := Receipt{
-		Instance: m.GetCollector(),
+		Instance: m.GetInstance(),
 		Batch:    Batch{Stream: m.GetStream(), Sequence: m.GetSequence(), Signal: m.GetSignal()},
 	}
 	var errs []error
@@ -79,7 +79,7 @@ func FromProto(m *ingestionv1.Receipt) (Receipt, error) {
 // Proto converts r to its protobuf form.
 func (r Receipt) Proto() *ingestionv1.Receipt {
 	return &ingestionv1.Receipt{
-		Collector: r.Instance, Stream: r.Stream, Sequence: r.Sequence, Signal: r.Signal,
+		Instance: r.Instance, Stream: r.Stream, Sequence: r.Sequence, Signal: r.Signal,
 		Digest: r.Digest[:], SignTime: timestamppb.New(time.Unix(0, r.Time)), Signature: r.Signature[:],
 	}
 }

@@ -124,9 +124,9 @@ func (rcv *Receiver) Draining() bool { return rcv.draining.Load() }
 func (rcv *Receiver) Requests(signal otlp.Signal) uint64 { return rcv.signals[signal].requests.Load() }
 
 // Rejected returns a signal's rejected items, sorted by reason.
-func (rcv *Receiver) Rejected(signal otlp.Signal) []*ingestionv1.RefusedCount {
+func (rcv *Receiver) Rejected(signal otlp.Signal) []*ingestionv1.RejectedCount {
 	return rcv.signals[signal].rejected.list()
 }
 
 // Unrouted returns the rejected requests whose path or method matched no signal.
-func (rcv *Receiver) Unrouted() []*ingestionv1.RefusedCount { return rcv.unrouted.list() }
+func (rcv *Receiver) Unrouted() []*ingestionv1.RejectedCount { return rcv.unrouted.list() }

@@ -153,11 +153,11 @@ func (r *rejectionCounts) add(reason string, items int) {
 }
 
 // list returns the counts sorted by reason.
-func (r *rejectionCounts) list() (all []*ingestionv1.RefusedCount) {
+func (r *rejectionCounts) list() (all []*ingestionv1.RejectedCount) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, reason := range slices.Sorted(maps.Keys(r.items)) {
-		all = append(all, &ingestionv1.RefusedCount{Reason: reason, Items: r.items[reason]})
+		all = append(all, &ingestionv1.RejectedCount{Reason: reason, Items: r.items[reason]})
 	}
 	return all
 }

@@ -158,7 +158,7 @@ func (rt *Route) Status() *ingestionv1.Destination {
 			out.Latency = durationpb.New(e.Latency)
 		}
 		if e.BaselineLatency > 0 {
-			out.UsualLatency = durationpb.New(e.BaselineLatency)
+			out.BaselineLatency = durationpb.New(e.BaselineLatency)
 		}
 		if !e.Changed.IsZero() {
 			out.ChangedTime = timestamppb.New(e.Changed)

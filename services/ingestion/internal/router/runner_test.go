@@ -200,7 +200,7 @@ func TestLedgerConservesItems(t *testing.T) {
 		require.NoError(t, j.ledger.Release(j.tracker.Position()))
 		d := snapshot()
 		ingesttest.RequireConserved(t, d, j.total(uint64(len(j.batches))))
-		require.Zero(t, d.GetBehindItems())
+		require.Zero(t, d.GetBacklogItems())
 		received := uint64(0)
 		for _, set := range sets {
 			received += set.Received(otlp.SignalLogs)
@@ -224,7 +224,7 @@ func TestDeliveredCountNeverDecreases(t *testing.T) {
 		d := &ingestionv1.Destination{}
 		a.fillStatus(d, rejected)
 		ingesttest.RequireConserved(t, d, 20)
-		return [3]uint64{d.GetDelivered(), d.GetDropped(), d.GetBehindItems()}
+		return [3]uint64{d.GetDelivered(), d.GetDropped(), d.GetBacklogItems()}
 	}
 	require.NoError(t, a.Release(1))
 	require.Equal(t, [3]uint64{7, 3, 10}, snapshot(3))

@@ -45,7 +45,7 @@ type Setting struct {
 	polls    int // since the last attempt to apply
 
 	mu      sync.Mutex // guards the fields below
-	state   *ingestionv1.LiveSetting
+	state   *ingestionv1.RuntimeConfig
 	changes uint64
 }
 
@@ -146,26 +146,26 @@ func (s *Setting) publish(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, prev := timestamppb.New(s.deps.Now()), s.state
-	next := &ingestionv1.LiveSetting{Name: s.name, Source: s.source.String(), Version: s.version, InForceTime: now}
+	next := &ingestionv1.RuntimeConfig{Name: s.name, Source: s.source.String(), Version: s.version, ActivateTime: now}
 	if s.active == nil || prev.GetVersion() == next.GetVersion() {
-		next.InForceTime = prev.GetInForceTime()
+		next.ActivateTime = prev.GetActivateTime()
 	} else if prev != nil {
 		s.changes++
 		s.deps.Log.Info("configuration reloaded", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion())
 	}
 	if err != nil {
-		next.Fault, next.FaultTime = strings.ToValidUTF8(fmt.Sprintf("%.*s", maxErrorBytes, err), ""), now
-		if next.GetFault() == prev.GetFault() {
-			next.FaultTime = prev.GetFaultTime()
+		next.Error, next.ErrorTime = strings.ToValidUTF8(fmt.Sprintf("%.*s", maxErrorBytes, err), ""), now
+		if next.GetError() == prev.GetError() {
+			next.ErrorTime = prev.GetErrorTime()
 		} else {
-			s.deps.Log.Warn("failed to reload configuration", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion(), "error", next.GetFault())
+			s.deps.Log.Warn("failed to reload configuration", "setting", s.name, "source", next.GetSource(), "version", next.GetVersion(), "error", next.GetError())
 		}
 	}
 	s.state = next
 }
 
 // Status returns the current state and the number of changes applied since startup.
-func (s *Setting) Status() (state *ingestionv1.LiveSetting, changes uint64) {
+func (s *Setting) Status() (state *ingestionv1.RuntimeConfig, changes uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return proto.CloneOf(s.state), s.changes

@@ -57,7 +57,7 @@ func (r *row) recordRejection(now time.Time, f rejection) fault.Finding {
 	if f.path == "" {
 		return r.finding(fault.Validation, uint64(f.items), fmt.Sprintf("%d invalid items (reason: %s)", f.items, f.reason))
 	}
-	r.sample = &ingestionv1.RefusedItem{Time: timestamppb.New(now), Reason: f.reason, Path: f.path, Text: f.text, Item: f.item}
+	r.sample = &ingestionv1.RejectedItem{Time: timestamppb.New(now), Reason: f.reason, Path: f.path, Text: f.text, Item: f.item}
 	return r.finding(fault.Validation, uint64(f.items), f.path+": "+f.text)
 }
 

@@ -170,6 +170,6 @@ func TestFutureTimestampTolerance(t *testing.T) {
 		Class: ingestionv1.FaultClass_FAULT_CLASS_TIMING, Kind: fault.Clock, Subject: "default/cart", Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Items: 1, Text: "1 items have timestamps up to 1h0m0s in the future, from 10.0.0.1",
 	}}, found)
-	require.EqualValues(t, 2, onlySender(t, b, start).GetAhead())
+	require.EqualValues(t, 2, onlySender(t, b, start).GetFutureItems())
 	require.EqualValues(t, 2, b.ServiceStats(start)[0].Ahead)
 }

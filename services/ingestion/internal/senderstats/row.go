@@ -37,7 +37,7 @@ type row struct {
 	batch       uint64 // number of the last batch counted
 	counters
 	rejected map[string]uint64 // items by reason; allocated lazily
-	sample   *ingestionv1.RefusedItem
+	sample   *ingestionv1.RejectedItem
 	lags     window
 }
 
@@ -142,10 +142,10 @@ func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 	s := &ingestionv1.Sender{
 		Signal: r.signal, Tenant: r.tenant, Service: r.service, Sdk: r.sdk, Address: r.address, Credential: r.credential,
 		FirstTime: timestamppb.New(r.first), LastTime: timestamppb.New(r.last),
-		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), Ahead: r.ahead,
+		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), FutureItems: r.ahead,
 	}
 	for _, reason := range slices.Sorted(maps.Keys(r.rejected)) {
-		s.Refused = append(s.Refused, &ingestionv1.RefusedCount{Reason: reason, Items: r.rejected[reason]})
+		s.Rejected = append(s.Rejected, &ingestionv1.RejectedCount{Reason: reason, Items: r.rejected[reason]})
 	}
 	return s
 }

@@ -37,7 +37,7 @@ func TestSenderFields(t *testing.T) {
 	require.True(t, s.GetLastTime().AsTime().Equal(start.Add(time.Minute)))
 	require.EqualValues(t, 3, s.GetBatches(), "a request counts as one batch per sender")
 	require.EqualValues(t, 12, s.GetAccepted())
-	require.Empty(t, s.GetRefused())
+	require.Empty(t, s.GetRejected())
 	require.Nil(t, s.GetSample())
 }
 
@@ -105,14 +105,14 @@ func TestRejectedItemsAreReported(t *testing.T) {
 	const path = "resource_spans[0].scope_spans[0].spans[2].span_id"
 	all := senders(t, b, start)
 	require.Equal(t, []string{"stock", "cart"}, services(all))
-	require.Empty(t, all[0].GetRefused())
+	require.Empty(t, all[0].GetRejected())
 	cart := all[1]
 	require.EqualValues(t, 1, cart.GetAccepted())
-	require.Len(t, cart.GetRefused(), 2)
-	require.Equal(t, "span_id", cart.GetRefused()[0].GetReason())
-	require.EqualValues(t, 1, cart.GetRefused()[0].GetItems())
-	require.Equal(t, "trace_id", cart.GetRefused()[1].GetReason())
-	require.EqualValues(t, 2, cart.GetRefused()[1].GetItems())
+	require.Len(t, cart.GetRejected(), 2)
+	require.Equal(t, "span_id", cart.GetRejected()[0].GetReason())
+	require.EqualValues(t, 1, cart.GetRejected()[0].GetItems())
+	require.Equal(t, "trace_id", cart.GetRejected()[1].GetReason())
+	require.EqualValues(t, 2, cart.GetRejected()[1].GetItems())
 	require.Equal(t, []string{"span_id", path, "missing, want 8 bytes"},
 		[]string{cart.GetSample().GetReason(), cart.GetSample().GetPath(), cart.GetSample().GetText()})
 	require.Len(t, cart.GetSample().GetItem(), 4096)
@@ -134,8 +134,8 @@ func TestSamplesPerRequestAreBounded(t *testing.T) {
 	require.Len(t, b.Record(start, batch(t, sources...)), 50)
 	samples := 0
 	for _, s := range senders(t, b, start) {
-		require.Len(t, s.GetRefused(), 1)
-		require.Equal(t, "trace_id", s.GetRefused()[0].GetReason())
+		require.Len(t, s.GetRejected(), 1)
+		require.Equal(t, "trace_id", s.GetRejected()[0].GetReason())
 		if s.GetSample() != nil {
 			samples++
 		}
@@ -153,8 +153,8 @@ func TestRejectedRequestSkipsLagAndSequence(t *testing.T) {
 
 	s := onlySender(t, b, start)
 	require.EqualValues(t, 5, s.GetAccepted())
-	require.Equal(t, "rate", s.GetRefused()[0].GetReason())
-	require.EqualValues(t, 5, s.GetRefused()[0].GetItems())
+	require.Equal(t, "rate", s.GetRejected()[0].GetReason())
+	require.EqualValues(t, 5, s.GetRejected()[0].GetItems())
 	require.EqualValues(t, 5, s.GetLag().GetItems())
 	require.InDelta(t, 1, s.GetQuality().GetAccuracy(), 0, "the items are valid")
 }
@@ -184,7 +184,7 @@ func TestItemsAreCountedOnce(t *testing.T) {
 		var accepted, rejected uint64
 		for _, s := range senders(t, b, start) {
 			accepted += s.GetAccepted()
-			for _, r := range s.GetRefused() {
+			for _, r := range s.GetRejected() {
 				rejected += r.GetItems()
 			}
 		}

@@ -43,7 +43,7 @@ func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
 	t.batches++
 	r.countBatch(t.batches)
 	r.countRejected(u.Reason, 1)
-	r.sample = &ingestionv1.RefusedItem{
+	r.sample = &ingestionv1.RejectedItem{
 		Time: timestamppb.New(now), Reason: u.Reason, Path: truncate(u.Path, maxText), Text: truncate(u.Text, maxText),
 	}
 }

@@ -31,7 +31,7 @@ func TestUnidentifiedSendersDoNotEvictServices(t *testing.T) {
 	again := all[0]
 	require.Equal(t, []string{"10.0.0.3", "no user agent"}, []string{again.GetAddress(), again.GetSdk()})
 	require.EqualValues(t, 2, again.GetBatches())
-	require.Len(t, again.GetRefused(), 2)
+	require.Len(t, again.GetRejected(), 2)
 	require.Equal(t, "too much", again.GetSample().GetText())
 	require.True(t, again.GetLastTime().AsTime().Equal(start.Add(time.Minute)))
 	require.EqualValues(t, 3, b.Evicted())

@@ -30,7 +30,7 @@ type Store interface {
 	PutDocument(name, etag, content string) (*samplingv1.Document, error)
 }
 
-// Controller turns traffic reports into budget thresholds, SDK probabilities and trial counts. It
+// Controller turns traffic reports into budget thresholds, SDK probabilities and shadow evaluation counts. It
 // is active only on the leader and restarts from the stored documents after an election. It is safe
 // for concurrent use.
 type Controller struct {
@@ -44,7 +44,7 @@ type Controller struct {
 	etags      map[string]string
 	budget     *budget.Controller
 	sdk        *strategy.Adaptive
-	trial      trial
+	shadow     shadow
 	overflowed []string
 }
 
@@ -87,9 +87,9 @@ func (c *Controller) step() {
 	next := map[string]string{
 		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budgets(c.documents.Policies()), now)),
 		remote.ProbabilitiesDocument: budget.EncodeThresholds(c.sdk.Step(now)),
-		trialCountsDocument:          c.trial.checkpoint(now),
+		shadowCountsDocument:         c.shadow.checkpoint(now),
 	}
-	etags := map[string]string{document.Thresholds: c.etags[document.Thresholds], remote.ProbabilitiesDocument: c.etags[remote.ProbabilitiesDocument], trialCountsDocument: c.documents.Document(trialCountsDocument).GetEtag()}
+	etags := map[string]string{document.Thresholds: c.etags[document.Thresholds], remote.ProbabilitiesDocument: c.etags[remote.ProbabilitiesDocument], shadowCountsDocument: c.documents.Document(shadowCountsDocument).GetEtag()}
 	if overflowed := c.budget.Overflowed(); !slices.Equal(overflowed, c.overflowed) {
 		c.log.Warn("policy key limit exceeded; additional keys share a threshold", "policies", overflowed, "limit", budget.MaxKeys)
 		c.overflowed = overflowed
@@ -108,7 +108,7 @@ func (c *Controller) step() {
 // refresh loads changed documents and reports whether this voter is the leader. c.mu must be held.
 func (c *Controller) refresh() bool {
 	if !c.documents.IsLeader() {
-		c.leader, c.budget, c.sdk, c.trial, c.overflowed = false, nil, nil, trial{}, nil
+		c.leader, c.budget, c.sdk, c.shadow, c.overflowed = false, nil, nil, shadow{}, nil
 		return false
 	}
 	now := c.now()
@@ -126,7 +126,7 @@ func (c *Controller) refresh() bool {
 	if s, err := c.strategies.Settings(); err == nil { // otherwise keep the last valid settings
 		c.sdk.SetSettings(s, now)
 	}
-	c.trial.refresh(c.documents)
+	c.shadow.refresh(c.documents)
 	return true
 }
 
@@ -159,20 +159,20 @@ func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64,
 		})
 	}
 	if c.budget.Add(r, now) {
-		c.trial.add(in)
+		c.shadow.add(in)
 	}
 	return c.budget.NodeShare(in.GetNode(), now), true
 }
 
-// Trial returns the counts of the active trial, or nil if there is none or this voter is a
+// Shadow returns the counts of the active shadow evaluation, or nil if there is none or this voter is a
 // follower.
-func (c *Controller) Trial() (*samplingv1.GetTrialResponse, bool) {
+func (c *Controller) Shadow() (*samplingv1.GetShadowResponse, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.refresh() {
 		return nil, false
 	}
-	return c.trial.response(), true
+	return c.shadow.response(), true
 }
 
 // budgets returns the budgets of set, each with the policies that share it.

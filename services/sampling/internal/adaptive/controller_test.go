@@ -61,8 +61,8 @@ func (d *fixture) accepts(r *samplingv1.ReportTrafficRequest) bool {
 func (d *fixture) report(keys ...*samplingv1.KeyTraffic) *samplingv1.ReportTrafficRequest {
 	return &samplingv1.ReportTrafficRequest{
 		Node: "n", StartNanos: 1, Sequence: d.sent, Period: durationpb.New(10 * time.Second), Keys: keys, Epoch: d.store.Policies().GetEpoch(),
-		Roots: []*samplingv1.RootTraffic{{Service: "cart", Operation: "pay", Traces: 100, Adjusted: 100}},
-		Trial: []*samplingv1.TrialCount{{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: "p", TrialVerdict: samplingv1.Verdict_VERDICT_DROP, Traces: 3, Spans: 9}},
+		Roots:  []*samplingv1.RootTraffic{{Service: "cart", Operation: "pay", Traces: 100, Adjusted: 100}},
+		Shadow: []*samplingv1.ShadowCount{{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: "p", ShadowVerdict: samplingv1.Verdict_VERDICT_DROP, Traces: 3, Spans: 9}},
 	}
 }
 
@@ -92,7 +92,7 @@ func TestFollowerIgnoresReports(t *testing.T) {
 	d.advance(t, 10)
 	b.follower = true
 	require.False(t, d.accepts(d.report()))
-	_, isLeader := d.Trial()
+	_, isLeader := d.Shadow()
 	require.False(t, isLeader)
 	d.step()
 }
@@ -108,31 +108,31 @@ func TestExternalThresholdUpdateIsLoaded(t *testing.T) {
 	require.InEpsilon(t, .1, d.probability("p", "a"), .5)
 }
 
-func TestTrialCountsSurviveLeaderChange(t *testing.T) {
+func TestShadowCountsSurviveLeaderChange(t *testing.T) {
 	set := budgetPolicySet()
-	set.Trial = &samplingv1.PolicySet{Etag: "t1", UpdateTime: timestamppb.New(time.Unix(1, 0))}
+	set.Shadow = &samplingv1.PolicySet{Etag: "t1", UpdateTime: timestamppb.New(time.Unix(1, 0))}
 	b := &fakeStore{set: set}
 	d := newFixture(t, b)
 	d.advance(t, 70)
 	require.True(t, d.accepts(d.report()), "duplicate report")
 	early := d.report()
 	early.Sequence, early.Epoch = 1000, 4
-	require.True(t, d.accepts(early), "report from the previous trial")
-	got, _ := d.Trial()
+	require.True(t, d.accepts(early), "report from the previous shadow")
+	got, _ := d.Shadow()
 	require.Len(t, got.GetCounts(), 1)
 	require.Equal(t, 3*d.sent, got.GetCounts()[0].GetTraces())
 	require.Equal(t, "t1", got.GetPolicySet().GetEtag())
 	next := newFixture(t, b)
-	again, _ := next.Trial()
+	again, _ := next.Shadow()
 	require.Greater(t, again.GetCounts()[0].GetTraces(), uint64(0))
 	require.LessOrEqual(t, again.GetCounts()[0].GetTraces(), got.GetCounts()[0].GetTraces())
 	set = budgetPolicySet()
-	set.Trial = &samplingv1.PolicySet{Etag: "t2"}
+	set.Shadow = &samplingv1.PolicySet{Etag: "t2"}
 	b.set = set
-	none, _ := next.Trial()
+	none, _ := next.Shadow()
 	require.Empty(t, none.GetCounts())
 	b.set = budgetPolicySet()
-	none, isLeader := next.Trial()
+	none, isLeader := next.Shadow()
 	require.True(t, isLeader)
 	require.Nil(t, none)
 }
@@ -148,13 +148,13 @@ func TestSDKProbabilitiesFollowRootTraffic(t *testing.T) {
 	require.InDelta(t, .1, response.Operations.List[0].Probability.Rate, .05)
 }
 
-func TestTrialOutcomeOverflow(t *testing.T) {
-	n := trial{counts: map[outcomePair]*samplingv1.TrialCount{}}
+func TestShadowOutcomeOverflow(t *testing.T) {
+	n := shadow{counts: map[outcomePair]*samplingv1.ShadowCount{}}
 	for i := range 2 * maxOutcomes {
-		n.count(&samplingv1.TrialCount{Policy: fmt.Sprint(i), Traces: 1})
+		n.count(&samplingv1.ShadowCount{Policy: fmt.Sprint(i), Traces: 1})
 	}
 	require.Len(t, n.counts, maxOutcomes+1)
-	require.Equal(t, uint64(maxOutcomes), n.counts[outcomePair{policy: "*", trialPolicy: "*"}].GetTraces())
+	require.Equal(t, uint64(maxOutcomes), n.counts[outcomePair{policy: "*", shadowPolicy: "*"}].GetTraces())
 }
 
 func budgetPolicySet() *samplingv1.PolicySet {

@@ -59,7 +59,7 @@ func mergeSamplers(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSa
 	slices.SortFunc(all, func(a, b *samplingv1.RemoteSampler) int { return strings.Compare(a.GetService(), b.GetService()) })
 	for _, s := range all {
 		if n := len(sums); n > 0 && sums[n-1].GetService() == s.GetService() {
-			sums[n-1].Answers += s.GetAnswers()
+			sums[n-1].Responses += s.GetResponses()
 		} else {
 			sums = append(sums, s)
 		}

@@ -10,10 +10,10 @@ import (
 
 func TestMergeSamplersSumsByService(t *testing.T) {
 	got := mergeSamplers([]*samplingv1.RemoteSampler{
-		{Service: "stock", Answers: 1},
-		{Service: "cart", Answers: 2},
-		{Service: "stock", Answers: 1},
-		{Service: "cart", Answers: 2},
+		{Service: "stock", Responses: 1},
+		{Service: "cart", Responses: 2},
+		{Service: "stock", Responses: 1},
+		{Service: "cart", Responses: 2},
 	})
-	require.EqualExportedValues(t, []*samplingv1.RemoteSampler{{Service: "cart", Answers: 4}, {Service: "stock", Answers: 2}}, got)
+	require.EqualExportedValues(t, []*samplingv1.RemoteSampler{{Service: "cart", Responses: 4}, {Service: "stock", Responses: 2}}, got)
 }

@@ -22,21 +22,21 @@ const maxVoters = 9
 func (s *Server) GetCluster(context.Context, *samplingv1.GetClusterRequest) (*samplingv1.GetClusterResponse, error) {
 	out := &samplingv1.GetClusterResponse{NodeId: s.deps.Node.Name()}
 	for _, r := range s.deps.Node.Replicas() {
-		state := &samplingv1.LogState{Number: uint32(r.Group)}
+		state := &samplingv1.RaftGroup{Number: uint32(r.Group)}
 		n, _ := r.FSM.Size()
 		state.Decisions = uint64(n)
 		if err := r.Err(); err != nil {
-			state.Fault = err.Error()
+			state.Error = err.Error()
 		}
 		if node := r.Raft(); node != nil {
 			_, leader := node.LeaderWithID()
 			state.LeaderId, state.Term, state.AppliedIndex = string(leader), node.CurrentTerm(), node.AppliedIndex()
-		} else if state.GetFault() == "" {
+		} else if state.GetError() == "" {
 			return nil, rpc.Unavailable(retryAfter, raftgroup.ErrNotStarted.Error())
 		}
-		out.Logs = append(out.Logs, state)
+		out.RaftGroups = append(out.RaftGroups, state)
 	}
-	first := out.GetLogs()[0]
+	first := out.GetRaftGroups()[0]
 	out.LeaderId, out.Term, out.AppliedIndex, out.Decisions = first.GetLeaderId(), first.GetTerm(), first.GetAppliedIndex(), first.GetDecisions()
 	out.Voters = s.voters()
 	return out, nil

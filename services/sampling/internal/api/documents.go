@@ -166,7 +166,7 @@ func normalizeContent(name, content string) (string, error) {
 		_, err := strategy.Parse([]byte(content))
 		violations.Check("content", err)
 		return content, violations.Err()
-	case name != document.Policies && name != document.Trial && name != document.Thresholds:
+	case name != document.Policies && name != document.Shadow && name != document.Thresholds:
 		return content, nil
 	}
 	if name == document.Thresholds {

@@ -14,7 +14,7 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
 )
 
-// GetPolicySet returns the active policies with their thresholds and trial.
+// GetPolicySet returns the active policies with their thresholds and shadow evaluation.
 func (s *Server) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest) (*samplingv1.GetPolicySetResponse, error) {
 	r := s.primary.FSM.Rules()
 	if r.Proto == nil {
@@ -47,29 +47,29 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(committed)}, nil
 }
 
-// UpdateTrial replaces the shadow policy set. An empty set ends the trial.
-func (s *Server) UpdateTrial(ctx context.Context, in *samplingv1.UpdateTrialRequest) (*samplingv1.UpdateTrialResponse, error) {
+// UpdateShadow replaces the shadow policy set. An empty set ends the shadow evaluation.
+func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRequest) (*samplingv1.UpdateShadowResponse, error) {
 	if err := validatePolicySet(nil, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
-	etag, err := s.primary.Document(document.Trial).GetEtag(), error(nil)
+	etag, err := s.primary.Document(document.Shadow).GetEtag(), error(nil)
 	switch {
 	case len(in.GetPolicySet().GetPolicies()) > 0:
 		_, err = s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
-			Name: document.Trial, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
+			Name: document.Shadow, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
 		})
 	case etag != "":
-		_, err = s.primary.Change(&samplingv1.DeleteDocumentRequest{Name: document.Trial, Etag: etag})
+		_, err = s.primary.Change(&samplingv1.DeleteDocumentRequest{Name: document.Shadow, Etag: etag})
 	case !s.primary.IsLeader():
-		err = raftgroup.ErrNotLeader // the leader may have a trial that is not yet applied here
+		err = raftgroup.ErrNotLeader // the leader may have a shadow evaluation that is not yet applied here
 	}
 	if errors.Is(err, raftgroup.ErrNotLeader) {
-		return forward(ctx, s, s.primary, in, (*peerClient).UpdateTrial)
+		return forward(ctx, s, s.primary, in, (*peerClient).UpdateShadow)
 	}
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	return &samplingv1.UpdateTrialResponse{}, nil
+	return &samplingv1.UpdateShadowResponse{}, nil
 }
 
 // validatePolicySet returns the given violations together with those of set.
@@ -82,7 +82,7 @@ func validatePolicySet(violations rpc.Violations, set *samplingv1.PolicySet) err
 
 func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 	m = proto.CloneOf(m)
-	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Trial = 0, "", nil, nil, nil, nil
+	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Shadow = 0, "", nil, nil, nil, nil
 	return m
 }
 

@@ -20,17 +20,17 @@ func (s *Server) ReportTraffic(ctx context.Context, in *samplingv1.ReportTraffic
 	if !isLeader {
 		return forward(ctx, s, s.primary, in, (*peerClient).ReportTraffic)
 	}
-	return &samplingv1.ReportTrafficResponse{Epoch: s.primary.Policies().GetEpoch(), BudgetPart: share}, nil
+	return &samplingv1.ReportTrafficResponse{Epoch: s.primary.Policies().GetEpoch(), BudgetFraction: share}, nil
 }
 
-// GetTrial compares the verdicts of the shadow and active policy sets.
-func (s *Server) GetTrial(ctx context.Context, in *samplingv1.GetTrialRequest) (*samplingv1.GetTrialResponse, error) {
-	out, isLeader := s.deps.Adaptive.Trial()
+// GetShadow compares the verdicts of the shadow and active policy sets.
+func (s *Server) GetShadow(ctx context.Context, in *samplingv1.GetShadowRequest) (*samplingv1.GetShadowResponse, error) {
+	out, isLeader := s.deps.Adaptive.Shadow()
 	if !isLeader {
-		return forward(ctx, s, s.primary, in, (*peerClient).GetTrial)
+		return forward(ctx, s, s.primary, in, (*peerClient).GetShadow)
 	}
 	if out == nil {
-		return nil, rpc.NotFound("policy set", "trial")
+		return nil, rpc.NotFound("policy set", "shadow")
 	}
 	return out, nil
 }
@@ -49,7 +49,7 @@ func validateReport(in *samplingv1.ReportTrafficRequest) error {
 	for _, list := range []struct {
 		name string
 		n    int
-	}{{"keys", len(in.GetKeys())}, {"roots", len(in.GetRoots())}, {"trial", len(in.GetTrial())}} {
+	}{{"keys", len(in.GetKeys())}, {"roots", len(in.GetRoots())}, {"shadow", len(in.GetShadow())}} {
 		if list.n > maxReportElements {
 			violations.Add(list.name, fmt.Sprintf("%d elements exceed the limit of %d", list.n, maxReportElements))
 			return violations.Err() // avoid one violation per element

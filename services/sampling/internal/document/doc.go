@@ -4,7 +4,7 @@
 // Invariants:
 //   - Updates, deletions and rollbacks require the current etag. Etags are never reused.
 //   - Versions are numbered consecutively from 1. A deletion is a version without content.
-//   - Only changes to "policies", "trial" and "thresholds" increment the epoch.
+//   - Only changes to "policies", "shadow" and "thresholds" increment the epoch.
 //   - A lease has at most one holder. Fencing tokens increase across all leases.
 //   - A rejected command at most advances the clock.
 //

@@ -172,7 +172,7 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	case Thresholds:
 		limit = maxThresholdVersions
 		s.epoch++
-	case Policies, Trial:
+	case Policies, Shadow:
 		s.epoch++
 	}
 	if len(s.documents[name]) > limit {

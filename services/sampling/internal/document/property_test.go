@@ -43,7 +43,7 @@ func (m *model) exists(name string) bool {
 
 func (m *model) write(name string, text *string) {
 	m.texts[name] = append(m.texts[name], text)
-	if slices.Contains([]string{"policies", "trial", "thresholds"}, name) {
+	if slices.Contains([]string{"policies", "shadow", "thresholds"}, name) {
 		m.epoch++
 	}
 }
@@ -60,7 +60,7 @@ func (m *model) advance(now time.Duration) {
 
 // step draws a request, applies it to the model and returns the expected error.
 func (m *model) step(t *rapid.T) (request proto.Message, want error) {
-	name := rapid.SampledFrom([]string{"policies", "trial", "thresholds", "agent.a", "b"}).Draw(t, "name")
+	name := rapid.SampledFrom([]string{"policies", "shadow", "thresholds", "agent.a", "b"}).Draw(t, "name")
 	holder := rapid.SampledFrom([]string{"x", "y"}).Draw(t, "holder")
 	etag := m.etags[name]
 	if stale := rapid.IntRange(0, 5).Draw(t, "stale") == 0; stale {

@@ -13,7 +13,7 @@ import (
 // Names of the documents whose changes start a new epoch.
 const (
 	Policies   = "policies"
-	Trial      = "trial"
+	Shadow     = "shadow"
 	Thresholds = "thresholds"
 )
 

@@ -19,14 +19,14 @@ type Rules struct {
 	Epoch    uint64
 }
 
-// newRules combines the policies, trial and thresholds documents, each a PolicySet in JSON.
+// newRules combines the policies, shadow evaluation and thresholds documents, each a PolicySet in JSON.
 func newRules(d *document.State) Rules {
 	m := readSet(d, document.Policies)
 	if m == nil {
 		return Rules{Compiled: &policy.Set{}, Epoch: d.Epoch()}
 	}
 	m.Epoch = d.Epoch()
-	m.Trial = readSet(d, document.Trial)
+	m.Shadow = readSet(d, document.Shadow)
 	m.Thresholds = readSet(d, document.Thresholds).GetThresholds()
 	set, _ := policy.Compile(m) // validated before commit; unknown policies match nothing
 	return Rules{Proto: m, Compiled: set, Epoch: m.GetEpoch()}

@@ -69,7 +69,7 @@ func (s *Server) Samplers() (all []*samplingv1.RemoteSampler) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for service, n := range s.requests {
-		all = append(all, &samplingv1.RemoteSampler{Service: strings.ToValidUTF8(service, ""), Answers: n})
+		all = append(all, &samplingv1.RemoteSampler{Service: strings.ToValidUTF8(service, ""), Responses: n})
 	}
 	return all
 }

@@ -179,7 +179,7 @@ func TestRequestsAreCountedByService(t *testing.T) {
 	}
 	got := map[string]uint64{}
 	for _, s := range v.Samplers() {
-		got[s.GetService()] += s.GetAnswers()
+		got[s.GetService()] += s.GetResponses()
 	}
 	require.Equal(t, map[string]uint64{"cart": 2, "stock": 1}, got)
 }

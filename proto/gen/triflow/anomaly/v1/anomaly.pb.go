@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: triflow/anomaly/v1/anomaly.proto
 
-// Package triflow.anomaly.v1 keeps short series and finds what leaves its own past.
+// Package triflow.anomaly.v1 stores time series and detects deviations from their baselines.
 
 package anomalyv1
 
@@ -25,7 +25,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Direction of a departure.
+// Direction indicates whether a value is above or below its baseline.
 type Direction int32
 
 const (
@@ -75,7 +75,7 @@ func (Direction) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{0}
 }
 
-// MetricType is what a metric is in OTLP.
+// MetricType is the OTLP data type of a metric.
 type MetricType int32
 
 const (
@@ -134,15 +134,15 @@ func (MetricType) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
 }
 
-// Temporality is what the points of a sum or distribution count.
+// Temporality is the OTLP aggregation temporality.
 type Temporality int32
 
 const (
-	// A gauge, which counts nothing.
+	// Not applicable: the metric is a gauge.
 	Temporality_TEMPORALITY_UNSPECIFIED Temporality = 0
-	// What was added in the interval of each point.
+	// Each point holds the increase during its interval.
 	Temporality_TEMPORALITY_DELTA Temporality = 1
-	// A total since a start.
+	// Each point holds the total since its start time.
 	Temporality_TEMPORALITY_CUMULATIVE Temporality = 2
 )
 
@@ -187,18 +187,19 @@ func (Temporality) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
 }
 
-// PointMark says what is odd about a point.
+// PointMark flags a point that needs special handling.
 type PointMark int32
 
 const (
 	PointMark_POINT_MARK_UNSPECIFIED PointMark = 0
-	// It says that there is no value: a gap.
+	// The point has no recorded value.
 	PointMark_POINT_MARK_GAP PointMark = 1
-	// Its value or sum is NaN or infinite. Kept as it came, in no statistic and no baseline.
+	// The value or sum is NaN or infinite. It is stored but excluded from statistics and baselines.
 	PointMark_POINT_MARK_NON_FINITE PointMark = 2
-	// The first total that is known since its start: what was added is not.
+	// The first cumulative point seen for its start time, so the increase is unknown.
 	PointMark_POINT_MARK_FIRST PointMark = 3
-	// The total began again: its start is later, or it fell. All of it was added since.
+	// A counter reset: the start time advanced or the value decreased. The entire value is the
+	// increase.
 	PointMark_POINT_MARK_RESET PointMark = 4
 )
 
@@ -247,24 +248,26 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
 }
 
-// Series identifies a sequence of values. Names made by Triflow itself, each with the labels shown:
+// Series identifies a time series. Triflow generates these series:
 //
-//	service.request.rate        {service}          requests a second
-//	service.error.ratio         {service}          share of its requests with error status
-//	service.latency.p90         {service}          seconds, of its server and consumer spans
-//	service.self_time.p90       {service}          seconds, of a request less the time that its children cover
-//	service.own_error.ratio     {service}          share of its requests that failed though no child of them did
-//	service.root.ratio          {service}          share of its requests that start a trace
-//	edge.request.rate           {client, server}   calls a second
-//	edge.error.ratio            {client, server}   share of calls with error status
-//	edge.latency.p90            {client, server}   seconds
-//	edge.fanout                 {client, server}   calls for each request of the client
-//	log.template.rate           {service, template_id, severity}   records a second; severity is info, warn or error
+//   - service.request.rate {service}: requests per second
+//   - service.error.ratio {service}: fraction of requests with error status
+//   - service.latency.p90 {service}: duration of server and consumer spans, in seconds
+//   - service.self_time.p90 {service}: request time not covered by child spans, in seconds
+//   - service.own_error.ratio {service}: fraction of requests that failed without a failed child
+//   - service.root.ratio {service}: fraction of requests that start a trace
+//   - edge.request.rate {client, server}: calls per second
+//   - edge.error.ratio {client, server}: fraction of calls with error status
+//   - edge.latency.p90 {client, server}: call duration in seconds
+//   - edge.fanout {client, server}: calls per request served by the client
+//   - log.template.rate {service, template_id, severity}: records per second; severity is info,
+//     warn or error
 //
-// OTLP metrics keep their own name; their labels are service, service.instance.id and the point's attributes. A rising sum
-// becomes a rate a second; a histogram becomes <name>.rate, <name>.mean and, with buckets, <name>.p90. What they hold is
-// finite: a point without a value, or with one that is NaN or infinite, is in QueryMetrics only. Names that begin with
-// "service.", "edge." or "log.template." are refused in OTLP metrics, so that none passes for one of the above.
+// OTLP metrics keep their names and are labelled with service, service.instance.id and the point's
+// attributes. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+// <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
+// QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
+// that use them are rejected.
 type Series struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name, 1 to 256 bytes.
@@ -321,14 +324,13 @@ func (x *Series) GetLabels() map[string]string {
 
 // Point is one value of a series.
 type Point struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The series.
-	Series *Series `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Series *Series                `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
 	// End of the interval that the value covers.
-	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// The value.
-	Value float64 `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
-	// How many observations are behind the value: requests for a ratio, a quantile or a fan-out, events for a rate; 0: not known.
+	Time  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	Value float64                `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	// Sample size: the number of requests for a ratio, quantile or fan-out, or of events for a rate.
+	// 0 if unknown.
 	Weight        float64 `protobuf:"fixed64,4,opt,name=weight,proto3" json:"weight,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -392,7 +394,7 @@ func (x *Point) GetWeight() float64 {
 	return 0
 }
 
-// ObserveRequest carries points.
+// ObserveRequest contains points.
 type ObserveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 10000.
@@ -438,12 +440,12 @@ func (x *ObserveRequest) GetPoints() []*Point {
 	return nil
 }
 
-// ObserveResponse counts.
+// ObserveResponse reports how many points were accepted.
 type ObserveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Points taken.
+	// Number of accepted points.
 	Accepted uint32 `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// Points ignored: late, not finite, or beyond the limit of series.
+	// Number of points that were late, not finite, or over the series limit.
 	Ignored       uint32 `protobuf:"varint,2,opt,name=ignored,proto3" json:"ignored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -493,31 +495,29 @@ func (x *ObserveResponse) GetIgnored() uint32 {
 	return 0
 }
 
-// Anomaly is a stretch in which a series left its own past.
+// Anomaly is an interval during which a series deviated from its baseline.
 type Anomaly struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique; sorts by time.
-	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The series.
+	// Unique ID that sorts by creation time.
+	Id     string  `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Series *Series `protobuf:"bytes,2,opt,name=series,proto3" json:"series,omitempty"`
-	// The service it speaks of; for an edge, the called one.
-	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// Above or below.
+	// The affected service. For an edge, the server.
+	Service   string    `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	Direction Direction `protobuf:"varint,4,opt,name=direction,proto3,enum=triflow.anomaly.v1.Direction" json:"direction,omitempty"`
 	// Largest distance from the baseline in robust standard deviations, at least the threshold.
 	Score float64 `protobuf:"fixed64,5,opt,name=score,proto3" json:"score,omitempty"`
-	// The value at that point.
+	// The value at the point with the highest score.
 	Value float64 `protobuf:"fixed64,6,opt,name=value,proto3" json:"value,omitempty"`
-	// Median of the baseline, which never holds the points under test.
+	// Median of the baseline, which excludes the points being tested.
 	Expected float64 `protobuf:"fixed64,7,opt,name=expected,proto3" json:"expected,omitempty"`
 	// Scale of the baseline, in the unit of the value.
 	Scale float64 `protobuf:"fixed64,8,opt,name=scale,proto3" json:"scale,omitempty"`
 	// First and latest anomalous point.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	LastTime  *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	// Set when the series is back.
+	// When the series returned to normal. Unset while the anomaly is active.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// How sure it is, 0 to 1.
+	// Confidence from 0 to 1.
 	Confidence    float64 `protobuf:"fixed64,12,opt,name=confidence,proto3" json:"confidence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -637,19 +637,19 @@ func (x *Anomaly) GetConfidence() float64 {
 	return 0
 }
 
-// ListAnomaliesRequest filters.
+// ListAnomaliesRequest contains optional filters.
 type ListAnomaliesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A service that the series speaks of, as callee or caller.
+	// Matches series that name this service as service, client or server.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Anomalies that overlap [start_time, end_time); default: all kept.
+	// Anomalies that overlap [start_time, end_time). Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Only those that have not ended.
+	// Return only anomalies that have not ended.
 	Active bool `protobuf:"varint,4,opt,name=active,proto3" json:"active,omitempty"`
-	// Rows, 1 to 1000; default 100.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -785,11 +785,11 @@ func (x *ListAnomaliesResponse) GetNextPageToken() string {
 // QuerySeriesRequest selects series.
 type QuerySeriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name; empty: any.
+	// Name. Empty matches all.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// A label service, client or server has this value; empty: any.
+	// Matches the service, client or server label. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// [start_time, end_time); default: all kept.
+	// [start_time, end_time). Defaults to all retained data.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -856,10 +856,9 @@ func (x *QuerySeriesRequest) GetEndTime() *timestamppb.Timestamp {
 
 // SeriesPoints is a series with points.
 type SeriesPoints struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The series.
-	Series *Series `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
-	// End times.
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Series *Series                `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
+	// End time of each point's interval.
 	Times []*timestamppb.Timestamp `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"`
 	// Values, one for each time.
 	Values        []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
@@ -920,9 +919,8 @@ func (x *SeriesPoints) GetValues() []float64 {
 
 // QuerySeriesResponse lists series by name and labels.
 type QuerySeriesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The series.
-	Series        []*SeriesPoints `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Series        []*SeriesPoints        `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -964,26 +962,25 @@ func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
 	return nil
 }
 
-// MetricStream is one metric with one set of labels, of one scope. Metrics of one name that differ in type, temporality or
-// unit are streams of their own.
+// MetricStream is identified by metric name, labels, scope, type, temporality and unit.
 type MetricStream struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As it came.
+	// As received.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// As in Series.
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The instrumentation scope's name.
 	Scope string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
-	// As it came; numbers below are in it.
+	// Unit of all values in the stream, as received.
 	Unit        string      `protobuf:"bytes,4,opt,name=unit,proto3" json:"unit,omitempty"`
 	Type        MetricType  `protobuf:"varint,5,opt,name=type,proto3,enum=triflow.anomaly.v1.MetricType" json:"type,omitempty"`
 	Temporality Temporality `protobuf:"varint,6,opt,name=temporality,proto3,enum=triflow.anomaly.v1.Temporality" json:"temporality,omitempty"`
-	// Of a sum: it only rises.
+	// Whether a sum is monotonic.
 	Monotonic bool `protobuf:"varint,7,opt,name=monotonic,proto3" json:"monotonic,omitempty"`
-	// The last ones, oldest first.
+	// The most recent points, oldest first.
 	Points []*MetricPoint `protobuf:"bytes,8,rep,name=points,proto3" json:"points,omitempty"`
-	// Of all points since it is followed.
-	Figures       *StreamFigures `protobuf:"bytes,9,opt,name=figures,proto3" json:"figures,omitempty"`
+	// Statistics over all points since the stream was first seen.
+	Stats         *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1074,36 +1071,36 @@ func (x *MetricStream) GetPoints() []*MetricPoint {
 	return nil
 }
 
-func (x *MetricStream) GetFigures() *StreamFigures {
+func (x *MetricStream) GetStats() *StreamStats {
 	if x != nil {
-		return x.Figures
+		return x.Stats
 	}
 	return nil
 }
 
-// MetricPoint is a point as it came, with what was added since the one before. In JSON a double that is not finite is
-// "NaN", "Infinity" or "-Infinity", and a 64-bit integer is a string.
+// MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
+// doubles are "NaN", "Infinity" or "-Infinity", and 64-bit integers are strings.
 type MetricPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As it came; not set: 0.
+	// As received. Unset if the timestamp was 0.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Time      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// The value of a gauge or sum as it came; not set in a gap.
+	// Value of a gauge or sum. Unset for a gap.
 	//
 	// Types that are valid to be assigned to Value:
 	//
 	//	*MetricPoint_AsDouble
 	//	*MetricPoint_AsInt
 	Value isMetricPoint_Value `protobuf_oneof:"value"`
-	// The observations of a distribution as they came; not set in a gap.
+	// Observation count of a distribution. Unset for a gap.
 	Count *uint64 `protobuf:"varint,5,opt,name=count,proto3,oneof" json:"count,omitempty"`
-	// Their sum as it came; not set if it came without.
+	// Sum of the observations, if the sender provided it.
 	Sum *float64 `protobuf:"fixed64,6,opt,name=sum,proto3,oneof" json:"sum,omitempty"`
-	// Observations that were added; not set if that is not known. Never negative: after a reset all are new.
+	// Increase in count, if known. After a reset it equals count.
 	DeltaCount *uint64 `protobuf:"varint,7,opt,name=delta_count,json=deltaCount,proto3,oneof" json:"delta_count,omitempty"`
-	// What was added to the sum of a distribution, or to the value of a sum; finite; not set if that is not known.
+	// Increase in the sum of a distribution or the value of a sum, if known. Always finite.
 	DeltaSum *float64 `protobuf:"fixed64,8,opt,name=delta_sum,json=deltaSum,proto3,oneof" json:"delta_sum,omitempty"`
-	// None: nothing is odd.
+	// Empty for an ordinary point.
 	Marks         []PointMark `protobuf:"varint,9,rep,packed,name=marks,proto3,enum=triflow.anomaly.v1.PointMark" json:"marks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1229,23 +1226,24 @@ func (*MetricPoint_AsDouble) isMetricPoint_Value() {}
 
 func (*MetricPoint_AsInt) isMetricPoint_Value() {}
 
-// StreamFigures count the points of a stream, each once.
-type StreamFigures struct {
+// StreamStats summarizes the distinct points of a stream.
+type StreamStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Points with finite values only.
 	FiniteCount uint64 `protobuf:"varint,1,opt,name=finite_count,json=finiteCount,proto3" json:"finite_count,omitempty"`
-	// The mean of the values of a gauge or sum among them; not set without one.
+	// Mean of the finite gauge or sum values. Unset if there are none.
 	FiniteMean *float64 `protobuf:"fixed64,2,opt,name=finite_mean,json=finiteMean,proto3,oneof" json:"finite_mean,omitempty"`
 	// Points with POINT_MARK_NON_FINITE, _GAP and _RESET.
 	NonFiniteCount uint64 `protobuf:"varint,3,opt,name=non_finite_count,json=nonFiniteCount,proto3" json:"non_finite_count,omitempty"`
 	Gaps           uint64 `protobuf:"varint,4,opt,name=gaps,proto3" json:"gaps,omitempty"`
 	Resets         uint64 `protobuf:"varint,5,opt,name=resets,proto3" json:"resets,omitempty"`
-	// Points that came again: of a start and time that were known. They change nothing.
+	// Points ignored because their start time and time had already been seen.
 	Duplicates uint64 `protobuf:"varint,6,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
-	// Points that were ignored because they came too late: a total behind a later one of the same start, or a point older
-	// than all that are kept.
+	// Points ignored because they were older than all retained points, or older than another
+	// cumulative point with the same start time.
 	Late uint64 `protobuf:"varint,7,opt,name=late,proto3" json:"late,omitempty"`
-	// Quantiles of all observations, from the start of the first total on; not set without buckets or observations.
+	// Quantiles of all observations since the first start time. Unset without buckets or
+	// observations.
 	P50           *float64 `protobuf:"fixed64,8,opt,name=p50,proto3,oneof" json:"p50,omitempty"`
 	P90           *float64 `protobuf:"fixed64,9,opt,name=p90,proto3,oneof" json:"p90,omitempty"`
 	P99           *float64 `protobuf:"fixed64,10,opt,name=p99,proto3,oneof" json:"p99,omitempty"`
@@ -1253,20 +1251,20 @@ type StreamFigures struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *StreamFigures) Reset() {
-	*x = StreamFigures{}
+func (x *StreamStats) Reset() {
+	*x = StreamStats{}
 	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *StreamFigures) String() string {
+func (x *StreamStats) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*StreamFigures) ProtoMessage() {}
+func (*StreamStats) ProtoMessage() {}
 
-func (x *StreamFigures) ProtoReflect() protoreflect.Message {
+func (x *StreamStats) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1278,75 +1276,75 @@ func (x *StreamFigures) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use StreamFigures.ProtoReflect.Descriptor instead.
-func (*StreamFigures) Descriptor() ([]byte, []int) {
+// Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
+func (*StreamStats) Descriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *StreamFigures) GetFiniteCount() uint64 {
+func (x *StreamStats) GetFiniteCount() uint64 {
 	if x != nil {
 		return x.FiniteCount
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetFiniteMean() float64 {
+func (x *StreamStats) GetFiniteMean() float64 {
 	if x != nil && x.FiniteMean != nil {
 		return *x.FiniteMean
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetNonFiniteCount() uint64 {
+func (x *StreamStats) GetNonFiniteCount() uint64 {
 	if x != nil {
 		return x.NonFiniteCount
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetGaps() uint64 {
+func (x *StreamStats) GetGaps() uint64 {
 	if x != nil {
 		return x.Gaps
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetResets() uint64 {
+func (x *StreamStats) GetResets() uint64 {
 	if x != nil {
 		return x.Resets
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetDuplicates() uint64 {
+func (x *StreamStats) GetDuplicates() uint64 {
 	if x != nil {
 		return x.Duplicates
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetLate() uint64 {
+func (x *StreamStats) GetLate() uint64 {
 	if x != nil {
 		return x.Late
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetP50() float64 {
+func (x *StreamStats) GetP50() float64 {
 	if x != nil && x.P50 != nil {
 		return *x.P50
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetP90() float64 {
+func (x *StreamStats) GetP90() float64 {
 	if x != nil && x.P90 != nil {
 		return *x.P90
 	}
 	return 0
 }
 
-func (x *StreamFigures) GetP99() float64 {
+func (x *StreamStats) GetP99() float64 {
 	if x != nil && x.P99 != nil {
 		return *x.P99
 	}
@@ -1356,16 +1354,17 @@ func (x *StreamFigures) GetP99() float64 {
 // QueryMetricsRequest selects streams.
 type QueryMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name; empty: any.
+	// Name. Empty matches all.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Label service; empty: any.
+	// Matches the service label. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Points in [start_time, end_time); default: all kept. The figures are of all points.
+	// Restricts points, but not statistics, to [start_time, end_time). Defaults to all retained
+	// points.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Streams, 1 to 1000; default 100.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1445,9 +1444,8 @@ func (x *QueryMetricsRequest) GetPageToken() string {
 
 // QueryMetricsResponse is a page of streams.
 type QueryMetricsResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The streams.
-	Streams []*MetricStream `protobuf:"bytes,1,rep,name=streams,proto3" json:"streams,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Streams []*MetricStream        `protobuf:"bytes,1,rep,name=streams,proto3" json:"streams,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1559,7 +1557,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x05times\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\x05times\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\x01R\x06values\"O\n" +
 	"\x13QuerySeriesResponse\x128\n" +
-	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\xd8\x03\n" +
+	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\xd2\x03\n" +
 	"\fMetricStream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
 	"\x06labels\x18\x02 \x03(\v2,.triflow.anomaly.v1.MetricStream.LabelsEntryR\x06labels\x12\x14\n" +
@@ -1568,8 +1566,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04type\x18\x05 \x01(\x0e2\x1e.triflow.anomaly.v1.MetricTypeR\x04type\x12A\n" +
 	"\vtemporality\x18\x06 \x01(\x0e2\x1f.triflow.anomaly.v1.TemporalityR\vtemporality\x12\x1c\n" +
 	"\tmonotonic\x18\a \x01(\bR\tmonotonic\x127\n" +
-	"\x06points\x18\b \x03(\v2\x1f.triflow.anomaly.v1.MetricPointR\x06points\x12;\n" +
-	"\afigures\x18\t \x01(\v2!.triflow.anomaly.v1.StreamFiguresR\afigures\x1a9\n" +
+	"\x06points\x18\b \x03(\v2\x1f.triflow.anomaly.v1.MetricPointR\x06points\x125\n" +
+	"\x05stats\x18\t \x01(\v2\x1f.triflow.anomaly.v1.StreamStatsR\x05stats\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x03\n" +
@@ -1590,8 +1588,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04_sumB\x0e\n" +
 	"\f_delta_countB\f\n" +
 	"\n" +
-	"_delta_sum\"\xcf\x02\n" +
-	"\rStreamFigures\x12!\n" +
+	"_delta_sum\"\xcd\x02\n" +
+	"\vStreamStats\x12!\n" +
 	"\ffinite_count\x18\x01 \x01(\x04R\vfiniteCount\x12$\n" +
 	"\vfinite_mean\x18\x02 \x01(\x01H\x00R\n" +
 	"finiteMean\x88\x01\x01\x12(\n" +
@@ -1682,7 +1680,7 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(*QuerySeriesResponse)(nil),   // 13: triflow.anomaly.v1.QuerySeriesResponse
 	(*MetricStream)(nil),          // 14: triflow.anomaly.v1.MetricStream
 	(*MetricPoint)(nil),           // 15: triflow.anomaly.v1.MetricPoint
-	(*StreamFigures)(nil),         // 16: triflow.anomaly.v1.StreamFigures
+	(*StreamStats)(nil),           // 16: triflow.anomaly.v1.StreamStats
 	(*QueryMetricsRequest)(nil),   // 17: triflow.anomaly.v1.QueryMetricsRequest
 	(*QueryMetricsResponse)(nil),  // 18: triflow.anomaly.v1.QueryMetricsResponse
 	nil,                           // 19: triflow.anomaly.v1.Series.LabelsEntry
@@ -1711,7 +1709,7 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	1,  // 18: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
 	2,  // 19: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
 	15, // 20: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	16, // 21: triflow.anomaly.v1.MetricStream.figures:type_name -> triflow.anomaly.v1.StreamFigures
+	16, // 21: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
 	21, // 22: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
 	21, // 23: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
 	3,  // 24: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark

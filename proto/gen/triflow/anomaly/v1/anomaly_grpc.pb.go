@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: triflow/anomaly/v1/anomaly.proto
 
-// Package triflow.anomaly.v1 keeps short series and finds what leaves its own past.
+// Package triflow.anomaly.v1 stores time series and detects deviations from their baselines.
 
 package anomalyv1
 
@@ -31,18 +31,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AnomalyService takes points, from other services and from OTLP metrics, and gives anomalies.
+// AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
 type AnomalyServiceClient interface {
-	// Observe adds points. A point at or before the last one of its series is counted and ignored.
-	// Errors: INVALID_ARGUMENT (no name, more than 32 labels, more than 10000 points). Not for points of value NaN or
-	// infinite: they are counted and ignored.
+	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
+	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
+	// more than 10000 points).
 	Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (*ObserveResponse, error)
-	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(ctx context.Context, in *ListAnomaliesRequest, opts ...grpc.CallOption) (*ListAnomaliesResponse, error)
-	// QuerySeries gives the points of the series that match, at most 1000 series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
 	QuerySeries(ctx context.Context, in *QuerySeriesRequest, opts ...grpc.CallOption) (*QuerySeriesResponse, error)
-	// QueryMetrics lists the streams of OTLP metrics, by name and then as they came first, with their last points as they
-	// were read. Errors: INVALID_ARGUMENT with the faulty field.
+	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
+	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(ctx context.Context, in *QueryMetricsRequest, opts ...grpc.CallOption) (*QueryMetricsResponse, error)
 }
 
@@ -98,18 +98,18 @@ func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, in *QueryMetric
 // All implementations must embed UnimplementedAnomalyServiceServer
 // for forward compatibility.
 //
-// AnomalyService takes points, from other services and from OTLP metrics, and gives anomalies.
+// AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
 type AnomalyServiceServer interface {
-	// Observe adds points. A point at or before the last one of its series is counted and ignored.
-	// Errors: INVALID_ARGUMENT (no name, more than 32 labels, more than 10000 points). Not for points of value NaN or
-	// infinite: they are counted and ignored.
+	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
+	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
+	// more than 10000 points).
 	Observe(context.Context, *ObserveRequest) (*ObserveResponse, error)
-	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error)
-	// QuerySeries gives the points of the series that match, at most 1000 series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
 	QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error)
-	// QueryMetrics lists the streams of OTLP metrics, by name and then as they came first, with their last points as they
-	// were read. Errors: INVALID_ARGUMENT with the faulty field.
+	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
+	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error)
 	mustEmbedUnimplementedAnomalyServiceServer()
 }

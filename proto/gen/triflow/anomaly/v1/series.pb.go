@@ -30,7 +30,7 @@ const (
 	ResultType_RESULT_TYPE_UNSPECIFIED ResultType = 0
 	// One number, without labels.
 	ResultType_RESULT_TYPE_SCALAR ResultType = 1
-	// One text.
+	// One string.
 	ResultType_RESULT_TYPE_STRING ResultType = 2
 	// One sample for each series.
 	ResultType_RESULT_TYPE_VECTOR ResultType = 3
@@ -83,15 +83,16 @@ func (ResultType) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{0}
 }
 
-// Selection says which series are meant.
+// Selection filters series by labels and time.
 type Selection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Selectors such as up{job="cart"}, at most 100; a series matches if one of them does. None: all series.
+	// Up to 100 selectors such as up{job="cart"}. A series must match at least one. Empty matches
+	// all.
 	Selectors []string `protobuf:"bytes,1,rep,name=selectors,proto3" json:"selectors,omitempty"`
-	// Series with samples in [start_time, end_time]; default: all kept.
+	// Series with samples in [start_time, end_time]. Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// How many to give, 1 to 100000; default 100000. What is left out is told by a warning.
+	// Maximum number of results, 1 to 100000 (the default). Truncation adds a warning.
 	Limit         int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -155,18 +156,18 @@ func (x *Selection) GetLimit() int32 {
 	return 0
 }
 
-// QueryRequest asks for one time.
+// QueryRequest is an instant query.
 type QueryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// PromQL.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	// Default: now.
 	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// How long it may take, up to 1 minute, which is the default.
+	// Evaluation timeout, at most 1 minute (the default).
 	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// How many series to give, 1 to 100000; default 100000. What is left out is told by a warning.
+	// Maximum number of series, 1 to 100000 (the default). Truncation adds a warning.
 	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// For how long the last sample of a series holds, up to 1 day; default 5 minutes.
+	// Lookback delta, at most 1 day. Defaults to 5 minutes.
 	Lookback      *durationpb.Duration `protobuf:"bytes,5,opt,name=lookback,proto3" json:"lookback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -237,7 +238,7 @@ func (x *QueryRequest) GetLookback() *durationpb.Duration {
 	return nil
 }
 
-// QueryResponse is what an expression comes to at one time.
+// QueryResponse contains the result of an instant query.
 type QueryResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Result        *QueryResult           `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
@@ -282,14 +283,14 @@ func (x *QueryResponse) GetResult() *QueryResult {
 	return nil
 }
 
-// QueryRangeRequest asks for the times start_time, start_time + step and so on, up to end_time.
+// QueryRangeRequest is a query evaluated at every step from start_time to end_time.
 type QueryRangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// PromQL for an instant vector or a scalar.
 	Query     string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// At least 1 ms, so that there are at most 11000 steps.
+	// At least 1 ms. The range may contain at most 11000 steps.
 	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
 	// As in QueryRequest.
 	Timeout       *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
@@ -378,7 +379,7 @@ func (x *QueryRangeRequest) GetLookback() *durationpb.Duration {
 	return nil
 }
 
-// QueryRangeResponse is what an expression comes to over a range: a matrix.
+// QueryRangeResponse contains the resulting matrix.
 type QueryRangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Result        *QueryResult           `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
@@ -427,11 +428,11 @@ func (x *QueryRangeResponse) GetResult() *QueryResult {
 type QueryResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Type  ResultType             `protobuf:"varint,1,opt,name=type,proto3,enum=triflow.anomaly.v1.ResultType" json:"type,omitempty"`
-	// Of a scalar, vector or matrix.
+	// Set for scalar, vector and matrix results.
 	Series []*SampleStream `protobuf:"bytes,2,rep,name=series,proto3" json:"series,omitempty"`
-	// Of a string, whose time is that of the one sample.
+	// Set for string results. The timestamp is that of the only sample in series.
 	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	// What makes the value doubtful, and what is merely good to know.
+	// PromQL warning and info annotations.
 	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Infos         []string `protobuf:"bytes,5,rep,name=infos,proto3" json:"infos,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -506,9 +507,9 @@ func (x *QueryResult) GetInfos() []string {
 // SampleStream is a series with samples.
 type SampleStream struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name is the label __name__, if it has one.
+	// Includes the metric name, if any, as __name__.
 	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Unix ms, and the value of each. A value may be NaN or infinite.
+	// Parallel lists of Unix milliseconds and values. Values may be NaN or infinite.
 	Times  []int64   `protobuf:"varint,2,rep,packed,name=times,proto3" json:"times,omitempty"`
 	Values []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
 	// Samples that are native histograms.
@@ -575,14 +576,14 @@ func (x *SampleStream) GetHistograms() []*HistogramSample {
 	return nil
 }
 
-// HistogramSample is a distribution at a time.
+// HistogramSample is a native histogram sample.
 type HistogramSample struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unix ms.
 	Time  int64   `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
 	Count float64 `protobuf:"fixed64,2,opt,name=count,proto3" json:"count,omitempty"`
 	Sum   float64 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
-	// Those with observations, by lower bound.
+	// Non-empty buckets, ordered by lower bound.
 	Buckets       []*HistogramBucket `protobuf:"bytes,4,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -771,7 +772,7 @@ func (x *LabelSet) GetLabels() map[string]string {
 // ListSeriesRequest selects series.
 type ListSeriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// With at least one selector.
+	// Must contain at least one selector.
 	Selection     *Selection `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -968,7 +969,7 @@ func (x *ListLabelNamesResponse) GetWarnings() []string {
 // ListLabelValuesRequest selects series and one of their labels.
 type ListLabelValuesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// __name__ for the names of the series.
+	// Label name. Use __name__ to list metric names.
 	Label         string     `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	Selection     *Selection `protobuf:"bytes,2,opt,name=selection,proto3" json:"selection,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1075,9 +1076,9 @@ func (x *ListLabelValuesResponse) GetWarnings() []string {
 // ListMetadataRequest selects metrics.
 type ListMetadataRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: all.
+	// Empty matches all.
 	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
-	// How many to give, 1 to 100000; default 100000.
+	// Maximum number of results, 1 to 100000 (the default).
 	Limit         int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1172,11 +1173,11 @@ func (x *ListMetadataResponse) GetMetrics() []*MetricMetadata {
 	return nil
 }
 
-// MetricMetadata tells about a metric what came with it last.
+// MetricMetadata is the most recently received metadata of a metric.
 type MetricMetadata struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As Prometheus has it: counter, gauge, histogram, summary or unknown.
+	// Prometheus type: counter, gauge, histogram, summary or unknown.
 	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	Unit          string `protobuf:"bytes,3,opt,name=unit,proto3" json:"unit,omitempty"`
 	Help          string `protobuf:"bytes,4,opt,name=help,proto3" json:"help,omitempty"`
@@ -1245,9 +1246,9 @@ func (x *MetricMetadata) GetHelp() string {
 // QueryExemplarsRequest selects exemplars.
 type QueryExemplarsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PromQL; the exemplars are those of all series that it reads.
+	// PromQL expression. Exemplars of every series it selects are returned.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Default: all kept.
+	// Defaults to all retained data.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1403,7 +1404,7 @@ func (x *SeriesExemplars) GetExemplars() []*Exemplar {
 	return nil
 }
 
-// Exemplar is one observation, which its labels lead to: trace_id, span_id.
+// Exemplar is an observation linked to a trace by its trace_id and span_id labels.
 type Exemplar struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Labels map[string]string      `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -1465,7 +1466,7 @@ func (x *Exemplar) GetTime() int64 {
 	return 0
 }
 
-// FormatQueryRequest carries an expression.
+// FormatQueryRequest contains an expression.
 type FormatQueryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// PromQL.
@@ -1511,7 +1512,7 @@ func (x *FormatQueryRequest) GetQuery() string {
 	return ""
 }
 
-// FormatQueryResponse carries it in its usual form.
+// FormatQueryResponse contains the formatted expression.
 type FormatQueryResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Query         string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
@@ -1556,10 +1557,10 @@ func (x *FormatQueryResponse) GetQuery() string {
 	return ""
 }
 
-// WriteMetricsRequest carries metrics.
+// WriteMetricsRequest contains metrics.
 type WriteMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An ExportMetricsServiceRequest of OTLP.
+	// An encoded OTLP ExportMetricsServiceRequest.
 	Metrics       []byte `protobuf:"bytes,1,opt,name=metrics,proto3" json:"metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1606,8 +1607,8 @@ func (x *WriteMetricsRequest) GetMetrics() []byte {
 type WriteMetricsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Stored uint32                 `protobuf:"varint,1,opt,name=stored,proto3" json:"stored,omitempty"`
-	// Late, invalid, or of series beyond the bound.
-	Refused       uint32 `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
+	// Samples that were late, invalid or over the series limit.
+	Rejected      uint32 `protobuf:"varint,2,opt,name=rejected,proto3" json:"rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,9 +1650,9 @@ func (x *WriteMetricsResponse) GetStored() uint32 {
 	return 0
 }
 
-func (x *WriteMetricsResponse) GetRefused() uint32 {
+func (x *WriteMetricsResponse) GetRejected() uint32 {
 	if x != nil {
-		return x.Refused
+		return x.Rejected
 	}
 	return 0
 }
@@ -1769,10 +1770,10 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x13FormatQueryResponse\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\"/\n" +
 	"\x13WriteMetricsRequest\x12\x18\n" +
-	"\ametrics\x18\x01 \x01(\fR\ametrics\"H\n" +
+	"\ametrics\x18\x01 \x01(\fR\ametrics\"J\n" +
 	"\x14WriteMetricsResponse\x12\x16\n" +
-	"\x06stored\x18\x01 \x01(\rR\x06stored\x12\x18\n" +
-	"\arefused\x18\x02 \x01(\rR\arefused*\x89\x01\n" +
+	"\x06stored\x18\x01 \x01(\rR\x06stored\x12\x1a\n" +
+	"\brejected\x18\x02 \x01(\rR\brejected*\x89\x01\n" +
 	"\n" +
 	"ResultType\x12\x1b\n" +
 	"\x17RESULT_TYPE_UNSPECIFIED\x10\x00\x12\x16\n" +

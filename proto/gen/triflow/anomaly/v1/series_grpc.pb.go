@@ -34,30 +34,33 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SeriesService answers PromQL over OTLP metrics, named as Prometheus names them, and over Triflow's own figures, whose
-// names begin with "triflow_". The gateway serves it as the HTTP API of Prometheus under /prometheus.
-// Limits: 10 million samples in memory for a query, 2 million numbers in an answer, a minute of time, 8 queries at once.
-// Errors of all: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED; UNAVAILABLE when the service has stopped.
+// SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over
+// Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
+// Prometheus HTTP API under /prometheus.
+//
+// A query may load 10 million samples, return 2 million values and run for one minute. At most 8
+// queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
+// UNAVAILABLE after shutdown.
 type SeriesServiceClient interface {
-	// Query evaluates an expression at one time. Errors: FAILED_PRECONDITION when it cannot be evaluated,
-	// RESOURCE_EXHAUSTED beyond a limit.
+	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
+	// RESOURCE_EXHAUSTED if a limit is exceeded.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (*QueryResponse, error)
-	// QueryRange evaluates an expression at the steps of a range. Errors: as Query.
+	// QueryRange evaluates a range query. It returns the same errors as Query.
 	QueryRange(ctx context.Context, in *QueryRangeRequest, opts ...grpc.CallOption) (*QueryRangeResponse, error)
-	// ListSeries gives the label sets of the series that match.
+	// ListSeries returns the label sets of the series that match.
 	ListSeries(ctx context.Context, in *ListSeriesRequest, opts ...grpc.CallOption) (*ListSeriesResponse, error)
-	// ListLabelNames gives the names of labels, in order.
+	// ListLabelNames returns sorted label names.
 	ListLabelNames(ctx context.Context, in *ListLabelNamesRequest, opts ...grpc.CallOption) (*ListLabelNamesResponse, error)
-	// ListLabelValues gives the values of a label, in order.
+	// ListLabelValues returns the sorted values of a label.
 	ListLabelValues(ctx context.Context, in *ListLabelValuesRequest, opts ...grpc.CallOption) (*ListLabelValuesResponse, error)
-	// ListMetadata gives type, unit and description of the metrics that came since the service started.
+	// ListMetadata returns the type, unit and description of metrics received since startup.
 	ListMetadata(ctx context.Context, in *ListMetadataRequest, opts ...grpc.CallOption) (*ListMetadataResponse, error)
-	// QueryExemplars gives the exemplars of the series that an expression selects.
+	// QueryExemplars returns the exemplars of the series that an expression selects.
 	QueryExemplars(ctx context.Context, in *QueryExemplarsRequest, opts ...grpc.CallOption) (*QueryExemplarsResponse, error)
-	// FormatQuery writes an expression in its usual form.
+	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(ctx context.Context, in *FormatQueryRequest, opts ...grpc.CallOption) (*FormatQueryResponse, error)
-	// WriteMetrics keeps metrics that nobody judges, since they are figures which are judged already. What came before changes
-	// nothing. Errors: INTERNAL when they have to be sent again.
+	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
+	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(ctx context.Context, in *WriteMetricsRequest, opts ...grpc.CallOption) (*WriteMetricsResponse, error)
 }
 
@@ -163,30 +166,33 @@ func (c *seriesServiceClient) WriteMetrics(ctx context.Context, in *WriteMetrics
 // All implementations must embed UnimplementedSeriesServiceServer
 // for forward compatibility.
 //
-// SeriesService answers PromQL over OTLP metrics, named as Prometheus names them, and over Triflow's own figures, whose
-// names begin with "triflow_". The gateway serves it as the HTTP API of Prometheus under /prometheus.
-// Limits: 10 million samples in memory for a query, 2 million numbers in an answer, a minute of time, 8 queries at once.
-// Errors of all: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED; UNAVAILABLE when the service has stopped.
+// SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over
+// Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
+// Prometheus HTTP API under /prometheus.
+//
+// A query may load 10 million samples, return 2 million values and run for one minute. At most 8
+// queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
+// UNAVAILABLE after shutdown.
 type SeriesServiceServer interface {
-	// Query evaluates an expression at one time. Errors: FAILED_PRECONDITION when it cannot be evaluated,
-	// RESOURCE_EXHAUSTED beyond a limit.
+	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
+	// RESOURCE_EXHAUSTED if a limit is exceeded.
 	Query(context.Context, *QueryRequest) (*QueryResponse, error)
-	// QueryRange evaluates an expression at the steps of a range. Errors: as Query.
+	// QueryRange evaluates a range query. It returns the same errors as Query.
 	QueryRange(context.Context, *QueryRangeRequest) (*QueryRangeResponse, error)
-	// ListSeries gives the label sets of the series that match.
+	// ListSeries returns the label sets of the series that match.
 	ListSeries(context.Context, *ListSeriesRequest) (*ListSeriesResponse, error)
-	// ListLabelNames gives the names of labels, in order.
+	// ListLabelNames returns sorted label names.
 	ListLabelNames(context.Context, *ListLabelNamesRequest) (*ListLabelNamesResponse, error)
-	// ListLabelValues gives the values of a label, in order.
+	// ListLabelValues returns the sorted values of a label.
 	ListLabelValues(context.Context, *ListLabelValuesRequest) (*ListLabelValuesResponse, error)
-	// ListMetadata gives type, unit and description of the metrics that came since the service started.
+	// ListMetadata returns the type, unit and description of metrics received since startup.
 	ListMetadata(context.Context, *ListMetadataRequest) (*ListMetadataResponse, error)
-	// QueryExemplars gives the exemplars of the series that an expression selects.
+	// QueryExemplars returns the exemplars of the series that an expression selects.
 	QueryExemplars(context.Context, *QueryExemplarsRequest) (*QueryExemplarsResponse, error)
-	// FormatQuery writes an expression in its usual form.
+	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *FormatQueryRequest) (*FormatQueryResponse, error)
-	// WriteMetrics keeps metrics that nobody judges, since they are figures which are judged already. What came before changes
-	// nothing. Errors: INTERNAL when they have to be sent again.
+	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
+	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *WriteMetricsRequest) (*WriteMetricsResponse, error)
 	mustEmbedUnimplementedSeriesServiceServer()
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: triflow/assembly/v1/assembly.proto
 
-// Package triflow.assembly.v1 serves traces, services and the graph between them.
+// Package triflow.assembly.v1 serves traces, service statistics and the service graph.
 
 package assemblyv1
 
@@ -27,18 +27,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// NodeKind tells how a node of the graph is known.
+// NodeKind is the type of a node in the service graph.
 type NodeKind int32
 
 const (
 	NodeKind_NODE_KIND_UNSPECIFIED NodeKind = 0
-	// It sends spans itself.
+	// An instrumented service.
 	NodeKind_NODE_KIND_SERVICE NodeKind = 1
-	// Known from its clients' spans only: a database.
+	// A database, inferred from client spans.
 	NodeKind_NODE_KIND_DATABASE NodeKind = 2
-	// Known from its clients' spans only: a message broker.
+	// A message broker, inferred from client spans.
 	NodeKind_NODE_KIND_QUEUE NodeKind = 3
-	// Known from its clients' spans only: anything else.
+	// Any other dependency inferred from client spans.
 	NodeKind_NODE_KIND_EXTERNAL NodeKind = 4
 )
 
@@ -87,16 +87,16 @@ func (NodeKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{0}
 }
 
-// TraceState tells how far a trace is.
+// TraceState indicates whether a trace is live, complete or incomplete.
 type TraceState int32
 
 const (
 	TraceState_TRACE_STATE_UNSPECIFIED TraceState = 0
-	// Spans may still come; undecided.
+	// The trace is live: more spans may arrive and no decision has been applied.
 	TraceState_TRACE_STATE_OPEN TraceState = 1
-	// Decided with root seen and every parent present, and all that came is there.
+	// The root and every parent are present, and all received spans were stored.
 	TraceState_TRACE_STATE_COMPLETE TraceState = 2
-	// Decided, but something is missing; incomplete_reason says what.
+	// The trace is stored with missing spans. See incomplete_reason.
 	TraceState_TRACE_STATE_INCOMPLETE TraceState = 3
 )
 
@@ -143,16 +143,16 @@ func (TraceState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
 }
 
-// TracePhase tells how far the life of a trace has gone. It only ever rises.
+// TracePhase is the lifecycle stage of a trace. It never decreases.
 type TracePhase int32
 
 const (
 	TracePhase_TRACE_PHASE_UNSPECIFIED TracePhase = 0
-	// Spans are awaited; nothing is decided.
+	// Waiting for spans.
 	TracePhase_TRACE_PHASE_OPEN TracePhase = 1
 	// Decided and stored.
 	TracePhase_TRACE_PHASE_SETTLED TracePhase = 2
-	// Spans that came after the decision have joined it since.
+	// Late spans were appended after the decision.
 	TracePhase_TRACE_PHASE_AMENDED TracePhase = 3
 )
 
@@ -249,12 +249,12 @@ func (StatusFilter) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
 }
 
-// FindingKind names what is wrong with a trace.
+// FindingKind is a type of structural problem in a trace.
 type FindingKind int32
 
 const (
 	FindingKind_FINDING_KIND_UNSPECIFIED FindingKind = 0
-	// The parent never came.
+	// The parent span was not received.
 	FindingKind_FINDING_KIND_ORPHAN FindingKind = 1
 	// More than one root.
 	FindingKind_FINDING_KIND_SEVERAL_ROOTS FindingKind = 2
@@ -321,18 +321,18 @@ func (FindingKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
 }
 
-// SpanPlace tells how a span stands in the forest that its trace is.
+// SpanPlace is the position of a span in the trace's span forest.
 type SpanPlace int32
 
 const (
 	SpanPlace_SPAN_PLACE_UNSPECIFIED SpanPlace = 0
-	// Its parent is there, and it hangs under it.
+	// The span's parent is present.
 	SpanPlace_SPAN_PLACE_CHILD SpanPlace = 1
-	// It names no parent.
+	// The span has no parent ID.
 	SpanPlace_SPAN_PLACE_ROOT SpanPlace = 2
-	// The parent that it names never came.
+	// The span's parent was not received.
 	SpanPlace_SPAN_PLACE_ORPHAN SpanPlace = 3
-	// It is its own ancestor, and stands at the top because the cycle was cut there.
+	// The span is treated as a root to break a parent cycle.
 	SpanPlace_SPAN_PLACE_CYCLE_CUT SpanPlace = 4
 )
 
@@ -381,14 +381,14 @@ func (SpanPlace) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
 }
 
-// ControlPattern names a way in which the control flow of a trace went wrong.
+// ControlPattern is a class of control flow fault.
 type ControlPattern int32
 
 const (
 	ControlPattern_CONTROL_PATTERN_UNSPECIFIED ControlPattern = 0
-	// A span's parent never arrived: its context came from somewhere that is not seen, or got lost.
+	// A parent span is missing: the caller does not export spans, or context propagation is broken.
 	ControlPattern_CONTROL_PATTERN_LOST_SIGNAL ControlPattern = 1
-	// Spans that create each other in a circle, or a request that comes back to where it was without getting on.
+	// Spans create each other recursively, or a request revisits a service without progress.
 	ControlPattern_CONTROL_PATTERN_LOOP ControlPattern = 2
 	// Two sources decided differently about the trace.
 	ControlPattern_CONTROL_PATTERN_CONFLICT ControlPattern = 3
@@ -437,14 +437,14 @@ func (ControlPattern) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
 }
 
-// CriticalPathStatus tells how far the path can be trusted.
+// CriticalPathStatus indicates whether the critical path is fully known.
 type CriticalPathStatus int32
 
 const (
 	CriticalPathStatus_CRITICAL_PATH_STATUS_UNSPECIFIED CriticalPathStatus = 0
-	// The segments tile the whole trace.
+	// The segments cover the entire trace.
 	CriticalPathStatus_CRITICAL_PATH_STATUS_COMPLETE CriticalPathStatus = 1
-	// Parts are unknown; reason says which.
+	// Parts of the path are unknown. See reason.
 	CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL CriticalPathStatus = 2
 )
 
@@ -489,14 +489,14 @@ func (CriticalPathStatus) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
 }
 
-// SpanRelation tells how the start of a span, or an event in it, stands to that of another one, by all that is known.
+// SpanRelation is the happens-before relation between two span starts or events.
 type SpanRelation int32
 
 const (
 	SpanRelation_SPAN_RELATION_UNSPECIFIED SpanRelation = 0
-	// It happened before.
+	// The first happened before the second.
 	SpanRelation_SPAN_RELATION_BEFORE SpanRelation = 1
-	// It happened after.
+	// The first happened after the second.
 	SpanRelation_SPAN_RELATION_AFTER SpanRelation = 2
 	// Neither happened before the other.
 	SpanRelation_SPAN_RELATION_CONCURRENT SpanRelation = 3
@@ -545,16 +545,16 @@ func (SpanRelation) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
 }
 
-// SectionShape tells how the spans of a section stand to each other.
+// SectionShape describes how the spans of a section are ordered.
 type SectionShape int32
 
 const (
 	SectionShape_SECTION_SHAPE_UNSPECIFIED SectionShape = 0
 	// Each ended before the next began.
 	SectionShape_SECTION_SHAPE_SEQUENTIAL SectionShape = 1
-	// Some are in no order, though no two ran at one time.
+	// Some spans are unordered, but none overlap in time.
 	SectionShape_SECTION_SHAPE_CONCURRENT SectionShape = 2
-	// At some time two of them ran.
+	// At least two spans overlap in time.
 	SectionShape_SECTION_SHAPE_PARALLEL SectionShape = 3
 )
 
@@ -605,15 +605,15 @@ func (SectionShape) EnumDescriptor() ([]byte, []int) {
 type FlameFormat int32
 
 const (
-	// None: frames are filled, and file is not.
+	// Return frames instead of a file.
 	FlameFormat_FLAME_FORMAT_UNSPECIFIED FlameFormat = 0
-	// A line a stack, with nanoseconds; in a difference, what was before what is.
+	// Folded stacks in nanoseconds. A diff has two values per line, baseline first.
 	FlameFormat_FLAME_FORMAT_FOLDED FlameFormat = 1
 	// For go tool pprof.
 	FlameFormat_FLAME_FORMAT_PPROF FlameFormat = 2
 	// For www.speedscope.app.
 	FlameFormat_FLAME_FORMAT_SPEEDSCOPE FlameFormat = 3
-	// A picture.
+	// An SVG image.
 	FlameFormat_FLAME_FORMAT_SVG FlameFormat = 4
 )
 
@@ -662,21 +662,20 @@ func (FlameFormat) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
 }
 
-// ControlState is how far the control flow of a trace is. There is one way through: CREATE, SAMPLE, PROPAGATE, EXPORT,
-// TERMINATE.
+// ControlState is a state of the per-trace state machine. States are entered in the order listed.
 type ControlState int32
 
 const (
 	ControlState_CONTROL_STATE_UNSPECIFIED ControlState = 0
-	// Spans come in; nothing is decided.
+	// Spans are arriving and there is no decision.
 	ControlState_CONTROL_STATE_CREATE ControlState = 1
 	// There is a binding decision.
 	ControlState_CONTROL_STATE_SAMPLE ControlState = 2
-	// The decision has reached all spans of the trace that are here.
+	// The decision has been applied to all received spans.
 	ControlState_CONTROL_STATE_PROPAGATE ControlState = 3
-	// What was decided is on disk: the kept spans, or that they were dropped.
+	// The kept spans, or the record of the drop, are on disk.
 	ControlState_CONTROL_STATE_EXPORT ControlState = 4
-	// The senders need not keep the spans any more. Spans that still come follow the decision.
+	// The spans have been acknowledged to ingestion. Late spans follow the decision.
 	ControlState_CONTROL_STATE_TERMINATE ControlState = 5
 )
 
@@ -727,12 +726,12 @@ func (ControlState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
 }
 
-// ControlEvent moves the control flow of a trace on.
+// ControlEvent triggers a transition between control states.
 type ControlEvent int32
 
 const (
 	ControlEvent_CONTROL_EVENT_UNSPECIFIED ControlEvent = 0
-	// A span came. The only event that may come again, and only in state CREATE.
+	// A span arrived. This is the only event that can repeat, and only in state CREATE.
 	ControlEvent_CONTROL_EVENT_CREATE_SPAN ControlEvent = 1
 	ControlEvent_CONTROL_EVENT_SAMPLE      ControlEvent = 2
 	ControlEvent_CONTROL_EVENT_PROPAGATE   ControlEvent = 3
@@ -787,7 +786,7 @@ func (ControlEvent) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
 }
 
-// FlowKind names a way in which work is passed on within a trace. A trace may have several.
+// FlowKind is a way of invoking work. A trace may use several.
 type FlowKind int32
 
 const (
@@ -796,11 +795,11 @@ const (
 	FlowKind_FLOW_KIND_SYNCHRONOUS FlowKind = 1
 	// Asynchronous, through a message queue.
 	FlowKind_FLOW_KIND_MESSAGE_QUEUE FlowKind = 2
-	// Asynchronous, work that goes on after its caller has ended.
+	// Asynchronous work that outlives its caller.
 	FlowKind_FLOW_KIND_BACKGROUND_TASK FlowKind = 3
-	// Asynchronous, work on several messages or traces at once.
+	// Asynchronous processing of several messages or traces together.
 	FlowKind_FLOW_KIND_BATCH FlowKind = 4
-	// Over several services.
+	// The trace spans several services.
 	FlowKind_FLOW_KIND_DISTRIBUTED FlowKind = 5
 )
 
@@ -854,9 +853,9 @@ func (FlowKind) EnumDescriptor() ([]byte, []int) {
 // Red is rate, errors and duration over a window, from all spans before sampling.
 type Red struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Requests (server and consumer spans; for an edge, calls) that ended, per second: the throughput.
+	// Completed requests per second: server and consumer spans for a service, calls for an edge.
 	Rate float64 `protobuf:"fixed64,1,opt,name=rate,proto3" json:"rate,omitempty"`
-	// Share of requests with error status, 0 to 1.
+	// Fraction of requests with error status, 0 to 1.
 	ErrorRatio float64 `protobuf:"fixed64,2,opt,name=error_ratio,json=errorRatio,proto3" json:"error_ratio,omitempty"`
 	// Quantiles of duration; unset without requests. Relative error at most 5 %.
 	P50 *durationpb.Duration `protobuf:"bytes,3,opt,name=p50,proto3" json:"p50,omitempty"`
@@ -864,12 +863,13 @@ type Red struct {
 	P99 *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
 	// Requests counted.
 	Requests uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
-	// How many were under way at a time, on average: by Little's law, rate times mean duration. Those that last count once they have ended,
-	// here and below.
+	// Mean number of requests in flight (Little's law: rate times mean duration). This and the
+	// following fields include a request only after it ends.
 	MeanConcurrency float64 `protobuf:"fixed64,7,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	// The same of the busiest 5 s, or of the busiest minute if the window is over 2 min. For a moment there may have been more.
+	// Mean concurrency of the busiest 5 s, or of the busiest minute for windows over 2 minutes. The
+	// instantaneous peak may be higher.
 	PeakConcurrency float64 `protobuf:"fixed64,8,opt,name=peak_concurrency,json=peakConcurrency,proto3" json:"peak_concurrency,omitempty"`
-	// Share of the time with at least one under way, 0 to 1.
+	// Fraction of time with at least one request in flight, 0 to 1.
 	Utilisation   float64 `protobuf:"fixed64,9,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -968,14 +968,13 @@ func (x *Red) GetUtilisation() float64 {
 	return 0
 }
 
-// Service is a node with its figures over the window of the request.
+// Service is a graph node with its statistics over the requested window.
 type Service struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name, or the name made for a dependency.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// How it is known.
+	// The service.name, or the name inferred for a dependency.
+	Name string   `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Kind NodeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
-	// Figures of its requests; for a dependency, of the calls to it.
+	// Request statistics. For a dependency, they are measured by its callers.
 	Red *Red `protobuf:"bytes,3,opt,name=red,proto3" json:"red,omitempty"`
 	// Time of its latest span.
 	LastSeenTime  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
@@ -1046,10 +1045,10 @@ type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Span name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Figures of its server and consumer spans.
+	// Statistics of the operation's server and consumer spans.
 	Red *Red `protobuf:"bytes,2,opt,name=red,proto3" json:"red,omitempty"`
-	// It is a long poll, a stream or a subscription: it lasts because it is meant to. Its latency is no fault, and neither in that of its
-	// service nor in that of the edges to it.
+	// Whether this is a long poll, stream or subscription. Its duration is excluded from the latency
+	// of its service and of incoming edges.
 	WaitsByDesign bool `protobuf:"varint,3,opt,name=waits_by_design,json=waitsByDesign,proto3" json:"waits_by_design,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1106,17 +1105,17 @@ func (x *Operation) GetWaitsByDesign() bool {
 	return false
 }
 
-// Edge is calls from one node to another.
+// Edge summarizes the calls from one node to another.
 type Edge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Calling node.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
 	// Called node.
 	Server string `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
-	// Through a queue or otherwise not waited for.
+	// Whether the caller does not wait for completion, as with a queue.
 	Asynchronous bool `protobuf:"varint,3,opt,name=asynchronous,proto3" json:"asynchronous,omitempty"`
-	// Figures as the caller saw them, or as the receiver did where the caller's span is missing. The durations are without those of calls
-	// that wait by design.
+	// Client-side statistics, or server-side where the client span is missing. Durations exclude
+	// operations with waits_by_design.
 	Red           *Red `protobuf:"bytes,4,opt,name=red,proto3" json:"red,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1183,7 +1182,7 @@ func (x *Edge) GetRed() *Red {
 // ListServicesRequest sets the window.
 type ListServicesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How far back to count, 1 s to 1 h; default 60 s.
+	// Lookback window, 1 s to 1 h. Defaults to 60 s.
 	Window        *durationpb.Duration `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1229,7 +1228,7 @@ func (x *ListServicesRequest) GetWindow() *durationpb.Duration {
 // ListServicesResponse lists services.
 type ListServicesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Ordered by name.
 	Services      []*Service `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1272,11 +1271,10 @@ func (x *ListServicesResponse) GetServices() []*Service {
 	return nil
 }
 
-// GetServiceRequest names a service.
+// GetServiceRequest identifies a service.
 type GetServiceRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name as listed.
-	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// As in ListServicesRequest.
 	Window        *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1329,14 +1327,13 @@ func (x *GetServiceRequest) GetWindow() *durationpb.Duration {
 
 // GetServiceResponse describes the service.
 type GetServiceResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The service.
-	Service *Service `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Its operations, busiest first, at most 500.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service *Service               `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The operations, busiest first, at most 500.
 	Operations []*Operation `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
-	// Edges to it.
+	// Incoming edges.
 	Callers []*Edge `protobuf:"bytes,3,rep,name=callers,proto3" json:"callers,omitempty"`
-	// Edges from it.
+	// Outgoing edges.
 	Callees       []*Edge `protobuf:"bytes,4,rep,name=callees,proto3" json:"callees,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1501,16 +1498,16 @@ func (x *GetGraphResponse) GetEdges() []*Edge {
 	return nil
 }
 
-// TraceSummary is a row of a search.
+// TraceSummary is a search result.
 type TraceSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits.
+	// 32 lowercase hex digits.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// Service and name of the root span, or of the earliest span when no root was seen.
 	RootService   string `protobuf:"bytes,2,opt,name=root_service,json=rootService,proto3" json:"root_service,omitempty"`
 	RootOperation string `protobuf:"bytes,3,opt,name=root_operation,json=rootOperation,proto3" json:"root_operation,omitempty"`
-	// Earliest start; when the first span was received where none has a time. Where clocks of hosts differ for certain, it is on that of
-	// the first in clocks, and so is the end by which the duration goes.
+	// Earliest span start, or the first receive time if no span has a timestamp. If clock skew was
+	// detected, this field and duration use the reference clock (the first entry of clocks).
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Latest end minus earliest start.
 	Duration *durationpb.Duration `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
@@ -1519,35 +1516,36 @@ type TraceSummary struct {
 	// Spans with error status.
 	ErrorCount uint32 `protobuf:"varint,7,opt,name=error_count,json=errorCount,proto3" json:"error_count,omitempty"`
 	// Services in the trace, sorted.
-	Services []string `protobuf:"bytes,8,rep,name=services,proto3" json:"services,omitempty"`
-	// State, the same here, in the trace and in the page.
-	State TraceState `protobuf:"varint,9,opt,name=state,proto3,enum=triflow.assembly.v1.TraceState" json:"state,omitempty"`
-	// What is missing, for INCOMPLETE.
+	Services []string   `protobuf:"bytes,8,rep,name=services,proto3" json:"services,omitempty"`
+	State    TraceState `protobuf:"varint,9,opt,name=state,proto3,enum=triflow.assembly.v1.TraceState" json:"state,omitempty"`
+	// Explains the INCOMPLETE state.
 	IncompleteReason string `protobuf:"bytes,10,opt,name=incomplete_reason,json=incompleteReason,proto3" json:"incomplete_reason,omitempty"`
 	// "service: message" of the deepest span with an error; empty without errors.
 	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
-	// Policy that kept it.
+	// The sampling policy that kept the trace.
 	Policy string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
-	// How many traces it stands for; 0 while open.
-	AdjustedCount float64 `protobuf:"fixed64,13,opt,name=adjusted_count,json=adjustedCount,proto3" json:"adjusted_count,omitempty"`
-	// How far its life has gone; state says in what condition.
-	Phase TracePhase `protobuf:"varint,14,opt,name=phase,proto3,enum=triflow.assembly.v1.TracePhase" json:"phase,omitempty"`
-	// Spans that are known to exist and have not come, at least: the parents that spans name, and the root if none came.
+	// Number of traces this one represents before sampling. 0 for a live trace.
+	AdjustedCount float64    `protobuf:"fixed64,13,opt,name=adjusted_count,json=adjustedCount,proto3" json:"adjusted_count,omitempty"`
+	Phase         TracePhase `protobuf:"varint,14,opt,name=phase,proto3,enum=triflow.assembly.v1.TracePhase" json:"phase,omitempty"`
+	// Lower bound on missing spans: referenced parents that were not received, and the root if
+	// absent.
 	MissingSpanCount uint32 `protobuf:"varint,15,opt,name=missing_span_count,json=missingSpanCount,proto3" json:"missing_span_count,omitempty"`
-	// span_count / (span_count + missing_span_count + left_out_span_count), 0 to 1.
+	// span_count / (span_count + missing_span_count + truncated_span_count), 0 to 1.
 	Completeness float64 `protobuf:"fixed64,16,opt,name=completeness,proto3" json:"completeness,omitempty"`
-	// When spans of it were last stored; unset while it is open.
+	// When spans were last flushed to storage. Unset for a live trace.
 	SettleTime *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=settle_time,json=settleTime,proto3" json:"settle_time,omitempty"`
-	// The decision was taken while sampling was away, and is not agreed yet.
+	// Whether the decision was made while the sampling service was unavailable and is not yet
+	// reconciled.
 	Provisional bool `protobuf:"varint,20,opt,name=provisional,proto3" json:"provisional,omitempty"`
-	// How the clocks of its hosts differed when it was decided: first the reference, then those that are known or inconsistent. Empty
-	// where nothing is known.
+	// Clock offsets at decision time: the reference host, then hosts with a known or inconsistent
+	// offset. Empty if none are known.
 	Clocks []*ClockOffset `protobuf:"bytes,25,rep,name=clocks,proto3" json:"clocks,omitempty"`
-	// The trace id that its spans were sent with, if an earlier trace had taken it; else empty.
+	// The original trace ID, if this trace was assigned a new one because the ID had been used
+	// before.
 	ReusedTraceId string `protobuf:"bytes,26,opt,name=reused_trace_id,json=reusedTraceId,proto3" json:"reused_trace_id,omitempty"`
-	// Spans that came and were not stored, as the trace had too many already.
-	LeftOutSpanCount uint32 `protobuf:"varint,27,opt,name=left_out_span_count,json=leftOutSpanCount,proto3" json:"left_out_span_count,omitempty"`
-	// Copies of its spans that contradicted the one that was there, though both had ended; the one that says most is shown.
+	// Spans discarded because the trace exceeded its size limit.
+	TruncatedSpanCount uint32 `protobuf:"varint,27,opt,name=truncated_span_count,json=truncatedSpanCount,proto3" json:"truncated_span_count,omitempty"`
+	// Duplicates of finished spans whose content differed. The most complete copy is kept.
 	ConflictingCopies uint32 `protobuf:"varint,28,opt,name=conflicting_copies,json=conflictingCopies,proto3" json:"conflicting_copies,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1723,9 +1721,9 @@ func (x *TraceSummary) GetReusedTraceId() string {
 	return ""
 }
 
-func (x *TraceSummary) GetLeftOutSpanCount() uint32 {
+func (x *TraceSummary) GetTruncatedSpanCount() uint32 {
 	if x != nil {
-		return x.LeftOutSpanCount
+		return x.TruncatedSpanCount
 	}
 	return 0
 }
@@ -1737,7 +1735,7 @@ func (x *TraceSummary) GetConflictingCopies() uint32 {
 	return 0
 }
 
-// SearchTracesRequest filters; every filter given must match.
+// SearchTracesRequest contains optional filters, all of which must match.
 type SearchTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A service with a span in the trace.
@@ -1749,16 +1747,17 @@ type SearchTracesRequest struct {
 	MaxDuration *durationpb.Duration `protobuf:"bytes,4,opt,name=max_duration,json=maxDuration,proto3" json:"max_duration,omitempty"`
 	// ERROR: a span has error status (of the service, if one is given); OK: none has.
 	Status StatusFilter `protobuf:"varint,5,opt,name=status,proto3,enum=triflow.assembly.v1.StatusFilter" json:"status,omitempty"`
-	// "key=value" on a span, its resource or one of its events, compared as text; repeatable, at most 10.
+	// "key=value" on a span, its resource or one of its events, compared as text; repeatable, at most
+	// 10.
 	Attribute []string `protobuf:"bytes,6,rep,name=attribute,proto3" json:"attribute,omitempty"`
-	// Bounds of the trace's start, [start_time, end_time); default: all.
+	// Bounds of the trace's start, [start_time, end_time). Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Rows, 1 to 200; default 20.
+	// Page size, 1 to 200. Defaults to 20.
 	PageSize int32 `protobuf:"varint,9,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken string `protobuf:"bytes,10,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Leave open traces out. Default: they are listed too. Where a request selects kept traces, they never count.
+	// Exclude live traces. Aggregations and comparisons always exclude them.
 	SettledOnly   bool `protobuf:"varint,11,opt,name=settled_only,json=settledOnly,proto3" json:"settled_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1871,15 +1870,14 @@ func (x *SearchTracesRequest) GetSettledOnly() bool {
 	return false
 }
 
-// SearchTracesResponse is a page of rows.
+// SearchTracesResponse is a page of trace summaries.
 type SearchTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Newest start first.
 	Traces []*TraceSummary `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// There may be more open traces that match: a call looks into the 10,000 whose first span came last, and all pages of a search
-	// together list at most 500. They are found when they are stored.
+	// Whether more live traces may match than were examined. They become searchable once stored.
 	MoreOpen      bool `protobuf:"varint,3,opt,name=more_open,json=moreOpen,proto3" json:"more_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1936,12 +1934,12 @@ func (x *SearchTracesResponse) GetMoreOpen() bool {
 	return false
 }
 
-// GetTraceRequest names a trace.
+// GetTraceRequest identifies a trace.
 type GetTraceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// Give the summary alone.
+	// Return only the summary.
 	SummaryOnly   bool `protobuf:"varint,2,opt,name=summary_only,json=summaryOnly,proto3" json:"summary_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1991,16 +1989,15 @@ func (x *GetTraceRequest) GetSummaryOnly() bool {
 	return false
 }
 
-// Finding is a fault of the trace's structure.
+// Finding is a structural problem in a trace.
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is wrong.
-	Kind FindingKind `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FindingKind" json:"kind,omitempty"`
-	// 16 lower-case hex digits.
+	Kind  FindingKind            `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FindingKind" json:"kind,omitempty"`
+	// 16 lowercase hex digits.
 	SpanId string `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	// In a sentence.
+	// Human-readable description.
 	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
-	// The clocks of the two hosts differ by so much that nothing need be wrong but that.
+	// Whether clock skew between the two hosts accounts for the finding.
 	ExplainedByClocks bool `protobuf:"varint,4,opt,name=explained_by_clocks,json=explainedByClocks,proto3" json:"explained_by_clocks,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -2064,32 +2061,32 @@ func (x *Finding) GetExplainedByClocks() bool {
 	return false
 }
 
-// SpanNote is what is known of a span beside its own bytes.
+// SpanNote holds metadata derived for a span.
 type SpanNote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 lower-case hex digits. Span id, kind and service together name a span of a trace: a client and its server may
-	// share an id.
+	// 16 lowercase hex digits. Span ID, kind and service together identify a span, because a client
+	// and its server may share an ID.
 	SpanId string `protobuf:"bytes,1,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	// Service that sent it.
-	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// How it stands.
-	Place SpanPlace `protobuf:"varint,3,opt,name=place,proto3,enum=triflow.assembly.v1.SpanPlace" json:"place,omitempty"`
-	// Index in span_notes of the span that it hangs under; unset at the top.
+	Service string    `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Place   SpanPlace `protobuf:"varint,3,opt,name=place,proto3,enum=triflow.assembly.v1.SpanPlace" json:"place,omitempty"`
+	// Index of the parent in span_notes. Unset for top-level spans.
 	Parent *uint32 `protobuf:"varint,4,opt,name=parent,proto3,oneof" json:"parent,omitempty"`
-	// The time that it is filed under: its start, or else its end, or else when it was received.
+	// The first available of start time, end time and receive time.
 	EventTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
-	// When it was received; unset where that is not known.
+	// Unset if unknown.
 	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
-	// End minus start; 0 where the two do not give one. Never negative.
+	// End minus start, or 0 if either is missing or the result would be negative.
 	Duration *durationpb.Duration `protobuf:"bytes,7,opt,name=duration,proto3" json:"duration,omitempty"`
-	// What is doubtful about its data: missing_start, missing_end, end_before_start, and what was noted on its way in, such
-	// as invalid_utf8. The times as they were sent are in the span.
+	// Data quality problems: missing_start, missing_end, end_before_start, and flags set at ingestion
+	// such as invalid_utf8. The span retains its original timestamps.
 	QualityFlags []string `protobuf:"bytes,8,rep,name=quality_flags,json=qualityFlags,proto3" json:"quality_flags,omitempty"`
 	// Host that it ran on, named as in ClockOffset.
 	Host string `protobuf:"bytes,9,opt,name=host,proto3" json:"host,omitempty"`
-	// Its start on the clock of the reference, the first of the summary's clocks; unset where the two clocks cannot be compared.
+	// Start time on the reference clock (the first of the summary's clocks). Unset if the offset is
+	// unknown.
 	CorrectedStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=corrected_start_time,json=correctedStartTime,proto3" json:"corrected_start_time,omitempty"`
-	// How far the corrected start may be from the truth, either way.
+	// Maximum error of corrected_start_time in either direction.
 	ClockUncertainty *durationpb.Duration `protobuf:"bytes,11,opt,name=clock_uncertainty,json=clockUncertainty,proto3" json:"clock_uncertainty,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -2202,11 +2199,11 @@ func (x *SpanNote) GetClockUncertainty() *durationpb.Duration {
 	return nil
 }
 
-// Cycle is spans that are each other's ancestors, or one that is its own parent.
+// Cycle is a set of spans whose parent references form a loop.
 type Cycle struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 lower-case hex digits each. It is cut at the first, which starts earliest and of several has the lowest id; each is
-	// the parent of the next, and the last of the first.
+	// Span IDs in hex. Each is the parent of the next, and the last is the parent of the first. The
+	// cycle is broken at the first: the earliest span, with ties going to the lowest ID.
 	SpanIds       []string `protobuf:"bytes,1,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2251,12 +2248,11 @@ func (x *Cycle) GetSpanIds() []string {
 
 // ControlAnomaly is a pattern that was found in a trace, with its evidence.
 type ControlAnomaly struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
-	Pattern ControlPattern `protobuf:"varint,1,opt,name=pattern,proto3,enum=triflow.assembly.v1.ControlPattern" json:"pattern,omitempty"`
-	// The spans in it, 16 lower-case hex digits each: of a loop in the order of the cycle.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Pattern ControlPattern         `protobuf:"varint,1,opt,name=pattern,proto3,enum=triflow.assembly.v1.ControlPattern" json:"pattern,omitempty"`
+	// IDs of the spans involved, in hex. For a loop they are in cycle order.
 	SpanIds []string `protobuf:"bytes,2,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
-	// In a sentence.
+	// Human-readable description.
 	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2313,23 +2309,22 @@ func (x *ControlAnomaly) GetDetail() string {
 	return ""
 }
 
-// GetTraceResponse is a whole trace. But for the order of resource_spans, the times of receipt and the number of conflicting copies, it
-// is the same whatever the order in which the spans of an undecided trace came.
+// GetTraceResponse contains a trace. For spans received before the decision, arrival order affects
+// only the order of resource_spans, receive times and conflicting_copies.
 type GetTraceResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its row.
-	Summary *TraceSummary `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
-	// The spans as they came, duplicates removed.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Summary *TraceSummary          `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
+	// The spans as received, duplicates removed.
 	ResourceSpans []*v1.ResourceSpans `protobuf:"bytes,2,rep,name=resource_spans,json=resourceSpans,proto3" json:"resource_spans,omitempty"`
-	// Faults of its structure.
+	// Structural problems.
 	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
 	// One for each span of resource_spans, in the same order.
 	SpanNotes []*SpanNote `protobuf:"bytes,4,rep,name=span_notes,json=spanNotes,proto3" json:"span_notes,omitempty"`
-	// Cycles, by the span at which they are cut.
+	// Parent cycles, ordered by the span at which each is broken.
 	Cycles []*Cycle `protobuf:"bytes,5,rep,name=cycles,proto3" json:"cycles,omitempty"`
-	// Ids of the parents that spans name and that never came, sorted.
+	// Sorted IDs of referenced parents that were not received.
 	MissingParentIds []string `protobuf:"bytes,6,rep,name=missing_parent_ids,json=missingParentIds,proto3" json:"missing_parent_ids,omitempty"`
-	// What the structure is a sign of.
+	// Control flow faults indicated by the structure.
 	Anomalies     []*ControlAnomaly `protobuf:"bytes,7,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2414,7 +2409,7 @@ func (x *GetTraceResponse) GetAnomalies() []*ControlAnomaly {
 	return nil
 }
 
-// GetCriticalPathRequest names a trace.
+// GetCriticalPathRequest identifies a trace.
 type GetCriticalPathRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits.
@@ -2460,19 +2455,19 @@ func (x *GetCriticalPathRequest) GetTraceId() string {
 	return ""
 }
 
-// Segment is a stretch of time in which one span's own work determined the end of the trace.
+// Segment is an interval of one span's self time on the critical path.
 type Segment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 lower-case hex digits; empty for a gap that no span covers.
+	// 16 lowercase hex digits; empty for a gap that no span covers.
 	SpanId string `protobuf:"bytes,1,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	// Service and name of the span.
 	Service   string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,3,opt,name=operation,proto3" json:"operation,omitempty"`
-	// The stretch. Where the clocks of hosts differ for certain, it is on that of the first one in the summary.
+	// If clock skew was detected, times use the summary's reference clock.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Duration  *durationpb.Duration   `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
-	// Why it may be none of the path, or the work of another span; empty where nothing speaks against it.
-	Doubt         string `protobuf:"bytes,6,opt,name=doubt,proto3" json:"doubt,omitempty"`
+	// Explains why the segment may be off the path or belong to another span. Usually empty.
+	Warning       string `protobuf:"bytes,6,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2542,14 +2537,14 @@ func (x *Segment) GetDuration() *durationpb.Duration {
 	return nil
 }
 
-func (x *Segment) GetDoubt() string {
+func (x *Segment) GetWarning() string {
 	if x != nil {
-		return x.Doubt
+		return x.Warning
 	}
 	return ""
 }
 
-// PathShare is the part of the path that one operation takes.
+// PathShare is one operation's contribution to the critical path.
 type PathShare struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and name.
@@ -2557,7 +2552,7 @@ type PathShare struct {
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	// Sum of its segments.
 	Duration *durationpb.Duration `protobuf:"bytes,3,opt,name=duration,proto3" json:"duration,omitempty"`
-	// Share of the path, 0 to 1.
+	// Fraction of the path, 0 to 1.
 	Share         float64 `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2621,16 +2616,14 @@ func (x *PathShare) GetShare() float64 {
 	return 0
 }
 
-// GetCriticalPathResponse is the path in order of time; segments do not overlap.
+// GetCriticalPathResponse contains non-overlapping segments in chronological order.
 type GetCriticalPathResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Segments.
-	Segments []*Segment `protobuf:"bytes,1,rep,name=segments,proto3" json:"segments,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Segments []*Segment             `protobuf:"bytes,1,rep,name=segments,proto3" json:"segments,omitempty"`
 	// By operation, largest first.
-	Shares []*PathShare `protobuf:"bytes,2,rep,name=shares,proto3" json:"shares,omitempty"`
-	// Can it be trusted.
+	Shares []*PathShare       `protobuf:"bytes,2,rep,name=shares,proto3" json:"shares,omitempty"`
 	Status CriticalPathStatus `protobuf:"varint,3,opt,name=status,proto3,enum=triflow.assembly.v1.CriticalPathStatus" json:"status,omitempty"`
-	// Why not, for PARTIAL.
+	// Explains the PARTIAL status.
 	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2694,7 +2687,7 @@ func (x *GetCriticalPathResponse) GetReason() string {
 	return ""
 }
 
-// GetExecutionOrderRequest names a trace.
+// GetExecutionOrderRequest identifies a trace.
 type GetExecutionOrderRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits.
@@ -2702,9 +2695,10 @@ type GetExecutionOrderRequest struct {
 	// Two spans to be compared, 16 hex digits each; both or none.
 	SpanId      string `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	OtherSpanId string `protobuf:"bytes,3,opt,name=other_span_id,json=otherSpanId,proto3" json:"other_span_id,omitempty"`
-	// Trace of the second one, 32 hex digits; default: the same. Links and messages lead from one trace to the other.
+	// Trace containing other_span_id, 32 hex digits. Defaults to trace_id. Traces are related through
+	// links and messages.
 	OtherTraceId string `protobuf:"bytes,4,opt,name=other_trace_id,json=otherTraceId,proto3" json:"other_trace_id,omitempty"`
-	// An event of each span, by its place in the list that the span has, from 0 on, to be compared in place of the start of the span.
+	// Zero-based index of a span event to compare instead of the span's start.
 	Event         *uint32 `protobuf:"varint,5,opt,name=event,proto3,oneof" json:"event,omitempty"`
 	OtherEvent    *uint32 `protobuf:"varint,6,opt,name=other_event,json=otherEvent,proto3,oneof" json:"other_event,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2783,16 +2777,15 @@ func (x *GetExecutionOrderRequest) GetOtherEvent() uint32 {
 	return 0
 }
 
-// Section is a run of children of one span. What is in different sections of one span is in order.
+// Section is a group of consecutive children of one span. The sections of a span run sequentially.
 type Section struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Span below which it is, 16 lower-case hex digits.
+	// 16 lowercase hex digits.
 	ParentSpanId string `protobuf:"bytes,1,opt,name=parent_span_id,json=parentSpanId,proto3" json:"parent_span_id,omitempty"`
-	// The children, in order of their starts.
-	SpanIds []string `protobuf:"bytes,2,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
-	// How they stand to each other.
-	Shape SectionShape `protobuf:"varint,3,opt,name=shape,proto3,enum=triflow.assembly.v1.SectionShape" json:"shape,omitempty"`
-	// Some of it ran in another service than the parent, at any depth.
+	// Child spans, ordered by start time.
+	SpanIds []string     `protobuf:"bytes,2,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
+	Shape   SectionShape `protobuf:"varint,3,opt,name=shape,proto3,enum=triflow.assembly.v1.SectionShape" json:"shape,omitempty"`
+	// Whether any descendant ran in a different service from the parent.
 	Distributed   bool `protobuf:"varint,4,opt,name=distributed,proto3" json:"distributed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2856,24 +2849,23 @@ func (x *Section) GetDistributed() bool {
 	return false
 }
 
-// ServiceLoad is how busy a service was between the start and the end of the trace.
+// ServiceLoad describes the load on a service during one trace.
 type ServiceLoad struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name.
-	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Requests that it worked on. One lasts as long as the span with which the service took it over, or began the trace.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of entry spans: spans that start the trace or enter the service.
 	Requests uint32 `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
-	// Quantiles of their durations: each is that of a request.
+	// Request duration quantiles, without interpolation.
 	P50 *durationpb.Duration `protobuf:"bytes,3,opt,name=p50,proto3" json:"p50,omitempty"`
 	P90 *durationpb.Duration `protobuf:"bytes,4,opt,name=p90,proto3" json:"p90,omitempty"`
 	P99 *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
 	Max *durationpb.Duration `protobuf:"bytes,6,opt,name=max,proto3" json:"max,omitempty"`
 	// Requests per second; 0 for a trace that takes no time.
 	Rate float64 `protobuf:"fixed64,7,opt,name=rate,proto3" json:"rate,omitempty"`
-	// Most that it worked on at once, and the mean.
+	// Maximum and mean number of concurrent requests.
 	MaxConcurrency  uint32  `protobuf:"varint,8,opt,name=max_concurrency,json=maxConcurrency,proto3" json:"max_concurrency,omitempty"`
 	MeanConcurrency float64 `protobuf:"fixed64,9,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	// Share of the time in which it worked on at least one, 0 to 1.
+	// Fraction of time with at least one request in flight, 0 to 1.
 	Utilisation   float64 `protobuf:"fixed64,10,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2979,25 +2971,24 @@ func (x *ServiceLoad) GetUtilisation() float64 {
 	return 0
 }
 
-// OperationLoad is how busy an operation was between the start and the end of the trace.
+// OperationLoad describes the load on an operation during one trace.
 type OperationLoad struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name.
 	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Spans.
-	Spans uint32 `protobuf:"varint,3,opt,name=spans,proto3" json:"spans,omitempty"`
-	// Quantiles of their durations: each is that of a span.
+	Spans     uint32 `protobuf:"varint,3,opt,name=spans,proto3" json:"spans,omitempty"`
+	// Span duration quantiles, without interpolation.
 	P50 *durationpb.Duration `protobuf:"bytes,4,opt,name=p50,proto3" json:"p50,omitempty"`
 	P90 *durationpb.Duration `protobuf:"bytes,5,opt,name=p90,proto3" json:"p90,omitempty"`
 	P99 *durationpb.Duration `protobuf:"bytes,6,opt,name=p99,proto3" json:"p99,omitempty"`
 	Max *durationpb.Duration `protobuf:"bytes,7,opt,name=max,proto3" json:"max,omitempty"`
 	// Spans per second; 0 for a trace that takes no time.
 	Rate float64 `protobuf:"fixed64,8,opt,name=rate,proto3" json:"rate,omitempty"`
-	// Most that ran at once, and the mean.
+	// Maximum and mean number of concurrent spans.
 	MaxConcurrency  uint32  `protobuf:"varint,9,opt,name=max_concurrency,json=maxConcurrency,proto3" json:"max_concurrency,omitempty"`
 	MeanConcurrency float64 `protobuf:"fixed64,10,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	// Share of the time in which at least one ran, 0 to 1.
+	// Fraction of time with at least one span running, 0 to 1.
 	Utilisation   float64 `protobuf:"fixed64,11,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3110,18 +3101,18 @@ func (x *OperationLoad) GetUtilisation() float64 {
 	return 0
 }
 
-// GetExecutionOrderResponse is the partial order of a trace in short.
+// GetExecutionOrderResponse summarizes the partial order of a trace.
 type GetExecutionOrderResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Parents before children.
 	Sections []*Section `protobuf:"bytes,1,rep,name=sections,proto3" json:"sections,omitempty"`
-	// Operations, the busiest first.
+	// Operations, busiest first.
 	Operations []*OperationLoad `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
-	// What contradicts the order, or was set right for it, in sentences.
+	// Descriptions of ordering violations and the corrections applied.
 	Violations []string `protobuf:"bytes,3,rep,name=violations,proto3" json:"violations,omitempty"`
-	// How span_id stands to other_span_id, if they are given.
+	// Relation of span_id to other_span_id, if both were set.
 	Relation SpanRelation `protobuf:"varint,4,opt,name=relation,proto3,enum=triflow.assembly.v1.SpanRelation" json:"relation,omitempty"`
-	// Services, the busiest first.
+	// Services, busiest first.
 	Services      []*ServiceLoad `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3192,16 +3183,16 @@ func (x *GetExecutionOrderResponse) GetServices() []*ServiceLoad {
 	return nil
 }
 
-// GetFlameGraphRequest names a trace, or selects some.
+// GetFlameGraphRequest identifies one trace or selects several.
 type GetFlameGraphRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 hex digits; empty: the traces that are selected.
+	// 32 hex digits. If empty, the traces filter is used.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// Selects kept traces, the newest first; pages are not used.
+	// Selects kept traces, newest first. Pagination fields are ignored.
 	Traces *SearchTracesRequest `protobuf:"bytes,2,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Selects traces to compare with; unset: nothing is compared.
+	// Optional baseline for a differential flame graph.
 	Base *SearchTracesRequest `protobuf:"bytes,3,opt,name=base,proto3" json:"base,omitempty"`
-	// Traces that are read for each selection, 1 to 5000; default 500.
+	// Maximum traces to read per selection, 1 to 5000. Defaults to 500.
 	MaxTraces int32 `protobuf:"varint,4,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
 	// Format of the file.
 	Format        FlameFormat `protobuf:"varint,5,opt,name=format,proto3,enum=triflow.assembly.v1.FlameFormat" json:"format,omitempty"`
@@ -3274,18 +3265,19 @@ func (x *GetFlameGraphRequest) GetFormat() FlameFormat {
 	return FlameFormat_FLAME_FORMAT_UNSPECIFIED
 }
 
-// FlameFrame is a stack by its last frame; the frames before it with lower depths are the rest of it.
+// FlameFrame is a node of a flame graph. Its parent is the nearest preceding frame of lower depth.
 type FlameFrame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name.
 	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// 0 for the top.
+	// 0 for a root.
 	Depth uint32 `protobuf:"varint,3,opt,name=depth,proto3" json:"depth,omitempty"`
-	// Time that it worked itself, and with all below it. Of traces that are selected each counts for as many as it stands for.
+	// Time excluding and including descendants. Traces selected by a filter are weighted by adjusted
+	// count.
 	Self  *durationpb.Duration `protobuf:"bytes,4,opt,name=self,proto3" json:"self,omitempty"`
 	Total *durationpb.Duration `protobuf:"bytes,5,opt,name=total,proto3" json:"total,omitempty"`
-	// The same in what is compared with, as if that had as many traces; unset without.
+	// Baseline times, scaled to the same number of traces. Unset without a baseline.
 	BaseSelf  *durationpb.Duration `protobuf:"bytes,6,opt,name=base_self,json=baseSelf,proto3" json:"base_self,omitempty"`
 	BaseTotal *durationpb.Duration `protobuf:"bytes,7,opt,name=base_total,json=baseTotal,proto3" json:"base_total,omitempty"`
 	// Spans that had this stack.
@@ -3385,10 +3377,10 @@ type GetFlameGraphResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Parents before children, siblings by name.
 	Frames []*FlameFrame `protobuf:"bytes,1,rep,name=frames,proto3" json:"frames,omitempty"`
-	// Traces that were read, and of those that are compared with.
+	// Number of selected and baseline traces read.
 	Traces     uint32 `protobuf:"varint,2,opt,name=traces,proto3" json:"traces,omitempty"`
 	BaseTraces uint32 `protobuf:"varint,3,opt,name=base_traces,json=baseTraces,proto3" json:"base_traces,omitempty"`
-	// There are more traces than were read.
+	// Whether more traces matched than were read.
 	More bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	// The file and its media type.
 	File          []byte `protobuf:"bytes,5,opt,name=file,proto3" json:"file,omitempty"`
@@ -3472,12 +3464,13 @@ func (x *GetFlameGraphResponse) GetMediaType() string {
 // CompareTracesRequest selects traces, and others to compare them with.
 type CompareTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Selects kept traces, the newest first; pages are not used.
+	// Selects kept traces, newest first. Pagination fields are ignored.
 	Selected *SearchTracesRequest `protobuf:"bytes,1,opt,name=selected,proto3" json:"selected,omitempty"`
-	// Selects those that they are compared with, without those that are selected. Default: if more is selected than a service and
-	// an operation, those that have these two, else all. Without bounds of time, they are spread over the time of the selected ones.
+	// Selects the baseline, excluding the selected traces. Defaults to traces with the same service
+	// and operation if the selection has further filters, and to all traces otherwise. Without a time
+	// range, the baseline is drawn from across the selection's range.
 	Baseline *SearchTracesRequest `protobuf:"bytes,2,opt,name=baseline,proto3" json:"baseline,omitempty"`
-	// Traces that are read of each, 1 to 5000; default 500.
+	// Maximum traces to read per selection, 1 to 5000. Defaults to 500.
 	MaxTraces     int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3537,14 +3530,14 @@ func (x *CompareTracesRequest) GetMaxTraces() int32 {
 // GetBottlenecksRequest selects traces.
 type GetBottlenecksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Selects kept traces, the newest first; pages are not used.
+	// Selects kept traces, newest first. Pagination fields are ignored.
 	Traces *SearchTracesRequest `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Share of the traces that are the slow ones, above 0 and below 1; default 0.05.
+	// Fraction of traces considered slow, strictly between 0 and 1. Defaults to 0.05.
 	Slowest float64 `protobuf:"fixed64,2,opt,name=slowest,proto3" json:"slowest,omitempty"`
-	// Traces that are read, 1 to 5000; default 500.
+	// Maximum traces to read, 1 to 5000. Defaults to 500.
 	MaxTraces int32 `protobuf:"varint,3,opt,name=max_traces,json=maxTraces,proto3" json:"max_traces,omitempty"`
-	// Share of the critical paths, of all traces or of the slow ones, from which on an operation is a bottleneck, 0 to 1; default 0.05. With
-	// 0 all that is on a path is listed.
+	// Minimum fraction of critical path time, in all traces or the slow ones, for an operation to be
+	// listed. 0 to 1; defaults to 0.05.
 	MinShare      *float64 `protobuf:"fixed64,4,opt,name=min_share,json=minShare,proto3,oneof" json:"min_share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3608,7 +3601,7 @@ func (x *GetBottlenecksRequest) GetMinShare() float64 {
 	return 0
 }
 
-// GetControlFlowRequest names a trace.
+// GetControlFlowRequest identifies a trace.
 type GetControlFlowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits.
@@ -3657,12 +3650,11 @@ func (x *GetControlFlowRequest) GetTraceId() string {
 // GetControlFlowResponse is the control flow of one trace.
 type GetControlFlowResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How far it is.
-	State ControlState `protobuf:"varint,1,opt,name=state,proto3,enum=triflow.assembly.v1.ControlState" json:"state,omitempty"`
-	// How work was passed on; empty for a dropped trace, of which no span is left.
+	State ControlState           `protobuf:"varint,1,opt,name=state,proto3,enum=triflow.assembly.v1.ControlState" json:"state,omitempty"`
+	// Empty for a dropped trace.
 	Flows []*ControlFlow `protobuf:"bytes,2,rep,name=flows,proto3" json:"flows,omitempty"`
-	// What happened, in order; CREATE_SPAN stands once for all spans.
-	Moves         []*ControlMove `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
+	// Transitions in order. CREATE_SPAN appears once for all spans.
+	Moves         []*ControlTransition `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3711,7 +3703,7 @@ func (x *GetControlFlowResponse) GetFlows() []*ControlFlow {
 	return nil
 }
 
-func (x *GetControlFlowResponse) GetMoves() []*ControlMove {
+func (x *GetControlFlowResponse) GetMoves() []*ControlTransition {
 	if x != nil {
 		return x.Moves
 	}
@@ -3721,11 +3713,10 @@ func (x *GetControlFlowResponse) GetMoves() []*ControlMove {
 // ControlFlow is a kind of flow with its evidence.
 type ControlFlow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
-	Kind FlowKind `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FlowKind" json:"kind,omitempty"`
-	// Spans that were created in this way; for DISTRIBUTED, those that took a request over from another service.
+	Kind  FlowKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FlowKind" json:"kind,omitempty"`
+	// Number of spans invoked this way. For DISTRIBUTED, spans called from another service.
 	Spans uint32 `protobuf:"varint,2,opt,name=spans,proto3" json:"spans,omitempty"`
-	// One of them, 16 lower-case hex digits.
+	// An example span, 16 lowercase hex digits.
 	SpanId        string `protobuf:"bytes,3,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3782,33 +3773,32 @@ func (x *ControlFlow) GetSpanId() string {
 	return ""
 }
 
-// ControlMove is a step of the control flow.
-type ControlMove struct {
+// ControlTransition is a transition of the control state machine.
+type ControlTransition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What happened.
-	Event ControlEvent `protobuf:"varint,1,opt,name=event,proto3,enum=triflow.assembly.v1.ControlEvent" json:"event,omitempty"`
-	// When; unset where that is not known.
+	Event ControlEvent           `protobuf:"varint,1,opt,name=event,proto3,enum=triflow.assembly.v1.ControlEvent" json:"event,omitempty"`
+	// Unset if unknown.
 	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// In a sentence; may be empty.
+	// Optional human-readable description.
 	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ControlMove) Reset() {
-	*x = ControlMove{}
+func (x *ControlTransition) Reset() {
+	*x = ControlTransition{}
 	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ControlMove) String() string {
+func (x *ControlTransition) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ControlMove) ProtoMessage() {}
+func (*ControlTransition) ProtoMessage() {}
 
-func (x *ControlMove) ProtoReflect() protoreflect.Message {
+func (x *ControlTransition) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3820,45 +3810,45 @@ func (x *ControlMove) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ControlMove.ProtoReflect.Descriptor instead.
-func (*ControlMove) Descriptor() ([]byte, []int) {
+// Deprecated: Use ControlTransition.ProtoReflect.Descriptor instead.
+func (*ControlTransition) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
 }
 
-func (x *ControlMove) GetEvent() ControlEvent {
+func (x *ControlTransition) GetEvent() ControlEvent {
 	if x != nil {
 		return x.Event
 	}
 	return ControlEvent_CONTROL_EVENT_UNSPECIFIED
 }
 
-func (x *ControlMove) GetTime() *timestamppb.Timestamp {
+func (x *ControlTransition) GetTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Time
 	}
 	return nil
 }
 
-func (x *ControlMove) GetDetail() string {
+func (x *ControlTransition) GetDetail() string {
 	if x != nil {
 		return x.Detail
 	}
 	return ""
 }
 
-// ListControlFaultsRequest filters; every filter given must match.
+// ListControlFaultsRequest contains optional filters, all of which must match.
 type ListControlFaultsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unspecified: all.
+	// Unspecified matches all.
 	Pattern ControlPattern `protobuf:"varint,1,opt,name=pattern,proto3,enum=triflow.assembly.v1.ControlPattern" json:"pattern,omitempty"`
-	// On either side of the fault.
+	// Matches the client or the service of a fault.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Faults that were last found in [start_time, end_time); default: all.
+	// Faults that were last found in [start_time, end_time). Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Rows, 1 to 200; default 50.
+	// Page size, 1 to 200. Defaults to 50.
 	PageSize int32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3939,7 +3929,8 @@ func (x *ListControlFaultsRequest) GetPageToken() string {
 // ListControlFaultsResponse is a page of faults.
 type ListControlFaultsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The latest first. A fault that is found again while someone pages moves to the front, and is seen at most once.
+	// Most recent first. A fault that recurs during pagination moves to the front and is returned at
+	// most once.
 	Faults []*ControlFault `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -3991,30 +3982,30 @@ func (x *ListControlFaultsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// ControlFault is a place where control flow went wrong, at least once.
+// ControlFault aggregates the occurrences of a control flow fault at one location.
 type ControlFault struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which way.
-	Pattern ControlPattern `protobuf:"varint,1,opt,name=pattern,proto3,enum=triflow.assembly.v1.ControlPattern" json:"pattern,omitempty"`
-	// What exactly. For LOST_SIGNAL: parent_missing, context_dropped. For LOOP: parent_cycle, request_loop, message_loop,
-	// recursion, own_export. For CONFLICT: sampled_flags, randomness, threshold, flag_against_decision, earlier_decision,
-	// upgraded_drop, late_error, provisional_changed, reused_trace_id.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Pattern ControlPattern         `protobuf:"varint,1,opt,name=pattern,proto3,enum=triflow.assembly.v1.ControlPattern" json:"pattern,omitempty"`
+	// The specific fault. For LOST_SIGNAL: parent_missing, context_dropped. For LOOP: parent_cycle,
+	// request_loop, message_loop, recursion, own_export. For CONFLICT: sampled_flags, randomness,
+	// threshold, flag_against_decision, earlier_decision, upgraded_drop, late_error,
+	// provisional_changed, reused_trace_id.
 	Cause string `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
-	// Service that passed control on; empty where it is not known.
+	// The calling service, if known.
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
-	// Service and span name at which it showed.
+	// Service and span name where the fault was detected.
 	Service   string `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
-	// How often it was found, at least: of a flood of traces only a part is watched.
+	// Lower bound on occurrences. Under high load only a sample of traces is checked.
 	Count uint64 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
-	// When it was found first and last.
+	// First and most recent detection.
 	FirstTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
 	LastTime  *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	// Traces that show it, the latest first, at most 5. They may have been dropped or deleted since.
+	// Up to 5 example traces, most recent first. They may have been dropped or deleted.
 	TraceIds []string `protobuf:"bytes,9,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	// The latest evidence in a sentence.
+	// Description of the most recent occurrence.
 	Detail string `protobuf:"bytes,10,opt,name=detail,proto3" json:"detail,omitempty"`
-	// Spans in the latest evidence, 16 lower-case hex digits each, at most 16.
+	// Spans in the latest evidence, 16 lowercase hex digits each, at most 16.
 	SpanIds       []string `protobuf:"bytes,11,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4164,7 +4155,7 @@ func (*ListQualityRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
 }
 
-// ListQualityResponse has the services by name, at most 1000.
+// ListQualityResponse lists up to 1000 services, ordered by name.
 type ListQualityResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Services      []*TraceQuality        `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
@@ -4213,11 +4204,11 @@ func (x *ListQualityResponse) GetServices() []*TraceQuality {
 type TraceQuality struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Traces that were looked at.
+	// Traces examined.
 	Traces uint64 `protobuf:"varint,2,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Those of them in which spans are missing that others name.
+	// Traces with missing parent spans.
 	Incomplete uint64 `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
-	// Those of them with copies of a span that say different things, or to which spans came after the decision.
+	// Traces with conflicting duplicates or with spans that arrived after the decision.
 	Inconsistent  uint64 `protobuf:"varint,4,opt,name=inconsistent,proto3" json:"inconsistent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4318,28 +4309,29 @@ func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
 }
 
-// GetLedgerResponse counts spans over the life of the store, exact over crashes.
+// GetLedgerResponse counts spans over the lifetime of the store. Counts remain exact across
+// crashes.
 // Invariant: received = kept + sum(dropped) + duplicates + pending.
 type GetLedgerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Spans handed on by ingestion.
+	// Spans received from ingestion.
 	Received uint64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	// Spans stored in kept traces.
 	Kept uint64 `protobuf:"varint,2,opt,name=kept,proto3" json:"kept,omitempty"`
-	// Spans of traces that were decided against, and others not stored, by reason.
+	// Spans not stored, by reason.
 	Dropped []*DroppedCount `protobuf:"bytes,3,rep,name=dropped,proto3" json:"dropped,omitempty"`
-	// Spans that were there already.
+	// Spans received more than once.
 	Duplicates uint64 `protobuf:"varint,4,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
-	// Spans in open traces and in batches being taken in; counted where they are, not computed from the others.
+	// Spans in live traces and in batches being processed. Counted independently of the other fields.
 	Pending uint64 `protobuf:"varint,5,opt,name=pending,proto3" json:"pending,omitempty"`
 	// Traces kept, dropped and open.
 	TracesKept    uint64 `protobuf:"varint,6,opt,name=traces_kept,json=tracesKept,proto3" json:"traces_kept,omitempty"`
 	TracesDropped uint64 `protobuf:"varint,7,opt,name=traces_dropped,json=tracesDropped,proto3" json:"traces_dropped,omitempty"`
 	TracesOpen    uint64 `protobuf:"varint,8,opt,name=traces_open,json=tracesOpen,proto3" json:"traces_open,omitempty"`
-	// Of the duplicates since the process began, those that said something else than the copy that was there, though both had ended.
-	// The one that says most is kept.
+	// Duplicates of finished spans whose content differed, since startup. The most complete copy is
+	// kept.
 	ConflictingCopies uint64 `protobuf:"varint,9,opt,name=conflicting_copies,json=conflictingCopies,proto3" json:"conflicting_copies,omitempty"`
-	// Of the kept spans, those that were written to the log of what is forwarded to other backends, over its life.
+	// Kept spans written to the forwarding WAL over its lifetime.
 	Forwarded     uint64 `protobuf:"varint,10,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4445,13 +4437,12 @@ func (x *GetLedgerResponse) GetForwarded() uint64 {
 	return 0
 }
 
-// DroppedCount is a number of spans.
+// DroppedCount is the number of spans dropped for one reason.
 type DroppedCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// sampled_out; late_sampled_out for spans that came after the decision; trace_too_large for spans beyond what a stored
-	// trace may hold; malformed for spans that cannot be read.
-	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Spans.
+	// One of sampled_out, late_sampled_out (arrived after the decision), trace_too_large or
+	// malformed.
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	Spans         uint64 `protobuf:"varint,2,opt,name=spans,proto3" json:"spans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4549,7 +4540,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
-	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa2\a\n" +
+	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa5\a\n" +
 	"\fTraceSummary\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12!\n" +
 	"\froot_service\x18\x02 \x01(\tR\vrootService\x12%\n" +
@@ -4575,8 +4566,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"settleTime\x12 \n" +
 	"\vprovisional\x18\x14 \x01(\bR\vprovisional\x128\n" +
 	"\x06clocks\x18\x19 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks\x12&\n" +
-	"\x0freused_trace_id\x18\x1a \x01(\tR\rreusedTraceId\x12-\n" +
-	"\x13left_out_span_count\x18\x1b \x01(\rR\x10leftOutSpanCount\x12-\n" +
+	"\x0freused_trace_id\x18\x1a \x01(\tR\rreusedTraceId\x120\n" +
+	"\x14truncated_span_count\x18\x1b \x01(\rR\x12truncatedSpanCount\x12-\n" +
 	"\x12conflicting_copies\x18\x1c \x01(\rR\x11conflictingCopies\"\xf3\x03\n" +
 	"\x13SearchTracesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -4636,15 +4627,15 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x12missing_parent_ids\x18\x06 \x03(\tR\x10missingParentIds\x12A\n" +
 	"\tanomalies\x18\a \x03(\v2#.triflow.assembly.v1.ControlAnomalyR\tanomalies\"3\n" +
 	"\x16GetCriticalPathRequest\x12\x19\n" +
-	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xe2\x01\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xe6\x01\n" +
 	"\aSegment\x12\x17\n" +
 	"\aspan_id\x18\x01 \x01(\tR\x06spanId\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x03 \x01(\tR\toperation\x129\n" +
 	"\n" +
 	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
-	"\x05doubt\x18\x06 \x01(\tR\x05doubt\"\x90\x01\n" +
+	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x18\n" +
+	"\awarning\x18\x06 \x01(\tR\awarning\"\x90\x01\n" +
 	"\tPathShare\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x125\n" +
@@ -4746,16 +4737,16 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
 	"_min_share\"2\n" +
 	"\x15GetControlFlowRequest\x12\x19\n" +
-	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xc1\x01\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xc7\x01\n" +
 	"\x16GetControlFlowResponse\x127\n" +
 	"\x05state\x18\x01 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\x126\n" +
-	"\x05flows\x18\x02 \x03(\v2 .triflow.assembly.v1.ControlFlowR\x05flows\x126\n" +
-	"\x05moves\x18\x03 \x03(\v2 .triflow.assembly.v1.ControlMoveR\x05moves\"o\n" +
+	"\x05flows\x18\x02 \x03(\v2 .triflow.assembly.v1.ControlFlowR\x05flows\x12<\n" +
+	"\x05moves\x18\x03 \x03(\v2&.triflow.assembly.v1.ControlTransitionR\x05moves\"o\n" +
 	"\vControlFlow\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.triflow.assembly.v1.FlowKindR\x04kind\x12\x14\n" +
 	"\x05spans\x18\x02 \x01(\rR\x05spans\x12\x17\n" +
-	"\aspan_id\x18\x03 \x01(\tR\x06spanId\"\x8e\x01\n" +
-	"\vControlMove\x127\n" +
+	"\aspan_id\x18\x03 \x01(\tR\x06spanId\"\x94\x01\n" +
+	"\x11ControlTransition\x127\n" +
 	"\x05event\x18\x01 \x01(\x0e2!.triflow.assembly.v1.ControlEventR\x05event\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xa1\x02\n" +
@@ -4983,7 +4974,7 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*GetControlFlowRequest)(nil),     // 47: triflow.assembly.v1.GetControlFlowRequest
 	(*GetControlFlowResponse)(nil),    // 48: triflow.assembly.v1.GetControlFlowResponse
 	(*ControlFlow)(nil),               // 49: triflow.assembly.v1.ControlFlow
-	(*ControlMove)(nil),               // 50: triflow.assembly.v1.ControlMove
+	(*ControlTransition)(nil),         // 50: triflow.assembly.v1.ControlTransition
 	(*ListControlFaultsRequest)(nil),  // 51: triflow.assembly.v1.ListControlFaultsRequest
 	(*ListControlFaultsResponse)(nil), // 52: triflow.assembly.v1.ListControlFaultsResponse
 	(*ControlFault)(nil),              // 53: triflow.assembly.v1.ControlFault
@@ -5081,10 +5072,10 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	25,  // 73: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
 	11,  // 74: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
 	49,  // 75: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	50,  // 76: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlMove
+	50,  // 76: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
 	13,  // 77: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	12,  // 78: triflow.assembly.v1.ControlMove.event:type_name -> triflow.assembly.v1.ControlEvent
-	61,  // 79: triflow.assembly.v1.ControlMove.time:type_name -> google.protobuf.Timestamp
+	12,  // 78: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	61,  // 79: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
 	6,   // 80: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
 	61,  // 81: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
 	61,  // 82: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp

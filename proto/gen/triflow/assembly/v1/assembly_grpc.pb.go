@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: triflow/assembly/v1/assembly.proto
 
-// Package triflow.assembly.v1 serves traces, services and the graph between them.
+// Package triflow.assembly.v1 serves traces, service statistics and the service graph.
 
 package assemblyv1
 
@@ -43,58 +43,65 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AssemblyService turns spans into traces and counts them before sampling. All times are the spans' own.
+// AssemblyService assembles spans into traces and computes span metrics before sampling. Times are
+// span timestamps unless noted otherwise.
 //
-// Several processes may serve it, each with traces of its own; every one answers for all of them. The response header triflow-partial
-// names each that did not answer in time, by its address: what that one has is missing. The spans of a trace lie at one process, but for
-// those that came while it was away. Such a trace is read as one. It is found by what one of the processes has, and it counts as a
-// trace at each.
+// With several replicas, each stores a subset of the traces and fans queries out to the others. The
+// triflow-partial response header lists replicas that did not respond in time. A failover can split
+// a trace across replicas: reads merge the parts, but searches match and count each part
+// separately.
 type AssemblyServiceClient interface {
-	// ListServices lists every service and dependency seen within the retention of the series, by name.
+	// ListServices lists the services and dependencies seen within the span metrics retention,
+	// ordered by name.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
-	// GetService gives one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations. Errors: NOT_FOUND.
 	GetService(ctx context.Context, in *GetServiceRequest, opts ...grpc.CallOption) (*GetServiceResponse, error)
-	// GetGraph gives who calls whom, counted from all spans of the window.
+	// GetGraph returns the service graph, computed from all spans in the window.
 	GetGraph(ctx context.Context, in *GetGraphRequest, opts ...grpc.CallOption) (*GetGraphResponse, error)
-	// SearchTraces lists kept traces and open ones, newest first; the state of each says which it is. An open trace is judged by the
-	// spans that have come. Who follows next_page_token finds a trace that settles meanwhile once. Errors: INVALID_ARGUMENT with the
-	// faulty field.
+	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
+	// against the spans received so far. Errors: INVALID_ARGUMENT.
+	//
+	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
+	// pagination can be listed twice.
 	SearchTraces(ctx context.Context, in *SearchTracesRequest, opts ...grpc.CallOption) (*SearchTracesResponse, error)
-	// GetTrace reads one trace, open ones included. Errors: NOT_FOUND when it was never seen or was dropped (the
-	// message says which); INVALID_ARGUMENT for a bad id; UNAVAILABLE when a process that does not answer may have it.
+	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
+	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
+	// replica may hold it.
 	GetTrace(ctx context.Context, in *GetTraceRequest, opts ...grpc.CallOption) (*GetTraceResponse, error)
-	// GetCriticalPath gives the self-time segments that determined the end of the trace. Errors: as GetTrace.
+	// GetCriticalPath returns the self-time segments that determined the end of the trace. Errors:
+	// same as GetTrace.
 	GetCriticalPath(ctx context.Context, in *GetCriticalPathRequest, opts ...grpc.CallOption) (*GetCriticalPathResponse, error)
-	// GetExecutionOrder tells how the spans of a trace stand to each other: what ran in sequence, concurrently, in parallel and in
-	// other services, and how busy its operations were. Errors: as GetTrace, and NOT_FOUND for a span that is not in it.
+	// GetExecutionOrder returns the sequential, concurrent, parallel and distributed sections of a
+	// trace and the load on its operations. Errors: same as GetTrace, and NOT_FOUND for an unknown
+	// span.
 	GetExecutionOrder(ctx context.Context, in *GetExecutionOrderRequest, opts ...grpc.CallOption) (*GetExecutionOrderResponse, error)
-	// GetFlameGraph sums up whose work took the time of one trace, or of many by their stacks. Where several spans worked at once,
-	// they share the time, so that nothing is counted twice. REST answers with the file itself if a format is given. Errors:
-	// INVALID_ARGUMENT with the faulty field; as GetTrace for one trace.
+	// GetFlameGraph aggregates self time by call stack over one or more traces. Overlapping time is
+	// divided among concurrent spans. If a format is set, the REST response is the file itself.
+	// Errors: INVALID_ARGUMENT; for a single trace, same as GetTrace.
 	GetFlameGraph(ctx context.Context, in *GetFlameGraphRequest, opts ...grpc.CallOption) (*GetFlameGraphResponse, error)
-	// CompareTraces tells by what the selected traces differ from others: by services, operations, failures, events, attributes and
-	// paths of calls, by the time that operations work, and by how often they are called. A trace counts for as many as it stands
-	// for. Errors: INVALID_ARGUMENT with the faulty field.
+	// CompareTraces reports how selected traces differ from a baseline in services, operations,
+	// errors, events, attributes, call paths, self time and call counts. Traces are weighted by
+	// adjusted count. Errors: INVALID_ARGUMENT.
 	CompareTraces(ctx context.Context, in *CompareTracesRequest, opts ...grpc.CallOption) (*CompareTracesResponse, error)
-	// CompareTwoTraces aligns two traces by who called whom: what only one has, what one repeats more often, and where the
-	// difference of their durations comes from. Errors: as GetTrace.
+	// CompareTwoTraces aligns the call trees of two traces and attributes their difference in
+	// duration to spans. Errors: same as GetTrace.
 	CompareTwoTraces(ctx context.Context, in *CompareTwoTracesRequest, opts ...grpc.CallOption) (*CompareTwoTracesResponse, error)
-	// GetBottlenecks tells which operations determine how long traces take, and what is different in the slowest. Errors:
-	// INVALID_ARGUMENT with the faulty field.
+	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
+	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(ctx context.Context, in *GetBottlenecksRequest, opts ...grpc.CallOption) (*GetBottlenecksResponse, error)
-	// GetControlFlow tells how far the control flow of a trace is, of which kind it is, and what happened when. It also answers
-	// for a dropped trace, from its decision. Errors: as GetTrace.
+	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
+	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(ctx context.Context, in *GetControlFlowRequest, opts ...grpc.CallOption) (*GetControlFlowResponse, error)
-	// ListControlFaults lists where control flow goes wrong, the latest first. What happens again at the same place is the
-	// same row with a higher count. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
+	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
 	ListControlFaults(ctx context.Context, in *ListControlFaultsRequest, opts ...grpc.CallOption) (*ListControlFaultsResponse, error)
-	// ListClockOffsets tells how the clocks of hosts differ, by the calls between them over the last minutes. Of several processes one
-	// answers alone, by the sample of all calls that it sees. Errors: NOT_FOUND for a reference that was not seen.
+	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
+	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(ctx context.Context, in *ListClockOffsetsRequest, opts ...grpc.CallOption) (*ListClockOffsetsResponse, error)
-	// ListQuality counts, by service, how good the data of traces is: of a sample of them, since the process began. Ingestion asks for
-	// it, and tells it with what it knows itself.
+	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
+	// The ingestion service includes them in its quality report.
 	ListQuality(ctx context.Context, in *ListQualityRequest, opts ...grpc.CallOption) (*ListQualityResponse, error)
-	// GetLedger balances the spans: received = kept + dropped + duplicates + pending.
+	// GetLedger returns span accounting: received = kept + dropped + duplicates + pending.
 	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 }
 
@@ -270,58 +277,65 @@ func (c *assemblyServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequ
 // All implementations must embed UnimplementedAssemblyServiceServer
 // for forward compatibility.
 //
-// AssemblyService turns spans into traces and counts them before sampling. All times are the spans' own.
+// AssemblyService assembles spans into traces and computes span metrics before sampling. Times are
+// span timestamps unless noted otherwise.
 //
-// Several processes may serve it, each with traces of its own; every one answers for all of them. The response header triflow-partial
-// names each that did not answer in time, by its address: what that one has is missing. The spans of a trace lie at one process, but for
-// those that came while it was away. Such a trace is read as one. It is found by what one of the processes has, and it counts as a
-// trace at each.
+// With several replicas, each stores a subset of the traces and fans queries out to the others. The
+// triflow-partial response header lists replicas that did not respond in time. A failover can split
+// a trace across replicas: reads merge the parts, but searches match and count each part
+// separately.
 type AssemblyServiceServer interface {
-	// ListServices lists every service and dependency seen within the retention of the series, by name.
+	// ListServices lists the services and dependencies seen within the span metrics retention,
+	// ordered by name.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
-	// GetService gives one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations. Errors: NOT_FOUND.
 	GetService(context.Context, *GetServiceRequest) (*GetServiceResponse, error)
-	// GetGraph gives who calls whom, counted from all spans of the window.
+	// GetGraph returns the service graph, computed from all spans in the window.
 	GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error)
-	// SearchTraces lists kept traces and open ones, newest first; the state of each says which it is. An open trace is judged by the
-	// spans that have come. Who follows next_page_token finds a trace that settles meanwhile once. Errors: INVALID_ARGUMENT with the
-	// faulty field.
+	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
+	// against the spans received so far. Errors: INVALID_ARGUMENT.
+	//
+	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
+	// pagination can be listed twice.
 	SearchTraces(context.Context, *SearchTracesRequest) (*SearchTracesResponse, error)
-	// GetTrace reads one trace, open ones included. Errors: NOT_FOUND when it was never seen or was dropped (the
-	// message says which); INVALID_ARGUMENT for a bad id; UNAVAILABLE when a process that does not answer may have it.
+	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
+	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
+	// replica may hold it.
 	GetTrace(context.Context, *GetTraceRequest) (*GetTraceResponse, error)
-	// GetCriticalPath gives the self-time segments that determined the end of the trace. Errors: as GetTrace.
+	// GetCriticalPath returns the self-time segments that determined the end of the trace. Errors:
+	// same as GetTrace.
 	GetCriticalPath(context.Context, *GetCriticalPathRequest) (*GetCriticalPathResponse, error)
-	// GetExecutionOrder tells how the spans of a trace stand to each other: what ran in sequence, concurrently, in parallel and in
-	// other services, and how busy its operations were. Errors: as GetTrace, and NOT_FOUND for a span that is not in it.
+	// GetExecutionOrder returns the sequential, concurrent, parallel and distributed sections of a
+	// trace and the load on its operations. Errors: same as GetTrace, and NOT_FOUND for an unknown
+	// span.
 	GetExecutionOrder(context.Context, *GetExecutionOrderRequest) (*GetExecutionOrderResponse, error)
-	// GetFlameGraph sums up whose work took the time of one trace, or of many by their stacks. Where several spans worked at once,
-	// they share the time, so that nothing is counted twice. REST answers with the file itself if a format is given. Errors:
-	// INVALID_ARGUMENT with the faulty field; as GetTrace for one trace.
+	// GetFlameGraph aggregates self time by call stack over one or more traces. Overlapping time is
+	// divided among concurrent spans. If a format is set, the REST response is the file itself.
+	// Errors: INVALID_ARGUMENT; for a single trace, same as GetTrace.
 	GetFlameGraph(context.Context, *GetFlameGraphRequest) (*GetFlameGraphResponse, error)
-	// CompareTraces tells by what the selected traces differ from others: by services, operations, failures, events, attributes and
-	// paths of calls, by the time that operations work, and by how often they are called. A trace counts for as many as it stands
-	// for. Errors: INVALID_ARGUMENT with the faulty field.
+	// CompareTraces reports how selected traces differ from a baseline in services, operations,
+	// errors, events, attributes, call paths, self time and call counts. Traces are weighted by
+	// adjusted count. Errors: INVALID_ARGUMENT.
 	CompareTraces(context.Context, *CompareTracesRequest) (*CompareTracesResponse, error)
-	// CompareTwoTraces aligns two traces by who called whom: what only one has, what one repeats more often, and where the
-	// difference of their durations comes from. Errors: as GetTrace.
+	// CompareTwoTraces aligns the call trees of two traces and attributes their difference in
+	// duration to spans. Errors: same as GetTrace.
 	CompareTwoTraces(context.Context, *CompareTwoTracesRequest) (*CompareTwoTracesResponse, error)
-	// GetBottlenecks tells which operations determine how long traces take, and what is different in the slowest. Errors:
-	// INVALID_ARGUMENT with the faulty field.
+	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
+	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *GetBottlenecksRequest) (*GetBottlenecksResponse, error)
-	// GetControlFlow tells how far the control flow of a trace is, of which kind it is, and what happened when. It also answers
-	// for a dropped trace, from its decision. Errors: as GetTrace.
+	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
+	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *GetControlFlowRequest) (*GetControlFlowResponse, error)
-	// ListControlFaults lists where control flow goes wrong, the latest first. What happens again at the same place is the
-	// same row with a higher count. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
+	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
 	ListControlFaults(context.Context, *ListControlFaultsRequest) (*ListControlFaultsResponse, error)
-	// ListClockOffsets tells how the clocks of hosts differ, by the calls between them over the last minutes. Of several processes one
-	// answers alone, by the sample of all calls that it sees. Errors: NOT_FOUND for a reference that was not seen.
+	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
+	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *ListClockOffsetsRequest) (*ListClockOffsetsResponse, error)
-	// ListQuality counts, by service, how good the data of traces is: of a sample of them, since the process began. Ingestion asks for
-	// it, and tells it with what it knows itself.
+	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
+	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *ListQualityRequest) (*ListQualityResponse, error)
-	// GetLedger balances the spans: received = kept + dropped + duplicates + pending.
+	// GetLedger returns span accounting: received = kept + dropped + duplicates + pending.
 	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	mustEmbedUnimplementedAssemblyServiceServer()
 }

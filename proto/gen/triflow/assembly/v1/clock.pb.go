@@ -23,76 +23,74 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ClockStanding tells whether the offset of a clock is known.
-type ClockStanding int32
+// ClockStatus indicates whether a clock's offset is known.
+type ClockStatus int32
 
 const (
-	ClockStanding_CLOCK_STANDING_UNSPECIFIED ClockStanding = 0
-	// No calls connect it with the reference, or too few.
-	ClockStanding_CLOCK_STANDING_UNKNOWN ClockStanding = 1
-	// It lies within the bounds.
-	ClockStanding_CLOCK_STANDING_KNOWN ClockStanding = 2
-	// The calls contradict each other: a clock was just set, runs too fast or too slowly, or spans are wrong.
-	ClockStanding_CLOCK_STANDING_INCONSISTENT ClockStanding = 3
+	ClockStatus_CLOCK_STATUS_UNSPECIFIED ClockStatus = 0
+	// Too few calls connect the host to the reference.
+	ClockStatus_CLOCK_STATUS_UNKNOWN ClockStatus = 1
+	// The offset is within the reported bounds.
+	ClockStatus_CLOCK_STATUS_KNOWN ClockStatus = 2
+	// The calls imply contradictory offsets, because of a clock step, drift or incorrect spans.
+	ClockStatus_CLOCK_STATUS_INCONSISTENT ClockStatus = 3
 )
 
-// Enum value maps for ClockStanding.
+// Enum value maps for ClockStatus.
 var (
-	ClockStanding_name = map[int32]string{
-		0: "CLOCK_STANDING_UNSPECIFIED",
-		1: "CLOCK_STANDING_UNKNOWN",
-		2: "CLOCK_STANDING_KNOWN",
-		3: "CLOCK_STANDING_INCONSISTENT",
+	ClockStatus_name = map[int32]string{
+		0: "CLOCK_STATUS_UNSPECIFIED",
+		1: "CLOCK_STATUS_UNKNOWN",
+		2: "CLOCK_STATUS_KNOWN",
+		3: "CLOCK_STATUS_INCONSISTENT",
 	}
-	ClockStanding_value = map[string]int32{
-		"CLOCK_STANDING_UNSPECIFIED":  0,
-		"CLOCK_STANDING_UNKNOWN":      1,
-		"CLOCK_STANDING_KNOWN":        2,
-		"CLOCK_STANDING_INCONSISTENT": 3,
+	ClockStatus_value = map[string]int32{
+		"CLOCK_STATUS_UNSPECIFIED":  0,
+		"CLOCK_STATUS_UNKNOWN":      1,
+		"CLOCK_STATUS_KNOWN":        2,
+		"CLOCK_STATUS_INCONSISTENT": 3,
 	}
 )
 
-func (x ClockStanding) Enum() *ClockStanding {
-	p := new(ClockStanding)
+func (x ClockStatus) Enum() *ClockStatus {
+	p := new(ClockStatus)
 	*p = x
 	return p
 }
 
-func (x ClockStanding) String() string {
+func (x ClockStatus) String() string {
 	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
 }
 
-func (ClockStanding) Descriptor() protoreflect.EnumDescriptor {
+func (ClockStatus) Descriptor() protoreflect.EnumDescriptor {
 	return file_triflow_assembly_v1_clock_proto_enumTypes[0].Descriptor()
 }
 
-func (ClockStanding) Type() protoreflect.EnumType {
+func (ClockStatus) Type() protoreflect.EnumType {
 	return &file_triflow_assembly_v1_clock_proto_enumTypes[0]
 }
 
-func (x ClockStanding) Number() protoreflect.EnumNumber {
+func (x ClockStatus) Number() protoreflect.EnumNumber {
 	return protoreflect.EnumNumber(x)
 }
 
-// Deprecated: Use ClockStanding.Descriptor instead.
-func (ClockStanding) EnumDescriptor() ([]byte, []int) {
+// Deprecated: Use ClockStatus.Descriptor instead.
+func (ClockStatus) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_clock_proto_rawDescGZIP(), []int{0}
 }
 
-// ClockOffset is by how much the clock of a host is ahead of that of a reference.
+// ClockOffset estimates how far a host's clock is ahead of a reference clock.
 type ClockOffset struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By what its spans say of where they ran, the first that there is: host.id, host.name, k8s.node.name, service.instance.id,
-	// service.name.
-	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	// Is it known.
-	Standing ClockStanding `protobuf:"varint,2,opt,name=standing,proto3,enum=triflow.assembly.v1.ClockStanding" json:"standing,omitempty"`
-	// Bounds, inclusive; negative where it is behind; unset unless it is known.
+	// The first available of host.id, host.name, k8s.node.name, service.instance.id and service.name.
+	Host   string      `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Status ClockStatus `protobuf:"varint,2,opt,name=status,proto3,enum=triflow.assembly.v1.ClockStatus" json:"status,omitempty"`
+	// Inclusive bounds, negative if the clock is behind. Set only if the status is KNOWN.
 	Lower *durationpb.Duration `protobuf:"bytes,3,opt,name=lower,proto3" json:"lower,omitempty"`
 	Upper *durationpb.Duration `protobuf:"bytes,4,opt,name=upper,proto3" json:"upper,omitempty"`
-	// Calls seen between it and other hosts, of which only a part is looked at; not given in a trace.
+	// Number of sampled calls between this host and others. Unset in a trace summary.
 	Calls uint64 `protobuf:"varint,5,opt,name=calls,proto3" json:"calls,omitempty"`
-	// When spans of it were last looked at; not given in a trace.
+	// When a span from this host was last sampled. Unset in a trace summary.
 	LastSeenTime  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -135,11 +133,11 @@ func (x *ClockOffset) GetHost() string {
 	return ""
 }
 
-func (x *ClockOffset) GetStanding() ClockStanding {
+func (x *ClockOffset) GetStatus() ClockStatus {
 	if x != nil {
-		return x.Standing
+		return x.Status
 	}
-	return ClockStanding_CLOCK_STANDING_UNSPECIFIED
+	return ClockStatus_CLOCK_STATUS_UNSPECIFIED
 }
 
 func (x *ClockOffset) GetLower() *durationpb.Duration {
@@ -170,10 +168,10 @@ func (x *ClockOffset) GetLastSeenTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// ListClockOffsetsRequest names a reference.
+// ListClockOffsetsRequest identifies a reference.
 type ListClockOffsetsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A host as listed; default: the one that has calls with most others.
+	// Reference host. Defaults to the host that communicates with the most others.
 	Reference     string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -219,7 +217,7 @@ func (x *ListClockOffsetsRequest) GetReference() string {
 // ListClockOffsetsResponse lists clocks.
 type ListClockOffsetsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The reference; empty without any host.
+	// Empty if no hosts are known.
 	Reference string `protobuf:"bytes,1,opt,name=reference,proto3" json:"reference,omitempty"`
 	// All hosts by name, the reference included.
 	Clocks        []*ClockOffset `protobuf:"bytes,2,rep,name=clocks,proto3" json:"clocks,omitempty"`
@@ -275,10 +273,10 @@ var File_triflow_assembly_v1_clock_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_clock_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/assembly/v1/clock.proto\x12\x13triflow.assembly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9b\x02\n" +
+	"\x1ftriflow/assembly/v1/clock.proto\x12\x13triflow.assembly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x95\x02\n" +
 	"\vClockOffset\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\x12>\n" +
-	"\bstanding\x18\x02 \x01(\x0e2\".triflow.assembly.v1.ClockStandingR\bstanding\x12/\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x128\n" +
+	"\x06status\x18\x02 \x01(\x0e2 .triflow.assembly.v1.ClockStatusR\x06status\x12/\n" +
 	"\x05lower\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05lower\x12/\n" +
 	"\x05upper\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05upper\x12\x14\n" +
 	"\x05calls\x18\x05 \x01(\x04R\x05calls\x12@\n" +
@@ -287,12 +285,12 @@ const file_triflow_assembly_v1_clock_proto_rawDesc = "" +
 	"\treference\x18\x01 \x01(\tR\treference\"r\n" +
 	"\x18ListClockOffsetsResponse\x12\x1c\n" +
 	"\treference\x18\x01 \x01(\tR\treference\x128\n" +
-	"\x06clocks\x18\x02 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks*\x86\x01\n" +
-	"\rClockStanding\x12\x1e\n" +
-	"\x1aCLOCK_STANDING_UNSPECIFIED\x10\x00\x12\x1a\n" +
-	"\x16CLOCK_STANDING_UNKNOWN\x10\x01\x12\x18\n" +
-	"\x14CLOCK_STANDING_KNOWN\x10\x02\x12\x1f\n" +
-	"\x1bCLOCK_STANDING_INCONSISTENT\x10\x03B\xd8\x01\n" +
+	"\x06clocks\x18\x02 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks*|\n" +
+	"\vClockStatus\x12\x1c\n" +
+	"\x18CLOCK_STATUS_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14CLOCK_STATUS_UNKNOWN\x10\x01\x12\x16\n" +
+	"\x12CLOCK_STATUS_KNOWN\x10\x02\x12\x1d\n" +
+	"\x19CLOCK_STATUS_INCONSISTENT\x10\x03B\xd8\x01\n" +
 	"\x17com.triflow.assembly.v1B\n" +
 	"ClockProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
 
@@ -311,7 +309,7 @@ func file_triflow_assembly_v1_clock_proto_rawDescGZIP() []byte {
 var file_triflow_assembly_v1_clock_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_triflow_assembly_v1_clock_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_triflow_assembly_v1_clock_proto_goTypes = []any{
-	(ClockStanding)(0),               // 0: triflow.assembly.v1.ClockStanding
+	(ClockStatus)(0),                 // 0: triflow.assembly.v1.ClockStatus
 	(*ClockOffset)(nil),              // 1: triflow.assembly.v1.ClockOffset
 	(*ListClockOffsetsRequest)(nil),  // 2: triflow.assembly.v1.ListClockOffsetsRequest
 	(*ListClockOffsetsResponse)(nil), // 3: triflow.assembly.v1.ListClockOffsetsResponse
@@ -319,7 +317,7 @@ var file_triflow_assembly_v1_clock_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),    // 5: google.protobuf.Timestamp
 }
 var file_triflow_assembly_v1_clock_proto_depIdxs = []int32{
-	0, // 0: triflow.assembly.v1.ClockOffset.standing:type_name -> triflow.assembly.v1.ClockStanding
+	0, // 0: triflow.assembly.v1.ClockOffset.status:type_name -> triflow.assembly.v1.ClockStatus
 	4, // 1: triflow.assembly.v1.ClockOffset.lower:type_name -> google.protobuf.Duration
 	4, // 2: triflow.assembly.v1.ClockOffset.upper:type_name -> google.protobuf.Duration
 	5, // 3: triflow.assembly.v1.ClockOffset.last_seen_time:type_name -> google.protobuf.Timestamp

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// FactKind tells what a fact is about.
+// FactKind is the type of a fact.
 type FactKind int32
 
 const (
@@ -32,7 +32,7 @@ const (
 	FactKind_FACT_KIND_SERVICE FactKind = 1
 	// The service has a span of that name.
 	FactKind_FACT_KIND_OPERATION FactKind = 2
-	// Such a span has an error; the value is its message.
+	// The operation failed. The value is the status message.
 	FactKind_FACT_KIND_FAILURE FactKind = 3
 	// The service has an attribute of that name: on its resource, a span, or an event of a span.
 	FactKind_FACT_KIND_RESOURCE_ATTRIBUTE FactKind = 4
@@ -40,7 +40,7 @@ const (
 	FactKind_FACT_KIND_EVENT_ATTRIBUTE    FactKind = 6
 	// A span of the service has an event of that name.
 	FactKind_FACT_KIND_EVENT FactKind = 7
-	// The operation is called by those above it.
+	// The operation is reached through the listed callers.
 	FactKind_FACT_KIND_PATH FactKind = 8
 )
 
@@ -97,25 +97,26 @@ func (FactKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_compare_proto_rawDescGZIP(), []int{0}
 }
 
-// CompareTracesResponse tells what is different. Of what it lists, 5 % is expected to be false, at most.
+// CompareTracesResponse lists significant differences at a false discovery rate of 5%.
 type CompareTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The traces that were read.
 	Selected *TraceSet `protobuf:"bytes,1,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline *TraceSet `protobuf:"bytes,2,opt,name=baseline,proto3" json:"baseline,omitempty"`
-	// How long the traces took; unset if one of the two has none.
+	// Difference in trace duration. Unset if either set is empty.
 	Duration *TimeShift `protobuf:"bytes,3,opt,name=duration,proto3" json:"duration,omitempty"`
-	// What one of the two has more often, the largest difference first, at most 100.
+	// Up to 100 facts whose frequency differs, largest difference first.
 	Facts []*FactDifference `protobuf:"bytes,4,rep,name=facts,proto3" json:"facts,omitempty"`
-	// Operations that work longer or shorter themselves, the largest difference first, at most 100.
+	// Up to 100 operations whose self time differs, largest difference first.
 	Times []*TimeShift `protobuf:"bytes,5,rep,name=times,proto3" json:"times,omitempty"`
-	// Operations that are called more or less often, the largest difference first, at most 100.
+	// Operations that are called more or less often, largest difference first, at most 100.
 	Calls []*CallShift `protobuf:"bytes,6,rep,name=calls,proto3" json:"calls,omitempty"`
-	// Differences that were looked for. Facts that are always together are one; what is too rare to prove anything is none.
+	// Number of hypotheses tested. Facts that always occur together count once; facts too rare to be
+	// significant are not tested.
 	Compared uint32 `protobuf:"varint,7,opt,name=compared,proto3" json:"compared,omitempty"`
-	// There are more differences than are listed.
+	// Whether any list was truncated.
 	More bool `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
-	// What has more values than are looked at, such as ids: the most frequent values are.
+	// High-cardinality facts, such as IDs, for which only the most frequent values were tested.
 	Partial       []*Fact `protobuf:"bytes,9,rep,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -214,13 +215,13 @@ func (x *CompareTracesResponse) GetPartial() []*Fact {
 	return nil
 }
 
-// TraceSet is traces that were read.
+// TraceSet describes the traces read for an analysis.
 type TraceSet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many, and for how many they stand.
+	// Number of traces read, and the number they represent before sampling.
 	Traces        uint32  `protobuf:"varint,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	AdjustedCount float64 `protobuf:"fixed64,2,opt,name=adjusted_count,json=adjustedCount,proto3" json:"adjusted_count,omitempty"`
-	// There are more than were read.
+	// Whether more traces matched than were read.
 	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -277,17 +278,16 @@ func (x *TraceSet) GetMore() bool {
 	return false
 }
 
-// Fact is something that a trace has or has not.
+// Fact is a boolean property of a trace.
 type Fact struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it is about.
-	Kind    FactKind `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FactKind" json:"kind,omitempty"`
-	Service string   `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Kind    FactKind               `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.assembly.v1.FactKind" json:"kind,omitempty"`
+	Service string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// Name of the operation, attribute or event.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// Value, its first 256 bytes; unset: any.
+	// The first 256 bytes of the value. Unset matches any value.
 	Value *string `protobuf:"bytes,4,opt,name=value,proto3,oneof" json:"value,omitempty"`
-	// For PATH: who called it, from the top.
+	// For PATH, the callers starting at the root.
 	Callers       []*Caller `protobuf:"bytes,5,rep,name=callers,proto3" json:"callers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -358,7 +358,7 @@ func (x *Fact) GetCallers() []*Caller {
 	return nil
 }
 
-// Caller is a span on the way to another.
+// Caller is an ancestor in a call path.
 type Caller struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name.
@@ -412,20 +412,21 @@ func (x *Caller) GetOperation() string {
 	return ""
 }
 
-// FactDifference is facts that are always together, and that one of the two sets has more often.
+// FactDifference is a group of co-occurring facts whose frequency differs between the two sets.
 type FactDifference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The facts, the plainest first, at most 20.
+	// Up to 20 facts, simplest first.
 	Facts []*Fact `protobuf:"bytes,1,rep,name=facts,proto3" json:"facts,omitempty"`
-	// What a trace has that could have the facts and has not, at most 20.
+	// Up to 20 facts found in eligible traces that lack this group.
 	Instead []*Fact `protobuf:"bytes,2,rep,name=instead,proto3" json:"instead,omitempty"`
-	// Shares that have the first fact, 0 to 1, of the traces in which it can be: an operation, attribute or event in those with
-	// the service, a failure in those with the operation, a path in those with its callers, a service in all.
+	// Fraction of eligible traces with the first fact, 0 to 1. A trace is eligible for an operation,
+	// attribute or event if it contains the service, for a failure if it contains the operation, and
+	// for a path if it contains the callers.
 	Selected float64 `protobuf:"fixed64,3,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline float64 `protobuf:"fixed64,4,opt,name=baseline,proto3" json:"baseline,omitempty"`
-	// Selected less baseline.
+	// Selected minus baseline.
 	Difference *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
-	// Further values of the same attribute, or messages of the same failure, that one of the two has more often.
+	// Number of other values of the same attribute or failure whose frequency also differs.
 	OtherValues   uint32 `protobuf:"varint,6,opt,name=other_values,json=otherValues,proto3" json:"other_values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -503,16 +504,15 @@ func (x *FactDifference) GetOtherValues() uint32 {
 	return 0
 }
 
-// Difference is an estimate.
+// Difference is an effect size with a confidence interval.
 type Difference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What was seen, -1 to 1.
+	// Observed effect, -1 to 1.
 	Value float64 `protobuf:"fixed64,1,opt,name=value,proto3" json:"value,omitempty"`
-	// Interval in which the true one is. Of those in a list, 95 % are right.
+	// Confidence interval, adjusted for 95% coverage among the listed results.
 	Low  float64 `protobuf:"fixed64,2,opt,name=low,proto3" json:"low,omitempty"`
 	High float64 `protobuf:"fixed64,3,opt,name=high,proto3" json:"high,omitempty"`
-	// Share of false ones that a list would have which went as far as this one; for the duration of traces, the probability of
-	// what was seen if there were no difference.
+	// The q-value. For trace duration, the p-value.
 	FalseDiscoveryRate float64 `protobuf:"fixed64,4,opt,name=false_discovery_rate,json=falseDiscoveryRate,proto3" json:"false_discovery_rate,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -576,16 +576,16 @@ func (x *Difference) GetFalseDiscoveryRate() float64 {
 	return 0
 }
 
-// TimeShift is a difference of times.
+// TimeShift is a difference between two duration distributions.
 type TimeShift struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name; empty for the duration of traces.
 	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Medians, over the traces that have the operation, of the time that it works itself in a trace.
+	// Median self time per trace, among traces that contain the operation.
 	Selected *durationpb.Duration `protobuf:"bytes,3,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline *durationpb.Duration `protobuf:"bytes,4,opt,name=baseline,proto3" json:"baseline,omitempty"`
-	// How much more probable it is that a selected trace has the longer time than that it has the shorter one.
+	// Cliff's delta: P(selected is longer) minus P(selected is shorter).
 	Difference    *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -656,13 +656,13 @@ func (x *TimeShift) GetDifference() *Difference {
 	return nil
 }
 
-// CallShift is a difference of numbers of spans.
+// CallShift is a difference in how often an operation is called.
 type CallShift struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name.
 	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Medians of the spans in a trace, over the traces that have the operation.
+	// Median span count per trace, among traces that contain the operation.
 	Selected float64 `protobuf:"fixed64,3,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline float64 `protobuf:"fixed64,4,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	// As for TimeShift.
@@ -736,7 +736,7 @@ func (x *CallShift) GetDifference() *Difference {
 	return nil
 }
 
-// CompareTwoTracesRequest names two traces.
+// CompareTwoTracesRequest identifies two traces.
 type CompareTwoTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits each.
@@ -790,18 +790,20 @@ func (x *CompareTwoTracesRequest) GetOtherTraceId() string {
 	return ""
 }
 
-// CompareTwoTracesResponse is the two traces as one. The differences of path_time, and that of gap, sum up to that of duration.
+// CompareTwoTracesResponse is the alignment of two traces. The differences in path_time and gap add
+// up to the difference in duration.
 type CompareTwoTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Spans that are alike, callers before what they called. Of more than 1000 the most different, and those that called them.
+	// Matched spans, parents first. If there are more than 1000, only the most different and their
+	// ancestors are listed.
 	Spans []*AlignedSpans `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
 	// How long the traces took.
 	Duration      *durationpb.Duration `protobuf:"bytes,2,opt,name=duration,proto3" json:"duration,omitempty"`
 	OtherDuration *durationpb.Duration `protobuf:"bytes,3,opt,name=other_duration,json=otherDuration,proto3" json:"other_duration,omitempty"`
-	// Time in which the end of the trace waited and nothing ran.
+	// Critical path time not covered by any span.
 	Gap      *durationpb.Duration `protobuf:"bytes,4,opt,name=gap,proto3" json:"gap,omitempty"`
 	OtherGap *durationpb.Duration `protobuf:"bytes,5,opt,name=other_gap,json=otherGap,proto3" json:"other_gap,omitempty"`
-	// There are more than are listed.
+	// Whether spans was truncated.
 	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -879,25 +881,26 @@ func (x *CompareTwoTracesResponse) GetMore() bool {
 	return false
 }
 
-// AlignedSpans are the spans of two traces with the same name and callers. Fields that begin with other are of the other trace.
+// AlignedSpans groups spans with the same name and call path. Fields prefixed with other describe
+// the second trace.
 type AlignedSpans struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service, name and kind.
 	Service   string           `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string           `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
 	Kind      v1.Span_SpanKind `protobuf:"varint,3,opt,name=kind,proto3,enum=opentelemetry.proto.trace.v1.Span_SpanKind" json:"kind,omitempty"`
-	// 0 for the top.
+	// 0 for a root.
 	Depth uint32 `protobuf:"varint,4,opt,name=depth,proto3" json:"depth,omitempty"`
-	// How many there are; 0: only the other trace has them.
+	// Number of spans in each trace.
 	Count      uint32 `protobuf:"varint,5,opt,name=count,proto3" json:"count,omitempty"`
 	OtherCount uint32 `protobuf:"varint,6,opt,name=other_count,json=otherCount,proto3" json:"other_count,omitempty"`
-	// Time for which their own work determined the end of the trace.
+	// Self time on the critical path.
 	PathTime      *durationpb.Duration `protobuf:"bytes,7,opt,name=path_time,json=pathTime,proto3" json:"path_time,omitempty"`
 	OtherPathTime *durationpb.Duration `protobuf:"bytes,8,opt,name=other_path_time,json=otherPathTime,proto3" json:"other_path_time,omitempty"`
-	// The other trace has them below other callers.
+	// Whether the spans have a different call path in the other trace.
 	Moved bool `protobuf:"varint,9,opt,name=moved,proto3" json:"moved,omitempty"`
-	// The two whose durations differ most, of those that are alike by their order; 16 lower-case hex digits each. Empty if one of
-	// the traces has none.
+	// IDs of the pair, matched by order, whose durations differ most. Empty if either trace has no
+	// such span.
 	SpanId        string `protobuf:"bytes,10,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	OtherSpanId   string `protobuf:"bytes,11,opt,name=other_span_id,json=otherSpanId,proto3" json:"other_span_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1011,17 +1014,17 @@ func (x *AlignedSpans) GetOtherSpanId() string {
 	return ""
 }
 
-// GetBottlenecksResponse tells whose work determined how long traces took.
+// GetBottlenecksResponse lists the operations that dominate critical paths.
 type GetBottlenecksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Those that have min_share, the largest share of the slow traces first, at most 200.
+	// Up to 200 operations that reach min_share, ordered by descending slow_share.
 	Bottlenecks []*Bottleneck `protobuf:"bytes,1,rep,name=bottlenecks,proto3" json:"bottlenecks,omitempty"`
-	// Traces that were read, and the slow ones of them.
+	// All traces read, and the slow subset.
 	Traces *TraceSet `protobuf:"bytes,2,opt,name=traces,proto3" json:"traces,omitempty"`
 	Slow   *TraceSet `protobuf:"bytes,3,opt,name=slow,proto3" json:"slow,omitempty"`
-	// Shortest duration of a slow one.
+	// Minimum duration in the slow subset.
 	SlowDuration *durationpb.Duration `protobuf:"bytes,4,opt,name=slow_duration,json=slowDuration,proto3" json:"slow_duration,omitempty"`
-	// There are more bottlenecks than are listed.
+	// Whether bottlenecks was truncated.
 	More          bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1095,18 +1098,19 @@ func (x *GetBottlenecksResponse) GetMore() bool {
 // Bottleneck is an operation on critical paths.
 type Bottleneck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Service and span name; both empty for the time in which nothing ran.
+	// Service and span name. Both are empty for time not covered by any span.
 	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Share of the critical paths of all traces, of the slow ones and of the rest, 0 to 1.
+	// Fraction of critical path time in all, slow and remaining traces, 0 to 1.
 	Share     float64 `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`
 	SlowShare float64 `protobuf:"fixed64,4,opt,name=slow_share,json=slowShare,proto3" json:"slow_share,omitempty"`
 	RestShare float64 `protobuf:"fixed64,5,opt,name=rest_share,json=restShare,proto3" json:"rest_share,omitempty"`
-	// slow_share less rest_share, and the interval in which the true one is in 95 % of cases; -1 to 1 if there are too few traces.
+	// slow_share minus rest_share, with a 95% confidence interval. The interval is [-1, 1] if there
+	// are too few traces.
 	Difference float64 `protobuf:"fixed64,6,opt,name=difference,proto3" json:"difference,omitempty"`
 	Low        float64 `protobuf:"fixed64,7,opt,name=low,proto3" json:"low,omitempty"`
 	High       float64 `protobuf:"fixed64,8,opt,name=high,proto3" json:"high,omitempty"`
-	// Mean time of a slow trace, and of one of the rest.
+	// Mean critical path time per slow trace and per remaining trace.
 	SlowTime      *durationpb.Duration `protobuf:"bytes,9,opt,name=slow_time,json=slowTime,proto3" json:"slow_time,omitempty"`
 	RestTime      *durationpb.Duration `protobuf:"bytes,10,opt,name=rest_time,json=restTime,proto3" json:"rest_time,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -23,12 +23,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReadTracesRequest names traces.
+// ReadTracesRequest identifies traces.
 type ReadTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 bytes each, at most 1000.
 	TraceIds [][]byte `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	// Leave out what is not stored yet.
+	// Exclude spans that have not been flushed.
 	Stored        bool `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -78,11 +78,11 @@ func (x *ReadTracesRequest) GetStored() bool {
 	return false
 }
 
-// ReadTracesResponse has what is here of the first traces of the request.
+// ReadTracesResponse covers a prefix of the requested traces.
 type ReadTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// In the order of the request; empty for a trace that is not here.
+	// In request order. An unknown trace has an empty part.
 	Parts         []*TracePart `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -132,17 +132,17 @@ func (x *ReadTracesResponse) GetParts() []*TracePart {
 	return nil
 }
 
-// TracePart is what one process has of a trace.
+// TracePart is the part of a trace held by one replica.
 type TracePart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The row and the spans, in the forms in which they are stored.
-	Row   []byte   `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
-	Spans [][]byte `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"`
+	// The summary and spans in their storage encoding.
+	Summary []byte   `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
+	Spans   [][]byte `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"`
 	// Some of the stored spans cannot be read.
-	Damaged bool `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`
-	// Why none can be read, though there are some.
-	Fault string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
-	// How far the control flow is; it matters while nothing is stored.
+	Corrupt bool `protobuf:"varint,3,opt,name=corrupt,proto3" json:"corrupt,omitempty"`
+	// Set if the trace exists but none of its spans can be read.
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// Control state. Relevant only before the trace is stored.
 	State         ControlState `protobuf:"varint,5,opt,name=state,proto3,enum=triflow.assembly.v1.ControlState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -178,9 +178,9 @@ func (*TracePart) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *TracePart) GetRow() []byte {
+func (x *TracePart) GetSummary() []byte {
 	if x != nil {
-		return x.Row
+		return x.Summary
 	}
 	return nil
 }
@@ -192,16 +192,16 @@ func (x *TracePart) GetSpans() [][]byte {
 	return nil
 }
 
-func (x *TracePart) GetDamaged() bool {
+func (x *TracePart) GetCorrupt() bool {
 	if x != nil {
-		return x.Damaged
+		return x.Corrupt
 	}
 	return false
 }
 
-func (x *TracePart) GetFault() string {
+func (x *TracePart) GetError() string {
 	if x != nil {
-		return x.Fault
+		return x.Error
 	}
 	return ""
 }
@@ -213,7 +213,7 @@ func (x *TracePart) GetState() ControlState {
 	return ControlState_CONTROL_STATE_UNSPECIFIED
 }
 
-// FindTracesRequest names traces.
+// FindTracesRequest identifies traces.
 type FindTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 bytes each, at most 1000.
@@ -259,11 +259,11 @@ func (x *FindTracesRequest) GetTraceIds() [][]byte {
 	return nil
 }
 
-// FindTracesResponse has those that are stored.
+// FindTracesResponse lists the traces that are stored locally.
 type FindTracesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Places        []*TracePlace          `protobuf:"bytes,2,rep,name=places,proto3" json:"places,omitempty"`
+	Positions     []*TracePosition       `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,38 +305,38 @@ func (x *FindTracesResponse) GetNode() string {
 	return ""
 }
 
-func (x *FindTracesResponse) GetPlaces() []*TracePlace {
+func (x *FindTracesResponse) GetPositions() []*TracePosition {
 	if x != nil {
-		return x.Places
+		return x.Positions
 	}
 	return nil
 }
 
-// TracePlace is where a trace stands among others.
-type TracePlace struct {
+// TracePosition is the sort key of a stored trace.
+type TracePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Index in the request.
 	Index uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// When its spans here start, in Unix ns.
+	// Earliest local span start, in Unix nanoseconds.
 	Start         int64 `protobuf:"fixed64,2,opt,name=start,proto3" json:"start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TracePlace) Reset() {
-	*x = TracePlace{}
+func (x *TracePosition) Reset() {
+	*x = TracePosition{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TracePlace) String() string {
+func (x *TracePosition) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TracePlace) ProtoMessage() {}
+func (*TracePosition) ProtoMessage() {}
 
-func (x *TracePlace) ProtoReflect() protoreflect.Message {
+func (x *TracePosition) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -348,49 +348,49 @@ func (x *TracePlace) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TracePlace.ProtoReflect.Descriptor instead.
-func (*TracePlace) Descriptor() ([]byte, []int) {
+// Deprecated: Use TracePosition.ProtoReflect.Descriptor instead.
+func (*TracePosition) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *TracePlace) GetIndex() uint32 {
+func (x *TracePosition) GetIndex() uint32 {
 	if x != nil {
 		return x.Index
 	}
 	return 0
 }
 
-func (x *TracePlace) GetStart() int64 {
+func (x *TracePosition) GetStart() int64 {
 	if x != nil {
 		return x.Start
 	}
 	return 0
 }
 
-// SearchRowsRequest is a search without a token.
-type SearchRowsRequest struct {
+// SearchStoredRequest is a search that uses a cursor instead of a page token.
+type SearchStoredRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Traces *SearchTracesRequest   `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
-	// From the previous page, of any process; empty for the first.
+	// Cursor returned by any replica. Empty for the first page.
 	Cursor        []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchRowsRequest) Reset() {
-	*x = SearchRowsRequest{}
+func (x *SearchStoredRequest) Reset() {
+	*x = SearchStoredRequest{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchRowsRequest) String() string {
+func (x *SearchStoredRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchRowsRequest) ProtoMessage() {}
+func (*SearchStoredRequest) ProtoMessage() {}
 
-func (x *SearchRowsRequest) ProtoReflect() protoreflect.Message {
+func (x *SearchStoredRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -402,51 +402,51 @@ func (x *SearchRowsRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchRowsRequest.ProtoReflect.Descriptor instead.
-func (*SearchRowsRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchStoredRequest.ProtoReflect.Descriptor instead.
+func (*SearchStoredRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *SearchRowsRequest) GetTraces() *SearchTracesRequest {
+func (x *SearchStoredRequest) GetTraces() *SearchTracesRequest {
 	if x != nil {
 		return x.Traces
 	}
 	return nil
 }
 
-func (x *SearchRowsRequest) GetCursor() []byte {
+func (x *SearchStoredRequest) GetCursor() []byte {
 	if x != nil {
 		return x.Cursor
 	}
 	return nil
 }
 
-// SearchRowsResponse is a page.
-type SearchRowsResponse struct {
+// SearchStoredResponse is a page of results.
+type SearchStoredResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// In the form in which they are stored, newest start first.
-	Rows [][]byte `protobuf:"bytes,2,rep,name=rows,proto3" json:"rows,omitempty"`
-	// Up to where was looked; empty at the end.
+	// Summaries in their storage encoding, newest first.
+	Summaries [][]byte `protobuf:"bytes,2,rep,name=summaries,proto3" json:"summaries,omitempty"`
+	// Position at which the scan stopped. Empty at the end.
 	Cursor        []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchRowsResponse) Reset() {
-	*x = SearchRowsResponse{}
+func (x *SearchStoredResponse) Reset() {
+	*x = SearchStoredResponse{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchRowsResponse) String() string {
+func (x *SearchStoredResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchRowsResponse) ProtoMessage() {}
+func (*SearchStoredResponse) ProtoMessage() {}
 
-func (x *SearchRowsResponse) ProtoReflect() protoreflect.Message {
+func (x *SearchStoredResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -458,56 +458,54 @@ func (x *SearchRowsResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchRowsResponse.ProtoReflect.Descriptor instead.
-func (*SearchRowsResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchStoredResponse.ProtoReflect.Descriptor instead.
+func (*SearchStoredResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *SearchRowsResponse) GetNode() string {
+func (x *SearchStoredResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *SearchRowsResponse) GetRows() [][]byte {
+func (x *SearchStoredResponse) GetSummaries() [][]byte {
 	if x != nil {
-		return x.Rows
+		return x.Summaries
 	}
 	return nil
 }
 
-func (x *SearchRowsResponse) GetCursor() []byte {
+func (x *SearchStoredResponse) GetCursor() []byte {
 	if x != nil {
 		return x.Cursor
 	}
 	return nil
 }
 
-// SearchOpenRequest is a search without a token.
-type SearchOpenRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Traces *SearchTracesRequest   `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Where the search goes on, and what it has listed.
-	Cursor        []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+// SearchLiveRequest is an unpaginated search.
+type SearchLiveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Traces        *SearchTracesRequest   `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchOpenRequest) Reset() {
-	*x = SearchOpenRequest{}
+func (x *SearchLiveRequest) Reset() {
+	*x = SearchLiveRequest{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchOpenRequest) String() string {
+func (x *SearchLiveRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchOpenRequest) ProtoMessage() {}
+func (*SearchLiveRequest) ProtoMessage() {}
 
-func (x *SearchOpenRequest) ProtoReflect() protoreflect.Message {
+func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -519,51 +517,44 @@ func (x *SearchOpenRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchOpenRequest.ProtoReflect.Descriptor instead.
-func (*SearchOpenRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchLiveRequest.ProtoReflect.Descriptor instead.
+func (*SearchLiveRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *SearchOpenRequest) GetTraces() *SearchTracesRequest {
+func (x *SearchLiveRequest) GetTraces() *SearchTracesRequest {
 	if x != nil {
 		return x.Traces
 	}
 	return nil
 }
 
-func (x *SearchOpenRequest) GetCursor() []byte {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-// SearchOpenResponse has the open traces, 10,000 at most and those that wait to be decided.
-type SearchOpenResponse struct {
+// SearchLiveResponse lists matches among up to 10,000 live traces and those awaiting a decision.
+type SearchLiveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Newest start first.
-	Places []*OpenPlace `protobuf:"bytes,2,rep,name=places,proto3" json:"places,omitempty"`
-	// There may be others.
+	Positions []*LiveTracePosition `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
+	// Whether more live traces may match.
 	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SearchOpenResponse) Reset() {
-	*x = SearchOpenResponse{}
+func (x *SearchLiveResponse) Reset() {
+	*x = SearchLiveResponse{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SearchOpenResponse) String() string {
+func (x *SearchLiveResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SearchOpenResponse) ProtoMessage() {}
+func (*SearchLiveResponse) ProtoMessage() {}
 
-func (x *SearchOpenResponse) ProtoReflect() protoreflect.Message {
+func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -575,57 +566,57 @@ func (x *SearchOpenResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SearchOpenResponse.ProtoReflect.Descriptor instead.
-func (*SearchOpenResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use SearchLiveResponse.ProtoReflect.Descriptor instead.
+func (*SearchLiveResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *SearchOpenResponse) GetNode() string {
+func (x *SearchLiveResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *SearchOpenResponse) GetPlaces() []*OpenPlace {
+func (x *SearchLiveResponse) GetPositions() []*LiveTracePosition {
 	if x != nil {
-		return x.Places
+		return x.Positions
 	}
 	return nil
 }
 
-func (x *SearchOpenResponse) GetMore() bool {
+func (x *SearchLiveResponse) GetMore() bool {
 	if x != nil {
 		return x.More
 	}
 	return false
 }
 
-// OpenPlace is where an open trace stands among others.
-type OpenPlace struct {
+// LiveTracePosition is the sort key of a live trace.
+type LiveTracePosition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 bytes.
 	TraceId []byte `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// When its spans here start, in Unix ns.
+	// Earliest local span start, in Unix nanoseconds.
 	Start         int64 `protobuf:"fixed64,2,opt,name=start,proto3" json:"start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *OpenPlace) Reset() {
-	*x = OpenPlace{}
+func (x *LiveTracePosition) Reset() {
+	*x = LiveTracePosition{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *OpenPlace) String() string {
+func (x *LiveTracePosition) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*OpenPlace) ProtoMessage() {}
+func (*LiveTracePosition) ProtoMessage() {}
 
-func (x *OpenPlace) ProtoReflect() protoreflect.Message {
+func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -637,48 +628,48 @@ func (x *OpenPlace) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use OpenPlace.ProtoReflect.Descriptor instead.
-func (*OpenPlace) Descriptor() ([]byte, []int) {
+// Deprecated: Use LiveTracePosition.ProtoReflect.Descriptor instead.
+func (*LiveTracePosition) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *OpenPlace) GetTraceId() []byte {
+func (x *LiveTracePosition) GetTraceId() []byte {
 	if x != nil {
 		return x.TraceId
 	}
 	return nil
 }
 
-func (x *OpenPlace) GetStart() int64 {
+func (x *LiveTracePosition) GetStart() int64 {
 	if x != nil {
 		return x.Start
 	}
 	return 0
 }
 
-// TallyTracesRequest says what to count.
-type TallyTracesRequest struct {
+// PeerServiceAggregateTracesRequest wraps an aggregation request.
+type PeerServiceAggregateTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many groups are asked for does not matter.
+	// max_groups is ignored.
 	Traces        *AggregateTracesRequest `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TallyTracesRequest) Reset() {
-	*x = TallyTracesRequest{}
+func (x *PeerServiceAggregateTracesRequest) Reset() {
+	*x = PeerServiceAggregateTracesRequest{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TallyTracesRequest) String() string {
+func (x *PeerServiceAggregateTracesRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TallyTracesRequest) ProtoMessage() {}
+func (*PeerServiceAggregateTracesRequest) ProtoMessage() {}
 
-func (x *TallyTracesRequest) ProtoReflect() protoreflect.Message {
+func (x *PeerServiceAggregateTracesRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -690,43 +681,43 @@ func (x *TallyTracesRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TallyTracesRequest.ProtoReflect.Descriptor instead.
-func (*TallyTracesRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use PeerServiceAggregateTracesRequest.ProtoReflect.Descriptor instead.
+func (*PeerServiceAggregateTracesRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *TallyTracesRequest) GetTraces() *AggregateTracesRequest {
+func (x *PeerServiceAggregateTracesRequest) GetTraces() *AggregateTracesRequest {
 	if x != nil {
 		return x.Traces
 	}
 	return nil
 }
 
-// TallyTracesResponse has all groups.
-type TallyTracesResponse struct {
+// PeerServiceAggregateTracesResponse contains all groups.
+type PeerServiceAggregateTracesResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Groups []*TallyGroup          `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
-	// What is in none of them.
-	Other         *TallyGroup `protobuf:"bytes,3,opt,name=other,proto3" json:"other,omitempty"`
+	Groups []*PartialAggregate    `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Overflow group.
+	Other         *PartialAggregate `protobuf:"bytes,3,opt,name=other,proto3" json:"other,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TallyTracesResponse) Reset() {
-	*x = TallyTracesResponse{}
+func (x *PeerServiceAggregateTracesResponse) Reset() {
+	*x = PeerServiceAggregateTracesResponse{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TallyTracesResponse) String() string {
+func (x *PeerServiceAggregateTracesResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TallyTracesResponse) ProtoMessage() {}
+func (*PeerServiceAggregateTracesResponse) ProtoMessage() {}
 
-func (x *TallyTracesResponse) ProtoReflect() protoreflect.Message {
+func (x *PeerServiceAggregateTracesResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -738,64 +729,65 @@ func (x *TallyTracesResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TallyTracesResponse.ProtoReflect.Descriptor instead.
-func (*TallyTracesResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use PeerServiceAggregateTracesResponse.ProtoReflect.Descriptor instead.
+func (*PeerServiceAggregateTracesResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *TallyTracesResponse) GetNode() string {
+func (x *PeerServiceAggregateTracesResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *TallyTracesResponse) GetGroups() []*TallyGroup {
+func (x *PeerServiceAggregateTracesResponse) GetGroups() []*PartialAggregate {
 	if x != nil {
 		return x.Groups
 	}
 	return nil
 }
 
-func (x *TallyTracesResponse) GetOther() *TallyGroup {
+func (x *PeerServiceAggregateTracesResponse) GetOther() *PartialAggregate {
 	if x != nil {
 		return x.Other
 	}
 	return nil
 }
 
-// TallyGroup sums up what has the same values.
-type TallyGroup struct {
+// PartialAggregate is one replica's contribution to a group.
+type PartialAggregate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The values in the form in which they are compared.
+	// Encoded group values.
 	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Those that were kept, those that they stand for, and the failed ones of these.
+	// Stored count, adjusted count and adjusted error count.
 	Kept   uint64  `protobuf:"varint,2,opt,name=kept,proto3" json:"kept,omitempty"`
 	Count  float64 `protobuf:"fixed64,3,opt,name=count,proto3" json:"count,omitempty"`
 	Failed float64 `protobuf:"fixed64,4,opt,name=failed,proto3" json:"failed,omitempty"`
 	// Longest duration in ns.
 	Max uint64 `protobuf:"varint,5,opt,name=max,proto3" json:"max,omitempty"`
-	// Buckets of the durations, 32 to a power of two, each as its distance to the one before, and the weight in each.
+	// Duration histogram with 32 buckets per power of two: delta-encoded bucket indexes and their
+	// weights.
 	Buckets       []uint32  `protobuf:"varint,6,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
 	Weights       []float64 `protobuf:"fixed64,7,rep,packed,name=weights,proto3" json:"weights,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TallyGroup) Reset() {
-	*x = TallyGroup{}
+func (x *PartialAggregate) Reset() {
+	*x = PartialAggregate{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TallyGroup) String() string {
+func (x *PartialAggregate) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TallyGroup) ProtoMessage() {}
+func (*PartialAggregate) ProtoMessage() {}
 
-func (x *TallyGroup) ProtoReflect() protoreflect.Message {
+func (x *PartialAggregate) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -807,87 +799,87 @@ func (x *TallyGroup) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TallyGroup.ProtoReflect.Descriptor instead.
-func (*TallyGroup) Descriptor() ([]byte, []int) {
+// Deprecated: Use PartialAggregate.ProtoReflect.Descriptor instead.
+func (*PartialAggregate) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *TallyGroup) GetKey() []byte {
+func (x *PartialAggregate) GetKey() []byte {
 	if x != nil {
 		return x.Key
 	}
 	return nil
 }
 
-func (x *TallyGroup) GetKept() uint64 {
+func (x *PartialAggregate) GetKept() uint64 {
 	if x != nil {
 		return x.Kept
 	}
 	return 0
 }
 
-func (x *TallyGroup) GetCount() float64 {
+func (x *PartialAggregate) GetCount() float64 {
 	if x != nil {
 		return x.Count
 	}
 	return 0
 }
 
-func (x *TallyGroup) GetFailed() float64 {
+func (x *PartialAggregate) GetFailed() float64 {
 	if x != nil {
 		return x.Failed
 	}
 	return 0
 }
 
-func (x *TallyGroup) GetMax() uint64 {
+func (x *PartialAggregate) GetMax() uint64 {
 	if x != nil {
 		return x.Max
 	}
 	return 0
 }
 
-func (x *TallyGroup) GetBuckets() []uint32 {
+func (x *PartialAggregate) GetBuckets() []uint32 {
 	if x != nil {
 		return x.Buckets
 	}
 	return nil
 }
 
-func (x *TallyGroup) GetWeights() []float64 {
+func (x *PartialAggregate) GetWeights() []float64 {
 	if x != nil {
 		return x.Weights
 	}
 	return nil
 }
 
-// ReadFiguresRequest says which figures.
-type ReadFiguresRequest struct {
+// GetRedMetricsRequest selects a window or a step.
+type GetRedMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How far back to count, as in ListServicesRequest.
+	// Lookback window, as in ListServicesRequest.
 	Window *durationpb.Duration `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
-	// The service whose operations are wanted too; empty: of none.
+	// If set, the response includes this service's operations.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// The end of a step, all of whose figures are wanted instead.
+	// If set, selects the step ending at this time instead of a window.
 	StepEnd       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=step_end,json=stepEnd,proto3" json:"step_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReadFiguresRequest) Reset() {
-	*x = ReadFiguresRequest{}
+func (x *GetRedMetricsRequest) Reset() {
+	*x = GetRedMetricsRequest{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReadFiguresRequest) String() string {
+func (x *GetRedMetricsRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReadFiguresRequest) ProtoMessage() {}
+func (*GetRedMetricsRequest) ProtoMessage() {}
 
-func (x *ReadFiguresRequest) ProtoReflect() protoreflect.Message {
+func (x *GetRedMetricsRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -899,60 +891,60 @@ func (x *ReadFiguresRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReadFiguresRequest.ProtoReflect.Descriptor instead.
-func (*ReadFiguresRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use GetRedMetricsRequest.ProtoReflect.Descriptor instead.
+func (*GetRedMetricsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
-func (x *ReadFiguresRequest) GetWindow() *durationpb.Duration {
+func (x *GetRedMetricsRequest) GetWindow() *durationpb.Duration {
 	if x != nil {
 		return x.Window
 	}
 	return nil
 }
 
-func (x *ReadFiguresRequest) GetService() string {
+func (x *GetRedMetricsRequest) GetService() string {
 	if x != nil {
 		return x.Service
 	}
 	return ""
 }
 
-func (x *ReadFiguresRequest) GetStepEnd() *timestamppb.Timestamp {
+func (x *GetRedMetricsRequest) GetStepEnd() *timestamppb.Timestamp {
 	if x != nil {
 		return x.StepEnd
 	}
 	return nil
 }
 
-// ReadFiguresResponse has the figures.
-type ReadFiguresResponse struct {
+// GetRedMetricsResponse contains mergeable request statistics.
+type GetRedMetricsResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Services []*NamedFigures        `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	Services []*RedStats            `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
 	// Busiest first.
-	Operations []*NamedFigures `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
-	Edges      []*NamedFigures `protobuf:"bytes,4,rep,name=edges,proto3" json:"edges,omitempty"`
-	// The process began after the step had.
+	Operations []*RedStats `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
+	Edges      []*RedStats `protobuf:"bytes,4,rep,name=edges,proto3" json:"edges,omitempty"`
+	// Whether the replica started after the step began.
 	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReadFiguresResponse) Reset() {
-	*x = ReadFiguresResponse{}
+func (x *GetRedMetricsResponse) Reset() {
+	*x = GetRedMetricsResponse{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReadFiguresResponse) String() string {
+func (x *GetRedMetricsResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReadFiguresResponse) ProtoMessage() {}
+func (*GetRedMetricsResponse) ProtoMessage() {}
 
-func (x *ReadFiguresResponse) ProtoReflect() protoreflect.Message {
+func (x *GetRedMetricsResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -964,74 +956,75 @@ func (x *ReadFiguresResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReadFiguresResponse.ProtoReflect.Descriptor instead.
-func (*ReadFiguresResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use GetRedMetricsResponse.ProtoReflect.Descriptor instead.
+func (*GetRedMetricsResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
-func (x *ReadFiguresResponse) GetNode() string {
+func (x *GetRedMetricsResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *ReadFiguresResponse) GetServices() []*NamedFigures {
+func (x *GetRedMetricsResponse) GetServices() []*RedStats {
 	if x != nil {
 		return x.Services
 	}
 	return nil
 }
 
-func (x *ReadFiguresResponse) GetOperations() []*NamedFigures {
+func (x *GetRedMetricsResponse) GetOperations() []*RedStats {
 	if x != nil {
 		return x.Operations
 	}
 	return nil
 }
 
-func (x *ReadFiguresResponse) GetEdges() []*NamedFigures {
+func (x *GetRedMetricsResponse) GetEdges() []*RedStats {
 	if x != nil {
 		return x.Edges
 	}
 	return nil
 }
 
-func (x *ReadFiguresResponse) GetPartial() bool {
+func (x *GetRedMetricsResponse) GetPartial() bool {
 	if x != nil {
 		return x.Partial
 	}
 	return false
 }
 
-// NamedFigures are of a service, an operation or an edge.
-type NamedFigures struct {
+// RedStats holds the request statistics of a service, operation or edge.
+type RedStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name; of an edge, the called one.
+	// For an edge, the server.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The caller of an edge.
 	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
-	// How a service is known.
+	// Set for services.
 	Kind NodeKind `protobuf:"varint,3,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
 	// When the latest span of a service ended, in Unix ns.
-	Last uint64 `protobuf:"fixed64,4,opt,name=last,proto3" json:"last,omitempty"`
-	// Of an operation, as Operation has it.
+	LastEndTime uint64 `protobuf:"fixed64,4,opt,name=last_end_time,json=lastEndTime,proto3" json:"last_end_time,omitempty"`
+	// See Operation.waits_by_design.
 	WaitsByDesign bool `protobuf:"varint,5,opt,name=waits_by_design,json=waitsByDesign,proto3" json:"waits_by_design,omitempty"`
-	// Requests, the failed ones, and those that nobody waited for.
+	// Total, failed and asynchronous request counts.
 	Requests     uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
 	Errors       uint64 `protobuf:"varint,7,opt,name=errors,proto3" json:"errors,omitempty"`
 	Asynchronous uint64 `protobuf:"varint,8,opt,name=asynchronous,proto3" json:"asynchronous,omitempty"`
-	// Durations, counted in buckets of which 16 make a power of two, from the first that has some.
+	// Duration histogram, starting at the first non-empty bucket.
 	FirstBucket uint32   `protobuf:"varint,9,opt,name=first_bucket,json=firstBucket,proto3" json:"first_bucket,omitempty"`
 	Buckets     []uint32 `protobuf:"varint,10,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
-	// Of a step: requests whose own work is known, and of them those that failed by themselves and those that started a trace.
-	Done      uint64 `protobuf:"varint,11,opt,name=done,proto3" json:"done,omitempty"`
-	OwnErrors uint64 `protobuf:"varint,12,opt,name=own_errors,json=ownErrors,proto3" json:"own_errors,omitempty"`
-	Roots     uint64 `protobuf:"varint,13,opt,name=roots,proto3" json:"roots,omitempty"`
-	// Their own time, counted as the durations are.
-	FirstOwnBucket uint32   `protobuf:"varint,14,opt,name=first_own_bucket,json=firstOwnBucket,proto3" json:"first_own_bucket,omitempty"`
-	OwnBuckets     []uint32 `protobuf:"varint,15,rep,packed,name=own_buckets,json=ownBuckets,proto3" json:"own_buckets,omitempty"`
-	// Of a window, as in Red.
+	// Steps only: requests with a known self time, and among them those that originated an error and
+	// those that started a trace.
+	SelfTimeRequests uint64 `protobuf:"varint,11,opt,name=self_time_requests,json=selfTimeRequests,proto3" json:"self_time_requests,omitempty"`
+	OwnErrors        uint64 `protobuf:"varint,12,opt,name=own_errors,json=ownErrors,proto3" json:"own_errors,omitempty"`
+	Roots            uint64 `protobuf:"varint,13,opt,name=roots,proto3" json:"roots,omitempty"`
+	// Self time histogram, encoded like the duration histogram.
+	FirstSelfTimeBucket uint32   `protobuf:"varint,14,opt,name=first_self_time_bucket,json=firstSelfTimeBucket,proto3" json:"first_self_time_bucket,omitempty"`
+	SelfTimeBuckets     []uint32 `protobuf:"varint,15,rep,packed,name=self_time_buckets,json=selfTimeBuckets,proto3" json:"self_time_buckets,omitempty"`
+	// Windows only. See Red.
 	MeanConcurrency float64 `protobuf:"fixed64,16,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
 	PeakConcurrency float64 `protobuf:"fixed64,17,opt,name=peak_concurrency,json=peakConcurrency,proto3" json:"peak_concurrency,omitempty"`
 	Utilisation     float64 `protobuf:"fixed64,18,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
@@ -1039,20 +1032,20 @@ type NamedFigures struct {
 	sizeCache       protoimpl.SizeCache
 }
 
-func (x *NamedFigures) Reset() {
-	*x = NamedFigures{}
+func (x *RedStats) Reset() {
+	*x = RedStats{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *NamedFigures) String() string {
+func (x *RedStats) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*NamedFigures) ProtoMessage() {}
+func (*RedStats) ProtoMessage() {}
 
-func (x *NamedFigures) ProtoReflect() protoreflect.Message {
+func (x *RedStats) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1064,131 +1057,131 @@ func (x *NamedFigures) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use NamedFigures.ProtoReflect.Descriptor instead.
-func (*NamedFigures) Descriptor() ([]byte, []int) {
+// Deprecated: Use RedStats.ProtoReflect.Descriptor instead.
+func (*RedStats) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
-func (x *NamedFigures) GetName() string {
+func (x *RedStats) GetName() string {
 	if x != nil {
 		return x.Name
 	}
 	return ""
 }
 
-func (x *NamedFigures) GetClient() string {
+func (x *RedStats) GetClient() string {
 	if x != nil {
 		return x.Client
 	}
 	return ""
 }
 
-func (x *NamedFigures) GetKind() NodeKind {
+func (x *RedStats) GetKind() NodeKind {
 	if x != nil {
 		return x.Kind
 	}
 	return NodeKind_NODE_KIND_UNSPECIFIED
 }
 
-func (x *NamedFigures) GetLast() uint64 {
+func (x *RedStats) GetLastEndTime() uint64 {
 	if x != nil {
-		return x.Last
+		return x.LastEndTime
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetWaitsByDesign() bool {
+func (x *RedStats) GetWaitsByDesign() bool {
 	if x != nil {
 		return x.WaitsByDesign
 	}
 	return false
 }
 
-func (x *NamedFigures) GetRequests() uint64 {
+func (x *RedStats) GetRequests() uint64 {
 	if x != nil {
 		return x.Requests
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetErrors() uint64 {
+func (x *RedStats) GetErrors() uint64 {
 	if x != nil {
 		return x.Errors
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetAsynchronous() uint64 {
+func (x *RedStats) GetAsynchronous() uint64 {
 	if x != nil {
 		return x.Asynchronous
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetFirstBucket() uint32 {
+func (x *RedStats) GetFirstBucket() uint32 {
 	if x != nil {
 		return x.FirstBucket
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetBuckets() []uint32 {
+func (x *RedStats) GetBuckets() []uint32 {
 	if x != nil {
 		return x.Buckets
 	}
 	return nil
 }
 
-func (x *NamedFigures) GetDone() uint64 {
+func (x *RedStats) GetSelfTimeRequests() uint64 {
 	if x != nil {
-		return x.Done
+		return x.SelfTimeRequests
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetOwnErrors() uint64 {
+func (x *RedStats) GetOwnErrors() uint64 {
 	if x != nil {
 		return x.OwnErrors
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetRoots() uint64 {
+func (x *RedStats) GetRoots() uint64 {
 	if x != nil {
 		return x.Roots
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetFirstOwnBucket() uint32 {
+func (x *RedStats) GetFirstSelfTimeBucket() uint32 {
 	if x != nil {
-		return x.FirstOwnBucket
+		return x.FirstSelfTimeBucket
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetOwnBuckets() []uint32 {
+func (x *RedStats) GetSelfTimeBuckets() []uint32 {
 	if x != nil {
-		return x.OwnBuckets
+		return x.SelfTimeBuckets
 	}
 	return nil
 }
 
-func (x *NamedFigures) GetMeanConcurrency() float64 {
+func (x *RedStats) GetMeanConcurrency() float64 {
 	if x != nil {
 		return x.MeanConcurrency
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetPeakConcurrency() float64 {
+func (x *RedStats) GetPeakConcurrency() float64 {
 	if x != nil {
 		return x.PeakConcurrency
 	}
 	return 0
 }
 
-func (x *NamedFigures) GetUtilisation() float64 {
+func (x *RedStats) GetUtilisation() float64 {
 	if x != nil {
 		return x.Utilisation
 	}
@@ -1232,7 +1225,7 @@ func (*ReadCountsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
-// ReadCountsResponse has what GetLedger and ListQuality give of one process.
+// ReadCountsResponse contains one replica's GetLedger and ListQuality results.
 type ReadCountsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1330,7 +1323,7 @@ func (*ReadFaultsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
-// ReadFaultsResponse has the faults, the latest first.
+// ReadFaultsResponse contains the faults, latest first.
 type ReadFaultsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1383,7 +1376,7 @@ func (x *ReadFaultsResponse) GetFaults() []*ControlFault {
 	return nil
 }
 
-// DeleteSpansRequest names a tenant.
+// DeleteSpansRequest identifies a tenant.
 type DeleteSpansRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1428,11 +1421,11 @@ func (x *DeleteSpansRequest) GetTenant() string {
 	return ""
 }
 
-// DeleteSpansResponse tells what went.
+// DeleteSpansResponse reports the result of a deletion.
 type DeleteSpansResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Traces of which spans went.
+	// Number of traces from which spans were deleted.
 	Traces        uint64 `protobuf:"varint,2,opt,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1492,85 +1485,81 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06stored\x18\x02 \x01(\bR\x06stored\"^\n" +
 	"\x12ReadTracesResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x124\n" +
-	"\x05parts\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.TracePartR\x05parts\"\x9c\x01\n" +
-	"\tTracePart\x12\x10\n" +
-	"\x03row\x18\x01 \x01(\fR\x03row\x12\x14\n" +
+	"\x05parts\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.TracePartR\x05parts\"\xa4\x01\n" +
+	"\tTracePart\x12\x18\n" +
+	"\asummary\x18\x01 \x01(\fR\asummary\x12\x14\n" +
 	"\x05spans\x18\x02 \x03(\fR\x05spans\x12\x18\n" +
-	"\adamaged\x18\x03 \x01(\bR\adamaged\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\x127\n" +
+	"\acorrupt\x18\x03 \x01(\bR\acorrupt\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x127\n" +
 	"\x05state\x18\x05 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"0\n" +
 	"\x11FindTracesRequest\x12\x1b\n" +
-	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\"a\n" +
+	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\"j\n" +
 	"\x12FindTracesResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x127\n" +
-	"\x06places\x18\x02 \x03(\v2\x1f.triflow.assembly.v1.TracePlaceR\x06places\"8\n" +
-	"\n" +
-	"TracePlace\x12\x14\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12@\n" +
+	"\tpositions\x18\x02 \x03(\v2\".triflow.assembly.v1.TracePositionR\tpositions\";\n" +
+	"\rTracePosition\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x10R\x05start\"m\n" +
-	"\x11SearchRowsRequest\x12@\n" +
+	"\x05start\x18\x02 \x01(\x10R\x05start\"o\n" +
+	"\x13SearchStoredRequest\x12@\n" +
 	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"T\n" +
-	"\x12SearchRowsResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
-	"\x04rows\x18\x02 \x03(\fR\x04rows\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"m\n" +
-	"\x11SearchOpenRequest\x12@\n" +
-	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"t\n" +
-	"\x12SearchOpenResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x126\n" +
-	"\x06places\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.OpenPlaceR\x06places\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"<\n" +
-	"\tOpenPlace\x12\x19\n" +
+	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"`\n" +
+	"\x14SearchStoredResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
+	"\tsummaries\x18\x02 \x03(\fR\tsummaries\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"U\n" +
+	"\x11SearchLiveRequest\x12@\n" +
+	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\"\x82\x01\n" +
+	"\x12SearchLiveResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12D\n" +
+	"\tpositions\x18\x02 \x03(\v2&.triflow.assembly.v1.LiveTracePositionR\tpositions\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"D\n" +
+	"\x11LiveTracePosition\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x10R\x05start\"Y\n" +
-	"\x12TallyTracesRequest\x12C\n" +
-	"\x06traces\x18\x01 \x01(\v2+.triflow.assembly.v1.AggregateTracesRequestR\x06traces\"\x99\x01\n" +
-	"\x13TallyTracesResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x127\n" +
-	"\x06groups\x18\x02 \x03(\v2\x1f.triflow.assembly.v1.TallyGroupR\x06groups\x125\n" +
-	"\x05other\x18\x03 \x01(\v2\x1f.triflow.assembly.v1.TallyGroupR\x05other\"\xa6\x01\n" +
-	"\n" +
-	"TallyGroup\x12\x10\n" +
+	"\x05start\x18\x02 \x01(\x10R\x05start\"h\n" +
+	"!PeerServiceAggregateTracesRequest\x12C\n" +
+	"\x06traces\x18\x01 \x01(\v2+.triflow.assembly.v1.AggregateTracesRequestR\x06traces\"\xb4\x01\n" +
+	"\"PeerServiceAggregateTracesResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
+	"\x06groups\x18\x02 \x03(\v2%.triflow.assembly.v1.PartialAggregateR\x06groups\x12;\n" +
+	"\x05other\x18\x03 \x01(\v2%.triflow.assembly.v1.PartialAggregateR\x05other\"\xac\x01\n" +
+	"\x10PartialAggregate\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04kept\x18\x02 \x01(\x04R\x04kept\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x01R\x05count\x12\x16\n" +
 	"\x06failed\x18\x04 \x01(\x01R\x06failed\x12\x10\n" +
 	"\x03max\x18\x05 \x01(\x04R\x03max\x12\x18\n" +
 	"\abuckets\x18\x06 \x03(\rR\abuckets\x12\x18\n" +
-	"\aweights\x18\a \x03(\x01R\aweights\"\x98\x01\n" +
-	"\x12ReadFiguresRequest\x121\n" +
+	"\aweights\x18\a \x03(\x01R\aweights\"\x9a\x01\n" +
+	"\x14GetRedMetricsRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x125\n" +
-	"\bstep_end\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\astepEnd\"\xfe\x01\n" +
-	"\x13ReadFiguresResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
-	"\bservices\x18\x02 \x03(\v2!.triflow.assembly.v1.NamedFiguresR\bservices\x12A\n" +
+	"\bstep_end\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\astepEnd\"\xf4\x01\n" +
+	"\x15GetRedMetricsResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
+	"\bservices\x18\x02 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\bservices\x12=\n" +
 	"\n" +
-	"operations\x18\x03 \x03(\v2!.triflow.assembly.v1.NamedFiguresR\n" +
-	"operations\x127\n" +
-	"\x05edges\x18\x04 \x03(\v2!.triflow.assembly.v1.NamedFiguresR\x05edges\x12\x18\n" +
-	"\apartial\x18\x05 \x01(\bR\apartial\"\xca\x04\n" +
-	"\fNamedFigures\x12\x12\n" +
+	"operations\x18\x03 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\n" +
+	"operations\x123\n" +
+	"\x05edges\x18\x04 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\x05edges\x12\x18\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\"\x86\x05\n" +
+	"\bRedStats\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x121\n" +
-	"\x04kind\x18\x03 \x01(\x0e2\x1d.triflow.assembly.v1.NodeKindR\x04kind\x12\x12\n" +
-	"\x04last\x18\x04 \x01(\x06R\x04last\x12&\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x1d.triflow.assembly.v1.NodeKindR\x04kind\x12\"\n" +
+	"\rlast_end_time\x18\x04 \x01(\x06R\vlastEndTime\x12&\n" +
 	"\x0fwaits_by_design\x18\x05 \x01(\bR\rwaitsByDesign\x12\x1a\n" +
 	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x16\n" +
 	"\x06errors\x18\a \x01(\x04R\x06errors\x12\"\n" +
 	"\fasynchronous\x18\b \x01(\x04R\fasynchronous\x12!\n" +
 	"\ffirst_bucket\x18\t \x01(\rR\vfirstBucket\x12\x18\n" +
 	"\abuckets\x18\n" +
-	" \x03(\rR\abuckets\x12\x12\n" +
-	"\x04done\x18\v \x01(\x04R\x04done\x12\x1d\n" +
+	" \x03(\rR\abuckets\x12,\n" +
+	"\x12self_time_requests\x18\v \x01(\x04R\x10selfTimeRequests\x12\x1d\n" +
 	"\n" +
 	"own_errors\x18\f \x01(\x04R\townErrors\x12\x14\n" +
-	"\x05roots\x18\r \x01(\x04R\x05roots\x12(\n" +
-	"\x10first_own_bucket\x18\x0e \x01(\rR\x0efirstOwnBucket\x12\x1f\n" +
-	"\vown_buckets\x18\x0f \x03(\rR\n" +
-	"ownBuckets\x12)\n" +
+	"\x05roots\x18\r \x01(\x04R\x05roots\x123\n" +
+	"\x16first_self_time_bucket\x18\x0e \x01(\rR\x13firstSelfTimeBucket\x12*\n" +
+	"\x11self_time_buckets\x18\x0f \x03(\rR\x0fselfTimeBuckets\x12)\n" +
 	"\x10mean_concurrency\x18\x10 \x01(\x01R\x0fmeanConcurrency\x12)\n" +
 	"\x10peak_concurrency\x18\x11 \x01(\x01R\x0fpeakConcurrency\x12 \n" +
 	"\vutilisation\x18\x12 \x01(\x01R\vutilisation\"\x13\n" +
@@ -1587,18 +1576,17 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"A\n" +
 	"\x13DeleteSpansResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06traces\x18\x02 \x01(\x04R\x06traces2\xed\x06\n" +
+	"\x06traces\x18\x02 \x01(\x04R\x06traces2\x9c\a\n" +
 	"\vPeerService\x12]\n" +
 	"\n" +
 	"ReadTraces\x12&.triflow.assembly.v1.ReadTracesRequest\x1a'.triflow.assembly.v1.ReadTracesResponse\x12]\n" +
 	"\n" +
-	"FindTraces\x12&.triflow.assembly.v1.FindTracesRequest\x1a'.triflow.assembly.v1.FindTracesResponse\x12]\n" +
+	"FindTraces\x12&.triflow.assembly.v1.FindTracesRequest\x1a'.triflow.assembly.v1.FindTracesResponse\x12c\n" +
+	"\fSearchStored\x12(.triflow.assembly.v1.SearchStoredRequest\x1a).triflow.assembly.v1.SearchStoredResponse\x12]\n" +
 	"\n" +
-	"SearchRows\x12&.triflow.assembly.v1.SearchRowsRequest\x1a'.triflow.assembly.v1.SearchRowsResponse\x12]\n" +
-	"\n" +
-	"SearchOpen\x12&.triflow.assembly.v1.SearchOpenRequest\x1a'.triflow.assembly.v1.SearchOpenResponse\x12`\n" +
-	"\vTallyTraces\x12'.triflow.assembly.v1.TallyTracesRequest\x1a(.triflow.assembly.v1.TallyTracesResponse\x12`\n" +
-	"\vReadFigures\x12'.triflow.assembly.v1.ReadFiguresRequest\x1a(.triflow.assembly.v1.ReadFiguresResponse\x12]\n" +
+	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12\x82\x01\n" +
+	"\x0fAggregateTraces\x126.triflow.assembly.v1.PeerServiceAggregateTracesRequest\x1a7.triflow.assembly.v1.PeerServiceAggregateTracesResponse\x12f\n" +
+	"\rGetRedMetrics\x12).triflow.assembly.v1.GetRedMetricsRequest\x1a*.triflow.assembly.v1.GetRedMetricsResponse\x12]\n" +
 	"\n" +
 	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\x12]\n" +
 	"\n" +
@@ -1620,73 +1608,73 @@ func file_triflow_assembly_v1_peer_proto_rawDescGZIP() []byte {
 
 var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_triflow_assembly_v1_peer_proto_goTypes = []any{
-	(*ReadTracesRequest)(nil),      // 0: triflow.assembly.v1.ReadTracesRequest
-	(*ReadTracesResponse)(nil),     // 1: triflow.assembly.v1.ReadTracesResponse
-	(*TracePart)(nil),              // 2: triflow.assembly.v1.TracePart
-	(*FindTracesRequest)(nil),      // 3: triflow.assembly.v1.FindTracesRequest
-	(*FindTracesResponse)(nil),     // 4: triflow.assembly.v1.FindTracesResponse
-	(*TracePlace)(nil),             // 5: triflow.assembly.v1.TracePlace
-	(*SearchRowsRequest)(nil),      // 6: triflow.assembly.v1.SearchRowsRequest
-	(*SearchRowsResponse)(nil),     // 7: triflow.assembly.v1.SearchRowsResponse
-	(*SearchOpenRequest)(nil),      // 8: triflow.assembly.v1.SearchOpenRequest
-	(*SearchOpenResponse)(nil),     // 9: triflow.assembly.v1.SearchOpenResponse
-	(*OpenPlace)(nil),              // 10: triflow.assembly.v1.OpenPlace
-	(*TallyTracesRequest)(nil),     // 11: triflow.assembly.v1.TallyTracesRequest
-	(*TallyTracesResponse)(nil),    // 12: triflow.assembly.v1.TallyTracesResponse
-	(*TallyGroup)(nil),             // 13: triflow.assembly.v1.TallyGroup
-	(*ReadFiguresRequest)(nil),     // 14: triflow.assembly.v1.ReadFiguresRequest
-	(*ReadFiguresResponse)(nil),    // 15: triflow.assembly.v1.ReadFiguresResponse
-	(*NamedFigures)(nil),           // 16: triflow.assembly.v1.NamedFigures
-	(*ReadCountsRequest)(nil),      // 17: triflow.assembly.v1.ReadCountsRequest
-	(*ReadCountsResponse)(nil),     // 18: triflow.assembly.v1.ReadCountsResponse
-	(*ReadFaultsRequest)(nil),      // 19: triflow.assembly.v1.ReadFaultsRequest
-	(*ReadFaultsResponse)(nil),     // 20: triflow.assembly.v1.ReadFaultsResponse
-	(*DeleteSpansRequest)(nil),     // 21: triflow.assembly.v1.DeleteSpansRequest
-	(*DeleteSpansResponse)(nil),    // 22: triflow.assembly.v1.DeleteSpansResponse
-	(ControlState)(0),              // 23: triflow.assembly.v1.ControlState
-	(*SearchTracesRequest)(nil),    // 24: triflow.assembly.v1.SearchTracesRequest
-	(*AggregateTracesRequest)(nil), // 25: triflow.assembly.v1.AggregateTracesRequest
-	(*durationpb.Duration)(nil),    // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),  // 27: google.protobuf.Timestamp
-	(NodeKind)(0),                  // 28: triflow.assembly.v1.NodeKind
-	(*GetLedgerResponse)(nil),      // 29: triflow.assembly.v1.GetLedgerResponse
-	(*ListQualityResponse)(nil),    // 30: triflow.assembly.v1.ListQualityResponse
-	(*ControlFault)(nil),           // 31: triflow.assembly.v1.ControlFault
+	(*ReadTracesRequest)(nil),                  // 0: triflow.assembly.v1.ReadTracesRequest
+	(*ReadTracesResponse)(nil),                 // 1: triflow.assembly.v1.ReadTracesResponse
+	(*TracePart)(nil),                          // 2: triflow.assembly.v1.TracePart
+	(*FindTracesRequest)(nil),                  // 3: triflow.assembly.v1.FindTracesRequest
+	(*FindTracesResponse)(nil),                 // 4: triflow.assembly.v1.FindTracesResponse
+	(*TracePosition)(nil),                      // 5: triflow.assembly.v1.TracePosition
+	(*SearchStoredRequest)(nil),                // 6: triflow.assembly.v1.SearchStoredRequest
+	(*SearchStoredResponse)(nil),               // 7: triflow.assembly.v1.SearchStoredResponse
+	(*SearchLiveRequest)(nil),                  // 8: triflow.assembly.v1.SearchLiveRequest
+	(*SearchLiveResponse)(nil),                 // 9: triflow.assembly.v1.SearchLiveResponse
+	(*LiveTracePosition)(nil),                  // 10: triflow.assembly.v1.LiveTracePosition
+	(*PeerServiceAggregateTracesRequest)(nil),  // 11: triflow.assembly.v1.PeerServiceAggregateTracesRequest
+	(*PeerServiceAggregateTracesResponse)(nil), // 12: triflow.assembly.v1.PeerServiceAggregateTracesResponse
+	(*PartialAggregate)(nil),                   // 13: triflow.assembly.v1.PartialAggregate
+	(*GetRedMetricsRequest)(nil),               // 14: triflow.assembly.v1.GetRedMetricsRequest
+	(*GetRedMetricsResponse)(nil),              // 15: triflow.assembly.v1.GetRedMetricsResponse
+	(*RedStats)(nil),                           // 16: triflow.assembly.v1.RedStats
+	(*ReadCountsRequest)(nil),                  // 17: triflow.assembly.v1.ReadCountsRequest
+	(*ReadCountsResponse)(nil),                 // 18: triflow.assembly.v1.ReadCountsResponse
+	(*ReadFaultsRequest)(nil),                  // 19: triflow.assembly.v1.ReadFaultsRequest
+	(*ReadFaultsResponse)(nil),                 // 20: triflow.assembly.v1.ReadFaultsResponse
+	(*DeleteSpansRequest)(nil),                 // 21: triflow.assembly.v1.DeleteSpansRequest
+	(*DeleteSpansResponse)(nil),                // 22: triflow.assembly.v1.DeleteSpansResponse
+	(ControlState)(0),                          // 23: triflow.assembly.v1.ControlState
+	(*SearchTracesRequest)(nil),                // 24: triflow.assembly.v1.SearchTracesRequest
+	(*AggregateTracesRequest)(nil),             // 25: triflow.assembly.v1.AggregateTracesRequest
+	(*durationpb.Duration)(nil),                // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),              // 27: google.protobuf.Timestamp
+	(NodeKind)(0),                              // 28: triflow.assembly.v1.NodeKind
+	(*GetLedgerResponse)(nil),                  // 29: triflow.assembly.v1.GetLedgerResponse
+	(*ListQualityResponse)(nil),                // 30: triflow.assembly.v1.ListQualityResponse
+	(*ControlFault)(nil),                       // 31: triflow.assembly.v1.ControlFault
 }
 var file_triflow_assembly_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: triflow.assembly.v1.ReadTracesResponse.parts:type_name -> triflow.assembly.v1.TracePart
 	23, // 1: triflow.assembly.v1.TracePart.state:type_name -> triflow.assembly.v1.ControlState
-	5,  // 2: triflow.assembly.v1.FindTracesResponse.places:type_name -> triflow.assembly.v1.TracePlace
-	24, // 3: triflow.assembly.v1.SearchRowsRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	24, // 4: triflow.assembly.v1.SearchOpenRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	10, // 5: triflow.assembly.v1.SearchOpenResponse.places:type_name -> triflow.assembly.v1.OpenPlace
-	25, // 6: triflow.assembly.v1.TallyTracesRequest.traces:type_name -> triflow.assembly.v1.AggregateTracesRequest
-	13, // 7: triflow.assembly.v1.TallyTracesResponse.groups:type_name -> triflow.assembly.v1.TallyGroup
-	13, // 8: triflow.assembly.v1.TallyTracesResponse.other:type_name -> triflow.assembly.v1.TallyGroup
-	26, // 9: triflow.assembly.v1.ReadFiguresRequest.window:type_name -> google.protobuf.Duration
-	27, // 10: triflow.assembly.v1.ReadFiguresRequest.step_end:type_name -> google.protobuf.Timestamp
-	16, // 11: triflow.assembly.v1.ReadFiguresResponse.services:type_name -> triflow.assembly.v1.NamedFigures
-	16, // 12: triflow.assembly.v1.ReadFiguresResponse.operations:type_name -> triflow.assembly.v1.NamedFigures
-	16, // 13: triflow.assembly.v1.ReadFiguresResponse.edges:type_name -> triflow.assembly.v1.NamedFigures
-	28, // 14: triflow.assembly.v1.NamedFigures.kind:type_name -> triflow.assembly.v1.NodeKind
+	5,  // 2: triflow.assembly.v1.FindTracesResponse.positions:type_name -> triflow.assembly.v1.TracePosition
+	24, // 3: triflow.assembly.v1.SearchStoredRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	24, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	10, // 5: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
+	25, // 6: triflow.assembly.v1.PeerServiceAggregateTracesRequest.traces:type_name -> triflow.assembly.v1.AggregateTracesRequest
+	13, // 7: triflow.assembly.v1.PeerServiceAggregateTracesResponse.groups:type_name -> triflow.assembly.v1.PartialAggregate
+	13, // 8: triflow.assembly.v1.PeerServiceAggregateTracesResponse.other:type_name -> triflow.assembly.v1.PartialAggregate
+	26, // 9: triflow.assembly.v1.GetRedMetricsRequest.window:type_name -> google.protobuf.Duration
+	27, // 10: triflow.assembly.v1.GetRedMetricsRequest.step_end:type_name -> google.protobuf.Timestamp
+	16, // 11: triflow.assembly.v1.GetRedMetricsResponse.services:type_name -> triflow.assembly.v1.RedStats
+	16, // 12: triflow.assembly.v1.GetRedMetricsResponse.operations:type_name -> triflow.assembly.v1.RedStats
+	16, // 13: triflow.assembly.v1.GetRedMetricsResponse.edges:type_name -> triflow.assembly.v1.RedStats
+	28, // 14: triflow.assembly.v1.RedStats.kind:type_name -> triflow.assembly.v1.NodeKind
 	29, // 15: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
 	30, // 16: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
 	31, // 17: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
 	0,  // 18: triflow.assembly.v1.PeerService.ReadTraces:input_type -> triflow.assembly.v1.ReadTracesRequest
 	3,  // 19: triflow.assembly.v1.PeerService.FindTraces:input_type -> triflow.assembly.v1.FindTracesRequest
-	6,  // 20: triflow.assembly.v1.PeerService.SearchRows:input_type -> triflow.assembly.v1.SearchRowsRequest
-	8,  // 21: triflow.assembly.v1.PeerService.SearchOpen:input_type -> triflow.assembly.v1.SearchOpenRequest
-	11, // 22: triflow.assembly.v1.PeerService.TallyTraces:input_type -> triflow.assembly.v1.TallyTracesRequest
-	14, // 23: triflow.assembly.v1.PeerService.ReadFigures:input_type -> triflow.assembly.v1.ReadFiguresRequest
+	6,  // 20: triflow.assembly.v1.PeerService.SearchStored:input_type -> triflow.assembly.v1.SearchStoredRequest
+	8,  // 21: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
+	11, // 22: triflow.assembly.v1.PeerService.AggregateTraces:input_type -> triflow.assembly.v1.PeerServiceAggregateTracesRequest
+	14, // 23: triflow.assembly.v1.PeerService.GetRedMetrics:input_type -> triflow.assembly.v1.GetRedMetricsRequest
 	17, // 24: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
 	19, // 25: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
 	21, // 26: triflow.assembly.v1.PeerService.DeleteSpans:input_type -> triflow.assembly.v1.DeleteSpansRequest
 	1,  // 27: triflow.assembly.v1.PeerService.ReadTraces:output_type -> triflow.assembly.v1.ReadTracesResponse
 	4,  // 28: triflow.assembly.v1.PeerService.FindTraces:output_type -> triflow.assembly.v1.FindTracesResponse
-	7,  // 29: triflow.assembly.v1.PeerService.SearchRows:output_type -> triflow.assembly.v1.SearchRowsResponse
-	9,  // 30: triflow.assembly.v1.PeerService.SearchOpen:output_type -> triflow.assembly.v1.SearchOpenResponse
-	12, // 31: triflow.assembly.v1.PeerService.TallyTraces:output_type -> triflow.assembly.v1.TallyTracesResponse
-	15, // 32: triflow.assembly.v1.PeerService.ReadFigures:output_type -> triflow.assembly.v1.ReadFiguresResponse
+	7,  // 29: triflow.assembly.v1.PeerService.SearchStored:output_type -> triflow.assembly.v1.SearchStoredResponse
+	9,  // 30: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
+	12, // 31: triflow.assembly.v1.PeerService.AggregateTraces:output_type -> triflow.assembly.v1.PeerServiceAggregateTracesResponse
+	15, // 32: triflow.assembly.v1.PeerService.GetRedMetrics:output_type -> triflow.assembly.v1.GetRedMetricsResponse
 	18, // 33: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
 	20, // 34: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
 	22, // 35: triflow.assembly.v1.PeerService.DeleteSpans:output_type -> triflow.assembly.v1.DeleteSpansResponse

@@ -19,44 +19,48 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PeerService_ReadTraces_FullMethodName  = "/triflow.assembly.v1.PeerService/ReadTraces"
-	PeerService_FindTraces_FullMethodName  = "/triflow.assembly.v1.PeerService/FindTraces"
-	PeerService_SearchRows_FullMethodName  = "/triflow.assembly.v1.PeerService/SearchRows"
-	PeerService_SearchOpen_FullMethodName  = "/triflow.assembly.v1.PeerService/SearchOpen"
-	PeerService_TallyTraces_FullMethodName = "/triflow.assembly.v1.PeerService/TallyTraces"
-	PeerService_ReadFigures_FullMethodName = "/triflow.assembly.v1.PeerService/ReadFigures"
-	PeerService_ReadCounts_FullMethodName  = "/triflow.assembly.v1.PeerService/ReadCounts"
-	PeerService_ReadFaults_FullMethodName  = "/triflow.assembly.v1.PeerService/ReadFaults"
-	PeerService_DeleteSpans_FullMethodName = "/triflow.assembly.v1.PeerService/DeleteSpans"
+	PeerService_ReadTraces_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadTraces"
+	PeerService_FindTraces_FullMethodName      = "/triflow.assembly.v1.PeerService/FindTraces"
+	PeerService_SearchStored_FullMethodName    = "/triflow.assembly.v1.PeerService/SearchStored"
+	PeerService_SearchLive_FullMethodName      = "/triflow.assembly.v1.PeerService/SearchLive"
+	PeerService_AggregateTraces_FullMethodName = "/triflow.assembly.v1.PeerService/AggregateTraces"
+	PeerService_GetRedMetrics_FullMethodName   = "/triflow.assembly.v1.PeerService/GetRedMetrics"
+	PeerService_ReadCounts_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadCounts"
+	PeerService_ReadFaults_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadFaults"
+	PeerService_DeleteSpans_FullMethodName     = "/triflow.assembly.v1.PeerService/DeleteSpans"
 )
 
 // PeerServiceClient is the client API for PeerService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerService is how the assembly processes of one system ask each other, so that each can answer for all. What it gives is of the
-// process that is asked alone. It is not for programs: AssemblyService and StoreService are.
+// PeerService is the internal API for query fan-out between assembly replicas. Every method uses
+// local data only. Clients should use AssemblyService and StoreService.
 //
-// Every answer names its process by node, which it keeps with its folder: one that has two addresses counts once, and who meets himself knows it.
+// Each response includes the node ID stored in the replica's data directory, so that the caller can
+// recognize itself and replicas reachable at several addresses.
 type PeerServiceClient interface {
-	// ReadTraces gives the spans that are here of some traces, the first of them at least: ask again for the others. Errors:
-	// INVALID_ARGUMENT for a bad id.
+	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
+	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadTraces(ctx context.Context, in *ReadTracesRequest, opts ...grpc.CallOption) (*ReadTracesResponse, error)
-	// FindTraces tells which of some traces are stored here. Errors: INVALID_ARGUMENT for a bad id.
+	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
+	// malformed ID.
 	FindTraces(ctx context.Context, in *FindTracesRequest, opts ...grpc.CallOption) (*FindTracesResponse, error)
-	// SearchRows is SearchTraces here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchRows(ctx context.Context, in *SearchRowsRequest, opts ...grpc.CallOption) (*SearchRowsResponse, error)
-	// SearchOpen gives the open traces that SearchTraces would list here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchOpen(ctx context.Context, in *SearchOpenRequest, opts ...grpc.CallOption) (*SearchOpenResponse, error)
-	// TallyTraces is AggregateTraces here. Errors: as there.
-	TallyTraces(ctx context.Context, in *TallyTracesRequest, opts ...grpc.CallOption) (*TallyTracesResponse, error)
-	// ReadFigures gives the figures of requests over a window, or those of a step. Errors: INVALID_ARGUMENT for a bad window.
-	ReadFigures(ctx context.Context, in *ReadFiguresRequest, opts ...grpc.CallOption) (*ReadFiguresResponse, error)
-	// ReadCounts gives what is counted over the life of the store or the process.
+	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
+	SearchStored(ctx context.Context, in *SearchStoredRequest, opts ...grpc.CallOption) (*SearchStoredResponse, error)
+	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
+	SearchLive(ctx context.Context, in *SearchLiveRequest, opts ...grpc.CallOption) (*SearchLiveResponse, error)
+	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
+	// same errors.
+	AggregateTraces(ctx context.Context, in *PeerServiceAggregateTracesRequest, opts ...grpc.CallOption) (*PeerServiceAggregateTracesResponse, error)
+	// GetRedMetrics returns request statistics for a window or a single step. Errors:
+	// INVALID_ARGUMENT for an invalid window.
+	GetRedMetrics(ctx context.Context, in *GetRedMetricsRequest, opts ...grpc.CallOption) (*GetRedMetricsResponse, error)
+	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error)
-	// ReadFaults gives the faults of control flow that were found here.
+	// ReadFaults returns the detected control flow faults.
 	ReadFaults(ctx context.Context, in *ReadFaultsRequest, opts ...grpc.CallOption) (*ReadFaultsResponse, error)
-	// DeleteSpans is DeleteTraces here. Errors: as there.
+	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
 	DeleteSpans(ctx context.Context, in *DeleteSpansRequest, opts ...grpc.CallOption) (*DeleteSpansResponse, error)
 }
 
@@ -88,40 +92,40 @@ func (c *peerServiceClient) FindTraces(ctx context.Context, in *FindTracesReques
 	return out, nil
 }
 
-func (c *peerServiceClient) SearchRows(ctx context.Context, in *SearchRowsRequest, opts ...grpc.CallOption) (*SearchRowsResponse, error) {
+func (c *peerServiceClient) SearchStored(ctx context.Context, in *SearchStoredRequest, opts ...grpc.CallOption) (*SearchStoredResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SearchRowsResponse)
-	err := c.cc.Invoke(ctx, PeerService_SearchRows_FullMethodName, in, out, cOpts...)
+	out := new(SearchStoredResponse)
+	err := c.cc.Invoke(ctx, PeerService_SearchStored_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *peerServiceClient) SearchOpen(ctx context.Context, in *SearchOpenRequest, opts ...grpc.CallOption) (*SearchOpenResponse, error) {
+func (c *peerServiceClient) SearchLive(ctx context.Context, in *SearchLiveRequest, opts ...grpc.CallOption) (*SearchLiveResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SearchOpenResponse)
-	err := c.cc.Invoke(ctx, PeerService_SearchOpen_FullMethodName, in, out, cOpts...)
+	out := new(SearchLiveResponse)
+	err := c.cc.Invoke(ctx, PeerService_SearchLive_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *peerServiceClient) TallyTraces(ctx context.Context, in *TallyTracesRequest, opts ...grpc.CallOption) (*TallyTracesResponse, error) {
+func (c *peerServiceClient) AggregateTraces(ctx context.Context, in *PeerServiceAggregateTracesRequest, opts ...grpc.CallOption) (*PeerServiceAggregateTracesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(TallyTracesResponse)
-	err := c.cc.Invoke(ctx, PeerService_TallyTraces_FullMethodName, in, out, cOpts...)
+	out := new(PeerServiceAggregateTracesResponse)
+	err := c.cc.Invoke(ctx, PeerService_AggregateTraces_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *peerServiceClient) ReadFigures(ctx context.Context, in *ReadFiguresRequest, opts ...grpc.CallOption) (*ReadFiguresResponse, error) {
+func (c *peerServiceClient) GetRedMetrics(ctx context.Context, in *GetRedMetricsRequest, opts ...grpc.CallOption) (*GetRedMetricsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReadFiguresResponse)
-	err := c.cc.Invoke(ctx, PeerService_ReadFigures_FullMethodName, in, out, cOpts...)
+	out := new(GetRedMetricsResponse)
+	err := c.cc.Invoke(ctx, PeerService_GetRedMetrics_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -162,29 +166,33 @@ func (c *peerServiceClient) DeleteSpans(ctx context.Context, in *DeleteSpansRequ
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
 //
-// PeerService is how the assembly processes of one system ask each other, so that each can answer for all. What it gives is of the
-// process that is asked alone. It is not for programs: AssemblyService and StoreService are.
+// PeerService is the internal API for query fan-out between assembly replicas. Every method uses
+// local data only. Clients should use AssemblyService and StoreService.
 //
-// Every answer names its process by node, which it keeps with its folder: one that has two addresses counts once, and who meets himself knows it.
+// Each response includes the node ID stored in the replica's data directory, so that the caller can
+// recognize itself and replicas reachable at several addresses.
 type PeerServiceServer interface {
-	// ReadTraces gives the spans that are here of some traces, the first of them at least: ask again for the others. Errors:
-	// INVALID_ARGUMENT for a bad id.
+	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
+	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadTraces(context.Context, *ReadTracesRequest) (*ReadTracesResponse, error)
-	// FindTraces tells which of some traces are stored here. Errors: INVALID_ARGUMENT for a bad id.
+	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
+	// malformed ID.
 	FindTraces(context.Context, *FindTracesRequest) (*FindTracesResponse, error)
-	// SearchRows is SearchTraces here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchRows(context.Context, *SearchRowsRequest) (*SearchRowsResponse, error)
-	// SearchOpen gives the open traces that SearchTraces would list here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchOpen(context.Context, *SearchOpenRequest) (*SearchOpenResponse, error)
-	// TallyTraces is AggregateTraces here. Errors: as there.
-	TallyTraces(context.Context, *TallyTracesRequest) (*TallyTracesResponse, error)
-	// ReadFigures gives the figures of requests over a window, or those of a step. Errors: INVALID_ARGUMENT for a bad window.
-	ReadFigures(context.Context, *ReadFiguresRequest) (*ReadFiguresResponse, error)
-	// ReadCounts gives what is counted over the life of the store or the process.
+	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
+	SearchStored(context.Context, *SearchStoredRequest) (*SearchStoredResponse, error)
+	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
+	SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error)
+	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
+	// same errors.
+	AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error)
+	// GetRedMetrics returns request statistics for a window or a single step. Errors:
+	// INVALID_ARGUMENT for an invalid window.
+	GetRedMetrics(context.Context, *GetRedMetricsRequest) (*GetRedMetricsResponse, error)
+	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error)
-	// ReadFaults gives the faults of control flow that were found here.
+	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *ReadFaultsRequest) (*ReadFaultsResponse, error)
-	// DeleteSpans is DeleteTraces here. Errors: as there.
+	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
 	DeleteSpans(context.Context, *DeleteSpansRequest) (*DeleteSpansResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
@@ -202,17 +210,17 @@ func (UnimplementedPeerServiceServer) ReadTraces(context.Context, *ReadTracesReq
 func (UnimplementedPeerServiceServer) FindTraces(context.Context, *FindTracesRequest) (*FindTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindTraces not implemented")
 }
-func (UnimplementedPeerServiceServer) SearchRows(context.Context, *SearchRowsRequest) (*SearchRowsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method SearchRows not implemented")
+func (UnimplementedPeerServiceServer) SearchStored(context.Context, *SearchStoredRequest) (*SearchStoredResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SearchStored not implemented")
 }
-func (UnimplementedPeerServiceServer) SearchOpen(context.Context, *SearchOpenRequest) (*SearchOpenResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method SearchOpen not implemented")
+func (UnimplementedPeerServiceServer) SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SearchLive not implemented")
 }
-func (UnimplementedPeerServiceServer) TallyTraces(context.Context, *TallyTracesRequest) (*TallyTracesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method TallyTraces not implemented")
+func (UnimplementedPeerServiceServer) AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AggregateTraces not implemented")
 }
-func (UnimplementedPeerServiceServer) ReadFigures(context.Context, *ReadFiguresRequest) (*ReadFiguresResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReadFigures not implemented")
+func (UnimplementedPeerServiceServer) GetRedMetrics(context.Context, *GetRedMetricsRequest) (*GetRedMetricsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRedMetrics not implemented")
 }
 func (UnimplementedPeerServiceServer) ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCounts not implemented")
@@ -280,74 +288,74 @@ func _PeerService_FindTraces_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_SearchRows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SearchRowsRequest)
+func _PeerService_SearchStored_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SearchStoredRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).SearchRows(ctx, in)
+		return srv.(PeerServiceServer).SearchStored(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_SearchRows_FullMethodName,
+		FullMethod: PeerService_SearchStored_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).SearchRows(ctx, req.(*SearchRowsRequest))
+		return srv.(PeerServiceServer).SearchStored(ctx, req.(*SearchStoredRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_SearchOpen_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SearchOpenRequest)
+func _PeerService_SearchLive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SearchLiveRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).SearchOpen(ctx, in)
+		return srv.(PeerServiceServer).SearchLive(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_SearchOpen_FullMethodName,
+		FullMethod: PeerService_SearchLive_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).SearchOpen(ctx, req.(*SearchOpenRequest))
+		return srv.(PeerServiceServer).SearchLive(ctx, req.(*SearchLiveRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_TallyTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(TallyTracesRequest)
+func _PeerService_AggregateTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PeerServiceAggregateTracesRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).TallyTraces(ctx, in)
+		return srv.(PeerServiceServer).AggregateTraces(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_TallyTraces_FullMethodName,
+		FullMethod: PeerService_AggregateTraces_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).TallyTraces(ctx, req.(*TallyTracesRequest))
+		return srv.(PeerServiceServer).AggregateTraces(ctx, req.(*PeerServiceAggregateTracesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_ReadFigures_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReadFiguresRequest)
+func _PeerService_GetRedMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRedMetricsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).ReadFigures(ctx, in)
+		return srv.(PeerServiceServer).GetRedMetrics(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_ReadFigures_FullMethodName,
+		FullMethod: PeerService_GetRedMetrics_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).ReadFigures(ctx, req.(*ReadFiguresRequest))
+		return srv.(PeerServiceServer).GetRedMetrics(ctx, req.(*GetRedMetricsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -422,20 +430,20 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _PeerService_FindTraces_Handler,
 		},
 		{
-			MethodName: "SearchRows",
-			Handler:    _PeerService_SearchRows_Handler,
+			MethodName: "SearchStored",
+			Handler:    _PeerService_SearchStored_Handler,
 		},
 		{
-			MethodName: "SearchOpen",
-			Handler:    _PeerService_SearchOpen_Handler,
+			MethodName: "SearchLive",
+			Handler:    _PeerService_SearchLive_Handler,
 		},
 		{
-			MethodName: "TallyTraces",
-			Handler:    _PeerService_TallyTraces_Handler,
+			MethodName: "AggregateTraces",
+			Handler:    _PeerService_AggregateTraces_Handler,
 		},
 		{
-			MethodName: "ReadFigures",
-			Handler:    _PeerService_ReadFigures_Handler,
+			MethodName: "GetRedMetrics",
+			Handler:    _PeerService_GetRedMetrics_Handler,
 		},
 		{
 			MethodName: "ReadCounts",

@@ -23,15 +23,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AggregateUnit is what is counted.
+// AggregateUnit selects whether spans or traces are counted.
 type AggregateUnit int32
 
 const (
-	// As SPANS.
+	// Same as SPANS.
 	AggregateUnit_AGGREGATE_UNIT_UNSPECIFIED AggregateUnit = 0
-	// Spans of the selected traces; of the service and operation, if they are given.
-	AggregateUnit_AGGREGATE_UNIT_SPANS AggregateUnit = 1
-	// Traces.
+	// Spans of the selected traces, restricted to the service and operation filters if set.
+	AggregateUnit_AGGREGATE_UNIT_SPANS  AggregateUnit = 1
 	AggregateUnit_AGGREGATE_UNIT_TRACES AggregateUnit = 2
 )
 
@@ -76,20 +75,21 @@ func (AggregateUnit) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_store_proto_rawDescGZIP(), []int{0}
 }
 
-// AggregateTracesRequest says what to count and how to group it.
+// AggregateTracesRequest specifies a filter and grouping.
 type AggregateTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Selects traces, all by default; pages are not used.
+	// Selects traces, all by default. Pagination fields are ignored.
 	Traces *SearchTracesRequest `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	// Spans or traces.
 	Unit AggregateUnit `protobuf:"varint,2,opt,name=unit,proto3,enum=triflow.assembly.v1.AggregateUnit" json:"unit,omitempty"`
-	// Up to 4 of service, operation, kind (of spans only), status, time, and attributes: resource.KEY, span.KEY, event.KEY. A trace has
-	// the service and operation of its root, is an error if one of its spans is, and has an attribute of the first span with it, roots
-	// before others. Of several events the first with the attribute counts. Empty: all is one group.
+	// Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
+	// event.KEY. A trace takes its service and operation from the root and has error status if any
+	// span does. An attribute comes from the first span or event that has it, roots first. Empty
+	// produces a single group.
 	GroupBy []string `protobuf:"bytes,3,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
-	// Width of the steps of time, 1 s to 24 h; default 1 min.
+	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
-	// Groups in the answer, 1 to 10000; default 100.
+	// Maximum groups to return, 1 to 10000. Defaults to 100.
 	MaxGroups     int32 `protobuf:"varint,5,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -160,22 +160,22 @@ func (x *AggregateTracesRequest) GetMaxGroups() int32 {
 	return 0
 }
 
-// AggregateGroup is what has the same values.
+// AggregateGroup holds the statistics for one combination of values.
 type AggregateGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of group_by. Empty where there is none; time as the start of the step, as RFC 3339 has it.
+	// In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
 	Values []string `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
-	// How many there were before sampling, as estimated from those that were kept.
+	// Estimated count before sampling.
 	Count float64 `protobuf:"fixed64,2,opt,name=count,proto3" json:"count,omitempty"`
-	// Share of them with error status, 0 to 1.
+	// Fraction with error status, 0 to 1.
 	ErrorRatio float64 `protobuf:"fixed64,3,opt,name=error_ratio,json=errorRatio,proto3" json:"error_ratio,omitempty"`
 	// Quantiles of duration; relative error at most 1.6 %.
 	P50 *durationpb.Duration `protobuf:"bytes,4,opt,name=p50,proto3" json:"p50,omitempty"`
 	P90 *durationpb.Duration `protobuf:"bytes,5,opt,name=p90,proto3" json:"p90,omitempty"`
 	P99 *durationpb.Duration `protobuf:"bytes,6,opt,name=p99,proto3" json:"p99,omitempty"`
-	// Longest that was kept.
+	// Longest stored duration.
 	Max *durationpb.Duration `protobuf:"bytes,7,opt,name=max,proto3" json:"max,omitempty"`
-	// How many were kept: what the figures rest on.
+	// Number of stored items on which the estimates are based.
 	Kept          uint64 `protobuf:"varint,8,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -267,13 +267,13 @@ func (x *AggregateGroup) GetKept() uint64 {
 	return 0
 }
 
-// AggregateTracesResponse has the groups.
+// AggregateTracesResponse contains the groups.
 type AggregateTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest ones: by time if grouped by it, and largest first.
+	// The largest groups, ordered by time (if grouped by time) and then by descending count.
 	Groups []*AggregateGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// All that is in none of them, without values; unset if there is nothing. Of more than 10 000 groups, those that are met late
-	// count here.
+	// Items outside the returned groups, including groups encountered after the first 10,000. Unset
+	// if there are none.
 	Other         *AggregateGroup `protobuf:"bytes,2,opt,name=other,proto3" json:"other,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -323,10 +323,10 @@ func (x *AggregateTracesResponse) GetOther() *AggregateGroup {
 	return nil
 }
 
-// DeleteTracesRequest names a tenant.
+// DeleteTracesRequest identifies a tenant.
 type DeleteTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the tenant, as ingestion has it.
+	// Tenant name assigned at ingestion.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -369,10 +369,10 @@ func (x *DeleteTracesRequest) GetTenant() string {
 	return ""
 }
 
-// DeleteTracesResponse tells what went.
+// DeleteTracesResponse reports the result of a deletion.
 type DeleteTracesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Traces of which spans went, counted at each process.
+	// Number of traces from which spans were deleted, summed over replicas.
 	Traces        uint64 `protobuf:"varint,1,opt,name=traces,proto3" json:"traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

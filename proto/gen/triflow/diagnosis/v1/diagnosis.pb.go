@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: triflow/diagnosis/v1/diagnosis.proto
 
-// Package triflow.diagnosis.v1 says what is wrong and why, with evidence.
+// Package triflow.diagnosis.v1 reports incidents with ranked root causes and evidence.
 
 package diagnosisv1
 
@@ -26,7 +26,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// IncidentState tells whether an incident goes on.
+// IncidentState indicates whether an incident is ongoing.
 type IncidentState int32
 
 const (
@@ -76,22 +76,22 @@ func (IncidentState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{0}
 }
 
-// CauseKind names what went wrong at the service. Latency or errors alone are symptoms.
+// CauseKind is the type of fault in a service.
 type CauseKind int32
 
 const (
 	CauseKind_CAUSE_KIND_UNSPECIFIED CauseKind = 0
-	// Its own work takes longer.
+	// The service's self time increased.
 	CauseKind_CAUSE_KIND_SLOW CauseKind = 1
-	// It fails by itself.
+	// Errors originate in the service.
 	CauseKind_CAUSE_KIND_FAILING CauseKind = 2
-	// A resource of it is used up.
+	// A resource of the service is exhausted.
 	CauseKind_CAUSE_KIND_SATURATED CauseKind = 3
-	// It does not pass on the trace context.
+	// The service does not propagate trace context.
 	CauseKind_CAUSE_KIND_CONTEXT_LOST CauseKind = 4
-	// It calls a dependency many times for one request.
+	// The service calls a dependency repeatedly for each request.
 	CauseKind_CAUSE_KIND_RETRY_STORM CauseKind = 5
-	// It gets more or fewer requests than before, from outside.
+	// External traffic to the service increased or decreased.
 	CauseKind_CAUSE_KIND_TRAFFIC CauseKind = 6
 )
 
@@ -144,11 +144,11 @@ func (CauseKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
 }
 
-// HealthState of a service.
+// HealthState is the health of a service.
 type HealthState int32
 
 const (
-	// Not enough data to tell.
+	// There is not enough data.
 	HealthState_HEALTH_STATE_UNSPECIFIED HealthState = 0
 	HealthState_HEALTH_STATE_HEALTHY     HealthState = 1
 	HealthState_HEALTH_STATE_DEGRADED    HealthState = 2
@@ -201,9 +201,9 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 // Incident is a group of anomalies that are close in time and in the graph.
 type Incident struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique; sorts by time.
+	// Unique ID that sorts by creation time.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// One line: what, where.
+	// One-line summary.
 	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	// Open or resolved.
 	State IncidentState `protobuf:"varint,3,opt,name=state,proto3,enum=triflow.diagnosis.v1.IncidentState" json:"state,omitempty"`
@@ -215,7 +215,8 @@ type Incident struct {
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Services with an anomaly, sorted.
 	Services []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
-	// Most probable first; equal confidence is a tie. What is missing to 1 is "none of these".
+	// Most probable first; equal confidence is a tie. The remaining probability is that of an
+	// unlisted cause.
 	Causes []*Cause `protobuf:"bytes,8,rep,name=causes,proto3" json:"causes,omitempty"`
 	// The anomalies of the group.
 	Anomalies     []*v1.Anomaly `protobuf:"bytes,9,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
@@ -316,18 +317,17 @@ func (x *Incident) GetAnomalies() []*v1.Anomaly {
 	return nil
 }
 
-// Cause is a candidate.
+// Cause is a candidate root cause.
 type Cause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The service at fault.
-	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// What went wrong there.
-	Kind CauseKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
+	Service string    `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Kind    CauseKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
 	// Probability that this is the cause, 0 to 1.
 	Confidence float64 `protobuf:"fixed64,3,opt,name=confidence,proto3" json:"confidence,omitempty"`
-	// In a sentence or two, from the evidence.
+	// Short explanation derived from the evidence.
 	Explanation string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`
-	// What it rests on, strongest first.
+	// Supporting evidence, strongest first.
 	Evidence      []*Evidence `protobuf:"bytes,5,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -398,12 +398,12 @@ func (x *Cause) GetEvidence() []*Evidence {
 	return nil
 }
 
-// Evidence is one fact that can be looked up.
+// Evidence is an observation that supports a cause.
 type Evidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The fact in a sentence.
+	// Human-readable description.
 	Statement string `protobuf:"bytes,1,opt,name=statement,proto3" json:"statement,omitempty"`
-	// Where to look it up.
+	// Reference to the underlying data.
 	//
 	// Types that are valid to be assigned to Fact:
 	//
@@ -501,7 +501,7 @@ type isEvidence_Fact interface {
 }
 
 type Evidence_Series struct {
-	// A series that left its past.
+	// An anomalous series.
 	Series *v1.Anomaly `protobuf:"bytes,2,opt,name=series,proto3,oneof"`
 }
 
@@ -528,7 +528,7 @@ func (*Evidence_Trace) isEvidence_Fact() {}
 
 func (*Evidence_LogTemplate) isEvidence_Fact() {}
 
-// EdgeEvidence is a call relation that carried the fault.
+// EdgeEvidence is an edge along which the fault propagated.
 type EdgeEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Calling and called service.
@@ -585,7 +585,7 @@ func (x *EdgeEvidence) GetServer() string {
 // TraceEvidence is a trace that shows the fault.
 type TraceEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits.
+	// 32 lowercase hex digits.
 	TraceId       string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -631,7 +631,7 @@ func (x *TraceEvidence) GetTraceId() string {
 // LogTemplateEvidence is a template that is new or more frequent.
 type LogTemplateEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ids and text of the template.
+	// Template ID and text.
 	TemplateId    string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	Template      string `protobuf:"bytes,2,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -682,16 +682,16 @@ func (x *LogTemplateEvidence) GetTemplate() string {
 	return ""
 }
 
-// ListIncidentsRequest filters.
+// ListIncidentsRequest contains optional filters.
 type ListIncidentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this state; unspecified: all.
+	// Filter by state. UNSPECIFIED matches all.
 	State IncidentState `protobuf:"varint,1,opt,name=state,proto3,enum=triflow.diagnosis.v1.IncidentState" json:"state,omitempty"`
-	// Only those with this service.
+	// Return only incidents that involve this service.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Rows, 1 to 200; default 50.
+	// Page size, 1 to 200. Defaults to 50.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -810,11 +810,10 @@ func (x *ListIncidentsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// GetIncidentRequest names an incident.
+// GetIncidentRequest identifies an incident.
 type GetIncidentRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As listed.
-	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -856,11 +855,10 @@ func (x *GetIncidentRequest) GetId() string {
 	return ""
 }
 
-// GetIncidentResponse holds the incident.
+// GetIncidentResponse contains the incident.
 type GetIncidentResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The incident.
-	Incident      *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Incident      *Incident              `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -906,12 +904,11 @@ func (x *GetIncidentResponse) GetIncident() *Incident {
 type ServiceState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// service.name.
-	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Its health.
-	State HealthState `protobuf:"varint,2,opt,name=state,proto3,enum=triflow.diagnosis.v1.HealthState" json:"state,omitempty"`
-	// Why, in a sentence; empty when healthy.
+	Service string      `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	State   HealthState `protobuf:"varint,2,opt,name=state,proto3,enum=triflow.diagnosis.v1.HealthState" json:"state,omitempty"`
+	// Explains the state. Empty when healthy.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Open incident it belongs to; empty: none.
+	// The open incident that involves the service, if any.
 	IncidentId    string `protobuf:"bytes,4,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1015,7 +1012,7 @@ func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
 // ListServiceStatesResponse lists states by service.
 type ListServiceStatesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Ordered by name.
 	States        []*ServiceState `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

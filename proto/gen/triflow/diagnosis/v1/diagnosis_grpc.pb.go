@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: triflow/diagnosis/v1/diagnosis.proto
 
-// Package triflow.diagnosis.v1 says what is wrong and why, with evidence.
+// Package triflow.diagnosis.v1 reports incidents with ranked root causes and evidence.
 
 package diagnosisv1
 
@@ -32,11 +32,11 @@ const (
 //
 // DiagnosisService groups anomalies into incidents and ranks their causes.
 type DiagnosisServiceClient interface {
-	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
-	// GetIncident gives one incident with all evidence. Errors: NOT_FOUND.
+	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(ctx context.Context, in *GetIncidentRequest, opts ...grpc.CallOption) (*GetIncidentResponse, error)
-	// ListServiceStates gives the state of every service of the graph.
+	// ListServiceStates returns the state of every service of the graph.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
 }
 
@@ -84,11 +84,11 @@ func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, in *List
 //
 // DiagnosisService groups anomalies into incidents and ranks their causes.
 type DiagnosisServiceServer interface {
-	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
-	// GetIncident gives one incident with all evidence. Errors: NOT_FOUND.
+	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error)
-	// ListServiceStates gives the state of every service of the graph.
+	// ListServiceStates returns the state of every service of the graph.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
 	mustEmbedUnimplementedDiagnosisServiceServer()
 }

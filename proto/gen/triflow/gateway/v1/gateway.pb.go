@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: triflow/gateway/v1/gateway.proto
 
-// Package triflow.gateway.v1 is what the gateway itself serves: the configuration in force and live updates.
+// Package triflow.gateway.v1 serves the active configuration and change notifications.
 
 package gatewayv1
 
@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ChangeKind names what changed.
+// ChangeKind is the type of resource that changed.
 type ChangeKind int32
 
 const (
@@ -118,7 +118,7 @@ func (*GetConfigRequest) Descriptor() ([]byte, []int) {
 // GetConfigResponse lists settings.
 type GetConfigResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Ordered by name.
 	Settings      []*Setting `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -164,13 +164,13 @@ func (x *GetConfigResponse) GetSettings() []*Setting {
 // Setting is one option of the process.
 type Setting struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Flag name without dashes, for example sampling.raft-address.
+	// Setting name, for example assembly.retention.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Value in force as text; *** for a secret.
+	// Active value, or *** for a secret.
 	Value string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	// Value without any configuration.
+	// Default value.
 	Default string `protobuf:"bytes,3,opt,name=default,proto3" json:"default,omitempty"`
-	// What it does, with unit and range.
+	// Description, including unit and range.
 	Help          string `protobuf:"bytes,4,opt,name=help,proto3" json:"help,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -274,9 +274,8 @@ func (*WatchRequest) Descriptor() ([]byte, []int) {
 // WatchResponse is one change.
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What changed.
-	Kind ChangeKind `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.gateway.v1.ChangeKind" json:"kind,omitempty"`
-	// Id of the incident or plan; empty for RESYNC.
+	Kind  ChangeKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.gateway.v1.ChangeKind" json:"kind,omitempty"`
+	// ID of the incident or plan; empty for RESYNC.
 	Id            string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -363,12 +362,12 @@ func (*GetCallerRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_gateway_v1_gateway_proto_rawDescGZIP(), []int{5}
 }
 
-// GetCallerResponse is empty where no tokens are wanted: everybody may do everything there.
+// GetCallerResponse describes the caller. It is empty when authentication is disabled.
 type GetCallerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name that the token has in the file of access, or of the person by the issuer of the token.
+	// Name of the static token, or the user name from the OIDC token.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// What the caller may do, joined by ", ": operate, read, send. The first includes the second.
+	// Roles separated by ", ": operate, read, send. The operate role includes read.
 	Role          string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

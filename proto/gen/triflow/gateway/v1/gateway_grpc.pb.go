@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: triflow/gateway/v1/gateway.proto
 
-// Package triflow.gateway.v1 is what the gateway itself serves: the configuration in force and live updates.
+// Package triflow.gateway.v1 serves the active configuration and change notifications.
 
 package gatewayv1
 
@@ -28,9 +28,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ConfigService shows how the process was started.
+// ConfigService exposes the configuration of the gateway process.
 type ConfigServiceClient interface {
-	// GetConfig lists every setting with its value in force; secrets are masked.
+	// GetConfig lists every setting with its active value. Secrets are masked.
 	GetConfig(ctx context.Context, in *GetConfigRequest, opts ...grpc.CallOption) (*GetConfigResponse, error)
 }
 
@@ -56,9 +56,9 @@ func (c *configServiceClient) GetConfig(ctx context.Context, in *GetConfigReques
 // All implementations must embed UnimplementedConfigServiceServer
 // for forward compatibility.
 //
-// ConfigService shows how the process was started.
+// ConfigService exposes the configuration of the gateway process.
 type ConfigServiceServer interface {
-	// GetConfig lists every setting with its value in force; secrets are masked.
+	// GetConfig lists every setting with its active value. Secrets are masked.
 	GetConfig(context.Context, *GetConfigRequest) (*GetConfigResponse, error)
 	mustEmbedUnimplementedConfigServiceServer()
 }
@@ -136,10 +136,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LiveService tells a page when to read again.
+// LiveService streams change notifications.
 type LiveServiceClient interface {
-	// Watch sends an event for every change from now on, and at least one event of kind RESYNC at the start and
-	// whenever events may have been missed.
+	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
+	// events may have been missed.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 }
 
@@ -174,10 +174,10 @@ type LiveService_WatchClient = grpc.ServerStreamingClient[WatchResponse]
 // All implementations must embed UnimplementedLiveServiceServer
 // for forward compatibility.
 //
-// LiveService tells a page when to read again.
+// LiveService streams change notifications.
 type LiveServiceServer interface {
-	// Watch sends an event for every change from now on, and at least one event of kind RESYNC at the start and
-	// whenever events may have been missed.
+	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
+	// events may have been missed.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	mustEmbedUnimplementedLiveServiceServer()
 }
@@ -249,9 +249,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CallerService tells callers what the gateway takes them for. It has no REST.
+// CallerService reports the authenticated identity. It has no REST binding.
 type CallerServiceClient interface {
-	// GetCaller says who the caller is by his token. Errors: UNAUTHENTICATED without one, where tokens are wanted.
+	// GetCaller returns the identity associated with the request's token. Errors: UNAUTHENTICATED if
+	// a token is required and missing.
 	GetCaller(ctx context.Context, in *GetCallerRequest, opts ...grpc.CallOption) (*GetCallerResponse, error)
 }
 
@@ -277,9 +278,10 @@ func (c *callerServiceClient) GetCaller(ctx context.Context, in *GetCallerReques
 // All implementations must embed UnimplementedCallerServiceServer
 // for forward compatibility.
 //
-// CallerService tells callers what the gateway takes them for. It has no REST.
+// CallerService reports the authenticated identity. It has no REST binding.
 type CallerServiceServer interface {
-	// GetCaller says who the caller is by his token. Errors: UNAUTHENTICATED without one, where tokens are wanted.
+	// GetCaller returns the identity associated with the request's token. Errors: UNAUTHENTICATED if
+	// a token is required and missing.
 	GetCaller(context.Context, *GetCallerRequest) (*GetCallerResponse, error)
 	mustEmbedUnimplementedCallerServiceServer()
 }

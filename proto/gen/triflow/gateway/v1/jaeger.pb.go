@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: triflow/gateway/v1/jaeger.proto
 
-// Messages that are on the wire, and in JSON, what clients of jaeger.api_v3.QueryService send and expect. The gateway serves
-// that service at its own name; see docs/how-to/grafana.md.
+// These messages are compatible with jaeger.api_v3.QueryService in protobuf and JSON. The gateway
+// serves them under Jaeger's service name; see docs/how-to/grafana.md.
 
 package gatewayv1
 
@@ -26,15 +26,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// JaegerGetTraceRequest names a trace. A time range narrows nothing: a trace is found by its id alone.
+// JaegerGetTraceRequest identifies a trace by ID.
 type JaegerGetTraceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Up to 32 hex digits.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// Not used.
+	// Ignored.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// As the spans came, rather than with an id of its own for each.
+	// Return spans as received, without making shared span IDs unique.
 	RawTraces     bool `protobuf:"varint,4,opt,name=raw_traces,json=rawTraces,proto3" json:"raw_traces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -98,7 +98,7 @@ func (x *JaegerGetTraceRequest) GetRawTraces() bool {
 	return false
 }
 
-// JaegerQuery selects traces with a span that has everything that is given.
+// JaegerQuery selects traces in which one span matches all filters.
 type JaegerQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service that sent the span, and the name of the span.
@@ -112,11 +112,11 @@ type JaegerQuery struct {
 	// Bounds of the span's duration, inclusive.
 	DurationMin *durationpb.Duration `protobuf:"bytes,6,opt,name=duration_min,json=durationMin,proto3" json:"duration_min,omitempty"`
 	DurationMax *durationpb.Duration `protobuf:"bytes,7,opt,name=duration_max,json=durationMax,proto3" json:"duration_max,omitempty"`
-	// Most traces; default 100.
+	// Maximum number of traces. Defaults to 100.
 	SearchDepth int32 `protobuf:"varint,8,opt,name=search_depth,json=searchDepth,proto3" json:"search_depth,omitempty"`
 	// As in JaegerGetTraceRequest.
 	RawTraces bool `protobuf:"varint,9,opt,name=raw_traces,json=rawTraces,proto3" json:"raw_traces,omitempty"`
-	// A structured filter, which is refused.
+	// Unsupported. A request with a structured filter is rejected.
 	Filter        []byte `protobuf:"bytes,10,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -222,11 +222,10 @@ func (x *JaegerQuery) GetFilter() []byte {
 	return nil
 }
 
-// JaegerFindTracesRequest asks for traces, or for summaries of them.
+// JaegerFindTracesRequest searches for traces or trace summaries.
 type JaegerFindTracesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which.
-	Query         *JaegerQuery `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Query         *JaegerQuery           `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -351,12 +350,12 @@ func (x *JaegerGetServicesResponse) GetServices() []string {
 	return nil
 }
 
-// JaegerGetOperationsRequest names a service.
+// JaegerGetOperationsRequest identifies a service.
 type JaegerGetOperationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// server, client, producer, consumer or internal; empty for all.
+	// server, client, producer, consumer or internal. Empty matches all.
 	SpanKind      string `protobuf:"bytes,2,opt,name=span_kind,json=spanKind,proto3" json:"span_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -409,9 +408,8 @@ func (x *JaegerGetOperationsRequest) GetSpanKind() string {
 // JaegerOperation is a span name of a service.
 type JaegerOperation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Empty where it is not known.
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Empty if unknown.
 	SpanKind      string `protobuf:"bytes,2,opt,name=span_kind,json=spanKind,proto3" json:"span_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -464,7 +462,7 @@ func (x *JaegerOperation) GetSpanKind() string {
 // JaegerGetOperationsResponse lists operations.
 type JaegerGetOperationsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name, then kind.
+	// Ordered by name, then kind.
 	Operations    []*JaegerOperation `protobuf:"bytes,1,rep,name=operations,proto3" json:"operations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -561,13 +559,12 @@ func (x *JaegerGetDependenciesRequest) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// JaegerDependency is calls from one service to another.
+// JaegerDependency counts the calls from one service to another.
 type JaegerDependency struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Caller and called.
-	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
-	Child  string `protobuf:"bytes,2,opt,name=child,proto3" json:"child,omitempty"`
-	// Calls.
+	// Caller and callee.
+	Parent        string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	Child         string `protobuf:"bytes,2,opt,name=child,proto3" json:"child,omitempty"`
 	CallCount     uint64 `protobuf:"varint,3,opt,name=call_count,json=callCount,proto3" json:"call_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -627,7 +624,7 @@ func (x *JaegerDependency) GetCallCount() uint64 {
 // JaegerGetDependenciesResponse lists dependencies.
 type JaegerGetDependenciesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By parent, then child.
+	// Ordered by parent, then child.
 	Dependencies  []*JaegerDependency `protobuf:"bytes,1,rep,name=dependencies,proto3" json:"dependencies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -670,14 +667,12 @@ func (x *JaegerGetDependenciesResponse) GetDependencies() []*JaegerDependency {
 	return nil
 }
 
-// JaegerServiceSummary is the part of a service in a trace.
+// JaegerServiceSummary counts one service's spans in a trace.
 type JaegerServiceSummary struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The service.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its spans, and those of them with error status.
-	SpanCount      int32 `protobuf:"varint,2,opt,name=span_count,json=spanCount,proto3" json:"span_count,omitempty"`
-	ErrorSpanCount int32 `protobuf:"varint,3,opt,name=error_span_count,json=errorSpanCount,proto3" json:"error_span_count,omitempty"`
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	SpanCount      int32                  `protobuf:"varint,2,opt,name=span_count,json=spanCount,proto3" json:"span_count,omitempty"`
+	ErrorSpanCount int32                  `protobuf:"varint,3,opt,name=error_span_count,json=errorSpanCount,proto3" json:"error_span_count,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -733,10 +728,10 @@ func (x *JaegerServiceSummary) GetErrorSpanCount() int32 {
 	return 0
 }
 
-// JaegerTraceSummary is a trace in a list.
+// JaegerTraceSummary is a search result.
 type JaegerTraceSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits.
+	// 32 lowercase hex digits.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// Service and name of the root span.
 	RootServiceName   string `protobuf:"bytes,2,opt,name=root_service_name,json=rootServiceName,proto3" json:"root_service_name,omitempty"`
@@ -744,11 +739,11 @@ type JaegerTraceSummary struct {
 	// Earliest start and latest end, Unix ns.
 	MinStartTimeUnixNano uint64 `protobuf:"fixed64,4,opt,name=min_start_time_unix_nano,json=minStartTimeUnixNano,proto3" json:"min_start_time_unix_nano,omitempty"`
 	MaxEndTimeUnixNano   uint64 `protobuf:"fixed64,5,opt,name=max_end_time_unix_nano,json=maxEndTimeUnixNano,proto3" json:"max_end_time_unix_nano,omitempty"`
-	// Spans, those with error status, and those whose parent never came.
+	// Total spans, spans with error status and spans with a missing parent.
 	SpanCount       int32 `protobuf:"varint,6,opt,name=span_count,json=spanCount,proto3" json:"span_count,omitempty"`
 	ErrorSpanCount  int32 `protobuf:"varint,7,opt,name=error_span_count,json=errorSpanCount,proto3" json:"error_span_count,omitempty"`
 	OrphanSpanCount int32 `protobuf:"varint,8,opt,name=orphan_span_count,json=orphanSpanCount,proto3" json:"orphan_span_count,omitempty"`
-	// By name.
+	// Ordered by name.
 	Services      []*JaegerServiceSummary `protobuf:"bytes,9,rep,name=services,proto3" json:"services,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -847,10 +842,10 @@ func (x *JaegerTraceSummary) GetServices() []*JaegerServiceSummary {
 	return nil
 }
 
-// JaegerFindTraceSummariesResponse is a part of a list.
+// JaegerFindTraceSummariesResponse is one chunk of streamed results.
 type JaegerFindTraceSummariesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The newest first.
+	// Newest first.
 	Summaries     []*JaegerTraceSummary `protobuf:"bytes,1,rep,name=summaries,proto3" json:"summaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: triflow/handoff/v1/handoff.proto
 
-// Package triflow.handoff.v1 moves accepted telemetry from ingestion to the service that owns it.
+// Package triflow.handoff.v1 delivers accepted telemetry from ingestion to its consumers.
 
 package handoffv1
 
@@ -77,28 +77,31 @@ func (Signal) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{0}
 }
 
-// PushRequest is one batch: the bytes of an OTLP export request, and where it stands in its sender's stream.
+// PushRequest is an encoded OTLP export request and its position in the sender's WAL.
 type PushRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable name of the sender's log, the same after a restart; 1 to 128 bytes.
+	// Identifies the sender's WAL across restarts. 1 to 128 bytes.
 	Sender string `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
-	// Counts the batches of this stream, from 1, without gaps. The receiver counts gaps, duplicates and reorderings.
+	// Consecutive batch number within this stream, starting at 1. Used to detect gaps, duplicates and
+	// reordering.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Position of the batch in the sender's log, rising; from 1.
+	// Increasing WAL position, starting at 1.
 	Position uint64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
-	// Items (spans, records or points) that the sender's log holds up to and with this batch, since it began.
+	// Cumulative number of items (spans, records or points) in the WAL, including this batch.
 	TotalItems uint64 `protobuf:"varint,4,opt,name=total_items,json=totalItems,proto3" json:"total_items,omitempty"`
 	// Items in this batch.
 	Items uint32 `protobuf:"varint,5,opt,name=items,proto3" json:"items,omitempty"`
 	// The signal of the payload.
 	Signal Signal `protobuf:"varint,6,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// CRC-32C (Castagnoli) of the payload; a mismatch is counted, and the stream ends with DATA_LOSS so that it is sent again.
+	// CRC-32C (Castagnoli) of the payload; a mismatch is counted, and the stream ends with DATA_LOSS
+	// so that it is sent again.
 	Crc32C uint32 `protobuf:"fixed32,7,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
-	// When ingestion took the batch in.
+	// When ingestion received the batch.
 	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
-	// ExportTraceServiceRequest, ExportLogsServiceRequest or ExportMetricsServiceRequest, as it came.
+	// ExportTraceServiceRequest, ExportLogsServiceRequest or ExportMetricsServiceRequest, as
+	// received.
 	Payload []byte `protobuf:"bytes,9,opt,name=payload,proto3" json:"payload,omitempty"`
-	// Whose the batch is, at most 128 bytes; empty if that is not known.
+	// Tenant name, at most 128 bytes. Empty if unknown.
 	Tenant        string `protobuf:"bytes,10,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -207,9 +210,9 @@ func (x *PushRequest) GetTenant() string {
 // PushResponse acknowledges cumulatively.
 type PushResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Every batch of this sender at or below this position is stored, decided or counted; it is not needed any more.
+	// All batches at or below this position are processed and may be released by the sender.
 	DonePosition uint64 `protobuf:"varint,1,opt,name=done_position,json=donePosition,proto3" json:"done_position,omitempty"`
-	// Batches that came again on this stream, and were passed over, since it began.
+	// Number of duplicate batches skipped on this stream.
 	Duplicates    uint64 `protobuf:"varint,2,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: triflow/handoff/v1/handoff.proto
 
-// Package triflow.handoff.v1 moves accepted telemetry from ingestion to the service that owns it.
+// Package triflow.handoff.v1 delivers accepted telemetry from ingestion to its consumers.
 
 package handoffv1
 
@@ -28,14 +28,17 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// HandoffService is served by every receiver of telemetry: assembly (spans), logs (records), anomaly (points).
+// HandoffService is implemented by each consumer: assembly (spans), logs (records) and anomaly
+// (points).
 type HandoffServiceClient interface {
-	// Push hands on batches in the order of the sender's log. The receiver answers with the position up to which all
-	// is safe with it; what is not answered for is sent again after a reconnect, so a receiver must be idempotent.
-	// Errors: INVALID_ARGUMENT for a batch of the wrong signal (final), with a google.rpc.ErrorInfo of reason BATCH_REFUSED
-	// that names the position to pass over; DATA_LOSS for a gap, a reordering or a wrong checksum (send again), with an
-	// ErrorInfo of reason BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT; UNAVAILABLE while draining (retry), with one of reason
-	// DRAINING.
+	// Push streams batches in WAL order, and the consumer acknowledges the position up to which they
+	// are durable. Unacknowledged batches are resent after a reconnect, so consumers must be
+	// idempotent.
+	//
+	// Errors carry a google.rpc.ErrorInfo reason:
+	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
+	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
+	//   - UNAVAILABLE with DRAINING: retry.
 	Push(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PushRequest, PushResponse], error)
 }
 
@@ -64,14 +67,17 @@ type HandoffService_PushClient = grpc.BidiStreamingClient[PushRequest, PushRespo
 // All implementations must embed UnimplementedHandoffServiceServer
 // for forward compatibility.
 //
-// HandoffService is served by every receiver of telemetry: assembly (spans), logs (records), anomaly (points).
+// HandoffService is implemented by each consumer: assembly (spans), logs (records) and anomaly
+// (points).
 type HandoffServiceServer interface {
-	// Push hands on batches in the order of the sender's log. The receiver answers with the position up to which all
-	// is safe with it; what is not answered for is sent again after a reconnect, so a receiver must be idempotent.
-	// Errors: INVALID_ARGUMENT for a batch of the wrong signal (final), with a google.rpc.ErrorInfo of reason BATCH_REFUSED
-	// that names the position to pass over; DATA_LOSS for a gap, a reordering or a wrong checksum (send again), with an
-	// ErrorInfo of reason BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT; UNAVAILABLE while draining (retry), with one of reason
-	// DRAINING.
+	// Push streams batches in WAL order, and the consumer acknowledges the position up to which they
+	// are durable. Unacknowledged batches are resent after a reconnect, so consumers must be
+	// idempotent.
+	//
+	// Errors carry a google.rpc.ErrorInfo reason:
+	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
+	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
+	//   - UNAVAILABLE with DRAINING: retry.
 	Push(grpc.BidiStreamingServer[PushRequest, PushResponse]) error
 	mustEmbedUnimplementedHandoffServiceServer()
 }

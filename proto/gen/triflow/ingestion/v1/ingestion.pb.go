@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: triflow/ingestion/v1/ingestion.proto
 
-// Package triflow.ingestion.v1 tells what came in, from whom, what was refused, what still waits and where it goes.
-// Telemetry itself comes in over OTLP: gRPC on 4317, HTTP on 4318.
+// Package triflow.ingestion.v1 reports on senders, rejections, backlog and destinations. Telemetry
+// itself is received over OTLP: gRPC on port 4317 and HTTP on port 4318.
 
 package ingestionv1
 
@@ -28,14 +28,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// BreakerState is where a circuit breaker stands.
+// BreakerState is the state of a circuit breaker.
 type BreakerState int32
 
 const (
 	BreakerState_BREAKER_STATE_UNSPECIFIED BreakerState = 0
-	// Calls go through.
+	// Calls are allowed.
 	BreakerState_BREAKER_STATE_CLOSED BreakerState = 1
-	// Calls are not made.
+	// Calls are rejected.
 	BreakerState_BREAKER_STATE_OPEN BreakerState = 2
 	// One probe is made at a time.
 	BreakerState_BREAKER_STATE_HALF_OPEN BreakerState = 3
@@ -137,7 +137,7 @@ func (FlowRole) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{1}
 }
 
-// FlowType is what an edge carries.
+// FlowType is the type of telemetry on an edge.
 type FlowType int32
 
 const (
@@ -196,7 +196,7 @@ func (FlowType) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{2}
 }
 
-// FlowTransform is what was done to the telemetry on an edge; unspecified is nothing.
+// FlowTransform is the transform applied on an edge, or UNSPECIFIED if there is none.
 type FlowTransform int32
 
 const (
@@ -308,7 +308,7 @@ func (FlowEffect) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{4}
 }
 
-// FlowDirection tells the three ways apart.
+// FlowDirection is the direction of an edge.
 type FlowDirection int32
 
 const (
@@ -317,7 +317,7 @@ const (
 	FlowDirection_FLOW_DIRECTION_FORWARD FlowDirection = 1
 	// Configuration to application.
 	FlowDirection_FLOW_DIRECTION_REVERSE FlowDirection = 2
-	// Collector to collector.
+	// Between ingestion instances.
 	FlowDirection_FLOW_DIRECTION_LATERAL FlowDirection = 3
 )
 
@@ -369,15 +369,15 @@ type FaultClass int32
 
 const (
 	FaultClass_FAULT_CLASS_UNSPECIFIED FaultClass = 0
-	// A destination or collector does not answer any more.
+	// A destination or peer stopped responding.
 	FaultClass_FAULT_CLASS_CRASH FaultClass = 1
-	// Something is missing, came twice or out of order.
+	// Data was lost, duplicated or reordered.
 	FaultClass_FAULT_CLASS_OMISSION FaultClass = 2
-	// An answer came too late.
+	// A response was late.
 	FaultClass_FAULT_CLASS_TIMING FaultClass = 3
-	// An answer or a batch is not what it should be.
+	// A response or batch was invalid.
 	FaultClass_FAULT_CLASS_RESPONSE FaultClass = 4
-	// Two collectors vouch for different things.
+	// Two instances signed different digests for the same batch.
 	FaultClass_FAULT_CLASS_BYZANTINE FaultClass = 5
 )
 
@@ -428,13 +428,14 @@ func (FaultClass) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{6}
 }
 
-// Coverage says how much of an installation an answer is about. Answers of a single collector have none.
+// Coverage reports which ingestion instances contributed to a merged response. It is unset for a
+// single instance.
 type Coverage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How many collectors there are.
-	Collectors uint32 `protobuf:"varint,1,opt,name=collectors,proto3" json:"collectors,omitempty"`
-	// Addresses of those that did not answer in time. What they know is missing.
-	Silent        []string `protobuf:"bytes,2,rep,name=silent,proto3" json:"silent,omitempty"`
+	// Total number of instances.
+	Instances uint32 `protobuf:"varint,1,opt,name=instances,proto3" json:"instances,omitempty"`
+	// Addresses of instances that did not respond in time.
+	Unreachable   []string `protobuf:"bytes,2,rep,name=unreachable,proto3" json:"unreachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -469,16 +470,16 @@ func (*Coverage) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *Coverage) GetCollectors() uint32 {
+func (x *Coverage) GetInstances() uint32 {
 	if x != nil {
-		return x.Collectors
+		return x.Instances
 	}
 	return 0
 }
 
-func (x *Coverage) GetSilent() []string {
+func (x *Coverage) GetUnreachable() []string {
 	if x != nil {
-		return x.Silent
+		return x.Unreachable
 	}
 	return nil
 }
@@ -525,9 +526,9 @@ type GetLedgerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Traces, logs and metrics, in this order.
 	Signals []*SignalLedger `protobuf:"bytes,1,rep,name=signals,proto3" json:"signals,omitempty"`
-	// Requests refused since start that named no signal, by reason: they came to a path or a method that is none of OTLP.
-	Refused       []*RefusedCount `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
-	Coverage      *Coverage       `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// Requests to an unknown path or method, by rejection reason.
+	Rejected      []*RejectedCount `protobuf:"bytes,2,rep,name=rejected,proto3" json:"rejected,omitempty"`
+	Coverage      *Coverage        `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,9 +570,9 @@ func (x *GetLedgerResponse) GetSignals() []*SignalLedger {
 	return nil
 }
 
-func (x *GetLedgerResponse) GetRefused() []*RefusedCount {
+func (x *GetLedgerResponse) GetRejected() []*RejectedCount {
 	if x != nil {
-		return x.Refused
+		return x.Rejected
 	}
 	return nil
 }
@@ -583,24 +584,25 @@ func (x *GetLedgerResponse) GetCoverage() *Coverage {
 	return nil
 }
 
-// SignalLedger counts the items (spans, records, points) of one signal. accepted = handed on + backlog.
+// SignalLedger counts the items (spans, records or points) of one signal. accepted = dispatched +
+// backlog.
 type SignalLedger struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The signal counted.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Items that are durable and were acknowledged, or were about to be when the process last ended.
+	// Items written durably to the WAL.
 	Accepted uint64 `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// Items that the owning service has confirmed as done.
+	// Items acknowledged by the consumer.
 	Done uint64 `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
-	// Items that were not yet handed to the owning service.
+	// Items not yet dispatched to the consumer.
 	Backlog uint64 `protobuf:"varint,4,opt,name=backlog,proto3" json:"backlog,omitempty"`
-	// Items refused since start, by reason.
-	Refused []*RefusedCount `protobuf:"bytes,5,rep,name=refused,proto3" json:"refused,omitempty"`
-	// Export requests served since start, refused ones included.
+	// Items rejected since startup, by reason.
+	Rejected []*RejectedCount `protobuf:"bytes,5,rep,name=rejected,proto3" json:"rejected,omitempty"`
+	// Export requests served since startup, rejected ones included.
 	Requests uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
-	// Bytes of the log on disk.
+	// WAL size on disk.
 	WalBytes uint64 `protobuf:"varint,7,opt,name=wal_bytes,json=walBytes,proto3" json:"wal_bytes,omitempty"`
-	// Items lost to damage of the log since start, as far as the neighbours of the damage tell.
+	// Items lost to WAL corruption since startup, estimated from the adjacent records.
 	Lost          uint64 `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -664,9 +666,9 @@ func (x *SignalLedger) GetBacklog() uint64 {
 	return 0
 }
 
-func (x *SignalLedger) GetRefused() []*RefusedCount {
+func (x *SignalLedger) GetRejected() []*RejectedCount {
 	if x != nil {
-		return x.Refused
+		return x.Rejected
 	}
 	return nil
 }
@@ -692,33 +694,33 @@ func (x *SignalLedger) GetLost() uint64 {
 	return 0
 }
 
-// RefusedCount is a number of items refused for one reason.
-type RefusedCount struct {
+// RejectedCount is a number of items rejected for one reason.
+type RejectedCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A word of a closed set. For one item: trace_id, span_id, parent_id, utf8, depth, count, buckets, value. For a
-	// request: malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline, canceled,
-	// unauthenticated, forbidden, internal.
+	// For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
+	// malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
+	// canceled, unauthenticated, forbidden or internal.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Items refused; a request that cannot be read counts as one.
+	// Items rejected; a request that cannot be read counts as one.
 	Items         uint64 `protobuf:"varint,2,opt,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *RefusedCount) Reset() {
-	*x = RefusedCount{}
+func (x *RejectedCount) Reset() {
+	*x = RejectedCount{}
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *RefusedCount) String() string {
+func (x *RejectedCount) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*RefusedCount) ProtoMessage() {}
+func (*RejectedCount) ProtoMessage() {}
 
-func (x *RefusedCount) ProtoReflect() protoreflect.Message {
+func (x *RejectedCount) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -730,37 +732,37 @@ func (x *RefusedCount) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use RefusedCount.ProtoReflect.Descriptor instead.
-func (*RefusedCount) Descriptor() ([]byte, []int) {
+// Deprecated: Use RejectedCount.ProtoReflect.Descriptor instead.
+func (*RejectedCount) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *RefusedCount) GetReason() string {
+func (x *RejectedCount) GetReason() string {
 	if x != nil {
 		return x.Reason
 	}
 	return ""
 }
 
-func (x *RefusedCount) GetItems() uint64 {
+func (x *RejectedCount) GetItems() uint64 {
 	if x != nil {
 		return x.Items
 	}
 	return 0
 }
 
-// ListSendersRequest selects rows.
+// ListSendersRequest filters senders.
 type ListSendersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this signal; unspecified for all.
+	// Filter by signal. UNSPECIFIED matches all.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Only this tenant; empty for all.
+	// Filter by tenant. Empty matches all.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Only this service; empty for all.
+	// Filter by service. Empty matches all.
 	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// Rows of a page, 1 to 1000; 100 if 0.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From next_page_token of the page before.
+	// The previous response's next_page_token.
 	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -831,14 +833,14 @@ func (x *ListSendersRequest) GetPageToken() string {
 	return ""
 }
 
-// ListSendersResponse is a page.
+// ListSendersResponse is a page of results.
 type ListSendersResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Senders []*Sender              `protobuf:"bytes,1,rep,name=senders,proto3" json:"senders,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Rows that were forgotten since start, because there were too many.
-	Forgotten     uint64    `protobuf:"varint,3,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	// Senders evicted since startup because the list was full.
+	Evicted       uint64    `protobuf:"varint,3,opt,name=evicted,proto3" json:"evicted,omitempty"`
 	Coverage      *Coverage `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -888,9 +890,9 @@ func (x *ListSendersResponse) GetNextPageToken() string {
 	return ""
 }
 
-func (x *ListSendersResponse) GetForgotten() uint64 {
+func (x *ListSendersResponse) GetEvicted() uint64 {
 	if x != nil {
-		return x.Forgotten
+		return x.Evicted
 	}
 	return 0
 }
@@ -907,10 +909,11 @@ type Sender struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Signal v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	Tenant string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// service.name, or unknown_service; that is also who sends requests that are refused before they are read.
+	// The service.name. It is unknown_service if missing or if the request was rejected before
+	// parsing.
 	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
-	// telemetry.sdk.language, telemetry.sdk.name and telemetry.sdk.version, parted by a space; empty if it does not say.
-	// Of requests that are refused before they are read, the User-Agent.
+	// telemetry.sdk.language, telemetry.sdk.name and telemetry.sdk.version, separated by spaces. For
+	// requests rejected before parsing, the User-Agent.
 	Sdk string `protobuf:"bytes,4,opt,name=sdk,proto3" json:"sdk,omitempty"`
 	// Host of the peer, without its port.
 	Address string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
@@ -920,15 +923,15 @@ type Sender struct {
 	LastTime   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	Batches    uint64                 `protobuf:"varint,9,opt,name=batches,proto3" json:"batches,omitempty"`
 	// Items accepted.
-	Accepted uint64          `protobuf:"varint,10,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	Refused  []*RefusedCount `protobuf:"bytes,11,rep,name=refused,proto3" json:"refused,omitempty"`
-	// The latest item or request that was refused.
-	Sample *RefusedItem `protobuf:"bytes,12,opt,name=sample,proto3" json:"sample,omitempty"`
-	// Event time to arrival, over the last minutes.
+	Accepted uint64           `protobuf:"varint,10,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Rejected []*RejectedCount `protobuf:"bytes,11,rep,name=rejected,proto3" json:"rejected,omitempty"`
+	// The latest item or request that was rejected.
+	Sample *RejectedItem `protobuf:"bytes,12,opt,name=sample,proto3" json:"sample,omitempty"`
+	// Recent delay from event time to arrival.
 	Lag     *Lag     `protobuf:"bytes,13,opt,name=lag,proto3" json:"lag,omitempty"`
 	Quality *Quality `protobuf:"bytes,14,opt,name=quality,proto3" json:"quality,omitempty"`
-	// Items accepted whose time was still to come: the sender's clock is ahead of the one here.
-	Ahead         uint64 `protobuf:"varint,15,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	// Accepted items with a future timestamp, which indicates that the sender's clock is ahead.
+	FutureItems   uint64 `protobuf:"varint,15,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1033,14 +1036,14 @@ func (x *Sender) GetAccepted() uint64 {
 	return 0
 }
 
-func (x *Sender) GetRefused() []*RefusedCount {
+func (x *Sender) GetRejected() []*RejectedCount {
 	if x != nil {
-		return x.Refused
+		return x.Rejected
 	}
 	return nil
 }
 
-func (x *Sender) GetSample() *RefusedItem {
+func (x *Sender) GetSample() *RejectedItem {
 	if x != nil {
 		return x.Sample
 	}
@@ -1061,42 +1064,42 @@ func (x *Sender) GetQuality() *Quality {
 	return nil
 }
 
-func (x *Sender) GetAhead() uint64 {
+func (x *Sender) GetFutureItems() uint64 {
 	if x != nil {
-		return x.Ahead
+		return x.FutureItems
 	}
 	return 0
 }
 
-// RefusedItem shows why something was refused.
-type RefusedItem struct {
+// RejectedItem is an example of a rejection.
+type RejectedItem struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Time   *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
 	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Path of the faulty field in the request.
+	// Path of the invalid field in the request.
 	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
-	// What came and what is wanted.
+	// Error message with the actual and expected values.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	// The item in OTLP/JSON as far as it can be read, at most 4096 bytes.
+	// The parsable part of the item as OTLP/JSON, at most 4096 bytes.
 	Item          string `protobuf:"bytes,5,opt,name=item,proto3" json:"item,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *RefusedItem) Reset() {
-	*x = RefusedItem{}
+func (x *RejectedItem) Reset() {
+	*x = RejectedItem{}
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *RefusedItem) String() string {
+func (x *RejectedItem) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*RefusedItem) ProtoMessage() {}
+func (*RejectedItem) ProtoMessage() {}
 
-func (x *RefusedItem) ProtoReflect() protoreflect.Message {
+func (x *RejectedItem) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1108,40 +1111,40 @@ func (x *RefusedItem) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use RefusedItem.ProtoReflect.Descriptor instead.
-func (*RefusedItem) Descriptor() ([]byte, []int) {
+// Deprecated: Use RejectedItem.ProtoReflect.Descriptor instead.
+func (*RejectedItem) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *RefusedItem) GetTime() *timestamppb.Timestamp {
+func (x *RejectedItem) GetTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Time
 	}
 	return nil
 }
 
-func (x *RefusedItem) GetReason() string {
+func (x *RejectedItem) GetReason() string {
 	if x != nil {
 		return x.Reason
 	}
 	return ""
 }
 
-func (x *RefusedItem) GetPath() string {
+func (x *RejectedItem) GetPath() string {
 	if x != nil {
 		return x.Path
 	}
 	return ""
 }
 
-func (x *RefusedItem) GetText() string {
+func (x *RejectedItem) GetText() string {
 	if x != nil {
 		return x.Text
 	}
 	return ""
 }
 
-func (x *RefusedItem) GetItem() string {
+func (x *RejectedItem) GetItem() string {
 	if x != nil {
 		return x.Item
 	}
@@ -1153,7 +1156,7 @@ type Lag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	P50   *durationpb.Duration   `protobuf:"bytes,1,opt,name=p50,proto3" json:"p50,omitempty"`
 	P99   *durationpb.Duration   `protobuf:"bytes,2,opt,name=p99,proto3" json:"p99,omitempty"`
-	// Items measured; 0 means that the quantiles say nothing.
+	// Sample size. The quantiles are undefined if it is 0.
 	Items         uint64 `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1210,19 +1213,19 @@ func (x *Lag) GetItems() uint64 {
 	return 0
 }
 
-// Quality are the four figures of a sender or a service. A figure that nothing is known of is absent.
+// Quality holds the data quality measures of a sender or service. Unknown measures are unset.
 type Quality struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Share that is there, 0 to 1: of the spans, if the sender's SDK numbers them; else of the traces that its service took part
-	// in, those without missing spans. Of logs and metrics that nobody numbers it is not known.
+	// Fraction of spans received, if the SDK adds sequence numbers; otherwise the fraction of the
+	// service's traces without missing spans. Unknown for logs and metrics without sequence numbers.
 	Completeness *float64 `protobuf:"fixed64,1,opt,name=completeness,proto3,oneof" json:"completeness,omitempty"`
-	// Share of items without a validation fault or an impossible value, 0 to 1.
+	// Fraction of items without validation errors or impossible values, 0 to 1.
 	Accuracy *float64 `protobuf:"fixed64,2,opt,name=accuracy,proto3,oneof" json:"accuracy,omitempty"`
-	// Median of event time to done at the receiving service, in seconds.
+	// Median delay from event time to acknowledgement by the consumer.
 	TimelinessSeconds *float64 `protobuf:"fixed64,3,opt,name=timeliness_seconds,json=timelinessSeconds,proto3,oneof" json:"timeliness_seconds,omitempty"`
-	// Share that nothing contradicts, 0 to 1: of the batches that the sender's SDK numbers, neither another collector nor a
-	// repetition; else of the traces that its service took part in, neither another copy of a span nor the decision, by having
-	// come before them. Of logs and metrics that nobody numbers it is not known.
+	// Fraction of batches without a conflicting copy, if the SDK adds sequence numbers; otherwise the
+	// fraction of the service's traces without conflicting or late spans. Unknown for logs and
+	// metrics without sequence numbers.
 	Consistency   *float64 `protobuf:"fixed64,4,opt,name=consistency,proto3,oneof" json:"consistency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1289,9 +1292,9 @@ func (x *Quality) GetConsistency() float64 {
 // ListQualityRequest selects services.
 type ListQualityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this signal; unspecified for all.
+	// Filter by signal. UNSPECIFIED matches all.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Only this service; empty for all.
+	// Filter by service. Empty matches all.
 	Service       string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1341,7 +1344,7 @@ func (x *ListQualityRequest) GetService() string {
 	return ""
 }
 
-// ListQualityResponse has a row for each service and signal.
+// ListQualityResponse has one entry per service and signal.
 type ListQualityResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Services      []*ServiceQuality      `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
@@ -1394,14 +1397,14 @@ func (x *ListQualityResponse) GetCoverage() *Coverage {
 	return nil
 }
 
-// ServiceQuality is how good one signal of a service is, over all of its senders.
+// ServiceQuality is the data quality of one signal across all senders of a service.
 type ServiceQuality struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Signal  v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	Service string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Items that came, refused ones included, and those accepted whose time was still to come.
+	// Received items, including rejected ones, and accepted items with a future timestamp.
 	Items         uint64   `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
-	Ahead         uint64   `protobuf:"varint,4,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	FutureItems   uint64   `protobuf:"varint,4,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
 	Lag           *Lag     `protobuf:"bytes,5,opt,name=lag,proto3" json:"lag,omitempty"`
 	Quality       *Quality `protobuf:"bytes,6,opt,name=quality,proto3" json:"quality,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1459,9 +1462,9 @@ func (x *ServiceQuality) GetItems() uint64 {
 	return 0
 }
 
-func (x *ServiceQuality) GetAhead() uint64 {
+func (x *ServiceQuality) GetFutureItems() uint64 {
 	if x != nil {
-		return x.Ahead
+		return x.FutureItems
 	}
 	return 0
 }
@@ -1517,12 +1520,12 @@ func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{14}
 }
 
-// ListTenantsResponse has every tenant that is known.
+// ListTenantsResponse lists all known tenants.
 type ListTenantsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenants []*Tenant              `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
-	// Whether the rates are limits of all collectors together; else each one holds a tenant to them by itself.
-	Together      bool      `protobuf:"varint,2,opt,name=together,proto3" json:"together,omitempty"`
+	// Whether rate limits apply across all instances rather than to each instance.
+	GlobalLimits  bool      `protobuf:"varint,2,opt,name=global_limits,json=globalLimits,proto3" json:"global_limits,omitempty"`
 	Coverage      *Coverage `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1565,9 +1568,9 @@ func (x *ListTenantsResponse) GetTenants() []*Tenant {
 	return nil
 }
 
-func (x *ListTenantsResponse) GetTogether() bool {
+func (x *ListTenantsResponse) GetGlobalLimits() bool {
 	if x != nil {
-		return x.Together
+		return x.GlobalLimits
 	}
 	return false
 }
@@ -1579,20 +1582,20 @@ func (x *ListTenantsResponse) GetCoverage() *Coverage {
 	return nil
 }
 
-// Tenant is who is accounted for together.
+// Tenant holds the limits and usage of one tenant.
 type Tenant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Limits; 0 is none.
+	// Rate limits. 0 means unlimited.
 	RequestsPerSecond float64 `protobuf:"fixed64,2,opt,name=requests_per_second,json=requestsPerSecond,proto3" json:"requests_per_second,omitempty"`
 	ItemsPerSecond    float64 `protobuf:"fixed64,3,opt,name=items_per_second,json=itemsPerSecond,proto3" json:"items_per_second,omitempty"`
 	BytesPerSecond    float64 `protobuf:"fixed64,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	// Bytes of its requests that are being served, and the most that it may hold when others want room too.
-	InFlightBytes      uint64          `protobuf:"varint,5,opt,name=in_flight_bytes,json=inFlightBytes,proto3" json:"in_flight_bytes,omitempty"`
-	InFlightShareBytes uint64          `protobuf:"varint,6,opt,name=in_flight_share_bytes,json=inFlightShareBytes,proto3" json:"in_flight_share_bytes,omitempty"`
-	Accepted           uint64          `protobuf:"varint,7,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	Refused            []*RefusedCount `protobuf:"bytes,8,rep,name=refused,proto3" json:"refused,omitempty"`
-	// Bytes of the log that it took in the last 5 to 10 s; the list is in their order.
+	// Bytes of requests in flight, and the tenant's fair share under contention.
+	InFlightBytes      uint64           `protobuf:"varint,5,opt,name=in_flight_bytes,json=inFlightBytes,proto3" json:"in_flight_bytes,omitempty"`
+	InFlightShareBytes uint64           `protobuf:"varint,6,opt,name=in_flight_share_bytes,json=inFlightShareBytes,proto3" json:"in_flight_share_bytes,omitempty"`
+	Accepted           uint64           `protobuf:"varint,7,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Rejected           []*RejectedCount `protobuf:"bytes,8,rep,name=rejected,proto3" json:"rejected,omitempty"`
+	// Bytes written to the WAL in the last 5 to 10 s. Tenants are sorted by this field.
 	RecentBytes   uint64 `protobuf:"varint,15,opt,name=recent_bytes,json=recentBytes,proto3" json:"recent_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1677,9 +1680,9 @@ func (x *Tenant) GetAccepted() uint64 {
 	return 0
 }
 
-func (x *Tenant) GetRefused() []*RefusedCount {
+func (x *Tenant) GetRejected() []*RejectedCount {
 	if x != nil {
-		return x.Refused
+		return x.Rejected
 	}
 	return nil
 }
@@ -1728,7 +1731,7 @@ func (*ListDestinationsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{17}
 }
 
-// ListDestinationsResponse has the owning services first.
+// ListDestinationsResponse lists Triflow's own services first, then external backends.
 type ListDestinationsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Destinations  []*Destination         `protobuf:"bytes,1,rep,name=destinations,proto3" json:"destinations,omitempty"`
@@ -1781,33 +1784,34 @@ func (x *ListDestinationsResponse) GetCoverage() *Coverage {
 	return nil
 }
 
-// Destination is where a signal goes. Of the items that ingestion accepted, over the life of its log,
-// accepted = done + behind_items. What became of those that are done since start, each once:
-// done - done_before + copied = delivered + filtered + aggregated + elsewhere + dropped.
+// Destination reports the delivery of one signal to one consumer or backend.
+//
+// Over the WAL's lifetime: accepted = done + backlog_items. Since startup: done - done_before +
+// copied = delivered + filtered + aggregated + routed_elsewhere + dropped.
 type Destination struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Signal v1.Signal              `protobuf:"varint,2,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Items that nothing more is to be done for, and items, with the bytes of their requests, that are still to come to it.
-	Done        uint64 `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
-	BehindItems uint64 `protobuf:"varint,4,opt,name=behind_items,json=behindItems,proto3" json:"behind_items,omitempty"`
-	BehindBytes uint64 `protobuf:"varint,5,opt,name=behind_bytes,json=behindBytes,proto3" json:"behind_bytes,omitempty"`
-	// Items that it never got, though they were led to it, or were to go through a mask first: refused, passed over because it
-	// was too far behind, over a bound of a pipeline, or damaged on disk.
+	// Fully processed items, and the items and request bytes still to be processed.
+	Done         uint64 `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	BacklogItems uint64 `protobuf:"varint,4,opt,name=backlog_items,json=backlogItems,proto3" json:"backlog_items,omitempty"`
+	BacklogBytes uint64 `protobuf:"varint,5,opt,name=backlog_bytes,json=backlogBytes,proto3" json:"backlog_bytes,omitempty"`
+	// Items routed here but not delivered, because of rejection, excessive backlog, a pipeline limit
+	// or disk corruption. Includes items that could not be masked.
 	Dropped   uint64      `protobuf:"varint,6,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	Retries   uint64      `protobuf:"varint,7,opt,name=retries,proto3" json:"retries,omitempty"`
 	Endpoints []*Endpoint `protobuf:"bytes,8,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
 	// Items done before this process started.
 	DoneBefore uint64 `protobuf:"varint,9,opt,name=done_before,json=doneBefore,proto3" json:"done_before,omitempty"`
-	// Items that it has acknowledged.
+	// Items acknowledged by the destination.
 	Delivered uint64 `protobuf:"varint,10,opt,name=delivered,proto3" json:"delivered,omitempty"`
-	// Items that a filter dropped on the way.
+	// Items dropped by a filter stage.
 	Filtered uint64 `protobuf:"varint,11,opt,name=filtered,proto3" json:"filtered,omitempty"`
-	// Items that an aggregate made part of others.
+	// Items merged into others by an aggregate stage.
 	Aggregated uint64 `protobuf:"varint,12,opt,name=aggregated,proto3" json:"aggregated,omitempty"`
-	// Items that pipelines led to other destinations only.
-	Elsewhere uint64 `protobuf:"varint,13,opt,name=elsewhere,proto3" json:"elsewhere,omitempty"`
-	// Times that an item was led to it beyond the first, by several routes.
+	// Items routed only to other destinations.
+	RoutedElsewhere uint64 `protobuf:"varint,13,opt,name=routed_elsewhere,json=routedElsewhere,proto3" json:"routed_elsewhere,omitempty"`
+	// Extra copies created when several routes lead to this destination.
 	Copied        uint64 `protobuf:"varint,14,opt,name=copied,proto3" json:"copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1864,16 +1868,16 @@ func (x *Destination) GetDone() uint64 {
 	return 0
 }
 
-func (x *Destination) GetBehindItems() uint64 {
+func (x *Destination) GetBacklogItems() uint64 {
 	if x != nil {
-		return x.BehindItems
+		return x.BacklogItems
 	}
 	return 0
 }
 
-func (x *Destination) GetBehindBytes() uint64 {
+func (x *Destination) GetBacklogBytes() uint64 {
 	if x != nil {
-		return x.BehindBytes
+		return x.BacklogBytes
 	}
 	return 0
 }
@@ -1927,9 +1931,9 @@ func (x *Destination) GetAggregated() uint64 {
 	return 0
 }
 
-func (x *Destination) GetElsewhere() uint64 {
+func (x *Destination) GetRoutedElsewhere() uint64 {
 	if x != nil {
-		return x.Elsewhere
+		return x.RoutedElsewhere
 	}
 	return 0
 }
@@ -1953,18 +1957,18 @@ type Endpoint struct {
 	Sent      uint64       `protobuf:"varint,6,opt,name=sent,proto3" json:"sent,omitempty"`
 	Failed    uint64       `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
 	LastError string       `protobuf:"bytes,8,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
-	// When healthy changed last.
+	// When the health status last changed.
 	ChangedTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=changed_time,json=changedTime,proto3" json:"changed_time,omitempty"`
-	// Median time of the latest answers, and what it was before; unset while that is not known. Three times as long, and longer than
-	// nearly all answers were, is a fault of timing.
-	Latency      *durationpb.Duration `protobuf:"bytes,10,opt,name=latency,proto3" json:"latency,omitempty"`
-	UsualLatency *durationpb.Duration `protobuf:"bytes,11,opt,name=usual_latency,json=usualLatency,proto3" json:"usual_latency,omitempty"`
-	// Of a process of our own services: how many of the shares of the log go there now, of all that there are. What goes to one that
-	// is alone is not divided, and counts as all.
-	Shares        uint32 `protobuf:"varint,12,opt,name=shares,proto3" json:"shares,omitempty"`
-	AllShares     uint32 `protobuf:"varint,13,opt,name=all_shares,json=allShares,proto3" json:"all_shares,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Recent and baseline median latency, if known. A timing fault is reported when latency is three
+	// times the baseline and above nearly all baseline samples.
+	Latency         *durationpb.Duration `protobuf:"bytes,10,opt,name=latency,proto3" json:"latency,omitempty"`
+	BaselineLatency *durationpb.Duration `protobuf:"bytes,11,opt,name=baseline_latency,json=baselineLatency,proto3" json:"baseline_latency,omitempty"`
+	// For a replica of a Triflow service, the number of WAL partitions assigned to it and the total.
+	// A single replica is assigned all partitions.
+	Partitions      uint32 `protobuf:"varint,12,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	TotalPartitions uint32 `protobuf:"varint,13,opt,name=total_partitions,json=totalPartitions,proto3" json:"total_partitions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Endpoint) Reset() {
@@ -2067,48 +2071,48 @@ func (x *Endpoint) GetLatency() *durationpb.Duration {
 	return nil
 }
 
-func (x *Endpoint) GetUsualLatency() *durationpb.Duration {
+func (x *Endpoint) GetBaselineLatency() *durationpb.Duration {
 	if x != nil {
-		return x.UsualLatency
+		return x.BaselineLatency
 	}
 	return nil
 }
 
-func (x *Endpoint) GetShares() uint32 {
+func (x *Endpoint) GetPartitions() uint32 {
 	if x != nil {
-		return x.Shares
+		return x.Partitions
 	}
 	return 0
 }
 
-func (x *Endpoint) GetAllShares() uint32 {
+func (x *Endpoint) GetTotalPartitions() uint32 {
 	if x != nil {
-		return x.AllShares
+		return x.TotalPartitions
 	}
 	return 0
 }
 
-// ListLiveSettingsRequest has no fields.
-type ListLiveSettingsRequest struct {
+// ListRuntimeConfigsRequest has no fields.
+type ListRuntimeConfigsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ListLiveSettingsRequest) Reset() {
-	*x = ListLiveSettingsRequest{}
+func (x *ListRuntimeConfigsRequest) Reset() {
+	*x = ListRuntimeConfigsRequest{}
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ListLiveSettingsRequest) String() string {
+func (x *ListRuntimeConfigsRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ListLiveSettingsRequest) ProtoMessage() {}
+func (*ListRuntimeConfigsRequest) ProtoMessage() {}
 
-func (x *ListLiveSettingsRequest) ProtoReflect() protoreflect.Message {
+func (x *ListRuntimeConfigsRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2120,34 +2124,35 @@ func (x *ListLiveSettingsRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ListLiveSettingsRequest.ProtoReflect.Descriptor instead.
-func (*ListLiveSettingsRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ListRuntimeConfigsRequest.ProtoReflect.Descriptor instead.
+func (*ListRuntimeConfigsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{21}
 }
 
-// ListLiveSettingsResponse has one entry for each setting that is configured; of several collectors, one for each state that it is in.
-type ListLiveSettingsResponse struct {
+// ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
+// instances disagree.
+type ListRuntimeConfigsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Settings      []*LiveSetting         `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
+	Settings      []*RuntimeConfig       `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
 	Coverage      *Coverage              `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ListLiveSettingsResponse) Reset() {
-	*x = ListLiveSettingsResponse{}
+func (x *ListRuntimeConfigsResponse) Reset() {
+	*x = ListRuntimeConfigsResponse{}
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ListLiveSettingsResponse) String() string {
+func (x *ListRuntimeConfigsResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ListLiveSettingsResponse) ProtoMessage() {}
+func (*ListRuntimeConfigsResponse) ProtoMessage() {}
 
-func (x *ListLiveSettingsResponse) ProtoReflect() protoreflect.Message {
+func (x *ListRuntimeConfigsResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2159,59 +2164,59 @@ func (x *ListLiveSettingsResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ListLiveSettingsResponse.ProtoReflect.Descriptor instead.
-func (*ListLiveSettingsResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ListRuntimeConfigsResponse.ProtoReflect.Descriptor instead.
+func (*ListRuntimeConfigsResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{22}
 }
 
-func (x *ListLiveSettingsResponse) GetSettings() []*LiveSetting {
+func (x *ListRuntimeConfigsResponse) GetSettings() []*RuntimeConfig {
 	if x != nil {
 		return x.Settings
 	}
 	return nil
 }
 
-func (x *ListLiveSettingsResponse) GetCoverage() *Coverage {
+func (x *ListRuntimeConfigsResponse) GetCoverage() *Coverage {
 	if x != nil {
 		return x.Coverage
 	}
 	return nil
 }
 
-// LiveSetting is a text that may change while the service runs.
-type LiveSetting struct {
+// RuntimeConfig is the status of a configuration that can be reloaded without a restart.
+type RuntimeConfig struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ingestion.limits or ingestion.routes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The file that it is in, or document:NAME.
+	// A file path or document:NAME.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	// That of the text in force: the number of the version of a document; of a file the first 12 hexadecimal digits of its SHA-256. Empty
-	// before the first is known; until then telemetry is taken in, and not handed on if this is ingestion.routes.
+	// Active version: the document version, or the first 12 hex digits of the file's SHA-256. Empty
+	// until first loaded. Until ingestion.routes is loaded, telemetry is accepted but not dispatched.
 	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Since when it is in force; that of the start if it has not changed.
-	InForceTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=in_force_time,json=inForceTime,proto3" json:"in_force_time,omitempty"`
-	// Why the text that is there now is not in force: each fault with its path and what is wanted, at most 16 KiB. Empty if it is.
-	Fault string `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`
-	// Since when that is so.
-	FaultTime     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=fault_time,json=faultTime,proto3" json:"fault_time,omitempty"`
+	// When this version became active, or the startup time if it has not changed.
+	ActivateTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=activate_time,json=activateTime,proto3" json:"activate_time,omitempty"`
+	// Validation errors that prevent the latest version from being activated, at most 16 KiB.
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// When the error first occurred.
+	ErrorTime     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=error_time,json=errorTime,proto3" json:"error_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *LiveSetting) Reset() {
-	*x = LiveSetting{}
+func (x *RuntimeConfig) Reset() {
+	*x = RuntimeConfig{}
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *LiveSetting) String() string {
+func (x *RuntimeConfig) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*LiveSetting) ProtoMessage() {}
+func (*RuntimeConfig) ProtoMessage() {}
 
-func (x *LiveSetting) ProtoReflect() protoreflect.Message {
+func (x *RuntimeConfig) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2223,49 +2228,49 @@ func (x *LiveSetting) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use LiveSetting.ProtoReflect.Descriptor instead.
-func (*LiveSetting) Descriptor() ([]byte, []int) {
+// Deprecated: Use RuntimeConfig.ProtoReflect.Descriptor instead.
+func (*RuntimeConfig) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{23}
 }
 
-func (x *LiveSetting) GetName() string {
+func (x *RuntimeConfig) GetName() string {
 	if x != nil {
 		return x.Name
 	}
 	return ""
 }
 
-func (x *LiveSetting) GetSource() string {
+func (x *RuntimeConfig) GetSource() string {
 	if x != nil {
 		return x.Source
 	}
 	return ""
 }
 
-func (x *LiveSetting) GetVersion() string {
+func (x *RuntimeConfig) GetVersion() string {
 	if x != nil {
 		return x.Version
 	}
 	return ""
 }
 
-func (x *LiveSetting) GetInForceTime() *timestamppb.Timestamp {
+func (x *RuntimeConfig) GetActivateTime() *timestamppb.Timestamp {
 	if x != nil {
-		return x.InForceTime
+		return x.ActivateTime
 	}
 	return nil
 }
 
-func (x *LiveSetting) GetFault() string {
+func (x *RuntimeConfig) GetError() string {
 	if x != nil {
-		return x.Fault
+		return x.Error
 	}
 	return ""
 }
 
-func (x *LiveSetting) GetFaultTime() *timestamppb.Timestamp {
+func (x *RuntimeConfig) GetErrorTime() *timestamppb.Timestamp {
 	if x != nil {
-		return x.FaultTime
+		return x.ErrorTime
 	}
 	return nil
 }
@@ -2307,7 +2312,7 @@ func (*GetDataFlowRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{24}
 }
 
-// GetDataFlowResponse is the graph DF = (V, E, T, F).
+// GetDataFlowResponse is the data flow graph.
 type GetDataFlowResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*FlowNode            `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -2374,7 +2379,7 @@ type FlowNode struct {
 	// Unique in the graph.
 	Id   string   `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Role FlowRole `protobuf:"varint,2,opt,name=role,proto3,enum=triflow.ingestion.v1.FlowRole" json:"role,omitempty"`
-	// What a person calls it.
+	// Display name.
 	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2431,27 +2436,27 @@ func (x *FlowNode) GetName() string {
 	return ""
 }
 
-// FlowEdge is telemetry of one type on its way from one node to another.
+// FlowEdge is a flow of one telemetry type between two nodes.
 type FlowEdge struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	From      string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
 	To        string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	Type      FlowType               `protobuf:"varint,3,opt,name=type,proto3,enum=triflow.ingestion.v1.FlowType" json:"type,omitempty"`
 	Transform FlowTransform          `protobuf:"varint,4,opt,name=transform,proto3,enum=triflow.ingestion.v1.FlowTransform" json:"transform,omitempty"`
-	// Whether what comes out can be more, less or the same as what went in.
+	// Whether the transform preserves, removes or adds information.
 	Effect         FlowEffect    `protobuf:"varint,5,opt,name=effect,proto3,enum=triflow.ingestion.v1.FlowEffect" json:"effect,omitempty"`
 	Direction      FlowDirection `protobuf:"varint,6,opt,name=direction,proto3,enum=triflow.ingestion.v1.FlowDirection" json:"direction,omitempty"`
 	ItemsPerSecond float64       `protobuf:"fixed64,7,opt,name=items_per_second,json=itemsPerSecond,proto3" json:"items_per_second,omitempty"`
-	// Bytes of OTLP in protobuf: of whole requests where no pipeline is; on an edge to or from a stage of a pipeline those of
-	// the items alone, without the resource, scope and metric that they share. Of receipts between collectors it is 0.
+	// OTLP protobuf bytes. Edges of a pipeline stage count only the items, excluding their shared
+	// resource, scope and metric; other edges count entire requests. 0 for attestation receipts.
 	BytesPerSecond float64 `protobuf:"fixed64,8,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	// Items since start, and behind assembly over the life of its store. An item counts once, however often it has to be pushed. Of
-	// configuration: how often it was told by remote sampling, and how many agents have it by OpAMP.
+	// Items since startup, excluding retries. Edges downstream of assembly count over the lifetime of
+	// its store. Configuration edges count remote sampling responses or OpAMP agents.
 	Items uint64 `protobuf:"varint,9,opt,name=items,proto3" json:"items,omitempty"`
-	// Bytes since start, as in bytes_per_second.
+	// Bytes since startup, as in bytes_per_second.
 	Bytes uint64 `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Whether every collector that tells of it has the whole counts, as of what assembly and sampling tell, and not those of its part.
-	Whole         bool `protobuf:"varint,15,opt,name=whole,proto3" json:"whole,omitempty"`
+	// Whether the counts cover the entire cluster and must not be summed across instances.
+	ClusterWide   bool `protobuf:"varint,15,opt,name=cluster_wide,json=clusterWide,proto3" json:"cluster_wide,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2556,9 +2561,9 @@ func (x *FlowEdge) GetBytes() uint64 {
 	return 0
 }
 
-func (x *FlowEdge) GetWhole() bool {
+func (x *FlowEdge) GetClusterWide() bool {
 	if x != nil {
-		return x.Whole
+		return x.ClusterWide
 	}
 	return false
 }
@@ -2566,11 +2571,11 @@ func (x *FlowEdge) GetWhole() bool {
 // ListFaultsRequest selects faults.
 type ListFaultsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this class; unspecified for all.
+	// Filter by class. UNSPECIFIED matches all.
 	Class FaultClass `protobuf:"varint,1,opt,name=class,proto3,enum=triflow.ingestion.v1.FaultClass" json:"class,omitempty"`
-	// Rows of a page, 1 to 1000; 100 if 0.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From next_page_token of the page before.
+	// The previous response's next_page_token.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2627,7 +2632,7 @@ func (x *ListFaultsRequest) GetPageToken() string {
 	return ""
 }
 
-// ListFaultsResponse is a page.
+// ListFaultsResponse is a page of results.
 type ListFaultsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Faults []*Fault               `protobuf:"bytes,1,rep,name=faults,proto3" json:"faults,omitempty"`
@@ -2689,21 +2694,22 @@ func (x *ListFaultsResponse) GetCoverage() *Coverage {
 	return nil
 }
 
-// Fault is what one detector found about one subject; it is found again as long as it lasts.
+// Fault aggregates the detections of one kind of fault for one subject.
 type Fault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Class FaultClass             `protobuf:"varint,1,opt,name=class,proto3,enum=triflow.ingestion.v1.FaultClass" json:"class,omitempty"`
-	// A word of a closed set: unreachable, gap, duplicate, reordering, slow, clock, validation, digest, refused, contradiction.
+	// One of unreachable, gap, duplicate, reordering, slow, clock, validation, digest, rejected,
+	// contradiction.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The sender, destination or collector that it is about.
+	// The affected sender, destination or instance.
 	Subject   string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	Signal    v1.Signal              `protobuf:"varint,4,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	FirstTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
 	LastTime  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	// How often it was found, and how many items that cost.
+	// Number of detections and of affected items.
 	Count uint64 `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`
 	Items uint64 `protobuf:"varint,8,opt,name=items,proto3" json:"items,omitempty"`
-	// The latest of it, for a person.
+	// Description of the most recent detection.
 	Text          string `protobuf:"bytes,9,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2802,24 +2808,26 @@ func (x *Fault) GetText() string {
 	return ""
 }
 
-// Receipt is a collector's word on a batch that it took in. Receipts are made of requests that are one batch of the SDK's
-// span processor and nothing else, in protobuf; the attributes triflow.sequence.* number it.
+// Receipt is an ingestion instance's signed digest of a batch. Receipts are issued only for
+// protobuf requests that contain exactly one batch from the Triflow SDK's span processor,
+// identified by the triflow.sequence.* attributes.
 type Receipt struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the collector that signs, 1 to 128 bytes.
-	Collector string `protobuf:"bytes,1,opt,name=collector,proto3" json:"collector,omitempty"`
-	// Who sent the batch: tenant/service/stream, 1 to 128 bytes.
+	// Name of the signing instance, 1 to 128 bytes.
+	Instance string `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The batch's source as tenant/service/stream, 1 to 128 bytes.
 	Stream string `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	// Number of the first item of the batch in its stream.
 	Sequence uint64    `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Signal   v1.Signal `protobuf:"varint,4,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// SHA-256 of the request as it came, unpacked.
+	// SHA-256 of the decompressed request.
 	Digest []byte `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
-	// When it was signed by the clock of the collector, later than all that it signed before. It is compared with no other
-	// collector's; what is much older than the latest of the same collector is passed over.
+	// Strictly increasing per signer and never compared between signers. Receipts much older than the
+	// signer's latest are ignored.
 	SignTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=sign_time,json=signTime,proto3" json:"sign_time,omitempty"`
-	// Ed25519 over "triflow receipt v1" and the fields above in this order, each text and bytes with its length as 4 bytes
-	// before it, numbers as 8 bytes, the time as ns since 1970 in 8 bytes, all big endian.
+	// Ed25519 signature over "triflow receipt v1" followed by the fields above in order. Strings and
+	// bytes have a 4-byte length prefix; numbers and the time (Unix nanoseconds) take 8 bytes. All
+	// integers are big-endian.
 	Signature     []byte `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2855,9 +2863,9 @@ func (*Receipt) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{31}
 }
 
-func (x *Receipt) GetCollector() string {
+func (x *Receipt) GetInstance() string {
 	if x != nil {
-		return x.Collector
+		return x.Instance
 	}
 	return ""
 }
@@ -2904,7 +2912,7 @@ func (x *Receipt) GetSignature() []byte {
 	return nil
 }
 
-// CompareRequest carries receipts.
+// CompareRequest contains receipts.
 type CompareRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1000.
@@ -2950,13 +2958,13 @@ func (x *CompareRequest) GetReceipts() []*Receipt {
 	return nil
 }
 
-// CompareResponse tells what contradicts the receiver's own receipts.
+// CompareResponse reports conflicts with the server's own receipts.
 type CompareResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The receiver's receipts for the same batches with another digest.
-	Contradictions []*Receipt `protobuf:"bytes,1,rep,name=contradictions,proto3" json:"contradictions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The server's receipts for the same batches, where the digest differs.
+	Conflicts     []*Receipt `protobuf:"bytes,1,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CompareResponse) Reset() {
@@ -2989,9 +2997,9 @@ func (*CompareResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{33}
 }
 
-func (x *CompareResponse) GetContradictions() []*Receipt {
+func (x *CompareResponse) GetConflicts() []*Receipt {
 	if x != nil {
-		return x.Contradictions
+		return x.Conflicts
 	}
 	return nil
 }
@@ -3000,27 +3008,25 @@ var File_triflow_ingestion_v1_ingestion_proto protoreflect.FileDescriptor
 
 const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/ingestion/v1/ingestion.proto\x12\x14triflow.ingestion.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"B\n" +
-	"\bCoverage\x12\x1e\n" +
-	"\n" +
-	"collectors\x18\x01 \x01(\rR\n" +
-	"collectors\x12\x16\n" +
-	"\x06silent\x18\x02 \x03(\tR\x06silent\"\x12\n" +
-	"\x10GetLedgerRequest\"\xcb\x01\n" +
+	"$triflow/ingestion/v1/ingestion.proto\x12\x14triflow.ingestion.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"J\n" +
+	"\bCoverage\x12\x1c\n" +
+	"\tinstances\x18\x01 \x01(\rR\tinstances\x12 \n" +
+	"\vunreachable\x18\x02 \x03(\tR\vunreachable\"\x12\n" +
+	"\x10GetLedgerRequest\"\xce\x01\n" +
 	"\x11GetLedgerResponse\x12<\n" +
-	"\asignals\x18\x01 \x03(\v2\".triflow.ingestion.v1.SignalLedgerR\asignals\x12<\n" +
-	"\arefused\x18\x02 \x03(\v2\".triflow.ingestion.v1.RefusedCountR\arefused\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x97\x02\n" +
+	"\asignals\x18\x01 \x03(\v2\".triflow.ingestion.v1.SignalLedgerR\asignals\x12?\n" +
+	"\brejected\x18\x02 \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12:\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x9a\x02\n" +
 	"\fSignalLedger\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x18\n" +
-	"\abacklog\x18\x04 \x01(\x04R\abacklog\x12<\n" +
-	"\arefused\x18\x05 \x03(\v2\".triflow.ingestion.v1.RefusedCountR\arefused\x12\x1a\n" +
+	"\abacklog\x18\x04 \x01(\x04R\abacklog\x12?\n" +
+	"\brejected\x18\x05 \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12\x1a\n" +
 	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x1b\n" +
 	"\twal_bytes\x18\a \x01(\x04R\bwalBytes\x12\x12\n" +
-	"\x04lost\x18\b \x01(\x04R\x04lost\"<\n" +
-	"\fRefusedCount\x12\x16\n" +
+	"\x04lost\x18\b \x01(\x04R\x04lost\"=\n" +
+	"\rRejectedCount\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05items\x18\x02 \x01(\x04R\x05items\"\xb6\x01\n" +
 	"\x12ListSendersRequest\x122\n" +
@@ -3029,12 +3035,12 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"\xcf\x01\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\"\xcb\x01\n" +
 	"\x13ListSendersResponse\x126\n" +
 	"\asenders\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.SenderR\asenders\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1c\n" +
-	"\tforgotten\x18\x03 \x01(\x04R\tforgotten\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xd9\x04\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
+	"\aevicted\x18\x03 \x01(\x04R\aevicted\x12:\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xea\x04\n" +
 	"\x06Sender\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x18\n" +
@@ -3049,13 +3055,13 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\tlast_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12\x18\n" +
 	"\abatches\x18\t \x01(\x04R\abatches\x12\x1a\n" +
 	"\baccepted\x18\n" +
-	" \x01(\x04R\baccepted\x12<\n" +
-	"\arefused\x18\v \x03(\v2\".triflow.ingestion.v1.RefusedCountR\arefused\x129\n" +
-	"\x06sample\x18\f \x01(\v2!.triflow.ingestion.v1.RefusedItemR\x06sample\x12+\n" +
+	" \x01(\x04R\baccepted\x12?\n" +
+	"\brejected\x18\v \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12:\n" +
+	"\x06sample\x18\f \x01(\v2\".triflow.ingestion.v1.RejectedItemR\x06sample\x12+\n" +
 	"\x03lag\x18\r \x01(\v2\x19.triflow.ingestion.v1.LagR\x03lag\x127\n" +
-	"\aquality\x18\x0e \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\x12\x14\n" +
-	"\x05ahead\x18\x0f \x01(\x04R\x05ahead\"\x91\x01\n" +
-	"\vRefusedItem\x12.\n" +
+	"\aquality\x18\x0e \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\x12!\n" +
+	"\ffuture_items\x18\x0f \x01(\x04R\vfutureItems\"\x92\x01\n" +
+	"\fRejectedItem\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x12\n" +
@@ -3079,19 +3085,19 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\aservice\x18\x02 \x01(\tR\aservice\"\x93\x01\n" +
 	"\x13ListQualityResponse\x12@\n" +
 	"\bservices\x18\x01 \x03(\v2$.triflow.ingestion.v1.ServiceQualityR\bservices\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xf0\x01\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xfd\x01\n" +
 	"\x0eServiceQuality\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x14\n" +
-	"\x05items\x18\x03 \x01(\x04R\x05items\x12\x14\n" +
-	"\x05ahead\x18\x04 \x01(\x04R\x05ahead\x12+\n" +
+	"\x05items\x18\x03 \x01(\x04R\x05items\x12!\n" +
+	"\ffuture_items\x18\x04 \x01(\x04R\vfutureItems\x12+\n" +
 	"\x03lag\x18\x05 \x01(\v2\x19.triflow.ingestion.v1.LagR\x03lag\x127\n" +
 	"\aquality\x18\x06 \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\"\x14\n" +
-	"\x12ListTenantsRequest\"\xa5\x01\n" +
+	"\x12ListTenantsRequest\"\xae\x01\n" +
 	"\x13ListTenantsResponse\x126\n" +
-	"\atenants\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.TenantR\atenants\x12\x1a\n" +
-	"\btogether\x18\x02 \x01(\bR\btogether\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xf8\x02\n" +
+	"\atenants\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.TenantR\atenants\x12#\n" +
+	"\rglobal_limits\x18\x02 \x01(\bR\fglobalLimits\x12:\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xfb\x02\n" +
 	"\x06Tenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x13requests_per_second\x18\x02 \x01(\x01R\x11requestsPerSecond\x12(\n" +
@@ -3099,19 +3105,19 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x10bytes_per_second\x18\x04 \x01(\x01R\x0ebytesPerSecond\x12&\n" +
 	"\x0fin_flight_bytes\x18\x05 \x01(\x04R\rinFlightBytes\x121\n" +
 	"\x15in_flight_share_bytes\x18\x06 \x01(\x04R\x12inFlightShareBytes\x12\x1a\n" +
-	"\baccepted\x18\a \x01(\x04R\baccepted\x12<\n" +
-	"\arefused\x18\b \x03(\v2\".triflow.ingestion.v1.RefusedCountR\arefused\x12!\n" +
+	"\baccepted\x18\a \x01(\x04R\baccepted\x12?\n" +
+	"\brejected\x18\b \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12!\n" +
 	"\frecent_bytes\x18\x0f \x01(\x04R\vrecentBytes\"\x19\n" +
 	"\x17ListDestinationsRequest\"\x9d\x01\n" +
 	"\x18ListDestinationsResponse\x12E\n" +
 	"\fdestinations\x18\x01 \x03(\v2!.triflow.ingestion.v1.DestinationR\fdestinations\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xd2\x03\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xe3\x03\n" +
 	"\vDestination\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\x06signal\x18\x02 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x12\n" +
-	"\x04done\x18\x03 \x01(\x04R\x04done\x12!\n" +
-	"\fbehind_items\x18\x04 \x01(\x04R\vbehindItems\x12!\n" +
-	"\fbehind_bytes\x18\x05 \x01(\x04R\vbehindBytes\x12\x18\n" +
+	"\x04done\x18\x03 \x01(\x04R\x04done\x12#\n" +
+	"\rbacklog_items\x18\x04 \x01(\x04R\fbacklogItems\x12#\n" +
+	"\rbacklog_bytes\x18\x05 \x01(\x04R\fbacklogBytes\x12\x18\n" +
 	"\adropped\x18\x06 \x01(\x04R\adropped\x12\x18\n" +
 	"\aretries\x18\a \x01(\x04R\aretries\x12<\n" +
 	"\tendpoints\x18\b \x03(\v2\x1e.triflow.ingestion.v1.EndpointR\tendpoints\x12\x1f\n" +
@@ -3122,9 +3128,9 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\bfiltered\x18\v \x01(\x04R\bfiltered\x12\x1e\n" +
 	"\n" +
 	"aggregated\x18\f \x01(\x04R\n" +
-	"aggregated\x12\x1c\n" +
-	"\telsewhere\x18\r \x01(\x04R\telsewhere\x12\x16\n" +
-	"\x06copied\x18\x0e \x01(\x04R\x06copied\"\xeb\x03\n" +
+	"aggregated\x12)\n" +
+	"\x10routed_elsewhere\x18\r \x01(\x04R\x0froutedElsewhere\x12\x16\n" +
+	"\x06copied\x18\x0e \x01(\x04R\x06copied\"\x85\x04\n" +
 	"\bEndpoint\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
 	"\bpriority\x18\x02 \x01(\x05R\bpriority\x12\x18\n" +
@@ -3137,23 +3143,24 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"last_error\x18\b \x01(\tR\tlastError\x12=\n" +
 	"\fchanged_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\vchangedTime\x123\n" +
 	"\alatency\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\alatency\x12>\n" +
-	"\rusual_latency\x18\v \x01(\v2\x19.google.protobuf.DurationR\fusualLatency\x12\x16\n" +
-	"\x06shares\x18\f \x01(\rR\x06shares\x12\x1d\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\alatency\x12D\n" +
+	"\x10baseline_latency\x18\v \x01(\v2\x19.google.protobuf.DurationR\x0fbaselineLatency\x12\x1e\n" +
 	"\n" +
-	"all_shares\x18\r \x01(\rR\tallShares\"\x19\n" +
-	"\x17ListLiveSettingsRequest\"\x95\x01\n" +
-	"\x18ListLiveSettingsResponse\x12=\n" +
-	"\bsettings\x18\x01 \x03(\v2!.triflow.ingestion.v1.LiveSettingR\bsettings\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xe4\x01\n" +
-	"\vLiveSetting\x12\x12\n" +
+	"partitions\x18\f \x01(\rR\n" +
+	"partitions\x12)\n" +
+	"\x10total_partitions\x18\r \x01(\rR\x0ftotalPartitions\"\x1b\n" +
+	"\x19ListRuntimeConfigsRequest\"\x99\x01\n" +
+	"\x1aListRuntimeConfigsResponse\x12?\n" +
+	"\bsettings\x18\x01 \x03(\v2#.triflow.ingestion.v1.RuntimeConfigR\bsettings\x12:\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xe7\x01\n" +
+	"\rRuntimeConfig\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\x12>\n" +
-	"\rin_force_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\vinForceTime\x12\x14\n" +
-	"\x05fault\x18\x05 \x01(\tR\x05fault\x129\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12?\n" +
+	"\ractivate_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\factivateTime\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x129\n" +
 	"\n" +
-	"fault_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tfaultTime\"\x14\n" +
+	"error_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\terrorTime\"\x14\n" +
 	"\x12GetDataFlowRequest\"\xbd\x01\n" +
 	"\x13GetDataFlowResponse\x124\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x1e.triflow.ingestion.v1.FlowNodeR\x05nodes\x124\n" +
@@ -3162,7 +3169,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\bFlowNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x1e.triflow.ingestion.v1.FlowRoleR\x04role\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xb8\x03\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xc5\x03\n" +
 	"\bFlowEdge\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x122\n" +
@@ -3174,8 +3181,8 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x10bytes_per_second\x18\b \x01(\x01R\x0ebytesPerSecond\x12\x14\n" +
 	"\x05items\x18\t \x01(\x04R\x05items\x12\x14\n" +
 	"\x05bytes\x18\n" +
-	" \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05whole\x18\x0f \x01(\bR\x05whole\"\x87\x01\n" +
+	" \x01(\x04R\x05bytes\x12!\n" +
+	"\fcluster_wide\x18\x0f \x01(\bR\vclusterWide\"\x87\x01\n" +
 	"\x11ListFaultsRequest\x126\n" +
 	"\x05class\x18\x01 \x01(\x0e2 .triflow.ingestion.v1.FaultClassR\x05class\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
@@ -3195,9 +3202,9 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\tlast_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12\x14\n" +
 	"\x05count\x18\a \x01(\x04R\x05count\x12\x14\n" +
 	"\x05items\x18\b \x01(\x04R\x05items\x12\x12\n" +
-	"\x04text\x18\t \x01(\tR\x04text\"\xfe\x01\n" +
-	"\aReceipt\x12\x1c\n" +
-	"\tcollector\x18\x01 \x01(\tR\tcollector\x12\x16\n" +
+	"\x04text\x18\t \x01(\tR\x04text\"\xfc\x01\n" +
+	"\aReceipt\x12\x1a\n" +
+	"\binstance\x18\x01 \x01(\tR\binstance\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\tR\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x122\n" +
 	"\x06signal\x18\x04 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x16\n" +
@@ -3205,9 +3212,9 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\tsign_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\bsignTime\x12\x1c\n" +
 	"\tsignature\x18\x06 \x01(\fR\tsignature\"K\n" +
 	"\x0eCompareRequest\x129\n" +
-	"\breceipts\x18\x01 \x03(\v2\x1d.triflow.ingestion.v1.ReceiptR\breceipts\"X\n" +
-	"\x0fCompareResponse\x12E\n" +
-	"\x0econtradictions\x18\x01 \x03(\v2\x1d.triflow.ingestion.v1.ReceiptR\x0econtradictions*|\n" +
+	"\breceipts\x18\x01 \x03(\v2\x1d.triflow.ingestion.v1.ReceiptR\breceipts\"N\n" +
+	"\x0fCompareResponse\x12;\n" +
+	"\tconflicts\x18\x01 \x03(\v2\x1d.triflow.ingestion.v1.ReceiptR\tconflicts*|\n" +
 	"\fBreakerState\x12\x1d\n" +
 	"\x19BREAKER_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14BREAKER_STATE_CLOSED\x10\x01\x12\x16\n" +
@@ -3250,18 +3257,18 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x14FAULT_CLASS_OMISSION\x10\x02\x12\x16\n" +
 	"\x12FAULT_CLASS_TIMING\x10\x03\x12\x18\n" +
 	"\x14FAULT_CLASS_RESPONSE\x10\x04\x12\x19\n" +
-	"\x15FAULT_CLASS_BYZANTINE\x10\x052\xeb\b\n" +
+	"\x15FAULT_CLASS_BYZANTINE\x10\x052\xf1\b\n" +
 	"\x10IngestionService\x12~\n" +
 	"\tGetLedger\x12&.triflow.ingestion.v1.GetLedgerRequest\x1a'.triflow.ingestion.v1.GetLedgerResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/ledger\x12\x85\x01\n" +
 	"\vListSenders\x12(.triflow.ingestion.v1.ListSendersRequest\x1a).triflow.ingestion.v1.ListSendersResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/senders\x12\x85\x01\n" +
 	"\vListQuality\x12(.triflow.ingestion.v1.ListQualityRequest\x1a).triflow.ingestion.v1.ListQualityResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/quality\x12\x85\x01\n" +
 	"\vListTenants\x12(.triflow.ingestion.v1.ListTenantsRequest\x1a).triflow.ingestion.v1.ListTenantsResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/tenants\x12\x99\x01\n" +
 	"\x10ListDestinations\x12-.triflow.ingestion.v1.ListDestinationsRequest\x1a..triflow.ingestion.v1.ListDestinationsResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/ingestion/destinations\x12\x86\x01\n" +
-	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x95\x01\n" +
-	"\x10ListLiveSettings\x12-.triflow.ingestion.v1.ListLiveSettingsRequest\x1a..triflow.ingestion.v1.ListLiveSettingsResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/settings\x12\x81\x01\n" +
+	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x9b\x01\n" +
+	"\x12ListRuntimeConfigs\x12/.triflow.ingestion.v1.ListRuntimeConfigsRequest\x1a0.triflow.ingestion.v1.ListRuntimeConfigsResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/settings\x12\x81\x01\n" +
 	"\n" +
-	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults2h\n" +
-	"\x0eWitnessService\x12V\n" +
+	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults2l\n" +
+	"\x12AttestationService\x12V\n" +
 	"\aCompare\x12$.triflow.ingestion.v1.CompareRequest\x1a%.triflow.ingestion.v1.CompareResponseB\xe3\x01\n" +
 	"\x18com.triflow.ingestion.v1B\x0eIngestionProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/ingestion/v1;ingestionv1\xa2\x02\x03TIX\xaa\x02\x14Triflow.Ingestion.V1\xca\x02\x14Triflow\\Ingestion\\V1\xe2\x02 Triflow\\Ingestion\\V1\\GPBMetadata\xea\x02\x16Triflow::Ingestion::V1b\x06proto3"
 
@@ -3280,68 +3287,68 @@ func file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP() []byte {
 var file_triflow_ingestion_v1_ingestion_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
 var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
-	(BreakerState)(0),                // 0: triflow.ingestion.v1.BreakerState
-	(FlowRole)(0),                    // 1: triflow.ingestion.v1.FlowRole
-	(FlowType)(0),                    // 2: triflow.ingestion.v1.FlowType
-	(FlowTransform)(0),               // 3: triflow.ingestion.v1.FlowTransform
-	(FlowEffect)(0),                  // 4: triflow.ingestion.v1.FlowEffect
-	(FlowDirection)(0),               // 5: triflow.ingestion.v1.FlowDirection
-	(FaultClass)(0),                  // 6: triflow.ingestion.v1.FaultClass
-	(*Coverage)(nil),                 // 7: triflow.ingestion.v1.Coverage
-	(*GetLedgerRequest)(nil),         // 8: triflow.ingestion.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),        // 9: triflow.ingestion.v1.GetLedgerResponse
-	(*SignalLedger)(nil),             // 10: triflow.ingestion.v1.SignalLedger
-	(*RefusedCount)(nil),             // 11: triflow.ingestion.v1.RefusedCount
-	(*ListSendersRequest)(nil),       // 12: triflow.ingestion.v1.ListSendersRequest
-	(*ListSendersResponse)(nil),      // 13: triflow.ingestion.v1.ListSendersResponse
-	(*Sender)(nil),                   // 14: triflow.ingestion.v1.Sender
-	(*RefusedItem)(nil),              // 15: triflow.ingestion.v1.RefusedItem
-	(*Lag)(nil),                      // 16: triflow.ingestion.v1.Lag
-	(*Quality)(nil),                  // 17: triflow.ingestion.v1.Quality
-	(*ListQualityRequest)(nil),       // 18: triflow.ingestion.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),      // 19: triflow.ingestion.v1.ListQualityResponse
-	(*ServiceQuality)(nil),           // 20: triflow.ingestion.v1.ServiceQuality
-	(*ListTenantsRequest)(nil),       // 21: triflow.ingestion.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),      // 22: triflow.ingestion.v1.ListTenantsResponse
-	(*Tenant)(nil),                   // 23: triflow.ingestion.v1.Tenant
-	(*ListDestinationsRequest)(nil),  // 24: triflow.ingestion.v1.ListDestinationsRequest
-	(*ListDestinationsResponse)(nil), // 25: triflow.ingestion.v1.ListDestinationsResponse
-	(*Destination)(nil),              // 26: triflow.ingestion.v1.Destination
-	(*Endpoint)(nil),                 // 27: triflow.ingestion.v1.Endpoint
-	(*ListLiveSettingsRequest)(nil),  // 28: triflow.ingestion.v1.ListLiveSettingsRequest
-	(*ListLiveSettingsResponse)(nil), // 29: triflow.ingestion.v1.ListLiveSettingsResponse
-	(*LiveSetting)(nil),              // 30: triflow.ingestion.v1.LiveSetting
-	(*GetDataFlowRequest)(nil),       // 31: triflow.ingestion.v1.GetDataFlowRequest
-	(*GetDataFlowResponse)(nil),      // 32: triflow.ingestion.v1.GetDataFlowResponse
-	(*FlowNode)(nil),                 // 33: triflow.ingestion.v1.FlowNode
-	(*FlowEdge)(nil),                 // 34: triflow.ingestion.v1.FlowEdge
-	(*ListFaultsRequest)(nil),        // 35: triflow.ingestion.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),       // 36: triflow.ingestion.v1.ListFaultsResponse
-	(*Fault)(nil),                    // 37: triflow.ingestion.v1.Fault
-	(*Receipt)(nil),                  // 38: triflow.ingestion.v1.Receipt
-	(*CompareRequest)(nil),           // 39: triflow.ingestion.v1.CompareRequest
-	(*CompareResponse)(nil),          // 40: triflow.ingestion.v1.CompareResponse
-	(v1.Signal)(0),                   // 41: triflow.handoff.v1.Signal
-	(*timestamppb.Timestamp)(nil),    // 42: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 43: google.protobuf.Duration
+	(BreakerState)(0),                  // 0: triflow.ingestion.v1.BreakerState
+	(FlowRole)(0),                      // 1: triflow.ingestion.v1.FlowRole
+	(FlowType)(0),                      // 2: triflow.ingestion.v1.FlowType
+	(FlowTransform)(0),                 // 3: triflow.ingestion.v1.FlowTransform
+	(FlowEffect)(0),                    // 4: triflow.ingestion.v1.FlowEffect
+	(FlowDirection)(0),                 // 5: triflow.ingestion.v1.FlowDirection
+	(FaultClass)(0),                    // 6: triflow.ingestion.v1.FaultClass
+	(*Coverage)(nil),                   // 7: triflow.ingestion.v1.Coverage
+	(*GetLedgerRequest)(nil),           // 8: triflow.ingestion.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),          // 9: triflow.ingestion.v1.GetLedgerResponse
+	(*SignalLedger)(nil),               // 10: triflow.ingestion.v1.SignalLedger
+	(*RejectedCount)(nil),              // 11: triflow.ingestion.v1.RejectedCount
+	(*ListSendersRequest)(nil),         // 12: triflow.ingestion.v1.ListSendersRequest
+	(*ListSendersResponse)(nil),        // 13: triflow.ingestion.v1.ListSendersResponse
+	(*Sender)(nil),                     // 14: triflow.ingestion.v1.Sender
+	(*RejectedItem)(nil),               // 15: triflow.ingestion.v1.RejectedItem
+	(*Lag)(nil),                        // 16: triflow.ingestion.v1.Lag
+	(*Quality)(nil),                    // 17: triflow.ingestion.v1.Quality
+	(*ListQualityRequest)(nil),         // 18: triflow.ingestion.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),        // 19: triflow.ingestion.v1.ListQualityResponse
+	(*ServiceQuality)(nil),             // 20: triflow.ingestion.v1.ServiceQuality
+	(*ListTenantsRequest)(nil),         // 21: triflow.ingestion.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),        // 22: triflow.ingestion.v1.ListTenantsResponse
+	(*Tenant)(nil),                     // 23: triflow.ingestion.v1.Tenant
+	(*ListDestinationsRequest)(nil),    // 24: triflow.ingestion.v1.ListDestinationsRequest
+	(*ListDestinationsResponse)(nil),   // 25: triflow.ingestion.v1.ListDestinationsResponse
+	(*Destination)(nil),                // 26: triflow.ingestion.v1.Destination
+	(*Endpoint)(nil),                   // 27: triflow.ingestion.v1.Endpoint
+	(*ListRuntimeConfigsRequest)(nil),  // 28: triflow.ingestion.v1.ListRuntimeConfigsRequest
+	(*ListRuntimeConfigsResponse)(nil), // 29: triflow.ingestion.v1.ListRuntimeConfigsResponse
+	(*RuntimeConfig)(nil),              // 30: triflow.ingestion.v1.RuntimeConfig
+	(*GetDataFlowRequest)(nil),         // 31: triflow.ingestion.v1.GetDataFlowRequest
+	(*GetDataFlowResponse)(nil),        // 32: triflow.ingestion.v1.GetDataFlowResponse
+	(*FlowNode)(nil),                   // 33: triflow.ingestion.v1.FlowNode
+	(*FlowEdge)(nil),                   // 34: triflow.ingestion.v1.FlowEdge
+	(*ListFaultsRequest)(nil),          // 35: triflow.ingestion.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),         // 36: triflow.ingestion.v1.ListFaultsResponse
+	(*Fault)(nil),                      // 37: triflow.ingestion.v1.Fault
+	(*Receipt)(nil),                    // 38: triflow.ingestion.v1.Receipt
+	(*CompareRequest)(nil),             // 39: triflow.ingestion.v1.CompareRequest
+	(*CompareResponse)(nil),            // 40: triflow.ingestion.v1.CompareResponse
+	(v1.Signal)(0),                     // 41: triflow.handoff.v1.Signal
+	(*timestamppb.Timestamp)(nil),      // 42: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 43: google.protobuf.Duration
 }
 var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	10, // 0: triflow.ingestion.v1.GetLedgerResponse.signals:type_name -> triflow.ingestion.v1.SignalLedger
-	11, // 1: triflow.ingestion.v1.GetLedgerResponse.refused:type_name -> triflow.ingestion.v1.RefusedCount
+	11, // 1: triflow.ingestion.v1.GetLedgerResponse.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	7,  // 2: triflow.ingestion.v1.GetLedgerResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
 	41, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
-	11, // 4: triflow.ingestion.v1.SignalLedger.refused:type_name -> triflow.ingestion.v1.RefusedCount
+	11, // 4: triflow.ingestion.v1.SignalLedger.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	41, // 5: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
 	14, // 6: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
 	7,  // 7: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
 	41, // 8: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
 	42, // 9: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
 	42, // 10: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
-	11, // 11: triflow.ingestion.v1.Sender.refused:type_name -> triflow.ingestion.v1.RefusedCount
-	15, // 12: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RefusedItem
+	11, // 11: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	15, // 12: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
 	16, // 13: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
 	17, // 14: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
-	42, // 15: triflow.ingestion.v1.RefusedItem.time:type_name -> google.protobuf.Timestamp
+	42, // 15: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
 	43, // 16: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
 	43, // 17: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
 	41, // 18: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
@@ -3352,7 +3359,7 @@ var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	17, // 23: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
 	23, // 24: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
 	7,  // 25: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	11, // 26: triflow.ingestion.v1.Tenant.refused:type_name -> triflow.ingestion.v1.RefusedCount
+	11, // 26: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	26, // 27: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
 	7,  // 28: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
 	41, // 29: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
@@ -3360,11 +3367,11 @@ var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	0,  // 31: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
 	42, // 32: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
 	43, // 33: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
-	43, // 34: triflow.ingestion.v1.Endpoint.usual_latency:type_name -> google.protobuf.Duration
-	30, // 35: triflow.ingestion.v1.ListLiveSettingsResponse.settings:type_name -> triflow.ingestion.v1.LiveSetting
-	7,  // 36: triflow.ingestion.v1.ListLiveSettingsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	42, // 37: triflow.ingestion.v1.LiveSetting.in_force_time:type_name -> google.protobuf.Timestamp
-	42, // 38: triflow.ingestion.v1.LiveSetting.fault_time:type_name -> google.protobuf.Timestamp
+	43, // 34: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
+	30, // 35: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
+	7,  // 36: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	42, // 37: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
+	42, // 38: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
 	33, // 39: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
 	34, // 40: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
 	7,  // 41: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
@@ -3383,25 +3390,25 @@ var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	41, // 54: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
 	42, // 55: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
 	38, // 56: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
-	38, // 57: triflow.ingestion.v1.CompareResponse.contradictions:type_name -> triflow.ingestion.v1.Receipt
+	38, // 57: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
 	8,  // 58: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
 	12, // 59: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
 	18, // 60: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
 	21, // 61: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
 	24, // 62: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
 	31, // 63: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
-	28, // 64: triflow.ingestion.v1.IngestionService.ListLiveSettings:input_type -> triflow.ingestion.v1.ListLiveSettingsRequest
+	28, // 64: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
 	35, // 65: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
-	39, // 66: triflow.ingestion.v1.WitnessService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
+	39, // 66: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
 	9,  // 67: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
 	13, // 68: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
 	19, // 69: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
 	22, // 70: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
 	25, // 71: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
 	32, // 72: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
-	29, // 73: triflow.ingestion.v1.IngestionService.ListLiveSettings:output_type -> triflow.ingestion.v1.ListLiveSettingsResponse
+	29, // 73: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
 	36, // 74: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
-	40, // 75: triflow.ingestion.v1.WitnessService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
+	40, // 75: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
 	67, // [67:76] is the sub-list for method output_type
 	58, // [58:67] is the sub-list for method input_type
 	58, // [58:58] is the sub-list for extension type_name

@@ -189,24 +189,24 @@ func local_request_IngestionService_GetDataFlow_0(ctx context.Context, marshaler
 	return msg, metadata, err
 }
 
-func request_IngestionService_ListLiveSettings_0(ctx context.Context, marshaler runtime.Marshaler, client IngestionServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func request_IngestionService_ListRuntimeConfigs_0(ctx context.Context, marshaler runtime.Marshaler, client IngestionServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq ListLiveSettingsRequest
+		protoReq ListRuntimeConfigsRequest
 		metadata runtime.ServerMetadata
 	)
 	if req.Body != nil {
 		_, _ = io.Copy(io.Discard, req.Body)
 	}
-	msg, err := client.ListLiveSettings(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	msg, err := client.ListRuntimeConfigs(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
 	return msg, metadata, err
 }
 
-func local_request_IngestionService_ListLiveSettings_0(ctx context.Context, marshaler runtime.Marshaler, server IngestionServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func local_request_IngestionService_ListRuntimeConfigs_0(ctx context.Context, marshaler runtime.Marshaler, server IngestionServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq ListLiveSettingsRequest
+		protoReq ListRuntimeConfigsRequest
 		metadata runtime.ServerMetadata
 	)
-	msg, err := server.ListLiveSettings(ctx, &protoReq)
+	msg, err := server.ListRuntimeConfigs(ctx, &protoReq)
 	return msg, metadata, err
 }
 
@@ -371,25 +371,25 @@ func RegisterIngestionServiceHandlerServer(ctx context.Context, mux *runtime.Ser
 		}
 		forward_IngestionService_GetDataFlow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodGet, pattern_IngestionService_ListLiveSettings_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodGet, pattern_IngestionService_ListRuntimeConfigs_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		var stream runtime.ServerTransportStream
 		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.ingestion.v1.IngestionService/ListLiveSettings", runtime.WithHTTPPathPattern("/api/v1/ingestion/settings"))
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.ingestion.v1.IngestionService/ListRuntimeConfigs", runtime.WithHTTPPathPattern("/api/v1/ingestion/settings"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := local_request_IngestionService_ListLiveSettings_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		resp, md, err := local_request_IngestionService_ListRuntimeConfigs_0(annotatedContext, inboundMarshaler, server, req, pathParams)
 		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_IngestionService_ListLiveSettings_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_IngestionService_ListRuntimeConfigs_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
 	mux.Handle(http.MethodGet, pattern_IngestionService_ListFaults_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
@@ -553,22 +553,22 @@ func RegisterIngestionServiceHandlerClient(ctx context.Context, mux *runtime.Ser
 		}
 		forward_IngestionService_GetDataFlow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodGet, pattern_IngestionService_ListLiveSettings_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodGet, pattern_IngestionService_ListRuntimeConfigs_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.ingestion.v1.IngestionService/ListLiveSettings", runtime.WithHTTPPathPattern("/api/v1/ingestion/settings"))
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.ingestion.v1.IngestionService/ListRuntimeConfigs", runtime.WithHTTPPathPattern("/api/v1/ingestion/settings"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := request_IngestionService_ListLiveSettings_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		resp, md, err := request_IngestionService_ListRuntimeConfigs_0(annotatedContext, inboundMarshaler, client, req, pathParams)
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_IngestionService_ListLiveSettings_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_IngestionService_ListRuntimeConfigs_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
 	mux.Handle(http.MethodGet, pattern_IngestionService_ListFaults_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
@@ -591,23 +591,23 @@ func RegisterIngestionServiceHandlerClient(ctx context.Context, mux *runtime.Ser
 }
 
 var (
-	pattern_IngestionService_GetLedger_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "ledger"}, ""))
-	pattern_IngestionService_ListSenders_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "senders"}, ""))
-	pattern_IngestionService_ListQuality_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "quality"}, ""))
-	pattern_IngestionService_ListTenants_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "tenants"}, ""))
-	pattern_IngestionService_ListDestinations_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "destinations"}, ""))
-	pattern_IngestionService_GetDataFlow_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "dataflow"}, ""))
-	pattern_IngestionService_ListLiveSettings_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "settings"}, ""))
-	pattern_IngestionService_ListFaults_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "faults"}, ""))
+	pattern_IngestionService_GetLedger_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "ledger"}, ""))
+	pattern_IngestionService_ListSenders_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "senders"}, ""))
+	pattern_IngestionService_ListQuality_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "quality"}, ""))
+	pattern_IngestionService_ListTenants_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "tenants"}, ""))
+	pattern_IngestionService_ListDestinations_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "destinations"}, ""))
+	pattern_IngestionService_GetDataFlow_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "dataflow"}, ""))
+	pattern_IngestionService_ListRuntimeConfigs_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "settings"}, ""))
+	pattern_IngestionService_ListFaults_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "ingestion", "faults"}, ""))
 )
 
 var (
-	forward_IngestionService_GetLedger_0        = runtime.ForwardResponseMessage
-	forward_IngestionService_ListSenders_0      = runtime.ForwardResponseMessage
-	forward_IngestionService_ListQuality_0      = runtime.ForwardResponseMessage
-	forward_IngestionService_ListTenants_0      = runtime.ForwardResponseMessage
-	forward_IngestionService_ListDestinations_0 = runtime.ForwardResponseMessage
-	forward_IngestionService_GetDataFlow_0      = runtime.ForwardResponseMessage
-	forward_IngestionService_ListLiveSettings_0 = runtime.ForwardResponseMessage
-	forward_IngestionService_ListFaults_0       = runtime.ForwardResponseMessage
+	forward_IngestionService_GetLedger_0          = runtime.ForwardResponseMessage
+	forward_IngestionService_ListSenders_0        = runtime.ForwardResponseMessage
+	forward_IngestionService_ListQuality_0        = runtime.ForwardResponseMessage
+	forward_IngestionService_ListTenants_0        = runtime.ForwardResponseMessage
+	forward_IngestionService_ListDestinations_0   = runtime.ForwardResponseMessage
+	forward_IngestionService_GetDataFlow_0        = runtime.ForwardResponseMessage
+	forward_IngestionService_ListRuntimeConfigs_0 = runtime.ForwardResponseMessage
+	forward_IngestionService_ListFaults_0         = runtime.ForwardResponseMessage
 )

@@ -4,8 +4,8 @@
 // - protoc             (unknown)
 // source: triflow/ingestion/v1/ingestion.proto
 
-// Package triflow.ingestion.v1 tells what came in, from whom, what was refused, what still waits and where it goes.
-// Telemetry itself comes in over OTLP: gRPC on 4317, HTTP on 4318.
+// Package triflow.ingestion.v1 reports on senders, rejections, backlog and destinations. Telemetry
+// itself is received over OTLP: gRPC on port 4317 and HTTP on port 4318.
 
 package ingestionv1
 
@@ -22,45 +22,49 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	IngestionService_GetLedger_FullMethodName        = "/triflow.ingestion.v1.IngestionService/GetLedger"
-	IngestionService_ListSenders_FullMethodName      = "/triflow.ingestion.v1.IngestionService/ListSenders"
-	IngestionService_ListQuality_FullMethodName      = "/triflow.ingestion.v1.IngestionService/ListQuality"
-	IngestionService_ListTenants_FullMethodName      = "/triflow.ingestion.v1.IngestionService/ListTenants"
-	IngestionService_ListDestinations_FullMethodName = "/triflow.ingestion.v1.IngestionService/ListDestinations"
-	IngestionService_GetDataFlow_FullMethodName      = "/triflow.ingestion.v1.IngestionService/GetDataFlow"
-	IngestionService_ListLiveSettings_FullMethodName = "/triflow.ingestion.v1.IngestionService/ListLiveSettings"
-	IngestionService_ListFaults_FullMethodName       = "/triflow.ingestion.v1.IngestionService/ListFaults"
+	IngestionService_GetLedger_FullMethodName          = "/triflow.ingestion.v1.IngestionService/GetLedger"
+	IngestionService_ListSenders_FullMethodName        = "/triflow.ingestion.v1.IngestionService/ListSenders"
+	IngestionService_ListQuality_FullMethodName        = "/triflow.ingestion.v1.IngestionService/ListQuality"
+	IngestionService_ListTenants_FullMethodName        = "/triflow.ingestion.v1.IngestionService/ListTenants"
+	IngestionService_ListDestinations_FullMethodName   = "/triflow.ingestion.v1.IngestionService/ListDestinations"
+	IngestionService_GetDataFlow_FullMethodName        = "/triflow.ingestion.v1.IngestionService/GetDataFlow"
+	IngestionService_ListRuntimeConfigs_FullMethodName = "/triflow.ingestion.v1.IngestionService/ListRuntimeConfigs"
+	IngestionService_ListFaults_FullMethodName         = "/triflow.ingestion.v1.IngestionService/ListFaults"
 )
 
 // IngestionServiceClient is the client API for IngestionService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// IngestionService reports on the front door. Counts are since start where nothing else is said. Where several collectors run, the
-// gateway asks all of them and gives one answer: counts and rates are added, rows of the same sender, service, tenant, destination
-// or fault are one, and a share, median or other quantile is the mean by items. What only some of them answered is given as well; coverage says so.
+// IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+//
+// The gateway merges the responses of all instances. It sums counts and rates, combines entries
+// with the same key, and averages ratios and quantiles weighted by item count. The coverage field
+// identifies partial results.
 type IngestionServiceClient interface {
-	// GetLedger gives the counts per signal. They are exact over restarts for what was accepted; refusals count since start.
+	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
+	// are counted since startup.
 	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
-	// ListSenders tells who sends: one row per signal, tenant, service, SDK and address, the latest batch first. A bounded
-	// number of rows is kept; the row that was silent for longest goes first. Errors: INVALID_ARGUMENT for a bad page.
+	// ListSenders returns one entry per signal, tenant, service, SDK and address, most recently
+	// active first. The list is bounded and evicts the least recently active sender. Errors:
+	// INVALID_ARGUMENT for invalid pagination.
 	ListSenders(ctx context.Context, in *ListSendersRequest, opts ...grpc.CallOption) (*ListSendersResponse, error)
-	// ListQuality tells how good the telemetry of each service is, those with most items first, at most 1000 of them. The gauges
-	// triflow.ingestion.quality and triflow.ingestion.timeliness tell the same of the first 100.
+	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
+	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
 	ListQuality(ctx context.Context, in *ListQualityRequest, opts ...grpc.CallOption) (*ListQualityResponse, error)
-	// ListTenants tells each tenant's limits, what it uses and what was refused, the busiest first.
+	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
-	// ListDestinations tells where telemetry goes and how far each destination has come.
+	// ListDestinations returns the delivery progress of each destination.
 	ListDestinations(ctx context.Context, in *ListDestinationsRequest, opts ...grpc.CallOption) (*ListDestinationsResponse, error)
-	// GetDataFlow gives the graph of producers, stages and sinks with the rates of the last half to whole minute. What assembly and
-	// sampling tell of it (what is kept and dropped of traces, who is configured) is up to 10 s old, and left out while they are away.
-	// Pipelines count anew when they change.
+	// GetDataFlow returns the graph of producers, stages and sinks, with rates over the last 30 to 60
+	// s. Data from assembly and sampling is up to 10 s old and is omitted while they are unreachable.
+	// Pipeline counters reset when the pipeline changes.
 	GetDataFlow(ctx context.Context, in *GetDataFlowRequest, opts ...grpc.CallOption) (*GetDataFlowResponse, error)
-	// ListLiveSettings tells which version of each setting is in force that is followed while the service runs, and what is wrong with a
-	// newer one that could not be used.
-	ListLiveSettings(ctx context.Context, in *ListLiveSettingsRequest, opts ...grpc.CallOption) (*ListLiveSettingsResponse, error)
-	// ListFaults gives what the fault detectors found, the latest first. A bounded number is kept, the latest of each kind
-	// and subject. Errors: INVALID_ARGUMENT for a bad page.
+	// ListRuntimeConfigs returns the active version of each reloadable configuration and any reload
+	// error.
+	ListRuntimeConfigs(ctx context.Context, in *ListRuntimeConfigsRequest, opts ...grpc.CallOption) (*ListRuntimeConfigsResponse, error)
+	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
+	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(ctx context.Context, in *ListFaultsRequest, opts ...grpc.CallOption) (*ListFaultsResponse, error)
 }
 
@@ -132,10 +136,10 @@ func (c *ingestionServiceClient) GetDataFlow(ctx context.Context, in *GetDataFlo
 	return out, nil
 }
 
-func (c *ingestionServiceClient) ListLiveSettings(ctx context.Context, in *ListLiveSettingsRequest, opts ...grpc.CallOption) (*ListLiveSettingsResponse, error) {
+func (c *ingestionServiceClient) ListRuntimeConfigs(ctx context.Context, in *ListRuntimeConfigsRequest, opts ...grpc.CallOption) (*ListRuntimeConfigsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListLiveSettingsResponse)
-	err := c.cc.Invoke(ctx, IngestionService_ListLiveSettings_FullMethodName, in, out, cOpts...)
+	out := new(ListRuntimeConfigsResponse)
+	err := c.cc.Invoke(ctx, IngestionService_ListRuntimeConfigs_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -156,31 +160,35 @@ func (c *ingestionServiceClient) ListFaults(ctx context.Context, in *ListFaultsR
 // All implementations must embed UnimplementedIngestionServiceServer
 // for forward compatibility.
 //
-// IngestionService reports on the front door. Counts are since start where nothing else is said. Where several collectors run, the
-// gateway asks all of them and gives one answer: counts and rates are added, rows of the same sender, service, tenant, destination
-// or fault are one, and a share, median or other quantile is the mean by items. What only some of them answered is given as well; coverage says so.
+// IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+//
+// The gateway merges the responses of all instances. It sums counts and rates, combines entries
+// with the same key, and averages ratios and quantiles weighted by item count. The coverage field
+// identifies partial results.
 type IngestionServiceServer interface {
-	// GetLedger gives the counts per signal. They are exact over restarts for what was accepted; refusals count since start.
+	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
+	// are counted since startup.
 	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
-	// ListSenders tells who sends: one row per signal, tenant, service, SDK and address, the latest batch first. A bounded
-	// number of rows is kept; the row that was silent for longest goes first. Errors: INVALID_ARGUMENT for a bad page.
+	// ListSenders returns one entry per signal, tenant, service, SDK and address, most recently
+	// active first. The list is bounded and evicts the least recently active sender. Errors:
+	// INVALID_ARGUMENT for invalid pagination.
 	ListSenders(context.Context, *ListSendersRequest) (*ListSendersResponse, error)
-	// ListQuality tells how good the telemetry of each service is, those with most items first, at most 1000 of them. The gauges
-	// triflow.ingestion.quality and triflow.ingestion.timeliness tell the same of the first 100.
+	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
+	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
 	ListQuality(context.Context, *ListQualityRequest) (*ListQualityResponse, error)
-	// ListTenants tells each tenant's limits, what it uses and what was refused, the busiest first.
+	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)
-	// ListDestinations tells where telemetry goes and how far each destination has come.
+	// ListDestinations returns the delivery progress of each destination.
 	ListDestinations(context.Context, *ListDestinationsRequest) (*ListDestinationsResponse, error)
-	// GetDataFlow gives the graph of producers, stages and sinks with the rates of the last half to whole minute. What assembly and
-	// sampling tell of it (what is kept and dropped of traces, who is configured) is up to 10 s old, and left out while they are away.
-	// Pipelines count anew when they change.
+	// GetDataFlow returns the graph of producers, stages and sinks, with rates over the last 30 to 60
+	// s. Data from assembly and sampling is up to 10 s old and is omitted while they are unreachable.
+	// Pipeline counters reset when the pipeline changes.
 	GetDataFlow(context.Context, *GetDataFlowRequest) (*GetDataFlowResponse, error)
-	// ListLiveSettings tells which version of each setting is in force that is followed while the service runs, and what is wrong with a
-	// newer one that could not be used.
-	ListLiveSettings(context.Context, *ListLiveSettingsRequest) (*ListLiveSettingsResponse, error)
-	// ListFaults gives what the fault detectors found, the latest first. A bounded number is kept, the latest of each kind
-	// and subject. Errors: INVALID_ARGUMENT for a bad page.
+	// ListRuntimeConfigs returns the active version of each reloadable configuration and any reload
+	// error.
+	ListRuntimeConfigs(context.Context, *ListRuntimeConfigsRequest) (*ListRuntimeConfigsResponse, error)
+	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
+	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *ListFaultsRequest) (*ListFaultsResponse, error)
 	mustEmbedUnimplementedIngestionServiceServer()
 }
@@ -210,8 +218,8 @@ func (UnimplementedIngestionServiceServer) ListDestinations(context.Context, *Li
 func (UnimplementedIngestionServiceServer) GetDataFlow(context.Context, *GetDataFlowRequest) (*GetDataFlowResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetDataFlow not implemented")
 }
-func (UnimplementedIngestionServiceServer) ListLiveSettings(context.Context, *ListLiveSettingsRequest) (*ListLiveSettingsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListLiveSettings not implemented")
+func (UnimplementedIngestionServiceServer) ListRuntimeConfigs(context.Context, *ListRuntimeConfigsRequest) (*ListRuntimeConfigsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListRuntimeConfigs not implemented")
 }
 func (UnimplementedIngestionServiceServer) ListFaults(context.Context, *ListFaultsRequest) (*ListFaultsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListFaults not implemented")
@@ -345,20 +353,20 @@ func _IngestionService_GetDataFlow_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
-func _IngestionService_ListLiveSettings_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListLiveSettingsRequest)
+func _IngestionService_ListRuntimeConfigs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRuntimeConfigsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(IngestionServiceServer).ListLiveSettings(ctx, in)
+		return srv.(IngestionServiceServer).ListRuntimeConfigs(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: IngestionService_ListLiveSettings_FullMethodName,
+		FullMethod: IngestionService_ListRuntimeConfigs_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(IngestionServiceServer).ListLiveSettings(ctx, req.(*ListLiveSettingsRequest))
+		return srv.(IngestionServiceServer).ListRuntimeConfigs(ctx, req.(*ListRuntimeConfigsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -413,8 +421,8 @@ var IngestionService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _IngestionService_GetDataFlow_Handler,
 		},
 		{
-			MethodName: "ListLiveSettings",
-			Handler:    _IngestionService_ListLiveSettings_Handler,
+			MethodName: "ListRuntimeConfigs",
+			Handler:    _IngestionService_ListRuntimeConfigs_Handler,
 		},
 		{
 			MethodName: "ListFaults",
@@ -426,113 +434,113 @@ var IngestionService_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	WitnessService_Compare_FullMethodName = "/triflow.ingestion.v1.WitnessService/Compare"
+	AttestationService_Compare_FullMethodName = "/triflow.ingestion.v1.AttestationService/Compare"
 )
 
-// WitnessServiceClient is the client API for WitnessService service.
+// AttestationServiceClient is the client API for AttestationService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// WitnessService is between collectors: they tell each other which digest they saw for a batch, so that telemetry which was
-// changed on one way is found. Every ingestion role serves it at its RPC address, and triflow all if it has peers.
-type WitnessServiceClient interface {
-	// Compare hands over receipts, all or none of them, and showing one again changes nothing. Errors: INVALID_ARGUMENT for
-	// too many of them or one that cannot be one, PERMISSION_DENIED for a signature that is not that of the collector and
-	// for a collector that is not known.
+// AttestationService lets ingestion instances compare signed batch digests to detect telemetry
+// altered in transit. It is served on the RPC address of "triflow ingestion", and by "triflow all"
+// if peers are configured.
+type AttestationServiceClient interface {
+	// Compare submits receipts. It is atomic and idempotent. Errors: INVALID_ARGUMENT for too many or
+	// malformed receipts; PERMISSION_DENIED for an invalid signature or unknown instance.
 	Compare(ctx context.Context, in *CompareRequest, opts ...grpc.CallOption) (*CompareResponse, error)
 }
 
-type witnessServiceClient struct {
+type attestationServiceClient struct {
 	cc grpc.ClientConnInterface
 }
 
-func NewWitnessServiceClient(cc grpc.ClientConnInterface) WitnessServiceClient {
-	return &witnessServiceClient{cc}
+func NewAttestationServiceClient(cc grpc.ClientConnInterface) AttestationServiceClient {
+	return &attestationServiceClient{cc}
 }
 
-func (c *witnessServiceClient) Compare(ctx context.Context, in *CompareRequest, opts ...grpc.CallOption) (*CompareResponse, error) {
+func (c *attestationServiceClient) Compare(ctx context.Context, in *CompareRequest, opts ...grpc.CallOption) (*CompareResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CompareResponse)
-	err := c.cc.Invoke(ctx, WitnessService_Compare_FullMethodName, in, out, cOpts...)
+	err := c.cc.Invoke(ctx, AttestationService_Compare_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-// WitnessServiceServer is the server API for WitnessService service.
-// All implementations must embed UnimplementedWitnessServiceServer
+// AttestationServiceServer is the server API for AttestationService service.
+// All implementations must embed UnimplementedAttestationServiceServer
 // for forward compatibility.
 //
-// WitnessService is between collectors: they tell each other which digest they saw for a batch, so that telemetry which was
-// changed on one way is found. Every ingestion role serves it at its RPC address, and triflow all if it has peers.
-type WitnessServiceServer interface {
-	// Compare hands over receipts, all or none of them, and showing one again changes nothing. Errors: INVALID_ARGUMENT for
-	// too many of them or one that cannot be one, PERMISSION_DENIED for a signature that is not that of the collector and
-	// for a collector that is not known.
+// AttestationService lets ingestion instances compare signed batch digests to detect telemetry
+// altered in transit. It is served on the RPC address of "triflow ingestion", and by "triflow all"
+// if peers are configured.
+type AttestationServiceServer interface {
+	// Compare submits receipts. It is atomic and idempotent. Errors: INVALID_ARGUMENT for too many or
+	// malformed receipts; PERMISSION_DENIED for an invalid signature or unknown instance.
 	Compare(context.Context, *CompareRequest) (*CompareResponse, error)
-	mustEmbedUnimplementedWitnessServiceServer()
+	mustEmbedUnimplementedAttestationServiceServer()
 }
 
-// UnimplementedWitnessServiceServer must be embedded to have
+// UnimplementedAttestationServiceServer must be embedded to have
 // forward compatible implementations.
 //
 // NOTE: this should be embedded by value instead of pointer to avoid a nil
 // pointer dereference when methods are called.
-type UnimplementedWitnessServiceServer struct{}
+type UnimplementedAttestationServiceServer struct{}
 
-func (UnimplementedWitnessServiceServer) Compare(context.Context, *CompareRequest) (*CompareResponse, error) {
+func (UnimplementedAttestationServiceServer) Compare(context.Context, *CompareRequest) (*CompareResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Compare not implemented")
 }
-func (UnimplementedWitnessServiceServer) mustEmbedUnimplementedWitnessServiceServer() {}
-func (UnimplementedWitnessServiceServer) testEmbeddedByValue()                        {}
+func (UnimplementedAttestationServiceServer) mustEmbedUnimplementedAttestationServiceServer() {}
+func (UnimplementedAttestationServiceServer) testEmbeddedByValue()                            {}
 
-// UnsafeWitnessServiceServer may be embedded to opt out of forward compatibility for this service.
-// Use of this interface is not recommended, as added methods to WitnessServiceServer will
+// UnsafeAttestationServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to AttestationServiceServer will
 // result in compilation errors.
-type UnsafeWitnessServiceServer interface {
-	mustEmbedUnimplementedWitnessServiceServer()
+type UnsafeAttestationServiceServer interface {
+	mustEmbedUnimplementedAttestationServiceServer()
 }
 
-func RegisterWitnessServiceServer(s grpc.ServiceRegistrar, srv WitnessServiceServer) {
-	// If the following call panics, it indicates UnimplementedWitnessServiceServer was
+func RegisterAttestationServiceServer(s grpc.ServiceRegistrar, srv AttestationServiceServer) {
+	// If the following call panics, it indicates UnimplementedAttestationServiceServer was
 	// embedded by pointer and is nil.  This will cause panics if an
 	// unimplemented method is ever invoked, so we test this at initialization
 	// time to prevent it from happening at runtime later due to I/O.
 	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
 		t.testEmbeddedByValue()
 	}
-	s.RegisterService(&WitnessService_ServiceDesc, srv)
+	s.RegisterService(&AttestationService_ServiceDesc, srv)
 }
 
-func _WitnessService_Compare_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+func _AttestationService_Compare_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CompareRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(WitnessServiceServer).Compare(ctx, in)
+		return srv.(AttestationServiceServer).Compare(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: WitnessService_Compare_FullMethodName,
+		FullMethod: AttestationService_Compare_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(WitnessServiceServer).Compare(ctx, req.(*CompareRequest))
+		return srv.(AttestationServiceServer).Compare(ctx, req.(*CompareRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-// WitnessService_ServiceDesc is the grpc.ServiceDesc for WitnessService service.
+// AttestationService_ServiceDesc is the grpc.ServiceDesc for AttestationService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
-var WitnessService_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "triflow.ingestion.v1.WitnessService",
-	HandlerType: (*WitnessServiceServer)(nil),
+var AttestationService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "triflow.ingestion.v1.AttestationService",
+	HandlerType: (*AttestationServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "Compare",
-			Handler:    _WitnessService_Compare_Handler,
+			Handler:    _AttestationService_Compare_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -28,24 +28,24 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Mining says which part of a record its template was made from.
+// Mining identifies the part of a record from which its template was mined.
 type Mining int32
 
 const (
-	// Not known: stored by an earlier version.
 	Mining_MINING_UNSPECIFIED Mining = 0
-	// The body, a string.
+	// A string body.
 	Mining_MINING_TEXT Mining = 1
-	// A text in the body, which is a map: the first that is not empty of the keys message, msg, @message, short_message,
-	// text, log, event, body, exception and error, in any case of letters; where a map stands there, of its keys in turn.
+	// The first non-empty field of a map body among message, msg, @message, short_message, text, log,
+	// event, body, exception and error. Keys are case-insensitive and nested maps are searched
+	// recursively.
 	Mining_MINING_FIELD Mining = 2
-	// The body as JSON with bytes left out: a list, or a map without such a text.
+	// An array body, or a map body without a message field, as JSON without bytes values.
 	Mining_MINING_STRUCTURE Mining = 3
-	// The body, a number or a boolean, as text.
+	// A numeric or boolean body, formatted as text.
 	Mining_MINING_VALUE Mining = 4
-	// The event's name, since there is no body.
+	// The event name of a record without a body.
 	Mining_MINING_EVENT_NAME Mining = 5
-	// Nothing: the body is bytes, which have no words, or there is neither body nor name.
+	// The body is binary, or the record has neither a body nor an event name.
 	Mining_MINING_NONE Mining = 6
 )
 
@@ -101,54 +101,52 @@ func (Mining) EnumDescriptor() ([]byte, []int) {
 // LogRecord is one stored record.
 type LogRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The time that the record is filed, found and deleted by: the first plausible one of its own time, the time when it
-	// was observed, and its arrival. A time is plausible from the year 2000 to a day after the arrival.
+	// Timestamp used for search and retention: the first plausible of the event time, observed time
+	// and receive time. Plausible times range from the year 2000 to one day after receipt.
 	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
 	// service.name.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// OTLP severity number. One that came without is given what its text says. A number outside 0 to 24 is kept as it came,
-	// but where severities are compared it counts as what the text says.
+	// OTLP severity number, inferred from severity_text if missing. A number outside 0 to 24 is
+	// preserved, but comparisons then use severity_text.
 	SeverityNumber int32 `protobuf:"varint,3,opt,name=severity_number,json=severityNumber,proto3" json:"severity_number,omitempty"`
-	// As it came.
+	// As received.
 	SeverityText string `protobuf:"bytes,4,opt,name=severity_text,json=severityText,proto3" json:"severity_text,omitempty"`
 	// The body as text; a structured body as JSON.
 	Body string `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`
-	// 32 and 16 lower-case hex digits; empty outside a trace.
-	TraceId string `protobuf:"bytes,6,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	SpanId  string `protobuf:"bytes,7,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	// Its template.
+	// 32 and 16 lowercase hex digits; empty outside a trace.
+	TraceId    string `protobuf:"bytes,6,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId     string `protobuf:"bytes,7,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	TemplateId string `protobuf:"bytes,8,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
-	// Attributes as they came.
+	// Attributes as received.
 	Attributes []*v1.KeyValue `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty"`
-	// As it came.
+	// As received.
 	EventName string `protobuf:"bytes,10,opt,name=event_name,json=eventName,proto3" json:"event_name,omitempty"`
-	// The record's own time as it came, in Unix ns; 0: none.
+	// Event time as received, or 0 if missing.
 	TimeUnixNano uint64 `protobuf:"varint,11,opt,name=time_unix_nano,json=timeUnixNano,proto3" json:"time_unix_nano,omitempty"`
-	// When it was observed as it came, in Unix ns; when it arrived, if it came without.
+	// Observed time as received, or the receive time if missing.
 	ObservedTimeUnixNano uint64 `protobuf:"varint,12,opt,name=observed_time_unix_nano,json=observedTimeUnixNano,proto3" json:"observed_time_unix_nano,omitempty"`
-	// What is doubtful in the record:
-	//
-	//	implausible_time            its own time was given and not used for time
-	//	implausible_observed_time   the same of when it was observed
-	//	severity_out_of_range       severity_number is outside 0 to 24
-	//	invalid_utf8                texts were not UTF-8; bad bytes are U+FFFD
+	// Data quality problems:
+	//   - implausible_time: the event time was ignored
+	//   - implausible_observed_time: the observed time was ignored
+	//   - severity_out_of_range: severity_number is outside 0 to 24
+	//   - invalid_utf8: invalid bytes were replaced with U+FFFD
 	QualityFlags []string `protobuf:"bytes,13,rep,name=quality_flags,json=qualityFlags,proto3" json:"quality_flags,omitempty"`
-	// The body as it came, unless it was a string or there was none.
+	// The original body, if present and not a string.
 	BodyValue *v1.AnyValue `protobuf:"bytes,14,opt,name=body_value,json=bodyValue,proto3" json:"body_value,omitempty"`
-	// What its template was made from.
+	// The part of the record used for template mining.
 	Mining Mining `protobuf:"varint,15,opt,name=mining,proto3,enum=triflow.logs.v1.Mining" json:"mining,omitempty"`
-	// Of MINING_FIELD, the keys that lead to the text, joined by dots: "msg", "event.message".
+	// For MINING_FIELD, the path of the mined field, such as "msg" or "event.message".
 	MinedField string `protobuf:"bytes,16,opt,name=mined_field,json=minedField,proto3" json:"mined_field,omitempty"`
 	// The instrumentation scope's name.
 	ScopeName string `protobuf:"bytes,17,opt,name=scope_name,json=scopeName,proto3" json:"scope_name,omitempty"`
-	// As they came: attributes that the sender left out, and the flags, whose lowest 8 bits are those of W3C trace context.
+	// As received. The low 8 bits of flags are the W3C trace flags.
 	DroppedAttributesCount uint32 `protobuf:"varint,18,opt,name=dropped_attributes_count,json=droppedAttributesCount,proto3" json:"dropped_attributes_count,omitempty"`
 	Flags                  uint32 `protobuf:"varint,19,opt,name=flags,proto3" json:"flags,omitempty"`
-	// Names the record for GetLog, for as long as it is stored.
+	// Identifies the record for GetLog.
 	Id string `protobuf:"bytes,20,opt,name=id,proto3" json:"id,omitempty"`
-	// Tenant that sent it; empty if that is not known.
+	// Empty if unknown.
 	Tenant string `protobuf:"bytes,21,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Resource and instrumentation scope as they came; of GetLog only.
+	// Set only by GetLog.
 	Resource      *v11.Resource            `protobuf:"bytes,22,opt,name=resource,proto3" json:"resource,omitempty"`
 	Scope         *v1.InstrumentationScope `protobuf:"bytes,23,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -346,7 +344,7 @@ func (x *LogRecord) GetScope() *v1.InstrumentationScope {
 	return nil
 }
 
-// SearchLogsRequest filters; every filter given must match.
+// SearchLogsRequest contains optional filters, all of which must match.
 type SearchLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// service.name.
@@ -355,18 +353,20 @@ type SearchLogsRequest struct {
 	TraceId string `protobuf:"bytes,2,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// A template of the service.
 	TemplateId string `protobuf:"bytes,3,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
-	// Least severity number, 0 to 24.
+	// Minimum severity number, 0 to 24.
 	MinSeverityNumber int32 `protobuf:"varint,4,opt,name=min_severity_number,json=minSeverityNumber,proto3" json:"min_severity_number,omitempty"`
-	// Text that the body contains, without regard to case. It is looked for in every record that the other filters leave.
+	// Case-insensitive substring of the body. It is not indexed, so every record matching the other
+	// filters is scanned.
 	Contains string `protobuf:"bytes,5,opt,name=contains,proto3" json:"contains,omitempty"`
-	// [start_time, end_time); default: all.
+	// [start_time, end_time). Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Rows, 1 to 1000; default 100.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,8,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// "key=value" on the record, its resource or its scope, compared as text, or "key!=value" on none of them; repeatable, at most 10.
+	// "key=value" on the record, its resource or its scope, compared as text, or "key!=value" on none
+	// of them; repeatable, at most 10.
 	Attribute []string `protobuf:"bytes,10,rep,name=attribute,proto3" json:"attribute,omitempty"`
 	// 16 hex digits.
 	SpanId string `protobuf:"bytes,11,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
@@ -495,7 +495,8 @@ type SearchLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Newest first.
 	Logs []*LogRecord `protobuf:"bytes,1,rep,name=logs,proto3" json:"logs,omitempty"`
-	// Empty on the last page. A page may have few or no records and yet a next one: a call looks at a bounded number.
+	// Empty on the last page. Each call scans a bounded number of records, so earlier pages may be
+	// short or empty.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -545,7 +546,7 @@ func (x *SearchLogsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// GetLogRequest names a record.
+// GetLogRequest identifies a record.
 type GetLogRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// LogRecord.id.
@@ -591,7 +592,7 @@ func (x *GetLogRequest) GetId() string {
 	return ""
 }
 
-// GetLogResponse has a record.
+// GetLogResponse contains a record.
 type GetLogResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The record, with its resource and scope.
@@ -637,17 +638,17 @@ func (x *GetLogResponse) GetLog() *LogRecord {
 	return nil
 }
 
-// AggregateLogsRequest says what to count and how to group it.
+// AggregateLogsRequest specifies a filter and grouping.
 type AggregateLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Selects records, all by default; pages are not used.
+	// Selects records, all by default. Pagination fields are ignored.
 	Logs *SearchLogsRequest `protobuf:"bytes,1,opt,name=logs,proto3" json:"logs,omitempty"`
-	// Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (its id), event (its name), time, and
-	// attributes: resource.KEY, scope.KEY, record.KEY. Empty: all is one group.
+	// Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (ID),
+	// event (name), time, resource.KEY, scope.KEY and record.KEY. Empty produces a single group.
 	GroupBy []string `protobuf:"bytes,2,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
-	// Width of the steps of time, 1 s to 24 h; default 1 min.
+	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,3,opt,name=step,proto3" json:"step,omitempty"`
-	// Groups in the answer, 1 to 10000; default 100.
+	// Maximum groups to return, 1 to 10000. Defaults to 100.
 	MaxGroups     int32 `protobuf:"varint,4,opt,name=max_groups,json=maxGroups,proto3" json:"max_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -711,10 +712,10 @@ func (x *AggregateLogsRequest) GetMaxGroups() int32 {
 	return 0
 }
 
-// LogGroup is the records that have the same values.
+// LogGroup counts the records with one combination of values.
 type LogGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the order of group_by. Empty where there is none; time as the start of the step, as RFC 3339 has it.
+	// In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
 	Values        []string `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
 	Count         uint64   `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -765,12 +766,12 @@ func (x *LogGroup) GetCount() uint64 {
 	return 0
 }
 
-// AggregateLogsResponse has the groups.
+// AggregateLogsResponse contains the groups.
 type AggregateLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest ones: by time if grouped by it, and largest first.
+	// The largest groups, ordered by time (if grouped by time) and then by descending count.
 	Groups []*LogGroup `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Records that are in none of them. Of more than 10 000 groups, those that are met late count here.
+	// Records outside the returned groups, including groups encountered after the first 10,000.
 	Other         uint64 `protobuf:"varint,2,opt,name=other,proto3" json:"other,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -820,10 +821,10 @@ func (x *AggregateLogsResponse) GetOther() uint64 {
 	return 0
 }
 
-// DeleteLogsRequest names a tenant.
+// DeleteLogsRequest identifies a tenant.
 type DeleteLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the tenant, as ingestion has it.
+	// Tenant name assigned at ingestion.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -866,10 +867,10 @@ func (x *DeleteLogsRequest) GetTenant() string {
 	return ""
 }
 
-// DeleteLogsResponse tells what went.
+// DeleteLogsResponse reports the result of a deletion.
 type DeleteLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Records that were deleted; 0 also if there were too many to count them in time.
+	// Number of deleted records, or 0 if counting them timed out.
 	Records       uint64 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -912,25 +913,25 @@ func (x *DeleteLogsResponse) GetRecords() uint64 {
 	return 0
 }
 
-// LogTemplate is a text with its variable parts replaced by <*>.
+// LogTemplate is a message pattern with variable parts replaced by <*>.
 type LogTemplate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: made from the service and the template's first form.
+	// Stable ID derived from the service and the template's initial text.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// service.name.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Text with <*>; "other" gathers what no template has room for.
+	// The pattern, or "other" for records beyond the template limit.
 	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
-	// Records since the store began.
+	// Matching records over the lifetime of the store.
 	Count uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
 	// First and last record.
 	FirstTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
 	LastTime  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	// Highest severity number seen.
 	MaxSeverityNumber int32 `protobuf:"varint,7,opt,name=max_severity_number,json=maxSeverityNumber,proto3" json:"max_severity_number,omitempty"`
-	// A record's body, cut to 1 KiB.
+	// An example body, truncated to 1 KiB.
 	Example string `protobuf:"bytes,8,opt,name=example,proto3" json:"example,omitempty"`
-	// Records a second over the last 60 s.
+	// Records per second over the last 60 s.
 	Rate          float64 `protobuf:"fixed64,9,opt,name=rate,proto3" json:"rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1029,18 +1030,18 @@ func (x *LogTemplate) GetRate() float64 {
 	return 0
 }
 
-// ListTemplatesRequest filters.
+// ListTemplatesRequest contains optional filters.
 type ListTemplatesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name; empty: all.
+	// service.name. Empty matches all.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Least value of max_severity_number.
+	// Minimum value of max_severity_number.
 	MinSeverityNumber int32 `protobuf:"varint,2,opt,name=min_severity_number,json=minSeverityNumber,proto3" json:"min_severity_number,omitempty"`
 	// Only templates first seen at or after this.
 	FirstSeenAfter *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=first_seen_after,json=firstSeenAfter,proto3" json:"first_seen_after,omitempty"`
-	// Rows, 1 to 1000; default 100.
+	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

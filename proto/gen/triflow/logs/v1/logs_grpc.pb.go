@@ -34,20 +34,21 @@ const (
 //
 // LogsService stores every record and counts every template.
 type LogsServiceClient interface {
-	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(ctx context.Context, in *SearchLogsRequest, opts ...grpc.CallOption) (*SearchLogsResponse, error)
-	// GetLog gives a record whole, also its resource and scope. Errors: INVALID_ARGUMENT for what is no id; NOT_FOUND for a record that is
-	// deleted; DATA_LOSS for one that is damaged on disk.
+	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
+	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(ctx context.Context, in *GetLogRequest, opts ...grpc.CallOption) (*GetLogResponse, error)
-	// AggregateLogs groups records and tells how many there are in each group. Errors: INVALID_ARGUMENT with the faulty field;
-	// DEADLINE_EXCEEDED if there is too much to look at: ask for a shorter time.
+	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateLogs(ctx context.Context, in *AggregateLogsRequest, opts ...grpc.CallOption) (*AggregateLogsResponse, error)
-	// DeleteLogs deletes all records of a tenant: at once for all who read, and from the disk with what was stored at the same time. What is
-	// still on its way is stored afterwards: call again a minute after the tenant's last record. Templates and their counts stay.
-	// Errors: INVALID_ARGUMENT without a tenant.
+	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
+	// when their segment expires. Records in flight are still stored, so call it again a minute after
+	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
+	// tenant.
 	DeleteLogs(ctx context.Context, in *DeleteLogsRequest, opts ...grpc.CallOption) (*DeleteLogsResponse, error)
-	// ListTemplates lists templates, most records first. The counts of a service add up to the records it sent.
-	// Errors: INVALID_ARGUMENT with the faulty field.
+	// ListTemplates lists templates, most records first. The counts of a service add up to the
+	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(ctx context.Context, in *ListTemplatesRequest, opts ...grpc.CallOption) (*ListTemplatesResponse, error)
 }
 
@@ -115,20 +116,21 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, in *ListTemplates
 //
 // LogsService stores every record and counts every template.
 type LogsServiceServer interface {
-	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *SearchLogsRequest) (*SearchLogsResponse, error)
-	// GetLog gives a record whole, also its resource and scope. Errors: INVALID_ARGUMENT for what is no id; NOT_FOUND for a record that is
-	// deleted; DATA_LOSS for one that is damaged on disk.
+	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
+	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error)
-	// AggregateLogs groups records and tells how many there are in each group. Errors: INVALID_ARGUMENT with the faulty field;
-	// DEADLINE_EXCEEDED if there is too much to look at: ask for a shorter time.
+	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateLogs(context.Context, *AggregateLogsRequest) (*AggregateLogsResponse, error)
-	// DeleteLogs deletes all records of a tenant: at once for all who read, and from the disk with what was stored at the same time. What is
-	// still on its way is stored afterwards: call again a minute after the tenant's last record. Templates and their counts stay.
-	// Errors: INVALID_ARGUMENT without a tenant.
+	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
+	// when their segment expires. Records in flight are still stored, so call it again a minute after
+	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
+	// tenant.
 	DeleteLogs(context.Context, *DeleteLogsRequest) (*DeleteLogsResponse, error)
-	// ListTemplates lists templates, most records first. The counts of a service add up to the records it sent.
-	// Errors: INVALID_ARGUMENT with the faulty field.
+	// ListTemplates lists templates, most records first. The counts of a service add up to the
+	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error)
 	mustEmbedUnimplementedLogsServiceServer()
 }

@@ -4,7 +4,8 @@
 // 	protoc        (unknown)
 // source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 plans what to do about an incident and, once approved, does it.
+// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
+// plans.
 
 package remediationv1
 
@@ -26,19 +27,20 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RemediationState is where a plan stands. PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED; or REJECTED or EXPIRED.
+// RemediationState is the state of a plan: PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED. A
+// proposed plan can also become REJECTED or EXPIRED.
 type RemediationState int32
 
 const (
 	RemediationState_REMEDIATION_STATE_UNSPECIFIED RemediationState = 0
-	// Planned, tried dry, waiting for approval.
+	// The dry run is complete and the plan awaits approval.
 	RemediationState_REMEDIATION_STATE_PROPOSED  RemediationState = 1
 	RemediationState_REMEDIATION_STATE_APPROVED  RemediationState = 2
 	RemediationState_REMEDIATION_STATE_RUNNING   RemediationState = 3
 	RemediationState_REMEDIATION_STATE_SUCCEEDED RemediationState = 4
 	RemediationState_REMEDIATION_STATE_FAILED    RemediationState = 5
 	RemediationState_REMEDIATION_STATE_REJECTED  RemediationState = 6
-	// Nobody approved in time, or the incident ended.
+	// The approval timed out or the incident was resolved.
 	RemediationState_REMEDIATION_STATE_EXPIRED RemediationState = 7
 )
 
@@ -93,7 +95,7 @@ func (RemediationState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{0}
 }
 
-// ActionKind is what a step does.
+// ActionKind is the type of a step.
 type ActionKind int32
 
 const (
@@ -148,17 +150,16 @@ func (ActionKind) EnumDescriptor() ([]byte, []int) {
 // Step is one action of a plan.
 type Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it does.
-	Kind ActionKind `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.remediation.v1.ActionKind" json:"kind,omitempty"`
-	// Its parameters, filled in, as they will be used.
+	Kind  ActionKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.remediation.v1.ActionKind" json:"kind,omitempty"`
+	// Parameters after template expansion.
 	Parameters map[string]string `protobuf:"bytes,2,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// What it would do, from the dry run.
+	// Effect predicted by the dry run.
 	DryRun string `protobuf:"bytes,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// The dry run found that it cannot be done, and why; empty: it can.
+	// Set if the dry run failed.
 	DryRunError string `protobuf:"bytes,4,opt,name=dry_run_error,json=dryRunError,proto3" json:"dry_run_error,omitempty"`
-	// What it did; empty before.
+	// Set after the step has run.
 	Result string `protobuf:"bytes,5,opt,name=result,proto3" json:"result,omitempty"`
-	// Why it failed; empty: it did not.
+	// Set if the step failed.
 	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -239,25 +240,23 @@ func (x *Step) GetError() string {
 // Remediation is a plan for one incident.
 type Remediation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique; sorts by time.
-	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The incident.
+	// Unique ID that sorts by creation time.
+	Id         string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	IncidentId string `protobuf:"bytes,2,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
 	// Name of the playbook.
 	Playbook string `protobuf:"bytes,3,opt,name=playbook,proto3" json:"playbook,omitempty"`
 	// The cause it acts on.
-	Service    string       `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
-	CauseKind  v1.CauseKind `protobuf:"varint,5,opt,name=cause_kind,json=causeKind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"cause_kind,omitempty"`
-	Confidence float64      `protobuf:"fixed64,6,opt,name=confidence,proto3" json:"confidence,omitempty"`
-	// Where it stands.
-	State RemediationState `protobuf:"varint,7,opt,name=state,proto3,enum=triflow.remediation.v1.RemediationState" json:"state,omitempty"`
+	Service    string           `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`
+	CauseKind  v1.CauseKind     `protobuf:"varint,5,opt,name=cause_kind,json=causeKind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"cause_kind,omitempty"`
+	Confidence float64          `protobuf:"fixed64,6,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	State      RemediationState `protobuf:"varint,7,opt,name=state,proto3,enum=triflow.remediation.v1.RemediationState" json:"state,omitempty"`
 	// Actions in order; the first failure ends the plan.
 	Steps []*Step `protobuf:"bytes,8,rep,name=steps,proto3" json:"steps,omitempty"`
-	// SHA-256 of the steps and their parameters, hex; approval is for exactly this.
+	// Hex SHA-256 of the steps and their parameters. Approval is bound to this hash.
 	PlanHash string `protobuf:"bytes,9,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
-	// Who approved or rejected it.
+	// The user who approved or rejected the plan.
 	DecidedBy string `protobuf:"bytes,10,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
-	// When it was planned, when approval is no longer taken, and its last change.
+	// Creation time, approval deadline and last modification time.
 	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
@@ -386,20 +385,19 @@ func (x *Remediation) GetUpdateTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// AuditEntry is one line of the append-only record.
+// AuditEntry is an entry in the append-only audit log.
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Counts entries of the whole service, from 1.
-	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// When.
-	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// The plan.
-	RemediationId string `protobuf:"bytes,3,opt,name=remediation_id,json=remediationId,proto3" json:"remediation_id,omitempty"`
-	// What happened: proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed, rejected, expired.
+	// Sequence number across all plans, starting at 1.
+	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	RemediationId string                 `protobuf:"bytes,3,opt,name=remediation_id,json=remediationId,proto3" json:"remediation_id,omitempty"`
+	// One of proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed,
+	// rejected, expired.
 	Event string `protobuf:"bytes,4,opt,name=event,proto3" json:"event,omitempty"`
-	// Who: a name given with the approval, or "triflow".
+	// The approver's name, or "triflow".
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
-	// In a sentence.
+	// Human-readable description.
 	Detail string `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
 	// SHA-256 over the previous entry's hash and this entry, hex.
 	Hash          string `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -486,16 +484,16 @@ func (x *AuditEntry) GetHash() string {
 	return ""
 }
 
-// ListRemediationsRequest filters.
+// ListRemediationsRequest contains optional filters.
 type ListRemediationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this incident; empty: all.
+	// Filter by incident. Empty matches all.
 	IncidentId string `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
-	// Only this state; unspecified: all.
+	// Filter by state. UNSPECIFIED matches all.
 	State RemediationState `protobuf:"varint,2,opt,name=state,proto3,enum=triflow.remediation.v1.RemediationState" json:"state,omitempty"`
-	// Rows, 1 to 200; default 50.
+	// Page size, 1 to 200. Defaults to 50.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// From the previous page; the other fields must be the same.
+	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -614,11 +612,10 @@ func (x *ListRemediationsResponse) GetNextPageToken() string {
 	return ""
 }
 
-// GetRemediationRequest names a plan.
+// GetRemediationRequest identifies a plan.
 type GetRemediationRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As listed.
-	Id            string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -660,12 +657,11 @@ func (x *GetRemediationRequest) GetId() string {
 	return ""
 }
 
-// GetRemediationResponse holds the plan.
+// GetRemediationResponse contains the plan.
 type GetRemediationResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plan.
-	Remediation *Remediation `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
-	// Its audit trail, oldest first.
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Remediation *Remediation           `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
+	// The audit trail, oldest first.
 	Audit         []*AuditEntry `protobuf:"bytes,2,rep,name=audit,proto3" json:"audit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -718,11 +714,10 @@ func (x *GetRemediationResponse) GetAudit() []*AuditEntry {
 // ApproveRemediationRequest approves exactly one plan.
 type ApproveRemediationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plan.
-	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Remediation.plan_hash as read. Required.
 	PlanHash string `protobuf:"bytes,2,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
-	// Who approves, 1 to 128 bytes. Required.
+	// Name of the approving user, 1 to 128 bytes. Required.
 	Approver      string `protobuf:"bytes,3,opt,name=approver,proto3" json:"approver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -779,11 +774,10 @@ func (x *ApproveRemediationRequest) GetApprover() string {
 	return ""
 }
 
-// ApproveRemediationResponse holds the plan after the approval.
+// ApproveRemediationResponse contains the plan after the approval.
 type ApproveRemediationResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plan.
-	Remediation   *Remediation `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Remediation   *Remediation           `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,14 +819,13 @@ func (x *ApproveRemediationResponse) GetRemediation() *Remediation {
 	return nil
 }
 
-// RejectRemediationRequest ends a plan.
+// RejectRemediationRequest rejects a plan.
 type RejectRemediationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plan.
-	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Who rejects, 1 to 128 bytes. Required.
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Name of the rejecting user, 1 to 128 bytes. Required.
 	Approver string `protobuf:"bytes,2,opt,name=approver,proto3" json:"approver,omitempty"`
-	// Why, at most 1024 bytes.
+	// At most 1024 bytes.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -889,11 +882,10 @@ func (x *RejectRemediationRequest) GetReason() string {
 	return ""
 }
 
-// RejectRemediationResponse holds the plan.
+// RejectRemediationResponse contains the plan.
 type RejectRemediationResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The plan.
-	Remediation   *Remediation `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Remediation   *Remediation           `protobuf:"bytes,1,opt,name=remediation,proto3" json:"remediation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

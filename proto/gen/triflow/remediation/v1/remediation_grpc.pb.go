@@ -4,7 +4,8 @@
 // - protoc             (unknown)
 // source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 plans what to do about an incident and, once approved, does it.
+// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
+// plans.
 
 package remediationv1
 
@@ -31,16 +32,18 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RemediationService turns top causes into plans by playbooks. Nothing is done without approval.
+// RemediationService creates plans by matching playbooks against an incident's top cause. Every
+// plan requires approval.
 type RemediationServiceClient interface {
-	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(ctx context.Context, in *ListRemediationsRequest, opts ...grpc.CallOption) (*ListRemediationsResponse, error)
-	// GetRemediation gives one plan with its audit trail. Errors: NOT_FOUND.
+	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(ctx context.Context, in *GetRemediationRequest, opts ...grpc.CallOption) (*GetRemediationResponse, error)
-	// ApproveRemediation lets a proposed plan run, once. Errors: NOT_FOUND; FAILED_PRECONDITION when it is not
-	// PROPOSED any more or the hash is not the plan's (read it again); INVALID_ARGUMENT.
+	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
+	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
+	// INVALID_ARGUMENT.
 	ApproveRemediation(ctx context.Context, in *ApproveRemediationRequest, opts ...grpc.CallOption) (*ApproveRemediationResponse, error)
-	// RejectRemediation ends a proposed plan. Errors: as ApproveRemediation.
+	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
 	RejectRemediation(ctx context.Context, in *RejectRemediationRequest, opts ...grpc.CallOption) (*RejectRemediationResponse, error)
 }
 
@@ -96,16 +99,18 @@ func (c *remediationServiceClient) RejectRemediation(ctx context.Context, in *Re
 // All implementations must embed UnimplementedRemediationServiceServer
 // for forward compatibility.
 //
-// RemediationService turns top causes into plans by playbooks. Nothing is done without approval.
+// RemediationService creates plans by matching playbooks against an incident's top cause. Every
+// plan requires approval.
 type RemediationServiceServer interface {
-	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(context.Context, *ListRemediationsRequest) (*ListRemediationsResponse, error)
-	// GetRemediation gives one plan with its audit trail. Errors: NOT_FOUND.
+	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *GetRemediationRequest) (*GetRemediationResponse, error)
-	// ApproveRemediation lets a proposed plan run, once. Errors: NOT_FOUND; FAILED_PRECONDITION when it is not
-	// PROPOSED any more or the hash is not the plan's (read it again); INVALID_ARGUMENT.
+	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
+	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
+	// INVALID_ARGUMENT.
 	ApproveRemediation(context.Context, *ApproveRemediationRequest) (*ApproveRemediationResponse, error)
-	// RejectRemediation ends a proposed plan. Errors: as ApproveRemediation.
+	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
 	RejectRemediation(context.Context, *RejectRemediationRequest) (*RejectRemediationResponse, error)
 	mustEmbedUnimplementedRemediationServiceServer()
 }

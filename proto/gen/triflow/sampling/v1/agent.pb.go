@@ -4,8 +4,6 @@
 // 	protoc        (unknown)
 // source: triflow/sampling/v1/agent.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 package samplingv1
 
 import (
@@ -25,19 +23,20 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ConfigState tells how far an agent is with what it was offered.
+// ConfigState is the status of an agent's remote configuration.
 type ConfigState int32
 
 const (
-	// Nothing is meant for it, or it has not said.
+	// No document matches the agent, or it has not reported a status.
 	ConfigState_CONFIG_STATE_UNSPECIFIED ConfigState = 0
-	// It was offered another configuration than it last told of.
+	// The agent has not yet acknowledged the latest configuration.
 	ConfigState_CONFIG_STATE_OFFERED ConfigState = 1
-	// It has it, and is putting it into force.
+	// The agent is applying the configuration.
 	ConfigState_CONFIG_STATE_APPLYING ConfigState = 2
-	// It is in force.
+	// The configuration is active.
 	ConfigState_CONFIG_STATE_APPLIED ConfigState = 3
-	// It was refused; config_error says why. It is not offered again before it changes.
+	// The agent rejected the configuration (see config_error). It is not offered again until it
+	// changes.
 	ConfigState_CONFIG_STATE_FAILED ConfigState = 4
 )
 
@@ -86,30 +85,29 @@ func (ConfigState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_agent_proto_rawDescGZIP(), []int{0}
 }
 
-// Agent is what an agent has told of itself.
+// Agent is the status reported by an OpAMP agent.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits, the same for as long as the agent keeps it.
+	// The agent's instance UID, 32 lowercase hex digits.
 	InstanceId string `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	// Its attributes, as text.
+	// The attributes, as text.
 	Attributes map[string]string `protobuf:"bytes,2,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The voter that it talks to.
+	// The voter to which the agent is connected.
 	NodeId string `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Whether its WebSocket is open, or it has asked over HTTP within the last 90 s.
+	// Whether the agent has an open WebSocket or polled over HTTP in the last 90 s.
 	Connected bool `protobuf:"varint,4,opt,name=connected,proto3" json:"connected,omitempty"`
-	// When it last said something.
+	// Time of the agent's last message.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
-	// Names of the documents that are meant for it, sorted.
-	Documents []string `protobuf:"bytes,6,rep,name=documents,proto3" json:"documents,omitempty"`
-	// How far it is with them.
+	// Sorted names of the matching documents.
+	Documents   []string    `protobuf:"bytes,6,rep,name=documents,proto3" json:"documents,omitempty"`
 	ConfigState ConfigState `protobuf:"varint,7,opt,name=config_state,json=configState,proto3,enum=triflow.sampling.v1.ConfigState" json:"config_state,omitempty"`
-	// Why it could not apply them.
+	// Error reported while applying the configuration.
 	ConfigError string `protobuf:"bytes,8,opt,name=config_error,json=configError,proto3" json:"config_error,omitempty"`
-	// SHA-256 of the configuration that it runs, in hex; empty: it does not tell.
+	// Hex SHA-256 of the effective configuration, if reported.
 	EffectiveConfigHash string `protobuf:"bytes,9,opt,name=effective_config_hash,json=effectiveConfigHash,proto3" json:"effective_config_hash,omitempty"`
-	// Whether it says that it is well.
+	// Self-reported health.
 	Healthy bool `protobuf:"varint,10,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	// What it says is wrong with it.
+	// Self-reported health error.
 	HealthError   string `protobuf:"bytes,11,opt,name=health_error,json=healthError,proto3" json:"health_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -227,7 +225,7 @@ type ListAgentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 1000, default 100.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// next_page_token of the page before.
+	// The previous response's next_page_token.
 	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -277,16 +275,17 @@ func (x *ListAgentsRequest) GetPageToken() string {
 	return ""
 }
 
-// ListAgentsResponse holds a page.
+// ListAgentsResponse contains a page.
 type ListAgentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By instance id.
+	// Ordered by instance ID.
 	Agents []*Agent `protobuf:"bytes,1,rep,name=agents,proto3" json:"agents,omitempty"`
-	// Set when there are more.
+	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Voters that did not answer, whose agents are missing.
+	// Unreachable voters, whose agents are omitted.
 	MissingNodeIds []string `protobuf:"bytes,3,rep,name=missing_node_ids,json=missingNodeIds,proto3" json:"missing_node_ids,omitempty"`
-	// Services whose SDKs ask by remote sampling how much to sample, by name, at most 1000 of a voter; on the first page only.
+	// Services that use remote sampling, ordered by name, up to 1000 per voter. Set only on the first
+	// page.
 	RemoteSamplers []*RemoteSampler `protobuf:"bytes,4,rep,name=remote_samplers,json=remoteSamplers,proto3" json:"remote_samplers,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -350,12 +349,12 @@ func (x *ListAgentsResponse) GetRemoteSamplers() []*RemoteSampler {
 	return nil
 }
 
-// RemoteSampler is a service that is told how much to sample.
+// RemoteSampler is a service that polls for sampling strategies.
 type RemoteSampler struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// How often the voters have told it since they started.
-	Answers       uint64 `protobuf:"varint,2,opt,name=answers,proto3" json:"answers,omitempty"`
+	// Responses served since the voters started.
+	Responses     uint64 `protobuf:"varint,2,opt,name=responses,proto3" json:"responses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,9 +396,9 @@ func (x *RemoteSampler) GetService() string {
 	return ""
 }
 
-func (x *RemoteSampler) GetAnswers() uint64 {
+func (x *RemoteSampler) GetResponses() uint64 {
 	if x != nil {
-		return x.Answers
+		return x.Responses
 	}
 	return 0
 }
@@ -436,10 +435,10 @@ const file_triflow_sampling_v1_agent_proto_rawDesc = "" +
 	"\x06agents\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.AgentR\x06agents\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x10missing_node_ids\x18\x03 \x03(\tR\x0emissingNodeIds\x12K\n" +
-	"\x0fremote_samplers\x18\x04 \x03(\v2\".triflow.sampling.v1.RemoteSamplerR\x0eremoteSamplers\"C\n" +
+	"\x0fremote_samplers\x18\x04 \x03(\v2\".triflow.sampling.v1.RemoteSamplerR\x0eremoteSamplers\"G\n" +
 	"\rRemoteSampler\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x12\x18\n" +
-	"\aanswers\x18\x02 \x01(\x04R\aanswers*\x93\x01\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
+	"\tresponses\x18\x02 \x01(\x04R\tresponses*\x93\x01\n" +
 	"\vConfigState\x12\x1c\n" +
 	"\x18CONFIG_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CONFIG_STATE_OFFERED\x10\x01\x12\x19\n" +

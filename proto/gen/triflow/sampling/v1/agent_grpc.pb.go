@@ -4,8 +4,6 @@
 // - protoc             (unknown)
 // source: triflow/sampling/v1/agent.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 package samplingv1
 
 import (
@@ -28,11 +26,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AgentService tells of the agents (collectors, SDKs) that get their configuration from here over OpAMP. An agent is
-// offered each document "agent.NAME" that is meant for it: whose first line is "# agents: KEY=VALUE, …" with attributes
-// that it has, or "# agents: *"; without such a line, whose NAME is its service.name.
+// AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
+// "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
+// matching its attributes. Without a selector, NAME must equal the agent's service.name.
 type AgentServiceClient interface {
-	// ListAgents gives the agents that any voter has heard of since it started, by instance id. Errors: INVALID_ARGUMENT.
+	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
+	// INVALID_ARGUMENT.
 	ListAgents(ctx context.Context, in *ListAgentsRequest, opts ...grpc.CallOption) (*ListAgentsResponse, error)
 }
 
@@ -58,11 +57,12 @@ func (c *agentServiceClient) ListAgents(ctx context.Context, in *ListAgentsReque
 // All implementations must embed UnimplementedAgentServiceServer
 // for forward compatibility.
 //
-// AgentService tells of the agents (collectors, SDKs) that get their configuration from here over OpAMP. An agent is
-// offered each document "agent.NAME" that is meant for it: whose first line is "# agents: KEY=VALUE, …" with attributes
-// that it has, or "# agents: *"; without such a line, whose NAME is its service.name.
+// AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
+// "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
+// matching its attributes. Without a selector, NAME must equal the agent's service.name.
 type AgentServiceServer interface {
-	// ListAgents gives the agents that any voter has heard of since it started, by instance id. Errors: INVALID_ARGUMENT.
+	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
+	// INVALID_ARGUMENT.
 	ListAgents(context.Context, *ListAgentsRequest) (*ListAgentsResponse, error)
 	mustEmbedUnimplementedAgentServiceServer()
 }

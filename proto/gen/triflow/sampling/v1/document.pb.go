@@ -4,8 +4,6 @@
 // 	protoc        (unknown)
 // source: triflow/sampling/v1/document.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 package samplingv1
 
 import (
@@ -26,20 +24,20 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Document is a version of a named text.
+// Document is one version of a named configuration document.
 type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 128 characters of a-z, 0-9, '-', '_' and '.'.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The text, at most 1 MiB. Policy sets are JSON.
 	Content string `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
-	// Numbers the versions of this document, from 1. Output only.
+	// Version number, starting at 1. Output only.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// Compare-and-set token of this version. Output only.
 	Etag string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
 	// When it was written. Output only.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Who wrote it and why, as they say; at most 256 bytes each.
+	// Client-supplied author and change description, at most 256 bytes each.
 	Author  string `protobuf:"bytes,6,opt,name=author,proto3" json:"author,omitempty"`
 	Comment string `protobuf:"bytes,7,opt,name=comment,proto3" json:"comment,omitempty"`
 	// Set on the last version of a document that was deleted. Output only.
@@ -134,12 +132,11 @@ func (x *Document) GetDeleted() bool {
 	return false
 }
 
-// GetDocumentRequest names a document.
+// GetDocumentRequest identifies a document.
 type GetDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the current version.
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Defaults to the current version.
 	Version       uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -189,11 +186,10 @@ func (x *GetDocumentRequest) GetVersion() uint64 {
 	return 0
 }
 
-// GetDocumentResponse holds the document.
+// GetDocumentResponse contains the document.
 type GetDocumentResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// With its content.
-	Document      *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Document      *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -238,11 +234,10 @@ func (x *GetDocumentResponse) GetDocument() *Document {
 // UpdateDocumentRequest replaces a document.
 type UpdateDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The new text.
 	Content string `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
-	// The etag of the version that was read; empty: the document does not exist yet.
+	// The etag of the version that was read. Empty if the document does not exist yet.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
 	// As in Document.
 	Author        string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
@@ -316,11 +311,10 @@ func (x *UpdateDocumentRequest) GetComment() string {
 	return ""
 }
 
-// UpdateDocumentResponse holds the new version.
+// UpdateDocumentResponse contains the new version.
 type UpdateDocumentResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// With its content.
-	Document      *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Document      *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,11 +356,10 @@ func (x *UpdateDocumentResponse) GetDocument() *Document {
 	return nil
 }
 
-// DeleteDocumentRequest names a document.
+// DeleteDocumentRequest identifies a document.
 type DeleteDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The etag of the version that was read. Required.
 	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -457,7 +450,7 @@ func (*DeleteDocumentResponse) Descriptor() ([]byte, []int) {
 // ListDocumentsRequest selects documents.
 type ListDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the names begin with; empty: all.
+	// Name prefix. Empty matches all.
 	Prefix        string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -546,11 +539,10 @@ func (x *ListDocumentsResponse) GetDocuments() []*Document {
 	return nil
 }
 
-// ListDocumentVersionsRequest names a document.
+// ListDocumentVersionsRequest identifies a document.
 type ListDocumentVersionsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -638,14 +630,14 @@ func (x *ListDocumentVersionsResponse) GetVersions() []*Document {
 	return nil
 }
 
-// DiffDocumentRequest names two versions.
+// DiffDocumentRequest identifies two versions.
 type DiffDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The document's name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the one before to_version.
+	// Defaults to the version before to_version.
 	FromVersion uint64 `protobuf:"varint,2,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
-	// 0: the current one.
+	// Defaults to the current version.
 	ToVersion     uint64 `protobuf:"varint,3,opt,name=to_version,json=toVersion,proto3" json:"to_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -702,10 +694,10 @@ func (x *DiffDocumentRequest) GetToVersion() uint64 {
 	return 0
 }
 
-// DiffDocumentResponse tells the difference.
+// DiffDocumentResponse contains the diff.
 type DiffDocumentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In the unified format; empty when they are equal.
+	// Unified diff. Empty if the versions are equal.
 	Diff          string `protobuf:"bytes,1,opt,name=diff,proto3" json:"diff,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -748,12 +740,11 @@ func (x *DiffDocumentResponse) GetDiff() string {
 	return ""
 }
 
-// RollbackDocumentRequest names the version to go back to.
+// RollbackDocumentRequest identifies the version to restore.
 type RollbackDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The document's name.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The version whose content is wanted.
+	Name    string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The etag of the current version. Required.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
@@ -821,11 +812,10 @@ func (x *RollbackDocumentRequest) GetAuthor() string {
 	return ""
 }
 
-// RollbackDocumentResponse holds the new version.
+// RollbackDocumentResponse contains the new version.
 type RollbackDocumentResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// With its content.
-	Document      *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Document      *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -870,7 +860,7 @@ func (x *RollbackDocumentResponse) GetDocument() *Document {
 // WatchDocumentsRequest selects documents.
 type WatchDocumentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the names begin with; empty: all.
+	// Name prefix. Empty matches all.
 	Prefix        string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -913,11 +903,10 @@ func (x *WatchDocumentsRequest) GetPrefix() string {
 	return ""
 }
 
-// WatchDocumentsResponse carries one document.
+// WatchDocumentsResponse contains one document.
 type WatchDocumentsResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// With its content.
-	Document      *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Document      *Document              `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -959,17 +948,17 @@ func (x *WatchDocumentsResponse) GetDocument() *Document {
 	return nil
 }
 
-// Lease is what one holder has for a time.
+// Lease is an exclusive lock with an expiry time.
 type Lease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 256 bytes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Who holds it, 1 to 256 bytes.
+	// 1 to 256 bytes.
 	Holder string `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
-	// Grows with each new holder of any lease: what acts under a lease carries it along, so that who held it before can be
-	// refused.
+	// Fencing token. It increases whenever any lease gets a new holder, so that requests from a
+	// previous holder can be rejected.
 	Token uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	// When it ends unless it is renewed.
+	// When the lease expires unless renewed.
 	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1033,7 +1022,7 @@ func (x *Lease) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// AcquireLeaseRequest asks for a lease.
+// AcquireLeaseRequest acquires or renews a lease.
 type AcquireLeaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in Lease.
@@ -1096,11 +1085,10 @@ func (x *AcquireLeaseRequest) GetTtl() *durationpb.Duration {
 	return nil
 }
 
-// AcquireLeaseResponse holds the lease.
+// AcquireLeaseResponse contains the lease.
 type AcquireLeaseResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As it stands now.
-	Lease         *Lease `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lease         *Lease                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1142,7 +1130,7 @@ func (x *AcquireLeaseResponse) GetLease() *Lease {
 	return nil
 }
 
-// ReleaseLeaseRequest gives a lease back.
+// ReleaseLeaseRequest releases a lease.
 type ReleaseLeaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in Lease.
@@ -1236,7 +1224,7 @@ func (*ReleaseLeaseResponse) Descriptor() ([]byte, []int) {
 // ListLeasesRequest selects leases.
 type ListLeasesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the names begin with; empty: all.
+	// Name prefix. Empty matches all.
 	Prefix        string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1282,7 +1270,7 @@ func (x *ListLeasesRequest) GetPrefix() string {
 // ListLeasesResponse lists leases.
 type ListLeasesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By name.
+	// Ordered by name.
 	Leases        []*Lease `protobuf:"bytes,1,rep,name=leases,proto3" json:"leases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

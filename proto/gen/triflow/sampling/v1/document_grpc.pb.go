@@ -4,8 +4,6 @@
 // - protoc             (unknown)
 // source: triflow/sampling/v1/document.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 package samplingv1
 
 import (
@@ -35,28 +33,32 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// DocumentService keeps versioned documents in the Raft log that also has the decisions. "policies" and "trial" are the
-// policy sets, "thresholds" what budgets come to, "agent.NAME" the configuration offered to an agent over OpAMP,
-// "remote-sampling" what SDKs are told; further names are the users'. Any voter may be asked.
+// DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+//
+// Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
+// from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling
+// strategies).
 type DocumentServiceClient interface {
-	// GetDocument gives a document, or one of its versions. Errors: NOT_FOUND.
+	// GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
 	GetDocument(ctx context.Context, in *GetDocumentRequest, opts ...grpc.CallOption) (*GetDocumentResponse, error)
-	// UpdateDocument writes the next version if the etag is that of the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdateDocument writes a new version if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdateDocument(ctx context.Context, in *UpdateDocumentRequest, opts ...grpc.CallOption) (*UpdateDocumentResponse, error)
-	// DeleteDocument ends a document; its versions stay readable until they are pushed out. Errors: as UpdateDocument, and
-	// FAILED_PRECONDITION for "policies".
+	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
+	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(ctx context.Context, in *DeleteDocumentRequest, opts ...grpc.CallOption) (*DeleteDocumentResponse, error)
-	// ListDocuments gives all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name.
 	ListDocuments(ctx context.Context, in *ListDocumentsRequest, opts ...grpc.CallOption) (*ListDocumentsResponse, error)
-	// ListDocumentVersions gives the versions that are kept, without their content, newest first. Errors: NOT_FOUND.
+	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
+	// Errors: NOT_FOUND.
 	ListDocumentVersions(ctx context.Context, in *ListDocumentVersionsRequest, opts ...grpc.CallOption) (*ListDocumentVersionsResponse, error)
 	// DiffDocument compares two versions. Errors: NOT_FOUND.
 	DiffDocument(ctx context.Context, in *DiffDocumentRequest, opts ...grpc.CallOption) (*DiffDocumentResponse, error)
-	// RollbackDocument writes the content of an earlier version as the next one. Errors: as UpdateDocument, and NOT_FOUND.
+	// RollbackDocument writes the content of an earlier version as the next one. Errors: same as
+	// UpdateDocument, and NOT_FOUND.
 	RollbackDocument(ctx context.Context, in *RollbackDocumentRequest, opts ...grpc.CallOption) (*RollbackDocumentResponse, error)
-	// WatchDocuments sends all documents that fit as they are, then each change in order. A reader that is too slow misses
-	// versions in between, never the last one.
+	// WatchDocuments sends the current version of each matching document, then each change in order.
+	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(ctx context.Context, in *WatchDocumentsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchDocumentsResponse], error)
 }
 
@@ -161,28 +163,32 @@ type DocumentService_WatchDocumentsClient = grpc.ServerStreamingClient[WatchDocu
 // All implementations must embed UnimplementedDocumentServiceServer
 // for forward compatibility.
 //
-// DocumentService keeps versioned documents in the Raft log that also has the decisions. "policies" and "trial" are the
-// policy sets, "thresholds" what budgets come to, "agent.NAME" the configuration offered to an agent over OpAMP,
-// "remote-sampling" what SDKs are told; further names are the users'. Any voter may be asked.
+// DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+//
+// Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
+// from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling
+// strategies).
 type DocumentServiceServer interface {
-	// GetDocument gives a document, or one of its versions. Errors: NOT_FOUND.
+	// GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
 	GetDocument(context.Context, *GetDocumentRequest) (*GetDocumentResponse, error)
-	// UpdateDocument writes the next version if the etag is that of the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdateDocument writes a new version if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdateDocument(context.Context, *UpdateDocumentRequest) (*UpdateDocumentResponse, error)
-	// DeleteDocument ends a document; its versions stay readable until they are pushed out. Errors: as UpdateDocument, and
-	// FAILED_PRECONDITION for "policies".
+	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
+	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *DeleteDocumentRequest) (*DeleteDocumentResponse, error)
-	// ListDocuments gives all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name.
 	ListDocuments(context.Context, *ListDocumentsRequest) (*ListDocumentsResponse, error)
-	// ListDocumentVersions gives the versions that are kept, without their content, newest first. Errors: NOT_FOUND.
+	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
+	// Errors: NOT_FOUND.
 	ListDocumentVersions(context.Context, *ListDocumentVersionsRequest) (*ListDocumentVersionsResponse, error)
 	// DiffDocument compares two versions. Errors: NOT_FOUND.
 	DiffDocument(context.Context, *DiffDocumentRequest) (*DiffDocumentResponse, error)
-	// RollbackDocument writes the content of an earlier version as the next one. Errors: as UpdateDocument, and NOT_FOUND.
+	// RollbackDocument writes the content of an earlier version as the next one. Errors: same as
+	// UpdateDocument, and NOT_FOUND.
 	RollbackDocument(context.Context, *RollbackDocumentRequest) (*RollbackDocumentResponse, error)
-	// WatchDocuments sends all documents that fit as they are, then each change in order. A reader that is too slow misses
-	// versions in between, never the last one.
+	// WatchDocuments sends the current version of each matching document, then each change in order.
+	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(*WatchDocumentsRequest, grpc.ServerStreamingServer[WatchDocumentsResponse]) error
 	mustEmbedUnimplementedDocumentServiceServer()
 }
@@ -432,13 +438,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeaseService gives out what only one may have at a time. A lease ends by itself, by the log's time.
+// LeaseService grants exclusive leases. Expiry uses the timestamps in the Raft log.
 type LeaseServiceClient interface {
-	// AcquireLease takes a lease, or renews it for who holds it. Errors: ABORTED while another holds it, naming the holder.
+	// AcquireLease acquires or renews a lease. Errors: ABORTED, naming the holder, if it is held by
+	// another client.
 	AcquireLease(ctx context.Context, in *AcquireLeaseRequest, opts ...grpc.CallOption) (*AcquireLeaseResponse, error)
-	// ReleaseLease gives it back. Releasing what one does not hold changes nothing.
+	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(ctx context.Context, in *ReleaseLeaseRequest, opts ...grpc.CallOption) (*ReleaseLeaseResponse, error)
-	// ListLeases gives those that are held.
+	// ListLeases returns the active leases.
 	ListLeases(ctx context.Context, in *ListLeasesRequest, opts ...grpc.CallOption) (*ListLeasesResponse, error)
 }
 
@@ -484,13 +491,14 @@ func (c *leaseServiceClient) ListLeases(ctx context.Context, in *ListLeasesReque
 // All implementations must embed UnimplementedLeaseServiceServer
 // for forward compatibility.
 //
-// LeaseService gives out what only one may have at a time. A lease ends by itself, by the log's time.
+// LeaseService grants exclusive leases. Expiry uses the timestamps in the Raft log.
 type LeaseServiceServer interface {
-	// AcquireLease takes a lease, or renews it for who holds it. Errors: ABORTED while another holds it, naming the holder.
+	// AcquireLease acquires or renews a lease. Errors: ABORTED, naming the holder, if it is held by
+	// another client.
 	AcquireLease(context.Context, *AcquireLeaseRequest) (*AcquireLeaseResponse, error)
-	// ReleaseLease gives it back. Releasing what one does not hold changes nothing.
+	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *ReleaseLeaseRequest) (*ReleaseLeaseResponse, error)
-	// ListLeases gives those that are held.
+	// ListLeases returns the active leases.
 	ListLeases(context.Context, *ListLeasesRequest) (*ListLeasesResponse, error)
 	mustEmbedUnimplementedLeaseServiceServer()
 }

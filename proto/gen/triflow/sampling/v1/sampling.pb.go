@@ -4,7 +4,8 @@
 // 	protoc        (unknown)
 // source: triflow/sampling/v1/sampling.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
+// Package triflow.sampling.v1 records one binding sampling decision per trace, replicated with
+// Raft.
 
 package samplingv1
 
@@ -26,14 +27,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Verdict is what was decided about a trace.
+// Verdict is the result of a sampling decision.
 type Verdict int32
 
 const (
 	Verdict_VERDICT_UNSPECIFIED Verdict = 0
 	Verdict_VERDICT_KEEP        Verdict = 1
 	Verdict_VERDICT_DROP        Verdict = 2
-	// The trace is older than what is remembered: it was decided and forgotten, or came much too late. Nothing is decided.
+	// No decision was made because the trace is older than the decision retention.
 	Verdict_VERDICT_FORGOTTEN Verdict = 3
 )
 
@@ -80,7 +81,7 @@ func (Verdict) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{0}
 }
 
-// StatusCode is a span status as OTLP numbers it, shifted by one so that zero means "not given".
+// StatusCode is the OTLP span status code plus one, so that zero means unspecified.
 type StatusCode int32
 
 const (
@@ -133,19 +134,19 @@ func (StatusCode) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{1}
 }
 
-// Completeness tells what was missing of a trace when it was judged.
+// Completeness describes the spans missing from a trace at decision time.
 type Completeness int32
 
 const (
-	// Nobody said it: the trace was still open, or judged by its facts.
+	// Unknown: the trace was still live or was evaluated from TraceFacts.
 	Completeness_COMPLETENESS_UNSPECIFIED Completeness = 0
-	// Its root had come, and every parent.
+	// The root and all parents were present.
 	Completeness_COMPLETENESS_COMPLETE Completeness = 1
-	// No root span had come.
+	// The root was missing.
 	Completeness_COMPLETENESS_NO_ROOT Completeness = 2
-	// Parents that spans name had not come.
+	// At least one parent was missing.
 	Completeness_COMPLETENESS_NO_PARENT Completeness = 3
-	// Neither the root nor all parents had come.
+	// The root and at least one parent were missing.
 	Completeness_COMPLETENESS_NO_ROOT_NO_PARENT Completeness = 4
 )
 
@@ -194,14 +195,13 @@ func (Completeness) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{2}
 }
 
-// ProposalKind says what proposals may change.
+// ProposalKind controls whether proposals can replace existing decisions.
 type ProposalKind int32
 
 const (
-	// Traces that are not decided yet get the proposed decision.
+	// Proposals apply only to undecided traces.
 	ProposalKind_PROPOSAL_KIND_UNSPECIFIED ProposalKind = 0
-	// Also a drop becomes the proposed keep, once per trace: for an error in a late span, and for what was kept while no
-	// voter could be asked.
+	// A proposed keep also replaces a drop. Used for late error spans and provisional keeps.
 	ProposalKind_PROPOSAL_KIND_UPGRADE ProposalKind = 1
 )
 
@@ -244,17 +244,17 @@ func (ProposalKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{3}
 }
 
-// Scope says which spans may fit the conditions of a list.
+// Scope selects the spans against which a condition list is evaluated.
 type Scope int32
 
 const (
-	// TRACE.
+	// Same as TRACE.
 	Scope_SCOPE_UNSPECIFIED Scope = 0
-	// Each condition may be met by another span.
+	// Each condition may match a different span.
 	Scope_SCOPE_TRACE Scope = 1
-	// One span has to meet them all.
+	// A single span must match all conditions.
 	Scope_SCOPE_SPAN Scope = 2
-	// The root has to meet them all.
+	// The root span must match all conditions.
 	Scope_SCOPE_ROOT Scope = 3
 )
 
@@ -301,7 +301,7 @@ func (Scope) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{4}
 }
 
-// LatencyMeasure names what is measured.
+// LatencyMeasure selects the duration that a LatencyRule compares.
 type LatencyMeasure int32
 
 const (
@@ -310,7 +310,7 @@ const (
 	LatencyMeasure_LATENCY_MEASURE_ROOT LatencyMeasure = 1
 	// From the earliest start to the latest end, asynchronous tail included.
 	LatencyMeasure_LATENCY_MEASURE_RANGE LatencyMeasure = 2
-	// The time for which spans worked on the critical path: without the gaps in which a message waited.
+	// Span time on the critical path, excluding gaps such as time in a queue.
 	LatencyMeasure_LATENCY_MEASURE_CRITICAL_PATH LatencyMeasure = 3
 )
 
@@ -357,7 +357,7 @@ func (LatencyMeasure) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{5}
 }
 
-// AttributeSource says what carries an attribute.
+// AttributeSource is the location of an attribute.
 type AttributeSource int32
 
 const (
@@ -417,14 +417,15 @@ func (AttributeSource) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{6}
 }
 
-// TraceFacts is what is known of a trace when its decision is asked.
+// TraceFacts holds the properties of a trace that policies evaluate.
 type TraceFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits, not all zero.
+	// 32 lowercase hex digits, not all zero.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// Randomness from tracestate `ot=rv:`, 14 hex digits; empty: the last 7 bytes of the trace id.
+	// Randomness from tracestate `ot=rv:`, 14 hex digits. Defaults to the last 7 bytes of the trace
+	// ID.
 	Randomness string `protobuf:"bytes,2,opt,name=randomness,proto3" json:"randomness,omitempty"`
-	// Smallest threshold from tracestate `ot=th:` among the spans, 1 to 14 hex digits; empty: none came.
+	// Smallest tracestate `ot=th:` threshold among the spans, 1 to 14 hex digits. Empty if absent.
 	IncomingThreshold string `protobuf:"bytes,3,opt,name=incoming_threshold,json=incomingThreshold,proto3" json:"incoming_threshold,omitempty"`
 	// Duration of the root span; unset when no root was seen.
 	RootDuration *durationpb.Duration `protobuf:"bytes,4,opt,name=root_duration,json=rootDuration,proto3" json:"root_duration,omitempty"`
@@ -440,11 +441,11 @@ type TraceFacts struct {
 	RootOperation string `protobuf:"bytes,9,opt,name=root_operation,json=rootOperation,proto3" json:"root_operation,omitempty"`
 	// Services with a span in the trace, sorted.
 	Services []string `protobuf:"bytes,10,rep,name=services,proto3" json:"services,omitempty"`
-	// Values of the attributes that the policies in force ask for (PolicySet.attribute_keys), from spans and resources.
+	// Span and resource values of the attributes in PolicySet.attribute_keys.
 	Attributes []*AttributeFact `protobuf:"bytes,11,rep,name=attributes,proto3" json:"attributes,omitempty"`
-	// Time on the critical path; unset: not known.
+	// Time on the critical path, if known.
 	CriticalPathDuration *durationpb.Duration `protobuf:"bytes,12,opt,name=critical_path_duration,json=criticalPathDuration,proto3" json:"critical_path_duration,omitempty"`
-	// What the spans take as OTLP, in bytes.
+	// Encoded OTLP size of the spans.
 	SizeBytes     uint64 `protobuf:"varint,13,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -626,31 +627,31 @@ func (x *AttributeFact) GetValues() []string {
 	return nil
 }
 
-// Decision is the binding answer about one trace.
+// Decision is the binding sampling decision for a trace.
 type Decision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 32 lower-case hex digits.
+	// 32 lowercase hex digits.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// Keep or drop.
 	Verdict Verdict `protobuf:"varint,2,opt,name=verdict,proto3,enum=triflow.sampling.v1.Verdict" json:"verdict,omitempty"`
 	// Name of the policy that set the threshold; empty when none matched.
 	Policy string `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
-	// Why, in a sentence.
+	// Human-readable explanation.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
-	// OpenTelemetry rejection threshold, 1 to 14 hex digits without trailing zeros ("0" = 100 %); empty when no policy matched.
+	// OpenTelemetry rejection threshold, 1 to 14 hex digits without trailing zeros ("0" = 100 %);
+	// empty when no policy matched.
 	Threshold string `protobuf:"bytes,5,opt,name=threshold,proto3" json:"threshold,omitempty"`
-	// How many traces a kept one stands for: 2^56 / (2^56 − threshold). 0 for a dropped one.
+	// Number of traces a kept trace represents: 2^56 / (2^56 − threshold). 0 if dropped.
 	AdjustedCount float64 `protobuf:"fixed64,6,opt,name=adjusted_count,json=adjustedCount,proto3" json:"adjusted_count,omitempty"`
-	// The policy set it was judged by.
+	// Epoch of the evaluated policy set.
 	Epoch uint64 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The Raft term of the leader that proposed it.
 	Term uint64 `protobuf:"varint,8,opt,name=term,proto3" json:"term,omitempty"`
 	// The leader's clock when it proposed.
 	DecideTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=decide_time,json=decideTime,proto3" json:"decide_time,omitempty"`
-	// Set when the trace was dropped first and this keep replaced it: a later span failed, or a node had kept it while it
-	// could not ask.
+	// Whether a drop was changed to a keep, because of a late error span or a provisional keep.
 	Upgraded bool `protobuf:"varint,10,opt,name=upgraded,proto3" json:"upgraded,omitempty"`
-	// What was missing of the trace when it was judged. Of a kept one assembly knows what has come since.
+	// Completeness at decision time. For a kept trace, assembly reports the current state.
 	Completeness  Completeness `protobuf:"varint,11,opt,name=completeness,proto3,enum=triflow.sampling.v1.Completeness" json:"completeness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -763,22 +764,21 @@ func (x *Decision) GetCompleteness() Completeness {
 	return Completeness_COMPLETENESS_UNSPECIFIED
 }
 
-// Proposals are decisions that the asker worked out itself, by the policies of one epoch. The lists have one element per
-// trace, in the same order.
+// Proposals is a batch of decisions evaluated by the caller. trace_ids, outcome_indexes and
+// start_seconds have one element per trace, in the same order.
 type Proposals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The epoch they were judged by.
+	// Epoch of the evaluated policy set.
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// What was decided, each different outcome once. At most 4096.
+	// Distinct outcomes, at most 4096.
 	Outcomes []*Outcome `protobuf:"bytes,2,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
-	// Trace ids, 16 bytes each without a separator, 1 to 4096 of them.
+	// 1 to 4096 concatenated 16-byte trace IDs.
 	TraceIds []byte `protobuf:"bytes,3,opt,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	// Which of the outcomes, from 0.
+	// Zero-based indexes into outcomes.
 	OutcomeIndexes []uint32 `protobuf:"varint,4,rep,packed,name=outcome_indexes,json=outcomeIndexes,proto3" json:"outcome_indexes,omitempty"`
-	// The earliest start among the spans, in seconds since 1970. One older than all that is remembered is answered
-	// FORGOTTEN, since it may have been decided before.
-	StartSeconds []uint32 `protobuf:"varint,5,rep,packed,name=start_seconds,json=startSeconds,proto3" json:"start_seconds,omitempty"`
-	// What they may change.
+	// Earliest span start, in Unix seconds. A trace older than the decision retention gets FORGOTTEN,
+	// because an earlier decision may have expired.
+	StartSeconds  []uint32     `protobuf:"varint,5,rep,packed,name=start_seconds,json=startSeconds,proto3" json:"start_seconds,omitempty"`
 	Kind          ProposalKind `protobuf:"varint,6,opt,name=kind,proto3,enum=triflow.sampling.v1.ProposalKind" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -856,18 +856,17 @@ func (x *Proposals) GetKind() ProposalKind {
 	return ProposalKind_PROPOSAL_KIND_UNSPECIFIED
 }
 
-// Outcome is what policies make of a trace.
+// Outcome is the result of evaluating policies on a trace.
 type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keep or drop.
 	Verdict Verdict `protobuf:"varint,1,opt,name=verdict,proto3,enum=triflow.sampling.v1.Verdict" json:"verdict,omitempty"`
 	// Name of the policy that set the threshold; empty when none matched. At most 64 bytes.
 	Policy string `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
-	// Why, in a sentence of at most 256 bytes.
+	// Human-readable explanation, at most 256 bytes.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// As in Decision.
-	Threshold string `protobuf:"bytes,4,opt,name=threshold,proto3" json:"threshold,omitempty"`
-	// What is missing of the traces with this outcome.
+	Threshold     string       `protobuf:"bytes,4,opt,name=threshold,proto3" json:"threshold,omitempty"`
 	Completeness  Completeness `protobuf:"varint,5,opt,name=completeness,proto3,enum=triflow.sampling.v1.Completeness" json:"completeness,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -938,12 +937,12 @@ func (x *Outcome) GetCompleteness() Completeness {
 	return Completeness_COMPLETENESS_UNSPECIFIED
 }
 
-// EarlierDecision is one that stands in place of what was proposed.
+// EarlierDecision is an existing decision that overrides a proposal.
 type EarlierDecision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Which of the proposals, from 0.
+	// Zero-based index of the proposal.
 	Index uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// What stands.
+	// The binding decision.
 	Decision      *Decision `protobuf:"bytes,2,opt,name=decision,proto3" json:"decision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -993,12 +992,12 @@ func (x *EarlierDecision) GetDecision() *Decision {
 	return nil
 }
 
-// DecideRequest carries traces to decide: facts to be judged here, or proposals.
+// DecideRequest contains either trace facts for the server to evaluate, or proposals.
 type DecideRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 4096 traces, if there are no proposals.
 	Traces []*TraceFacts `protobuf:"bytes,1,rep,name=traces,proto3" json:"traces,omitempty"`
-	// Decisions worked out by the asker, if there are no traces.
+	// Decisions evaluated by the caller. Mutually exclusive with traces.
 	Proposals     *Proposals `protobuf:"bytes,2,opt,name=proposals,proto3" json:"proposals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1053,9 +1052,9 @@ type DecideResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The binding decisions on traces; empty for proposals.
 	Decisions []*Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
-	// The epoch now in force; a caller that knows an older one reads the policies again.
+	// The active epoch. A caller with an older epoch must reload the policies.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Of proposals, those that did not come to stand. All others are binding as proposed.
+	// Proposals that were overridden. All others are binding as proposed.
 	Earlier       []*EarlierDecision `protobuf:"bytes,3,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1149,10 +1148,10 @@ func (*WatchDecisionsRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{8}
 }
 
-// WatchDecisionsResponse carries some decisions, at most those of one entry of the log.
+// WatchDecisionsResponse contains decisions from one Raft log entry.
 type WatchDecisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// New or upgraded decisions, in the order in which they came to stand.
+	// New or upgraded decisions in commit order.
 	Decisions     []*Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1195,10 +1194,10 @@ func (x *WatchDecisionsResponse) GetDecisions() []*Decision {
 	return nil
 }
 
-// BatchGetDecisionsRequest names traces.
+// BatchGetDecisionsRequest identifies traces.
 type BatchGetDecisionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 4096 trace ids of 32 hex digits.
+	// 1 to 4096 trace IDs of 32 hex digits.
 	TraceIds      []string `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1241,12 +1240,12 @@ func (x *BatchGetDecisionsRequest) GetTraceIds() []string {
 	return nil
 }
 
-// BatchGetDecisionsResponse answers for each trace id either way.
+// BatchGetDecisionsResponse lists each requested trace in one of its two fields.
 type BatchGetDecisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Decisions found.
 	Decisions []*Decision `protobuf:"bytes,1,rep,name=decisions,proto3" json:"decisions,omitempty"`
-	// Traces that are undecided or forgotten.
+	// Traces that are undecided or whose decision has expired.
 	UnknownTraceIds []string `protobuf:"bytes,2,rep,name=unknown_trace_ids,json=unknownTraceIds,proto3" json:"unknown_trace_ids,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1296,7 +1295,7 @@ func (x *BatchGetDecisionsResponse) GetUnknownTraceIds() []string {
 	return nil
 }
 
-// GetDecisionRequest names a trace.
+// GetDecisionRequest identifies a trace.
 type GetDecisionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hex digits.
@@ -1342,7 +1341,7 @@ func (x *GetDecisionRequest) GetTraceId() string {
 	return ""
 }
 
-// GetDecisionResponse holds the decision.
+// GetDecisionResponse contains the decision.
 type GetDecisionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The binding decision.
@@ -1391,25 +1390,25 @@ func (x *GetDecisionResponse) GetDecision() *Decision {
 // PolicySet is an ordered list of policies, versioned as a whole.
 type PolicySet struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Every policy is tried; the smallest threshold of those that match decides, so that counts stay unbiased.
-	// At most 100. With none that matches, a trace is dropped.
+	// At most 100 policies. The smallest threshold among the matching policies applies, which keeps
+	// adjusted counts unbiased. A trace that matches none is dropped.
 	Policies []*Policy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	// Numbers the sets, from 1. Output only.
+	// Version of the set, starting at 1. Output only.
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Compare-and-set token of this version. Output only.
 	Etag string `protobuf:"bytes,3,opt,name=etag,proto3" json:"etag,omitempty"`
-	// When it came into force. Output only.
+	// When the set became active. Output only.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Attributes that the policies look at, sorted. Output only.
+	// Sorted attribute keys referenced by the policies. Output only.
 	AttributeKeys []string `protobuf:"bytes,5,rep,name=attribute_keys,json=attributeKeys,proto3" json:"attribute_keys,omitempty"`
-	// What policies share, by name; at most 20.
+	// Up to 20 budgets that policies reference by name.
 	Budgets []*Budget `protobuf:"bytes,6,rep,name=budgets,proto3" json:"budgets,omitempty"`
-	// Whether an error in a late span of a dropped trace makes it kept, once. Spans that were dropped stay away.
+	// Whether a late error span changes a drop to a keep. Spans already dropped are not recovered.
 	UpgradeLateErrors bool `protobuf:"varint,7,opt,name=upgrade_late_errors,json=upgradeLateErrors,proto3" json:"upgrade_late_errors,omitempty"`
-	// Thresholds of the policies with a budget, as last worked out. Output only.
+	// Current thresholds of the policies with a budget. Output only.
 	Thresholds []*KeyThreshold `protobuf:"bytes,8,rep,name=thresholds,proto3" json:"thresholds,omitempty"`
-	// The set on trial, if there is one: to be judged by as well, and reported. Output only.
-	Trial         *PolicySet `protobuf:"bytes,9,opt,name=trial,proto3" json:"trial,omitempty"`
+	// The shadow policy set, if any. Output only.
+	Shadow        *PolicySet `protobuf:"bytes,9,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1500,21 +1499,21 @@ func (x *PolicySet) GetThresholds() []*KeyThreshold {
 	return nil
 }
 
-func (x *PolicySet) GetTrial() *PolicySet {
+func (x *PolicySet) GetShadow() *PolicySet {
 	if x != nil {
-		return x.Trial
+		return x.Shadow
 	}
 	return nil
 }
 
-// Budget is how much all the policies that name it may keep together, over all nodes. It is shared among their keys by
-// weighted fairness: what one does not use, the others get, and a key's weight grows with the logarithm of its traffic,
-// so that rare ones stay.
+// Budget is a cluster-wide limit on the traffic kept by the policies that reference it. It is
+// divided among their keys by weighted fair sharing. A key's weight grows with the logarithm of its
+// traffic, so rare keys remain represented.
 type Budget struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique in the set; the same characters as for policies.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// What is limited. Required.
+	// The limit. Required.
 	//
 	// Types that are valid to be assigned to Target:
 	//
@@ -1612,22 +1611,22 @@ type isBudget_Target interface {
 }
 
 type Budget_TracesPerSecond struct {
-	// Kept traces a second, more than 0.
+	// Kept traces per second, greater than 0.
 	TracesPerSecond float64 `protobuf:"fixed64,2,opt,name=traces_per_second,json=tracesPerSecond,proto3,oneof"`
 }
 
 type Budget_SpansPerSecond struct {
-	// Kept spans a second, more than 0.
+	// Kept spans per second, greater than 0.
 	SpansPerSecond float64 `protobuf:"fixed64,3,opt,name=spans_per_second,json=spansPerSecond,proto3,oneof"`
 }
 
 type Budget_BytesPerSecond struct {
-	// Kept bytes a second, more than 0.
+	// Kept bytes per second, greater than 0.
 	BytesPerSecond float64 `protobuf:"fixed64,4,opt,name=bytes_per_second,json=bytesPerSecond,proto3,oneof"`
 }
 
 type Budget_Ratio struct {
-	// Share of all matching traces, over 0 to 1.
+	// Fraction of matching traces, in (0, 1].
 	Ratio float64 `protobuf:"fixed64,5,opt,name=ratio,proto3,oneof"`
 }
 
@@ -1644,7 +1643,7 @@ type KeyThreshold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the policy.
 	Policy string `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
-	// Values of Policy.key_fields, joined by U+001F; empty for a policy without.
+	// Values of Policy.key_fields joined by U+001F. Empty if the policy has no key fields.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// As in Decision.
 	Threshold     string `protobuf:"bytes,3,opt,name=threshold,proto3" json:"threshold,omitempty"`
@@ -1703,12 +1702,12 @@ func (x *KeyThreshold) GetThreshold() string {
 	return ""
 }
 
-// Policy selects traces and says which share of them to keep.
+// Policy selects traces and sets the fraction to keep.
 type Policy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unique in the set; 1 to 64 characters of a-z, 0-9, '-', '_', '.', and '/'.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// What the policy selects. Required.
+	// The matching rule. Required.
 	//
 	// Types that are valid to be assigned to Rule:
 	//
@@ -1727,11 +1726,11 @@ type Policy struct {
 	//	*Policy_NoneOf
 	//	*Policy_Expression
 	Rule isPolicy_Rule `protobuf_oneof:"rule"`
-	// Limits the policy to traces with a span of this service; empty: all.
+	// Limits the policy to traces with a span of this service. Empty matches all.
 	Service string `protobuf:"bytes,7,opt,name=service,proto3" json:"service,omitempty"`
-	// After this the policy does not match any more; unset: never.
+	// Optional time after which the policy stops matching.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	// How much of what matches is kept. Unset: all.
+	// The amount of matching traffic to keep. Defaults to all.
 	//
 	// Types that are valid to be assigned to Share:
 	//
@@ -1739,15 +1738,14 @@ type Policy struct {
 	//	*Policy_Budget
 	//	*Policy_Drop
 	Share isPolicy_Share `protobuf_oneof:"share"`
-	// With a budget: the part of it that this policy gets when there is not enough for all, against the weights of the
-	// others. More than 0; 0 is 1.
+	// Relative weight of this policy within its budget. Must be positive; defaults to 1.
 	Weight float64 `protobuf:"fixed64,23,opt,name=weight,proto3" json:"weight,omitempty"`
-	// With a budget: what to tell traces apart by, each kind with a threshold of its own. "service", "operation" and "status"
-	// of the root, or an attribute as "span.KEY" or "resource.KEY" of the root. At most 8; 500 keys a policy, further ones
-	// share one.
+	// Up to 8 root span fields that divide a budget into keys with separate thresholds: "service",
+	// "operation", "status", "span.KEY" or "resource.KEY". Keys beyond 500 per policy share an
+	// overflow key.
 	KeyFields []string `protobuf:"bytes,24,rep,name=key_fields,json=keyFields,proto3" json:"key_fields,omitempty"`
-	// Matches only traces that no policy before it matches. Set on all but the first, it makes a list in which the first match
-	// decides.
+	// Match only traces that no earlier policy matches. Set it on all policies but the first for
+	// first-match semantics.
 	Otherwise     bool `protobuf:"varint,25,opt,name=otherwise,proto3" json:"otherwise,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2002,7 +2000,7 @@ type Policy_Always struct {
 }
 
 type Policy_Probabilistic struct {
-	// A share of all traces, by OpenTelemetry's consistent probability: always, with a ratio.
+	// Consistent probability sampling of all traces. Equivalent to always with a ratio.
 	Probabilistic *ProbabilisticRule `protobuf:"bytes,3,opt,name=probabilistic,proto3,oneof"`
 }
 
@@ -2042,22 +2040,22 @@ type Policy_Span struct {
 }
 
 type Policy_Root struct {
-	// Traces whose root came.
+	// Traces with a root span.
 	Root *RootRule `protobuf:"bytes,13,opt,name=root,proto3,oneof"`
 }
 
 type Policy_AllOf struct {
-	// Traces that fit all of several conditions.
+	// Traces that match all conditions.
 	AllOf *ConditionList `protobuf:"bytes,14,opt,name=all_of,json=allOf,proto3,oneof"`
 }
 
 type Policy_AnyOf struct {
-	// Traces that fit one of several conditions.
+	// Traces that match at least one condition.
 	AnyOf *ConditionList `protobuf:"bytes,15,opt,name=any_of,json=anyOf,proto3,oneof"`
 }
 
 type Policy_NoneOf struct {
-	// Traces that fit none of several conditions.
+	// Traces that match no condition.
 	NoneOf *ConditionList `protobuf:"bytes,16,opt,name=none_of,json=noneOf,proto3,oneof"`
 }
 
@@ -2099,18 +2097,18 @@ type isPolicy_Share interface {
 }
 
 type Policy_Ratio struct {
-	// This share, 2^-56 to 1.
+	// A fixed fraction, 2^-56 to 1.
 	Ratio float64 `protobuf:"fixed64,20,opt,name=ratio,proto3,oneof"`
 }
 
 type Policy_Budget struct {
-	// As much as fits into the budget of this name. Of several policies with one budget, the first that matches a trace
-	// takes it.
+	// The name of a budget. If several policies share it, a trace is charged to the first that
+	// matches.
 	Budget string `protobuf:"bytes,21,opt,name=budget,proto3,oneof"`
 }
 
 type Policy_Drop struct {
-	// Nothing, whatever other policies say. False is as unset.
+	// If true, drop matching traces regardless of other policies.
 	Drop bool `protobuf:"varint,22,opt,name=drop,proto3,oneof"`
 }
 
@@ -2120,12 +2118,12 @@ func (*Policy_Budget) isPolicy_Share() {}
 
 func (*Policy_Drop) isPolicy_Share() {}
 
-// ConditionList holds conditions that are looked at together.
+// ConditionList is a group of conditions with a common scope.
 type ConditionList struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 50, nested at most 8 deep.
 	Conditions []*Condition `protobuf:"bytes,1,rep,name=conditions,proto3" json:"conditions,omitempty"`
-	// What they have to be met by; unset in a list within a list: the same as there.
+	// If unset, a nested list inherits the enclosing scope.
 	Scope         Scope `protobuf:"varint,2,opt,name=scope,proto3,enum=triflow.sampling.v1.Scope" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2175,10 +2173,10 @@ func (x *ConditionList) GetScope() Scope {
 	return Scope_SCOPE_UNSPECIFIED
 }
 
-// Condition is a rule within another.
+// Condition is a nested rule.
 type Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What has to be so. Required. The same as in Policy.
+	// The matching rule, as in Policy. Required.
 	//
 	// Types that are valid to be assigned to Rule:
 	//
@@ -2349,12 +2347,12 @@ type isCondition_Rule interface {
 }
 
 type Condition_Status struct {
-	// By status; in the scope of a span, its own.
+	// Trace status, or span status in span scope.
 	Status *StatusRule `protobuf:"bytes,4,opt,name=status,proto3,oneof"`
 }
 
 type Condition_Latency struct {
-	// By duration; in the scope of a span, its own.
+	// Trace duration, or span duration in span scope.
 	Latency *LatencyRule `protobuf:"bytes,5,opt,name=latency,proto3,oneof"`
 }
 
@@ -2384,7 +2382,7 @@ type Condition_Span struct {
 }
 
 type Condition_Root struct {
-	// The root came.
+	// The root span is present.
 	Root *RootRule `protobuf:"bytes,13,opt,name=root,proto3,oneof"`
 }
 
@@ -2469,10 +2467,10 @@ func (*AlwaysRule) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{20}
 }
 
-// ProbabilisticRule keeps a share.
+// ProbabilisticRule keeps a fraction of all traces.
 type ProbabilisticRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Share of traces to keep, 2^-56 to 1.
+	// Fraction of traces to keep, 2^-56 to 1.
 	Ratio         float64 `protobuf:"fixed64,1,opt,name=ratio,proto3" json:"ratio,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2566,9 +2564,9 @@ type LatencyRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Default ROOT.
 	Measure LatencyMeasure `protobuf:"varint,1,opt,name=measure,proto3,enum=triflow.sampling.v1.LatencyMeasure" json:"measure,omitempty"`
-	// Lower bound, inclusive; more than 0.
+	// Lower bound, inclusive; greater than 0.
 	Min *durationpb.Duration `protobuf:"bytes,2,opt,name=min,proto3" json:"min,omitempty"`
-	// Upper bound, exclusive; unset: none.
+	// Upper bound, exclusive. Optional.
 	Max           *durationpb.Duration `protobuf:"bytes,3,opt,name=max,proto3" json:"max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2625,22 +2623,22 @@ func (x *LatencyRule) GetMax() *durationpb.Duration {
 	return nil
 }
 
-// AttributeRule keeps traces with an attribute that has one of the values, or fits what else is asked of it.
+// AttributeRule matches an attribute by value, pattern or numeric range.
 type AttributeRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Attribute name, 1 to 256 bytes.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Values compared as text; empty: any value. At most 1000.
+	// Values compared as text. Empty matches any value. At most 1000.
 	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	// Match the traces without such a value instead.
 	Invert bool `protobuf:"varint,3,opt,name=invert,proto3" json:"invert,omitempty"`
-	// RE2 expressions of which one has to fit a part of the value as text; at most 20 of 1024 bytes.
+	// Up to 20 unanchored RE2 patterns of up to 1024 bytes. At least one must match the value as
+	// text.
 	Patterns []string `protobuf:"bytes,4,rep,name=patterns,proto3" json:"patterns,omitempty"`
-	// A number of at least this.
+	// Inclusive numeric lower bound.
 	Min *float64 `protobuf:"fixed64,5,opt,name=min,proto3,oneof" json:"min,omitempty"`
-	// A number of at most this.
-	Max *float64 `protobuf:"fixed64,6,opt,name=max,proto3,oneof" json:"max,omitempty"`
-	// Where it has to be.
+	// Inclusive numeric upper bound.
+	Max           *float64        `protobuf:"fixed64,6,opt,name=max,proto3,oneof" json:"max,omitempty"`
 	Source        AttributeSource `protobuf:"varint,7,opt,name=source,proto3,enum=triflow.sampling.v1.AttributeSource" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2730,7 +2728,7 @@ type SpanCountRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Inclusive.
 	Min uint32 `protobuf:"varint,1,opt,name=min,proto3" json:"min,omitempty"`
-	// Inclusive; 0: no bound.
+	// Inclusive. 0 means unbounded.
 	Max           uint32 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2785,7 +2783,7 @@ type TraceStateRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Key of the member, 1 to 256 bytes.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Its values; empty: any.
+	// The values. Empty matches all.
 	Values        []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2884,11 +2882,11 @@ func (x *TraceFlagsRule) GetFlags() uint32 {
 // SpanRule keeps traces with a span of these properties; at least one is set.
 type SpanRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name; empty: any.
+	// service.name. Empty matches all.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	// Name of the span; empty: any.
+	// Name of the span. Empty matches all.
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Number of OTLP's SpanKind, 1 to 5; 0: any.
+	// Number of OTLP's SpanKind, 1 to 5. 0 matches all.
 	Kind          uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2945,7 +2943,7 @@ func (x *SpanRule) GetKind() uint32 {
 	return 0
 }
 
-// RootRule keeps traces whose root span came.
+// RootRule keeps traces that have a root span.
 type RootRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2985,7 +2983,7 @@ func (*RootRule) Descriptor() ([]byte, []int) {
 // ExpressionRule keeps traces for which a CEL expression is true.
 type ExpressionRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 4096 bytes. docs/how-to/sample.md lists what it can name.
+	// At most 4096 bytes. See docs/how-to/sample.md for the available variables.
 	Cel           string `protobuf:"bytes,1,opt,name=cel,proto3" json:"cel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3065,11 +3063,10 @@ func (*GetPolicySetRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{31}
 }
 
-// GetPolicySetResponse holds the set in force.
+// GetPolicySetResponse contains the active policy set.
 type GetPolicySetResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The set.
-	PolicySet     *PolicySet `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	PolicySet     *PolicySet             `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3118,7 +3115,7 @@ type UpdatePolicySetRequest struct {
 	PolicySet *PolicySet `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
 	// The etag of the set that was read. Required.
 	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
-	// Who changes it and why, as they say, for the versions of the document "policies"; at most 256 bytes each.
+	// Client-supplied author and change description for the version history, at most 256 bytes each.
 	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	Comment       string `protobuf:"bytes,4,opt,name=comment,proto3" json:"comment,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3183,11 +3180,10 @@ func (x *UpdatePolicySetRequest) GetComment() string {
 	return ""
 }
 
-// UpdatePolicySetResponse holds the new set.
+// UpdatePolicySetResponse contains the new set.
 type UpdatePolicySetResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The set now in force.
-	PolicySet     *PolicySet `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	PolicySet     *PolicySet             `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3229,32 +3225,32 @@ func (x *UpdatePolicySetResponse) GetPolicySet() *PolicySet {
 	return nil
 }
 
-// UpdateTrialRequest replaces the set on trial.
-type UpdateTrialRequest struct {
+// UpdateShadowRequest replaces the shadow policy set.
+type UpdateShadowRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The set; empty: no trial any more.
+	// An empty set stops shadow evaluation.
 	PolicySet *PolicySet `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
-	// As in UpdatePolicySetRequest, for the versions of the document "trial".
+	// As in UpdatePolicySetRequest.
 	Author        string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
 	Comment       string `protobuf:"bytes,3,opt,name=comment,proto3" json:"comment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *UpdateTrialRequest) Reset() {
-	*x = UpdateTrialRequest{}
+func (x *UpdateShadowRequest) Reset() {
+	*x = UpdateShadowRequest{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *UpdateTrialRequest) String() string {
+func (x *UpdateShadowRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*UpdateTrialRequest) ProtoMessage() {}
+func (*UpdateShadowRequest) ProtoMessage() {}
 
-func (x *UpdateTrialRequest) ProtoReflect() protoreflect.Message {
+func (x *UpdateShadowRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3266,53 +3262,53 @@ func (x *UpdateTrialRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use UpdateTrialRequest.ProtoReflect.Descriptor instead.
-func (*UpdateTrialRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use UpdateShadowRequest.ProtoReflect.Descriptor instead.
+func (*UpdateShadowRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{35}
 }
 
-func (x *UpdateTrialRequest) GetPolicySet() *PolicySet {
+func (x *UpdateShadowRequest) GetPolicySet() *PolicySet {
 	if x != nil {
 		return x.PolicySet
 	}
 	return nil
 }
 
-func (x *UpdateTrialRequest) GetAuthor() string {
+func (x *UpdateShadowRequest) GetAuthor() string {
 	if x != nil {
 		return x.Author
 	}
 	return ""
 }
 
-func (x *UpdateTrialRequest) GetComment() string {
+func (x *UpdateShadowRequest) GetComment() string {
 	if x != nil {
 		return x.Comment
 	}
 	return ""
 }
 
-// UpdateTrialResponse has no fields.
-type UpdateTrialResponse struct {
+// UpdateShadowResponse has no fields.
+type UpdateShadowResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *UpdateTrialResponse) Reset() {
-	*x = UpdateTrialResponse{}
+func (x *UpdateShadowResponse) Reset() {
+	*x = UpdateShadowResponse{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *UpdateTrialResponse) String() string {
+func (x *UpdateShadowResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*UpdateTrialResponse) ProtoMessage() {}
+func (*UpdateShadowResponse) ProtoMessage() {}
 
-func (x *UpdateTrialResponse) ProtoReflect() protoreflect.Message {
+func (x *UpdateShadowResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3324,32 +3320,32 @@ func (x *UpdateTrialResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use UpdateTrialResponse.ProtoReflect.Descriptor instead.
-func (*UpdateTrialResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use UpdateShadowResponse.ProtoReflect.Descriptor instead.
+func (*UpdateShadowResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{36}
 }
 
-// GetTrialRequest has no fields.
-type GetTrialRequest struct {
+// GetShadowRequest has no fields.
+type GetShadowRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *GetTrialRequest) Reset() {
-	*x = GetTrialRequest{}
+func (x *GetShadowRequest) Reset() {
+	*x = GetShadowRequest{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *GetTrialRequest) String() string {
+func (x *GetShadowRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*GetTrialRequest) ProtoMessage() {}
+func (*GetShadowRequest) ProtoMessage() {}
 
-func (x *GetTrialRequest) ProtoReflect() protoreflect.Message {
+func (x *GetShadowRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3361,38 +3357,37 @@ func (x *GetTrialRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use GetTrialRequest.ProtoReflect.Descriptor instead.
-func (*GetTrialRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use GetShadowRequest.ProtoReflect.Descriptor instead.
+func (*GetShadowRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{37}
 }
 
-// GetTrialResponse compares the set on trial with the one in force, over all that was judged since the trial began.
-type GetTrialResponse struct {
+// GetShadowResponse compares shadow and active decisions since shadow evaluation started.
+type GetShadowResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The set on trial.
-	PolicySet *PolicySet `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
-	// When it began.
+	// The shadow policy set.
+	PolicySet *PolicySet             `protobuf:"bytes,1,opt,name=policy_set,json=policySet,proto3" json:"policy_set,omitempty"`
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// Traces by what both said, most traces first.
-	Counts        []*TrialCount `protobuf:"bytes,3,rep,name=counts,proto3" json:"counts,omitempty"`
+	// Counts per pair of outcomes, largest first.
+	Counts        []*ShadowCount `protobuf:"bytes,3,rep,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *GetTrialResponse) Reset() {
-	*x = GetTrialResponse{}
+func (x *GetShadowResponse) Reset() {
+	*x = GetShadowResponse{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *GetTrialResponse) String() string {
+func (x *GetShadowResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*GetTrialResponse) ProtoMessage() {}
+func (*GetShadowResponse) ProtoMessage() {}
 
-func (x *GetTrialResponse) ProtoReflect() protoreflect.Message {
+func (x *GetShadowResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3404,64 +3399,63 @@ func (x *GetTrialResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use GetTrialResponse.ProtoReflect.Descriptor instead.
-func (*GetTrialResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use GetShadowResponse.ProtoReflect.Descriptor instead.
+func (*GetShadowResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{38}
 }
 
-func (x *GetTrialResponse) GetPolicySet() *PolicySet {
+func (x *GetShadowResponse) GetPolicySet() *PolicySet {
 	if x != nil {
 		return x.PolicySet
 	}
 	return nil
 }
 
-func (x *GetTrialResponse) GetStartTime() *timestamppb.Timestamp {
+func (x *GetShadowResponse) GetStartTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.StartTime
 	}
 	return nil
 }
 
-func (x *GetTrialResponse) GetCounts() []*TrialCount {
+func (x *GetShadowResponse) GetCounts() []*ShadowCount {
 	if x != nil {
 		return x.Counts
 	}
 	return nil
 }
 
-// TrialCount counts traces that two policy sets judged the same way.
-type TrialCount struct {
+// ShadowCount counts the traces with one combination of active and shadow outcomes.
+type ShadowCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the set in force said, and by which policy; empty: none matched.
+	// Outcome of the active set. The policy is empty if none matched.
 	Verdict Verdict `protobuf:"varint,1,opt,name=verdict,proto3,enum=triflow.sampling.v1.Verdict" json:"verdict,omitempty"`
 	Policy  string  `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
-	// What the set on trial said.
-	TrialVerdict Verdict `protobuf:"varint,3,opt,name=trial_verdict,json=trialVerdict,proto3,enum=triflow.sampling.v1.Verdict" json:"trial_verdict,omitempty"`
-	TrialPolicy  string  `protobuf:"bytes,4,opt,name=trial_policy,json=trialPolicy,proto3" json:"trial_policy,omitempty"`
+	// Outcome of the shadow set.
+	ShadowVerdict Verdict `protobuf:"varint,3,opt,name=shadow_verdict,json=shadowVerdict,proto3,enum=triflow.sampling.v1.Verdict" json:"shadow_verdict,omitempty"`
+	ShadowPolicy  string  `protobuf:"bytes,4,opt,name=shadow_policy,json=shadowPolicy,proto3" json:"shadow_policy,omitempty"`
 	// Traces and their spans.
-	Traces uint64 `protobuf:"varint,5,opt,name=traces,proto3" json:"traces,omitempty"`
-	Spans  uint64 `protobuf:"varint,6,opt,name=spans,proto3" json:"spans,omitempty"`
-	// One of the traces.
+	Traces         uint64 `protobuf:"varint,5,opt,name=traces,proto3" json:"traces,omitempty"`
+	Spans          uint64 `protobuf:"varint,6,opt,name=spans,proto3" json:"spans,omitempty"`
 	ExampleTraceId string `protobuf:"bytes,7,opt,name=example_trace_id,json=exampleTraceId,proto3" json:"example_trace_id,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
-func (x *TrialCount) Reset() {
-	*x = TrialCount{}
+func (x *ShadowCount) Reset() {
+	*x = ShadowCount{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TrialCount) String() string {
+func (x *ShadowCount) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TrialCount) ProtoMessage() {}
+func (*ShadowCount) ProtoMessage() {}
 
-func (x *TrialCount) ProtoReflect() protoreflect.Message {
+func (x *ShadowCount) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3473,78 +3467,78 @@ func (x *TrialCount) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TrialCount.ProtoReflect.Descriptor instead.
-func (*TrialCount) Descriptor() ([]byte, []int) {
+// Deprecated: Use ShadowCount.ProtoReflect.Descriptor instead.
+func (*ShadowCount) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{39}
 }
 
-func (x *TrialCount) GetVerdict() Verdict {
+func (x *ShadowCount) GetVerdict() Verdict {
 	if x != nil {
 		return x.Verdict
 	}
 	return Verdict_VERDICT_UNSPECIFIED
 }
 
-func (x *TrialCount) GetPolicy() string {
+func (x *ShadowCount) GetPolicy() string {
 	if x != nil {
 		return x.Policy
 	}
 	return ""
 }
 
-func (x *TrialCount) GetTrialVerdict() Verdict {
+func (x *ShadowCount) GetShadowVerdict() Verdict {
 	if x != nil {
-		return x.TrialVerdict
+		return x.ShadowVerdict
 	}
 	return Verdict_VERDICT_UNSPECIFIED
 }
 
-func (x *TrialCount) GetTrialPolicy() string {
+func (x *ShadowCount) GetShadowPolicy() string {
 	if x != nil {
-		return x.TrialPolicy
+		return x.ShadowPolicy
 	}
 	return ""
 }
 
-func (x *TrialCount) GetTraces() uint64 {
+func (x *ShadowCount) GetTraces() uint64 {
 	if x != nil {
 		return x.Traces
 	}
 	return 0
 }
 
-func (x *TrialCount) GetSpans() uint64 {
+func (x *ShadowCount) GetSpans() uint64 {
 	if x != nil {
 		return x.Spans
 	}
 	return 0
 }
 
-func (x *TrialCount) GetExampleTraceId() string {
+func (x *ShadowCount) GetExampleTraceId() string {
 	if x != nil {
 		return x.ExampleTraceId
 	}
 	return ""
 }
 
-// ReportTrafficRequest sums up what a node has judged since its last report.
+// ReportTrafficRequest summarizes the traces a node evaluated since its last report.
 type ReportTrafficRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the node, 1 to 64 characters.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Numbers the reports of this node since it started, from 1; a number that was there before is not counted again.
+	// Report number since the node started, from 1. Duplicates are ignored.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// When the node started, in ns since 1970: tells its lives apart.
+	// Node start time in Unix nanoseconds. Distinguishes restarts.
 	StartNanos int64 `protobuf:"varint,3,opt,name=start_nanos,json=startNanos,proto3" json:"start_nanos,omitempty"`
-	// The time that is summed up; more than 0.
+	// Length of the reporting period. Must be positive.
 	Period *durationpb.Duration `protobuf:"bytes,4,opt,name=period,proto3" json:"period,omitempty"`
-	// Of policies with a budget, what matched them. At most 10000.
+	// Traffic matching policies with a budget, at most 10000 keys.
 	Keys []*KeyTraffic `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Roots by service and operation, at most 10000.
 	Roots []*RootTraffic `protobuf:"bytes,6,rep,name=roots,proto3" json:"roots,omitempty"`
-	// What the trial said, if there is one.
-	Trial []*TrialCount `protobuf:"bytes,7,rep,name=trial,proto3" json:"trial,omitempty"`
-	// The epoch of that trial.
+	// Results of shadow evaluation, if any.
+	Shadow []*ShadowCount `protobuf:"bytes,7,rep,name=shadow,proto3" json:"shadow,omitempty"`
+	// Epoch of the shadow policy set.
 	Epoch         uint64 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3622,9 +3616,9 @@ func (x *ReportTrafficRequest) GetRoots() []*RootTraffic {
 	return nil
 }
 
-func (x *ReportTrafficRequest) GetTrial() []*TrialCount {
+func (x *ReportTrafficRequest) GetShadow() []*ShadowCount {
 	if x != nil {
-		return x.Trial
+		return x.Shadow
 	}
 	return nil
 }
@@ -3636,13 +3630,14 @@ func (x *ReportTrafficRequest) GetEpoch() uint64 {
 	return 0
 }
 
-// KeyTraffic is what matched one key of a policy, kept or not.
+// KeyTraffic is the traffic that matched one policy key, whether kept or dropped.
 type KeyTraffic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in KeyThreshold.
 	Policy string `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	Key    string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	// How much there was. A trace counts for those it stands for by the threshold it came with, or by the key's if that is less.
+	// Volume weighted by adjusted count, using the lower of the incoming threshold and the key's
+	// threshold.
 	Traces        float64 `protobuf:"fixed64,3,opt,name=traces,proto3" json:"traces,omitempty"`
 	Spans         float64 `protobuf:"fixed64,4,opt,name=spans,proto3" json:"spans,omitempty"`
 	Bytes         float64 `protobuf:"fixed64,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
@@ -3722,9 +3717,9 @@ type RootTraffic struct {
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Name of the root.
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
-	// Traces that came.
+	// Traces received.
 	Traces uint64 `protobuf:"varint,3,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Traces that they stand for by the thresholds they came with.
+	// Estimated count before upstream sampling.
 	Adjusted      float64 `protobuf:"fixed64,4,opt,name=adjusted,proto3" json:"adjusted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3788,16 +3783,15 @@ func (x *RootTraffic) GetAdjusted() float64 {
 	return 0
 }
 
-// ReportTrafficResponse tells what has changed.
+// ReportTrafficResponse contains the active epoch and the node's budget allocation.
 type ReportTrafficResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The epoch now in force.
-	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// The part of each budget, more than 0 to 1, that this node may spend until the next thresholds come: its part of the traffic
-	// of all nodes.
-	BudgetPart    float64 `protobuf:"fixed64,2,opt,name=budget_part,json=budgetPart,proto3" json:"budget_part,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Epoch uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// Fraction of each budget, in (0, 1], that the node may use until the next threshold update. It
+	// equals the node's fraction of cluster traffic.
+	BudgetFraction float64 `protobuf:"fixed64,2,opt,name=budget_fraction,json=budgetFraction,proto3" json:"budget_fraction,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReportTrafficResponse) Reset() {
@@ -3837,17 +3831,17 @@ func (x *ReportTrafficResponse) GetEpoch() uint64 {
 	return 0
 }
 
-func (x *ReportTrafficResponse) GetBudgetPart() float64 {
+func (x *ReportTrafficResponse) GetBudgetFraction() float64 {
 	if x != nil {
-		return x.BudgetPart
+		return x.BudgetFraction
 	}
 	return 0
 }
 
-// UpdateVotersRequest names all members that the cluster shall have.
+// UpdateVotersRequest specifies the desired membership.
 type UpdateVotersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 9, an odd number at best.
+	// 1 to 9 voters, preferably an odd number.
 	Voters        []*Voter `protobuf:"bytes,1,rep,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3890,11 +3884,10 @@ func (x *UpdateVotersRequest) GetVoters() []*Voter {
 	return nil
 }
 
-// UpdateVotersResponse tells the members.
+// UpdateVotersResponse contains the resulting membership.
 type UpdateVotersResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// As they are now.
-	Voters        []*Voter `protobuf:"bytes,1,rep,name=voters,proto3" json:"voters,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Voters        []*Voter               `protobuf:"bytes,1,rep,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3976,21 +3969,20 @@ func (*GetClusterRequest) Descriptor() ([]byte, []int) {
 // GetClusterResponse describes the cluster.
 type GetClusterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the answering voter.
+	// ID of the responding voter.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Name of the leader; empty without one.
 	LeaderId string `protobuf:"bytes,2,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	// Current term.
 	Term uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	// Last log index applied to the state machine here.
-	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	// Members.
-	Voters []*Voter `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`
-	// Decisions remembered here.
+	AppliedIndex uint64   `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	Voters       []*Voter `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`
+	// Number of decisions retained by this voter.
 	Decisions uint64 `protobuf:"varint,6,opt,name=decisions,proto3" json:"decisions,omitempty"`
-	// The logs that share the traces by the last bits of their ids, and how each one stands. The figures above are of the
-	// first, which also has the policies.
-	Logs          []*LogState `protobuf:"bytes,7,rep,name=logs,proto3" json:"logs,omitempty"`
+	// Raft groups, which partition traces by the low bits of their IDs. The fields above describe the
+	// first group, which also stores the policies.
+	RaftGroups    []*RaftGroup `protobuf:"bytes,7,rep,name=raft_groups,json=raftGroups,proto3" json:"raft_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4067,43 +4059,43 @@ func (x *GetClusterResponse) GetDecisions() uint64 {
 	return 0
 }
 
-func (x *GetClusterResponse) GetLogs() []*LogState {
+func (x *GetClusterResponse) GetRaftGroups() []*RaftGroup {
 	if x != nil {
-		return x.Logs
+		return x.RaftGroups
 	}
 	return nil
 }
 
-// LogState tells how one of several Raft logs stands.
-type LogState struct {
+// RaftGroup is the status of one Raft group.
+type RaftGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// From 0.
+	// Zero-based group index.
 	Number uint32 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// As in GetClusterResponse.
 	LeaderId     string `protobuf:"bytes,2,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	Term         uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	AppliedIndex uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	Decisions    uint64 `protobuf:"varint,5,opt,name=decisions,proto3" json:"decisions,omitempty"`
-	// Why this voter takes no part in it, if so.
-	Fault         string `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`
+	// Set if this voter's replica has failed.
+	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *LogState) Reset() {
-	*x = LogState{}
+func (x *RaftGroup) Reset() {
+	*x = RaftGroup{}
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *LogState) String() string {
+func (x *RaftGroup) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*LogState) ProtoMessage() {}
+func (*RaftGroup) ProtoMessage() {}
 
-func (x *LogState) ProtoReflect() protoreflect.Message {
+func (x *RaftGroup) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_sampling_v1_sampling_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -4115,61 +4107,60 @@ func (x *LogState) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use LogState.ProtoReflect.Descriptor instead.
-func (*LogState) Descriptor() ([]byte, []int) {
+// Deprecated: Use RaftGroup.ProtoReflect.Descriptor instead.
+func (*RaftGroup) Descriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{48}
 }
 
-func (x *LogState) GetNumber() uint32 {
+func (x *RaftGroup) GetNumber() uint32 {
 	if x != nil {
 		return x.Number
 	}
 	return 0
 }
 
-func (x *LogState) GetLeaderId() string {
+func (x *RaftGroup) GetLeaderId() string {
 	if x != nil {
 		return x.LeaderId
 	}
 	return ""
 }
 
-func (x *LogState) GetTerm() uint64 {
+func (x *RaftGroup) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
 	}
 	return 0
 }
 
-func (x *LogState) GetAppliedIndex() uint64 {
+func (x *RaftGroup) GetAppliedIndex() uint64 {
 	if x != nil {
 		return x.AppliedIndex
 	}
 	return 0
 }
 
-func (x *LogState) GetDecisions() uint64 {
+func (x *RaftGroup) GetDecisions() uint64 {
 	if x != nil {
 		return x.Decisions
 	}
 	return 0
 }
 
-func (x *LogState) GetFault() string {
+func (x *RaftGroup) GetError() string {
 	if x != nil {
-		return x.Fault
+		return x.Error
 	}
 	return ""
 }
 
 // Voter is a member of the cluster.
 type Voter struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name.
-	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Raft address, host:port.
 	RaftAddress string `protobuf:"bytes,2,opt,name=raft_address,json=raftAddress,proto3" json:"raft_address,omitempty"`
-	// Where it serves gRPC, host:port, to pass calls on to the leader.
+	// gRPC address (host:port), used to forward requests to the leader.
 	RpcAddress    string `protobuf:"bytes,3,opt,name=rpc_address,json=rpcAddress,proto3" json:"rpc_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4304,7 +4295,7 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x12GetDecisionRequest\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\"P\n" +
 	"\x13GetDecisionResponse\x129\n" +
-	"\bdecision\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DecisionR\bdecision\"\xb2\x03\n" +
+	"\bdecision\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DecisionR\bdecision\"\xb4\x03\n" +
 	"\tPolicySet\x127\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x1b.triflow.sampling.v1.PolicyR\bpolicies\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4316,8 +4307,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x13upgrade_late_errors\x18\a \x01(\bR\x11upgradeLateErrors\x12A\n" +
 	"\n" +
 	"thresholds\x18\b \x03(\v2!.triflow.sampling.v1.KeyThresholdR\n" +
-	"thresholds\x124\n" +
-	"\x05trial\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x05trial\"\xc4\x01\n" +
+	"thresholds\x126\n" +
+	"\x06shadow\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x06shadow\"\xc4\x01\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x11traces_per_second\x18\x02 \x01(\x01H\x00R\x0ftracesPerSecond\x12*\n" +
@@ -4437,29 +4428,28 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\acomment\x18\x04 \x01(\tR\acomment\"X\n" +
 	"\x17UpdatePolicySetResponse\x12=\n" +
 	"\n" +
-	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\x85\x01\n" +
-	"\x12UpdateTrialRequest\x12=\n" +
+	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\"\x86\x01\n" +
+	"\x13UpdateShadowRequest\x12=\n" +
 	"\n" +
 	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\x12\x16\n" +
 	"\x06author\x18\x02 \x01(\tR\x06author\x12\x18\n" +
-	"\acomment\x18\x03 \x01(\tR\acomment\"\x15\n" +
-	"\x13UpdateTrialResponse\"\x11\n" +
-	"\x0fGetTrialRequest\"\xc5\x01\n" +
-	"\x10GetTrialResponse\x12=\n" +
+	"\acomment\x18\x03 \x01(\tR\acomment\"\x16\n" +
+	"\x14UpdateShadowResponse\"\x12\n" +
+	"\x10GetShadowRequest\"\xc7\x01\n" +
+	"\x11GetShadowResponse\x12=\n" +
 	"\n" +
 	"policy_set\x18\x01 \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\tpolicySet\x129\n" +
 	"\n" +
-	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x127\n" +
-	"\x06counts\x18\x03 \x03(\v2\x1f.triflow.sampling.v1.TrialCountR\x06counts\"\x9a\x02\n" +
-	"\n" +
-	"TrialCount\x126\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x128\n" +
+	"\x06counts\x18\x03 \x03(\v2 .triflow.sampling.v1.ShadowCountR\x06counts\"\x9f\x02\n" +
+	"\vShadowCount\x126\n" +
 	"\averdict\x18\x01 \x01(\x0e2\x1c.triflow.sampling.v1.VerdictR\averdict\x12\x16\n" +
-	"\x06policy\x18\x02 \x01(\tR\x06policy\x12A\n" +
-	"\rtrial_verdict\x18\x03 \x01(\x0e2\x1c.triflow.sampling.v1.VerdictR\ftrialVerdict\x12!\n" +
-	"\ftrial_policy\x18\x04 \x01(\tR\vtrialPolicy\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x12C\n" +
+	"\x0eshadow_verdict\x18\x03 \x01(\x0e2\x1c.triflow.sampling.v1.VerdictR\rshadowVerdict\x12#\n" +
+	"\rshadow_policy\x18\x04 \x01(\tR\fshadowPolicy\x12\x16\n" +
 	"\x06traces\x18\x05 \x01(\x04R\x06traces\x12\x14\n" +
 	"\x05spans\x18\x06 \x01(\x04R\x05spans\x12(\n" +
-	"\x10example_trace_id\x18\a \x01(\tR\x0eexampleTraceId\"\xd4\x02\n" +
+	"\x10example_trace_id\x18\a \x01(\tR\x0eexampleTraceId\"\xd7\x02\n" +
 	"\x14ReportTrafficRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1f\n" +
@@ -4467,8 +4457,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"startNanos\x121\n" +
 	"\x06period\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06period\x123\n" +
 	"\x04keys\x18\x05 \x03(\v2\x1f.triflow.sampling.v1.KeyTrafficR\x04keys\x126\n" +
-	"\x05roots\x18\x06 \x03(\v2 .triflow.sampling.v1.RootTrafficR\x05roots\x125\n" +
-	"\x05trial\x18\a \x03(\v2\x1f.triflow.sampling.v1.TrialCountR\x05trial\x12\x14\n" +
+	"\x05roots\x18\x06 \x03(\v2 .triflow.sampling.v1.RootTrafficR\x05roots\x128\n" +
+	"\x06shadow\x18\a \x03(\v2 .triflow.sampling.v1.ShadowCountR\x06shadow\x12\x14\n" +
 	"\x05epoch\x18\b \x01(\x04R\x05epoch\"z\n" +
 	"\n" +
 	"KeyTraffic\x12\x16\n" +
@@ -4481,31 +4471,31 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x16\n" +
 	"\x06traces\x18\x03 \x01(\x04R\x06traces\x12\x1a\n" +
-	"\badjusted\x18\x04 \x01(\x01R\badjusted\"N\n" +
+	"\badjusted\x18\x04 \x01(\x01R\badjusted\"V\n" +
 	"\x15ReportTrafficResponse\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1f\n" +
-	"\vbudget_part\x18\x02 \x01(\x01R\n" +
-	"budgetPart\"I\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12'\n" +
+	"\x0fbudget_fraction\x18\x02 \x01(\x01R\x0ebudgetFraction\"I\n" +
 	"\x13UpdateVotersRequest\x122\n" +
 	"\x06voters\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.VoterR\x06voters\"J\n" +
 	"\x14UpdateVotersResponse\x122\n" +
 	"\x06voters\x18\x01 \x03(\v2\x1a.triflow.sampling.v1.VoterR\x06voters\"\x13\n" +
-	"\x11GetClusterRequest\"\x88\x02\n" +
+	"\x11GetClusterRequest\"\x96\x02\n" +
 	"\x12GetClusterResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tleader_id\x18\x02 \x01(\tR\bleaderId\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12#\n" +
 	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\x122\n" +
 	"\x06voters\x18\x05 \x03(\v2\x1a.triflow.sampling.v1.VoterR\x06voters\x12\x1c\n" +
-	"\tdecisions\x18\x06 \x01(\x04R\tdecisions\x121\n" +
-	"\x04logs\x18\a \x03(\v2\x1d.triflow.sampling.v1.LogStateR\x04logs\"\xac\x01\n" +
-	"\bLogState\x12\x16\n" +
+	"\tdecisions\x18\x06 \x01(\x04R\tdecisions\x12?\n" +
+	"\vraft_groups\x18\a \x03(\v2\x1e.triflow.sampling.v1.RaftGroupR\n" +
+	"raftGroups\"\xad\x01\n" +
+	"\tRaftGroup\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1b\n" +
 	"\tleader_id\x18\x02 \x01(\tR\bleaderId\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12#\n" +
 	"\rapplied_index\x18\x04 \x01(\x04R\fappliedIndex\x12\x1c\n" +
 	"\tdecisions\x18\x05 \x01(\x04R\tdecisions\x12\x14\n" +
-	"\x05fault\x18\x06 \x01(\tR\x05fault\"d\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"d\n" +
 	"\x05Voter\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\x12\x1f\n" +
@@ -4549,7 +4539,7 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x19ATTRIBUTE_SOURCE_RESOURCE\x10\x02\x12\x1a\n" +
 	"\x16ATTRIBUTE_SOURCE_SCOPE\x10\x03\x12\x1a\n" +
 	"\x16ATTRIBUTE_SOURCE_EVENT\x10\x04\x12\x19\n" +
-	"\x15ATTRIBUTE_SOURCE_LINK\x10\x052\x88\v\n" +
+	"\x15ATTRIBUTE_SOURCE_LINK\x10\x052\x8e\v\n" +
 	"\x0fSamplingService\x12Q\n" +
 	"\x06Decide\x12\".triflow.sampling.v1.DecideRequest\x1a#.triflow.sampling.v1.DecideResponse\x12r\n" +
 	"\x11BatchGetDecisions\x12-.triflow.sampling.v1.BatchGetDecisionsRequest\x1a..triflow.sampling.v1.BatchGetDecisionsResponse\x12\x8f\x01\n" +
@@ -4557,9 +4547,9 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x0eWatchDecisions\x12*.triflow.sampling.v1.WatchDecisionsRequest\x1a+.triflow.sampling.v1.WatchDecisionsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/live/decisions0\x01\x12f\n" +
 	"\rReportTraffic\x12).triflow.sampling.v1.ReportTrafficRequest\x1a*.triflow.sampling.v1.ReportTrafficResponse\x12\x86\x01\n" +
 	"\fGetPolicySet\x12(.triflow.sampling.v1.GetPolicySetRequest\x1a).triflow.sampling.v1.GetPolicySetResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/sampling/policies\x12\x92\x01\n" +
-	"\x0fUpdatePolicySet\x12+.triflow.sampling.v1.UpdatePolicySetRequest\x1a,.triflow.sampling.v1.UpdatePolicySetResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/sampling/policies\x12\x83\x01\n" +
-	"\vUpdateTrial\x12'.triflow.sampling.v1.UpdateTrialRequest\x1a(.triflow.sampling.v1.UpdateTrialResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\x1a\x16/api/v1/sampling/trial\x12w\n" +
-	"\bGetTrial\x12$.triflow.sampling.v1.GetTrialRequest\x1a%.triflow.sampling.v1.GetTrialResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/sampling/trial\x12\x87\x01\n" +
+	"\x0fUpdatePolicySet\x12+.triflow.sampling.v1.UpdatePolicySetRequest\x1a,.triflow.sampling.v1.UpdatePolicySetResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/sampling/policies\x12\x86\x01\n" +
+	"\fUpdateShadow\x12(.triflow.sampling.v1.UpdateShadowRequest\x1a).triflow.sampling.v1.UpdateShadowResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\x1a\x16/api/v1/sampling/trial\x12z\n" +
+	"\tGetShadow\x12%.triflow.sampling.v1.GetShadowRequest\x1a&.triflow.sampling.v1.GetShadowResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/sampling/trial\x12\x87\x01\n" +
 	"\fUpdateVoters\x12(.triflow.sampling.v1.UpdateVotersRequest\x1a).triflow.sampling.v1.UpdateVotersResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\x1a\x17/api/v1/sampling/voters\x12\x7f\n" +
 	"\n" +
 	"GetCluster\x12&.triflow.sampling.v1.GetClusterRequest\x1a'.triflow.sampling.v1.GetClusterResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/sampling/clusterB\xdb\x01\n" +
@@ -4622,11 +4612,11 @@ var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(*GetPolicySetResponse)(nil),      // 39: triflow.sampling.v1.GetPolicySetResponse
 	(*UpdatePolicySetRequest)(nil),    // 40: triflow.sampling.v1.UpdatePolicySetRequest
 	(*UpdatePolicySetResponse)(nil),   // 41: triflow.sampling.v1.UpdatePolicySetResponse
-	(*UpdateTrialRequest)(nil),        // 42: triflow.sampling.v1.UpdateTrialRequest
-	(*UpdateTrialResponse)(nil),       // 43: triflow.sampling.v1.UpdateTrialResponse
-	(*GetTrialRequest)(nil),           // 44: triflow.sampling.v1.GetTrialRequest
-	(*GetTrialResponse)(nil),          // 45: triflow.sampling.v1.GetTrialResponse
-	(*TrialCount)(nil),                // 46: triflow.sampling.v1.TrialCount
+	(*UpdateShadowRequest)(nil),       // 42: triflow.sampling.v1.UpdateShadowRequest
+	(*UpdateShadowResponse)(nil),      // 43: triflow.sampling.v1.UpdateShadowResponse
+	(*GetShadowRequest)(nil),          // 44: triflow.sampling.v1.GetShadowRequest
+	(*GetShadowResponse)(nil),         // 45: triflow.sampling.v1.GetShadowResponse
+	(*ShadowCount)(nil),               // 46: triflow.sampling.v1.ShadowCount
 	(*ReportTrafficRequest)(nil),      // 47: triflow.sampling.v1.ReportTrafficRequest
 	(*KeyTraffic)(nil),                // 48: triflow.sampling.v1.KeyTraffic
 	(*RootTraffic)(nil),               // 49: triflow.sampling.v1.RootTraffic
@@ -4635,7 +4625,7 @@ var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(*UpdateVotersResponse)(nil),      // 52: triflow.sampling.v1.UpdateVotersResponse
 	(*GetClusterRequest)(nil),         // 53: triflow.sampling.v1.GetClusterRequest
 	(*GetClusterResponse)(nil),        // 54: triflow.sampling.v1.GetClusterResponse
-	(*LogState)(nil),                  // 55: triflow.sampling.v1.LogState
+	(*RaftGroup)(nil),                 // 55: triflow.sampling.v1.RaftGroup
 	(*Voter)(nil),                     // 56: triflow.sampling.v1.Voter
 	(*durationpb.Duration)(nil),       // 57: google.protobuf.Duration
 	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
@@ -4665,7 +4655,7 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	58, // 21: triflow.sampling.v1.PolicySet.update_time:type_name -> google.protobuf.Timestamp
 	22, // 22: triflow.sampling.v1.PolicySet.budgets:type_name -> triflow.sampling.v1.Budget
 	23, // 23: triflow.sampling.v1.PolicySet.thresholds:type_name -> triflow.sampling.v1.KeyThreshold
-	21, // 24: triflow.sampling.v1.PolicySet.trial:type_name -> triflow.sampling.v1.PolicySet
+	21, // 24: triflow.sampling.v1.PolicySet.shadow:type_name -> triflow.sampling.v1.PolicySet
 	27, // 25: triflow.sampling.v1.Policy.always:type_name -> triflow.sampling.v1.AlwaysRule
 	28, // 26: triflow.sampling.v1.Policy.probabilistic:type_name -> triflow.sampling.v1.ProbabilisticRule
 	29, // 27: triflow.sampling.v1.Policy.status:type_name -> triflow.sampling.v1.StatusRule
@@ -4703,20 +4693,20 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	21, // 59: triflow.sampling.v1.GetPolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
 	21, // 60: triflow.sampling.v1.UpdatePolicySetRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
 	21, // 61: triflow.sampling.v1.UpdatePolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 62: triflow.sampling.v1.UpdateTrialRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 63: triflow.sampling.v1.GetTrialResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	58, // 64: triflow.sampling.v1.GetTrialResponse.start_time:type_name -> google.protobuf.Timestamp
-	46, // 65: triflow.sampling.v1.GetTrialResponse.counts:type_name -> triflow.sampling.v1.TrialCount
-	0,  // 66: triflow.sampling.v1.TrialCount.verdict:type_name -> triflow.sampling.v1.Verdict
-	0,  // 67: triflow.sampling.v1.TrialCount.trial_verdict:type_name -> triflow.sampling.v1.Verdict
+	21, // 62: triflow.sampling.v1.UpdateShadowRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	21, // 63: triflow.sampling.v1.GetShadowResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	58, // 64: triflow.sampling.v1.GetShadowResponse.start_time:type_name -> google.protobuf.Timestamp
+	46, // 65: triflow.sampling.v1.GetShadowResponse.counts:type_name -> triflow.sampling.v1.ShadowCount
+	0,  // 66: triflow.sampling.v1.ShadowCount.verdict:type_name -> triflow.sampling.v1.Verdict
+	0,  // 67: triflow.sampling.v1.ShadowCount.shadow_verdict:type_name -> triflow.sampling.v1.Verdict
 	57, // 68: triflow.sampling.v1.ReportTrafficRequest.period:type_name -> google.protobuf.Duration
 	48, // 69: triflow.sampling.v1.ReportTrafficRequest.keys:type_name -> triflow.sampling.v1.KeyTraffic
 	49, // 70: triflow.sampling.v1.ReportTrafficRequest.roots:type_name -> triflow.sampling.v1.RootTraffic
-	46, // 71: triflow.sampling.v1.ReportTrafficRequest.trial:type_name -> triflow.sampling.v1.TrialCount
+	46, // 71: triflow.sampling.v1.ReportTrafficRequest.shadow:type_name -> triflow.sampling.v1.ShadowCount
 	56, // 72: triflow.sampling.v1.UpdateVotersRequest.voters:type_name -> triflow.sampling.v1.Voter
 	56, // 73: triflow.sampling.v1.UpdateVotersResponse.voters:type_name -> triflow.sampling.v1.Voter
 	56, // 74: triflow.sampling.v1.GetClusterResponse.voters:type_name -> triflow.sampling.v1.Voter
-	55, // 75: triflow.sampling.v1.GetClusterResponse.logs:type_name -> triflow.sampling.v1.LogState
+	55, // 75: triflow.sampling.v1.GetClusterResponse.raft_groups:type_name -> triflow.sampling.v1.RaftGroup
 	13, // 76: triflow.sampling.v1.SamplingService.Decide:input_type -> triflow.sampling.v1.DecideRequest
 	17, // 77: triflow.sampling.v1.SamplingService.BatchGetDecisions:input_type -> triflow.sampling.v1.BatchGetDecisionsRequest
 	19, // 78: triflow.sampling.v1.SamplingService.GetDecision:input_type -> triflow.sampling.v1.GetDecisionRequest
@@ -4724,8 +4714,8 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	47, // 80: triflow.sampling.v1.SamplingService.ReportTraffic:input_type -> triflow.sampling.v1.ReportTrafficRequest
 	38, // 81: triflow.sampling.v1.SamplingService.GetPolicySet:input_type -> triflow.sampling.v1.GetPolicySetRequest
 	40, // 82: triflow.sampling.v1.SamplingService.UpdatePolicySet:input_type -> triflow.sampling.v1.UpdatePolicySetRequest
-	42, // 83: triflow.sampling.v1.SamplingService.UpdateTrial:input_type -> triflow.sampling.v1.UpdateTrialRequest
-	44, // 84: triflow.sampling.v1.SamplingService.GetTrial:input_type -> triflow.sampling.v1.GetTrialRequest
+	42, // 83: triflow.sampling.v1.SamplingService.UpdateShadow:input_type -> triflow.sampling.v1.UpdateShadowRequest
+	44, // 84: triflow.sampling.v1.SamplingService.GetShadow:input_type -> triflow.sampling.v1.GetShadowRequest
 	51, // 85: triflow.sampling.v1.SamplingService.UpdateVoters:input_type -> triflow.sampling.v1.UpdateVotersRequest
 	53, // 86: triflow.sampling.v1.SamplingService.GetCluster:input_type -> triflow.sampling.v1.GetClusterRequest
 	14, // 87: triflow.sampling.v1.SamplingService.Decide:output_type -> triflow.sampling.v1.DecideResponse
@@ -4735,8 +4725,8 @@ var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
 	50, // 91: triflow.sampling.v1.SamplingService.ReportTraffic:output_type -> triflow.sampling.v1.ReportTrafficResponse
 	39, // 92: triflow.sampling.v1.SamplingService.GetPolicySet:output_type -> triflow.sampling.v1.GetPolicySetResponse
 	41, // 93: triflow.sampling.v1.SamplingService.UpdatePolicySet:output_type -> triflow.sampling.v1.UpdatePolicySetResponse
-	43, // 94: triflow.sampling.v1.SamplingService.UpdateTrial:output_type -> triflow.sampling.v1.UpdateTrialResponse
-	45, // 95: triflow.sampling.v1.SamplingService.GetTrial:output_type -> triflow.sampling.v1.GetTrialResponse
+	43, // 94: triflow.sampling.v1.SamplingService.UpdateShadow:output_type -> triflow.sampling.v1.UpdateShadowResponse
+	45, // 95: triflow.sampling.v1.SamplingService.GetShadow:output_type -> triflow.sampling.v1.GetShadowResponse
 	52, // 96: triflow.sampling.v1.SamplingService.UpdateVoters:output_type -> triflow.sampling.v1.UpdateVotersResponse
 	54, // 97: triflow.sampling.v1.SamplingService.GetCluster:output_type -> triflow.sampling.v1.GetClusterResponse
 	87, // [87:98] is the sub-list for method output_type

@@ -142,9 +142,9 @@ func local_request_SamplingService_UpdatePolicySet_0(ctx context.Context, marsha
 	return msg, metadata, err
 }
 
-func request_SamplingService_UpdateTrial_0(ctx context.Context, marshaler runtime.Marshaler, client SamplingServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func request_SamplingService_UpdateShadow_0(ctx context.Context, marshaler runtime.Marshaler, client SamplingServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq UpdateTrialRequest
+		protoReq UpdateShadowRequest
 		metadata runtime.ServerMetadata
 	)
 	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
@@ -153,40 +153,40 @@ func request_SamplingService_UpdateTrial_0(ctx context.Context, marshaler runtim
 	if req.Body != nil {
 		_, _ = io.Copy(io.Discard, req.Body)
 	}
-	msg, err := client.UpdateTrial(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	msg, err := client.UpdateShadow(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
 	return msg, metadata, err
 }
 
-func local_request_SamplingService_UpdateTrial_0(ctx context.Context, marshaler runtime.Marshaler, server SamplingServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func local_request_SamplingService_UpdateShadow_0(ctx context.Context, marshaler runtime.Marshaler, server SamplingServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq UpdateTrialRequest
+		protoReq UpdateShadowRequest
 		metadata runtime.ServerMetadata
 	)
 	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
 		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
 	}
-	msg, err := server.UpdateTrial(ctx, &protoReq)
+	msg, err := server.UpdateShadow(ctx, &protoReq)
 	return msg, metadata, err
 }
 
-func request_SamplingService_GetTrial_0(ctx context.Context, marshaler runtime.Marshaler, client SamplingServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func request_SamplingService_GetShadow_0(ctx context.Context, marshaler runtime.Marshaler, client SamplingServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq GetTrialRequest
+		protoReq GetShadowRequest
 		metadata runtime.ServerMetadata
 	)
 	if req.Body != nil {
 		_, _ = io.Copy(io.Discard, req.Body)
 	}
-	msg, err := client.GetTrial(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	msg, err := client.GetShadow(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
 	return msg, metadata, err
 }
 
-func local_request_SamplingService_GetTrial_0(ctx context.Context, marshaler runtime.Marshaler, server SamplingServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+func local_request_SamplingService_GetShadow_0(ctx context.Context, marshaler runtime.Marshaler, server SamplingServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
-		protoReq GetTrialRequest
+		protoReq GetShadowRequest
 		metadata runtime.ServerMetadata
 	)
-	msg, err := server.GetTrial(ctx, &protoReq)
+	msg, err := server.GetShadow(ctx, &protoReq)
 	return msg, metadata, err
 }
 
@@ -311,45 +311,45 @@ func RegisterSamplingServiceHandlerServer(ctx context.Context, mux *runtime.Serv
 		}
 		forward_SamplingService_UpdatePolicySet_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateTrial_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateShadow_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		var stream runtime.ServerTransportStream
 		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/UpdateTrial", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/UpdateShadow", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := local_request_SamplingService_UpdateTrial_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		resp, md, err := local_request_SamplingService_UpdateShadow_0(annotatedContext, inboundMarshaler, server, req, pathParams)
 		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_SamplingService_UpdateTrial_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_SamplingService_UpdateShadow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodGet, pattern_SamplingService_GetTrial_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodGet, pattern_SamplingService_GetShadow_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		var stream runtime.ServerTransportStream
 		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/GetTrial", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/GetShadow", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := local_request_SamplingService_GetTrial_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		resp, md, err := local_request_SamplingService_GetShadow_0(annotatedContext, inboundMarshaler, server, req, pathParams)
 		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_SamplingService_GetTrial_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_SamplingService_GetShadow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
 	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateVoters_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
@@ -499,39 +499,39 @@ func RegisterSamplingServiceHandlerClient(ctx context.Context, mux *runtime.Serv
 		}
 		forward_SamplingService_UpdatePolicySet_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateTrial_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateShadow_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/UpdateTrial", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/UpdateShadow", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := request_SamplingService_UpdateTrial_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		resp, md, err := request_SamplingService_UpdateShadow_0(annotatedContext, inboundMarshaler, client, req, pathParams)
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_SamplingService_UpdateTrial_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_SamplingService_UpdateShadow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
-	mux.Handle(http.MethodGet, pattern_SamplingService_GetTrial_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+	mux.Handle(http.MethodGet, pattern_SamplingService_GetShadow_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
 		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
-		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/GetTrial", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/triflow.sampling.v1.SamplingService/GetShadow", runtime.WithHTTPPathPattern("/api/v1/sampling/trial"))
 		if err != nil {
 			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		resp, md, err := request_SamplingService_GetTrial_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		resp, md, err := request_SamplingService_GetShadow_0(annotatedContext, inboundMarshaler, client, req, pathParams)
 		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
 		if err != nil {
 			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
 			return
 		}
-		forward_SamplingService_GetTrial_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+		forward_SamplingService_GetShadow_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
 	mux.Handle(http.MethodPut, pattern_SamplingService_UpdateVoters_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
@@ -575,8 +575,8 @@ var (
 	pattern_SamplingService_WatchDecisions_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "live", "decisions"}, ""))
 	pattern_SamplingService_GetPolicySet_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "policies"}, ""))
 	pattern_SamplingService_UpdatePolicySet_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "policies"}, ""))
-	pattern_SamplingService_UpdateTrial_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "trial"}, ""))
-	pattern_SamplingService_GetTrial_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "trial"}, ""))
+	pattern_SamplingService_UpdateShadow_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "trial"}, ""))
+	pattern_SamplingService_GetShadow_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "trial"}, ""))
 	pattern_SamplingService_UpdateVoters_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "voters"}, ""))
 	pattern_SamplingService_GetCluster_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "sampling", "cluster"}, ""))
 )
@@ -586,8 +586,8 @@ var (
 	forward_SamplingService_WatchDecisions_0  = runtime.ForwardResponseStream
 	forward_SamplingService_GetPolicySet_0    = runtime.ForwardResponseMessage
 	forward_SamplingService_UpdatePolicySet_0 = runtime.ForwardResponseMessage
-	forward_SamplingService_UpdateTrial_0     = runtime.ForwardResponseMessage
-	forward_SamplingService_GetTrial_0        = runtime.ForwardResponseMessage
+	forward_SamplingService_UpdateShadow_0    = runtime.ForwardResponseMessage
+	forward_SamplingService_GetShadow_0       = runtime.ForwardResponseMessage
 	forward_SamplingService_UpdateVoters_0    = runtime.ForwardResponseMessage
 	forward_SamplingService_GetCluster_0      = runtime.ForwardResponseMessage
 )

@@ -4,7 +4,8 @@
 // - protoc             (unknown)
 // source: triflow/sampling/v1/sampling.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
+// Package triflow.sampling.v1 records one binding sampling decision per trace, replicated with
+// Raft.
 
 package samplingv1
 
@@ -28,8 +29,8 @@ const (
 	SamplingService_ReportTraffic_FullMethodName     = "/triflow.sampling.v1.SamplingService/ReportTraffic"
 	SamplingService_GetPolicySet_FullMethodName      = "/triflow.sampling.v1.SamplingService/GetPolicySet"
 	SamplingService_UpdatePolicySet_FullMethodName   = "/triflow.sampling.v1.SamplingService/UpdatePolicySet"
-	SamplingService_UpdateTrial_FullMethodName       = "/triflow.sampling.v1.SamplingService/UpdateTrial"
-	SamplingService_GetTrial_FullMethodName          = "/triflow.sampling.v1.SamplingService/GetTrial"
+	SamplingService_UpdateShadow_FullMethodName      = "/triflow.sampling.v1.SamplingService/UpdateShadow"
+	SamplingService_GetShadow_FullMethodName         = "/triflow.sampling.v1.SamplingService/GetShadow"
 	SamplingService_UpdateVoters_FullMethodName      = "/triflow.sampling.v1.SamplingService/UpdateVoters"
 	SamplingService_GetCluster_FullMethodName        = "/triflow.sampling.v1.SamplingService/GetCluster"
 )
@@ -38,38 +39,42 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SamplingService decides traces and keeps the policies. Any voter may be asked; it passes on what only the leader can do.
+// SamplingService stores sampling decisions and policies. Any voter accepts requests and forwards
+// them to the leader when necessary.
 type SamplingServiceClient interface {
-	// Decide proposes a decision for each trace from its facts. The first decision of a trace wins and is what every
-	// later call returns, whatever its facts. Errors: INVALID_ARGUMENT (bad id, more than 4096 traces);
-	// UNAVAILABLE without a leader (ask again, nothing was decided, or the same will be answered).
+	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
+	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
+	// leader (safe to retry).
 	Decide(ctx context.Context, in *DecideRequest, opts ...grpc.CallOption) (*DecideResponse, error)
-	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
+	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
 	BatchGetDecisions(ctx context.Context, in *BatchGetDecisionsRequest, opts ...grpc.CallOption) (*BatchGetDecisionsResponse, error)
-	// GetDecision says whether, why and when a trace was kept or dropped. Errors: NOT_FOUND while undecided or forgotten.
+	// GetDecision returns the decision for a trace. Errors: NOT_FOUND if it is undecided or the
+	// decision has expired.
 	GetDecision(ctx context.Context, in *GetDecisionRequest, opts ...grpc.CallOption) (*GetDecisionResponse, error)
-	// WatchDecisions streams decisions in the order in which this voter applies them, from now on. A reader that is too slow
-	// is ended with DATA_LOSS, and looks up what it missed.
+	// WatchDecisions streams new decisions in the order this voter applies them. If the client falls
+	// behind, the stream ends with DATA_LOSS and the client must look up the missed decisions.
 	WatchDecisions(ctx context.Context, in *WatchDecisionsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchDecisionsResponse], error)
-	// ReportTraffic tells what a node has judged since its last report, from which the thresholds of budgets are worked out.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (send the same report again, it counts once).
+	// ReportTraffic submits a node's traffic since its last report, which is used to compute budget
+	// thresholds. It is idempotent. Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (safe to
+	// retry).
 	ReportTraffic(ctx context.Context, in *ReportTrafficRequest, opts ...grpc.CallOption) (*ReportTrafficResponse, error)
-	// GetPolicySet gives the policies in force, with the epoch that numbers them.
+	// GetPolicySet returns the active policies and their epoch.
 	GetPolicySet(ctx context.Context, in *GetPolicySetRequest, opts ...grpc.CallOption) (*GetPolicySetResponse, error)
-	// UpdatePolicySet replaces the policies if the etag is still the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdatePolicySet replaces the policies if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdatePolicySet(ctx context.Context, in *UpdatePolicySetRequest, opts ...grpc.CallOption) (*UpdatePolicySetResponse, error)
-	// UpdateTrial starts judging live traces by a second policy set that decides nothing, in place of the one before;
-	// an empty set ends the trial. Errors: as UpdatePolicySet.
-	UpdateTrial(ctx context.Context, in *UpdateTrialRequest, opts ...grpc.CallOption) (*UpdateTrialResponse, error)
-	// GetTrial tells what the trial would have decided otherwise. Errors: NOT_FOUND without a trial.
-	GetTrial(ctx context.Context, in *GetTrialRequest, opts ...grpc.CallOption) (*GetTrialResponse, error)
-	// UpdateVoters makes the cluster one of other members, one change at a time. A new voter is first brought up to date.
-	// Errors: INVALID_ARGUMENT; ABORTED while another change is under way; FAILED_PRECONDITION when a name comes back without
-	// what it had stored.
+	// UpdateShadow replaces the shadow policy set, which is evaluated on live traffic without
+	// affecting decisions. An empty set stops shadow evaluation. Errors: same as UpdatePolicySet.
+	UpdateShadow(ctx context.Context, in *UpdateShadowRequest, opts ...grpc.CallOption) (*UpdateShadowResponse, error)
+	// GetShadow compares the shadow policy set with the active one. Errors: NOT_FOUND if there is
+	// none.
+	GetShadow(ctx context.Context, in *GetShadowRequest, opts ...grpc.CallOption) (*GetShadowResponse, error)
+	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
+	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
+	// node ID rejoins without its data.
 	UpdateVoters(ctx context.Context, in *UpdateVotersRequest, opts ...grpc.CallOption) (*UpdateVotersResponse, error)
-	// GetCluster tells the state of the Raft cluster as the asked voter sees it.
+	// GetCluster returns the responding voter's view of the Raft cluster.
 	GetCluster(ctx context.Context, in *GetClusterRequest, opts ...grpc.CallOption) (*GetClusterResponse, error)
 }
 
@@ -160,20 +165,20 @@ func (c *samplingServiceClient) UpdatePolicySet(ctx context.Context, in *UpdateP
 	return out, nil
 }
 
-func (c *samplingServiceClient) UpdateTrial(ctx context.Context, in *UpdateTrialRequest, opts ...grpc.CallOption) (*UpdateTrialResponse, error) {
+func (c *samplingServiceClient) UpdateShadow(ctx context.Context, in *UpdateShadowRequest, opts ...grpc.CallOption) (*UpdateShadowResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(UpdateTrialResponse)
-	err := c.cc.Invoke(ctx, SamplingService_UpdateTrial_FullMethodName, in, out, cOpts...)
+	out := new(UpdateShadowResponse)
+	err := c.cc.Invoke(ctx, SamplingService_UpdateShadow_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *samplingServiceClient) GetTrial(ctx context.Context, in *GetTrialRequest, opts ...grpc.CallOption) (*GetTrialResponse, error) {
+func (c *samplingServiceClient) GetShadow(ctx context.Context, in *GetShadowRequest, opts ...grpc.CallOption) (*GetShadowResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(GetTrialResponse)
-	err := c.cc.Invoke(ctx, SamplingService_GetTrial_FullMethodName, in, out, cOpts...)
+	out := new(GetShadowResponse)
+	err := c.cc.Invoke(ctx, SamplingService_GetShadow_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -204,38 +209,42 @@ func (c *samplingServiceClient) GetCluster(ctx context.Context, in *GetClusterRe
 // All implementations must embed UnimplementedSamplingServiceServer
 // for forward compatibility.
 //
-// SamplingService decides traces and keeps the policies. Any voter may be asked; it passes on what only the leader can do.
+// SamplingService stores sampling decisions and policies. Any voter accepts requests and forwards
+// them to the leader when necessary.
 type SamplingServiceServer interface {
-	// Decide proposes a decision for each trace from its facts. The first decision of a trace wins and is what every
-	// later call returns, whatever its facts. Errors: INVALID_ARGUMENT (bad id, more than 4096 traces);
-	// UNAVAILABLE without a leader (ask again, nothing was decided, or the same will be answered).
+	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
+	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
+	// leader (safe to retry).
 	Decide(context.Context, *DecideRequest) (*DecideResponse, error)
-	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
+	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
 	BatchGetDecisions(context.Context, *BatchGetDecisionsRequest) (*BatchGetDecisionsResponse, error)
-	// GetDecision says whether, why and when a trace was kept or dropped. Errors: NOT_FOUND while undecided or forgotten.
+	// GetDecision returns the decision for a trace. Errors: NOT_FOUND if it is undecided or the
+	// decision has expired.
 	GetDecision(context.Context, *GetDecisionRequest) (*GetDecisionResponse, error)
-	// WatchDecisions streams decisions in the order in which this voter applies them, from now on. A reader that is too slow
-	// is ended with DATA_LOSS, and looks up what it missed.
+	// WatchDecisions streams new decisions in the order this voter applies them. If the client falls
+	// behind, the stream ends with DATA_LOSS and the client must look up the missed decisions.
 	WatchDecisions(*WatchDecisionsRequest, grpc.ServerStreamingServer[WatchDecisionsResponse]) error
-	// ReportTraffic tells what a node has judged since its last report, from which the thresholds of budgets are worked out.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (send the same report again, it counts once).
+	// ReportTraffic submits a node's traffic since its last report, which is used to compute budget
+	// thresholds. It is idempotent. Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (safe to
+	// retry).
 	ReportTraffic(context.Context, *ReportTrafficRequest) (*ReportTrafficResponse, error)
-	// GetPolicySet gives the policies in force, with the epoch that numbers them.
+	// GetPolicySet returns the active policies and their epoch.
 	GetPolicySet(context.Context, *GetPolicySetRequest) (*GetPolicySetResponse, error)
-	// UpdatePolicySet replaces the policies if the etag is still the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdatePolicySet replaces the policies if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdatePolicySet(context.Context, *UpdatePolicySetRequest) (*UpdatePolicySetResponse, error)
-	// UpdateTrial starts judging live traces by a second policy set that decides nothing, in place of the one before;
-	// an empty set ends the trial. Errors: as UpdatePolicySet.
-	UpdateTrial(context.Context, *UpdateTrialRequest) (*UpdateTrialResponse, error)
-	// GetTrial tells what the trial would have decided otherwise. Errors: NOT_FOUND without a trial.
-	GetTrial(context.Context, *GetTrialRequest) (*GetTrialResponse, error)
-	// UpdateVoters makes the cluster one of other members, one change at a time. A new voter is first brought up to date.
-	// Errors: INVALID_ARGUMENT; ABORTED while another change is under way; FAILED_PRECONDITION when a name comes back without
-	// what it had stored.
+	// UpdateShadow replaces the shadow policy set, which is evaluated on live traffic without
+	// affecting decisions. An empty set stops shadow evaluation. Errors: same as UpdatePolicySet.
+	UpdateShadow(context.Context, *UpdateShadowRequest) (*UpdateShadowResponse, error)
+	// GetShadow compares the shadow policy set with the active one. Errors: NOT_FOUND if there is
+	// none.
+	GetShadow(context.Context, *GetShadowRequest) (*GetShadowResponse, error)
+	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
+	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
+	// node ID rejoins without its data.
 	UpdateVoters(context.Context, *UpdateVotersRequest) (*UpdateVotersResponse, error)
-	// GetCluster tells the state of the Raft cluster as the asked voter sees it.
+	// GetCluster returns the responding voter's view of the Raft cluster.
 	GetCluster(context.Context, *GetClusterRequest) (*GetClusterResponse, error)
 	mustEmbedUnimplementedSamplingServiceServer()
 }
@@ -268,11 +277,11 @@ func (UnimplementedSamplingServiceServer) GetPolicySet(context.Context, *GetPoli
 func (UnimplementedSamplingServiceServer) UpdatePolicySet(context.Context, *UpdatePolicySetRequest) (*UpdatePolicySetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdatePolicySet not implemented")
 }
-func (UnimplementedSamplingServiceServer) UpdateTrial(context.Context, *UpdateTrialRequest) (*UpdateTrialResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method UpdateTrial not implemented")
+func (UnimplementedSamplingServiceServer) UpdateShadow(context.Context, *UpdateShadowRequest) (*UpdateShadowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateShadow not implemented")
 }
-func (UnimplementedSamplingServiceServer) GetTrial(context.Context, *GetTrialRequest) (*GetTrialResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetTrial not implemented")
+func (UnimplementedSamplingServiceServer) GetShadow(context.Context, *GetShadowRequest) (*GetShadowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetShadow not implemented")
 }
 func (UnimplementedSamplingServiceServer) UpdateVoters(context.Context, *UpdateVotersRequest) (*UpdateVotersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateVoters not implemented")
@@ -420,38 +429,38 @@ func _SamplingService_UpdatePolicySet_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SamplingService_UpdateTrial_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(UpdateTrialRequest)
+func _SamplingService_UpdateShadow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateShadowRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(SamplingServiceServer).UpdateTrial(ctx, in)
+		return srv.(SamplingServiceServer).UpdateShadow(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: SamplingService_UpdateTrial_FullMethodName,
+		FullMethod: SamplingService_UpdateShadow_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SamplingServiceServer).UpdateTrial(ctx, req.(*UpdateTrialRequest))
+		return srv.(SamplingServiceServer).UpdateShadow(ctx, req.(*UpdateShadowRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SamplingService_GetTrial_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetTrialRequest)
+func _SamplingService_GetShadow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetShadowRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(SamplingServiceServer).GetTrial(ctx, in)
+		return srv.(SamplingServiceServer).GetShadow(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: SamplingService_GetTrial_FullMethodName,
+		FullMethod: SamplingService_GetShadow_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SamplingServiceServer).GetTrial(ctx, req.(*GetTrialRequest))
+		return srv.(SamplingServiceServer).GetShadow(ctx, req.(*GetShadowRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -524,12 +533,12 @@ var SamplingService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _SamplingService_UpdatePolicySet_Handler,
 		},
 		{
-			MethodName: "UpdateTrial",
-			Handler:    _SamplingService_UpdateTrial_Handler,
+			MethodName: "UpdateShadow",
+			Handler:    _SamplingService_UpdateShadow_Handler,
 		},
 		{
-			MethodName: "GetTrial",
-			Handler:    _SamplingService_GetTrial_Handler,
+			MethodName: "GetShadow",
+			Handler:    _SamplingService_GetShadow_Handler,
 		},
 		{
 			MethodName: "UpdateVoters",

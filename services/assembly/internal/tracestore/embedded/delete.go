@@ -102,7 +102,7 @@ func (s *Store) withoutTenant(tenant string, t id.Trace, found *traceRecord) (*t
 	prev := found.summary.Proto
 	summary := model.Summarize(t, tv, prev.GetPhase(), &samplingv1.Decision{Policy: prev.GetPolicy(), AdjustedCount: prev.GetAdjustedCount()})
 	summary.Proto.Provisional, summary.Proto.SettleTime = prev.GetProvisional(), prev.GetSettleTime()
-	summary.Annotate(prev.GetLeftOutSpanCount(), prev.GetConflictingCopies())
+	summary.Annotate(prev.GetTruncatedSpanCount(), prev.GetConflictingCopies())
 	if corrupt {
 		summary.MarkCorrupt()
 	}

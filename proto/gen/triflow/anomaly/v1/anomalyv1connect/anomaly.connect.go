@@ -2,7 +2,7 @@
 //
 // Source: triflow/anomaly/v1/anomaly.proto
 
-// Package triflow.anomaly.v1 keeps short series and finds what leaves its own past.
+// Package triflow.anomaly.v1 stores time series and detects deviations from their baselines.
 package anomalyv1connect
 
 import (
@@ -49,16 +49,16 @@ const (
 
 // AnomalyServiceClient is a client for the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceClient interface {
-	// Observe adds points. A point at or before the last one of its series is counted and ignored.
-	// Errors: INVALID_ARGUMENT (no name, more than 32 labels, more than 10000 points). Not for points of value NaN or
-	// infinite: they are counted and ignored.
+	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
+	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
+	// more than 10000 points).
 	Observe(context.Context, *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error)
-	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
-	// QuerySeries gives the points of the series that match, at most 1000 series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
-	// QueryMetrics lists the streams of OTLP metrics, by name and then as they came first, with their last points as they
-	// were read. Errors: INVALID_ARGUMENT with the faulty field.
+	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
+	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 }
 
@@ -130,16 +130,16 @@ func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, req *connect.Re
 
 // AnomalyServiceHandler is an implementation of the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceHandler interface {
-	// Observe adds points. A point at or before the last one of its series is counted and ignored.
-	// Errors: INVALID_ARGUMENT (no name, more than 32 labels, more than 10000 points). Not for points of value NaN or
-	// infinite: they are counted and ignored.
+	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
+	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
+	// more than 10000 points).
 	Observe(context.Context, *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error)
-	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
-	// QuerySeries gives the points of the series that match, at most 1000 series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
-	// QueryMetrics lists the streams of OTLP metrics, by name and then as they came first, with their last points as they
-	// were read. Errors: INVALID_ARGUMENT with the faulty field.
+	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
+	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 }
 

@@ -63,25 +63,25 @@ const (
 
 // SeriesServiceClient is a client for the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceClient interface {
-	// Query evaluates an expression at one time. Errors: FAILED_PRECONDITION when it cannot be evaluated,
-	// RESOURCE_EXHAUSTED beyond a limit.
+	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
+	// RESOURCE_EXHAUSTED if a limit is exceeded.
 	Query(context.Context, *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error)
-	// QueryRange evaluates an expression at the steps of a range. Errors: as Query.
+	// QueryRange evaluates a range query. It returns the same errors as Query.
 	QueryRange(context.Context, *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error)
-	// ListSeries gives the label sets of the series that match.
+	// ListSeries returns the label sets of the series that match.
 	ListSeries(context.Context, *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error)
-	// ListLabelNames gives the names of labels, in order.
+	// ListLabelNames returns sorted label names.
 	ListLabelNames(context.Context, *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error)
-	// ListLabelValues gives the values of a label, in order.
+	// ListLabelValues returns the sorted values of a label.
 	ListLabelValues(context.Context, *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error)
-	// ListMetadata gives type, unit and description of the metrics that came since the service started.
+	// ListMetadata returns the type, unit and description of metrics received since startup.
 	ListMetadata(context.Context, *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error)
-	// QueryExemplars gives the exemplars of the series that an expression selects.
+	// QueryExemplars returns the exemplars of the series that an expression selects.
 	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
-	// FormatQuery writes an expression in its usual form.
+	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
-	// WriteMetrics keeps metrics that nobody judges, since they are figures which are judged already. What came before changes
-	// nothing. Errors: INTERNAL when they have to be sent again.
+	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
+	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
 }
 
@@ -213,25 +213,25 @@ func (c *seriesServiceClient) WriteMetrics(ctx context.Context, req *connect.Req
 
 // SeriesServiceHandler is an implementation of the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceHandler interface {
-	// Query evaluates an expression at one time. Errors: FAILED_PRECONDITION when it cannot be evaluated,
-	// RESOURCE_EXHAUSTED beyond a limit.
+	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
+	// RESOURCE_EXHAUSTED if a limit is exceeded.
 	Query(context.Context, *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error)
-	// QueryRange evaluates an expression at the steps of a range. Errors: as Query.
+	// QueryRange evaluates a range query. It returns the same errors as Query.
 	QueryRange(context.Context, *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error)
-	// ListSeries gives the label sets of the series that match.
+	// ListSeries returns the label sets of the series that match.
 	ListSeries(context.Context, *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error)
-	// ListLabelNames gives the names of labels, in order.
+	// ListLabelNames returns sorted label names.
 	ListLabelNames(context.Context, *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error)
-	// ListLabelValues gives the values of a label, in order.
+	// ListLabelValues returns the sorted values of a label.
 	ListLabelValues(context.Context, *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error)
-	// ListMetadata gives type, unit and description of the metrics that came since the service started.
+	// ListMetadata returns the type, unit and description of metrics received since startup.
 	ListMetadata(context.Context, *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error)
-	// QueryExemplars gives the exemplars of the series that an expression selects.
+	// QueryExemplars returns the exemplars of the series that an expression selects.
 	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
-	// FormatQuery writes an expression in its usual form.
+	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
-	// WriteMetrics keeps metrics that nobody judges, since they are figures which are judged already. What came before changes
-	// nothing. Errors: INTERNAL when they have to be sent again.
+	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
+	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
 }
 

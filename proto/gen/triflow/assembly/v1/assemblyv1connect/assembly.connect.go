@@ -2,7 +2,7 @@
 //
 // Source: triflow/assembly/v1/assembly.proto
 
-// Package triflow.assembly.v1 serves traces, services and the graph between them.
+// Package triflow.assembly.v1 serves traces, service statistics and the service graph.
 package assemblyv1connect
 
 import (
@@ -86,51 +86,57 @@ const (
 
 // AssemblyServiceClient is a client for the triflow.assembly.v1.AssemblyService service.
 type AssemblyServiceClient interface {
-	// ListServices lists every service and dependency seen within the retention of the series, by name.
+	// ListServices lists the services and dependencies seen within the span metrics retention,
+	// ordered by name.
 	ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error)
-	// GetService gives one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations. Errors: NOT_FOUND.
 	GetService(context.Context, *connect.Request[v1.GetServiceRequest]) (*connect.Response[v1.GetServiceResponse], error)
-	// GetGraph gives who calls whom, counted from all spans of the window.
+	// GetGraph returns the service graph, computed from all spans in the window.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
-	// SearchTraces lists kept traces and open ones, newest first; the state of each says which it is. An open trace is judged by the
-	// spans that have come. Who follows next_page_token finds a trace that settles meanwhile once. Errors: INVALID_ARGUMENT with the
-	// faulty field.
+	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
+	// against the spans received so far. Errors: INVALID_ARGUMENT.
+	//
+	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
+	// pagination can be listed twice.
 	SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error)
-	// GetTrace reads one trace, open ones included. Errors: NOT_FOUND when it was never seen or was dropped (the
-	// message says which); INVALID_ARGUMENT for a bad id; UNAVAILABLE when a process that does not answer may have it.
+	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
+	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
+	// replica may hold it.
 	GetTrace(context.Context, *connect.Request[v1.GetTraceRequest]) (*connect.Response[v1.GetTraceResponse], error)
-	// GetCriticalPath gives the self-time segments that determined the end of the trace. Errors: as GetTrace.
+	// GetCriticalPath returns the self-time segments that determined the end of the trace. Errors:
+	// same as GetTrace.
 	GetCriticalPath(context.Context, *connect.Request[v1.GetCriticalPathRequest]) (*connect.Response[v1.GetCriticalPathResponse], error)
-	// GetExecutionOrder tells how the spans of a trace stand to each other: what ran in sequence, concurrently, in parallel and in
-	// other services, and how busy its operations were. Errors: as GetTrace, and NOT_FOUND for a span that is not in it.
+	// GetExecutionOrder returns the sequential, concurrent, parallel and distributed sections of a
+	// trace and the load on its operations. Errors: same as GetTrace, and NOT_FOUND for an unknown
+	// span.
 	GetExecutionOrder(context.Context, *connect.Request[v1.GetExecutionOrderRequest]) (*connect.Response[v1.GetExecutionOrderResponse], error)
-	// GetFlameGraph sums up whose work took the time of one trace, or of many by their stacks. Where several spans worked at once,
-	// they share the time, so that nothing is counted twice. REST answers with the file itself if a format is given. Errors:
-	// INVALID_ARGUMENT with the faulty field; as GetTrace for one trace.
+	// GetFlameGraph aggregates self time by call stack over one or more traces. Overlapping time is
+	// divided among concurrent spans. If a format is set, the REST response is the file itself.
+	// Errors: INVALID_ARGUMENT; for a single trace, same as GetTrace.
 	GetFlameGraph(context.Context, *connect.Request[v1.GetFlameGraphRequest]) (*connect.Response[v1.GetFlameGraphResponse], error)
-	// CompareTraces tells by what the selected traces differ from others: by services, operations, failures, events, attributes and
-	// paths of calls, by the time that operations work, and by how often they are called. A trace counts for as many as it stands
-	// for. Errors: INVALID_ARGUMENT with the faulty field.
+	// CompareTraces reports how selected traces differ from a baseline in services, operations,
+	// errors, events, attributes, call paths, self time and call counts. Traces are weighted by
+	// adjusted count. Errors: INVALID_ARGUMENT.
 	CompareTraces(context.Context, *connect.Request[v1.CompareTracesRequest]) (*connect.Response[v1.CompareTracesResponse], error)
-	// CompareTwoTraces aligns two traces by who called whom: what only one has, what one repeats more often, and where the
-	// difference of their durations comes from. Errors: as GetTrace.
+	// CompareTwoTraces aligns the call trees of two traces and attributes their difference in
+	// duration to spans. Errors: same as GetTrace.
 	CompareTwoTraces(context.Context, *connect.Request[v1.CompareTwoTracesRequest]) (*connect.Response[v1.CompareTwoTracesResponse], error)
-	// GetBottlenecks tells which operations determine how long traces take, and what is different in the slowest. Errors:
-	// INVALID_ARGUMENT with the faulty field.
+	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
+	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error)
-	// GetControlFlow tells how far the control flow of a trace is, of which kind it is, and what happened when. It also answers
-	// for a dropped trace, from its decision. Errors: as GetTrace.
+	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
+	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
-	// ListControlFaults lists where control flow goes wrong, the latest first. What happens again at the same place is the
-	// same row with a higher count. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
+	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
 	ListControlFaults(context.Context, *connect.Request[v1.ListControlFaultsRequest]) (*connect.Response[v1.ListControlFaultsResponse], error)
-	// ListClockOffsets tells how the clocks of hosts differ, by the calls between them over the last minutes. Of several processes one
-	// answers alone, by the sample of all calls that it sees. Errors: NOT_FOUND for a reference that was not seen.
+	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
+	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *connect.Request[v1.ListClockOffsetsRequest]) (*connect.Response[v1.ListClockOffsetsResponse], error)
-	// ListQuality counts, by service, how good the data of traces is: of a sample of them, since the process began. Ingestion asks for
-	// it, and tells it with what it knows itself.
+	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
+	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
-	// GetLedger balances the spans: received = kept + dropped + duplicates + pending.
+	// GetLedger returns span accounting: received = kept + dropped + duplicates + pending.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 
@@ -346,51 +352,57 @@ func (c *assemblyServiceClient) GetLedger(ctx context.Context, req *connect.Requ
 
 // AssemblyServiceHandler is an implementation of the triflow.assembly.v1.AssemblyService service.
 type AssemblyServiceHandler interface {
-	// ListServices lists every service and dependency seen within the retention of the series, by name.
+	// ListServices lists the services and dependencies seen within the span metrics retention,
+	// ordered by name.
 	ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error)
-	// GetService gives one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations. Errors: NOT_FOUND.
 	GetService(context.Context, *connect.Request[v1.GetServiceRequest]) (*connect.Response[v1.GetServiceResponse], error)
-	// GetGraph gives who calls whom, counted from all spans of the window.
+	// GetGraph returns the service graph, computed from all spans in the window.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
-	// SearchTraces lists kept traces and open ones, newest first; the state of each says which it is. An open trace is judged by the
-	// spans that have come. Who follows next_page_token finds a trace that settles meanwhile once. Errors: INVALID_ARGUMENT with the
-	// faulty field.
+	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
+	// against the spans received so far. Errors: INVALID_ARGUMENT.
+	//
+	// Pages are keyed by start time and trace ID, so a trace whose start time moves earlier during
+	// pagination can be listed twice.
 	SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error)
-	// GetTrace reads one trace, open ones included. Errors: NOT_FOUND when it was never seen or was dropped (the
-	// message says which); INVALID_ARGUMENT for a bad id; UNAVAILABLE when a process that does not answer may have it.
+	// GetTrace returns a stored or live trace. Errors: NOT_FOUND if it is unknown or was dropped (the
+	// message distinguishes them); INVALID_ARGUMENT for a malformed ID; UNAVAILABLE if an unreachable
+	// replica may hold it.
 	GetTrace(context.Context, *connect.Request[v1.GetTraceRequest]) (*connect.Response[v1.GetTraceResponse], error)
-	// GetCriticalPath gives the self-time segments that determined the end of the trace. Errors: as GetTrace.
+	// GetCriticalPath returns the self-time segments that determined the end of the trace. Errors:
+	// same as GetTrace.
 	GetCriticalPath(context.Context, *connect.Request[v1.GetCriticalPathRequest]) (*connect.Response[v1.GetCriticalPathResponse], error)
-	// GetExecutionOrder tells how the spans of a trace stand to each other: what ran in sequence, concurrently, in parallel and in
-	// other services, and how busy its operations were. Errors: as GetTrace, and NOT_FOUND for a span that is not in it.
+	// GetExecutionOrder returns the sequential, concurrent, parallel and distributed sections of a
+	// trace and the load on its operations. Errors: same as GetTrace, and NOT_FOUND for an unknown
+	// span.
 	GetExecutionOrder(context.Context, *connect.Request[v1.GetExecutionOrderRequest]) (*connect.Response[v1.GetExecutionOrderResponse], error)
-	// GetFlameGraph sums up whose work took the time of one trace, or of many by their stacks. Where several spans worked at once,
-	// they share the time, so that nothing is counted twice. REST answers with the file itself if a format is given. Errors:
-	// INVALID_ARGUMENT with the faulty field; as GetTrace for one trace.
+	// GetFlameGraph aggregates self time by call stack over one or more traces. Overlapping time is
+	// divided among concurrent spans. If a format is set, the REST response is the file itself.
+	// Errors: INVALID_ARGUMENT; for a single trace, same as GetTrace.
 	GetFlameGraph(context.Context, *connect.Request[v1.GetFlameGraphRequest]) (*connect.Response[v1.GetFlameGraphResponse], error)
-	// CompareTraces tells by what the selected traces differ from others: by services, operations, failures, events, attributes and
-	// paths of calls, by the time that operations work, and by how often they are called. A trace counts for as many as it stands
-	// for. Errors: INVALID_ARGUMENT with the faulty field.
+	// CompareTraces reports how selected traces differ from a baseline in services, operations,
+	// errors, events, attributes, call paths, self time and call counts. Traces are weighted by
+	// adjusted count. Errors: INVALID_ARGUMENT.
 	CompareTraces(context.Context, *connect.Request[v1.CompareTracesRequest]) (*connect.Response[v1.CompareTracesResponse], error)
-	// CompareTwoTraces aligns two traces by who called whom: what only one has, what one repeats more often, and where the
-	// difference of their durations comes from. Errors: as GetTrace.
+	// CompareTwoTraces aligns the call trees of two traces and attributes their difference in
+	// duration to spans. Errors: same as GetTrace.
 	CompareTwoTraces(context.Context, *connect.Request[v1.CompareTwoTracesRequest]) (*connect.Response[v1.CompareTwoTracesResponse], error)
-	// GetBottlenecks tells which operations determine how long traces take, and what is different in the slowest. Errors:
-	// INVALID_ARGUMENT with the faulty field.
+	// GetBottlenecks returns the operations that dominate critical paths, overall and in the slowest
+	// traces. Errors: INVALID_ARGUMENT.
 	GetBottlenecks(context.Context, *connect.Request[v1.GetBottlenecksRequest]) (*connect.Response[v1.GetBottlenecksResponse], error)
-	// GetControlFlow tells how far the control flow of a trace is, of which kind it is, and what happened when. It also answers
-	// for a dropped trace, from its decision. Errors: as GetTrace.
+	// GetControlFlow returns the control state, flow kinds and transitions of a trace. For a dropped
+	// trace they are derived from the sampling decision. Errors: same as GetTrace.
 	GetControlFlow(context.Context, *connect.Request[v1.GetControlFlowRequest]) (*connect.Response[v1.GetControlFlowResponse], error)
-	// ListControlFaults lists where control flow goes wrong, the latest first. What happens again at the same place is the
-	// same row with a higher count. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListControlFaults lists control flow faults, most recent first. Repeated occurrences at one
+	// location increment the count of a single entry. Errors: INVALID_ARGUMENT.
 	ListControlFaults(context.Context, *connect.Request[v1.ListControlFaultsRequest]) (*connect.Response[v1.ListControlFaultsResponse], error)
-	// ListClockOffsets tells how the clocks of hosts differ, by the calls between them over the last minutes. Of several processes one
-	// answers alone, by the sample of all calls that it sees. Errors: NOT_FOUND for a reference that was not seen.
+	// ListClockOffsets estimates clock offsets between hosts from recent calls. It uses only the
+	// calls seen by the responding replica. Errors: NOT_FOUND for an unknown reference host.
 	ListClockOffsets(context.Context, *connect.Request[v1.ListClockOffsetsRequest]) (*connect.Response[v1.ListClockOffsetsResponse], error)
-	// ListQuality counts, by service, how good the data of traces is: of a sample of them, since the process began. Ingestion asks for
-	// it, and tells it with what it knows itself.
+	// ListQuality returns trace quality counts per service, from a sample of traces since startup.
+	// The ingestion service includes them in its quality report.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
-	// GetLedger balances the spans: received = kept + dropped + duplicates + pending.
+	// GetLedger returns span accounting: received = kept + dropped + duplicates + pending.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 

@@ -37,14 +37,17 @@ const (
 	PeerServiceReadTracesProcedure = "/triflow.assembly.v1.PeerService/ReadTraces"
 	// PeerServiceFindTracesProcedure is the fully-qualified name of the PeerService's FindTraces RPC.
 	PeerServiceFindTracesProcedure = "/triflow.assembly.v1.PeerService/FindTraces"
-	// PeerServiceSearchRowsProcedure is the fully-qualified name of the PeerService's SearchRows RPC.
-	PeerServiceSearchRowsProcedure = "/triflow.assembly.v1.PeerService/SearchRows"
-	// PeerServiceSearchOpenProcedure is the fully-qualified name of the PeerService's SearchOpen RPC.
-	PeerServiceSearchOpenProcedure = "/triflow.assembly.v1.PeerService/SearchOpen"
-	// PeerServiceTallyTracesProcedure is the fully-qualified name of the PeerService's TallyTraces RPC.
-	PeerServiceTallyTracesProcedure = "/triflow.assembly.v1.PeerService/TallyTraces"
-	// PeerServiceReadFiguresProcedure is the fully-qualified name of the PeerService's ReadFigures RPC.
-	PeerServiceReadFiguresProcedure = "/triflow.assembly.v1.PeerService/ReadFigures"
+	// PeerServiceSearchStoredProcedure is the fully-qualified name of the PeerService's SearchStored
+	// RPC.
+	PeerServiceSearchStoredProcedure = "/triflow.assembly.v1.PeerService/SearchStored"
+	// PeerServiceSearchLiveProcedure is the fully-qualified name of the PeerService's SearchLive RPC.
+	PeerServiceSearchLiveProcedure = "/triflow.assembly.v1.PeerService/SearchLive"
+	// PeerServiceAggregateTracesProcedure is the fully-qualified name of the PeerService's
+	// AggregateTraces RPC.
+	PeerServiceAggregateTracesProcedure = "/triflow.assembly.v1.PeerService/AggregateTraces"
+	// PeerServiceGetRedMetricsProcedure is the fully-qualified name of the PeerService's GetRedMetrics
+	// RPC.
+	PeerServiceGetRedMetricsProcedure = "/triflow.assembly.v1.PeerService/GetRedMetrics"
 	// PeerServiceReadCountsProcedure is the fully-qualified name of the PeerService's ReadCounts RPC.
 	PeerServiceReadCountsProcedure = "/triflow.assembly.v1.PeerService/ReadCounts"
 	// PeerServiceReadFaultsProcedure is the fully-qualified name of the PeerService's ReadFaults RPC.
@@ -55,24 +58,27 @@ const (
 
 // PeerServiceClient is a client for the triflow.assembly.v1.PeerService service.
 type PeerServiceClient interface {
-	// ReadTraces gives the spans that are here of some traces, the first of them at least: ask again for the others. Errors:
-	// INVALID_ARGUMENT for a bad id.
+	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
+	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadTraces(context.Context, *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error)
-	// FindTraces tells which of some traces are stored here. Errors: INVALID_ARGUMENT for a bad id.
+	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
+	// malformed ID.
 	FindTraces(context.Context, *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error)
-	// SearchRows is SearchTraces here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchRows(context.Context, *connect.Request[v1.SearchRowsRequest]) (*connect.Response[v1.SearchRowsResponse], error)
-	// SearchOpen gives the open traces that SearchTraces would list here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchOpen(context.Context, *connect.Request[v1.SearchOpenRequest]) (*connect.Response[v1.SearchOpenResponse], error)
-	// TallyTraces is AggregateTraces here. Errors: as there.
-	TallyTraces(context.Context, *connect.Request[v1.TallyTracesRequest]) (*connect.Response[v1.TallyTracesResponse], error)
-	// ReadFigures gives the figures of requests over a window, or those of a step. Errors: INVALID_ARGUMENT for a bad window.
-	ReadFigures(context.Context, *connect.Request[v1.ReadFiguresRequest]) (*connect.Response[v1.ReadFiguresResponse], error)
-	// ReadCounts gives what is counted over the life of the store or the process.
+	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
+	SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error)
+	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
+	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
+	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
+	// same errors.
+	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
+	// GetRedMetrics returns request statistics for a window or a single step. Errors:
+	// INVALID_ARGUMENT for an invalid window.
+	GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error)
+	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
-	// ReadFaults gives the faults of control flow that were found here.
+	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteSpans is DeleteTraces here. Errors: as there.
+	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
 	DeleteSpans(context.Context, *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error)
 }
 
@@ -99,28 +105,28 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("FindTraces")),
 			connect.WithClientOptions(opts...),
 		),
-		searchRows: connect.NewClient[v1.SearchRowsRequest, v1.SearchRowsResponse](
+		searchStored: connect.NewClient[v1.SearchStoredRequest, v1.SearchStoredResponse](
 			httpClient,
-			baseURL+PeerServiceSearchRowsProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("SearchRows")),
+			baseURL+PeerServiceSearchStoredProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("SearchStored")),
 			connect.WithClientOptions(opts...),
 		),
-		searchOpen: connect.NewClient[v1.SearchOpenRequest, v1.SearchOpenResponse](
+		searchLive: connect.NewClient[v1.SearchLiveRequest, v1.SearchLiveResponse](
 			httpClient,
-			baseURL+PeerServiceSearchOpenProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("SearchOpen")),
+			baseURL+PeerServiceSearchLiveProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
 			connect.WithClientOptions(opts...),
 		),
-		tallyTraces: connect.NewClient[v1.TallyTracesRequest, v1.TallyTracesResponse](
+		aggregateTraces: connect.NewClient[v1.PeerServiceAggregateTracesRequest, v1.PeerServiceAggregateTracesResponse](
 			httpClient,
-			baseURL+PeerServiceTallyTracesProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("TallyTraces")),
+			baseURL+PeerServiceAggregateTracesProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 			connect.WithClientOptions(opts...),
 		),
-		readFigures: connect.NewClient[v1.ReadFiguresRequest, v1.ReadFiguresResponse](
+		getRedMetrics: connect.NewClient[v1.GetRedMetricsRequest, v1.GetRedMetricsResponse](
 			httpClient,
-			baseURL+PeerServiceReadFiguresProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("ReadFigures")),
+			baseURL+PeerServiceGetRedMetricsProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("GetRedMetrics")),
 			connect.WithClientOptions(opts...),
 		),
 		readCounts: connect.NewClient[v1.ReadCountsRequest, v1.ReadCountsResponse](
@@ -146,15 +152,15 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // peerServiceClient implements PeerServiceClient.
 type peerServiceClient struct {
-	readTraces  *connect.Client[v1.ReadTracesRequest, v1.ReadTracesResponse]
-	findTraces  *connect.Client[v1.FindTracesRequest, v1.FindTracesResponse]
-	searchRows  *connect.Client[v1.SearchRowsRequest, v1.SearchRowsResponse]
-	searchOpen  *connect.Client[v1.SearchOpenRequest, v1.SearchOpenResponse]
-	tallyTraces *connect.Client[v1.TallyTracesRequest, v1.TallyTracesResponse]
-	readFigures *connect.Client[v1.ReadFiguresRequest, v1.ReadFiguresResponse]
-	readCounts  *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
-	readFaults  *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
-	deleteSpans *connect.Client[v1.DeleteSpansRequest, v1.DeleteSpansResponse]
+	readTraces      *connect.Client[v1.ReadTracesRequest, v1.ReadTracesResponse]
+	findTraces      *connect.Client[v1.FindTracesRequest, v1.FindTracesResponse]
+	searchStored    *connect.Client[v1.SearchStoredRequest, v1.SearchStoredResponse]
+	searchLive      *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
+	aggregateTraces *connect.Client[v1.PeerServiceAggregateTracesRequest, v1.PeerServiceAggregateTracesResponse]
+	getRedMetrics   *connect.Client[v1.GetRedMetricsRequest, v1.GetRedMetricsResponse]
+	readCounts      *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
+	readFaults      *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
+	deleteSpans     *connect.Client[v1.DeleteSpansRequest, v1.DeleteSpansResponse]
 }
 
 // ReadTraces calls triflow.assembly.v1.PeerService.ReadTraces.
@@ -167,24 +173,24 @@ func (c *peerServiceClient) FindTraces(ctx context.Context, req *connect.Request
 	return c.findTraces.CallUnary(ctx, req)
 }
 
-// SearchRows calls triflow.assembly.v1.PeerService.SearchRows.
-func (c *peerServiceClient) SearchRows(ctx context.Context, req *connect.Request[v1.SearchRowsRequest]) (*connect.Response[v1.SearchRowsResponse], error) {
-	return c.searchRows.CallUnary(ctx, req)
+// SearchStored calls triflow.assembly.v1.PeerService.SearchStored.
+func (c *peerServiceClient) SearchStored(ctx context.Context, req *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error) {
+	return c.searchStored.CallUnary(ctx, req)
 }
 
-// SearchOpen calls triflow.assembly.v1.PeerService.SearchOpen.
-func (c *peerServiceClient) SearchOpen(ctx context.Context, req *connect.Request[v1.SearchOpenRequest]) (*connect.Response[v1.SearchOpenResponse], error) {
-	return c.searchOpen.CallUnary(ctx, req)
+// SearchLive calls triflow.assembly.v1.PeerService.SearchLive.
+func (c *peerServiceClient) SearchLive(ctx context.Context, req *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
+	return c.searchLive.CallUnary(ctx, req)
 }
 
-// TallyTraces calls triflow.assembly.v1.PeerService.TallyTraces.
-func (c *peerServiceClient) TallyTraces(ctx context.Context, req *connect.Request[v1.TallyTracesRequest]) (*connect.Response[v1.TallyTracesResponse], error) {
-	return c.tallyTraces.CallUnary(ctx, req)
+// AggregateTraces calls triflow.assembly.v1.PeerService.AggregateTraces.
+func (c *peerServiceClient) AggregateTraces(ctx context.Context, req *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
+	return c.aggregateTraces.CallUnary(ctx, req)
 }
 
-// ReadFigures calls triflow.assembly.v1.PeerService.ReadFigures.
-func (c *peerServiceClient) ReadFigures(ctx context.Context, req *connect.Request[v1.ReadFiguresRequest]) (*connect.Response[v1.ReadFiguresResponse], error) {
-	return c.readFigures.CallUnary(ctx, req)
+// GetRedMetrics calls triflow.assembly.v1.PeerService.GetRedMetrics.
+func (c *peerServiceClient) GetRedMetrics(ctx context.Context, req *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error) {
+	return c.getRedMetrics.CallUnary(ctx, req)
 }
 
 // ReadCounts calls triflow.assembly.v1.PeerService.ReadCounts.
@@ -204,24 +210,27 @@ func (c *peerServiceClient) DeleteSpans(ctx context.Context, req *connect.Reques
 
 // PeerServiceHandler is an implementation of the triflow.assembly.v1.PeerService service.
 type PeerServiceHandler interface {
-	// ReadTraces gives the spans that are here of some traces, the first of them at least: ask again for the others. Errors:
-	// INVALID_ARGUMENT for a bad id.
+	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
+	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
 	ReadTraces(context.Context, *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error)
-	// FindTraces tells which of some traces are stored here. Errors: INVALID_ARGUMENT for a bad id.
+	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
+	// malformed ID.
 	FindTraces(context.Context, *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error)
-	// SearchRows is SearchTraces here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchRows(context.Context, *connect.Request[v1.SearchRowsRequest]) (*connect.Response[v1.SearchRowsResponse], error)
-	// SearchOpen gives the open traces that SearchTraces would list here. Errors: INVALID_ARGUMENT with the faulty field.
-	SearchOpen(context.Context, *connect.Request[v1.SearchOpenRequest]) (*connect.Response[v1.SearchOpenResponse], error)
-	// TallyTraces is AggregateTraces here. Errors: as there.
-	TallyTraces(context.Context, *connect.Request[v1.TallyTracesRequest]) (*connect.Response[v1.TallyTracesResponse], error)
-	// ReadFigures gives the figures of requests over a window, or those of a step. Errors: INVALID_ARGUMENT for a bad window.
-	ReadFigures(context.Context, *connect.Request[v1.ReadFiguresRequest]) (*connect.Response[v1.ReadFiguresResponse], error)
-	// ReadCounts gives what is counted over the life of the store or the process.
+	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
+	SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error)
+	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
+	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
+	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
+	// same errors.
+	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
+	// GetRedMetrics returns request statistics for a window or a single step. Errors:
+	// INVALID_ARGUMENT for an invalid window.
+	GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error)
+	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
-	// ReadFaults gives the faults of control flow that were found here.
+	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteSpans is DeleteTraces here. Errors: as there.
+	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
 	DeleteSpans(context.Context, *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error)
 }
 
@@ -244,28 +253,28 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("FindTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceSearchRowsHandler := connect.NewUnaryHandler(
-		PeerServiceSearchRowsProcedure,
-		svc.SearchRows,
-		connect.WithSchema(peerServiceMethods.ByName("SearchRows")),
+	peerServiceSearchStoredHandler := connect.NewUnaryHandler(
+		PeerServiceSearchStoredProcedure,
+		svc.SearchStored,
+		connect.WithSchema(peerServiceMethods.ByName("SearchStored")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceSearchOpenHandler := connect.NewUnaryHandler(
-		PeerServiceSearchOpenProcedure,
-		svc.SearchOpen,
-		connect.WithSchema(peerServiceMethods.ByName("SearchOpen")),
+	peerServiceSearchLiveHandler := connect.NewUnaryHandler(
+		PeerServiceSearchLiveProcedure,
+		svc.SearchLive,
+		connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceTallyTracesHandler := connect.NewUnaryHandler(
-		PeerServiceTallyTracesProcedure,
-		svc.TallyTraces,
-		connect.WithSchema(peerServiceMethods.ByName("TallyTraces")),
+	peerServiceAggregateTracesHandler := connect.NewUnaryHandler(
+		PeerServiceAggregateTracesProcedure,
+		svc.AggregateTraces,
+		connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceReadFiguresHandler := connect.NewUnaryHandler(
-		PeerServiceReadFiguresProcedure,
-		svc.ReadFigures,
-		connect.WithSchema(peerServiceMethods.ByName("ReadFigures")),
+	peerServiceGetRedMetricsHandler := connect.NewUnaryHandler(
+		PeerServiceGetRedMetricsProcedure,
+		svc.GetRedMetrics,
+		connect.WithSchema(peerServiceMethods.ByName("GetRedMetrics")),
 		connect.WithHandlerOptions(opts...),
 	)
 	peerServiceReadCountsHandler := connect.NewUnaryHandler(
@@ -292,14 +301,14 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceReadTracesHandler.ServeHTTP(w, r)
 		case PeerServiceFindTracesProcedure:
 			peerServiceFindTracesHandler.ServeHTTP(w, r)
-		case PeerServiceSearchRowsProcedure:
-			peerServiceSearchRowsHandler.ServeHTTP(w, r)
-		case PeerServiceSearchOpenProcedure:
-			peerServiceSearchOpenHandler.ServeHTTP(w, r)
-		case PeerServiceTallyTracesProcedure:
-			peerServiceTallyTracesHandler.ServeHTTP(w, r)
-		case PeerServiceReadFiguresProcedure:
-			peerServiceReadFiguresHandler.ServeHTTP(w, r)
+		case PeerServiceSearchStoredProcedure:
+			peerServiceSearchStoredHandler.ServeHTTP(w, r)
+		case PeerServiceSearchLiveProcedure:
+			peerServiceSearchLiveHandler.ServeHTTP(w, r)
+		case PeerServiceAggregateTracesProcedure:
+			peerServiceAggregateTracesHandler.ServeHTTP(w, r)
+		case PeerServiceGetRedMetricsProcedure:
+			peerServiceGetRedMetricsHandler.ServeHTTP(w, r)
 		case PeerServiceReadCountsProcedure:
 			peerServiceReadCountsHandler.ServeHTTP(w, r)
 		case PeerServiceReadFaultsProcedure:
@@ -323,20 +332,20 @@ func (UnimplementedPeerServiceHandler) FindTraces(context.Context, *connect.Requ
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.FindTraces is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) SearchRows(context.Context, *connect.Request[v1.SearchRowsRequest]) (*connect.Response[v1.SearchRowsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchRows is not implemented"))
+func (UnimplementedPeerServiceHandler) SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchStored is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) SearchOpen(context.Context, *connect.Request[v1.SearchOpenRequest]) (*connect.Response[v1.SearchOpenResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchOpen is not implemented"))
+func (UnimplementedPeerServiceHandler) SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchLive is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) TallyTraces(context.Context, *connect.Request[v1.TallyTracesRequest]) (*connect.Response[v1.TallyTracesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.TallyTraces is not implemented"))
+func (UnimplementedPeerServiceHandler) AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.AggregateTraces is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) ReadFigures(context.Context, *connect.Request[v1.ReadFiguresRequest]) (*connect.Response[v1.ReadFiguresResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadFigures is not implemented"))
+func (UnimplementedPeerServiceHandler) GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.GetRedMetrics is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error) {

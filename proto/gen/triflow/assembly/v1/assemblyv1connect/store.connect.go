@@ -43,14 +43,15 @@ const (
 
 // StoreServiceClient is a client for the triflow.assembly.v1.StoreService service.
 type StoreServiceClient interface {
-	// AggregateTraces groups kept traces or their spans, and tells of each group how many there were before sampling, how many of them
-	// failed and how long they took. Errors: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED if there is too much to
-	// look at: ask for a shorter time.
+	// AggregateTraces groups stored traces or spans and estimates each group's count before sampling,
+	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
-	// DeleteTraces deletes what is stored of a tenant: at once for all who read, and from the disk with what was stored at the same time.
-	// Where others have spans in the same trace, theirs stay. Traces that are still open are stored afterwards: call again a minute
-	// after the tenant's last span. Accounts stay as they are. Errors: INVALID_ARGUMENT without a tenant; UNAVAILABLE with the processes that
-	// did not answer: what the others have is deleted, call again for the rest.
+	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
+	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
+	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
+	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
+	// deletion (retry).
 	DeleteTraces(context.Context, *connect.Request[v1.DeleteTracesRequest]) (*connect.Response[v1.DeleteTracesResponse], error)
 }
 
@@ -98,14 +99,15 @@ func (c *storeServiceClient) DeleteTraces(ctx context.Context, req *connect.Requ
 
 // StoreServiceHandler is an implementation of the triflow.assembly.v1.StoreService service.
 type StoreServiceHandler interface {
-	// AggregateTraces groups kept traces or their spans, and tells of each group how many there were before sampling, how many of them
-	// failed and how long they took. Errors: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED if there is too much to
-	// look at: ask for a shorter time.
+	// AggregateTraces groups stored traces or spans and estimates each group's count before sampling,
+	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
-	// DeleteTraces deletes what is stored of a tenant: at once for all who read, and from the disk with what was stored at the same time.
-	// Where others have spans in the same trace, theirs stay. Traces that are still open are stored afterwards: call again a minute
-	// after the tenant's last span. Accounts stay as they are. Errors: INVALID_ARGUMENT without a tenant; UNAVAILABLE with the processes that
-	// did not answer: what the others have is deleted, call again for the rest.
+	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
+	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
+	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
+	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
+	// deletion (retry).
 	DeleteTraces(context.Context, *connect.Request[v1.DeleteTracesRequest]) (*connect.Response[v1.DeleteTracesResponse], error)
 }
 

@@ -2,7 +2,7 @@
 //
 // Source: triflow/diagnosis/v1/diagnosis.proto
 
-// Package triflow.diagnosis.v1 says what is wrong and why, with evidence.
+// Package triflow.diagnosis.v1 reports incidents with ranked root causes and evidence.
 package diagnosisv1connect
 
 import (
@@ -47,11 +47,11 @@ const (
 
 // DiagnosisServiceClient is a client for the triflow.diagnosis.v1.DiagnosisService service.
 type DiagnosisServiceClient interface {
-	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
-	// GetIncident gives one incident with all evidence. Errors: NOT_FOUND.
+	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates gives the state of every service of the graph.
+	// ListServiceStates returns the state of every service of the graph.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
 }
 
@@ -112,11 +112,11 @@ func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, req *con
 // DiagnosisServiceHandler is an implementation of the triflow.diagnosis.v1.DiagnosisService
 // service.
 type DiagnosisServiceHandler interface {
-	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
-	// GetIncident gives one incident with all evidence. Errors: NOT_FOUND.
+	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates gives the state of every service of the graph.
+	// ListServiceStates returns the state of every service of the graph.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
 }
 

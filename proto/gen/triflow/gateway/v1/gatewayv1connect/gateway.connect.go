@@ -2,7 +2,7 @@
 //
 // Source: triflow/gateway/v1/gateway.proto
 
-// Package triflow.gateway.v1 is what the gateway itself serves: the configuration in force and live updates.
+// Package triflow.gateway.v1 serves the active configuration and change notifications.
 package gatewayv1connect
 
 import (
@@ -48,7 +48,7 @@ const (
 
 // ConfigServiceClient is a client for the triflow.gateway.v1.ConfigService service.
 type ConfigServiceClient interface {
-	// GetConfig lists every setting with its value in force; secrets are masked.
+	// GetConfig lists every setting with its active value. Secrets are masked.
 	GetConfig(context.Context, *connect.Request[v1.GetConfigRequest]) (*connect.Response[v1.GetConfigResponse], error)
 }
 
@@ -84,7 +84,7 @@ func (c *configServiceClient) GetConfig(ctx context.Context, req *connect.Reques
 
 // ConfigServiceHandler is an implementation of the triflow.gateway.v1.ConfigService service.
 type ConfigServiceHandler interface {
-	// GetConfig lists every setting with its value in force; secrets are masked.
+	// GetConfig lists every setting with its active value. Secrets are masked.
 	GetConfig(context.Context, *connect.Request[v1.GetConfigRequest]) (*connect.Response[v1.GetConfigResponse], error)
 }
 
@@ -120,8 +120,8 @@ func (UnimplementedConfigServiceHandler) GetConfig(context.Context, *connect.Req
 
 // LiveServiceClient is a client for the triflow.gateway.v1.LiveService service.
 type LiveServiceClient interface {
-	// Watch sends an event for every change from now on, and at least one event of kind RESYNC at the start and
-	// whenever events may have been missed.
+	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
+	// events may have been missed.
 	Watch(context.Context, *connect.Request[v1.WatchRequest]) (*connect.ServerStreamForClient[v1.WatchResponse], error)
 }
 
@@ -157,8 +157,8 @@ func (c *liveServiceClient) Watch(ctx context.Context, req *connect.Request[v1.W
 
 // LiveServiceHandler is an implementation of the triflow.gateway.v1.LiveService service.
 type LiveServiceHandler interface {
-	// Watch sends an event for every change from now on, and at least one event of kind RESYNC at the start and
-	// whenever events may have been missed.
+	// Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
+	// events may have been missed.
 	Watch(context.Context, *connect.Request[v1.WatchRequest], *connect.ServerStream[v1.WatchResponse]) error
 }
 
@@ -194,7 +194,8 @@ func (UnimplementedLiveServiceHandler) Watch(context.Context, *connect.Request[v
 
 // CallerServiceClient is a client for the triflow.gateway.v1.CallerService service.
 type CallerServiceClient interface {
-	// GetCaller says who the caller is by his token. Errors: UNAUTHENTICATED without one, where tokens are wanted.
+	// GetCaller returns the identity associated with the request's token. Errors: UNAUTHENTICATED if
+	// a token is required and missing.
 	GetCaller(context.Context, *connect.Request[v1.GetCallerRequest]) (*connect.Response[v1.GetCallerResponse], error)
 }
 
@@ -230,7 +231,8 @@ func (c *callerServiceClient) GetCaller(ctx context.Context, req *connect.Reques
 
 // CallerServiceHandler is an implementation of the triflow.gateway.v1.CallerService service.
 type CallerServiceHandler interface {
-	// GetCaller says who the caller is by his token. Errors: UNAUTHENTICATED without one, where tokens are wanted.
+	// GetCaller returns the identity associated with the request's token. Errors: UNAUTHENTICATED if
+	// a token is required and missing.
 	GetCaller(context.Context, *connect.Request[v1.GetCallerRequest]) (*connect.Response[v1.GetCallerResponse], error)
 }
 

@@ -2,7 +2,7 @@
 //
 // Source: triflow/handoff/v1/handoff.proto
 
-// Package triflow.handoff.v1 moves accepted telemetry from ingestion to the service that owns it.
+// Package triflow.handoff.v1 delivers accepted telemetry from ingestion to its consumers.
 package handoffv1connect
 
 import (
@@ -40,12 +40,14 @@ const (
 
 // HandoffServiceClient is a client for the triflow.handoff.v1.HandoffService service.
 type HandoffServiceClient interface {
-	// Push hands on batches in the order of the sender's log. The receiver answers with the position up to which all
-	// is safe with it; what is not answered for is sent again after a reconnect, so a receiver must be idempotent.
-	// Errors: INVALID_ARGUMENT for a batch of the wrong signal (final), with a google.rpc.ErrorInfo of reason BATCH_REFUSED
-	// that names the position to pass over; DATA_LOSS for a gap, a reordering or a wrong checksum (send again), with an
-	// ErrorInfo of reason BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT; UNAVAILABLE while draining (retry), with one of reason
-	// DRAINING.
+	// Push streams batches in WAL order, and the consumer acknowledges the position up to which they
+	// are durable. Unacknowledged batches are resent after a reconnect, so consumers must be
+	// idempotent.
+	//
+	// Errors carry a google.rpc.ErrorInfo reason:
+	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
+	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
+	//   - UNAVAILABLE with DRAINING: retry.
 	Push(context.Context) *connect.BidiStreamForClient[v1.PushRequest, v1.PushResponse]
 }
 
@@ -81,12 +83,14 @@ func (c *handoffServiceClient) Push(ctx context.Context) *connect.BidiStreamForC
 
 // HandoffServiceHandler is an implementation of the triflow.handoff.v1.HandoffService service.
 type HandoffServiceHandler interface {
-	// Push hands on batches in the order of the sender's log. The receiver answers with the position up to which all
-	// is safe with it; what is not answered for is sent again after a reconnect, so a receiver must be idempotent.
-	// Errors: INVALID_ARGUMENT for a batch of the wrong signal (final), with a google.rpc.ErrorInfo of reason BATCH_REFUSED
-	// that names the position to pass over; DATA_LOSS for a gap, a reordering or a wrong checksum (send again), with an
-	// ErrorInfo of reason BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT; UNAVAILABLE while draining (retry), with one of reason
-	// DRAINING.
+	// Push streams batches in WAL order, and the consumer acknowledges the position up to which they
+	// are durable. Unacknowledged batches are resent after a reconnect, so consumers must be
+	// idempotent.
+	//
+	// Errors carry a google.rpc.ErrorInfo reason:
+	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
+	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
+	//   - UNAVAILABLE with DRAINING: retry.
 	Push(context.Context, *connect.BidiStream[v1.PushRequest, v1.PushResponse]) error
 }
 

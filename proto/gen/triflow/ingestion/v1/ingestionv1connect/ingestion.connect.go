@@ -2,8 +2,8 @@
 //
 // Source: triflow/ingestion/v1/ingestion.proto
 
-// Package triflow.ingestion.v1 tells what came in, from whom, what was refused, what still waits and where it goes.
-// Telemetry itself comes in over OTLP: gRPC on 4317, HTTP on 4318.
+// Package triflow.ingestion.v1 reports on senders, rejections, backlog and destinations. Telemetry
+// itself is received over OTLP: gRPC on port 4317 and HTTP on port 4318.
 package ingestionv1connect
 
 import (
@@ -25,8 +25,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// IngestionServiceName is the fully-qualified name of the IngestionService service.
 	IngestionServiceName = "triflow.ingestion.v1.IngestionService"
-	// WitnessServiceName is the fully-qualified name of the WitnessService service.
-	WitnessServiceName = "triflow.ingestion.v1.WitnessService"
+	// AttestationServiceName is the fully-qualified name of the AttestationService service.
+	AttestationServiceName = "triflow.ingestion.v1.AttestationService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -55,39 +55,42 @@ const (
 	// IngestionServiceGetDataFlowProcedure is the fully-qualified name of the IngestionService's
 	// GetDataFlow RPC.
 	IngestionServiceGetDataFlowProcedure = "/triflow.ingestion.v1.IngestionService/GetDataFlow"
-	// IngestionServiceListLiveSettingsProcedure is the fully-qualified name of the IngestionService's
-	// ListLiveSettings RPC.
-	IngestionServiceListLiveSettingsProcedure = "/triflow.ingestion.v1.IngestionService/ListLiveSettings"
+	// IngestionServiceListRuntimeConfigsProcedure is the fully-qualified name of the IngestionService's
+	// ListRuntimeConfigs RPC.
+	IngestionServiceListRuntimeConfigsProcedure = "/triflow.ingestion.v1.IngestionService/ListRuntimeConfigs"
 	// IngestionServiceListFaultsProcedure is the fully-qualified name of the IngestionService's
 	// ListFaults RPC.
 	IngestionServiceListFaultsProcedure = "/triflow.ingestion.v1.IngestionService/ListFaults"
-	// WitnessServiceCompareProcedure is the fully-qualified name of the WitnessService's Compare RPC.
-	WitnessServiceCompareProcedure = "/triflow.ingestion.v1.WitnessService/Compare"
+	// AttestationServiceCompareProcedure is the fully-qualified name of the AttestationService's
+	// Compare RPC.
+	AttestationServiceCompareProcedure = "/triflow.ingestion.v1.AttestationService/Compare"
 )
 
 // IngestionServiceClient is a client for the triflow.ingestion.v1.IngestionService service.
 type IngestionServiceClient interface {
-	// GetLedger gives the counts per signal. They are exact over restarts for what was accepted; refusals count since start.
+	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
+	// are counted since startup.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
-	// ListSenders tells who sends: one row per signal, tenant, service, SDK and address, the latest batch first. A bounded
-	// number of rows is kept; the row that was silent for longest goes first. Errors: INVALID_ARGUMENT for a bad page.
+	// ListSenders returns one entry per signal, tenant, service, SDK and address, most recently
+	// active first. The list is bounded and evicts the least recently active sender. Errors:
+	// INVALID_ARGUMENT for invalid pagination.
 	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
-	// ListQuality tells how good the telemetry of each service is, those with most items first, at most 1000 of them. The gauges
-	// triflow.ingestion.quality and triflow.ingestion.timeliness tell the same of the first 100.
+	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
+	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
-	// ListTenants tells each tenant's limits, what it uses and what was refused, the busiest first.
+	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
-	// ListDestinations tells where telemetry goes and how far each destination has come.
+	// ListDestinations returns the delivery progress of each destination.
 	ListDestinations(context.Context, *connect.Request[v1.ListDestinationsRequest]) (*connect.Response[v1.ListDestinationsResponse], error)
-	// GetDataFlow gives the graph of producers, stages and sinks with the rates of the last half to whole minute. What assembly and
-	// sampling tell of it (what is kept and dropped of traces, who is configured) is up to 10 s old, and left out while they are away.
-	// Pipelines count anew when they change.
+	// GetDataFlow returns the graph of producers, stages and sinks, with rates over the last 30 to 60
+	// s. Data from assembly and sampling is up to 10 s old and is omitted while they are unreachable.
+	// Pipeline counters reset when the pipeline changes.
 	GetDataFlow(context.Context, *connect.Request[v1.GetDataFlowRequest]) (*connect.Response[v1.GetDataFlowResponse], error)
-	// ListLiveSettings tells which version of each setting is in force that is followed while the service runs, and what is wrong with a
-	// newer one that could not be used.
-	ListLiveSettings(context.Context, *connect.Request[v1.ListLiveSettingsRequest]) (*connect.Response[v1.ListLiveSettingsResponse], error)
-	// ListFaults gives what the fault detectors found, the latest first. A bounded number is kept, the latest of each kind
-	// and subject. Errors: INVALID_ARGUMENT for a bad page.
+	// ListRuntimeConfigs returns the active version of each reloadable configuration and any reload
+	// error.
+	ListRuntimeConfigs(context.Context, *connect.Request[v1.ListRuntimeConfigsRequest]) (*connect.Response[v1.ListRuntimeConfigsResponse], error)
+	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
+	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error)
 }
 
@@ -138,10 +141,10 @@ func NewIngestionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(ingestionServiceMethods.ByName("GetDataFlow")),
 			connect.WithClientOptions(opts...),
 		),
-		listLiveSettings: connect.NewClient[v1.ListLiveSettingsRequest, v1.ListLiveSettingsResponse](
+		listRuntimeConfigs: connect.NewClient[v1.ListRuntimeConfigsRequest, v1.ListRuntimeConfigsResponse](
 			httpClient,
-			baseURL+IngestionServiceListLiveSettingsProcedure,
-			connect.WithSchema(ingestionServiceMethods.ByName("ListLiveSettings")),
+			baseURL+IngestionServiceListRuntimeConfigsProcedure,
+			connect.WithSchema(ingestionServiceMethods.ByName("ListRuntimeConfigs")),
 			connect.WithClientOptions(opts...),
 		),
 		listFaults: connect.NewClient[v1.ListFaultsRequest, v1.ListFaultsResponse](
@@ -155,14 +158,14 @@ func NewIngestionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 
 // ingestionServiceClient implements IngestionServiceClient.
 type ingestionServiceClient struct {
-	getLedger        *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
-	listSenders      *connect.Client[v1.ListSendersRequest, v1.ListSendersResponse]
-	listQuality      *connect.Client[v1.ListQualityRequest, v1.ListQualityResponse]
-	listTenants      *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
-	listDestinations *connect.Client[v1.ListDestinationsRequest, v1.ListDestinationsResponse]
-	getDataFlow      *connect.Client[v1.GetDataFlowRequest, v1.GetDataFlowResponse]
-	listLiveSettings *connect.Client[v1.ListLiveSettingsRequest, v1.ListLiveSettingsResponse]
-	listFaults       *connect.Client[v1.ListFaultsRequest, v1.ListFaultsResponse]
+	getLedger          *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
+	listSenders        *connect.Client[v1.ListSendersRequest, v1.ListSendersResponse]
+	listQuality        *connect.Client[v1.ListQualityRequest, v1.ListQualityResponse]
+	listTenants        *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
+	listDestinations   *connect.Client[v1.ListDestinationsRequest, v1.ListDestinationsResponse]
+	getDataFlow        *connect.Client[v1.GetDataFlowRequest, v1.GetDataFlowResponse]
+	listRuntimeConfigs *connect.Client[v1.ListRuntimeConfigsRequest, v1.ListRuntimeConfigsResponse]
+	listFaults         *connect.Client[v1.ListFaultsRequest, v1.ListFaultsResponse]
 }
 
 // GetLedger calls triflow.ingestion.v1.IngestionService.GetLedger.
@@ -195,9 +198,9 @@ func (c *ingestionServiceClient) GetDataFlow(ctx context.Context, req *connect.R
 	return c.getDataFlow.CallUnary(ctx, req)
 }
 
-// ListLiveSettings calls triflow.ingestion.v1.IngestionService.ListLiveSettings.
-func (c *ingestionServiceClient) ListLiveSettings(ctx context.Context, req *connect.Request[v1.ListLiveSettingsRequest]) (*connect.Response[v1.ListLiveSettingsResponse], error) {
-	return c.listLiveSettings.CallUnary(ctx, req)
+// ListRuntimeConfigs calls triflow.ingestion.v1.IngestionService.ListRuntimeConfigs.
+func (c *ingestionServiceClient) ListRuntimeConfigs(ctx context.Context, req *connect.Request[v1.ListRuntimeConfigsRequest]) (*connect.Response[v1.ListRuntimeConfigsResponse], error) {
+	return c.listRuntimeConfigs.CallUnary(ctx, req)
 }
 
 // ListFaults calls triflow.ingestion.v1.IngestionService.ListFaults.
@@ -208,27 +211,29 @@ func (c *ingestionServiceClient) ListFaults(ctx context.Context, req *connect.Re
 // IngestionServiceHandler is an implementation of the triflow.ingestion.v1.IngestionService
 // service.
 type IngestionServiceHandler interface {
-	// GetLedger gives the counts per signal. They are exact over restarts for what was accepted; refusals count since start.
+	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
+	// are counted since startup.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
-	// ListSenders tells who sends: one row per signal, tenant, service, SDK and address, the latest batch first. A bounded
-	// number of rows is kept; the row that was silent for longest goes first. Errors: INVALID_ARGUMENT for a bad page.
+	// ListSenders returns one entry per signal, tenant, service, SDK and address, most recently
+	// active first. The list is bounded and evicts the least recently active sender. Errors:
+	// INVALID_ARGUMENT for invalid pagination.
 	ListSenders(context.Context, *connect.Request[v1.ListSendersRequest]) (*connect.Response[v1.ListSendersResponse], error)
-	// ListQuality tells how good the telemetry of each service is, those with most items first, at most 1000 of them. The gauges
-	// triflow.ingestion.quality and triflow.ingestion.timeliness tell the same of the first 100.
+	// ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
+	// are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
 	ListQuality(context.Context, *connect.Request[v1.ListQualityRequest]) (*connect.Response[v1.ListQualityResponse], error)
-	// ListTenants tells each tenant's limits, what it uses and what was refused, the busiest first.
+	// ListTenants returns each tenant's limits, usage and rejections, busiest first.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
-	// ListDestinations tells where telemetry goes and how far each destination has come.
+	// ListDestinations returns the delivery progress of each destination.
 	ListDestinations(context.Context, *connect.Request[v1.ListDestinationsRequest]) (*connect.Response[v1.ListDestinationsResponse], error)
-	// GetDataFlow gives the graph of producers, stages and sinks with the rates of the last half to whole minute. What assembly and
-	// sampling tell of it (what is kept and dropped of traces, who is configured) is up to 10 s old, and left out while they are away.
-	// Pipelines count anew when they change.
+	// GetDataFlow returns the graph of producers, stages and sinks, with rates over the last 30 to 60
+	// s. Data from assembly and sampling is up to 10 s old and is omitted while they are unreachable.
+	// Pipeline counters reset when the pipeline changes.
 	GetDataFlow(context.Context, *connect.Request[v1.GetDataFlowRequest]) (*connect.Response[v1.GetDataFlowResponse], error)
-	// ListLiveSettings tells which version of each setting is in force that is followed while the service runs, and what is wrong with a
-	// newer one that could not be used.
-	ListLiveSettings(context.Context, *connect.Request[v1.ListLiveSettingsRequest]) (*connect.Response[v1.ListLiveSettingsResponse], error)
-	// ListFaults gives what the fault detectors found, the latest first. A bounded number is kept, the latest of each kind
-	// and subject. Errors: INVALID_ARGUMENT for a bad page.
+	// ListRuntimeConfigs returns the active version of each reloadable configuration and any reload
+	// error.
+	ListRuntimeConfigs(context.Context, *connect.Request[v1.ListRuntimeConfigsRequest]) (*connect.Response[v1.ListRuntimeConfigsResponse], error)
+	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
+	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error)
 }
 
@@ -275,10 +280,10 @@ func NewIngestionServiceHandler(svc IngestionServiceHandler, opts ...connect.Han
 		connect.WithSchema(ingestionServiceMethods.ByName("GetDataFlow")),
 		connect.WithHandlerOptions(opts...),
 	)
-	ingestionServiceListLiveSettingsHandler := connect.NewUnaryHandler(
-		IngestionServiceListLiveSettingsProcedure,
-		svc.ListLiveSettings,
-		connect.WithSchema(ingestionServiceMethods.ByName("ListLiveSettings")),
+	ingestionServiceListRuntimeConfigsHandler := connect.NewUnaryHandler(
+		IngestionServiceListRuntimeConfigsProcedure,
+		svc.ListRuntimeConfigs,
+		connect.WithSchema(ingestionServiceMethods.ByName("ListRuntimeConfigs")),
 		connect.WithHandlerOptions(opts...),
 	)
 	ingestionServiceListFaultsHandler := connect.NewUnaryHandler(
@@ -301,8 +306,8 @@ func NewIngestionServiceHandler(svc IngestionServiceHandler, opts ...connect.Han
 			ingestionServiceListDestinationsHandler.ServeHTTP(w, r)
 		case IngestionServiceGetDataFlowProcedure:
 			ingestionServiceGetDataFlowHandler.ServeHTTP(w, r)
-		case IngestionServiceListLiveSettingsProcedure:
-			ingestionServiceListLiveSettingsHandler.ServeHTTP(w, r)
+		case IngestionServiceListRuntimeConfigsProcedure:
+			ingestionServiceListRuntimeConfigsHandler.ServeHTTP(w, r)
 		case IngestionServiceListFaultsProcedure:
 			ingestionServiceListFaultsHandler.ServeHTTP(w, r)
 		default:
@@ -338,86 +343,85 @@ func (UnimplementedIngestionServiceHandler) GetDataFlow(context.Context, *connec
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.GetDataFlow is not implemented"))
 }
 
-func (UnimplementedIngestionServiceHandler) ListLiveSettings(context.Context, *connect.Request[v1.ListLiveSettingsRequest]) (*connect.Response[v1.ListLiveSettingsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.ListLiveSettings is not implemented"))
+func (UnimplementedIngestionServiceHandler) ListRuntimeConfigs(context.Context, *connect.Request[v1.ListRuntimeConfigsRequest]) (*connect.Response[v1.ListRuntimeConfigsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.ListRuntimeConfigs is not implemented"))
 }
 
 func (UnimplementedIngestionServiceHandler) ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.ListFaults is not implemented"))
 }
 
-// WitnessServiceClient is a client for the triflow.ingestion.v1.WitnessService service.
-type WitnessServiceClient interface {
-	// Compare hands over receipts, all or none of them, and showing one again changes nothing. Errors: INVALID_ARGUMENT for
-	// too many of them or one that cannot be one, PERMISSION_DENIED for a signature that is not that of the collector and
-	// for a collector that is not known.
+// AttestationServiceClient is a client for the triflow.ingestion.v1.AttestationService service.
+type AttestationServiceClient interface {
+	// Compare submits receipts. It is atomic and idempotent. Errors: INVALID_ARGUMENT for too many or
+	// malformed receipts; PERMISSION_DENIED for an invalid signature or unknown instance.
 	Compare(context.Context, *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error)
 }
 
-// NewWitnessServiceClient constructs a client for the triflow.ingestion.v1.WitnessService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
+// NewAttestationServiceClient constructs a client for the triflow.ingestion.v1.AttestationService
+// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
+// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
+// the connect.WithGRPC() or connect.WithGRPCWeb() options.
 //
 // The URL supplied here should be the base URL for the Connect or gRPC server (for example,
 // http://api.acme.com or https://acme.com/grpc).
-func NewWitnessServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) WitnessServiceClient {
+func NewAttestationServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AttestationServiceClient {
 	baseURL = strings.TrimRight(baseURL, "/")
-	witnessServiceMethods := v1.File_triflow_ingestion_v1_ingestion_proto.Services().ByName("WitnessService").Methods()
-	return &witnessServiceClient{
+	attestationServiceMethods := v1.File_triflow_ingestion_v1_ingestion_proto.Services().ByName("AttestationService").Methods()
+	return &attestationServiceClient{
 		compare: connect.NewClient[v1.CompareRequest, v1.CompareResponse](
 			httpClient,
-			baseURL+WitnessServiceCompareProcedure,
-			connect.WithSchema(witnessServiceMethods.ByName("Compare")),
+			baseURL+AttestationServiceCompareProcedure,
+			connect.WithSchema(attestationServiceMethods.ByName("Compare")),
 			connect.WithClientOptions(opts...),
 		),
 	}
 }
 
-// witnessServiceClient implements WitnessServiceClient.
-type witnessServiceClient struct {
+// attestationServiceClient implements AttestationServiceClient.
+type attestationServiceClient struct {
 	compare *connect.Client[v1.CompareRequest, v1.CompareResponse]
 }
 
-// Compare calls triflow.ingestion.v1.WitnessService.Compare.
-func (c *witnessServiceClient) Compare(ctx context.Context, req *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error) {
+// Compare calls triflow.ingestion.v1.AttestationService.Compare.
+func (c *attestationServiceClient) Compare(ctx context.Context, req *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error) {
 	return c.compare.CallUnary(ctx, req)
 }
 
-// WitnessServiceHandler is an implementation of the triflow.ingestion.v1.WitnessService service.
-type WitnessServiceHandler interface {
-	// Compare hands over receipts, all or none of them, and showing one again changes nothing. Errors: INVALID_ARGUMENT for
-	// too many of them or one that cannot be one, PERMISSION_DENIED for a signature that is not that of the collector and
-	// for a collector that is not known.
+// AttestationServiceHandler is an implementation of the triflow.ingestion.v1.AttestationService
+// service.
+type AttestationServiceHandler interface {
+	// Compare submits receipts. It is atomic and idempotent. Errors: INVALID_ARGUMENT for too many or
+	// malformed receipts; PERMISSION_DENIED for an invalid signature or unknown instance.
 	Compare(context.Context, *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error)
 }
 
-// NewWitnessServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
+// NewAttestationServiceHandler builds an HTTP handler from the service implementation. It returns
+// the path on which to mount the handler and the handler itself.
 //
 // By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
 // and JSON codecs. They also support gzip compression.
-func NewWitnessServiceHandler(svc WitnessServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	witnessServiceMethods := v1.File_triflow_ingestion_v1_ingestion_proto.Services().ByName("WitnessService").Methods()
-	witnessServiceCompareHandler := connect.NewUnaryHandler(
-		WitnessServiceCompareProcedure,
+func NewAttestationServiceHandler(svc AttestationServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	attestationServiceMethods := v1.File_triflow_ingestion_v1_ingestion_proto.Services().ByName("AttestationService").Methods()
+	attestationServiceCompareHandler := connect.NewUnaryHandler(
+		AttestationServiceCompareProcedure,
 		svc.Compare,
-		connect.WithSchema(witnessServiceMethods.ByName("Compare")),
+		connect.WithSchema(attestationServiceMethods.ByName("Compare")),
 		connect.WithHandlerOptions(opts...),
 	)
-	return "/triflow.ingestion.v1.WitnessService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return "/triflow.ingestion.v1.AttestationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case WitnessServiceCompareProcedure:
-			witnessServiceCompareHandler.ServeHTTP(w, r)
+		case AttestationServiceCompareProcedure:
+			attestationServiceCompareHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
 	})
 }
 
-// UnimplementedWitnessServiceHandler returns CodeUnimplemented from all methods.
-type UnimplementedWitnessServiceHandler struct{}
+// UnimplementedAttestationServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedAttestationServiceHandler struct{}
 
-func (UnimplementedWitnessServiceHandler) Compare(context.Context, *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.WitnessService.Compare is not implemented"))
+func (UnimplementedAttestationServiceHandler) Compare(context.Context, *connect.Request[v1.CompareRequest]) (*connect.Response[v1.CompareResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.AttestationService.Compare is not implemented"))
 }

@@ -50,20 +50,21 @@ const (
 
 // LogsServiceClient is a client for the triflow.logs.v1.LogsService service.
 type LogsServiceClient interface {
-	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error)
-	// GetLog gives a record whole, also its resource and scope. Errors: INVALID_ARGUMENT for what is no id; NOT_FOUND for a record that is
-	// deleted; DATA_LOSS for one that is damaged on disk.
+	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
+	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
-	// AggregateLogs groups records and tells how many there are in each group. Errors: INVALID_ARGUMENT with the faulty field;
-	// DEADLINE_EXCEEDED if there is too much to look at: ask for a shorter time.
+	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
-	// DeleteLogs deletes all records of a tenant: at once for all who read, and from the disk with what was stored at the same time. What is
-	// still on its way is stored afterwards: call again a minute after the tenant's last record. Templates and their counts stay.
-	// Errors: INVALID_ARGUMENT without a tenant.
+	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
+	// when their segment expires. Records in flight are still stored, so call it again a minute after
+	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
+	// tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
-	// ListTemplates lists templates, most records first. The counts of a service add up to the records it sent.
-	// Errors: INVALID_ARGUMENT with the faulty field.
+	// ListTemplates lists templates, most records first. The counts of a service add up to the
+	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
 }
 
@@ -147,20 +148,21 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, req *connect.Requ
 
 // LogsServiceHandler is an implementation of the triflow.logs.v1.LogsService service.
 type LogsServiceHandler interface {
-	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error)
-	// GetLog gives a record whole, also its resource and scope. Errors: INVALID_ARGUMENT for what is no id; NOT_FOUND for a record that is
-	// deleted; DATA_LOSS for one that is damaged on disk.
+	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
+	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
-	// AggregateLogs groups records and tells how many there are in each group. Errors: INVALID_ARGUMENT with the faulty field;
-	// DEADLINE_EXCEEDED if there is too much to look at: ask for a shorter time.
+	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
-	// DeleteLogs deletes all records of a tenant: at once for all who read, and from the disk with what was stored at the same time. What is
-	// still on its way is stored afterwards: call again a minute after the tenant's last record. Templates and their counts stay.
-	// Errors: INVALID_ARGUMENT without a tenant.
+	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
+	// when their segment expires. Records in flight are still stored, so call it again a minute after
+	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
+	// tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
-	// ListTemplates lists templates, most records first. The counts of a service add up to the records it sent.
-	// Errors: INVALID_ARGUMENT with the faulty field.
+	// ListTemplates lists templates, most records first. The counts of a service add up to the
+	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
 }
 

@@ -2,7 +2,8 @@
 //
 // Source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 plans what to do about an incident and, once approved, does it.
+// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
+// plans.
 package remediationv1connect
 
 import (
@@ -50,14 +51,15 @@ const (
 
 // RemediationServiceClient is a client for the triflow.remediation.v1.RemediationService service.
 type RemediationServiceClient interface {
-	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
-	// GetRemediation gives one plan with its audit trail. Errors: NOT_FOUND.
+	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation lets a proposed plan run, once. Errors: NOT_FOUND; FAILED_PRECONDITION when it is not
-	// PROPOSED any more or the hash is not the plan's (read it again); INVALID_ARGUMENT.
+	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
+	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
+	// INVALID_ARGUMENT.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
-	// RejectRemediation ends a proposed plan. Errors: as ApproveRemediation.
+	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
 }
 
@@ -130,14 +132,15 @@ func (c *remediationServiceClient) RejectRemediation(ctx context.Context, req *c
 // RemediationServiceHandler is an implementation of the triflow.remediation.v1.RemediationService
 // service.
 type RemediationServiceHandler interface {
-	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
-	// GetRemediation gives one plan with its audit trail. Errors: NOT_FOUND.
+	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation lets a proposed plan run, once. Errors: NOT_FOUND; FAILED_PRECONDITION when it is not
-	// PROPOSED any more or the hash is not the plan's (read it again); INVALID_ARGUMENT.
+	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
+	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
+	// INVALID_ARGUMENT.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
-	// RejectRemediation ends a proposed plan. Errors: as ApproveRemediation.
+	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
 }
 

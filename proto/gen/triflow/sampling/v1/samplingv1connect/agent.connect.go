@@ -2,7 +2,6 @@
 //
 // Source: triflow/sampling/v1/agent.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
 package samplingv1connect
 
 import (
@@ -40,7 +39,8 @@ const (
 
 // AgentServiceClient is a client for the triflow.sampling.v1.AgentService service.
 type AgentServiceClient interface {
-	// ListAgents gives the agents that any voter has heard of since it started, by instance id. Errors: INVALID_ARGUMENT.
+	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
+	// INVALID_ARGUMENT.
 	ListAgents(context.Context, *connect.Request[v1.ListAgentsRequest]) (*connect.Response[v1.ListAgentsResponse], error)
 }
 
@@ -76,7 +76,8 @@ func (c *agentServiceClient) ListAgents(ctx context.Context, req *connect.Reques
 
 // AgentServiceHandler is an implementation of the triflow.sampling.v1.AgentService service.
 type AgentServiceHandler interface {
-	// ListAgents gives the agents that any voter has heard of since it started, by instance id. Errors: INVALID_ARGUMENT.
+	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
+	// INVALID_ARGUMENT.
 	ListAgents(context.Context, *connect.Request[v1.ListAgentsRequest]) (*connect.Response[v1.ListAgentsResponse], error)
 }
 

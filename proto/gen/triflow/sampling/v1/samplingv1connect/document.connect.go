@@ -2,7 +2,6 @@
 //
 // Source: triflow/sampling/v1/document.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
 package samplingv1connect
 
 import (
@@ -72,24 +71,26 @@ const (
 
 // DocumentServiceClient is a client for the triflow.sampling.v1.DocumentService service.
 type DocumentServiceClient interface {
-	// GetDocument gives a document, or one of its versions. Errors: NOT_FOUND.
+	// GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
 	GetDocument(context.Context, *connect.Request[v1.GetDocumentRequest]) (*connect.Response[v1.GetDocumentResponse], error)
-	// UpdateDocument writes the next version if the etag is that of the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdateDocument writes a new version if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdateDocument(context.Context, *connect.Request[v1.UpdateDocumentRequest]) (*connect.Response[v1.UpdateDocumentResponse], error)
-	// DeleteDocument ends a document; its versions stay readable until they are pushed out. Errors: as UpdateDocument, and
-	// FAILED_PRECONDITION for "policies".
+	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
+	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *connect.Request[v1.DeleteDocumentRequest]) (*connect.Response[v1.DeleteDocumentResponse], error)
-	// ListDocuments gives all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name.
 	ListDocuments(context.Context, *connect.Request[v1.ListDocumentsRequest]) (*connect.Response[v1.ListDocumentsResponse], error)
-	// ListDocumentVersions gives the versions that are kept, without their content, newest first. Errors: NOT_FOUND.
+	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
+	// Errors: NOT_FOUND.
 	ListDocumentVersions(context.Context, *connect.Request[v1.ListDocumentVersionsRequest]) (*connect.Response[v1.ListDocumentVersionsResponse], error)
 	// DiffDocument compares two versions. Errors: NOT_FOUND.
 	DiffDocument(context.Context, *connect.Request[v1.DiffDocumentRequest]) (*connect.Response[v1.DiffDocumentResponse], error)
-	// RollbackDocument writes the content of an earlier version as the next one. Errors: as UpdateDocument, and NOT_FOUND.
+	// RollbackDocument writes the content of an earlier version as the next one. Errors: same as
+	// UpdateDocument, and NOT_FOUND.
 	RollbackDocument(context.Context, *connect.Request[v1.RollbackDocumentRequest]) (*connect.Response[v1.RollbackDocumentResponse], error)
-	// WatchDocuments sends all documents that fit as they are, then each change in order. A reader that is too slow misses
-	// versions in between, never the last one.
+	// WatchDocuments sends the current version of each matching document, then each change in order.
+	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(context.Context, *connect.Request[v1.WatchDocumentsRequest]) (*connect.ServerStreamForClient[v1.WatchDocumentsResponse], error)
 }
 
@@ -209,24 +210,26 @@ func (c *documentServiceClient) WatchDocuments(ctx context.Context, req *connect
 
 // DocumentServiceHandler is an implementation of the triflow.sampling.v1.DocumentService service.
 type DocumentServiceHandler interface {
-	// GetDocument gives a document, or one of its versions. Errors: NOT_FOUND.
+	// GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
 	GetDocument(context.Context, *connect.Request[v1.GetDocumentRequest]) (*connect.Response[v1.GetDocumentResponse], error)
-	// UpdateDocument writes the next version if the etag is that of the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdateDocument writes a new version if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdateDocument(context.Context, *connect.Request[v1.UpdateDocumentRequest]) (*connect.Response[v1.UpdateDocumentResponse], error)
-	// DeleteDocument ends a document; its versions stay readable until they are pushed out. Errors: as UpdateDocument, and
-	// FAILED_PRECONDITION for "policies".
+	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
+	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *connect.Request[v1.DeleteDocumentRequest]) (*connect.Response[v1.DeleteDocumentResponse], error)
-	// ListDocuments gives all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name.
 	ListDocuments(context.Context, *connect.Request[v1.ListDocumentsRequest]) (*connect.Response[v1.ListDocumentsResponse], error)
-	// ListDocumentVersions gives the versions that are kept, without their content, newest first. Errors: NOT_FOUND.
+	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
+	// Errors: NOT_FOUND.
 	ListDocumentVersions(context.Context, *connect.Request[v1.ListDocumentVersionsRequest]) (*connect.Response[v1.ListDocumentVersionsResponse], error)
 	// DiffDocument compares two versions. Errors: NOT_FOUND.
 	DiffDocument(context.Context, *connect.Request[v1.DiffDocumentRequest]) (*connect.Response[v1.DiffDocumentResponse], error)
-	// RollbackDocument writes the content of an earlier version as the next one. Errors: as UpdateDocument, and NOT_FOUND.
+	// RollbackDocument writes the content of an earlier version as the next one. Errors: same as
+	// UpdateDocument, and NOT_FOUND.
 	RollbackDocument(context.Context, *connect.Request[v1.RollbackDocumentRequest]) (*connect.Response[v1.RollbackDocumentResponse], error)
-	// WatchDocuments sends all documents that fit as they are, then each change in order. A reader that is too slow misses
-	// versions in between, never the last one.
+	// WatchDocuments sends the current version of each matching document, then each change in order.
+	// A slow client may miss intermediate versions but always receives the latest.
 	WatchDocuments(context.Context, *connect.Request[v1.WatchDocumentsRequest], *connect.ServerStream[v1.WatchDocumentsResponse]) error
 }
 
@@ -346,11 +349,12 @@ func (UnimplementedDocumentServiceHandler) WatchDocuments(context.Context, *conn
 
 // LeaseServiceClient is a client for the triflow.sampling.v1.LeaseService service.
 type LeaseServiceClient interface {
-	// AcquireLease takes a lease, or renews it for who holds it. Errors: ABORTED while another holds it, naming the holder.
+	// AcquireLease acquires or renews a lease. Errors: ABORTED, naming the holder, if it is held by
+	// another client.
 	AcquireLease(context.Context, *connect.Request[v1.AcquireLeaseRequest]) (*connect.Response[v1.AcquireLeaseResponse], error)
-	// ReleaseLease gives it back. Releasing what one does not hold changes nothing.
+	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *connect.Request[v1.ReleaseLeaseRequest]) (*connect.Response[v1.ReleaseLeaseResponse], error)
-	// ListLeases gives those that are held.
+	// ListLeases returns the active leases.
 	ListLeases(context.Context, *connect.Request[v1.ListLeasesRequest]) (*connect.Response[v1.ListLeasesResponse], error)
 }
 
@@ -410,11 +414,12 @@ func (c *leaseServiceClient) ListLeases(ctx context.Context, req *connect.Reques
 
 // LeaseServiceHandler is an implementation of the triflow.sampling.v1.LeaseService service.
 type LeaseServiceHandler interface {
-	// AcquireLease takes a lease, or renews it for who holds it. Errors: ABORTED while another holds it, naming the holder.
+	// AcquireLease acquires or renews a lease. Errors: ABORTED, naming the holder, if it is held by
+	// another client.
 	AcquireLease(context.Context, *connect.Request[v1.AcquireLeaseRequest]) (*connect.Response[v1.AcquireLeaseResponse], error)
-	// ReleaseLease gives it back. Releasing what one does not hold changes nothing.
+	// ReleaseLease releases a lease. It has no effect if the caller is not the holder.
 	ReleaseLease(context.Context, *connect.Request[v1.ReleaseLeaseRequest]) (*connect.Response[v1.ReleaseLeaseResponse], error)
-	// ListLeases gives those that are held.
+	// ListLeases returns the active leases.
 	ListLeases(context.Context, *connect.Request[v1.ListLeasesRequest]) (*connect.Response[v1.ListLeasesResponse], error)
 }
 

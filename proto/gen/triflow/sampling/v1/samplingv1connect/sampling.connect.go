@@ -2,7 +2,8 @@
 //
 // Source: triflow/sampling/v1/sampling.proto
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
+// Package triflow.sampling.v1 records one binding sampling decision per trace, replicated with
+// Raft.
 package samplingv1connect
 
 import (
@@ -54,12 +55,12 @@ const (
 	// SamplingServiceUpdatePolicySetProcedure is the fully-qualified name of the SamplingService's
 	// UpdatePolicySet RPC.
 	SamplingServiceUpdatePolicySetProcedure = "/triflow.sampling.v1.SamplingService/UpdatePolicySet"
-	// SamplingServiceUpdateTrialProcedure is the fully-qualified name of the SamplingService's
-	// UpdateTrial RPC.
-	SamplingServiceUpdateTrialProcedure = "/triflow.sampling.v1.SamplingService/UpdateTrial"
-	// SamplingServiceGetTrialProcedure is the fully-qualified name of the SamplingService's GetTrial
+	// SamplingServiceUpdateShadowProcedure is the fully-qualified name of the SamplingService's
+	// UpdateShadow RPC.
+	SamplingServiceUpdateShadowProcedure = "/triflow.sampling.v1.SamplingService/UpdateShadow"
+	// SamplingServiceGetShadowProcedure is the fully-qualified name of the SamplingService's GetShadow
 	// RPC.
-	SamplingServiceGetTrialProcedure = "/triflow.sampling.v1.SamplingService/GetTrial"
+	SamplingServiceGetShadowProcedure = "/triflow.sampling.v1.SamplingService/GetShadow"
 	// SamplingServiceUpdateVotersProcedure is the fully-qualified name of the SamplingService's
 	// UpdateVoters RPC.
 	SamplingServiceUpdateVotersProcedure = "/triflow.sampling.v1.SamplingService/UpdateVoters"
@@ -70,36 +71,39 @@ const (
 
 // SamplingServiceClient is a client for the triflow.sampling.v1.SamplingService service.
 type SamplingServiceClient interface {
-	// Decide proposes a decision for each trace from its facts. The first decision of a trace wins and is what every
-	// later call returns, whatever its facts. Errors: INVALID_ARGUMENT (bad id, more than 4096 traces);
-	// UNAVAILABLE without a leader (ask again, nothing was decided, or the same will be answered).
+	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
+	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
+	// leader (safe to retry).
 	Decide(context.Context, *connect.Request[v1.DecideRequest]) (*connect.Response[v1.DecideResponse], error)
-	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
+	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
 	BatchGetDecisions(context.Context, *connect.Request[v1.BatchGetDecisionsRequest]) (*connect.Response[v1.BatchGetDecisionsResponse], error)
-	// GetDecision says whether, why and when a trace was kept or dropped. Errors: NOT_FOUND while undecided or forgotten.
+	// GetDecision returns the decision for a trace. Errors: NOT_FOUND if it is undecided or the
+	// decision has expired.
 	GetDecision(context.Context, *connect.Request[v1.GetDecisionRequest]) (*connect.Response[v1.GetDecisionResponse], error)
-	// WatchDecisions streams decisions in the order in which this voter applies them, from now on. A reader that is too slow
-	// is ended with DATA_LOSS, and looks up what it missed.
+	// WatchDecisions streams new decisions in the order this voter applies them. If the client falls
+	// behind, the stream ends with DATA_LOSS and the client must look up the missed decisions.
 	WatchDecisions(context.Context, *connect.Request[v1.WatchDecisionsRequest]) (*connect.ServerStreamForClient[v1.WatchDecisionsResponse], error)
-	// ReportTraffic tells what a node has judged since its last report, from which the thresholds of budgets are worked out.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (send the same report again, it counts once).
+	// ReportTraffic submits a node's traffic since its last report, which is used to compute budget
+	// thresholds. It is idempotent. Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (safe to
+	// retry).
 	ReportTraffic(context.Context, *connect.Request[v1.ReportTrafficRequest]) (*connect.Response[v1.ReportTrafficResponse], error)
-	// GetPolicySet gives the policies in force, with the epoch that numbers them.
+	// GetPolicySet returns the active policies and their epoch.
 	GetPolicySet(context.Context, *connect.Request[v1.GetPolicySetRequest]) (*connect.Response[v1.GetPolicySetResponse], error)
-	// UpdatePolicySet replaces the policies if the etag is still the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdatePolicySet replaces the policies if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdatePolicySet(context.Context, *connect.Request[v1.UpdatePolicySetRequest]) (*connect.Response[v1.UpdatePolicySetResponse], error)
-	// UpdateTrial starts judging live traces by a second policy set that decides nothing, in place of the one before;
-	// an empty set ends the trial. Errors: as UpdatePolicySet.
-	UpdateTrial(context.Context, *connect.Request[v1.UpdateTrialRequest]) (*connect.Response[v1.UpdateTrialResponse], error)
-	// GetTrial tells what the trial would have decided otherwise. Errors: NOT_FOUND without a trial.
-	GetTrial(context.Context, *connect.Request[v1.GetTrialRequest]) (*connect.Response[v1.GetTrialResponse], error)
-	// UpdateVoters makes the cluster one of other members, one change at a time. A new voter is first brought up to date.
-	// Errors: INVALID_ARGUMENT; ABORTED while another change is under way; FAILED_PRECONDITION when a name comes back without
-	// what it had stored.
+	// UpdateShadow replaces the shadow policy set, which is evaluated on live traffic without
+	// affecting decisions. An empty set stops shadow evaluation. Errors: same as UpdatePolicySet.
+	UpdateShadow(context.Context, *connect.Request[v1.UpdateShadowRequest]) (*connect.Response[v1.UpdateShadowResponse], error)
+	// GetShadow compares the shadow policy set with the active one. Errors: NOT_FOUND if there is
+	// none.
+	GetShadow(context.Context, *connect.Request[v1.GetShadowRequest]) (*connect.Response[v1.GetShadowResponse], error)
+	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
+	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
+	// node ID rejoins without its data.
 	UpdateVoters(context.Context, *connect.Request[v1.UpdateVotersRequest]) (*connect.Response[v1.UpdateVotersResponse], error)
-	// GetCluster tells the state of the Raft cluster as the asked voter sees it.
+	// GetCluster returns the responding voter's view of the Raft cluster.
 	GetCluster(context.Context, *connect.Request[v1.GetClusterRequest]) (*connect.Response[v1.GetClusterResponse], error)
 }
 
@@ -156,16 +160,16 @@ func NewSamplingServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(samplingServiceMethods.ByName("UpdatePolicySet")),
 			connect.WithClientOptions(opts...),
 		),
-		updateTrial: connect.NewClient[v1.UpdateTrialRequest, v1.UpdateTrialResponse](
+		updateShadow: connect.NewClient[v1.UpdateShadowRequest, v1.UpdateShadowResponse](
 			httpClient,
-			baseURL+SamplingServiceUpdateTrialProcedure,
-			connect.WithSchema(samplingServiceMethods.ByName("UpdateTrial")),
+			baseURL+SamplingServiceUpdateShadowProcedure,
+			connect.WithSchema(samplingServiceMethods.ByName("UpdateShadow")),
 			connect.WithClientOptions(opts...),
 		),
-		getTrial: connect.NewClient[v1.GetTrialRequest, v1.GetTrialResponse](
+		getShadow: connect.NewClient[v1.GetShadowRequest, v1.GetShadowResponse](
 			httpClient,
-			baseURL+SamplingServiceGetTrialProcedure,
-			connect.WithSchema(samplingServiceMethods.ByName("GetTrial")),
+			baseURL+SamplingServiceGetShadowProcedure,
+			connect.WithSchema(samplingServiceMethods.ByName("GetShadow")),
 			connect.WithClientOptions(opts...),
 		),
 		updateVoters: connect.NewClient[v1.UpdateVotersRequest, v1.UpdateVotersResponse](
@@ -192,8 +196,8 @@ type samplingServiceClient struct {
 	reportTraffic     *connect.Client[v1.ReportTrafficRequest, v1.ReportTrafficResponse]
 	getPolicySet      *connect.Client[v1.GetPolicySetRequest, v1.GetPolicySetResponse]
 	updatePolicySet   *connect.Client[v1.UpdatePolicySetRequest, v1.UpdatePolicySetResponse]
-	updateTrial       *connect.Client[v1.UpdateTrialRequest, v1.UpdateTrialResponse]
-	getTrial          *connect.Client[v1.GetTrialRequest, v1.GetTrialResponse]
+	updateShadow      *connect.Client[v1.UpdateShadowRequest, v1.UpdateShadowResponse]
+	getShadow         *connect.Client[v1.GetShadowRequest, v1.GetShadowResponse]
 	updateVoters      *connect.Client[v1.UpdateVotersRequest, v1.UpdateVotersResponse]
 	getCluster        *connect.Client[v1.GetClusterRequest, v1.GetClusterResponse]
 }
@@ -233,14 +237,14 @@ func (c *samplingServiceClient) UpdatePolicySet(ctx context.Context, req *connec
 	return c.updatePolicySet.CallUnary(ctx, req)
 }
 
-// UpdateTrial calls triflow.sampling.v1.SamplingService.UpdateTrial.
-func (c *samplingServiceClient) UpdateTrial(ctx context.Context, req *connect.Request[v1.UpdateTrialRequest]) (*connect.Response[v1.UpdateTrialResponse], error) {
-	return c.updateTrial.CallUnary(ctx, req)
+// UpdateShadow calls triflow.sampling.v1.SamplingService.UpdateShadow.
+func (c *samplingServiceClient) UpdateShadow(ctx context.Context, req *connect.Request[v1.UpdateShadowRequest]) (*connect.Response[v1.UpdateShadowResponse], error) {
+	return c.updateShadow.CallUnary(ctx, req)
 }
 
-// GetTrial calls triflow.sampling.v1.SamplingService.GetTrial.
-func (c *samplingServiceClient) GetTrial(ctx context.Context, req *connect.Request[v1.GetTrialRequest]) (*connect.Response[v1.GetTrialResponse], error) {
-	return c.getTrial.CallUnary(ctx, req)
+// GetShadow calls triflow.sampling.v1.SamplingService.GetShadow.
+func (c *samplingServiceClient) GetShadow(ctx context.Context, req *connect.Request[v1.GetShadowRequest]) (*connect.Response[v1.GetShadowResponse], error) {
+	return c.getShadow.CallUnary(ctx, req)
 }
 
 // UpdateVoters calls triflow.sampling.v1.SamplingService.UpdateVoters.
@@ -255,36 +259,39 @@ func (c *samplingServiceClient) GetCluster(ctx context.Context, req *connect.Req
 
 // SamplingServiceHandler is an implementation of the triflow.sampling.v1.SamplingService service.
 type SamplingServiceHandler interface {
-	// Decide proposes a decision for each trace from its facts. The first decision of a trace wins and is what every
-	// later call returns, whatever its facts. Errors: INVALID_ARGUMENT (bad id, more than 4096 traces);
-	// UNAVAILABLE without a leader (ask again, nothing was decided, or the same will be answered).
+	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
+	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
+	// leader (safe to retry).
 	Decide(context.Context, *connect.Request[v1.DecideRequest]) (*connect.Response[v1.DecideResponse], error)
-	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
+	// BatchGetDecisions looks up decisions. Traces without one are listed as unknown. Errors:
+	// INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
 	BatchGetDecisions(context.Context, *connect.Request[v1.BatchGetDecisionsRequest]) (*connect.Response[v1.BatchGetDecisionsResponse], error)
-	// GetDecision says whether, why and when a trace was kept or dropped. Errors: NOT_FOUND while undecided or forgotten.
+	// GetDecision returns the decision for a trace. Errors: NOT_FOUND if it is undecided or the
+	// decision has expired.
 	GetDecision(context.Context, *connect.Request[v1.GetDecisionRequest]) (*connect.Response[v1.GetDecisionResponse], error)
-	// WatchDecisions streams decisions in the order in which this voter applies them, from now on. A reader that is too slow
-	// is ended with DATA_LOSS, and looks up what it missed.
+	// WatchDecisions streams new decisions in the order this voter applies them. If the client falls
+	// behind, the stream ends with DATA_LOSS and the client must look up the missed decisions.
 	WatchDecisions(context.Context, *connect.Request[v1.WatchDecisionsRequest], *connect.ServerStream[v1.WatchDecisionsResponse]) error
-	// ReportTraffic tells what a node has judged since its last report, from which the thresholds of budgets are worked out.
-	// Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (send the same report again, it counts once).
+	// ReportTraffic submits a node's traffic since its last report, which is used to compute budget
+	// thresholds. It is idempotent. Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (safe to
+	// retry).
 	ReportTraffic(context.Context, *connect.Request[v1.ReportTrafficRequest]) (*connect.Response[v1.ReportTrafficResponse], error)
-	// GetPolicySet gives the policies in force, with the epoch that numbers them.
+	// GetPolicySet returns the active policies and their epoch.
 	GetPolicySet(context.Context, *connect.Request[v1.GetPolicySetRequest]) (*connect.Response[v1.GetPolicySetResponse], error)
-	// UpdatePolicySet replaces the policies if the etag is still the current one. Errors: ABORTED when it is not (read
-	// again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+	// UpdatePolicySet replaces the policies if the etag matches. Errors: ABORTED on a mismatch (read
+	// and retry); INVALID_ARGUMENT with the path of each invalid field.
 	UpdatePolicySet(context.Context, *connect.Request[v1.UpdatePolicySetRequest]) (*connect.Response[v1.UpdatePolicySetResponse], error)
-	// UpdateTrial starts judging live traces by a second policy set that decides nothing, in place of the one before;
-	// an empty set ends the trial. Errors: as UpdatePolicySet.
-	UpdateTrial(context.Context, *connect.Request[v1.UpdateTrialRequest]) (*connect.Response[v1.UpdateTrialResponse], error)
-	// GetTrial tells what the trial would have decided otherwise. Errors: NOT_FOUND without a trial.
-	GetTrial(context.Context, *connect.Request[v1.GetTrialRequest]) (*connect.Response[v1.GetTrialResponse], error)
-	// UpdateVoters makes the cluster one of other members, one change at a time. A new voter is first brought up to date.
-	// Errors: INVALID_ARGUMENT; ABORTED while another change is under way; FAILED_PRECONDITION when a name comes back without
-	// what it had stored.
+	// UpdateShadow replaces the shadow policy set, which is evaluated on live traffic without
+	// affecting decisions. An empty set stops shadow evaluation. Errors: same as UpdatePolicySet.
+	UpdateShadow(context.Context, *connect.Request[v1.UpdateShadowRequest]) (*connect.Response[v1.UpdateShadowResponse], error)
+	// GetShadow compares the shadow policy set with the active one. Errors: NOT_FOUND if there is
+	// none.
+	GetShadow(context.Context, *connect.Request[v1.GetShadowRequest]) (*connect.Response[v1.GetShadowResponse], error)
+	// UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
+	// votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
+	// node ID rejoins without its data.
 	UpdateVoters(context.Context, *connect.Request[v1.UpdateVotersRequest]) (*connect.Response[v1.UpdateVotersResponse], error)
-	// GetCluster tells the state of the Raft cluster as the asked voter sees it.
+	// GetCluster returns the responding voter's view of the Raft cluster.
 	GetCluster(context.Context, *connect.Request[v1.GetClusterRequest]) (*connect.Response[v1.GetClusterResponse], error)
 }
 
@@ -337,16 +344,16 @@ func NewSamplingServiceHandler(svc SamplingServiceHandler, opts ...connect.Handl
 		connect.WithSchema(samplingServiceMethods.ByName("UpdatePolicySet")),
 		connect.WithHandlerOptions(opts...),
 	)
-	samplingServiceUpdateTrialHandler := connect.NewUnaryHandler(
-		SamplingServiceUpdateTrialProcedure,
-		svc.UpdateTrial,
-		connect.WithSchema(samplingServiceMethods.ByName("UpdateTrial")),
+	samplingServiceUpdateShadowHandler := connect.NewUnaryHandler(
+		SamplingServiceUpdateShadowProcedure,
+		svc.UpdateShadow,
+		connect.WithSchema(samplingServiceMethods.ByName("UpdateShadow")),
 		connect.WithHandlerOptions(opts...),
 	)
-	samplingServiceGetTrialHandler := connect.NewUnaryHandler(
-		SamplingServiceGetTrialProcedure,
-		svc.GetTrial,
-		connect.WithSchema(samplingServiceMethods.ByName("GetTrial")),
+	samplingServiceGetShadowHandler := connect.NewUnaryHandler(
+		SamplingServiceGetShadowProcedure,
+		svc.GetShadow,
+		connect.WithSchema(samplingServiceMethods.ByName("GetShadow")),
 		connect.WithHandlerOptions(opts...),
 	)
 	samplingServiceUpdateVotersHandler := connect.NewUnaryHandler(
@@ -377,10 +384,10 @@ func NewSamplingServiceHandler(svc SamplingServiceHandler, opts ...connect.Handl
 			samplingServiceGetPolicySetHandler.ServeHTTP(w, r)
 		case SamplingServiceUpdatePolicySetProcedure:
 			samplingServiceUpdatePolicySetHandler.ServeHTTP(w, r)
-		case SamplingServiceUpdateTrialProcedure:
-			samplingServiceUpdateTrialHandler.ServeHTTP(w, r)
-		case SamplingServiceGetTrialProcedure:
-			samplingServiceGetTrialHandler.ServeHTTP(w, r)
+		case SamplingServiceUpdateShadowProcedure:
+			samplingServiceUpdateShadowHandler.ServeHTTP(w, r)
+		case SamplingServiceGetShadowProcedure:
+			samplingServiceGetShadowHandler.ServeHTTP(w, r)
 		case SamplingServiceUpdateVotersProcedure:
 			samplingServiceUpdateVotersHandler.ServeHTTP(w, r)
 		case SamplingServiceGetClusterProcedure:
@@ -422,12 +429,12 @@ func (UnimplementedSamplingServiceHandler) UpdatePolicySet(context.Context, *con
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.SamplingService.UpdatePolicySet is not implemented"))
 }
 
-func (UnimplementedSamplingServiceHandler) UpdateTrial(context.Context, *connect.Request[v1.UpdateTrialRequest]) (*connect.Response[v1.UpdateTrialResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.SamplingService.UpdateTrial is not implemented"))
+func (UnimplementedSamplingServiceHandler) UpdateShadow(context.Context, *connect.Request[v1.UpdateShadowRequest]) (*connect.Response[v1.UpdateShadowResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.SamplingService.UpdateShadow is not implemented"))
 }
 
-func (UnimplementedSamplingServiceHandler) GetTrial(context.Context, *connect.Request[v1.GetTrialRequest]) (*connect.Response[v1.GetTrialResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.SamplingService.GetTrial is not implemented"))
+func (UnimplementedSamplingServiceHandler) GetShadow(context.Context, *connect.Request[v1.GetShadowRequest]) (*connect.Response[v1.GetShadowResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.sampling.v1.SamplingService.GetShadow is not implemented"))
 }
 
 func (UnimplementedSamplingServiceHandler) UpdateVoters(context.Context, *connect.Request[v1.UpdateVotersRequest]) (*connect.Response[v1.UpdateVotersResponse], error) {

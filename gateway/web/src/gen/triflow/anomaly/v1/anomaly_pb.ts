@@ -2,7 +2,7 @@
 // @generated from file triflow/anomaly/v1/anomaly.proto (package triflow.anomaly.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.anomaly.v1 keeps short series and finds what leaves its own past.
+// Package triflow.anomaly.v1 stores time series and detects deviations from their baselines.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -15,25 +15,29 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0i5AIKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoASK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInUKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAEiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIoIDCgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSMgoHZmlndXJlcxgJIAEoCzIhLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1GaWd1cmVzGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQIKC01ldHJpY1BvaW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKCWFzX2RvdWJsZRgDIAEoAUgAEhAKBmFzX2ludBgEIAEoA0gAEhIKBWNvdW50GAUgASgESAGIAQESEAoDc3VtGAYgASgBSAKIAQESGAoLZGVsdGFfY291bnQYByABKARIA4gBARIWCglkZWx0YV9zdW0YCCABKAFIBIgBARIsCgVtYXJrcxgJIAMoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5Qb2ludE1hcmtCBwoFdmFsdWVCCAoGX2NvdW50QgYKBF9zdW1CDgoMX2RlbHRhX2NvdW50QgwKCl9kZWx0YV9zdW0i9wEKDVN0cmVhbUZpZ3VyZXMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYgoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQy2QMKDkFub21hbHlTZXJ2aWNlElIKB09ic2VydmUSIi50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlcXVlc3QaIy50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlc3BvbnNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljc0LTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0i5AIKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoASK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInUKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAEiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIv4CCgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLNAgoLTWV0cmljUG9pbnQSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoJYXNfZG91YmxlGAMgASgBSAASEAoGYXNfaW50GAQgASgDSAASEgoFY291bnQYBSABKARIAYgBARIQCgNzdW0YBiABKAFIAogBARIYCgtkZWx0YV9jb3VudBgHIAEoBEgDiAEBEhYKCWRlbHRhX3N1bRgIIAEoAUgEiAEBEiwKBW1hcmtzGAkgAygOMh0udHJpZmxvdy5hbm9tYWx5LnYxLlBvaW50TWFya0IHCgV2YWx1ZUIICgZfY291bnRCBgoEX3N1bUIOCgxfZGVsdGFfY291bnRCDAoKX2RlbHRhX3N1bSL1AQoLU3RyZWFtU3RhdHMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYgoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQy2QMKDkFub21hbHlTZXJ2aWNlElIKB09ic2VydmUSIi50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlcXVlc3QaIy50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlc3BvbnNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljc0LTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
 
 /**
- * Series identifies a sequence of values. Names made by Triflow itself, each with the labels shown:
- *   service.request.rate        {service}          requests a second
- *   service.error.ratio         {service}          share of its requests with error status
- *   service.latency.p90         {service}          seconds, of its server and consumer spans
- *   service.self_time.p90       {service}          seconds, of a request less the time that its children cover
- *   service.own_error.ratio     {service}          share of its requests that failed though no child of them did
- *   service.root.ratio          {service}          share of its requests that start a trace
- *   edge.request.rate           {client, server}   calls a second
- *   edge.error.ratio            {client, server}   share of calls with error status
- *   edge.latency.p90            {client, server}   seconds
- *   edge.fanout                 {client, server}   calls for each request of the client
- *   log.template.rate           {service, template_id, severity}   records a second; severity is info, warn or error
- * OTLP metrics keep their own name; their labels are service, service.instance.id and the point's attributes. A rising sum
- * becomes a rate a second; a histogram becomes <name>.rate, <name>.mean and, with buckets, <name>.p90. What they hold is
- * finite: a point without a value, or with one that is NaN or infinite, is in QueryMetrics only. Names that begin with
- * "service.", "edge." or "log.template." are refused in OTLP metrics, so that none passes for one of the above.
+ * Series identifies a time series. Triflow generates these series:
+ *
+ *   - service.request.rate {service}: requests per second
+ *   - service.error.ratio {service}: fraction of requests with error status
+ *   - service.latency.p90 {service}: duration of server and consumer spans, in seconds
+ *   - service.self_time.p90 {service}: request time not covered by child spans, in seconds
+ *   - service.own_error.ratio {service}: fraction of requests that failed without a failed child
+ *   - service.root.ratio {service}: fraction of requests that start a trace
+ *   - edge.request.rate {client, server}: calls per second
+ *   - edge.error.ratio {client, server}: fraction of calls with error status
+ *   - edge.latency.p90 {client, server}: call duration in seconds
+ *   - edge.fanout {client, server}: calls per request served by the client
+ *   - log.template.rate {service, template_id, severity}: records per second; severity is info,
+ *     warn or error
+ *
+ * OTLP metrics keep their names and are labelled with service, service.instance.id and the point's
+ * attributes. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+ * <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
+ * QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
+ * that use them are rejected.
  *
  * @generated from message triflow.anomaly.v1.Series
  */
@@ -67,8 +71,6 @@ export const SeriesSchema: GenMessage<Series> = /*@__PURE__*/
  */
 export type Point = Message<"triflow.anomaly.v1.Point"> & {
   /**
-   * The series.
-   *
    * @generated from field: triflow.anomaly.v1.Series series = 1;
    */
   series?: Series | undefined;
@@ -81,14 +83,13 @@ export type Point = Message<"triflow.anomaly.v1.Point"> & {
   time?: Timestamp | undefined;
 
   /**
-   * The value.
-   *
    * @generated from field: double value = 3;
    */
   value: number;
 
   /**
-   * How many observations are behind the value: requests for a ratio, a quantile or a fan-out, events for a rate; 0: not known.
+   * Sample size: the number of requests for a ratio, quantile or fan-out, or of events for a rate.
+   * 0 if unknown.
    *
    * @generated from field: double weight = 4;
    */
@@ -103,7 +104,7 @@ export const PointSchema: GenMessage<Point> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 1);
 
 /**
- * ObserveRequest carries points.
+ * ObserveRequest contains points.
  *
  * @generated from message triflow.anomaly.v1.ObserveRequest
  */
@@ -124,20 +125,20 @@ export const ObserveRequestSchema: GenMessage<ObserveRequest> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 2);
 
 /**
- * ObserveResponse counts.
+ * ObserveResponse reports how many points were accepted.
  *
  * @generated from message triflow.anomaly.v1.ObserveResponse
  */
 export type ObserveResponse = Message<"triflow.anomaly.v1.ObserveResponse"> & {
   /**
-   * Points taken.
+   * Number of accepted points.
    *
    * @generated from field: uint32 accepted = 1;
    */
   accepted: number;
 
   /**
-   * Points ignored: late, not finite, or beyond the limit of series.
+   * Number of points that were late, not finite, or over the series limit.
    *
    * @generated from field: uint32 ignored = 2;
    */
@@ -152,35 +153,31 @@ export const ObserveResponseSchema: GenMessage<ObserveResponse> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
- * Anomaly is a stretch in which a series left its own past.
+ * Anomaly is an interval during which a series deviated from its baseline.
  *
  * @generated from message triflow.anomaly.v1.Anomaly
  */
 export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   /**
-   * Unique; sorts by time.
+   * Unique ID that sorts by creation time.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * The series.
-   *
    * @generated from field: triflow.anomaly.v1.Series series = 2;
    */
   series?: Series | undefined;
 
   /**
-   * The service it speaks of; for an edge, the called one.
+   * The affected service. For an edge, the server.
    *
    * @generated from field: string service = 3;
    */
   service: string;
 
   /**
-   * Above or below.
-   *
    * @generated from field: triflow.anomaly.v1.Direction direction = 4;
    */
   direction: Direction;
@@ -193,14 +190,14 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   score: number;
 
   /**
-   * The value at that point.
+   * The value at the point with the highest score.
    *
    * @generated from field: double value = 6;
    */
   value: number;
 
   /**
-   * Median of the baseline, which never holds the points under test.
+   * Median of the baseline, which excludes the points being tested.
    *
    * @generated from field: double expected = 7;
    */
@@ -226,14 +223,14 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   lastTime?: Timestamp | undefined;
 
   /**
-   * Set when the series is back.
+   * When the series returned to normal. Unset while the anomaly is active.
    *
    * @generated from field: google.protobuf.Timestamp end_time = 11;
    */
   endTime?: Timestamp | undefined;
 
   /**
-   * How sure it is, 0 to 1.
+   * Confidence from 0 to 1.
    *
    * @generated from field: double confidence = 12;
    */
@@ -248,20 +245,20 @@ export const AnomalySchema: GenMessage<Anomaly> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 4);
 
 /**
- * ListAnomaliesRequest filters.
+ * ListAnomaliesRequest contains optional filters.
  *
  * @generated from message triflow.anomaly.v1.ListAnomaliesRequest
  */
 export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequest"> & {
   /**
-   * A service that the series speaks of, as callee or caller.
+   * Matches series that name this service as service, client or server.
    *
    * @generated from field: string service = 1;
    */
   service: string;
 
   /**
-   * Anomalies that overlap [start_time, end_time); default: all kept.
+   * Anomalies that overlap [start_time, end_time). Defaults to all retained data.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 2;
    */
@@ -273,21 +270,21 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
   endTime?: Timestamp | undefined;
 
   /**
-   * Only those that have not ended.
+   * Return only anomalies that have not ended.
    *
    * @generated from field: bool active = 4;
    */
   active: boolean;
 
   /**
-   * Rows, 1 to 1000; default 100.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 5;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 6;
    */
@@ -336,21 +333,21 @@ export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*
  */
 export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"> & {
   /**
-   * Name; empty: any.
+   * Name. Empty matches all.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * A label service, client or server has this value; empty: any.
+   * Matches the service, client or server label. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * [start_time, end_time); default: all kept.
+   * [start_time, end_time). Defaults to all retained data.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 3;
    */
@@ -376,14 +373,12 @@ export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PUR
  */
 export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
   /**
-   * The series.
-   *
    * @generated from field: triflow.anomaly.v1.Series series = 1;
    */
   series?: Series | undefined;
 
   /**
-   * End times.
+   * End time of each point's interval.
    *
    * @generated from field: repeated google.protobuf.Timestamp times = 2;
    */
@@ -411,8 +406,6 @@ export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
  */
 export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesResponse"> & {
   /**
-   * The series.
-   *
    * @generated from field: repeated triflow.anomaly.v1.SeriesPoints series = 1;
    */
   series: SeriesPoints[];
@@ -426,14 +419,13 @@ export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__P
   messageDesc(file_triflow_anomaly_v1_anomaly, 9);
 
 /**
- * MetricStream is one metric with one set of labels, of one scope. Metrics of one name that differ in type, temporality or
- * unit are streams of their own.
+ * MetricStream is identified by metric name, labels, scope, type, temporality and unit.
  *
  * @generated from message triflow.anomaly.v1.MetricStream
  */
 export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
   /**
-   * As it came.
+   * As received.
    *
    * @generated from field: string name = 1;
    */
@@ -454,7 +446,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
   scope: string;
 
   /**
-   * As it came; numbers below are in it.
+   * Unit of all values in the stream, as received.
    *
    * @generated from field: string unit = 4;
    */
@@ -471,25 +463,25 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
   temporality: Temporality;
 
   /**
-   * Of a sum: it only rises.
+   * Whether a sum is monotonic.
    *
    * @generated from field: bool monotonic = 7;
    */
   monotonic: boolean;
 
   /**
-   * The last ones, oldest first.
+   * The most recent points, oldest first.
    *
    * @generated from field: repeated triflow.anomaly.v1.MetricPoint points = 8;
    */
   points: MetricPoint[];
 
   /**
-   * Of all points since it is followed.
+   * Statistics over all points since the stream was first seen.
    *
-   * @generated from field: triflow.anomaly.v1.StreamFigures figures = 9;
+   * @generated from field: triflow.anomaly.v1.StreamStats stats = 9;
    */
-  figures?: StreamFigures | undefined;
+  stats?: StreamStats | undefined;
 };
 
 /**
@@ -500,14 +492,14 @@ export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 10);
 
 /**
- * MetricPoint is a point as it came, with what was added since the one before. In JSON a double that is not finite is
- * "NaN", "Infinity" or "-Infinity", and a 64-bit integer is a string.
+ * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
+ * doubles are "NaN", "Infinity" or "-Infinity", and 64-bit integers are strings.
  *
  * @generated from message triflow.anomaly.v1.MetricPoint
  */
 export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
   /**
-   * As it came; not set: 0.
+   * As received. Unset if the timestamp was 0.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 1;
    */
@@ -519,7 +511,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
   time?: Timestamp | undefined;
 
   /**
-   * The value of a gauge or sum as it came; not set in a gap.
+   * Value of a gauge or sum. Unset for a gap.
    *
    * @generated from oneof triflow.anomaly.v1.MetricPoint.value
    */
@@ -538,35 +530,35 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * The observations of a distribution as they came; not set in a gap.
+   * Observation count of a distribution. Unset for a gap.
    *
    * @generated from field: optional uint64 count = 5;
    */
   count?: bigint | undefined;
 
   /**
-   * Their sum as it came; not set if it came without.
+   * Sum of the observations, if the sender provided it.
    *
    * @generated from field: optional double sum = 6;
    */
   sum?: number | undefined;
 
   /**
-   * Observations that were added; not set if that is not known. Never negative: after a reset all are new.
+   * Increase in count, if known. After a reset it equals count.
    *
    * @generated from field: optional uint64 delta_count = 7;
    */
   deltaCount?: bigint | undefined;
 
   /**
-   * What was added to the sum of a distribution, or to the value of a sum; finite; not set if that is not known.
+   * Increase in the sum of a distribution or the value of a sum, if known. Always finite.
    *
    * @generated from field: optional double delta_sum = 8;
    */
   deltaSum?: number | undefined;
 
   /**
-   * None: nothing is odd.
+   * Empty for an ordinary point.
    *
    * @generated from field: repeated triflow.anomaly.v1.PointMark marks = 9;
    */
@@ -581,11 +573,11 @@ export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 11);
 
 /**
- * StreamFigures count the points of a stream, each once.
+ * StreamStats summarizes the distinct points of a stream.
  *
- * @generated from message triflow.anomaly.v1.StreamFigures
+ * @generated from message triflow.anomaly.v1.StreamStats
  */
-export type StreamFigures = Message<"triflow.anomaly.v1.StreamFigures"> & {
+export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
   /**
    * Points with finite values only.
    *
@@ -594,7 +586,7 @@ export type StreamFigures = Message<"triflow.anomaly.v1.StreamFigures"> & {
   finiteCount: bigint;
 
   /**
-   * The mean of the values of a gauge or sum among them; not set without one.
+   * Mean of the finite gauge or sum values. Unset if there are none.
    *
    * @generated from field: optional double finite_mean = 2;
    */
@@ -618,22 +610,23 @@ export type StreamFigures = Message<"triflow.anomaly.v1.StreamFigures"> & {
   resets: bigint;
 
   /**
-   * Points that came again: of a start and time that were known. They change nothing.
+   * Points ignored because their start time and time had already been seen.
    *
    * @generated from field: uint64 duplicates = 6;
    */
   duplicates: bigint;
 
   /**
-   * Points that were ignored because they came too late: a total behind a later one of the same start, or a point older
-   * than all that are kept.
+   * Points ignored because they were older than all retained points, or older than another
+   * cumulative point with the same start time.
    *
    * @generated from field: uint64 late = 7;
    */
   late: bigint;
 
   /**
-   * Quantiles of all observations, from the start of the first total on; not set without buckets or observations.
+   * Quantiles of all observations since the first start time. Unset without buckets or
+   * observations.
    *
    * @generated from field: optional double p50 = 8;
    */
@@ -651,10 +644,10 @@ export type StreamFigures = Message<"triflow.anomaly.v1.StreamFigures"> & {
 };
 
 /**
- * Describes the message triflow.anomaly.v1.StreamFigures.
- * Use `create(StreamFiguresSchema)` to create a new message.
+ * Describes the message triflow.anomaly.v1.StreamStats.
+ * Use `create(StreamStatsSchema)` to create a new message.
  */
-export const StreamFiguresSchema: GenMessage<StreamFigures> = /*@__PURE__*/
+export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
@@ -664,21 +657,22 @@ export const StreamFiguresSchema: GenMessage<StreamFigures> = /*@__PURE__*/
  */
 export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsRequest"> & {
   /**
-   * Name; empty: any.
+   * Name. Empty matches all.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Label service; empty: any.
+   * Matches the service label. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * Points in [start_time, end_time); default: all kept. The figures are of all points.
+   * Restricts points, but not statistics, to [start_time, end_time). Defaults to all retained
+   * points.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 3;
    */
@@ -690,14 +684,14 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
   endTime?: Timestamp | undefined;
 
   /**
-   * Streams, 1 to 1000; default 100.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 5;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 6;
    */
@@ -718,8 +712,6 @@ export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__P
  */
 export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsResponse"> & {
   /**
-   * The streams.
-   *
    * @generated from field: repeated triflow.anomaly.v1.MetricStream streams = 1;
    */
   streams: MetricStream[];
@@ -740,7 +732,7 @@ export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@_
   messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
- * Direction of a departure.
+ * Direction indicates whether a value is above or below its baseline.
  *
  * @generated from enum triflow.anomaly.v1.Direction
  */
@@ -768,7 +760,7 @@ export const DirectionSchema: GenEnum<Direction> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 0);
 
 /**
- * MetricType is what a metric is in OTLP.
+ * MetricType is the OTLP data type of a metric.
  *
  * @generated from enum triflow.anomaly.v1.MetricType
  */
@@ -811,27 +803,27 @@ export const MetricTypeSchema: GenEnum<MetricType> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 1);
 
 /**
- * Temporality is what the points of a sum or distribution count.
+ * Temporality is the OTLP aggregation temporality.
  *
  * @generated from enum triflow.anomaly.v1.Temporality
  */
 export enum Temporality {
   /**
-   * A gauge, which counts nothing.
+   * Not applicable: the metric is a gauge.
    *
    * @generated from enum value: TEMPORALITY_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * What was added in the interval of each point.
+   * Each point holds the increase during its interval.
    *
    * @generated from enum value: TEMPORALITY_DELTA = 1;
    */
   DELTA = 1,
 
   /**
-   * A total since a start.
+   * Each point holds the total since its start time.
    *
    * @generated from enum value: TEMPORALITY_CUMULATIVE = 2;
    */
@@ -845,7 +837,7 @@ export const TemporalitySchema: GenEnum<Temporality> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 2);
 
 /**
- * PointMark says what is odd about a point.
+ * PointMark flags a point that needs special handling.
  *
  * @generated from enum triflow.anomaly.v1.PointMark
  */
@@ -856,28 +848,29 @@ export enum PointMark {
   UNSPECIFIED = 0,
 
   /**
-   * It says that there is no value: a gap.
+   * The point has no recorded value.
    *
    * @generated from enum value: POINT_MARK_GAP = 1;
    */
   GAP = 1,
 
   /**
-   * Its value or sum is NaN or infinite. Kept as it came, in no statistic and no baseline.
+   * The value or sum is NaN or infinite. It is stored but excluded from statistics and baselines.
    *
    * @generated from enum value: POINT_MARK_NON_FINITE = 2;
    */
   NON_FINITE = 2,
 
   /**
-   * The first total that is known since its start: what was added is not.
+   * The first cumulative point seen for its start time, so the increase is unknown.
    *
    * @generated from enum value: POINT_MARK_FIRST = 3;
    */
   FIRST = 3,
 
   /**
-   * The total began again: its start is later, or it fell. All of it was added since.
+   * A counter reset: the start time advanced or the value decreased. The entire value is the
+   * increase.
    *
    * @generated from enum value: POINT_MARK_RESET = 4;
    */
@@ -891,15 +884,15 @@ export const PointMarkSchema: GenEnum<PointMark> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
- * AnomalyService takes points, from other services and from OTLP metrics, and gives anomalies.
+ * AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
  *
  * @generated from service triflow.anomaly.v1.AnomalyService
  */
 export const AnomalyService: GenService<{
   /**
-   * Observe adds points. A point at or before the last one of its series is counted and ignored.
-   * Errors: INVALID_ARGUMENT (no name, more than 32 labels, more than 10000 points). Not for points of value NaN or
-   * infinite: they are counted and ignored.
+   * Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
+   * the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
+   * more than 10000 points).
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.Observe
    */
@@ -909,7 +902,7 @@ export const AnomalyService: GenService<{
     output: typeof ObserveResponseSchema;
   },
   /**
-   * ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT with the faulty field.
+   * ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.ListAnomalies
    */
@@ -919,7 +912,7 @@ export const AnomalyService: GenService<{
     output: typeof ListAnomaliesResponseSchema;
   },
   /**
-   * QuerySeries gives the points of the series that match, at most 1000 series. Errors: INVALID_ARGUMENT.
+   * QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.QuerySeries
    */
@@ -929,8 +922,8 @@ export const AnomalyService: GenService<{
     output: typeof QuerySeriesResponseSchema;
   },
   /**
-   * QueryMetrics lists the streams of OTLP metrics, by name and then as they came first, with their last points as they
-   * were read. Errors: INVALID_ARGUMENT with the faulty field.
+   * QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
+   * by first arrival. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.QueryMetrics
    */

@@ -12,23 +12,24 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/series.proto.
  */
 export const file_triflow_anomaly_v1_series: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiiwEKCVNlbGVjdGlvbhIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWxpbWl0GAQgASgFIq8BCgxRdWVyeVJlcXVlc3QSDQoFcXVlcnkYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgEIAEoBRIrCghsb29rYmFjaxgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJACg1RdWVyeVJlc3BvbnNlEi8KBnJlc3VsdBgBIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3VsdCKRAgoRUXVlcnlSYW5nZVJlcXVlc3QSDQoFcXVlcnkYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgGIAEoBRIrCghsb29rYmFjaxgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJFChJRdWVyeVJhbmdlUmVzcG9uc2USLwoGcmVzdWx0GAEgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzdWx0IpwBCgtRdWVyeVJlc3VsdBIsCgR0eXBlGAEgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLlJlc3VsdFR5cGUSMAoGc2VyaWVzGAIgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbRIMCgR0ZXh0GAMgASgJEhAKCHdhcm5pbmdzGAQgAygJEg0KBWluZm9zGAUgAygJItMBCgxTYW1wbGVTdHJlYW0SPAoGbGFiZWxzGAEgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbS5MYWJlbHNFbnRyeRINCgV0aW1lcxgCIAMoAxIOCgZ2YWx1ZXMYAyADKAESNwoKaGlzdG9ncmFtcxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1TYW1wbGUaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJxCg9IaXN0b2dyYW1TYW1wbGUSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARILCgNzdW0YAyABKAESNAoHYnVja2V0cxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1CdWNrZXQicAoPSGlzdG9ncmFtQnVja2V0Eg0KBWxvd2VyGAEgASgBEg0KBXVwcGVyGAIgASgBEhcKD2xvd2VyX2luY2x1c2l2ZRgDIAEoCBIXCg91cHBlcl9pbmNsdXNpdmUYBCABKAgSDQoFY291bnQYBSABKAEicwoITGFiZWxTZXQSOAoGbGFiZWxzGAEgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiRQoRTGlzdFNlcmllc1JlcXVlc3QSMAoJc2VsZWN0aW9uGAEgASgLMh0udHJpZmxvdy5hbm9tYWx5LnYxLlNlbGVjdGlvbiJUChJMaXN0U2VyaWVzUmVzcG9uc2USLAoGc2VyaWVzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0EhAKCHdhcm5pbmdzGAIgAygJIkkKFUxpc3RMYWJlbE5hbWVzUmVxdWVzdBIwCglzZWxlY3Rpb24YASABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjkKFkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USDQoFbmFtZXMYASADKAkSEAoId2FybmluZ3MYAiADKAkiWQoWTGlzdExhYmVsVmFsdWVzUmVxdWVzdBINCgVsYWJlbBgBIAEoCRIwCglzZWxlY3Rpb24YAiABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjsKF0xpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEg4KBnZhbHVlcxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCSI0ChNMaXN0TWV0YWRhdGFSZXF1ZXN0Eg4KBm1ldHJpYxgBIAEoCRINCgVsaW1pdBgCIAEoBSJLChRMaXN0TWV0YWRhdGFSZXNwb25zZRIzCgdtZXRyaWNzGAEgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY01ldGFkYXRhIkgKDk1ldHJpY01ldGFkYXRhEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEgwKBGhlbHAYBCABKAkihAEKFVF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoWUXVlcnlFeGVtcGxhcnNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuU2VyaWVzRXhlbXBsYXJzIsUBCg9TZXJpZXNFeGVtcGxhcnMSTAoNc2VyaWVzX2xhYmVscxgBIAMoCzI1LnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNFeGVtcGxhcnMuU2VyaWVzTGFiZWxzRW50cnkSLwoJZXhlbXBsYXJzGAIgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyGjMKEVNlcmllc0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiIwoSRm9ybWF0UXVlcnlSZXF1ZXN0Eg0KBXF1ZXJ5GAEgASgJIiQKE0Zvcm1hdFF1ZXJ5UmVzcG9uc2USDQoFcXVlcnkYASABKAkiJgoTV3JpdGVNZXRyaWNzUmVxdWVzdBIPCgdtZXRyaWNzGAEgASgMIjcKFFdyaXRlTWV0cmljc1Jlc3BvbnNlEg4KBnN0b3JlZBgBIAEoDRIPCgdyZWZ1c2VkGAIgASgNKokBCgpSZXN1bHRUeXBlEhsKF1JFU1VMVF9UWVBFX1VOU1BFQ0lGSUVEEAASFgoSUkVTVUxUX1RZUEVfU0NBTEFSEAESFgoSUkVTVUxUX1RZUEVfU1RSSU5HEAISFgoSUkVTVUxUX1RZUEVfVkVDVE9SEAMSFgoSUkVTVUxUX1RZUEVfTUFUUklYEAQy+wYKDVNlcmllc1NlcnZpY2USTAoFUXVlcnkSIC50cmlmbG93LmFub21hbHkudjEuUXVlcnlSZXF1ZXN0GiEudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzcG9uc2USWwoKUXVlcnlSYW5nZRIlLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJhbmdlUmVxdWVzdBomLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJhbmdlUmVzcG9uc2USWwoKTGlzdFNlcmllcxIlLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0U2VyaWVzUmVxdWVzdBomLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0U2VyaWVzUmVzcG9uc2USZwoOTGlzdExhYmVsTmFtZXMSKS50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsTmFtZXNSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USagoPTGlzdExhYmVsVmFsdWVzEioudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbFZhbHVlc1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsVmFsdWVzUmVzcG9uc2USYQoMTGlzdE1ldGFkYXRhEicudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RNZXRhZGF0YVJlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuTGlzdE1ldGFkYXRhUmVzcG9uc2USZwoOUXVlcnlFeGVtcGxhcnMSKS50cmlmbG93LmFub21hbHkudjEuUXVlcnlFeGVtcGxhcnNSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5RXhlbXBsYXJzUmVzcG9uc2USXgoLRm9ybWF0UXVlcnkSJi50cmlmbG93LmFub21hbHkudjEuRm9ybWF0UXVlcnlSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLkZvcm1hdFF1ZXJ5UmVzcG9uc2USYQoMV3JpdGVNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLldyaXRlTWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuV3JpdGVNZXRyaWNzUmVzcG9uc2VC0gEKFmNvbS50cmlmbG93LmFub21hbHkudjFCC1Nlcmllc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiiwEKCVNlbGVjdGlvbhIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWxpbWl0GAQgASgFIq8BCgxRdWVyeVJlcXVlc3QSDQoFcXVlcnkYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgEIAEoBRIrCghsb29rYmFjaxgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJACg1RdWVyeVJlc3BvbnNlEi8KBnJlc3VsdBgBIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3VsdCKRAgoRUXVlcnlSYW5nZVJlcXVlc3QSDQoFcXVlcnkYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgGIAEoBRIrCghsb29rYmFjaxgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJFChJRdWVyeVJhbmdlUmVzcG9uc2USLwoGcmVzdWx0GAEgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzdWx0IpwBCgtRdWVyeVJlc3VsdBIsCgR0eXBlGAEgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLlJlc3VsdFR5cGUSMAoGc2VyaWVzGAIgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbRIMCgR0ZXh0GAMgASgJEhAKCHdhcm5pbmdzGAQgAygJEg0KBWluZm9zGAUgAygJItMBCgxTYW1wbGVTdHJlYW0SPAoGbGFiZWxzGAEgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbS5MYWJlbHNFbnRyeRINCgV0aW1lcxgCIAMoAxIOCgZ2YWx1ZXMYAyADKAESNwoKaGlzdG9ncmFtcxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1TYW1wbGUaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJxCg9IaXN0b2dyYW1TYW1wbGUSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARILCgNzdW0YAyABKAESNAoHYnVja2V0cxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1CdWNrZXQicAoPSGlzdG9ncmFtQnVja2V0Eg0KBWxvd2VyGAEgASgBEg0KBXVwcGVyGAIgASgBEhcKD2xvd2VyX2luY2x1c2l2ZRgDIAEoCBIXCg91cHBlcl9pbmNsdXNpdmUYBCABKAgSDQoFY291bnQYBSABKAEicwoITGFiZWxTZXQSOAoGbGFiZWxzGAEgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiRQoRTGlzdFNlcmllc1JlcXVlc3QSMAoJc2VsZWN0aW9uGAEgASgLMh0udHJpZmxvdy5hbm9tYWx5LnYxLlNlbGVjdGlvbiJUChJMaXN0U2VyaWVzUmVzcG9uc2USLAoGc2VyaWVzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0EhAKCHdhcm5pbmdzGAIgAygJIkkKFUxpc3RMYWJlbE5hbWVzUmVxdWVzdBIwCglzZWxlY3Rpb24YASABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjkKFkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USDQoFbmFtZXMYASADKAkSEAoId2FybmluZ3MYAiADKAkiWQoWTGlzdExhYmVsVmFsdWVzUmVxdWVzdBINCgVsYWJlbBgBIAEoCRIwCglzZWxlY3Rpb24YAiABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjsKF0xpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEg4KBnZhbHVlcxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCSI0ChNMaXN0TWV0YWRhdGFSZXF1ZXN0Eg4KBm1ldHJpYxgBIAEoCRINCgVsaW1pdBgCIAEoBSJLChRMaXN0TWV0YWRhdGFSZXNwb25zZRIzCgdtZXRyaWNzGAEgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY01ldGFkYXRhIkgKDk1ldHJpY01ldGFkYXRhEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEgwKBGhlbHAYBCABKAkihAEKFVF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoWUXVlcnlFeGVtcGxhcnNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuU2VyaWVzRXhlbXBsYXJzIsUBCg9TZXJpZXNFeGVtcGxhcnMSTAoNc2VyaWVzX2xhYmVscxgBIAMoCzI1LnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNFeGVtcGxhcnMuU2VyaWVzTGFiZWxzRW50cnkSLwoJZXhlbXBsYXJzGAIgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyGjMKEVNlcmllc0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiIwoSRm9ybWF0UXVlcnlSZXF1ZXN0Eg0KBXF1ZXJ5GAEgASgJIiQKE0Zvcm1hdFF1ZXJ5UmVzcG9uc2USDQoFcXVlcnkYASABKAkiJgoTV3JpdGVNZXRyaWNzUmVxdWVzdBIPCgdtZXRyaWNzGAEgASgMIjgKFFdyaXRlTWV0cmljc1Jlc3BvbnNlEg4KBnN0b3JlZBgBIAEoDRIQCghyZWplY3RlZBgCIAEoDSqJAQoKUmVzdWx0VHlwZRIbChdSRVNVTFRfVFlQRV9VTlNQRUNJRklFRBAAEhYKElJFU1VMVF9UWVBFX1NDQUxBUhABEhYKElJFU1VMVF9UWVBFX1NUUklORxACEhYKElJFU1VMVF9UWVBFX1ZFQ1RPUhADEhYKElJFU1VMVF9UWVBFX01BVFJJWBAEMvsGCg1TZXJpZXNTZXJ2aWNlEkwKBVF1ZXJ5EiAudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVxdWVzdBohLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3BvbnNlElsKClF1ZXJ5UmFuZ2USJS50cmlmbG93LmFub21hbHkudjEuUXVlcnlSYW5nZVJlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlSYW5nZVJlc3BvbnNlElsKCkxpc3RTZXJpZXMSJS50cmlmbG93LmFub21hbHkudjEuTGlzdFNlcmllc1JlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuTGlzdFNlcmllc1Jlc3BvbnNlEmcKDkxpc3RMYWJlbE5hbWVzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbE5hbWVzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxOYW1lc1Jlc3BvbnNlEmoKD0xpc3RMYWJlbFZhbHVlcxIqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxWYWx1ZXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEmEKDExpc3RNZXRhZGF0YRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TWV0YWRhdGFSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RNZXRhZGF0YVJlc3BvbnNlEmcKDlF1ZXJ5RXhlbXBsYXJzEikudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeUV4ZW1wbGFyc1Jlc3BvbnNlEl4KC0Zvcm1hdFF1ZXJ5EiYudHJpZmxvdy5hbm9tYWx5LnYxLkZvcm1hdFF1ZXJ5UmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5Gb3JtYXRRdWVyeVJlc3BvbnNlEmEKDFdyaXRlTWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5Xcml0ZU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLldyaXRlTWV0cmljc1Jlc3BvbnNlQtIBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgtTZXJpZXNQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hbm9tYWx5L3YxO2Fub21hbHl2MaICA1RBWKoCElRyaWZsb3cuQW5vbWFseS5WMcoCElRyaWZsb3dcQW5vbWFseVxWMeICHlRyaWZsb3dcQW5vbWFseVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkFub21hbHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * Selection says which series are meant.
+ * Selection filters series by labels and time.
  *
  * @generated from message triflow.anomaly.v1.Selection
  */
 export type Selection = Message<"triflow.anomaly.v1.Selection"> & {
   /**
-   * Selectors such as up{job="cart"}, at most 100; a series matches if one of them does. None: all series.
+   * Up to 100 selectors such as up{job="cart"}. A series must match at least one. Empty matches
+   * all.
    *
    * @generated from field: repeated string selectors = 1;
    */
   selectors: string[];
 
   /**
-   * Series with samples in [start_time, end_time]; default: all kept.
+   * Series with samples in [start_time, end_time]. Defaults to all retained data.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 2;
    */
@@ -40,7 +41,7 @@ export type Selection = Message<"triflow.anomaly.v1.Selection"> & {
   endTime?: Timestamp | undefined;
 
   /**
-   * How many to give, 1 to 100000; default 100000. What is left out is told by a warning.
+   * Maximum number of results, 1 to 100000 (the default). Truncation adds a warning.
    *
    * @generated from field: int32 limit = 4;
    */
@@ -55,7 +56,7 @@ export const SelectionSchema: GenMessage<Selection> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 0);
 
 /**
- * QueryRequest asks for one time.
+ * QueryRequest is an instant query.
  *
  * @generated from message triflow.anomaly.v1.QueryRequest
  */
@@ -75,21 +76,21 @@ export type QueryRequest = Message<"triflow.anomaly.v1.QueryRequest"> & {
   time?: Timestamp | undefined;
 
   /**
-   * How long it may take, up to 1 minute, which is the default.
+   * Evaluation timeout, at most 1 minute (the default).
    *
    * @generated from field: google.protobuf.Duration timeout = 3;
    */
   timeout?: Duration | undefined;
 
   /**
-   * How many series to give, 1 to 100000; default 100000. What is left out is told by a warning.
+   * Maximum number of series, 1 to 100000 (the default). Truncation adds a warning.
    *
    * @generated from field: int32 limit = 4;
    */
   limit: number;
 
   /**
-   * For how long the last sample of a series holds, up to 1 day; default 5 minutes.
+   * Lookback delta, at most 1 day. Defaults to 5 minutes.
    *
    * @generated from field: google.protobuf.Duration lookback = 5;
    */
@@ -104,7 +105,7 @@ export const QueryRequestSchema: GenMessage<QueryRequest> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 1);
 
 /**
- * QueryResponse is what an expression comes to at one time.
+ * QueryResponse contains the result of an instant query.
  *
  * @generated from message triflow.anomaly.v1.QueryResponse
  */
@@ -123,7 +124,7 @@ export const QueryResponseSchema: GenMessage<QueryResponse> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 2);
 
 /**
- * QueryRangeRequest asks for the times start_time, start_time + step and so on, up to end_time.
+ * QueryRangeRequest is a query evaluated at every step from start_time to end_time.
  *
  * @generated from message triflow.anomaly.v1.QueryRangeRequest
  */
@@ -146,7 +147,7 @@ export type QueryRangeRequest = Message<"triflow.anomaly.v1.QueryRangeRequest"> 
   endTime?: Timestamp | undefined;
 
   /**
-   * At least 1 ms, so that there are at most 11000 steps.
+   * At least 1 ms. The range may contain at most 11000 steps.
    *
    * @generated from field: google.protobuf.Duration step = 4;
    */
@@ -178,7 +179,7 @@ export const QueryRangeRequestSchema: GenMessage<QueryRangeRequest> = /*@__PURE_
   messageDesc(file_triflow_anomaly_v1_series, 3);
 
 /**
- * QueryRangeResponse is what an expression comes to over a range: a matrix.
+ * QueryRangeResponse contains the resulting matrix.
  *
  * @generated from message triflow.anomaly.v1.QueryRangeResponse
  */
@@ -208,21 +209,21 @@ export type QueryResult = Message<"triflow.anomaly.v1.QueryResult"> & {
   type: ResultType;
 
   /**
-   * Of a scalar, vector or matrix.
+   * Set for scalar, vector and matrix results.
    *
    * @generated from field: repeated triflow.anomaly.v1.SampleStream series = 2;
    */
   series: SampleStream[];
 
   /**
-   * Of a string, whose time is that of the one sample.
+   * Set for string results. The timestamp is that of the only sample in series.
    *
    * @generated from field: string text = 3;
    */
   text: string;
 
   /**
-   * What makes the value doubtful, and what is merely good to know.
+   * PromQL warning and info annotations.
    *
    * @generated from field: repeated string warnings = 4;
    */
@@ -248,14 +249,14 @@ export const QueryResultSchema: GenMessage<QueryResult> = /*@__PURE__*/
  */
 export type SampleStream = Message<"triflow.anomaly.v1.SampleStream"> & {
   /**
-   * Its name is the label __name__, if it has one.
+   * Includes the metric name, if any, as __name__.
    *
    * @generated from field: map<string, string> labels = 1;
    */
   labels: { [key: string]: string };
 
   /**
-   * Unix ms, and the value of each. A value may be NaN or infinite.
+   * Parallel lists of Unix milliseconds and values. Values may be NaN or infinite.
    *
    * @generated from field: repeated int64 times = 2;
    */
@@ -282,7 +283,7 @@ export const SampleStreamSchema: GenMessage<SampleStream> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 6);
 
 /**
- * HistogramSample is a distribution at a time.
+ * HistogramSample is a native histogram sample.
  *
  * @generated from message triflow.anomaly.v1.HistogramSample
  */
@@ -305,7 +306,7 @@ export type HistogramSample = Message<"triflow.anomaly.v1.HistogramSample"> & {
   sum: number;
 
   /**
-   * Those with observations, by lower bound.
+   * Non-empty buckets, ordered by lower bound.
    *
    * @generated from field: repeated triflow.anomaly.v1.HistogramBucket buckets = 4;
    */
@@ -384,7 +385,7 @@ export const LabelSetSchema: GenMessage<LabelSet> = /*@__PURE__*/
  */
 export type ListSeriesRequest = Message<"triflow.anomaly.v1.ListSeriesRequest"> & {
   /**
-   * With at least one selector.
+   * Must contain at least one selector.
    *
    * @generated from field: triflow.anomaly.v1.Selection selection = 1;
    */
@@ -472,7 +473,7 @@ export const ListLabelNamesResponseSchema: GenMessage<ListLabelNamesResponse> = 
  */
 export type ListLabelValuesRequest = Message<"triflow.anomaly.v1.ListLabelValuesRequest"> & {
   /**
-   * __name__ for the names of the series.
+   * Label name. Use __name__ to list metric names.
    *
    * @generated from field: string label = 1;
    */
@@ -522,14 +523,14 @@ export const ListLabelValuesResponseSchema: GenMessage<ListLabelValuesResponse> 
  */
 export type ListMetadataRequest = Message<"triflow.anomaly.v1.ListMetadataRequest"> & {
   /**
-   * Empty: all.
+   * Empty matches all.
    *
    * @generated from field: string metric = 1;
    */
   metric: string;
 
   /**
-   * How many to give, 1 to 100000; default 100000.
+   * Maximum number of results, 1 to 100000 (the default).
    *
    * @generated from field: int32 limit = 2;
    */
@@ -563,7 +564,7 @@ export const ListMetadataResponseSchema: GenMessage<ListMetadataResponse> = /*@_
   messageDesc(file_triflow_anomaly_v1_series, 17);
 
 /**
- * MetricMetadata tells about a metric what came with it last.
+ * MetricMetadata is the most recently received metadata of a metric.
  *
  * @generated from message triflow.anomaly.v1.MetricMetadata
  */
@@ -574,7 +575,7 @@ export type MetricMetadata = Message<"triflow.anomaly.v1.MetricMetadata"> & {
   name: string;
 
   /**
-   * As Prometheus has it: counter, gauge, histogram, summary or unknown.
+   * Prometheus type: counter, gauge, histogram, summary or unknown.
    *
    * @generated from field: string type = 2;
    */
@@ -605,14 +606,14 @@ export const MetricMetadataSchema: GenMessage<MetricMetadata> = /*@__PURE__*/
  */
 export type QueryExemplarsRequest = Message<"triflow.anomaly.v1.QueryExemplarsRequest"> & {
   /**
-   * PromQL; the exemplars are those of all series that it reads.
+   * PromQL expression. Exemplars of every series it selects are returned.
    *
    * @generated from field: string query = 1;
    */
   query: string;
 
   /**
-   * Default: all kept.
+   * Defaults to all retained data.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 2;
    */
@@ -675,7 +676,7 @@ export const SeriesExemplarsSchema: GenMessage<SeriesExemplars> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 21);
 
 /**
- * Exemplar is one observation, which its labels lead to: trace_id, span_id.
+ * Exemplar is an observation linked to a trace by its trace_id and span_id labels.
  *
  * @generated from message triflow.anomaly.v1.Exemplar
  */
@@ -706,7 +707,7 @@ export const ExemplarSchema: GenMessage<Exemplar> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 22);
 
 /**
- * FormatQueryRequest carries an expression.
+ * FormatQueryRequest contains an expression.
  *
  * @generated from message triflow.anomaly.v1.FormatQueryRequest
  */
@@ -727,7 +728,7 @@ export const FormatQueryRequestSchema: GenMessage<FormatQueryRequest> = /*@__PUR
   messageDesc(file_triflow_anomaly_v1_series, 23);
 
 /**
- * FormatQueryResponse carries it in its usual form.
+ * FormatQueryResponse contains the formatted expression.
  *
  * @generated from message triflow.anomaly.v1.FormatQueryResponse
  */
@@ -746,13 +747,13 @@ export const FormatQueryResponseSchema: GenMessage<FormatQueryResponse> = /*@__P
   messageDesc(file_triflow_anomaly_v1_series, 24);
 
 /**
- * WriteMetricsRequest carries metrics.
+ * WriteMetricsRequest contains metrics.
  *
  * @generated from message triflow.anomaly.v1.WriteMetricsRequest
  */
 export type WriteMetricsRequest = Message<"triflow.anomaly.v1.WriteMetricsRequest"> & {
   /**
-   * An ExportMetricsServiceRequest of OTLP.
+   * An encoded OTLP ExportMetricsServiceRequest.
    *
    * @generated from field: bytes metrics = 1;
    */
@@ -778,11 +779,11 @@ export type WriteMetricsResponse = Message<"triflow.anomaly.v1.WriteMetricsRespo
   stored: number;
 
   /**
-   * Late, invalid, or of series beyond the bound.
+   * Samples that were late, invalid or over the series limit.
    *
-   * @generated from field: uint32 refused = 2;
+   * @generated from field: uint32 rejected = 2;
    */
-  refused: number;
+  rejected: number;
 };
 
 /**
@@ -811,7 +812,7 @@ export enum ResultType {
   SCALAR = 1,
 
   /**
-   * One text.
+   * One string.
    *
    * @generated from enum value: RESULT_TYPE_STRING = 2;
    */
@@ -839,17 +840,20 @@ export const ResultTypeSchema: GenEnum<ResultType> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_series, 0);
 
 /**
- * SeriesService answers PromQL over OTLP metrics, named as Prometheus names them, and over Triflow's own figures, whose
- * names begin with "triflow_". The gateway serves it as the HTTP API of Prometheus under /prometheus.
- * Limits: 10 million samples in memory for a query, 2 million numbers in an answer, a minute of time, 8 queries at once.
- * Errors of all: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED; UNAVAILABLE when the service has stopped.
+ * SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over
+ * Triflow's span metrics, whose names start with "triflow_". The gateway exposes it as the
+ * Prometheus HTTP API under /prometheus.
+ *
+ * A query may load 10 million samples, return 2 million values and run for one minute. At most 8
+ * queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
+ * UNAVAILABLE after shutdown.
  *
  * @generated from service triflow.anomaly.v1.SeriesService
  */
 export const SeriesService: GenService<{
   /**
-   * Query evaluates an expression at one time. Errors: FAILED_PRECONDITION when it cannot be evaluated,
-   * RESOURCE_EXHAUSTED beyond a limit.
+   * Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
+   * RESOURCE_EXHAUSTED if a limit is exceeded.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.Query
    */
@@ -859,7 +863,7 @@ export const SeriesService: GenService<{
     output: typeof QueryResponseSchema;
   },
   /**
-   * QueryRange evaluates an expression at the steps of a range. Errors: as Query.
+   * QueryRange evaluates a range query. It returns the same errors as Query.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.QueryRange
    */
@@ -869,7 +873,7 @@ export const SeriesService: GenService<{
     output: typeof QueryRangeResponseSchema;
   },
   /**
-   * ListSeries gives the label sets of the series that match.
+   * ListSeries returns the label sets of the series that match.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.ListSeries
    */
@@ -879,7 +883,7 @@ export const SeriesService: GenService<{
     output: typeof ListSeriesResponseSchema;
   },
   /**
-   * ListLabelNames gives the names of labels, in order.
+   * ListLabelNames returns sorted label names.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.ListLabelNames
    */
@@ -889,7 +893,7 @@ export const SeriesService: GenService<{
     output: typeof ListLabelNamesResponseSchema;
   },
   /**
-   * ListLabelValues gives the values of a label, in order.
+   * ListLabelValues returns the sorted values of a label.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.ListLabelValues
    */
@@ -899,7 +903,7 @@ export const SeriesService: GenService<{
     output: typeof ListLabelValuesResponseSchema;
   },
   /**
-   * ListMetadata gives type, unit and description of the metrics that came since the service started.
+   * ListMetadata returns the type, unit and description of metrics received since startup.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.ListMetadata
    */
@@ -909,7 +913,7 @@ export const SeriesService: GenService<{
     output: typeof ListMetadataResponseSchema;
   },
   /**
-   * QueryExemplars gives the exemplars of the series that an expression selects.
+   * QueryExemplars returns the exemplars of the series that an expression selects.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.QueryExemplars
    */
@@ -919,7 +923,7 @@ export const SeriesService: GenService<{
     output: typeof QueryExemplarsResponseSchema;
   },
   /**
-   * FormatQuery writes an expression in its usual form.
+   * FormatQuery pretty-prints a PromQL expression.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.FormatQuery
    */
@@ -929,8 +933,8 @@ export const SeriesService: GenService<{
     output: typeof FormatQueryResponseSchema;
   },
   /**
-   * WriteMetrics keeps metrics that nobody judges, since they are figures which are judged already. What came before changes
-   * nothing. Errors: INTERNAL when they have to be sent again.
+   * WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
+   * Errors: INTERNAL if the caller should retry.
    *
    * @generated from rpc triflow.anomaly.v1.SeriesService.WriteMetrics
    */

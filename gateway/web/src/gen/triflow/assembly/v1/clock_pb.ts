@@ -12,31 +12,28 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/clock.proto.
  */
 export const file_triflow_assembly_v1_clock: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fzc2VtYmx5L3YxL2Nsb2NrLnByb3RvEhN0cmlmbG93LmFzc2VtYmx5LnYxIugBCgtDbG9ja09mZnNldBIMCgRob3N0GAEgASgJEjQKCHN0YW5kaW5nGAIgASgOMiIudHJpZmxvdy5hc3NlbWJseS52MS5DbG9ja1N0YW5kaW5nEigKBWxvd2VyGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBXVwcGVyGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWNhbGxzGAUgASgEEjIKDmxhc3Rfc2Vlbl90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIsChdMaXN0Q2xvY2tPZmZzZXRzUmVxdWVzdBIRCglyZWZlcmVuY2UYASABKAkiXwoYTGlzdENsb2NrT2Zmc2V0c1Jlc3BvbnNlEhEKCXJlZmVyZW5jZRgBIAEoCRIwCgZjbG9ja3MYAiADKAsyIC50cmlmbG93LmFzc2VtYmx5LnYxLkNsb2NrT2Zmc2V0KoYBCg1DbG9ja1N0YW5kaW5nEh4KGkNMT0NLX1NUQU5ESU5HX1VOU1BFQ0lGSUVEEAASGgoWQ0xPQ0tfU1RBTkRJTkdfVU5LTk9XThABEhgKFENMT0NLX1NUQU5ESU5HX0tOT1dOEAISHwobQ0xPQ0tfU1RBTkRJTkdfSU5DT05TSVNURU5UEANC2AEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQgpDbG9ja1Byb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fzc2VtYmx5L3YxO2Fzc2VtYmx5djGiAgNUQViqAhNUcmlmbG93LkFzc2VtYmx5LlYxygITVHJpZmxvd1xBc3NlbWJseVxWMeICH1RyaWZsb3dcQXNzZW1ibHlcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpBc3NlbWJseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fzc2VtYmx5L3YxL2Nsb2NrLnByb3RvEhN0cmlmbG93LmFzc2VtYmx5LnYxIuQBCgtDbG9ja09mZnNldBIMCgRob3N0GAEgASgJEjAKBnN0YXR1cxgCIAEoDjIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tTdGF0dXMSKAoFbG93ZXIYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKAoFdXBwZXIYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFY2FsbHMYBSABKAQSMgoObGFzdF9zZWVuX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIiwKF0xpc3RDbG9ja09mZnNldHNSZXF1ZXN0EhEKCXJlZmVyZW5jZRgBIAEoCSJfChhMaXN0Q2xvY2tPZmZzZXRzUmVzcG9uc2USEQoJcmVmZXJlbmNlGAEgASgJEjAKBmNsb2NrcxgCIAMoCzIgLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2xvY2tPZmZzZXQqfAoLQ2xvY2tTdGF0dXMSHAoYQ0xPQ0tfU1RBVFVTX1VOU1BFQ0lGSUVEEAASGAoUQ0xPQ0tfU1RBVFVTX1VOS05PV04QARIWChJDTE9DS19TVEFUVVNfS05PV04QAhIdChlDTE9DS19TVEFUVVNfSU5DT05TSVNURU5UEANC2AEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQgpDbG9ja1Byb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fzc2VtYmx5L3YxO2Fzc2VtYmx5djGiAgNUQViqAhNUcmlmbG93LkFzc2VtYmx5LlYxygITVHJpZmxvd1xBc3NlbWJseVxWMeICH1RyaWZsb3dcQXNzZW1ibHlcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpBc3NlbWJseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * ClockOffset is by how much the clock of a host is ahead of that of a reference.
+ * ClockOffset estimates how far a host's clock is ahead of a reference clock.
  *
  * @generated from message triflow.assembly.v1.ClockOffset
  */
 export type ClockOffset = Message<"triflow.assembly.v1.ClockOffset"> & {
   /**
-   * By what its spans say of where they ran, the first that there is: host.id, host.name, k8s.node.name, service.instance.id,
-   * service.name.
+   * The first available of host.id, host.name, k8s.node.name, service.instance.id and service.name.
    *
    * @generated from field: string host = 1;
    */
   host: string;
 
   /**
-   * Is it known.
-   *
-   * @generated from field: triflow.assembly.v1.ClockStanding standing = 2;
+   * @generated from field: triflow.assembly.v1.ClockStatus status = 2;
    */
-  standing: ClockStanding;
+  status: ClockStatus;
 
   /**
-   * Bounds, inclusive; negative where it is behind; unset unless it is known.
+   * Inclusive bounds, negative if the clock is behind. Set only if the status is KNOWN.
    *
    * @generated from field: google.protobuf.Duration lower = 3;
    */
@@ -48,14 +45,14 @@ export type ClockOffset = Message<"triflow.assembly.v1.ClockOffset"> & {
   upper?: Duration | undefined;
 
   /**
-   * Calls seen between it and other hosts, of which only a part is looked at; not given in a trace.
+   * Number of sampled calls between this host and others. Unset in a trace summary.
    *
    * @generated from field: uint64 calls = 5;
    */
   calls: bigint;
 
   /**
-   * When spans of it were last looked at; not given in a trace.
+   * When a span from this host was last sampled. Unset in a trace summary.
    *
    * @generated from field: google.protobuf.Timestamp last_seen_time = 6;
    */
@@ -70,13 +67,13 @@ export const ClockOffsetSchema: GenMessage<ClockOffset> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_clock, 0);
 
 /**
- * ListClockOffsetsRequest names a reference.
+ * ListClockOffsetsRequest identifies a reference.
  *
  * @generated from message triflow.assembly.v1.ListClockOffsetsRequest
  */
 export type ListClockOffsetsRequest = Message<"triflow.assembly.v1.ListClockOffsetsRequest"> & {
   /**
-   * A host as listed; default: the one that has calls with most others.
+   * Reference host. Defaults to the host that communicates with the most others.
    *
    * @generated from field: string reference = 1;
    */
@@ -97,7 +94,7 @@ export const ListClockOffsetsRequestSchema: GenMessage<ListClockOffsetsRequest> 
  */
 export type ListClockOffsetsResponse = Message<"triflow.assembly.v1.ListClockOffsetsResponse"> & {
   /**
-   * The reference; empty without any host.
+   * Empty if no hosts are known.
    *
    * @generated from field: string reference = 1;
    */
@@ -119,41 +116,41 @@ export const ListClockOffsetsResponseSchema: GenMessage<ListClockOffsetsResponse
   messageDesc(file_triflow_assembly_v1_clock, 2);
 
 /**
- * ClockStanding tells whether the offset of a clock is known.
+ * ClockStatus indicates whether a clock's offset is known.
  *
- * @generated from enum triflow.assembly.v1.ClockStanding
+ * @generated from enum triflow.assembly.v1.ClockStatus
  */
-export enum ClockStanding {
+export enum ClockStatus {
   /**
-   * @generated from enum value: CLOCK_STANDING_UNSPECIFIED = 0;
+   * @generated from enum value: CLOCK_STATUS_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * No calls connect it with the reference, or too few.
+   * Too few calls connect the host to the reference.
    *
-   * @generated from enum value: CLOCK_STANDING_UNKNOWN = 1;
+   * @generated from enum value: CLOCK_STATUS_UNKNOWN = 1;
    */
   UNKNOWN = 1,
 
   /**
-   * It lies within the bounds.
+   * The offset is within the reported bounds.
    *
-   * @generated from enum value: CLOCK_STANDING_KNOWN = 2;
+   * @generated from enum value: CLOCK_STATUS_KNOWN = 2;
    */
   KNOWN = 2,
 
   /**
-   * The calls contradict each other: a clock was just set, runs too fast or too slowly, or spans are wrong.
+   * The calls imply contradictory offsets, because of a clock step, drift or incorrect spans.
    *
-   * @generated from enum value: CLOCK_STANDING_INCONSISTENT = 3;
+   * @generated from enum value: CLOCK_STATUS_INCONSISTENT = 3;
    */
   INCONSISTENT = 3,
 }
 
 /**
- * Describes the enum triflow.assembly.v1.ClockStanding.
+ * Describes the enum triflow.assembly.v1.ClockStatus.
  */
-export const ClockStandingSchema: GenEnum<ClockStanding> = /*@__PURE__*/
+export const ClockStatusSchema: GenEnum<ClockStatus> = /*@__PURE__*/
   enumDesc(file_triflow_assembly_v1_clock, 0);
 

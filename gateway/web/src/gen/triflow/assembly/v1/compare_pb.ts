@@ -17,7 +17,7 @@ export const file_triflow_assembly_v1_compare: GenFile = /*@__PURE__*/
   fileDesc("CiF0cmlmbG93L2Fzc2VtYmx5L3YxL2NvbXBhcmUucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiiQMKFUNvbXBhcmVUcmFjZXNSZXNwb25zZRIvCghzZWxlY3RlZBgBIAEoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VTZXQSLwoIYmFzZWxpbmUYAiABKAsyHS50cmlmbG93LmFzc2VtYmx5LnYxLlRyYWNlU2V0EjAKCGR1cmF0aW9uGAMgASgLMh4udHJpZmxvdy5hc3NlbWJseS52MS5UaW1lU2hpZnQSMgoFZmFjdHMYBCADKAsyIy50cmlmbG93LmFzc2VtYmx5LnYxLkZhY3REaWZmZXJlbmNlEi0KBXRpbWVzGAUgAygLMh4udHJpZmxvdy5hc3NlbWJseS52MS5UaW1lU2hpZnQSLQoFY2FsbHMYBiADKAsyHi50cmlmbG93LmFzc2VtYmx5LnYxLkNhbGxTaGlmdBIQCghjb21wYXJlZBgHIAEoDRIMCgRtb3JlGAggASgIEioKB3BhcnRpYWwYCSADKAsyGS50cmlmbG93LmFzc2VtYmx5LnYxLkZhY3QiQAoIVHJhY2VTZXQSDgoGdHJhY2VzGAEgASgNEhYKDmFkanVzdGVkX2NvdW50GAIgASgBEgwKBG1vcmUYAyABKAgingEKBEZhY3QSKwoEa2luZBgBIAEoDjIdLnRyaWZsb3cuYXNzZW1ibHkudjEuRmFjdEtpbmQSDwoHc2VydmljZRgCIAEoCRIMCgRuYW1lGAMgASgJEhIKBXZhbHVlGAQgASgJSACIAQESLAoHY2FsbGVycxgFIAMoCzIbLnRyaWZsb3cuYXNzZW1ibHkudjEuQ2FsbGVyQggKBl92YWx1ZSIsCgZDYWxsZXISDwoHc2VydmljZRgBIAEoCRIRCglvcGVyYXRpb24YAiABKAki1QEKDkZhY3REaWZmZXJlbmNlEigKBWZhY3RzGAEgAygLMhkudHJpZmxvdy5hc3NlbWJseS52MS5GYWN0EioKB2luc3RlYWQYAiADKAsyGS50cmlmbG93LmFzc2VtYmx5LnYxLkZhY3QSEAoIc2VsZWN0ZWQYAyABKAESEAoIYmFzZWxpbmUYBCABKAESMwoKZGlmZmVyZW5jZRgFIAEoCzIfLnRyaWZsb3cuYXNzZW1ibHkudjEuRGlmZmVyZW5jZRIUCgxvdGhlcl92YWx1ZXMYBiABKA0iVAoKRGlmZmVyZW5jZRINCgV2YWx1ZRgBIAEoARILCgNsb3cYAiABKAESDAoEaGlnaBgDIAEoARIcChRmYWxzZV9kaXNjb3ZlcnlfcmF0ZRgEIAEoASK+AQoJVGltZVNoaWZ0Eg8KB3NlcnZpY2UYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEisKCHNlbGVjdGVkGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEisKCGJhc2VsaW5lGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjMKCmRpZmZlcmVuY2UYBSABKAsyHy50cmlmbG93LmFzc2VtYmx5LnYxLkRpZmZlcmVuY2UiiAEKCUNhbGxTaGlmdBIPCgdzZXJ2aWNlGAEgASgJEhEKCW9wZXJhdGlvbhgCIAEoCRIQCghzZWxlY3RlZBgDIAEoARIQCghiYXNlbGluZRgEIAEoARIzCgpkaWZmZXJlbmNlGAUgASgLMh8udHJpZmxvdy5hc3NlbWJseS52MS5EaWZmZXJlbmNlIkMKF0NvbXBhcmVUd29UcmFjZXNSZXF1ZXN0EhAKCHRyYWNlX2lkGAEgASgJEhYKDm90aGVyX3RyYWNlX2lkGAIgASgJIpACChhDb21wYXJlVHdvVHJhY2VzUmVzcG9uc2USMAoFc3BhbnMYASADKAsyIS50cmlmbG93LmFzc2VtYmx5LnYxLkFsaWduZWRTcGFucxIrCghkdXJhdGlvbhgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIxCg5vdGhlcl9kdXJhdGlvbhgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhImCgNnYXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLAoJb3RoZXJfZ2FwGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEgwKBG1vcmUYBiABKAgiuQIKDEFsaWduZWRTcGFucxIPCgdzZXJ2aWNlGAEgASgJEhEKCW9wZXJhdGlvbhgCIAEoCRI5CgRraW5kGAMgASgOMisub3BlbnRlbGVtZXRyeS5wcm90by50cmFjZS52MS5TcGFuLlNwYW5LaW5kEg0KBWRlcHRoGAQgASgNEg0KBWNvdW50GAUgASgNEhMKC290aGVyX2NvdW50GAYgASgNEiwKCXBhdGhfdGltZRgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIyCg9vdGhlcl9wYXRoX3RpbWUYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFbW92ZWQYCSABKAgSDwoHc3Bhbl9pZBgKIAEoCRIVCg1vdGhlcl9zcGFuX2lkGAsgASgJIuoBChZHZXRCb3R0bGVuZWNrc1Jlc3BvbnNlEjQKC2JvdHRsZW5lY2tzGAEgAygLMh8udHJpZmxvdy5hc3NlbWJseS52MS5Cb3R0bGVuZWNrEi0KBnRyYWNlcxgCIAEoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VTZXQSKwoEc2xvdxgDIAEoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VTZXQSMAoNc2xvd19kdXJhdGlvbhgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIMCgRtb3JlGAUgASgIIvIBCgpCb3R0bGVuZWNrEg8KB3NlcnZpY2UYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEg0KBXNoYXJlGAMgASgBEhIKCnNsb3dfc2hhcmUYBCABKAESEgoKcmVzdF9zaGFyZRgFIAEoARISCgpkaWZmZXJlbmNlGAYgASgBEgsKA2xvdxgHIAEoARIMCgRoaWdoGAggASgBEiwKCXNsb3dfdGltZRgJIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIsCglyZXN0X3RpbWUYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24q9AEKCEZhY3RLaW5kEhkKFUZBQ1RfS0lORF9VTlNQRUNJRklFRBAAEhUKEUZBQ1RfS0lORF9TRVJWSUNFEAESFwoTRkFDVF9LSU5EX09QRVJBVElPThACEhUKEUZBQ1RfS0lORF9GQUlMVVJFEAMSIAocRkFDVF9LSU5EX1JFU09VUkNFX0FUVFJJQlVURRAEEhwKGEZBQ1RfS0lORF9TUEFOX0FUVFJJQlVURRAFEh0KGUZBQ1RfS0lORF9FVkVOVF9BVFRSSUJVVEUQBhITCg9GQUNUX0tJTkRfRVZFTlQQBxISCg5GQUNUX0tJTkRfUEFUSBAIQtoBChdjb20udHJpZmxvdy5hc3NlbWJseS52MUIMQ29tcGFyZVByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fzc2VtYmx5L3YxO2Fzc2VtYmx5djGiAgNUQViqAhNUcmlmbG93LkFzc2VtYmx5LlYxygITVHJpZmxvd1xBc3NlbWJseVxWMeICH1RyaWZsb3dcQXNzZW1ibHlcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpBc3NlbWJseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_opentelemetry_proto_trace_v1_trace]);
 
 /**
- * CompareTracesResponse tells what is different. Of what it lists, 5 % is expected to be false, at most.
+ * CompareTracesResponse lists significant differences at a false discovery rate of 5%.
  *
  * @generated from message triflow.assembly.v1.CompareTracesResponse
  */
@@ -35,49 +35,50 @@ export type CompareTracesResponse = Message<"triflow.assembly.v1.CompareTracesRe
   baseline?: TraceSet | undefined;
 
   /**
-   * How long the traces took; unset if one of the two has none.
+   * Difference in trace duration. Unset if either set is empty.
    *
    * @generated from field: triflow.assembly.v1.TimeShift duration = 3;
    */
   duration?: TimeShift | undefined;
 
   /**
-   * What one of the two has more often, the largest difference first, at most 100.
+   * Up to 100 facts whose frequency differs, largest difference first.
    *
    * @generated from field: repeated triflow.assembly.v1.FactDifference facts = 4;
    */
   facts: FactDifference[];
 
   /**
-   * Operations that work longer or shorter themselves, the largest difference first, at most 100.
+   * Up to 100 operations whose self time differs, largest difference first.
    *
    * @generated from field: repeated triflow.assembly.v1.TimeShift times = 5;
    */
   times: TimeShift[];
 
   /**
-   * Operations that are called more or less often, the largest difference first, at most 100.
+   * Operations that are called more or less often, largest difference first, at most 100.
    *
    * @generated from field: repeated triflow.assembly.v1.CallShift calls = 6;
    */
   calls: CallShift[];
 
   /**
-   * Differences that were looked for. Facts that are always together are one; what is too rare to prove anything is none.
+   * Number of hypotheses tested. Facts that always occur together count once; facts too rare to be
+   * significant are not tested.
    *
    * @generated from field: uint32 compared = 7;
    */
   compared: number;
 
   /**
-   * There are more differences than are listed.
+   * Whether any list was truncated.
    *
    * @generated from field: bool more = 8;
    */
   more: boolean;
 
   /**
-   * What has more values than are looked at, such as ids: the most frequent values are.
+   * High-cardinality facts, such as IDs, for which only the most frequent values were tested.
    *
    * @generated from field: repeated triflow.assembly.v1.Fact partial = 9;
    */
@@ -92,13 +93,13 @@ export const CompareTracesResponseSchema: GenMessage<CompareTracesResponse> = /*
   messageDesc(file_triflow_assembly_v1_compare, 0);
 
 /**
- * TraceSet is traces that were read.
+ * TraceSet describes the traces read for an analysis.
  *
  * @generated from message triflow.assembly.v1.TraceSet
  */
 export type TraceSet = Message<"triflow.assembly.v1.TraceSet"> & {
   /**
-   * How many, and for how many they stand.
+   * Number of traces read, and the number they represent before sampling.
    *
    * @generated from field: uint32 traces = 1;
    */
@@ -110,7 +111,7 @@ export type TraceSet = Message<"triflow.assembly.v1.TraceSet"> & {
   adjustedCount: number;
 
   /**
-   * There are more than were read.
+   * Whether more traces matched than were read.
    *
    * @generated from field: bool more = 3;
    */
@@ -125,14 +126,12 @@ export const TraceSetSchema: GenMessage<TraceSet> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 1);
 
 /**
- * Fact is something that a trace has or has not.
+ * Fact is a boolean property of a trace.
  *
  * @generated from message triflow.assembly.v1.Fact
  */
 export type Fact = Message<"triflow.assembly.v1.Fact"> & {
   /**
-   * What it is about.
-   *
    * @generated from field: triflow.assembly.v1.FactKind kind = 1;
    */
   kind: FactKind;
@@ -150,14 +149,14 @@ export type Fact = Message<"triflow.assembly.v1.Fact"> & {
   name: string;
 
   /**
-   * Value, its first 256 bytes; unset: any.
+   * The first 256 bytes of the value. Unset matches any value.
    *
    * @generated from field: optional string value = 4;
    */
   value?: string | undefined;
 
   /**
-   * For PATH: who called it, from the top.
+   * For PATH, the callers starting at the root.
    *
    * @generated from field: repeated triflow.assembly.v1.Caller callers = 5;
    */
@@ -172,7 +171,7 @@ export const FactSchema: GenMessage<Fact> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 2);
 
 /**
- * Caller is a span on the way to another.
+ * Caller is an ancestor in a call path.
  *
  * @generated from message triflow.assembly.v1.Caller
  */
@@ -198,28 +197,29 @@ export const CallerSchema: GenMessage<Caller> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 3);
 
 /**
- * FactDifference is facts that are always together, and that one of the two sets has more often.
+ * FactDifference is a group of co-occurring facts whose frequency differs between the two sets.
  *
  * @generated from message triflow.assembly.v1.FactDifference
  */
 export type FactDifference = Message<"triflow.assembly.v1.FactDifference"> & {
   /**
-   * The facts, the plainest first, at most 20.
+   * Up to 20 facts, simplest first.
    *
    * @generated from field: repeated triflow.assembly.v1.Fact facts = 1;
    */
   facts: Fact[];
 
   /**
-   * What a trace has that could have the facts and has not, at most 20.
+   * Up to 20 facts found in eligible traces that lack this group.
    *
    * @generated from field: repeated triflow.assembly.v1.Fact instead = 2;
    */
   instead: Fact[];
 
   /**
-   * Shares that have the first fact, 0 to 1, of the traces in which it can be: an operation, attribute or event in those with
-   * the service, a failure in those with the operation, a path in those with its callers, a service in all.
+   * Fraction of eligible traces with the first fact, 0 to 1. A trace is eligible for an operation,
+   * attribute or event if it contains the service, for a failure if it contains the operation, and
+   * for a path if it contains the callers.
    *
    * @generated from field: double selected = 3;
    */
@@ -231,14 +231,14 @@ export type FactDifference = Message<"triflow.assembly.v1.FactDifference"> & {
   baseline: number;
 
   /**
-   * Selected less baseline.
+   * Selected minus baseline.
    *
    * @generated from field: triflow.assembly.v1.Difference difference = 5;
    */
   difference?: Difference | undefined;
 
   /**
-   * Further values of the same attribute, or messages of the same failure, that one of the two has more often.
+   * Number of other values of the same attribute or failure whose frequency also differs.
    *
    * @generated from field: uint32 other_values = 6;
    */
@@ -253,20 +253,20 @@ export const FactDifferenceSchema: GenMessage<FactDifference> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 4);
 
 /**
- * Difference is an estimate.
+ * Difference is an effect size with a confidence interval.
  *
  * @generated from message triflow.assembly.v1.Difference
  */
 export type Difference = Message<"triflow.assembly.v1.Difference"> & {
   /**
-   * What was seen, -1 to 1.
+   * Observed effect, -1 to 1.
    *
    * @generated from field: double value = 1;
    */
   value: number;
 
   /**
-   * Interval in which the true one is. Of those in a list, 95 % are right.
+   * Confidence interval, adjusted for 95% coverage among the listed results.
    *
    * @generated from field: double low = 2;
    */
@@ -278,8 +278,7 @@ export type Difference = Message<"triflow.assembly.v1.Difference"> & {
   high: number;
 
   /**
-   * Share of false ones that a list would have which went as far as this one; for the duration of traces, the probability of
-   * what was seen if there were no difference.
+   * The q-value. For trace duration, the p-value.
    *
    * @generated from field: double false_discovery_rate = 4;
    */
@@ -294,7 +293,7 @@ export const DifferenceSchema: GenMessage<Difference> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 5);
 
 /**
- * TimeShift is a difference of times.
+ * TimeShift is a difference between two duration distributions.
  *
  * @generated from message triflow.assembly.v1.TimeShift
  */
@@ -312,7 +311,7 @@ export type TimeShift = Message<"triflow.assembly.v1.TimeShift"> & {
   operation: string;
 
   /**
-   * Medians, over the traces that have the operation, of the time that it works itself in a trace.
+   * Median self time per trace, among traces that contain the operation.
    *
    * @generated from field: google.protobuf.Duration selected = 3;
    */
@@ -324,7 +323,7 @@ export type TimeShift = Message<"triflow.assembly.v1.TimeShift"> & {
   baseline?: Duration | undefined;
 
   /**
-   * How much more probable it is that a selected trace has the longer time than that it has the shorter one.
+   * Cliff's delta: P(selected is longer) minus P(selected is shorter).
    *
    * @generated from field: triflow.assembly.v1.Difference difference = 5;
    */
@@ -339,7 +338,7 @@ export const TimeShiftSchema: GenMessage<TimeShift> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 6);
 
 /**
- * CallShift is a difference of numbers of spans.
+ * CallShift is a difference in how often an operation is called.
  *
  * @generated from message triflow.assembly.v1.CallShift
  */
@@ -357,7 +356,7 @@ export type CallShift = Message<"triflow.assembly.v1.CallShift"> & {
   operation: string;
 
   /**
-   * Medians of the spans in a trace, over the traces that have the operation.
+   * Median span count per trace, among traces that contain the operation.
    *
    * @generated from field: double selected = 3;
    */
@@ -384,7 +383,7 @@ export const CallShiftSchema: GenMessage<CallShift> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 7);
 
 /**
- * CompareTwoTracesRequest names two traces.
+ * CompareTwoTracesRequest identifies two traces.
  *
  * @generated from message triflow.assembly.v1.CompareTwoTracesRequest
  */
@@ -410,13 +409,15 @@ export const CompareTwoTracesRequestSchema: GenMessage<CompareTwoTracesRequest> 
   messageDesc(file_triflow_assembly_v1_compare, 8);
 
 /**
- * CompareTwoTracesResponse is the two traces as one. The differences of path_time, and that of gap, sum up to that of duration.
+ * CompareTwoTracesResponse is the alignment of two traces. The differences in path_time and gap add
+ * up to the difference in duration.
  *
  * @generated from message triflow.assembly.v1.CompareTwoTracesResponse
  */
 export type CompareTwoTracesResponse = Message<"triflow.assembly.v1.CompareTwoTracesResponse"> & {
   /**
-   * Spans that are alike, callers before what they called. Of more than 1000 the most different, and those that called them.
+   * Matched spans, parents first. If there are more than 1000, only the most different and their
+   * ancestors are listed.
    *
    * @generated from field: repeated triflow.assembly.v1.AlignedSpans spans = 1;
    */
@@ -435,7 +436,7 @@ export type CompareTwoTracesResponse = Message<"triflow.assembly.v1.CompareTwoTr
   otherDuration?: Duration | undefined;
 
   /**
-   * Time in which the end of the trace waited and nothing ran.
+   * Critical path time not covered by any span.
    *
    * @generated from field: google.protobuf.Duration gap = 4;
    */
@@ -447,7 +448,7 @@ export type CompareTwoTracesResponse = Message<"triflow.assembly.v1.CompareTwoTr
   otherGap?: Duration | undefined;
 
   /**
-   * There are more than are listed.
+   * Whether spans was truncated.
    *
    * @generated from field: bool more = 6;
    */
@@ -462,7 +463,8 @@ export const CompareTwoTracesResponseSchema: GenMessage<CompareTwoTracesResponse
   messageDesc(file_triflow_assembly_v1_compare, 9);
 
 /**
- * AlignedSpans are the spans of two traces with the same name and callers. Fields that begin with other are of the other trace.
+ * AlignedSpans groups spans with the same name and call path. Fields prefixed with other describe
+ * the second trace.
  *
  * @generated from message triflow.assembly.v1.AlignedSpans
  */
@@ -485,14 +487,14 @@ export type AlignedSpans = Message<"triflow.assembly.v1.AlignedSpans"> & {
   kind: Span_SpanKind;
 
   /**
-   * 0 for the top.
+   * 0 for a root.
    *
    * @generated from field: uint32 depth = 4;
    */
   depth: number;
 
   /**
-   * How many there are; 0: only the other trace has them.
+   * Number of spans in each trace.
    *
    * @generated from field: uint32 count = 5;
    */
@@ -504,7 +506,7 @@ export type AlignedSpans = Message<"triflow.assembly.v1.AlignedSpans"> & {
   otherCount: number;
 
   /**
-   * Time for which their own work determined the end of the trace.
+   * Self time on the critical path.
    *
    * @generated from field: google.protobuf.Duration path_time = 7;
    */
@@ -516,15 +518,15 @@ export type AlignedSpans = Message<"triflow.assembly.v1.AlignedSpans"> & {
   otherPathTime?: Duration | undefined;
 
   /**
-   * The other trace has them below other callers.
+   * Whether the spans have a different call path in the other trace.
    *
    * @generated from field: bool moved = 9;
    */
   moved: boolean;
 
   /**
-   * The two whose durations differ most, of those that are alike by their order; 16 lower-case hex digits each. Empty if one of
-   * the traces has none.
+   * IDs of the pair, matched by order, whose durations differ most. Empty if either trace has no
+   * such span.
    *
    * @generated from field: string span_id = 10;
    */
@@ -544,20 +546,20 @@ export const AlignedSpansSchema: GenMessage<AlignedSpans> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 10);
 
 /**
- * GetBottlenecksResponse tells whose work determined how long traces took.
+ * GetBottlenecksResponse lists the operations that dominate critical paths.
  *
  * @generated from message triflow.assembly.v1.GetBottlenecksResponse
  */
 export type GetBottlenecksResponse = Message<"triflow.assembly.v1.GetBottlenecksResponse"> & {
   /**
-   * Those that have min_share, the largest share of the slow traces first, at most 200.
+   * Up to 200 operations that reach min_share, ordered by descending slow_share.
    *
    * @generated from field: repeated triflow.assembly.v1.Bottleneck bottlenecks = 1;
    */
   bottlenecks: Bottleneck[];
 
   /**
-   * Traces that were read, and the slow ones of them.
+   * All traces read, and the slow subset.
    *
    * @generated from field: triflow.assembly.v1.TraceSet traces = 2;
    */
@@ -569,14 +571,14 @@ export type GetBottlenecksResponse = Message<"triflow.assembly.v1.GetBottlenecks
   slow?: TraceSet | undefined;
 
   /**
-   * Shortest duration of a slow one.
+   * Minimum duration in the slow subset.
    *
    * @generated from field: google.protobuf.Duration slow_duration = 4;
    */
   slowDuration?: Duration | undefined;
 
   /**
-   * There are more bottlenecks than are listed.
+   * Whether bottlenecks was truncated.
    *
    * @generated from field: bool more = 5;
    */
@@ -597,7 +599,7 @@ export const GetBottlenecksResponseSchema: GenMessage<GetBottlenecksResponse> = 
  */
 export type Bottleneck = Message<"triflow.assembly.v1.Bottleneck"> & {
   /**
-   * Service and span name; both empty for the time in which nothing ran.
+   * Service and span name. Both are empty for time not covered by any span.
    *
    * @generated from field: string service = 1;
    */
@@ -609,7 +611,7 @@ export type Bottleneck = Message<"triflow.assembly.v1.Bottleneck"> & {
   operation: string;
 
   /**
-   * Share of the critical paths of all traces, of the slow ones and of the rest, 0 to 1.
+   * Fraction of critical path time in all, slow and remaining traces, 0 to 1.
    *
    * @generated from field: double share = 3;
    */
@@ -626,7 +628,8 @@ export type Bottleneck = Message<"triflow.assembly.v1.Bottleneck"> & {
   restShare: number;
 
   /**
-   * slow_share less rest_share, and the interval in which the true one is in 95 % of cases; -1 to 1 if there are too few traces.
+   * slow_share minus rest_share, with a 95% confidence interval. The interval is [-1, 1] if there
+   * are too few traces.
    *
    * @generated from field: double difference = 6;
    */
@@ -643,7 +646,7 @@ export type Bottleneck = Message<"triflow.assembly.v1.Bottleneck"> & {
   high: number;
 
   /**
-   * Mean time of a slow trace, and of one of the rest.
+   * Mean critical path time per slow trace and per remaining trace.
    *
    * @generated from field: google.protobuf.Duration slow_time = 9;
    */
@@ -663,7 +666,7 @@ export const BottleneckSchema: GenMessage<Bottleneck> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_compare, 12);
 
 /**
- * FactKind tells what a fact is about.
+ * FactKind is the type of a fact.
  *
  * @generated from enum triflow.assembly.v1.FactKind
  */
@@ -688,7 +691,7 @@ export enum FactKind {
   OPERATION = 2,
 
   /**
-   * Such a span has an error; the value is its message.
+   * The operation failed. The value is the status message.
    *
    * @generated from enum value: FACT_KIND_FAILURE = 3;
    */
@@ -719,7 +722,7 @@ export enum FactKind {
   EVENT = 7,
 
   /**
-   * The operation is called by those above it.
+   * The operation is reached through the listed callers.
    *
    * @generated from enum value: FACT_KIND_PATH = 8;
    */

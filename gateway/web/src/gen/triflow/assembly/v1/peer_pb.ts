@@ -16,10 +16,10 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/peer.proto.
  */
 export const file_triflow_assembly_v1_peer: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiNgoRUmVhZFRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMEg4KBnN0b3JlZBgCIAEoCCJRChJSZWFkVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRItCgVwYXJ0cxgCIAMoCzIeLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VQYXJ0InkKCVRyYWNlUGFydBILCgNyb3cYASABKAwSDQoFc3BhbnMYAiADKAwSDwoHZGFtYWdlZBgDIAEoCBINCgVmYXVsdBgEIAEoCRIwCgVzdGF0ZRgFIAEoDjIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbFN0YXRlIiYKEUZpbmRUcmFjZXNSZXF1ZXN0EhEKCXRyYWNlX2lkcxgBIAMoDCJTChJGaW5kVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIvCgZwbGFjZXMYAiADKAsyHy50cmlmbG93LmFzc2VtYmx5LnYxLlRyYWNlUGxhY2UiKgoKVHJhY2VQbGFjZRINCgVpbmRleBgBIAEoDRINCgVzdGFydBgCIAEoECJdChFTZWFyY2hSb3dzUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QSDgoGY3Vyc29yGAIgASgMIkAKElNlYXJjaFJvd3NSZXNwb25zZRIMCgRub2RlGAEgASgJEgwKBHJvd3MYAiADKAwSDgoGY3Vyc29yGAMgASgMIl0KEVNlYXJjaE9wZW5SZXF1ZXN0EjgKBnRyYWNlcxgBIAEoCzIoLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoVHJhY2VzUmVxdWVzdBIOCgZjdXJzb3IYAiABKAwiYAoSU2VhcmNoT3BlblJlc3BvbnNlEgwKBG5vZGUYASABKAkSLgoGcGxhY2VzGAIgAygLMh4udHJpZmxvdy5hc3NlbWJseS52MS5PcGVuUGxhY2USDAoEbW9yZRgDIAEoCCIsCglPcGVuUGxhY2USEAoIdHJhY2VfaWQYASABKAwSDQoFc3RhcnQYAiABKBAiUQoSVGFsbHlUcmFjZXNSZXF1ZXN0EjsKBnRyYWNlcxgBIAEoCzIrLnRyaWZsb3cuYXNzZW1ibHkudjEuQWdncmVnYXRlVHJhY2VzUmVxdWVzdCKEAQoTVGFsbHlUcmFjZXNSZXNwb25zZRIMCgRub2RlGAEgASgJEi8KBmdyb3VwcxgCIAMoCzIfLnRyaWZsb3cuYXNzZW1ibHkudjEuVGFsbHlHcm91cBIuCgVvdGhlchgDIAEoCzIfLnRyaWZsb3cuYXNzZW1ibHkudjEuVGFsbHlHcm91cCJ1CgpUYWxseUdyb3VwEgsKA2tleRgBIAEoDBIMCgRrZXB0GAIgASgEEg0KBWNvdW50GAMgASgBEg4KBmZhaWxlZBgEIAEoARILCgNtYXgYBSABKAQSDwoHYnVja2V0cxgGIAMoDRIPCgd3ZWlnaHRzGAcgAygBIn4KElJlYWRGaWd1cmVzUmVxdWVzdBIpCgZ3aW5kb3cYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDwoHc2VydmljZRgCIAEoCRIsCghzdGVwX2VuZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi0gEKE1JlYWRGaWd1cmVzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIzCghzZXJ2aWNlcxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuTmFtZWRGaWd1cmVzEjUKCm9wZXJhdGlvbnMYAyADKAsyIS50cmlmbG93LmFzc2VtYmx5LnYxLk5hbWVkRmlndXJlcxIwCgVlZGdlcxgEIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuTmFtZWRGaWd1cmVzEg8KB3BhcnRpYWwYBSABKAgiiAMKDE5hbWVkRmlndXJlcxIMCgRuYW1lGAEgASgJEg4KBmNsaWVudBgCIAEoCRIrCgRraW5kGAMgASgOMh0udHJpZmxvdy5hc3NlbWJseS52MS5Ob2RlS2luZBIMCgRsYXN0GAQgASgGEhcKD3dhaXRzX2J5X2Rlc2lnbhgFIAEoCBIQCghyZXF1ZXN0cxgGIAEoBBIOCgZlcnJvcnMYByABKAQSFAoMYXN5bmNocm9ub3VzGAggASgEEhQKDGZpcnN0X2J1Y2tldBgJIAEoDRIPCgdidWNrZXRzGAogAygNEgwKBGRvbmUYCyABKAQSEgoKb3duX2Vycm9ycxgMIAEoBBINCgVyb290cxgNIAEoBBIYChBmaXJzdF9vd25fYnVja2V0GA4gASgNEhMKC293bl9idWNrZXRzGA8gAygNEhgKEG1lYW5fY29uY3VycmVuY3kYECABKAESGAoQcGVha19jb25jdXJyZW5jeRgRIAEoARITCgt1dGlsaXNhdGlvbhgSIAEoASITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IiQKEkRlbGV0ZVNwYW5zUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkiMwoTRGVsZXRlU3BhbnNSZXNwb25zZRIMCgRub2RlGAEgASgJEg4KBnRyYWNlcxgCIAEoBDLtBgoLUGVlclNlcnZpY2USXQoKUmVhZFRyYWNlcxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZFRyYWNlc1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRUcmFjZXNSZXNwb25zZRJdCgpGaW5kVHJhY2VzEiYudHJpZmxvdy5hc3NlbWJseS52MS5GaW5kVHJhY2VzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuRmluZFRyYWNlc1Jlc3BvbnNlEl0KClNlYXJjaFJvd3MSJi50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFJvd3NSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hSb3dzUmVzcG9uc2USXQoKU2VhcmNoT3BlbhImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoT3BlblJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaE9wZW5SZXNwb25zZRJgCgtUYWxseVRyYWNlcxInLnRyaWZsb3cuYXNzZW1ibHkudjEuVGFsbHlUcmFjZXNSZXF1ZXN0GigudHJpZmxvdy5hc3NlbWJseS52MS5UYWxseVRyYWNlc1Jlc3BvbnNlEmAKC1JlYWRGaWd1cmVzEicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmlndXJlc1JlcXVlc3QaKC50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGaWd1cmVzUmVzcG9uc2USXQoKUmVhZENvdW50cxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRDb3VudHNSZXNwb25zZRJdCgpSZWFkRmF1bHRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZEZhdWx0c1Jlc3BvbnNlEmAKC0RlbGV0ZVNwYW5zEicudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVTcGFuc1JlcXVlc3QaKC50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZVNwYW5zUmVzcG9uc2VC1wEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQglQZWVyUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_assembly_v1_assembly, file_triflow_assembly_v1_store]);
+  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiNgoRUmVhZFRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMEg4KBnN0b3JlZBgCIAEoCCJRChJSZWFkVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRItCgVwYXJ0cxgCIAMoCzIeLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VQYXJ0In0KCVRyYWNlUGFydBIPCgdzdW1tYXJ5GAEgASgMEg0KBXNwYW5zGAIgAygMEg8KB2NvcnJ1cHQYAyABKAgSDQoFZXJyb3IYBCABKAkSMAoFc3RhdGUYBSABKA4yIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xTdGF0ZSImChFGaW5kVHJhY2VzUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAwiWQoSRmluZFRyYWNlc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNQoJcG9zaXRpb25zGAIgAygLMiIudHJpZmxvdy5hc3NlbWJseS52MS5UcmFjZVBvc2l0aW9uIi0KDVRyYWNlUG9zaXRpb24SDQoFaW5kZXgYASABKA0SDQoFc3RhcnQYAiABKBAiXwoTU2VhcmNoU3RvcmVkUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QSDgoGY3Vyc29yGAIgASgMIkcKFFNlYXJjaFN0b3JlZFJlc3BvbnNlEgwKBG5vZGUYASABKAkSEQoJc3VtbWFyaWVzGAIgAygMEg4KBmN1cnNvchgDIAEoDCJNChFTZWFyY2hMaXZlUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QiawoSU2VhcmNoTGl2ZVJlc3BvbnNlEgwKBG5vZGUYASABKAkSOQoJcG9zaXRpb25zGAIgAygLMiYudHJpZmxvdy5hc3NlbWJseS52MS5MaXZlVHJhY2VQb3NpdGlvbhIMCgRtb3JlGAMgASgIIjQKEUxpdmVUcmFjZVBvc2l0aW9uEhAKCHRyYWNlX2lkGAEgASgMEg0KBXN0YXJ0GAIgASgQImAKIVBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBI7CgZ0cmFjZXMYASABKAsyKy50cmlmbG93LmFzc2VtYmx5LnYxLkFnZ3JlZ2F0ZVRyYWNlc1JlcXVlc3QinwEKIlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRI1CgZncm91cHMYAiADKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUSNAoFb3RoZXIYAyABKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUiewoQUGFydGlhbEFnZ3JlZ2F0ZRILCgNrZXkYASABKAwSDAoEa2VwdBgCIAEoBBINCgVjb3VudBgDIAEoARIOCgZmYWlsZWQYBCABKAESCwoDbWF4GAUgASgEEg8KB2J1Y2tldHMYBiADKA0SDwoHd2VpZ2h0cxgHIAMoASKAAQoUR2V0UmVkTWV0cmljc1JlcXVlc3QSKQoGd2luZG93GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg8KB3NlcnZpY2UYAiABKAkSLAoIc3RlcF9lbmQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIsgBChVHZXRSZWRNZXRyaWNzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIvCghzZXJ2aWNlcxgCIAMoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVkU3RhdHMSMQoKb3BlcmF0aW9ucxgDIAMoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVkU3RhdHMSLAoFZWRnZXMYBCADKAsyHS50cmlmbG93LmFzc2VtYmx5LnYxLlJlZFN0YXRzEg8KB3BhcnRpYWwYBSABKAgipwMKCFJlZFN0YXRzEgwKBG5hbWUYASABKAkSDgoGY2xpZW50GAIgASgJEisKBGtpbmQYAyABKA4yHS50cmlmbG93LmFzc2VtYmx5LnYxLk5vZGVLaW5kEhUKDWxhc3RfZW5kX3RpbWUYBCABKAYSFwoPd2FpdHNfYnlfZGVzaWduGAUgASgIEhAKCHJlcXVlc3RzGAYgASgEEg4KBmVycm9ycxgHIAEoBBIUCgxhc3luY2hyb25vdXMYCCABKAQSFAoMZmlyc3RfYnVja2V0GAkgASgNEg8KB2J1Y2tldHMYCiADKA0SGgoSc2VsZl90aW1lX3JlcXVlc3RzGAsgASgEEhIKCm93bl9lcnJvcnMYDCABKAQSDQoFcm9vdHMYDSABKAQSHgoWZmlyc3Rfc2VsZl90aW1lX2J1Y2tldBgOIAEoDRIZChFzZWxmX3RpbWVfYnVja2V0cxgPIAMoDRIYChBtZWFuX2NvbmN1cnJlbmN5GBAgASgBEhgKEHBlYWtfY29uY3VycmVuY3kYESABKAESEwoLdXRpbGlzYXRpb24YEiABKAEiEwoRUmVhZENvdW50c1JlcXVlc3QilQEKElJlYWRDb3VudHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjYKBmxlZGdlchgCIAEoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuR2V0TGVkZ2VyUmVzcG9uc2USOQoHcXVhbGl0eRgDIAEoCzIoLnRyaWZsb3cuYXNzZW1ibHkudjEuTGlzdFF1YWxpdHlSZXNwb25zZSITChFSZWFkRmF1bHRzUmVxdWVzdCJVChJSZWFkRmF1bHRzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgZmYXVsdHMYAiADKAsyIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xGYXVsdCIkChJEZWxldGVTcGFuc1JlcXVlc3QSDgoGdGVuYW50GAEgASgJIjMKE0RlbGV0ZVNwYW5zUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIOCgZ0cmFjZXMYAiABKAQynAcKC1BlZXJTZXJ2aWNlEl0KClJlYWRUcmFjZXMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRUcmFjZXNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkVHJhY2VzUmVzcG9uc2USXQoKRmluZFRyYWNlcxImLnRyaWZsb3cuYXNzZW1ibHkudjEuRmluZFRyYWNlc1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLkZpbmRUcmFjZXNSZXNwb25zZRJjCgxTZWFyY2hTdG9yZWQSKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFN0b3JlZFJlcXVlc3QaKS50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFN0b3JlZFJlc3BvbnNlEl0KClNlYXJjaExpdmUSJi50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hMaXZlUmVzcG9uc2USggEKD0FnZ3JlZ2F0ZVRyYWNlcxI2LnRyaWZsb3cuYXNzZW1ibHkudjEuUGVlclNlcnZpY2VBZ2dyZWdhdGVUcmFjZXNSZXF1ZXN0GjcudHJpZmxvdy5hc3NlbWJseS52MS5QZWVyU2VydmljZUFnZ3JlZ2F0ZVRyYWNlc1Jlc3BvbnNlEmYKDUdldFJlZE1ldHJpY3MSKS50cmlmbG93LmFzc2VtYmx5LnYxLkdldFJlZE1ldHJpY3NSZXF1ZXN0GioudHJpZmxvdy5hc3NlbWJseS52MS5HZXRSZWRNZXRyaWNzUmVzcG9uc2USXQoKUmVhZENvdW50cxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRDb3VudHNSZXNwb25zZRJdCgpSZWFkRmF1bHRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZEZhdWx0c1Jlc3BvbnNlEmAKC0RlbGV0ZVNwYW5zEicudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVTcGFuc1JlcXVlc3QaKC50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZVNwYW5zUmVzcG9uc2VC1wEKF2NvbS50cmlmbG93LmFzc2VtYmx5LnYxQglQZWVyUHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYXNzZW1ibHkvdjE7YXNzZW1ibHl2MaICA1RBWKoCE1RyaWZsb3cuQXNzZW1ibHkuVjHKAhNUcmlmbG93XEFzc2VtYmx5XFYx4gIfVHJpZmxvd1xBc3NlbWJseVxWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OkFzc2VtYmx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_assembly_v1_assembly, file_triflow_assembly_v1_store]);
 
 /**
- * ReadTracesRequest names traces.
+ * ReadTracesRequest identifies traces.
  *
  * @generated from message triflow.assembly.v1.ReadTracesRequest
  */
@@ -32,7 +32,7 @@ export type ReadTracesRequest = Message<"triflow.assembly.v1.ReadTracesRequest">
   traceIds: Uint8Array[];
 
   /**
-   * Leave out what is not stored yet.
+   * Exclude spans that have not been flushed.
    *
    * @generated from field: bool stored = 2;
    */
@@ -47,7 +47,7 @@ export const ReadTracesRequestSchema: GenMessage<ReadTracesRequest> = /*@__PURE_
   messageDesc(file_triflow_assembly_v1_peer, 0);
 
 /**
- * ReadTracesResponse has what is here of the first traces of the request.
+ * ReadTracesResponse covers a prefix of the requested traces.
  *
  * @generated from message triflow.assembly.v1.ReadTracesResponse
  */
@@ -58,7 +58,7 @@ export type ReadTracesResponse = Message<"triflow.assembly.v1.ReadTracesResponse
   node: string;
 
   /**
-   * In the order of the request; empty for a trace that is not here.
+   * In request order. An unknown trace has an empty part.
    *
    * @generated from field: repeated triflow.assembly.v1.TracePart parts = 2;
    */
@@ -73,17 +73,17 @@ export const ReadTracesResponseSchema: GenMessage<ReadTracesResponse> = /*@__PUR
   messageDesc(file_triflow_assembly_v1_peer, 1);
 
 /**
- * TracePart is what one process has of a trace.
+ * TracePart is the part of a trace held by one replica.
  *
  * @generated from message triflow.assembly.v1.TracePart
  */
 export type TracePart = Message<"triflow.assembly.v1.TracePart"> & {
   /**
-   * The row and the spans, in the forms in which they are stored.
+   * The summary and spans in their storage encoding.
    *
-   * @generated from field: bytes row = 1;
+   * @generated from field: bytes summary = 1;
    */
-  row: Uint8Array;
+  summary: Uint8Array;
 
   /**
    * @generated from field: repeated bytes spans = 2;
@@ -93,19 +93,19 @@ export type TracePart = Message<"triflow.assembly.v1.TracePart"> & {
   /**
    * Some of the stored spans cannot be read.
    *
-   * @generated from field: bool damaged = 3;
+   * @generated from field: bool corrupt = 3;
    */
-  damaged: boolean;
+  corrupt: boolean;
 
   /**
-   * Why none can be read, though there are some.
+   * Set if the trace exists but none of its spans can be read.
    *
-   * @generated from field: string fault = 4;
+   * @generated from field: string error = 4;
    */
-  fault: string;
+  error: string;
 
   /**
-   * How far the control flow is; it matters while nothing is stored.
+   * Control state. Relevant only before the trace is stored.
    *
    * @generated from field: triflow.assembly.v1.ControlState state = 5;
    */
@@ -120,7 +120,7 @@ export const TracePartSchema: GenMessage<TracePart> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 2);
 
 /**
- * FindTracesRequest names traces.
+ * FindTracesRequest identifies traces.
  *
  * @generated from message triflow.assembly.v1.FindTracesRequest
  */
@@ -141,7 +141,7 @@ export const FindTracesRequestSchema: GenMessage<FindTracesRequest> = /*@__PURE_
   messageDesc(file_triflow_assembly_v1_peer, 3);
 
 /**
- * FindTracesResponse has those that are stored.
+ * FindTracesResponse lists the traces that are stored locally.
  *
  * @generated from message triflow.assembly.v1.FindTracesResponse
  */
@@ -152,9 +152,9 @@ export type FindTracesResponse = Message<"triflow.assembly.v1.FindTracesResponse
   node: string;
 
   /**
-   * @generated from field: repeated triflow.assembly.v1.TracePlace places = 2;
+   * @generated from field: repeated triflow.assembly.v1.TracePosition positions = 2;
    */
-  places: TracePlace[];
+  positions: TracePosition[];
 };
 
 /**
@@ -165,11 +165,11 @@ export const FindTracesResponseSchema: GenMessage<FindTracesResponse> = /*@__PUR
   messageDesc(file_triflow_assembly_v1_peer, 4);
 
 /**
- * TracePlace is where a trace stands among others.
+ * TracePosition is the sort key of a stored trace.
  *
- * @generated from message triflow.assembly.v1.TracePlace
+ * @generated from message triflow.assembly.v1.TracePosition
  */
-export type TracePlace = Message<"triflow.assembly.v1.TracePlace"> & {
+export type TracePosition = Message<"triflow.assembly.v1.TracePosition"> & {
   /**
    * Index in the request.
    *
@@ -178,7 +178,7 @@ export type TracePlace = Message<"triflow.assembly.v1.TracePlace"> & {
   index: number;
 
   /**
-   * When its spans here start, in Unix ns.
+   * Earliest local span start, in Unix nanoseconds.
    *
    * @generated from field: sfixed64 start = 2;
    */
@@ -186,25 +186,25 @@ export type TracePlace = Message<"triflow.assembly.v1.TracePlace"> & {
 };
 
 /**
- * Describes the message triflow.assembly.v1.TracePlace.
- * Use `create(TracePlaceSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.TracePosition.
+ * Use `create(TracePositionSchema)` to create a new message.
  */
-export const TracePlaceSchema: GenMessage<TracePlace> = /*@__PURE__*/
+export const TracePositionSchema: GenMessage<TracePosition> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 5);
 
 /**
- * SearchRowsRequest is a search without a token.
+ * SearchStoredRequest is a search that uses a cursor instead of a page token.
  *
- * @generated from message triflow.assembly.v1.SearchRowsRequest
+ * @generated from message triflow.assembly.v1.SearchStoredRequest
  */
-export type SearchRowsRequest = Message<"triflow.assembly.v1.SearchRowsRequest"> & {
+export type SearchStoredRequest = Message<"triflow.assembly.v1.SearchStoredRequest"> & {
   /**
    * @generated from field: triflow.assembly.v1.SearchTracesRequest traces = 1;
    */
   traces?: SearchTracesRequest | undefined;
 
   /**
-   * From the previous page, of any process; empty for the first.
+   * Cursor returned by any replica. Empty for the first page.
    *
    * @generated from field: bytes cursor = 2;
    */
@@ -212,32 +212,32 @@ export type SearchRowsRequest = Message<"triflow.assembly.v1.SearchRowsRequest">
 };
 
 /**
- * Describes the message triflow.assembly.v1.SearchRowsRequest.
- * Use `create(SearchRowsRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.SearchStoredRequest.
+ * Use `create(SearchStoredRequestSchema)` to create a new message.
  */
-export const SearchRowsRequestSchema: GenMessage<SearchRowsRequest> = /*@__PURE__*/
+export const SearchStoredRequestSchema: GenMessage<SearchStoredRequest> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 6);
 
 /**
- * SearchRowsResponse is a page.
+ * SearchStoredResponse is a page of results.
  *
- * @generated from message triflow.assembly.v1.SearchRowsResponse
+ * @generated from message triflow.assembly.v1.SearchStoredResponse
  */
-export type SearchRowsResponse = Message<"triflow.assembly.v1.SearchRowsResponse"> & {
+export type SearchStoredResponse = Message<"triflow.assembly.v1.SearchStoredResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * In the form in which they are stored, newest start first.
+   * Summaries in their storage encoding, newest first.
    *
-   * @generated from field: repeated bytes rows = 2;
+   * @generated from field: repeated bytes summaries = 2;
    */
-  rows: Uint8Array[];
+  summaries: Uint8Array[];
 
   /**
-   * Up to where was looked; empty at the end.
+   * Position at which the scan stopped. Empty at the end.
    *
    * @generated from field: bytes cursor = 3;
    */
@@ -245,44 +245,37 @@ export type SearchRowsResponse = Message<"triflow.assembly.v1.SearchRowsResponse
 };
 
 /**
- * Describes the message triflow.assembly.v1.SearchRowsResponse.
- * Use `create(SearchRowsResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.SearchStoredResponse.
+ * Use `create(SearchStoredResponseSchema)` to create a new message.
  */
-export const SearchRowsResponseSchema: GenMessage<SearchRowsResponse> = /*@__PURE__*/
+export const SearchStoredResponseSchema: GenMessage<SearchStoredResponse> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 7);
 
 /**
- * SearchOpenRequest is a search without a token.
+ * SearchLiveRequest is an unpaginated search.
  *
- * @generated from message triflow.assembly.v1.SearchOpenRequest
+ * @generated from message triflow.assembly.v1.SearchLiveRequest
  */
-export type SearchOpenRequest = Message<"triflow.assembly.v1.SearchOpenRequest"> & {
+export type SearchLiveRequest = Message<"triflow.assembly.v1.SearchLiveRequest"> & {
   /**
    * @generated from field: triflow.assembly.v1.SearchTracesRequest traces = 1;
    */
   traces?: SearchTracesRequest | undefined;
-
-  /**
-   * Where the search goes on, and what it has listed.
-   *
-   * @generated from field: bytes cursor = 2;
-   */
-  cursor: Uint8Array;
 };
 
 /**
- * Describes the message triflow.assembly.v1.SearchOpenRequest.
- * Use `create(SearchOpenRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.SearchLiveRequest.
+ * Use `create(SearchLiveRequestSchema)` to create a new message.
  */
-export const SearchOpenRequestSchema: GenMessage<SearchOpenRequest> = /*@__PURE__*/
+export const SearchLiveRequestSchema: GenMessage<SearchLiveRequest> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 8);
 
 /**
- * SearchOpenResponse has the open traces, 10,000 at most and those that wait to be decided.
+ * SearchLiveResponse lists matches among up to 10,000 live traces and those awaiting a decision.
  *
- * @generated from message triflow.assembly.v1.SearchOpenResponse
+ * @generated from message triflow.assembly.v1.SearchLiveResponse
  */
-export type SearchOpenResponse = Message<"triflow.assembly.v1.SearchOpenResponse"> & {
+export type SearchLiveResponse = Message<"triflow.assembly.v1.SearchLiveResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
@@ -291,12 +284,12 @@ export type SearchOpenResponse = Message<"triflow.assembly.v1.SearchOpenResponse
   /**
    * Newest start first.
    *
-   * @generated from field: repeated triflow.assembly.v1.OpenPlace places = 2;
+   * @generated from field: repeated triflow.assembly.v1.LiveTracePosition positions = 2;
    */
-  places: OpenPlace[];
+  positions: LiveTracePosition[];
 
   /**
-   * There may be others.
+   * Whether more live traces may match.
    *
    * @generated from field: bool more = 3;
    */
@@ -304,18 +297,18 @@ export type SearchOpenResponse = Message<"triflow.assembly.v1.SearchOpenResponse
 };
 
 /**
- * Describes the message triflow.assembly.v1.SearchOpenResponse.
- * Use `create(SearchOpenResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.SearchLiveResponse.
+ * Use `create(SearchLiveResponseSchema)` to create a new message.
  */
-export const SearchOpenResponseSchema: GenMessage<SearchOpenResponse> = /*@__PURE__*/
+export const SearchLiveResponseSchema: GenMessage<SearchLiveResponse> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 9);
 
 /**
- * OpenPlace is where an open trace stands among others.
+ * LiveTracePosition is the sort key of a live trace.
  *
- * @generated from message triflow.assembly.v1.OpenPlace
+ * @generated from message triflow.assembly.v1.LiveTracePosition
  */
-export type OpenPlace = Message<"triflow.assembly.v1.OpenPlace"> & {
+export type LiveTracePosition = Message<"triflow.assembly.v1.LiveTracePosition"> & {
   /**
    * 16 bytes.
    *
@@ -324,7 +317,7 @@ export type OpenPlace = Message<"triflow.assembly.v1.OpenPlace"> & {
   traceId: Uint8Array;
 
   /**
-   * When its spans here start, in Unix ns.
+   * Earliest local span start, in Unix nanoseconds.
    *
    * @generated from field: sfixed64 start = 2;
    */
@@ -332,20 +325,20 @@ export type OpenPlace = Message<"triflow.assembly.v1.OpenPlace"> & {
 };
 
 /**
- * Describes the message triflow.assembly.v1.OpenPlace.
- * Use `create(OpenPlaceSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.LiveTracePosition.
+ * Use `create(LiveTracePositionSchema)` to create a new message.
  */
-export const OpenPlaceSchema: GenMessage<OpenPlace> = /*@__PURE__*/
+export const LiveTracePositionSchema: GenMessage<LiveTracePosition> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 10);
 
 /**
- * TallyTracesRequest says what to count.
+ * PeerServiceAggregateTracesRequest wraps an aggregation request.
  *
- * @generated from message triflow.assembly.v1.TallyTracesRequest
+ * @generated from message triflow.assembly.v1.PeerServiceAggregateTracesRequest
  */
-export type TallyTracesRequest = Message<"triflow.assembly.v1.TallyTracesRequest"> & {
+export type PeerServiceAggregateTracesRequest = Message<"triflow.assembly.v1.PeerServiceAggregateTracesRequest"> & {
   /**
-   * How many groups are asked for does not matter.
+   * max_groups is ignored.
    *
    * @generated from field: triflow.assembly.v1.AggregateTracesRequest traces = 1;
    */
@@ -353,58 +346,58 @@ export type TallyTracesRequest = Message<"triflow.assembly.v1.TallyTracesRequest
 };
 
 /**
- * Describes the message triflow.assembly.v1.TallyTracesRequest.
- * Use `create(TallyTracesRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.PeerServiceAggregateTracesRequest.
+ * Use `create(PeerServiceAggregateTracesRequestSchema)` to create a new message.
  */
-export const TallyTracesRequestSchema: GenMessage<TallyTracesRequest> = /*@__PURE__*/
+export const PeerServiceAggregateTracesRequestSchema: GenMessage<PeerServiceAggregateTracesRequest> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 11);
 
 /**
- * TallyTracesResponse has all groups.
+ * PeerServiceAggregateTracesResponse contains all groups.
  *
- * @generated from message triflow.assembly.v1.TallyTracesResponse
+ * @generated from message triflow.assembly.v1.PeerServiceAggregateTracesResponse
  */
-export type TallyTracesResponse = Message<"triflow.assembly.v1.TallyTracesResponse"> & {
+export type PeerServiceAggregateTracesResponse = Message<"triflow.assembly.v1.PeerServiceAggregateTracesResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * @generated from field: repeated triflow.assembly.v1.TallyGroup groups = 2;
+   * @generated from field: repeated triflow.assembly.v1.PartialAggregate groups = 2;
    */
-  groups: TallyGroup[];
+  groups: PartialAggregate[];
 
   /**
-   * What is in none of them.
+   * Overflow group.
    *
-   * @generated from field: triflow.assembly.v1.TallyGroup other = 3;
+   * @generated from field: triflow.assembly.v1.PartialAggregate other = 3;
    */
-  other?: TallyGroup | undefined;
+  other?: PartialAggregate | undefined;
 };
 
 /**
- * Describes the message triflow.assembly.v1.TallyTracesResponse.
- * Use `create(TallyTracesResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.PeerServiceAggregateTracesResponse.
+ * Use `create(PeerServiceAggregateTracesResponseSchema)` to create a new message.
  */
-export const TallyTracesResponseSchema: GenMessage<TallyTracesResponse> = /*@__PURE__*/
+export const PeerServiceAggregateTracesResponseSchema: GenMessage<PeerServiceAggregateTracesResponse> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 12);
 
 /**
- * TallyGroup sums up what has the same values.
+ * PartialAggregate is one replica's contribution to a group.
  *
- * @generated from message triflow.assembly.v1.TallyGroup
+ * @generated from message triflow.assembly.v1.PartialAggregate
  */
-export type TallyGroup = Message<"triflow.assembly.v1.TallyGroup"> & {
+export type PartialAggregate = Message<"triflow.assembly.v1.PartialAggregate"> & {
   /**
-   * The values in the form in which they are compared.
+   * Encoded group values.
    *
    * @generated from field: bytes key = 1;
    */
   key: Uint8Array;
 
   /**
-   * Those that were kept, those that they stand for, and the failed ones of these.
+   * Stored count, adjusted count and adjusted error count.
    *
    * @generated from field: uint64 kept = 2;
    */
@@ -428,7 +421,8 @@ export type TallyGroup = Message<"triflow.assembly.v1.TallyGroup"> & {
   max: bigint;
 
   /**
-   * Buckets of the durations, 32 to a power of two, each as its distance to the one before, and the weight in each.
+   * Duration histogram with 32 buckets per power of two: delta-encoded bucket indexes and their
+   * weights.
    *
    * @generated from field: repeated uint32 buckets = 6;
    */
@@ -441,34 +435,34 @@ export type TallyGroup = Message<"triflow.assembly.v1.TallyGroup"> & {
 };
 
 /**
- * Describes the message triflow.assembly.v1.TallyGroup.
- * Use `create(TallyGroupSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.PartialAggregate.
+ * Use `create(PartialAggregateSchema)` to create a new message.
  */
-export const TallyGroupSchema: GenMessage<TallyGroup> = /*@__PURE__*/
+export const PartialAggregateSchema: GenMessage<PartialAggregate> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 13);
 
 /**
- * ReadFiguresRequest says which figures.
+ * GetRedMetricsRequest selects a window or a step.
  *
- * @generated from message triflow.assembly.v1.ReadFiguresRequest
+ * @generated from message triflow.assembly.v1.GetRedMetricsRequest
  */
-export type ReadFiguresRequest = Message<"triflow.assembly.v1.ReadFiguresRequest"> & {
+export type GetRedMetricsRequest = Message<"triflow.assembly.v1.GetRedMetricsRequest"> & {
   /**
-   * How far back to count, as in ListServicesRequest.
+   * Lookback window, as in ListServicesRequest.
    *
    * @generated from field: google.protobuf.Duration window = 1;
    */
   window?: Duration | undefined;
 
   /**
-   * The service whose operations are wanted too; empty: of none.
+   * If set, the response includes this service's operations.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * The end of a step, all of whose figures are wanted instead.
+   * If set, selects the step ending at this time instead of a window.
    *
    * @generated from field: google.protobuf.Timestamp step_end = 3;
    */
@@ -476,42 +470,42 @@ export type ReadFiguresRequest = Message<"triflow.assembly.v1.ReadFiguresRequest
 };
 
 /**
- * Describes the message triflow.assembly.v1.ReadFiguresRequest.
- * Use `create(ReadFiguresRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.GetRedMetricsRequest.
+ * Use `create(GetRedMetricsRequestSchema)` to create a new message.
  */
-export const ReadFiguresRequestSchema: GenMessage<ReadFiguresRequest> = /*@__PURE__*/
+export const GetRedMetricsRequestSchema: GenMessage<GetRedMetricsRequest> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 14);
 
 /**
- * ReadFiguresResponse has the figures.
+ * GetRedMetricsResponse contains mergeable request statistics.
  *
- * @generated from message triflow.assembly.v1.ReadFiguresResponse
+ * @generated from message triflow.assembly.v1.GetRedMetricsResponse
  */
-export type ReadFiguresResponse = Message<"triflow.assembly.v1.ReadFiguresResponse"> & {
+export type GetRedMetricsResponse = Message<"triflow.assembly.v1.GetRedMetricsResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
   node: string;
 
   /**
-   * @generated from field: repeated triflow.assembly.v1.NamedFigures services = 2;
+   * @generated from field: repeated triflow.assembly.v1.RedStats services = 2;
    */
-  services: NamedFigures[];
+  services: RedStats[];
 
   /**
    * Busiest first.
    *
-   * @generated from field: repeated triflow.assembly.v1.NamedFigures operations = 3;
+   * @generated from field: repeated triflow.assembly.v1.RedStats operations = 3;
    */
-  operations: NamedFigures[];
+  operations: RedStats[];
 
   /**
-   * @generated from field: repeated triflow.assembly.v1.NamedFigures edges = 4;
+   * @generated from field: repeated triflow.assembly.v1.RedStats edges = 4;
    */
-  edges: NamedFigures[];
+  edges: RedStats[];
 
   /**
-   * The process began after the step had.
+   * Whether the replica started after the step began.
    *
    * @generated from field: bool partial = 5;
    */
@@ -519,20 +513,20 @@ export type ReadFiguresResponse = Message<"triflow.assembly.v1.ReadFiguresRespon
 };
 
 /**
- * Describes the message triflow.assembly.v1.ReadFiguresResponse.
- * Use `create(ReadFiguresResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.GetRedMetricsResponse.
+ * Use `create(GetRedMetricsResponseSchema)` to create a new message.
  */
-export const ReadFiguresResponseSchema: GenMessage<ReadFiguresResponse> = /*@__PURE__*/
+export const GetRedMetricsResponseSchema: GenMessage<GetRedMetricsResponse> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 15);
 
 /**
- * NamedFigures are of a service, an operation or an edge.
+ * RedStats holds the request statistics of a service, operation or edge.
  *
- * @generated from message triflow.assembly.v1.NamedFigures
+ * @generated from message triflow.assembly.v1.RedStats
  */
-export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
+export type RedStats = Message<"triflow.assembly.v1.RedStats"> & {
   /**
-   * Name; of an edge, the called one.
+   * For an edge, the server.
    *
    * @generated from field: string name = 1;
    */
@@ -546,7 +540,7 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
   client: string;
 
   /**
-   * How a service is known.
+   * Set for services.
    *
    * @generated from field: triflow.assembly.v1.NodeKind kind = 3;
    */
@@ -555,19 +549,19 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
   /**
    * When the latest span of a service ended, in Unix ns.
    *
-   * @generated from field: fixed64 last = 4;
+   * @generated from field: fixed64 last_end_time = 4;
    */
-  last: bigint;
+  lastEndTime: bigint;
 
   /**
-   * Of an operation, as Operation has it.
+   * See Operation.waits_by_design.
    *
    * @generated from field: bool waits_by_design = 5;
    */
   waitsByDesign: boolean;
 
   /**
-   * Requests, the failed ones, and those that nobody waited for.
+   * Total, failed and asynchronous request counts.
    *
    * @generated from field: uint64 requests = 6;
    */
@@ -584,7 +578,7 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
   asynchronous: bigint;
 
   /**
-   * Durations, counted in buckets of which 16 make a power of two, from the first that has some.
+   * Duration histogram, starting at the first non-empty bucket.
    *
    * @generated from field: uint32 first_bucket = 9;
    */
@@ -596,11 +590,12 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
   buckets: number[];
 
   /**
-   * Of a step: requests whose own work is known, and of them those that failed by themselves and those that started a trace.
+   * Steps only: requests with a known self time, and among them those that originated an error and
+   * those that started a trace.
    *
-   * @generated from field: uint64 done = 11;
+   * @generated from field: uint64 self_time_requests = 11;
    */
-  done: bigint;
+  selfTimeRequests: bigint;
 
   /**
    * @generated from field: uint64 own_errors = 12;
@@ -613,19 +608,19 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
   roots: bigint;
 
   /**
-   * Their own time, counted as the durations are.
+   * Self time histogram, encoded like the duration histogram.
    *
-   * @generated from field: uint32 first_own_bucket = 14;
+   * @generated from field: uint32 first_self_time_bucket = 14;
    */
-  firstOwnBucket: number;
+  firstSelfTimeBucket: number;
 
   /**
-   * @generated from field: repeated uint32 own_buckets = 15;
+   * @generated from field: repeated uint32 self_time_buckets = 15;
    */
-  ownBuckets: number[];
+  selfTimeBuckets: number[];
 
   /**
-   * Of a window, as in Red.
+   * Windows only. See Red.
    *
    * @generated from field: double mean_concurrency = 16;
    */
@@ -643,10 +638,10 @@ export type NamedFigures = Message<"triflow.assembly.v1.NamedFigures"> & {
 };
 
 /**
- * Describes the message triflow.assembly.v1.NamedFigures.
- * Use `create(NamedFiguresSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.RedStats.
+ * Use `create(RedStatsSchema)` to create a new message.
  */
-export const NamedFiguresSchema: GenMessage<NamedFigures> = /*@__PURE__*/
+export const RedStatsSchema: GenMessage<RedStats> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 16);
 
 /**
@@ -665,7 +660,7 @@ export const ReadCountsRequestSchema: GenMessage<ReadCountsRequest> = /*@__PURE_
   messageDesc(file_triflow_assembly_v1_peer, 17);
 
 /**
- * ReadCountsResponse has what GetLedger and ListQuality give of one process.
+ * ReadCountsResponse contains one replica's GetLedger and ListQuality results.
  *
  * @generated from message triflow.assembly.v1.ReadCountsResponse
  */
@@ -709,7 +704,7 @@ export const ReadFaultsRequestSchema: GenMessage<ReadFaultsRequest> = /*@__PURE_
   messageDesc(file_triflow_assembly_v1_peer, 19);
 
 /**
- * ReadFaultsResponse has the faults, the latest first.
+ * ReadFaultsResponse contains the faults, latest first.
  *
  * @generated from message triflow.assembly.v1.ReadFaultsResponse
  */
@@ -733,7 +728,7 @@ export const ReadFaultsResponseSchema: GenMessage<ReadFaultsResponse> = /*@__PUR
   messageDesc(file_triflow_assembly_v1_peer, 20);
 
 /**
- * DeleteSpansRequest names a tenant.
+ * DeleteSpansRequest identifies a tenant.
  *
  * @generated from message triflow.assembly.v1.DeleteSpansRequest
  */
@@ -752,7 +747,7 @@ export const DeleteSpansRequestSchema: GenMessage<DeleteSpansRequest> = /*@__PUR
   messageDesc(file_triflow_assembly_v1_peer, 21);
 
 /**
- * DeleteSpansResponse tells what went.
+ * DeleteSpansResponse reports the result of a deletion.
  *
  * @generated from message triflow.assembly.v1.DeleteSpansResponse
  */
@@ -763,7 +758,7 @@ export type DeleteSpansResponse = Message<"triflow.assembly.v1.DeleteSpansRespon
   node: string;
 
   /**
-   * Traces of which spans went.
+   * Number of traces from which spans were deleted.
    *
    * @generated from field: uint64 traces = 2;
    */
@@ -778,17 +773,18 @@ export const DeleteSpansResponseSchema: GenMessage<DeleteSpansResponse> = /*@__P
   messageDesc(file_triflow_assembly_v1_peer, 22);
 
 /**
- * PeerService is how the assembly processes of one system ask each other, so that each can answer for all. What it gives is of the
- * process that is asked alone. It is not for programs: AssemblyService and StoreService are.
+ * PeerService is the internal API for query fan-out between assembly replicas. Every method uses
+ * local data only. Clients should use AssemblyService and StoreService.
  *
- * Every answer names its process by node, which it keeps with its folder: one that has two addresses counts once, and who meets himself knows it.
+ * Each response includes the node ID stored in the replica's data directory, so that the caller can
+ * recognize itself and replicas reachable at several addresses.
  *
  * @generated from service triflow.assembly.v1.PeerService
  */
 export const PeerService: GenService<{
   /**
-   * ReadTraces gives the spans that are here of some traces, the first of them at least: ask again for the others. Errors:
-   * INVALID_ARGUMENT for a bad id.
+   * ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
+   * again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.ReadTraces
    */
@@ -798,7 +794,8 @@ export const PeerService: GenService<{
     output: typeof ReadTracesResponseSchema;
   },
   /**
-   * FindTraces tells which of some traces are stored here. Errors: INVALID_ARGUMENT for a bad id.
+   * FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
+   * malformed ID.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.FindTraces
    */
@@ -808,47 +805,49 @@ export const PeerService: GenService<{
     output: typeof FindTracesResponseSchema;
   },
   /**
-   * SearchRows is SearchTraces here. Errors: INVALID_ARGUMENT with the faulty field.
+   * SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.SearchRows
+   * @generated from rpc triflow.assembly.v1.PeerService.SearchStored
    */
-  searchRows: {
+  searchStored: {
     methodKind: "unary";
-    input: typeof SearchRowsRequestSchema;
-    output: typeof SearchRowsResponseSchema;
+    input: typeof SearchStoredRequestSchema;
+    output: typeof SearchStoredResponseSchema;
   },
   /**
-   * SearchOpen gives the open traces that SearchTraces would list here. Errors: INVALID_ARGUMENT with the faulty field.
+   * SearchLive searches live traces. Errors: INVALID_ARGUMENT.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.SearchOpen
+   * @generated from rpc triflow.assembly.v1.PeerService.SearchLive
    */
-  searchOpen: {
+  searchLive: {
     methodKind: "unary";
-    input: typeof SearchOpenRequestSchema;
-    output: typeof SearchOpenResponseSchema;
+    input: typeof SearchLiveRequestSchema;
+    output: typeof SearchLiveResponseSchema;
   },
   /**
-   * TallyTraces is AggregateTraces here. Errors: as there.
+   * AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
+   * same errors.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.TallyTraces
+   * @generated from rpc triflow.assembly.v1.PeerService.AggregateTraces
    */
-  tallyTraces: {
+  aggregateTraces: {
     methodKind: "unary";
-    input: typeof TallyTracesRequestSchema;
-    output: typeof TallyTracesResponseSchema;
+    input: typeof PeerServiceAggregateTracesRequestSchema;
+    output: typeof PeerServiceAggregateTracesResponseSchema;
   },
   /**
-   * ReadFigures gives the figures of requests over a window, or those of a step. Errors: INVALID_ARGUMENT for a bad window.
+   * GetRedMetrics returns request statistics for a window or a single step. Errors:
+   * INVALID_ARGUMENT for an invalid window.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.ReadFigures
+   * @generated from rpc triflow.assembly.v1.PeerService.GetRedMetrics
    */
-  readFigures: {
+  getRedMetrics: {
     methodKind: "unary";
-    input: typeof ReadFiguresRequestSchema;
-    output: typeof ReadFiguresResponseSchema;
+    input: typeof GetRedMetricsRequestSchema;
+    output: typeof GetRedMetricsResponseSchema;
   },
   /**
-   * ReadCounts gives what is counted over the life of the store or the process.
+   * ReadCounts returns the ledger and quality counters.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.ReadCounts
    */
@@ -858,7 +857,7 @@ export const PeerService: GenService<{
     output: typeof ReadCountsResponseSchema;
   },
   /**
-   * ReadFaults gives the faults of control flow that were found here.
+   * ReadFaults returns the detected control flow faults.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.ReadFaults
    */
@@ -868,7 +867,7 @@ export const PeerService: GenService<{
     output: typeof ReadFaultsResponseSchema;
   },
   /**
-   * DeleteSpans is DeleteTraces here. Errors: as there.
+   * DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
    *
    * @generated from rpc triflow.assembly.v1.PeerService.DeleteSpans
    */

@@ -18,13 +18,13 @@ export const file_triflow_assembly_v1_store: GenFile = /*@__PURE__*/
   fileDesc("Ch90cmlmbG93L2Fzc2VtYmx5L3YxL3N0b3JlLnByb3RvEhN0cmlmbG93LmFzc2VtYmx5LnYxItMBChZBZ2dyZWdhdGVUcmFjZXNSZXF1ZXN0EjgKBnRyYWNlcxgBIAEoCzIoLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoVHJhY2VzUmVxdWVzdBIwCgR1bml0GAIgASgOMiIudHJpZmxvdy5hc3NlbWJseS52MS5BZ2dyZWdhdGVVbml0EhAKCGdyb3VwX2J5GAMgAygJEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKbWF4X2dyb3VwcxgFIAEoBSLyAQoOQWdncmVnYXRlR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgBEhMKC2Vycm9yX3JhdGlvGAMgASgBEiYKA3A1MBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhImCgNwOTAYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SJgoDcDk5GAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA21heBgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIMCgRrZXB0GAggASgEIoIBChdBZ2dyZWdhdGVUcmFjZXNSZXNwb25zZRIzCgZncm91cHMYASADKAsyIy50cmlmbG93LmFzc2VtYmx5LnYxLkFnZ3JlZ2F0ZUdyb3VwEjIKBW90aGVyGAIgASgLMiMudHJpZmxvdy5hc3NlbWJseS52MS5BZ2dyZWdhdGVHcm91cCIlChNEZWxldGVUcmFjZXNSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSImChREZWxldGVUcmFjZXNSZXNwb25zZRIOCgZ0cmFjZXMYASABKAQqZAoNQWdncmVnYXRlVW5pdBIeChpBR0dSRUdBVEVfVU5JVF9VTlNQRUNJRklFRBAAEhgKFEFHR1JFR0FURV9VTklUX1NQQU5TEAESGQoVQUdHUkVHQVRFX1VOSVRfVFJBQ0VTEAIypwIKDFN0b3JlU2VydmljZRKHAQoPQWdncmVnYXRlVHJhY2VzEisudHJpZmxvdy5hc3NlbWJseS52MS5BZ2dyZWdhdGVUcmFjZXNSZXF1ZXN0GiwudHJpZmxvdy5hc3NlbWJseS52MS5BZ2dyZWdhdGVUcmFjZXNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2FnZ3JlZ2F0ZRKMAQoMRGVsZXRlVHJhY2VzEigudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVUcmFjZXNSZXF1ZXN0GikudHJpZmxvdy5hc3NlbWJseS52MS5EZWxldGVUcmFjZXNSZXNwb25zZSIngtPkkwIhKh8vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vdHJhY2VzQtgBChdjb20udHJpZmxvdy5hc3NlbWJseS52MUIKU3RvcmVQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_triflow_assembly_v1_assembly]);
 
 /**
- * AggregateTracesRequest says what to count and how to group it.
+ * AggregateTracesRequest specifies a filter and grouping.
  *
  * @generated from message triflow.assembly.v1.AggregateTracesRequest
  */
 export type AggregateTracesRequest = Message<"triflow.assembly.v1.AggregateTracesRequest"> & {
   /**
-   * Selects traces, all by default; pages are not used.
+   * Selects traces, all by default. Pagination fields are ignored.
    *
    * @generated from field: triflow.assembly.v1.SearchTracesRequest traces = 1;
    */
@@ -38,23 +38,24 @@ export type AggregateTracesRequest = Message<"triflow.assembly.v1.AggregateTrace
   unit: AggregateUnit;
 
   /**
-   * Up to 4 of service, operation, kind (of spans only), status, time, and attributes: resource.KEY, span.KEY, event.KEY. A trace has
-   * the service and operation of its root, is an error if one of its spans is, and has an attribute of the first span with it, roots
-   * before others. Of several events the first with the attribute counts. Empty: all is one group.
+   * Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
+   * event.KEY. A trace takes its service and operation from the root and has error status if any
+   * span does. An attribute comes from the first span or event that has it, roots first. Empty
+   * produces a single group.
    *
    * @generated from field: repeated string group_by = 3;
    */
   groupBy: string[];
 
   /**
-   * Width of the steps of time, 1 s to 24 h; default 1 min.
+   * Time bucket width, 1 s to 24 h. Defaults to 1 minute.
    *
    * @generated from field: google.protobuf.Duration step = 4;
    */
   step?: Duration | undefined;
 
   /**
-   * Groups in the answer, 1 to 10000; default 100.
+   * Maximum groups to return, 1 to 10000. Defaults to 100.
    *
    * @generated from field: int32 max_groups = 5;
    */
@@ -69,27 +70,27 @@ export const AggregateTracesRequestSchema: GenMessage<AggregateTracesRequest> = 
   messageDesc(file_triflow_assembly_v1_store, 0);
 
 /**
- * AggregateGroup is what has the same values.
+ * AggregateGroup holds the statistics for one combination of values.
  *
  * @generated from message triflow.assembly.v1.AggregateGroup
  */
 export type AggregateGroup = Message<"triflow.assembly.v1.AggregateGroup"> & {
   /**
-   * In the order of group_by. Empty where there is none; time as the start of the step, as RFC 3339 has it.
+   * In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
    *
    * @generated from field: repeated string values = 1;
    */
   values: string[];
 
   /**
-   * How many there were before sampling, as estimated from those that were kept.
+   * Estimated count before sampling.
    *
    * @generated from field: double count = 2;
    */
   count: number;
 
   /**
-   * Share of them with error status, 0 to 1.
+   * Fraction with error status, 0 to 1.
    *
    * @generated from field: double error_ratio = 3;
    */
@@ -113,14 +114,14 @@ export type AggregateGroup = Message<"triflow.assembly.v1.AggregateGroup"> & {
   p99?: Duration | undefined;
 
   /**
-   * Longest that was kept.
+   * Longest stored duration.
    *
    * @generated from field: google.protobuf.Duration max = 7;
    */
   max?: Duration | undefined;
 
   /**
-   * How many were kept: what the figures rest on.
+   * Number of stored items on which the estimates are based.
    *
    * @generated from field: uint64 kept = 8;
    */
@@ -135,21 +136,21 @@ export const AggregateGroupSchema: GenMessage<AggregateGroup> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_store, 1);
 
 /**
- * AggregateTracesResponse has the groups.
+ * AggregateTracesResponse contains the groups.
  *
  * @generated from message triflow.assembly.v1.AggregateTracesResponse
  */
 export type AggregateTracesResponse = Message<"triflow.assembly.v1.AggregateTracesResponse"> & {
   /**
-   * The largest ones: by time if grouped by it, and largest first.
+   * The largest groups, ordered by time (if grouped by time) and then by descending count.
    *
    * @generated from field: repeated triflow.assembly.v1.AggregateGroup groups = 1;
    */
   groups: AggregateGroup[];
 
   /**
-   * All that is in none of them, without values; unset if there is nothing. Of more than 10 000 groups, those that are met late
-   * count here.
+   * Items outside the returned groups, including groups encountered after the first 10,000. Unset
+   * if there are none.
    *
    * @generated from field: triflow.assembly.v1.AggregateGroup other = 2;
    */
@@ -164,13 +165,13 @@ export const AggregateTracesResponseSchema: GenMessage<AggregateTracesResponse> 
   messageDesc(file_triflow_assembly_v1_store, 2);
 
 /**
- * DeleteTracesRequest names a tenant.
+ * DeleteTracesRequest identifies a tenant.
  *
  * @generated from message triflow.assembly.v1.DeleteTracesRequest
  */
 export type DeleteTracesRequest = Message<"triflow.assembly.v1.DeleteTracesRequest"> & {
   /**
-   * Name of the tenant, as ingestion has it.
+   * Tenant name assigned at ingestion.
    *
    * @generated from field: string tenant = 1;
    */
@@ -185,13 +186,13 @@ export const DeleteTracesRequestSchema: GenMessage<DeleteTracesRequest> = /*@__P
   messageDesc(file_triflow_assembly_v1_store, 3);
 
 /**
- * DeleteTracesResponse tells what went.
+ * DeleteTracesResponse reports the result of a deletion.
  *
  * @generated from message triflow.assembly.v1.DeleteTracesResponse
  */
 export type DeleteTracesResponse = Message<"triflow.assembly.v1.DeleteTracesResponse"> & {
   /**
-   * Traces of which spans went, counted at each process.
+   * Number of traces from which spans were deleted, summed over replicas.
    *
    * @generated from field: uint64 traces = 1;
    */
@@ -206,28 +207,26 @@ export const DeleteTracesResponseSchema: GenMessage<DeleteTracesResponse> = /*@_
   messageDesc(file_triflow_assembly_v1_store, 4);
 
 /**
- * AggregateUnit is what is counted.
+ * AggregateUnit selects whether spans or traces are counted.
  *
  * @generated from enum triflow.assembly.v1.AggregateUnit
  */
 export enum AggregateUnit {
   /**
-   * As SPANS.
+   * Same as SPANS.
    *
    * @generated from enum value: AGGREGATE_UNIT_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Spans of the selected traces; of the service and operation, if they are given.
+   * Spans of the selected traces, restricted to the service and operation filters if set.
    *
    * @generated from enum value: AGGREGATE_UNIT_SPANS = 1;
    */
   SPANS = 1,
 
   /**
-   * Traces.
-   *
    * @generated from enum value: AGGREGATE_UNIT_TRACES = 2;
    */
   TRACES = 2,
@@ -240,15 +239,15 @@ export const AggregateUnitSchema: GenEnum<AggregateUnit> = /*@__PURE__*/
   enumDesc(file_triflow_assembly_v1_store, 0);
 
 /**
- * StoreService deals with kept traces by the many, of all processes as AssemblyService does. Open traces are no part of it.
+ * StoreService runs bulk operations on the stored traces of all replicas. It ignores live traces.
  *
  * @generated from service triflow.assembly.v1.StoreService
  */
 export const StoreService: GenService<{
   /**
-   * AggregateTraces groups kept traces or their spans, and tells of each group how many there were before sampling, how many of them
-   * failed and how long they took. Errors: INVALID_ARGUMENT with the faulty field; DEADLINE_EXCEEDED if there is too much to
-   * look at: ask for a shorter time.
+   * AggregateTraces groups stored traces or spans and estimates each group's count before sampling,
+   * error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+   * time range).
    *
    * @generated from rpc triflow.assembly.v1.StoreService.AggregateTraces
    */
@@ -258,10 +257,11 @@ export const StoreService: GenService<{
     output: typeof AggregateTracesResponseSchema;
   },
   /**
-   * DeleteTraces deletes what is stored of a tenant: at once for all who read, and from the disk with what was stored at the same time.
-   * Where others have spans in the same trace, theirs stay. Traces that are still open are stored afterwards: call again a minute
-   * after the tenant's last span. Accounts stay as they are. Errors: INVALID_ARGUMENT without a tenant; UNAVAILABLE with the processes that
-   * did not answer: what the others have is deleted, call again for the rest.
+   * DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
+   * disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
+   * traces are still flushed, so call it again a minute after the tenant's last span. Errors:
+   * INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
+   * deletion (retry).
    *
    * @generated from rpc triflow.assembly.v1.StoreService.DeleteTraces
    */

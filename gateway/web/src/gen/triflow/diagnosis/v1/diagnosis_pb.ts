@@ -2,7 +2,7 @@
 // @generated from file triflow/diagnosis/v1/diagnosis.proto (package triflow.diagnosis.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.diagnosis.v1 says what is wrong and why, with evidence.
+// Package triflow.diagnosis.v1 reports incidents with ranked root causes and evidence.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -26,14 +26,14 @@ export const file_triflow_diagnosis_v1_diagnosis: GenFile = /*@__PURE__*/
  */
 export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   /**
-   * Unique; sorts by time.
+   * Unique ID that sorts by creation time.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * One line: what, where.
+   * One-line summary.
    *
    * @generated from field: string title = 2;
    */
@@ -75,7 +75,8 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   services: string[];
 
   /**
-   * Most probable first; equal confidence is a tie. What is missing to 1 is "none of these".
+   * Most probable first; equal confidence is a tie. The remaining probability is that of an
+   * unlisted cause.
    *
    * @generated from field: repeated triflow.diagnosis.v1.Cause causes = 8;
    */
@@ -97,7 +98,7 @@ export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 0);
 
 /**
- * Cause is a candidate.
+ * Cause is a candidate root cause.
  *
  * @generated from message triflow.diagnosis.v1.Cause
  */
@@ -110,8 +111,6 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   service: string;
 
   /**
-   * What went wrong there.
-   *
    * @generated from field: triflow.diagnosis.v1.CauseKind kind = 2;
    */
   kind: CauseKind;
@@ -124,14 +123,14 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   confidence: number;
 
   /**
-   * In a sentence or two, from the evidence.
+   * Short explanation derived from the evidence.
    *
    * @generated from field: string explanation = 4;
    */
   explanation: string;
 
   /**
-   * What it rests on, strongest first.
+   * Supporting evidence, strongest first.
    *
    * @generated from field: repeated triflow.diagnosis.v1.Evidence evidence = 5;
    */
@@ -146,26 +145,26 @@ export const CauseSchema: GenMessage<Cause> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 1);
 
 /**
- * Evidence is one fact that can be looked up.
+ * Evidence is an observation that supports a cause.
  *
  * @generated from message triflow.diagnosis.v1.Evidence
  */
 export type Evidence = Message<"triflow.diagnosis.v1.Evidence"> & {
   /**
-   * The fact in a sentence.
+   * Human-readable description.
    *
    * @generated from field: string statement = 1;
    */
   statement: string;
 
   /**
-   * Where to look it up.
+   * Reference to the underlying data.
    *
    * @generated from oneof triflow.diagnosis.v1.Evidence.fact
    */
   fact: {
     /**
-     * A series that left its past.
+     * An anomalous series.
      *
      * @generated from field: triflow.anomaly.v1.Anomaly series = 2;
      */
@@ -206,7 +205,7 @@ export const EvidenceSchema: GenMessage<Evidence> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 2);
 
 /**
- * EdgeEvidence is a call relation that carried the fault.
+ * EdgeEvidence is an edge along which the fault propagated.
  *
  * @generated from message triflow.diagnosis.v1.EdgeEvidence
  */
@@ -238,7 +237,7 @@ export const EdgeEvidenceSchema: GenMessage<EdgeEvidence> = /*@__PURE__*/
  */
 export type TraceEvidence = Message<"triflow.diagnosis.v1.TraceEvidence"> & {
   /**
-   * 32 lower-case hex digits.
+   * 32 lowercase hex digits.
    *
    * @generated from field: string trace_id = 1;
    */
@@ -259,7 +258,7 @@ export const TraceEvidenceSchema: GenMessage<TraceEvidence> = /*@__PURE__*/
  */
 export type LogTemplateEvidence = Message<"triflow.diagnosis.v1.LogTemplateEvidence"> & {
   /**
-   * Ids and text of the template.
+   * Template ID and text.
    *
    * @generated from field: string template_id = 1;
    */
@@ -279,34 +278,34 @@ export const LogTemplateEvidenceSchema: GenMessage<LogTemplateEvidence> = /*@__P
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 5);
 
 /**
- * ListIncidentsRequest filters.
+ * ListIncidentsRequest contains optional filters.
  *
  * @generated from message triflow.diagnosis.v1.ListIncidentsRequest
  */
 export type ListIncidentsRequest = Message<"triflow.diagnosis.v1.ListIncidentsRequest"> & {
   /**
-   * Only this state; unspecified: all.
+   * Filter by state. UNSPECIFIED matches all.
    *
    * @generated from field: triflow.diagnosis.v1.IncidentState state = 1;
    */
   state: IncidentState;
 
   /**
-   * Only those with this service.
+   * Return only incidents that involve this service.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * Rows, 1 to 200; default 50.
+   * Page size, 1 to 200. Defaults to 50.
    *
    * @generated from field: int32 page_size = 3;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 4;
    */
@@ -349,14 +348,12 @@ export const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse> = /*
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 7);
 
 /**
- * GetIncidentRequest names an incident.
+ * GetIncidentRequest identifies an incident.
  *
  * @generated from message triflow.diagnosis.v1.GetIncidentRequest
  */
 export type GetIncidentRequest = Message<"triflow.diagnosis.v1.GetIncidentRequest"> & {
   /**
-   * As listed.
-   *
    * @generated from field: string id = 1;
    */
   id: string;
@@ -370,14 +367,12 @@ export const GetIncidentRequestSchema: GenMessage<GetIncidentRequest> = /*@__PUR
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 8);
 
 /**
- * GetIncidentResponse holds the incident.
+ * GetIncidentResponse contains the incident.
  *
  * @generated from message triflow.diagnosis.v1.GetIncidentResponse
  */
 export type GetIncidentResponse = Message<"triflow.diagnosis.v1.GetIncidentResponse"> & {
   /**
-   * The incident.
-   *
    * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
    */
   incident?: Incident | undefined;
@@ -404,21 +399,19 @@ export type ServiceState = Message<"triflow.diagnosis.v1.ServiceState"> & {
   service: string;
 
   /**
-   * Its health.
-   *
    * @generated from field: triflow.diagnosis.v1.HealthState state = 2;
    */
   state: HealthState;
 
   /**
-   * Why, in a sentence; empty when healthy.
+   * Explains the state. Empty when healthy.
    *
    * @generated from field: string reason = 3;
    */
   reason: string;
 
   /**
-   * Open incident it belongs to; empty: none.
+   * The open incident that involves the service, if any.
    *
    * @generated from field: string incident_id = 4;
    */
@@ -454,7 +447,7 @@ export const ListServiceStatesRequestSchema: GenMessage<ListServiceStatesRequest
  */
 export type ListServiceStatesResponse = Message<"triflow.diagnosis.v1.ListServiceStatesResponse"> & {
   /**
-   * By name.
+   * Ordered by name.
    *
    * @generated from field: repeated triflow.diagnosis.v1.ServiceState states = 1;
    */
@@ -469,7 +462,7 @@ export const ListServiceStatesResponseSchema: GenMessage<ListServiceStatesRespon
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
 
 /**
- * IncidentState tells whether an incident goes on.
+ * IncidentState indicates whether an incident is ongoing.
  *
  * @generated from enum triflow.diagnosis.v1.IncidentState
  */
@@ -497,7 +490,7 @@ export const IncidentStateSchema: GenEnum<IncidentState> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 0);
 
 /**
- * CauseKind names what went wrong at the service. Latency or errors alone are symptoms.
+ * CauseKind is the type of fault in a service.
  *
  * @generated from enum triflow.diagnosis.v1.CauseKind
  */
@@ -508,42 +501,42 @@ export enum CauseKind {
   UNSPECIFIED = 0,
 
   /**
-   * Its own work takes longer.
+   * The service's self time increased.
    *
    * @generated from enum value: CAUSE_KIND_SLOW = 1;
    */
   SLOW = 1,
 
   /**
-   * It fails by itself.
+   * Errors originate in the service.
    *
    * @generated from enum value: CAUSE_KIND_FAILING = 2;
    */
   FAILING = 2,
 
   /**
-   * A resource of it is used up.
+   * A resource of the service is exhausted.
    *
    * @generated from enum value: CAUSE_KIND_SATURATED = 3;
    */
   SATURATED = 3,
 
   /**
-   * It does not pass on the trace context.
+   * The service does not propagate trace context.
    *
    * @generated from enum value: CAUSE_KIND_CONTEXT_LOST = 4;
    */
   CONTEXT_LOST = 4,
 
   /**
-   * It calls a dependency many times for one request.
+   * The service calls a dependency repeatedly for each request.
    *
    * @generated from enum value: CAUSE_KIND_RETRY_STORM = 5;
    */
   RETRY_STORM = 5,
 
   /**
-   * It gets more or fewer requests than before, from outside.
+   * External traffic to the service increased or decreased.
    *
    * @generated from enum value: CAUSE_KIND_TRAFFIC = 6;
    */
@@ -557,13 +550,13 @@ export const CauseKindSchema: GenEnum<CauseKind> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 1);
 
 /**
- * HealthState of a service.
+ * HealthState is the health of a service.
  *
  * @generated from enum triflow.diagnosis.v1.HealthState
  */
 export enum HealthState {
   /**
-   * Not enough data to tell.
+   * There is not enough data.
    *
    * @generated from enum value: HEALTH_STATE_UNSPECIFIED = 0;
    */
@@ -598,7 +591,7 @@ export const HealthStateSchema: GenEnum<HealthState> = /*@__PURE__*/
  */
 export const DiagnosisService: GenService<{
   /**
-   * ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+   * ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListIncidents
    */
@@ -608,7 +601,7 @@ export const DiagnosisService: GenService<{
     output: typeof ListIncidentsResponseSchema;
   },
   /**
-   * GetIncident gives one incident with all evidence. Errors: NOT_FOUND.
+   * GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.GetIncident
    */
@@ -618,7 +611,7 @@ export const DiagnosisService: GenService<{
     output: typeof GetIncidentResponseSchema;
   },
   /**
-   * ListServiceStates gives the state of every service of the graph.
+   * ListServiceStates returns the state of every service of the graph.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListServiceStates
    */

@@ -2,7 +2,7 @@
 // @generated from file triflow/gateway/v1/gateway.proto (package triflow.gateway.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.gateway.v1 is what the gateway itself serves: the configuration in force and live updates.
+// Package triflow.gateway.v1 serves the active configuration and change notifications.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -37,7 +37,7 @@ export const GetConfigRequestSchema: GenMessage<GetConfigRequest> = /*@__PURE__*
  */
 export type GetConfigResponse = Message<"triflow.gateway.v1.GetConfigResponse"> & {
   /**
-   * By name.
+   * Ordered by name.
    *
    * @generated from field: repeated triflow.gateway.v1.Setting settings = 1;
    */
@@ -58,28 +58,28 @@ export const GetConfigResponseSchema: GenMessage<GetConfigResponse> = /*@__PURE_
  */
 export type Setting = Message<"triflow.gateway.v1.Setting"> & {
   /**
-   * Flag name without dashes, for example sampling.raft-address.
+   * Setting name, for example assembly.retention.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Value in force as text; *** for a secret.
+   * Active value, or *** for a secret.
    *
    * @generated from field: string value = 2;
    */
   value: string;
 
   /**
-   * Value without any configuration.
+   * Default value.
    *
    * @generated from field: string default = 3;
    */
   default: string;
 
   /**
-   * What it does, with unit and range.
+   * Description, including unit and range.
    *
    * @generated from field: string help = 4;
    */
@@ -115,14 +115,12 @@ export const WatchRequestSchema: GenMessage<WatchRequest> = /*@__PURE__*/
  */
 export type WatchResponse = Message<"triflow.gateway.v1.WatchResponse"> & {
   /**
-   * What changed.
-   *
    * @generated from field: triflow.gateway.v1.ChangeKind kind = 1;
    */
   kind: ChangeKind;
 
   /**
-   * Id of the incident or plan; empty for RESYNC.
+   * ID of the incident or plan; empty for RESYNC.
    *
    * @generated from field: string id = 2;
    */
@@ -152,20 +150,20 @@ export const GetCallerRequestSchema: GenMessage<GetCallerRequest> = /*@__PURE__*
   messageDesc(file_triflow_gateway_v1_gateway, 5);
 
 /**
- * GetCallerResponse is empty where no tokens are wanted: everybody may do everything there.
+ * GetCallerResponse describes the caller. It is empty when authentication is disabled.
  *
  * @generated from message triflow.gateway.v1.GetCallerResponse
  */
 export type GetCallerResponse = Message<"triflow.gateway.v1.GetCallerResponse"> & {
   /**
-   * Name that the token has in the file of access, or of the person by the issuer of the token.
+   * Name of the static token, or the user name from the OIDC token.
    *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * What the caller may do, joined by ", ": operate, read, send. The first includes the second.
+   * Roles separated by ", ": operate, read, send. The operate role includes read.
    *
    * @generated from field: string role = 2;
    */
@@ -180,7 +178,7 @@ export const GetCallerResponseSchema: GenMessage<GetCallerResponse> = /*@__PURE_
   messageDesc(file_triflow_gateway_v1_gateway, 6);
 
 /**
- * ChangeKind names what changed.
+ * ChangeKind is the type of resource that changed.
  *
  * @generated from enum triflow.gateway.v1.ChangeKind
  */
@@ -215,13 +213,13 @@ export const ChangeKindSchema: GenEnum<ChangeKind> = /*@__PURE__*/
   enumDesc(file_triflow_gateway_v1_gateway, 0);
 
 /**
- * ConfigService shows how the process was started.
+ * ConfigService exposes the configuration of the gateway process.
  *
  * @generated from service triflow.gateway.v1.ConfigService
  */
 export const ConfigService: GenService<{
   /**
-   * GetConfig lists every setting with its value in force; secrets are masked.
+   * GetConfig lists every setting with its active value. Secrets are masked.
    *
    * @generated from rpc triflow.gateway.v1.ConfigService.GetConfig
    */
@@ -234,14 +232,14 @@ export const ConfigService: GenService<{
   serviceDesc(file_triflow_gateway_v1_gateway, 0);
 
 /**
- * LiveService tells a page when to read again.
+ * LiveService streams change notifications.
  *
  * @generated from service triflow.gateway.v1.LiveService
  */
 export const LiveService: GenService<{
   /**
-   * Watch sends an event for every change from now on, and at least one event of kind RESYNC at the start and
-   * whenever events may have been missed.
+   * Watch sends an event for each subsequent change. It sends RESYNC first, and again whenever
+   * events may have been missed.
    *
    * @generated from rpc triflow.gateway.v1.LiveService.Watch
    */
@@ -254,13 +252,14 @@ export const LiveService: GenService<{
   serviceDesc(file_triflow_gateway_v1_gateway, 1);
 
 /**
- * CallerService tells callers what the gateway takes them for. It has no REST.
+ * CallerService reports the authenticated identity. It has no REST binding.
  *
  * @generated from service triflow.gateway.v1.CallerService
  */
 export const CallerService: GenService<{
   /**
-   * GetCaller says who the caller is by his token. Errors: UNAUTHENTICATED without one, where tokens are wanted.
+   * GetCaller returns the identity associated with the request's token. Errors: UNAUTHENTICATED if
+   * a token is required and missing.
    *
    * @generated from rpc triflow.gateway.v1.CallerService.GetCaller
    */

@@ -2,8 +2,8 @@
 // @generated from file triflow/gateway/v1/jaeger.proto (package triflow.gateway.v1, syntax proto3)
 /* eslint-disable */
 
-// Messages that are on the wire, and in JSON, what clients of jaeger.api_v3.QueryService send and expect. The gateway serves
-// that service at its own name; see docs/how-to/grafana.md.
+// These messages are compatible with jaeger.api_v3.QueryService in protobuf and JSON. The gateway
+// serves them under Jaeger's service name; see docs/how-to/grafana.md.
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
@@ -18,7 +18,7 @@ export const file_triflow_gateway_v1_jaeger: GenFile = /*@__PURE__*/
   fileDesc("Ch90cmlmbG93L2dhdGV3YXkvdjEvamFlZ2VyLnByb3RvEhJ0cmlmbG93LmdhdGV3YXkudjEimwEKFUphZWdlckdldFRyYWNlUmVxdWVzdBIQCgh0cmFjZV9pZBgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKcmF3X3RyYWNlcxgEIAEoCCK3AwoLSmFlZ2VyUXVlcnkSFAoMc2VydmljZV9uYW1lGAEgASgJEhYKDm9wZXJhdGlvbl9uYW1lGAIgASgJEkMKCmF0dHJpYnV0ZXMYAyADKAsyLy50cmlmbG93LmdhdGV3YXkudjEuSmFlZ2VyUXVlcnkuQXR0cmlidXRlc0VudHJ5EjIKDnN0YXJ0X3RpbWVfbWluGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg5zdGFydF90aW1lX21heBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoMZHVyYXRpb25fbWluGAYgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi8KDGR1cmF0aW9uX21heBgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxzZWFyY2hfZGVwdGgYCCABKAUSEgoKcmF3X3RyYWNlcxgJIAEoCBIOCgZmaWx0ZXIYCiABKAwaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiSQoXSmFlZ2VyRmluZFRyYWNlc1JlcXVlc3QSLgoFcXVlcnkYASABKAsyHy50cmlmbG93LmdhdGV3YXkudjEuSmFlZ2VyUXVlcnkiGgoYSmFlZ2VyR2V0U2VydmljZXNSZXF1ZXN0Ii0KGUphZWdlckdldFNlcnZpY2VzUmVzcG9uc2USEAoIc2VydmljZXMYASADKAkiQAoaSmFlZ2VyR2V0T3BlcmF0aW9uc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIRCglzcGFuX2tpbmQYAiABKAkiMgoPSmFlZ2VyT3BlcmF0aW9uEgwKBG5hbWUYASABKAkSEQoJc3Bhbl9raW5kGAIgASgJIlYKG0phZWdlckdldE9wZXJhdGlvbnNSZXNwb25zZRI3CgpvcGVyYXRpb25zGAEgAygLMiMudHJpZmxvdy5nYXRld2F5LnYxLkphZWdlck9wZXJhdGlvbiJ8ChxKYWVnZXJHZXREZXBlbmRlbmNpZXNSZXF1ZXN0Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJFChBKYWVnZXJEZXBlbmRlbmN5Eg4KBnBhcmVudBgBIAEoCRINCgVjaGlsZBgCIAEoCRISCgpjYWxsX2NvdW50GAMgASgEIlsKHUphZWdlckdldERlcGVuZGVuY2llc1Jlc3BvbnNlEjoKDGRlcGVuZGVuY2llcxgBIAMoCzIkLnRyaWZsb3cuZ2F0ZXdheS52MS5KYWVnZXJEZXBlbmRlbmN5IlIKFEphZWdlclNlcnZpY2VTdW1tYXJ5EgwKBG5hbWUYASABKAkSEgoKc3Bhbl9jb3VudBgCIAEoBRIYChBlcnJvcl9zcGFuX2NvdW50GAMgASgFIqUCChJKYWVnZXJUcmFjZVN1bW1hcnkSEAoIdHJhY2VfaWQYASABKAkSGQoRcm9vdF9zZXJ2aWNlX25hbWUYAiABKAkSGwoTcm9vdF9vcGVyYXRpb25fbmFtZRgDIAEoCRIgChhtaW5fc3RhcnRfdGltZV91bml4X25hbm8YBCABKAYSHgoWbWF4X2VuZF90aW1lX3VuaXhfbmFubxgFIAEoBhISCgpzcGFuX2NvdW50GAYgASgFEhgKEGVycm9yX3NwYW5fY291bnQYByABKAUSGQoRb3JwaGFuX3NwYW5fY291bnQYCCABKAUSOgoIc2VydmljZXMYCSADKAsyKC50cmlmbG93LmdhdGV3YXkudjEuSmFlZ2VyU2VydmljZVN1bW1hcnkiXQogSmFlZ2VyRmluZFRyYWNlU3VtbWFyaWVzUmVzcG9uc2USOQoJc3VtbWFyaWVzGAEgAygLMiYudHJpZmxvdy5nYXRld2F5LnYxLkphZWdlclRyYWNlU3VtbWFyeULSAQoWY29tLnRyaWZsb3cuZ2F0ZXdheS52MUILSmFlZ2VyUHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZ2F0ZXdheS92MTtnYXRld2F5djGiAgNUR1iqAhJUcmlmbG93LkdhdGV3YXkuVjHKAhJUcmlmbG93XEdhdGV3YXlcVjHiAh5UcmlmbG93XEdhdGV3YXlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpHYXRld2F5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * JaegerGetTraceRequest names a trace. A time range narrows nothing: a trace is found by its id alone.
+ * JaegerGetTraceRequest identifies a trace by ID.
  *
  * @generated from message triflow.gateway.v1.JaegerGetTraceRequest
  */
@@ -31,7 +31,7 @@ export type JaegerGetTraceRequest = Message<"triflow.gateway.v1.JaegerGetTraceRe
   traceId: string;
 
   /**
-   * Not used.
+   * Ignored.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 2;
    */
@@ -43,7 +43,7 @@ export type JaegerGetTraceRequest = Message<"triflow.gateway.v1.JaegerGetTraceRe
   endTime?: Timestamp | undefined;
 
   /**
-   * As the spans came, rather than with an id of its own for each.
+   * Return spans as received, without making shared span IDs unique.
    *
    * @generated from field: bool raw_traces = 4;
    */
@@ -58,7 +58,7 @@ export const JaegerGetTraceRequestSchema: GenMessage<JaegerGetTraceRequest> = /*
   messageDesc(file_triflow_gateway_v1_jaeger, 0);
 
 /**
- * JaegerQuery selects traces with a span that has everything that is given.
+ * JaegerQuery selects traces in which one span matches all filters.
  *
  * @generated from message triflow.gateway.v1.JaegerQuery
  */
@@ -107,7 +107,7 @@ export type JaegerQuery = Message<"triflow.gateway.v1.JaegerQuery"> & {
   durationMax?: Duration | undefined;
 
   /**
-   * Most traces; default 100.
+   * Maximum number of traces. Defaults to 100.
    *
    * @generated from field: int32 search_depth = 8;
    */
@@ -121,7 +121,7 @@ export type JaegerQuery = Message<"triflow.gateway.v1.JaegerQuery"> & {
   rawTraces: boolean;
 
   /**
-   * A structured filter, which is refused.
+   * Unsupported. A request with a structured filter is rejected.
    *
    * @generated from field: bytes filter = 10;
    */
@@ -136,14 +136,12 @@ export const JaegerQuerySchema: GenMessage<JaegerQuery> = /*@__PURE__*/
   messageDesc(file_triflow_gateway_v1_jaeger, 1);
 
 /**
- * JaegerFindTracesRequest asks for traces, or for summaries of them.
+ * JaegerFindTracesRequest searches for traces or trace summaries.
  *
  * @generated from message triflow.gateway.v1.JaegerFindTracesRequest
  */
 export type JaegerFindTracesRequest = Message<"triflow.gateway.v1.JaegerFindTracesRequest"> & {
   /**
-   * Which.
-   *
    * @generated from field: triflow.gateway.v1.JaegerQuery query = 1;
    */
   query?: JaegerQuery | undefined;
@@ -193,7 +191,7 @@ export const JaegerGetServicesResponseSchema: GenMessage<JaegerGetServicesRespon
   messageDesc(file_triflow_gateway_v1_jaeger, 4);
 
 /**
- * JaegerGetOperationsRequest names a service.
+ * JaegerGetOperationsRequest identifies a service.
  *
  * @generated from message triflow.gateway.v1.JaegerGetOperationsRequest
  */
@@ -206,7 +204,7 @@ export type JaegerGetOperationsRequest = Message<"triflow.gateway.v1.JaegerGetOp
   service: string;
 
   /**
-   * server, client, producer, consumer or internal; empty for all.
+   * server, client, producer, consumer or internal. Empty matches all.
    *
    * @generated from field: string span_kind = 2;
    */
@@ -227,14 +225,12 @@ export const JaegerGetOperationsRequestSchema: GenMessage<JaegerGetOperationsReq
  */
 export type JaegerOperation = Message<"triflow.gateway.v1.JaegerOperation"> & {
   /**
-   * The name.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Empty where it is not known.
+   * Empty if unknown.
    *
    * @generated from field: string span_kind = 2;
    */
@@ -255,7 +251,7 @@ export const JaegerOperationSchema: GenMessage<JaegerOperation> = /*@__PURE__*/
  */
 export type JaegerGetOperationsResponse = Message<"triflow.gateway.v1.JaegerGetOperationsResponse"> & {
   /**
-   * By name, then kind.
+   * Ordered by name, then kind.
    *
    * @generated from field: repeated triflow.gateway.v1.JaegerOperation operations = 1;
    */
@@ -296,13 +292,13 @@ export const JaegerGetDependenciesRequestSchema: GenMessage<JaegerGetDependencie
   messageDesc(file_triflow_gateway_v1_jaeger, 8);
 
 /**
- * JaegerDependency is calls from one service to another.
+ * JaegerDependency counts the calls from one service to another.
  *
  * @generated from message triflow.gateway.v1.JaegerDependency
  */
 export type JaegerDependency = Message<"triflow.gateway.v1.JaegerDependency"> & {
   /**
-   * Caller and called.
+   * Caller and callee.
    *
    * @generated from field: string parent = 1;
    */
@@ -314,8 +310,6 @@ export type JaegerDependency = Message<"triflow.gateway.v1.JaegerDependency"> & 
   child: string;
 
   /**
-   * Calls.
-   *
    * @generated from field: uint64 call_count = 3;
    */
   callCount: bigint;
@@ -335,7 +329,7 @@ export const JaegerDependencySchema: GenMessage<JaegerDependency> = /*@__PURE__*
  */
 export type JaegerGetDependenciesResponse = Message<"triflow.gateway.v1.JaegerGetDependenciesResponse"> & {
   /**
-   * By parent, then child.
+   * Ordered by parent, then child.
    *
    * @generated from field: repeated triflow.gateway.v1.JaegerDependency dependencies = 1;
    */
@@ -350,21 +344,17 @@ export const JaegerGetDependenciesResponseSchema: GenMessage<JaegerGetDependenci
   messageDesc(file_triflow_gateway_v1_jaeger, 10);
 
 /**
- * JaegerServiceSummary is the part of a service in a trace.
+ * JaegerServiceSummary counts one service's spans in a trace.
  *
  * @generated from message triflow.gateway.v1.JaegerServiceSummary
  */
 export type JaegerServiceSummary = Message<"triflow.gateway.v1.JaegerServiceSummary"> & {
   /**
-   * The service.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * Its spans, and those of them with error status.
-   *
    * @generated from field: int32 span_count = 2;
    */
   spanCount: number;
@@ -383,13 +373,13 @@ export const JaegerServiceSummarySchema: GenMessage<JaegerServiceSummary> = /*@_
   messageDesc(file_triflow_gateway_v1_jaeger, 11);
 
 /**
- * JaegerTraceSummary is a trace in a list.
+ * JaegerTraceSummary is a search result.
  *
  * @generated from message triflow.gateway.v1.JaegerTraceSummary
  */
 export type JaegerTraceSummary = Message<"triflow.gateway.v1.JaegerTraceSummary"> & {
   /**
-   * 32 lower-case hex digits.
+   * 32 lowercase hex digits.
    *
    * @generated from field: string trace_id = 1;
    */
@@ -420,7 +410,7 @@ export type JaegerTraceSummary = Message<"triflow.gateway.v1.JaegerTraceSummary"
   maxEndTimeUnixNano: bigint;
 
   /**
-   * Spans, those with error status, and those whose parent never came.
+   * Total spans, spans with error status and spans with a missing parent.
    *
    * @generated from field: int32 span_count = 6;
    */
@@ -437,7 +427,7 @@ export type JaegerTraceSummary = Message<"triflow.gateway.v1.JaegerTraceSummary"
   orphanSpanCount: number;
 
   /**
-   * By name.
+   * Ordered by name.
    *
    * @generated from field: repeated triflow.gateway.v1.JaegerServiceSummary services = 9;
    */
@@ -452,13 +442,13 @@ export const JaegerTraceSummarySchema: GenMessage<JaegerTraceSummary> = /*@__PUR
   messageDesc(file_triflow_gateway_v1_jaeger, 12);
 
 /**
- * JaegerFindTraceSummariesResponse is a part of a list.
+ * JaegerFindTraceSummariesResponse is one chunk of streamed results.
  *
  * @generated from message triflow.gateway.v1.JaegerFindTraceSummariesResponse
  */
 export type JaegerFindTraceSummariesResponse = Message<"triflow.gateway.v1.JaegerFindTraceSummariesResponse"> & {
   /**
-   * The newest first.
+   * Newest first.
    *
    * @generated from field: repeated triflow.gateway.v1.JaegerTraceSummary summaries = 1;
    */

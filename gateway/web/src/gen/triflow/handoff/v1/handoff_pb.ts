@@ -2,7 +2,7 @@
 // @generated from file triflow/handoff/v1/handoff.proto (package triflow.handoff.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.handoff.v1 moves accepted telemetry from ingestion to the service that owns it.
+// Package triflow.handoff.v1 delivers accepted telemetry from ingestion to its consumers.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -17,34 +17,35 @@ export const file_triflow_handoff_v1_handoff: GenFile = /*@__PURE__*/
   fileDesc("CiB0cmlmbG93L2hhbmRvZmYvdjEvaGFuZG9mZi5wcm90bxISdHJpZmxvdy5oYW5kb2ZmLnYxIvQBCgtQdXNoUmVxdWVzdBIOCgZzZW5kZXIYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSEAoIcG9zaXRpb24YAyABKAQSEwoLdG90YWxfaXRlbXMYBCABKAQSDQoFaXRlbXMYBSABKA0SKgoGc2lnbmFsGAYgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZjcmMzMmMYByABKAcSMAoMcmVjZWl2ZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdwYXlsb2FkGAkgASgMEg4KBnRlbmFudBgKIAEoCSI5CgxQdXNoUmVzcG9uc2USFQoNZG9uZV9wb3NpdGlvbhgBIAEoBBISCgpkdXBsaWNhdGVzGAIgASgEKlgKBlNpZ25hbBIWChJTSUdOQUxfVU5TUEVDSUZJRUQQABIRCg1TSUdOQUxfVFJBQ0VTEAESDwoLU0lHTkFMX0xPR1MQAhISCg5TSUdOQUxfTUVUUklDUxADMl8KDkhhbmRvZmZTZXJ2aWNlEk0KBFB1c2gSHy50cmlmbG93LmhhbmRvZmYudjEuUHVzaFJlcXVlc3QaIC50cmlmbG93LmhhbmRvZmYudjEuUHVzaFJlc3BvbnNlKAEwAULTAQoWY29tLnRyaWZsb3cuaGFuZG9mZi52MUIMSGFuZG9mZlByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2hhbmRvZmYvdjE7aGFuZG9mZnYxogIDVEhYqgISVHJpZmxvdy5IYW5kb2ZmLlYxygISVHJpZmxvd1xIYW5kb2ZmXFYx4gIeVHJpZmxvd1xIYW5kb2ZmXFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6SGFuZG9mZjo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
- * PushRequest is one batch: the bytes of an OTLP export request, and where it stands in its sender's stream.
+ * PushRequest is an encoded OTLP export request and its position in the sender's WAL.
  *
  * @generated from message triflow.handoff.v1.PushRequest
  */
 export type PushRequest = Message<"triflow.handoff.v1.PushRequest"> & {
   /**
-   * Stable name of the sender's log, the same after a restart; 1 to 128 bytes.
+   * Identifies the sender's WAL across restarts. 1 to 128 bytes.
    *
    * @generated from field: string sender = 1;
    */
   sender: string;
 
   /**
-   * Counts the batches of this stream, from 1, without gaps. The receiver counts gaps, duplicates and reorderings.
+   * Consecutive batch number within this stream, starting at 1. Used to detect gaps, duplicates and
+   * reordering.
    *
    * @generated from field: uint64 sequence = 2;
    */
   sequence: bigint;
 
   /**
-   * Position of the batch in the sender's log, rising; from 1.
+   * Increasing WAL position, starting at 1.
    *
    * @generated from field: uint64 position = 3;
    */
   position: bigint;
 
   /**
-   * Items (spans, records or points) that the sender's log holds up to and with this batch, since it began.
+   * Cumulative number of items (spans, records or points) in the WAL, including this batch.
    *
    * @generated from field: uint64 total_items = 4;
    */
@@ -65,28 +66,30 @@ export type PushRequest = Message<"triflow.handoff.v1.PushRequest"> & {
   signal: Signal;
 
   /**
-   * CRC-32C (Castagnoli) of the payload; a mismatch is counted, and the stream ends with DATA_LOSS so that it is sent again.
+   * CRC-32C (Castagnoli) of the payload; a mismatch is counted, and the stream ends with DATA_LOSS
+   * so that it is sent again.
    *
    * @generated from field: fixed32 crc32c = 7;
    */
   crc32c: number;
 
   /**
-   * When ingestion took the batch in.
+   * When ingestion received the batch.
    *
    * @generated from field: google.protobuf.Timestamp receive_time = 8;
    */
   receiveTime?: Timestamp | undefined;
 
   /**
-   * ExportTraceServiceRequest, ExportLogsServiceRequest or ExportMetricsServiceRequest, as it came.
+   * ExportTraceServiceRequest, ExportLogsServiceRequest or ExportMetricsServiceRequest, as
+   * received.
    *
    * @generated from field: bytes payload = 9;
    */
   payload: Uint8Array;
 
   /**
-   * Whose the batch is, at most 128 bytes; empty if that is not known.
+   * Tenant name, at most 128 bytes. Empty if unknown.
    *
    * @generated from field: string tenant = 10;
    */
@@ -107,14 +110,14 @@ export const PushRequestSchema: GenMessage<PushRequest> = /*@__PURE__*/
  */
 export type PushResponse = Message<"triflow.handoff.v1.PushResponse"> & {
   /**
-   * Every batch of this sender at or below this position is stored, decided or counted; it is not needed any more.
+   * All batches at or below this position are processed and may be released by the sender.
    *
    * @generated from field: uint64 done_position = 1;
    */
   donePosition: bigint;
 
   /**
-   * Batches that came again on this stream, and were passed over, since it began.
+   * Number of duplicate batches skipped on this stream.
    *
    * @generated from field: uint64 duplicates = 2;
    */
@@ -162,18 +165,21 @@ export const SignalSchema: GenEnum<Signal> = /*@__PURE__*/
   enumDesc(file_triflow_handoff_v1_handoff, 0);
 
 /**
- * HandoffService is served by every receiver of telemetry: assembly (spans), logs (records), anomaly (points).
+ * HandoffService is implemented by each consumer: assembly (spans), logs (records) and anomaly
+ * (points).
  *
  * @generated from service triflow.handoff.v1.HandoffService
  */
 export const HandoffService: GenService<{
   /**
-   * Push hands on batches in the order of the sender's log. The receiver answers with the position up to which all
-   * is safe with it; what is not answered for is sent again after a reconnect, so a receiver must be idempotent.
-   * Errors: INVALID_ARGUMENT for a batch of the wrong signal (final), with a google.rpc.ErrorInfo of reason BATCH_REFUSED
-   * that names the position to pass over; DATA_LOSS for a gap, a reordering or a wrong checksum (send again), with an
-   * ErrorInfo of reason BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT; UNAVAILABLE while draining (retry), with one of reason
-   * DRAINING.
+   * Push streams batches in WAL order, and the consumer acknowledges the position up to which they
+   * are durable. Unacknowledged batches are resent after a reconnect, so consumers must be
+   * idempotent.
+   *
+   * Errors carry a google.rpc.ErrorInfo reason:
+   *   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
+   *   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
+   *   - UNAVAILABLE with DRAINING: retry.
    *
    * @generated from rpc triflow.handoff.v1.HandoffService.Push
    */

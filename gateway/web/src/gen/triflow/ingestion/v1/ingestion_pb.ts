@@ -2,8 +2,8 @@
 // @generated from file triflow/ingestion/v1/ingestion.proto (package triflow.ingestion.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.ingestion.v1 tells what came in, from whom, what was refused, what still waits and where it goes.
-// Telemetry itself comes in over OTLP: gRPC on 4317, HTTP on 4318.
+// Package triflow.ingestion.v1 reports on senders, rejections, backlog and destinations. Telemetry
+// itself is received over OTLP: gRPC on port 4317 and HTTP on port 4318.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -18,27 +18,28 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/ingestion/v1/ingestion.proto.
  */
 export const file_triflow_ingestion_v1_ingestion: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIi4KCENvdmVyYWdlEhIKCmNvbGxlY3RvcnMYASABKA0SDgoGc2lsZW50GAIgAygJIhIKEEdldExlZGdlclJlcXVlc3QirwEKEUdldExlZGdlclJlc3BvbnNlEjMKB3NpZ25hbHMYASADKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5TaWduYWxMZWRnZXISMwoHcmVmdXNlZBgCIAMoCzIiLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJlZnVzZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlItMBCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSMwoHcmVmdXNlZBgFIAMoCzIiLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJlZnVzZWRDb3VudBIQCghyZXF1ZXN0cxgGIAEoBBIRCgl3YWxfYnl0ZXMYByABKAQSDAoEbG9zdBgIIAEoBCItCgxSZWZ1c2VkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKiAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIRCglmb3Jnb3R0ZW4YAyABKAQSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSLYAwoGU2VuZGVyEioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDgoGdGVuYW50GAIgASgJEg8KB3NlcnZpY2UYAyABKAkSCwoDc2RrGAQgASgJEg8KB2FkZHJlc3MYBSABKAkSEgoKY3JlZGVudGlhbBgGIAEoCRIuCgpmaXJzdF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB2JhdGNoZXMYCSABKAQSEAoIYWNjZXB0ZWQYCiABKAQSMwoHcmVmdXNlZBgLIAMoCzIiLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJlZnVzZWRDb3VudBIxCgZzYW1wbGUYDCABKAsyIS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWZ1c2VkSXRlbRImCgNsYWcYDSABKAsyGS50cmlmbG93LmluZ2VzdGlvbi52MS5MYWcSLgoHcXVhbGl0eRgOIAEoCzIdLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlF1YWxpdHkSDQoFYWhlYWQYDyABKAQicQoLUmVmdXNlZEl0ZW0SKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAIgASgJEgwKBHBhdGgYAyABKAkSDAoEdGV4dBgEIAEoCRIMCgRpdGVtGAUgASgJImQKA0xhZxImCgNwNTAYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SJgoDcDk5GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWl0ZW1zGAMgASgEIrsBCgdRdWFsaXR5EhkKDGNvbXBsZXRlbmVzcxgBIAEoAUgAiAEBEhUKCGFjY3VyYWN5GAIgASgBSAGIAQESHwoSdGltZWxpbmVzc19zZWNvbmRzGAMgASgBSAKIAQESGAoLY29uc2lzdGVuY3kYBCABKAFIA4gBAUIPCg1fY29tcGxldGVuZXNzQgsKCV9hY2N1cmFjeUIVChNfdGltZWxpbmVzc19zZWNvbmRzQg4KDF9jb25zaXN0ZW5jeSJRChJMaXN0UXVhbGl0eVJlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJIn8KE0xpc3RRdWFsaXR5UmVzcG9uc2USNgoIc2VydmljZXMYASADKAsyJC50cmlmbG93LmluZ2VzdGlvbi52MS5TZXJ2aWNlUXVhbGl0eRIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlIsMBCg5TZXJ2aWNlUXVhbGl0eRIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg8KB3NlcnZpY2UYAiABKAkSDQoFaXRlbXMYAyABKAQSDQoFYWhlYWQYBCABKAQSJgoDbGFnGAUgASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYBiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5IhQKEkxpc3RUZW5hbnRzUmVxdWVzdCKIAQoTTGlzdFRlbmFudHNSZXNwb25zZRItCgd0ZW5hbnRzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuVGVuYW50EhAKCHRvZ2V0aGVyGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/AEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSMwoHcmVmdXNlZBgIIAMoCzIiLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJlZnVzZWRDb3VudBIUCgxyZWNlbnRfYnl0ZXMYDyABKAQiGQoXTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QihQEKGExpc3REZXN0aW5hdGlvbnNSZXNwb25zZRI3CgxkZXN0aW5hdGlvbnMYASADKAsyIS50cmlmbG93LmluZ2VzdGlvbi52MS5EZXN0aW5hdGlvbhIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlIscCCgtEZXN0aW5hdGlvbhIMCgRuYW1lGAEgASgJEioKBnNpZ25hbBgCIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDAoEZG9uZRgDIAEoBBIUCgxiZWhpbmRfaXRlbXMYBCABKAQSFAoMYmVoaW5kX2J5dGVzGAUgASgEEg8KB2Ryb3BwZWQYBiABKAQSDwoHcmV0cmllcxgHIAEoBBIxCgllbmRwb2ludHMYCCADKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5FbmRwb2ludBITCgtkb25lX2JlZm9yZRgJIAEoBBIRCglkZWxpdmVyZWQYCiABKAQSEAoIZmlsdGVyZWQYCyABKAQSEgoKYWdncmVnYXRlZBgMIAEoBBIRCgllbHNld2hlcmUYDSABKAQSDgoGY29waWVkGA4gASgEIuwCCghFbmRwb2ludBIPCgdhZGRyZXNzGAEgASgJEhAKCHByaW9yaXR5GAIgASgFEg8KB2hlYWx0aHkYAyABKAgSMwoHYnJlYWtlchgEIAEoDjIiLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkJyZWFrZXJTdGF0ZRIRCglpbl9mbGlnaHQYBSABKA0SDAoEc2VudBgGIAEoBBIOCgZmYWlsZWQYByABKAQSEgoKbGFzdF9lcnJvchgIIAEoCRIwCgxjaGFuZ2VkX3RpbWUYCSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEioKB2xhdGVuY3kYCiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SMAoNdXN1YWxfbGF0ZW5jeRgLIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZzaGFyZXMYDCABKA0SEgoKYWxsX3NoYXJlcxgNIAEoDSIZChdMaXN0TGl2ZVNldHRpbmdzUmVxdWVzdCKBAQoYTGlzdExpdmVTZXR0aW5nc1Jlc3BvbnNlEjMKCHNldHRpbmdzGAEgAygLMiEudHJpZmxvdy5pbmdlc3Rpb24udjEuTGl2ZVNldHRpbmcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKuAQoLTGl2ZVNldHRpbmcSDAoEbmFtZRgBIAEoCRIOCgZzb3VyY2UYAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIxCg1pbl9mb3JjZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVmYXVsdBgFIAEoCRIuCgpmYXVsdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIUChJHZXREYXRhRmxvd1JlcXVlc3QipQEKE0dldERhdGFGbG93UmVzcG9uc2USLQoFbm9kZXMYASADKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93Tm9kZRItCgVlZGdlcxgCIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dFZGdlEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2UiUgoIRmxvd05vZGUSCgoCaWQYASABKAkSLAoEcm9sZRgCIAEoDjIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dSb2xlEgwKBG5hbWUYAyABKAki1QIKCEZsb3dFZGdlEgwKBGZyb20YASABKAkSCgoCdG8YAiABKAkSLAoEdHlwZRgDIAEoDjIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dUeXBlEjYKCXRyYW5zZm9ybRgEIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dUcmFuc2Zvcm0SMAoGZWZmZWN0GAUgASgOMiAudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VmZmVjdBI2CglkaXJlY3Rpb24YBiABKA4yIy50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RGlyZWN0aW9uEhgKEGl0ZW1zX3Blcl9zZWNvbmQYByABKAESGAoQYnl0ZXNfcGVyX3NlY29uZBgIIAEoARINCgVpdGVtcxgJIAEoBBINCgVieXRlcxgKIAEoBBINCgV3aG9sZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK8AQoHUmVjZWlwdBIRCgljb2xsZWN0b3IYASABKAkSDgoGc3RyZWFtGAIgASgJEhAKCHNlcXVlbmNlGAMgASgEEioKBnNpZ25hbBgEIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDgoGZGlnZXN0GAUgASgMEi0KCXNpZ25fdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJc2lnbmF0dXJlGAYgASgMIkEKDkNvbXBhcmVSZXF1ZXN0Ei8KCHJlY2VpcHRzGAEgAygLMh0udHJpZmxvdy5pbmdlc3Rpb24udjEuUmVjZWlwdCJICg9Db21wYXJlUmVzcG9uc2USNQoOY29udHJhZGljdGlvbnMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLrCAoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSlQEKEExpc3RMaXZlU2V0dGluZ3MSLS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0TGl2ZVNldHRpbmdzUmVxdWVzdBouLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RMaXZlU2V0dGluZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0czJoCg5XaXRuZXNzU2VydmljZRJWCgdDb21wYXJlEiQudHJpZmxvdy5pbmdlc3Rpb24udjEuQ29tcGFyZVJlcXVlc3QaJS50cmlmbG93LmluZ2VzdGlvbi52MS5Db21wYXJlUmVzcG9uc2VC4wEKGGNvbS50cmlmbG93LmluZ2VzdGlvbi52MUIOSW5nZXN0aW9uUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvaW5nZXN0aW9uL3YxO2luZ2VzdGlvbnYxogIDVElYqgIUVHJpZmxvdy5Jbmdlc3Rpb24uVjHKAhRUcmlmbG93XEluZ2VzdGlvblxWMeICIFRyaWZsb3dcSW5nZXN0aW9uXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6SW5nZXN0aW9uOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIjIKCENvdmVyYWdlEhEKCWluc3RhbmNlcxgBIAEoDRITCgt1bnJlYWNoYWJsZRgCIAMoCSISChBHZXRMZWRnZXJSZXF1ZXN0IrEBChFHZXRMZWRnZXJSZXNwb25zZRIzCgdzaWduYWxzGAEgAygLMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuU2lnbmFsTGVkZ2VyEjUKCHJlamVjdGVkGAIgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlItUBCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSNQoIcmVqZWN0ZWQYBSADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhAKCHJlcXVlc3RzGAYgASgEEhEKCXdhbF9ieXRlcxgHIAEoBBIMCgRsb3N0GAggASgEIi4KDVJlamVjdGVkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKgAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIPCgdldmljdGVkGAMgASgEEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui4gMKBlNlbmRlchIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg4KBnRlbmFudBgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEgsKA3NkaxgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEhIKCmNyZWRlbnRpYWwYBiABKAkSLgoKZmlyc3RfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdiYXRjaGVzGAkgASgEEhAKCGFjY2VwdGVkGAogASgEEjUKCHJlamVjdGVkGAsgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIyCgZzYW1wbGUYDCABKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZEl0ZW0SJgoDbGFnGA0gASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYDiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5EhQKDGZ1dHVyZV9pdGVtcxgPIAEoBCJyCgxSZWplY3RlZEl0ZW0SKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAIgASgJEgwKBHBhdGgYAyABKAkSDAoEdGV4dBgEIAEoCRIMCgRpdGVtGAUgASgJImQKA0xhZxImCgNwNTAYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SJgoDcDk5GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWl0ZW1zGAMgASgEIrsBCgdRdWFsaXR5EhkKDGNvbXBsZXRlbmVzcxgBIAEoAUgAiAEBEhUKCGFjY3VyYWN5GAIgASgBSAGIAQESHwoSdGltZWxpbmVzc19zZWNvbmRzGAMgASgBSAKIAQESGAoLY29uc2lzdGVuY3kYBCABKAFIA4gBAUIPCg1fY29tcGxldGVuZXNzQgsKCV9hY2N1cmFjeUIVChNfdGltZWxpbmVzc19zZWNvbmRzQg4KDF9jb25zaXN0ZW5jeSJRChJMaXN0UXVhbGl0eVJlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJIn8KE0xpc3RRdWFsaXR5UmVzcG9uc2USNgoIc2VydmljZXMYASADKAsyJC50cmlmbG93LmluZ2VzdGlvbi52MS5TZXJ2aWNlUXVhbGl0eRIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlIsoBCg5TZXJ2aWNlUXVhbGl0eRIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg8KB3NlcnZpY2UYAiABKAkSDQoFaXRlbXMYAyABKAQSFAoMZnV0dXJlX2l0ZW1zGAQgASgEEiYKA2xhZxgFIAEoCzIZLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxhZxIuCgdxdWFsaXR5GAYgASgLMh0udHJpZmxvdy5pbmdlc3Rpb24udjEuUXVhbGl0eSIUChJMaXN0VGVuYW50c1JlcXVlc3QijQEKE0xpc3RUZW5hbnRzUmVzcG9uc2USLQoHdGVuYW50cxgBIAMoCzIcLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlRlbmFudBIVCg1nbG9iYWxfbGltaXRzGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/gEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSNQoIcmVqZWN0ZWQYCCADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhQKDHJlY2VudF9ieXRlcxgPIAEoBCIZChdMaXN0RGVzdGluYXRpb25zUmVxdWVzdCKFAQoYTGlzdERlc3RpbmF0aW9uc1Jlc3BvbnNlEjcKDGRlc3RpbmF0aW9ucxgBIAMoCzIhLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkRlc3RpbmF0aW9uEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui0AIKC0Rlc3RpbmF0aW9uEgwKBG5hbWUYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIMCgRkb25lGAMgASgEEhUKDWJhY2tsb2dfaXRlbXMYBCABKAQSFQoNYmFja2xvZ19ieXRlcxgFIAEoBBIPCgdkcm9wcGVkGAYgASgEEg8KB3JldHJpZXMYByABKAQSMQoJZW5kcG9pbnRzGAggAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRW5kcG9pbnQSEwoLZG9uZV9iZWZvcmUYCSABKAQSEQoJZGVsaXZlcmVkGAogASgEEhAKCGZpbHRlcmVkGAsgASgEEhIKCmFnZ3JlZ2F0ZWQYDCABKAQSGAoQcm91dGVkX2Vsc2V3aGVyZRgNIAEoBBIOCgZjb3BpZWQYDiABKAQi+QIKCEVuZHBvaW50Eg8KB2FkZHJlc3MYASABKAkSEAoIcHJpb3JpdHkYAiABKAUSDwoHaGVhbHRoeRgDIAEoCBIzCgdicmVha2VyGAQgASgOMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuQnJlYWtlclN0YXRlEhEKCWluX2ZsaWdodBgFIAEoDRIMCgRzZW50GAYgASgEEg4KBmZhaWxlZBgHIAEoBBISCgpsYXN0X2Vycm9yGAggASgJEjAKDGNoYW5nZWRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIzChBiYXNlbGluZV9sYXRlbmN5GAsgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnBhcnRpdGlvbnMYDCABKA0SGAoQdG90YWxfcGFydGl0aW9ucxgNIAEoDSIbChlMaXN0UnVudGltZUNvbmZpZ3NSZXF1ZXN0IoUBChpMaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZRI1CghzZXR0aW5ncxgBIAMoCzIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJ1bnRpbWVDb25maWcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKwAQoNUnVudGltZUNvbmZpZxIMCgRuYW1lGAEgASgJEg4KBnNvdXJjZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEjEKDWFjdGl2YXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEi4KCmVycm9yX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhQKEkdldERhdGFGbG93UmVxdWVzdCKlAQoTR2V0RGF0YUZsb3dSZXNwb25zZRItCgVub2RlcxgBIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dOb2RlEi0KBWVkZ2VzGAIgAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VkZ2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJSCghGbG93Tm9kZRIKCgJpZBgBIAEoCRIsCgRyb2xlGAIgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1JvbGUSDAoEbmFtZRgDIAEoCSLcAgoIRmxvd0VkZ2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIsCgR0eXBlGAMgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1R5cGUSNgoJdHJhbnNmb3JtGAQgASgOMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1RyYW5zZm9ybRIwCgZlZmZlY3QYBSABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RWZmZWN0EjYKCWRpcmVjdGlvbhgGIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dEaXJlY3Rpb24SGAoQaXRlbXNfcGVyX3NlY29uZBgHIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAggASgBEg0KBWl0ZW1zGAkgASgEEg0KBWJ5dGVzGAogASgEEhQKDGNsdXN0ZXJfd2lkZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK7AQoHUmVjZWlwdBIQCghpbnN0YW5jZRgBIAEoCRIOCgZzdHJlYW0YAiABKAkSEAoIc2VxdWVuY2UYAyABKAQSKgoGc2lnbmFsGAQgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZkaWdlc3QYBSABKAwSLQoJc2lnbl90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglzaWduYXR1cmUYBiABKAwiQQoOQ29tcGFyZVJlcXVlc3QSLwoIcmVjZWlwdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0IkMKD0NvbXBhcmVSZXNwb25zZRIwCgljb25mbGljdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLxCAoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSmwEKEkxpc3RSdW50aW1lQ29uZmlncxIvLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RSdW50aW1lQ29uZmlnc1JlcXVlc3QaMC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0czJsChJBdHRlc3RhdGlvblNlcnZpY2USVgoHQ29tcGFyZRIkLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvbXBhcmVSZXF1ZXN0GiUudHJpZmxvdy5pbmdlc3Rpb24udjEuQ29tcGFyZVJlc3BvbnNlQuMBChhjb20udHJpZmxvdy5pbmdlc3Rpb24udjFCDkluZ2VzdGlvblByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2luZ2VzdGlvbi92MTtpbmdlc3Rpb252MaICA1RJWKoCFFRyaWZsb3cuSW5nZXN0aW9uLlYxygIUVHJpZmxvd1xJbmdlc3Rpb25cVjHiAiBUcmlmbG93XEluZ2VzdGlvblxWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkluZ2VzdGlvbjo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
- * Coverage says how much of an installation an answer is about. Answers of a single collector have none.
+ * Coverage reports which ingestion instances contributed to a merged response. It is unset for a
+ * single instance.
  *
  * @generated from message triflow.ingestion.v1.Coverage
  */
 export type Coverage = Message<"triflow.ingestion.v1.Coverage"> & {
   /**
-   * How many collectors there are.
+   * Total number of instances.
    *
-   * @generated from field: uint32 collectors = 1;
+   * @generated from field: uint32 instances = 1;
    */
-  collectors: number;
+  instances: number;
 
   /**
-   * Addresses of those that did not answer in time. What they know is missing.
+   * Addresses of instances that did not respond in time.
    *
-   * @generated from field: repeated string silent = 2;
+   * @generated from field: repeated string unreachable = 2;
    */
-  silent: string[];
+  unreachable: string[];
 };
 
 /**
@@ -77,11 +78,11 @@ export type GetLedgerResponse = Message<"triflow.ingestion.v1.GetLedgerResponse"
   signals: SignalLedger[];
 
   /**
-   * Requests refused since start that named no signal, by reason: they came to a path or a method that is none of OTLP.
+   * Requests to an unknown path or method, by rejection reason.
    *
-   * @generated from field: repeated triflow.ingestion.v1.RefusedCount refused = 2;
+   * @generated from field: repeated triflow.ingestion.v1.RejectedCount rejected = 2;
    */
-  refused: RefusedCount[];
+  rejected: RejectedCount[];
 
   /**
    * @generated from field: triflow.ingestion.v1.Coverage coverage = 15;
@@ -97,7 +98,8 @@ export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE_
   messageDesc(file_triflow_ingestion_v1_ingestion, 2);
 
 /**
- * SignalLedger counts the items (spans, records, points) of one signal. accepted = handed on + backlog.
+ * SignalLedger counts the items (spans, records or points) of one signal. accepted = dispatched +
+ * backlog.
  *
  * @generated from message triflow.ingestion.v1.SignalLedger
  */
@@ -110,49 +112,49 @@ export type SignalLedger = Message<"triflow.ingestion.v1.SignalLedger"> & {
   signal: Signal;
 
   /**
-   * Items that are durable and were acknowledged, or were about to be when the process last ended.
+   * Items written durably to the WAL.
    *
    * @generated from field: uint64 accepted = 2;
    */
   accepted: bigint;
 
   /**
-   * Items that the owning service has confirmed as done.
+   * Items acknowledged by the consumer.
    *
    * @generated from field: uint64 done = 3;
    */
   done: bigint;
 
   /**
-   * Items that were not yet handed to the owning service.
+   * Items not yet dispatched to the consumer.
    *
    * @generated from field: uint64 backlog = 4;
    */
   backlog: bigint;
 
   /**
-   * Items refused since start, by reason.
+   * Items rejected since startup, by reason.
    *
-   * @generated from field: repeated triflow.ingestion.v1.RefusedCount refused = 5;
+   * @generated from field: repeated triflow.ingestion.v1.RejectedCount rejected = 5;
    */
-  refused: RefusedCount[];
+  rejected: RejectedCount[];
 
   /**
-   * Export requests served since start, refused ones included.
+   * Export requests served since startup, rejected ones included.
    *
    * @generated from field: uint64 requests = 6;
    */
   requests: bigint;
 
   /**
-   * Bytes of the log on disk.
+   * WAL size on disk.
    *
    * @generated from field: uint64 wal_bytes = 7;
    */
   walBytes: bigint;
 
   /**
-   * Items lost to damage of the log since start, as far as the neighbours of the damage tell.
+   * Items lost to WAL corruption since startup, estimated from the adjacent records.
    *
    * @generated from field: uint64 lost = 8;
    */
@@ -167,22 +169,22 @@ export const SignalLedgerSchema: GenMessage<SignalLedger> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 3);
 
 /**
- * RefusedCount is a number of items refused for one reason.
+ * RejectedCount is a number of items rejected for one reason.
  *
- * @generated from message triflow.ingestion.v1.RefusedCount
+ * @generated from message triflow.ingestion.v1.RejectedCount
  */
-export type RefusedCount = Message<"triflow.ingestion.v1.RefusedCount"> & {
+export type RejectedCount = Message<"triflow.ingestion.v1.RejectedCount"> & {
   /**
-   * A word of a closed set. For one item: trace_id, span_id, parent_id, utf8, depth, count, buckets, value. For a
-   * request: malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline, canceled,
-   * unauthenticated, forbidden, internal.
+   * For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
+   * malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
+   * canceled, unauthenticated, forbidden or internal.
    *
    * @generated from field: string reason = 1;
    */
   reason: string;
 
   /**
-   * Items refused; a request that cannot be read counts as one.
+   * Items rejected; a request that cannot be read counts as one.
    *
    * @generated from field: uint64 items = 2;
    */
@@ -190,48 +192,48 @@ export type RefusedCount = Message<"triflow.ingestion.v1.RefusedCount"> & {
 };
 
 /**
- * Describes the message triflow.ingestion.v1.RefusedCount.
- * Use `create(RefusedCountSchema)` to create a new message.
+ * Describes the message triflow.ingestion.v1.RejectedCount.
+ * Use `create(RejectedCountSchema)` to create a new message.
  */
-export const RefusedCountSchema: GenMessage<RefusedCount> = /*@__PURE__*/
+export const RejectedCountSchema: GenMessage<RejectedCount> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 4);
 
 /**
- * ListSendersRequest selects rows.
+ * ListSendersRequest filters senders.
  *
  * @generated from message triflow.ingestion.v1.ListSendersRequest
  */
 export type ListSendersRequest = Message<"triflow.ingestion.v1.ListSendersRequest"> & {
   /**
-   * Only this signal; unspecified for all.
+   * Filter by signal. UNSPECIFIED matches all.
    *
    * @generated from field: triflow.handoff.v1.Signal signal = 1;
    */
   signal: Signal;
 
   /**
-   * Only this tenant; empty for all.
+   * Filter by tenant. Empty matches all.
    *
    * @generated from field: string tenant = 2;
    */
   tenant: string;
 
   /**
-   * Only this service; empty for all.
+   * Filter by service. Empty matches all.
    *
    * @generated from field: string service = 3;
    */
   service: string;
 
   /**
-   * Rows of a page, 1 to 1000; 100 if 0.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 4;
    */
   pageSize: number;
 
   /**
-   * From next_page_token of the page before.
+   * The previous response's next_page_token.
    *
    * @generated from field: string page_token = 5;
    */
@@ -246,7 +248,7 @@ export const ListSendersRequestSchema: GenMessage<ListSendersRequest> = /*@__PUR
   messageDesc(file_triflow_ingestion_v1_ingestion, 5);
 
 /**
- * ListSendersResponse is a page.
+ * ListSendersResponse is a page of results.
  *
  * @generated from message triflow.ingestion.v1.ListSendersResponse
  */
@@ -264,11 +266,11 @@ export type ListSendersResponse = Message<"triflow.ingestion.v1.ListSendersRespo
   nextPageToken: string;
 
   /**
-   * Rows that were forgotten since start, because there were too many.
+   * Senders evicted since startup because the list was full.
    *
-   * @generated from field: uint64 forgotten = 3;
+   * @generated from field: uint64 evicted = 3;
    */
-  forgotten: bigint;
+  evicted: bigint;
 
   /**
    * @generated from field: triflow.ingestion.v1.Coverage coverage = 15;
@@ -300,15 +302,16 @@ export type Sender = Message<"triflow.ingestion.v1.Sender"> & {
   tenant: string;
 
   /**
-   * service.name, or unknown_service; that is also who sends requests that are refused before they are read.
+   * The service.name. It is unknown_service if missing or if the request was rejected before
+   * parsing.
    *
    * @generated from field: string service = 3;
    */
   service: string;
 
   /**
-   * telemetry.sdk.language, telemetry.sdk.name and telemetry.sdk.version, parted by a space; empty if it does not say.
-   * Of requests that are refused before they are read, the User-Agent.
+   * telemetry.sdk.language, telemetry.sdk.name and telemetry.sdk.version, separated by spaces. For
+   * requests rejected before parsing, the User-Agent.
    *
    * @generated from field: string sdk = 4;
    */
@@ -351,19 +354,19 @@ export type Sender = Message<"triflow.ingestion.v1.Sender"> & {
   accepted: bigint;
 
   /**
-   * @generated from field: repeated triflow.ingestion.v1.RefusedCount refused = 11;
+   * @generated from field: repeated triflow.ingestion.v1.RejectedCount rejected = 11;
    */
-  refused: RefusedCount[];
+  rejected: RejectedCount[];
 
   /**
-   * The latest item or request that was refused.
+   * The latest item or request that was rejected.
    *
-   * @generated from field: triflow.ingestion.v1.RefusedItem sample = 12;
+   * @generated from field: triflow.ingestion.v1.RejectedItem sample = 12;
    */
-  sample?: RefusedItem | undefined;
+  sample?: RejectedItem | undefined;
 
   /**
-   * Event time to arrival, over the last minutes.
+   * Recent delay from event time to arrival.
    *
    * @generated from field: triflow.ingestion.v1.Lag lag = 13;
    */
@@ -375,11 +378,11 @@ export type Sender = Message<"triflow.ingestion.v1.Sender"> & {
   quality?: Quality | undefined;
 
   /**
-   * Items accepted whose time was still to come: the sender's clock is ahead of the one here.
+   * Accepted items with a future timestamp, which indicates that the sender's clock is ahead.
    *
-   * @generated from field: uint64 ahead = 15;
+   * @generated from field: uint64 future_items = 15;
    */
-  ahead: bigint;
+  futureItems: bigint;
 };
 
 /**
@@ -390,11 +393,11 @@ export const SenderSchema: GenMessage<Sender> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 7);
 
 /**
- * RefusedItem shows why something was refused.
+ * RejectedItem is an example of a rejection.
  *
- * @generated from message triflow.ingestion.v1.RefusedItem
+ * @generated from message triflow.ingestion.v1.RejectedItem
  */
-export type RefusedItem = Message<"triflow.ingestion.v1.RefusedItem"> & {
+export type RejectedItem = Message<"triflow.ingestion.v1.RejectedItem"> & {
   /**
    * @generated from field: google.protobuf.Timestamp time = 1;
    */
@@ -406,21 +409,21 @@ export type RefusedItem = Message<"triflow.ingestion.v1.RefusedItem"> & {
   reason: string;
 
   /**
-   * Path of the faulty field in the request.
+   * Path of the invalid field in the request.
    *
    * @generated from field: string path = 3;
    */
   path: string;
 
   /**
-   * What came and what is wanted.
+   * Error message with the actual and expected values.
    *
    * @generated from field: string text = 4;
    */
   text: string;
 
   /**
-   * The item in OTLP/JSON as far as it can be read, at most 4096 bytes.
+   * The parsable part of the item as OTLP/JSON, at most 4096 bytes.
    *
    * @generated from field: string item = 5;
    */
@@ -428,10 +431,10 @@ export type RefusedItem = Message<"triflow.ingestion.v1.RefusedItem"> & {
 };
 
 /**
- * Describes the message triflow.ingestion.v1.RefusedItem.
- * Use `create(RefusedItemSchema)` to create a new message.
+ * Describes the message triflow.ingestion.v1.RejectedItem.
+ * Use `create(RejectedItemSchema)` to create a new message.
  */
-export const RefusedItemSchema: GenMessage<RefusedItem> = /*@__PURE__*/
+export const RejectedItemSchema: GenMessage<RejectedItem> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 8);
 
 /**
@@ -451,7 +454,7 @@ export type Lag = Message<"triflow.ingestion.v1.Lag"> & {
   p99?: Duration | undefined;
 
   /**
-   * Items measured; 0 means that the quantiles say nothing.
+   * Sample size. The quantiles are undefined if it is 0.
    *
    * @generated from field: uint64 items = 3;
    */
@@ -466,37 +469,37 @@ export const LagSchema: GenMessage<Lag> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 9);
 
 /**
- * Quality are the four figures of a sender or a service. A figure that nothing is known of is absent.
+ * Quality holds the data quality measures of a sender or service. Unknown measures are unset.
  *
  * @generated from message triflow.ingestion.v1.Quality
  */
 export type Quality = Message<"triflow.ingestion.v1.Quality"> & {
   /**
-   * Share that is there, 0 to 1: of the spans, if the sender's SDK numbers them; else of the traces that its service took part
-   * in, those without missing spans. Of logs and metrics that nobody numbers it is not known.
+   * Fraction of spans received, if the SDK adds sequence numbers; otherwise the fraction of the
+   * service's traces without missing spans. Unknown for logs and metrics without sequence numbers.
    *
    * @generated from field: optional double completeness = 1;
    */
   completeness?: number | undefined;
 
   /**
-   * Share of items without a validation fault or an impossible value, 0 to 1.
+   * Fraction of items without validation errors or impossible values, 0 to 1.
    *
    * @generated from field: optional double accuracy = 2;
    */
   accuracy?: number | undefined;
 
   /**
-   * Median of event time to done at the receiving service, in seconds.
+   * Median delay from event time to acknowledgement by the consumer.
    *
    * @generated from field: optional double timeliness_seconds = 3;
    */
   timelinessSeconds?: number | undefined;
 
   /**
-   * Share that nothing contradicts, 0 to 1: of the batches that the sender's SDK numbers, neither another collector nor a
-   * repetition; else of the traces that its service took part in, neither another copy of a span nor the decision, by having
-   * come before them. Of logs and metrics that nobody numbers it is not known.
+   * Fraction of batches without a conflicting copy, if the SDK adds sequence numbers; otherwise the
+   * fraction of the service's traces without conflicting or late spans. Unknown for logs and
+   * metrics without sequence numbers.
    *
    * @generated from field: optional double consistency = 4;
    */
@@ -517,14 +520,14 @@ export const QualitySchema: GenMessage<Quality> = /*@__PURE__*/
  */
 export type ListQualityRequest = Message<"triflow.ingestion.v1.ListQualityRequest"> & {
   /**
-   * Only this signal; unspecified for all.
+   * Filter by signal. UNSPECIFIED matches all.
    *
    * @generated from field: triflow.handoff.v1.Signal signal = 1;
    */
   signal: Signal;
 
   /**
-   * Only this service; empty for all.
+   * Filter by service. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
@@ -539,7 +542,7 @@ export const ListQualityRequestSchema: GenMessage<ListQualityRequest> = /*@__PUR
   messageDesc(file_triflow_ingestion_v1_ingestion, 11);
 
 /**
- * ListQualityResponse has a row for each service and signal.
+ * ListQualityResponse has one entry per service and signal.
  *
  * @generated from message triflow.ingestion.v1.ListQualityResponse
  */
@@ -563,7 +566,7 @@ export const ListQualityResponseSchema: GenMessage<ListQualityResponse> = /*@__P
   messageDesc(file_triflow_ingestion_v1_ingestion, 12);
 
 /**
- * ServiceQuality is how good one signal of a service is, over all of its senders.
+ * ServiceQuality is the data quality of one signal across all senders of a service.
  *
  * @generated from message triflow.ingestion.v1.ServiceQuality
  */
@@ -579,16 +582,16 @@ export type ServiceQuality = Message<"triflow.ingestion.v1.ServiceQuality"> & {
   service: string;
 
   /**
-   * Items that came, refused ones included, and those accepted whose time was still to come.
+   * Received items, including rejected ones, and accepted items with a future timestamp.
    *
    * @generated from field: uint64 items = 3;
    */
   items: bigint;
 
   /**
-   * @generated from field: uint64 ahead = 4;
+   * @generated from field: uint64 future_items = 4;
    */
-  ahead: bigint;
+  futureItems: bigint;
 
   /**
    * @generated from field: triflow.ingestion.v1.Lag lag = 5;
@@ -624,7 +627,7 @@ export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PUR
   messageDesc(file_triflow_ingestion_v1_ingestion, 14);
 
 /**
- * ListTenantsResponse has every tenant that is known.
+ * ListTenantsResponse lists all known tenants.
  *
  * @generated from message triflow.ingestion.v1.ListTenantsResponse
  */
@@ -635,11 +638,11 @@ export type ListTenantsResponse = Message<"triflow.ingestion.v1.ListTenantsRespo
   tenants: Tenant[];
 
   /**
-   * Whether the rates are limits of all collectors together; else each one holds a tenant to them by itself.
+   * Whether rate limits apply across all instances rather than to each instance.
    *
-   * @generated from field: bool together = 2;
+   * @generated from field: bool global_limits = 2;
    */
-  together: boolean;
+  globalLimits: boolean;
 
   /**
    * @generated from field: triflow.ingestion.v1.Coverage coverage = 15;
@@ -655,7 +658,7 @@ export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__P
   messageDesc(file_triflow_ingestion_v1_ingestion, 15);
 
 /**
- * Tenant is who is accounted for together.
+ * Tenant holds the limits and usage of one tenant.
  *
  * @generated from message triflow.ingestion.v1.Tenant
  */
@@ -666,7 +669,7 @@ export type Tenant = Message<"triflow.ingestion.v1.Tenant"> & {
   name: string;
 
   /**
-   * Limits; 0 is none.
+   * Rate limits. 0 means unlimited.
    *
    * @generated from field: double requests_per_second = 2;
    */
@@ -683,7 +686,7 @@ export type Tenant = Message<"triflow.ingestion.v1.Tenant"> & {
   bytesPerSecond: number;
 
   /**
-   * Bytes of its requests that are being served, and the most that it may hold when others want room too.
+   * Bytes of requests in flight, and the tenant's fair share under contention.
    *
    * @generated from field: uint64 in_flight_bytes = 5;
    */
@@ -700,12 +703,12 @@ export type Tenant = Message<"triflow.ingestion.v1.Tenant"> & {
   accepted: bigint;
 
   /**
-   * @generated from field: repeated triflow.ingestion.v1.RefusedCount refused = 8;
+   * @generated from field: repeated triflow.ingestion.v1.RejectedCount rejected = 8;
    */
-  refused: RefusedCount[];
+  rejected: RejectedCount[];
 
   /**
-   * Bytes of the log that it took in the last 5 to 10 s; the list is in their order.
+   * Bytes written to the WAL in the last 5 to 10 s. Tenants are sorted by this field.
    *
    * @generated from field: uint64 recent_bytes = 15;
    */
@@ -735,7 +738,7 @@ export const ListDestinationsRequestSchema: GenMessage<ListDestinationsRequest> 
   messageDesc(file_triflow_ingestion_v1_ingestion, 17);
 
 /**
- * ListDestinationsResponse has the owning services first.
+ * ListDestinationsResponse lists Triflow's own services first, then external backends.
  *
  * @generated from message triflow.ingestion.v1.ListDestinationsResponse
  */
@@ -759,9 +762,10 @@ export const ListDestinationsResponseSchema: GenMessage<ListDestinationsResponse
   messageDesc(file_triflow_ingestion_v1_ingestion, 18);
 
 /**
- * Destination is where a signal goes. Of the items that ingestion accepted, over the life of its log,
- * accepted = done + behind_items. What became of those that are done since start, each once:
- * done - done_before + copied = delivered + filtered + aggregated + elsewhere + dropped.
+ * Destination reports the delivery of one signal to one consumer or backend.
+ *
+ * Over the WAL's lifetime: accepted = done + backlog_items. Since startup: done - done_before +
+ * copied = delivered + filtered + aggregated + routed_elsewhere + dropped.
  *
  * @generated from message triflow.ingestion.v1.Destination
  */
@@ -777,25 +781,25 @@ export type Destination = Message<"triflow.ingestion.v1.Destination"> & {
   signal: Signal;
 
   /**
-   * Items that nothing more is to be done for, and items, with the bytes of their requests, that are still to come to it.
+   * Fully processed items, and the items and request bytes still to be processed.
    *
    * @generated from field: uint64 done = 3;
    */
   done: bigint;
 
   /**
-   * @generated from field: uint64 behind_items = 4;
+   * @generated from field: uint64 backlog_items = 4;
    */
-  behindItems: bigint;
+  backlogItems: bigint;
 
   /**
-   * @generated from field: uint64 behind_bytes = 5;
+   * @generated from field: uint64 backlog_bytes = 5;
    */
-  behindBytes: bigint;
+  backlogBytes: bigint;
 
   /**
-   * Items that it never got, though they were led to it, or were to go through a mask first: refused, passed over because it
-   * was too far behind, over a bound of a pipeline, or damaged on disk.
+   * Items routed here but not delivered, because of rejection, excessive backlog, a pipeline limit
+   * or disk corruption. Includes items that could not be masked.
    *
    * @generated from field: uint64 dropped = 6;
    */
@@ -819,35 +823,35 @@ export type Destination = Message<"triflow.ingestion.v1.Destination"> & {
   doneBefore: bigint;
 
   /**
-   * Items that it has acknowledged.
+   * Items acknowledged by the destination.
    *
    * @generated from field: uint64 delivered = 10;
    */
   delivered: bigint;
 
   /**
-   * Items that a filter dropped on the way.
+   * Items dropped by a filter stage.
    *
    * @generated from field: uint64 filtered = 11;
    */
   filtered: bigint;
 
   /**
-   * Items that an aggregate made part of others.
+   * Items merged into others by an aggregate stage.
    *
    * @generated from field: uint64 aggregated = 12;
    */
   aggregated: bigint;
 
   /**
-   * Items that pipelines led to other destinations only.
+   * Items routed only to other destinations.
    *
-   * @generated from field: uint64 elsewhere = 13;
+   * @generated from field: uint64 routed_elsewhere = 13;
    */
-  elsewhere: bigint;
+  routedElsewhere: bigint;
 
   /**
-   * Times that an item was led to it beyond the first, by several routes.
+   * Extra copies created when several routes lead to this destination.
    *
    * @generated from field: uint64 copied = 14;
    */
@@ -910,37 +914,37 @@ export type Endpoint = Message<"triflow.ingestion.v1.Endpoint"> & {
   lastError: string;
 
   /**
-   * When healthy changed last.
+   * When the health status last changed.
    *
    * @generated from field: google.protobuf.Timestamp changed_time = 9;
    */
   changedTime?: Timestamp | undefined;
 
   /**
-   * Median time of the latest answers, and what it was before; unset while that is not known. Three times as long, and longer than
-   * nearly all answers were, is a fault of timing.
+   * Recent and baseline median latency, if known. A timing fault is reported when latency is three
+   * times the baseline and above nearly all baseline samples.
    *
    * @generated from field: google.protobuf.Duration latency = 10;
    */
   latency?: Duration | undefined;
 
   /**
-   * @generated from field: google.protobuf.Duration usual_latency = 11;
+   * @generated from field: google.protobuf.Duration baseline_latency = 11;
    */
-  usualLatency?: Duration | undefined;
+  baselineLatency?: Duration | undefined;
 
   /**
-   * Of a process of our own services: how many of the shares of the log go there now, of all that there are. What goes to one that
-   * is alone is not divided, and counts as all.
+   * For a replica of a Triflow service, the number of WAL partitions assigned to it and the total.
+   * A single replica is assigned all partitions.
    *
-   * @generated from field: uint32 shares = 12;
+   * @generated from field: uint32 partitions = 12;
    */
-  shares: number;
+  partitions: number;
 
   /**
-   * @generated from field: uint32 all_shares = 13;
+   * @generated from field: uint32 total_partitions = 13;
    */
-  allShares: number;
+  totalPartitions: number;
 };
 
 /**
@@ -951,30 +955,31 @@ export const EndpointSchema: GenMessage<Endpoint> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 20);
 
 /**
- * ListLiveSettingsRequest has no fields.
+ * ListRuntimeConfigsRequest has no fields.
  *
- * @generated from message triflow.ingestion.v1.ListLiveSettingsRequest
+ * @generated from message triflow.ingestion.v1.ListRuntimeConfigsRequest
  */
-export type ListLiveSettingsRequest = Message<"triflow.ingestion.v1.ListLiveSettingsRequest"> & {
+export type ListRuntimeConfigsRequest = Message<"triflow.ingestion.v1.ListRuntimeConfigsRequest"> & {
 };
 
 /**
- * Describes the message triflow.ingestion.v1.ListLiveSettingsRequest.
- * Use `create(ListLiveSettingsRequestSchema)` to create a new message.
+ * Describes the message triflow.ingestion.v1.ListRuntimeConfigsRequest.
+ * Use `create(ListRuntimeConfigsRequestSchema)` to create a new message.
  */
-export const ListLiveSettingsRequestSchema: GenMessage<ListLiveSettingsRequest> = /*@__PURE__*/
+export const ListRuntimeConfigsRequestSchema: GenMessage<ListRuntimeConfigsRequest> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 21);
 
 /**
- * ListLiveSettingsResponse has one entry for each setting that is configured; of several collectors, one for each state that it is in.
+ * ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
+ * instances disagree.
  *
- * @generated from message triflow.ingestion.v1.ListLiveSettingsResponse
+ * @generated from message triflow.ingestion.v1.ListRuntimeConfigsResponse
  */
-export type ListLiveSettingsResponse = Message<"triflow.ingestion.v1.ListLiveSettingsResponse"> & {
+export type ListRuntimeConfigsResponse = Message<"triflow.ingestion.v1.ListRuntimeConfigsResponse"> & {
   /**
-   * @generated from field: repeated triflow.ingestion.v1.LiveSetting settings = 1;
+   * @generated from field: repeated triflow.ingestion.v1.RuntimeConfig settings = 1;
    */
-  settings: LiveSetting[];
+  settings: RuntimeConfig[];
 
   /**
    * @generated from field: triflow.ingestion.v1.Coverage coverage = 15;
@@ -983,18 +988,18 @@ export type ListLiveSettingsResponse = Message<"triflow.ingestion.v1.ListLiveSet
 };
 
 /**
- * Describes the message triflow.ingestion.v1.ListLiveSettingsResponse.
- * Use `create(ListLiveSettingsResponseSchema)` to create a new message.
+ * Describes the message triflow.ingestion.v1.ListRuntimeConfigsResponse.
+ * Use `create(ListRuntimeConfigsResponseSchema)` to create a new message.
  */
-export const ListLiveSettingsResponseSchema: GenMessage<ListLiveSettingsResponse> = /*@__PURE__*/
+export const ListRuntimeConfigsResponseSchema: GenMessage<ListRuntimeConfigsResponse> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 22);
 
 /**
- * LiveSetting is a text that may change while the service runs.
+ * RuntimeConfig is the status of a configuration that can be reloaded without a restart.
  *
- * @generated from message triflow.ingestion.v1.LiveSetting
+ * @generated from message triflow.ingestion.v1.RuntimeConfig
  */
-export type LiveSetting = Message<"triflow.ingestion.v1.LiveSetting"> & {
+export type RuntimeConfig = Message<"triflow.ingestion.v1.RuntimeConfig"> & {
   /**
    * ingestion.limits or ingestion.routes.
    *
@@ -1003,47 +1008,47 @@ export type LiveSetting = Message<"triflow.ingestion.v1.LiveSetting"> & {
   name: string;
 
   /**
-   * The file that it is in, or document:NAME.
+   * A file path or document:NAME.
    *
    * @generated from field: string source = 2;
    */
   source: string;
 
   /**
-   * That of the text in force: the number of the version of a document; of a file the first 12 hexadecimal digits of its SHA-256. Empty
-   * before the first is known; until then telemetry is taken in, and not handed on if this is ingestion.routes.
+   * Active version: the document version, or the first 12 hex digits of the file's SHA-256. Empty
+   * until first loaded. Until ingestion.routes is loaded, telemetry is accepted but not dispatched.
    *
    * @generated from field: string version = 3;
    */
   version: string;
 
   /**
-   * Since when it is in force; that of the start if it has not changed.
+   * When this version became active, or the startup time if it has not changed.
    *
-   * @generated from field: google.protobuf.Timestamp in_force_time = 4;
+   * @generated from field: google.protobuf.Timestamp activate_time = 4;
    */
-  inForceTime?: Timestamp | undefined;
+  activateTime?: Timestamp | undefined;
 
   /**
-   * Why the text that is there now is not in force: each fault with its path and what is wanted, at most 16 KiB. Empty if it is.
+   * Validation errors that prevent the latest version from being activated, at most 16 KiB.
    *
-   * @generated from field: string fault = 5;
+   * @generated from field: string error = 5;
    */
-  fault: string;
+  error: string;
 
   /**
-   * Since when that is so.
+   * When the error first occurred.
    *
-   * @generated from field: google.protobuf.Timestamp fault_time = 6;
+   * @generated from field: google.protobuf.Timestamp error_time = 6;
    */
-  faultTime?: Timestamp | undefined;
+  errorTime?: Timestamp | undefined;
 };
 
 /**
- * Describes the message triflow.ingestion.v1.LiveSetting.
- * Use `create(LiveSettingSchema)` to create a new message.
+ * Describes the message triflow.ingestion.v1.RuntimeConfig.
+ * Use `create(RuntimeConfigSchema)` to create a new message.
  */
-export const LiveSettingSchema: GenMessage<LiveSetting> = /*@__PURE__*/
+export const RuntimeConfigSchema: GenMessage<RuntimeConfig> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 23);
 
 /**
@@ -1062,7 +1067,7 @@ export const GetDataFlowRequestSchema: GenMessage<GetDataFlowRequest> = /*@__PUR
   messageDesc(file_triflow_ingestion_v1_ingestion, 24);
 
 /**
- * GetDataFlowResponse is the graph DF = (V, E, T, F).
+ * GetDataFlowResponse is the data flow graph.
  *
  * @generated from message triflow.ingestion.v1.GetDataFlowResponse
  */
@@ -1109,7 +1114,7 @@ export type FlowNode = Message<"triflow.ingestion.v1.FlowNode"> & {
   role: FlowRole;
 
   /**
-   * What a person calls it.
+   * Display name.
    *
    * @generated from field: string name = 3;
    */
@@ -1124,7 +1129,7 @@ export const FlowNodeSchema: GenMessage<FlowNode> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 26);
 
 /**
- * FlowEdge is telemetry of one type on its way from one node to another.
+ * FlowEdge is a flow of one telemetry type between two nodes.
  *
  * @generated from message triflow.ingestion.v1.FlowEdge
  */
@@ -1150,7 +1155,7 @@ export type FlowEdge = Message<"triflow.ingestion.v1.FlowEdge"> & {
   transform: FlowTransform;
 
   /**
-   * Whether what comes out can be more, less or the same as what went in.
+   * Whether the transform preserves, removes or adds information.
    *
    * @generated from field: triflow.ingestion.v1.FlowEffect effect = 5;
    */
@@ -1167,34 +1172,34 @@ export type FlowEdge = Message<"triflow.ingestion.v1.FlowEdge"> & {
   itemsPerSecond: number;
 
   /**
-   * Bytes of OTLP in protobuf: of whole requests where no pipeline is; on an edge to or from a stage of a pipeline those of
-   * the items alone, without the resource, scope and metric that they share. Of receipts between collectors it is 0.
+   * OTLP protobuf bytes. Edges of a pipeline stage count only the items, excluding their shared
+   * resource, scope and metric; other edges count entire requests. 0 for attestation receipts.
    *
    * @generated from field: double bytes_per_second = 8;
    */
   bytesPerSecond: number;
 
   /**
-   * Items since start, and behind assembly over the life of its store. An item counts once, however often it has to be pushed. Of
-   * configuration: how often it was told by remote sampling, and how many agents have it by OpAMP.
+   * Items since startup, excluding retries. Edges downstream of assembly count over the lifetime of
+   * its store. Configuration edges count remote sampling responses or OpAMP agents.
    *
    * @generated from field: uint64 items = 9;
    */
   items: bigint;
 
   /**
-   * Bytes since start, as in bytes_per_second.
+   * Bytes since startup, as in bytes_per_second.
    *
    * @generated from field: uint64 bytes = 10;
    */
   bytes: bigint;
 
   /**
-   * Whether every collector that tells of it has the whole counts, as of what assembly and sampling tell, and not those of its part.
+   * Whether the counts cover the entire cluster and must not be summed across instances.
    *
-   * @generated from field: bool whole = 15;
+   * @generated from field: bool cluster_wide = 15;
    */
-  whole: boolean;
+  clusterWide: boolean;
 };
 
 /**
@@ -1211,21 +1216,21 @@ export const FlowEdgeSchema: GenMessage<FlowEdge> = /*@__PURE__*/
  */
 export type ListFaultsRequest = Message<"triflow.ingestion.v1.ListFaultsRequest"> & {
   /**
-   * Only this class; unspecified for all.
+   * Filter by class. UNSPECIFIED matches all.
    *
    * @generated from field: triflow.ingestion.v1.FaultClass class = 1;
    */
   class: FaultClass;
 
   /**
-   * Rows of a page, 1 to 1000; 100 if 0.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 2;
    */
   pageSize: number;
 
   /**
-   * From next_page_token of the page before.
+   * The previous response's next_page_token.
    *
    * @generated from field: string page_token = 3;
    */
@@ -1240,7 +1245,7 @@ export const ListFaultsRequestSchema: GenMessage<ListFaultsRequest> = /*@__PURE_
   messageDesc(file_triflow_ingestion_v1_ingestion, 28);
 
 /**
- * ListFaultsResponse is a page.
+ * ListFaultsResponse is a page of results.
  *
  * @generated from message triflow.ingestion.v1.ListFaultsResponse
  */
@@ -1271,7 +1276,7 @@ export const ListFaultsResponseSchema: GenMessage<ListFaultsResponse> = /*@__PUR
   messageDesc(file_triflow_ingestion_v1_ingestion, 29);
 
 /**
- * Fault is what one detector found about one subject; it is found again as long as it lasts.
+ * Fault aggregates the detections of one kind of fault for one subject.
  *
  * @generated from message triflow.ingestion.v1.Fault
  */
@@ -1282,14 +1287,15 @@ export type Fault = Message<"triflow.ingestion.v1.Fault"> & {
   class: FaultClass;
 
   /**
-   * A word of a closed set: unreachable, gap, duplicate, reordering, slow, clock, validation, digest, refused, contradiction.
+   * One of unreachable, gap, duplicate, reordering, slow, clock, validation, digest, rejected,
+   * contradiction.
    *
    * @generated from field: string kind = 2;
    */
   kind: string;
 
   /**
-   * The sender, destination or collector that it is about.
+   * The affected sender, destination or instance.
    *
    * @generated from field: string subject = 3;
    */
@@ -1311,7 +1317,7 @@ export type Fault = Message<"triflow.ingestion.v1.Fault"> & {
   lastTime?: Timestamp | undefined;
 
   /**
-   * How often it was found, and how many items that cost.
+   * Number of detections and of affected items.
    *
    * @generated from field: uint64 count = 7;
    */
@@ -1323,7 +1329,7 @@ export type Fault = Message<"triflow.ingestion.v1.Fault"> & {
   items: bigint;
 
   /**
-   * The latest of it, for a person.
+   * Description of the most recent detection.
    *
    * @generated from field: string text = 9;
    */
@@ -1338,21 +1344,22 @@ export const FaultSchema: GenMessage<Fault> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 30);
 
 /**
- * Receipt is a collector's word on a batch that it took in. Receipts are made of requests that are one batch of the SDK's
- * span processor and nothing else, in protobuf; the attributes triflow.sequence.* number it.
+ * Receipt is an ingestion instance's signed digest of a batch. Receipts are issued only for
+ * protobuf requests that contain exactly one batch from the Triflow SDK's span processor,
+ * identified by the triflow.sequence.* attributes.
  *
  * @generated from message triflow.ingestion.v1.Receipt
  */
 export type Receipt = Message<"triflow.ingestion.v1.Receipt"> & {
   /**
-   * Name of the collector that signs, 1 to 128 bytes.
+   * Name of the signing instance, 1 to 128 bytes.
    *
-   * @generated from field: string collector = 1;
+   * @generated from field: string instance = 1;
    */
-  collector: string;
+  instance: string;
 
   /**
-   * Who sent the batch: tenant/service/stream, 1 to 128 bytes.
+   * The batch's source as tenant/service/stream, 1 to 128 bytes.
    *
    * @generated from field: string stream = 2;
    */
@@ -1371,23 +1378,24 @@ export type Receipt = Message<"triflow.ingestion.v1.Receipt"> & {
   signal: Signal;
 
   /**
-   * SHA-256 of the request as it came, unpacked.
+   * SHA-256 of the decompressed request.
    *
    * @generated from field: bytes digest = 5;
    */
   digest: Uint8Array;
 
   /**
-   * When it was signed by the clock of the collector, later than all that it signed before. It is compared with no other
-   * collector's; what is much older than the latest of the same collector is passed over.
+   * Strictly increasing per signer and never compared between signers. Receipts much older than the
+   * signer's latest are ignored.
    *
    * @generated from field: google.protobuf.Timestamp sign_time = 7;
    */
   signTime?: Timestamp | undefined;
 
   /**
-   * Ed25519 over "triflow receipt v1" and the fields above in this order, each text and bytes with its length as 4 bytes
-   * before it, numbers as 8 bytes, the time as ns since 1970 in 8 bytes, all big endian.
+   * Ed25519 signature over "triflow receipt v1" followed by the fields above in order. Strings and
+   * bytes have a 4-byte length prefix; numbers and the time (Unix nanoseconds) take 8 bytes. All
+   * integers are big-endian.
    *
    * @generated from field: bytes signature = 6;
    */
@@ -1402,7 +1410,7 @@ export const ReceiptSchema: GenMessage<Receipt> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 31);
 
 /**
- * CompareRequest carries receipts.
+ * CompareRequest contains receipts.
  *
  * @generated from message triflow.ingestion.v1.CompareRequest
  */
@@ -1423,17 +1431,17 @@ export const CompareRequestSchema: GenMessage<CompareRequest> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 32);
 
 /**
- * CompareResponse tells what contradicts the receiver's own receipts.
+ * CompareResponse reports conflicts with the server's own receipts.
  *
  * @generated from message triflow.ingestion.v1.CompareResponse
  */
 export type CompareResponse = Message<"triflow.ingestion.v1.CompareResponse"> & {
   /**
-   * The receiver's receipts for the same batches with another digest.
+   * The server's receipts for the same batches, where the digest differs.
    *
-   * @generated from field: repeated triflow.ingestion.v1.Receipt contradictions = 1;
+   * @generated from field: repeated triflow.ingestion.v1.Receipt conflicts = 1;
    */
-  contradictions: Receipt[];
+  conflicts: Receipt[];
 };
 
 /**
@@ -1444,7 +1452,7 @@ export const CompareResponseSchema: GenMessage<CompareResponse> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 33);
 
 /**
- * BreakerState is where a circuit breaker stands.
+ * BreakerState is the state of a circuit breaker.
  *
  * @generated from enum triflow.ingestion.v1.BreakerState
  */
@@ -1455,14 +1463,14 @@ export enum BreakerState {
   UNSPECIFIED = 0,
 
   /**
-   * Calls go through.
+   * Calls are allowed.
    *
    * @generated from enum value: BREAKER_STATE_CLOSED = 1;
    */
   CLOSED = 1,
 
   /**
-   * Calls are not made.
+   * Calls are rejected.
    *
    * @generated from enum value: BREAKER_STATE_OPEN = 2;
    */
@@ -1516,7 +1524,7 @@ export const FlowRoleSchema: GenEnum<FlowRole> = /*@__PURE__*/
   enumDesc(file_triflow_ingestion_v1_ingestion, 1);
 
 /**
- * FlowType is what an edge carries.
+ * FlowType is the type of telemetry on an edge.
  *
  * @generated from enum triflow.ingestion.v1.FlowType
  */
@@ -1559,7 +1567,7 @@ export const FlowTypeSchema: GenEnum<FlowType> = /*@__PURE__*/
   enumDesc(file_triflow_ingestion_v1_ingestion, 2);
 
 /**
- * FlowTransform is what was done to the telemetry on an edge; unspecified is nothing.
+ * FlowTransform is the transform applied on an edge, or UNSPECIFIED if there is none.
  *
  * @generated from enum triflow.ingestion.v1.FlowTransform
  */
@@ -1635,7 +1643,7 @@ export const FlowEffectSchema: GenEnum<FlowEffect> = /*@__PURE__*/
   enumDesc(file_triflow_ingestion_v1_ingestion, 4);
 
 /**
- * FlowDirection tells the three ways apart.
+ * FlowDirection is the direction of an edge.
  *
  * @generated from enum triflow.ingestion.v1.FlowDirection
  */
@@ -1660,7 +1668,7 @@ export enum FlowDirection {
   REVERSE = 2,
 
   /**
-   * Collector to collector.
+   * Between ingestion instances.
    *
    * @generated from enum value: FLOW_DIRECTION_LATERAL = 3;
    */
@@ -1685,35 +1693,35 @@ export enum FaultClass {
   UNSPECIFIED = 0,
 
   /**
-   * A destination or collector does not answer any more.
+   * A destination or peer stopped responding.
    *
    * @generated from enum value: FAULT_CLASS_CRASH = 1;
    */
   CRASH = 1,
 
   /**
-   * Something is missing, came twice or out of order.
+   * Data was lost, duplicated or reordered.
    *
    * @generated from enum value: FAULT_CLASS_OMISSION = 2;
    */
   OMISSION = 2,
 
   /**
-   * An answer came too late.
+   * A response was late.
    *
    * @generated from enum value: FAULT_CLASS_TIMING = 3;
    */
   TIMING = 3,
 
   /**
-   * An answer or a batch is not what it should be.
+   * A response or batch was invalid.
    *
    * @generated from enum value: FAULT_CLASS_RESPONSE = 4;
    */
   RESPONSE = 4,
 
   /**
-   * Two collectors vouch for different things.
+   * Two instances signed different digests for the same batch.
    *
    * @generated from enum value: FAULT_CLASS_BYZANTINE = 5;
    */
@@ -1727,15 +1735,18 @@ export const FaultClassSchema: GenEnum<FaultClass> = /*@__PURE__*/
   enumDesc(file_triflow_ingestion_v1_ingestion, 6);
 
 /**
- * IngestionService reports on the front door. Counts are since start where nothing else is said. Where several collectors run, the
- * gateway asks all of them and gives one answer: counts and rates are added, rows of the same sender, service, tenant, destination
- * or fault are one, and a share, median or other quantile is the mean by items. What only some of them answered is given as well; coverage says so.
+ * IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+ *
+ * The gateway merges the responses of all instances. It sums counts and rates, combines entries
+ * with the same key, and averages ratios and quantiles weighted by item count. The coverage field
+ * identifies partial results.
  *
  * @generated from service triflow.ingestion.v1.IngestionService
  */
 export const IngestionService: GenService<{
   /**
-   * GetLedger gives the counts per signal. They are exact over restarts for what was accepted; refusals count since start.
+   * GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
+   * are counted since startup.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.GetLedger
    */
@@ -1745,8 +1756,9 @@ export const IngestionService: GenService<{
     output: typeof GetLedgerResponseSchema;
   },
   /**
-   * ListSenders tells who sends: one row per signal, tenant, service, SDK and address, the latest batch first. A bounded
-   * number of rows is kept; the row that was silent for longest goes first. Errors: INVALID_ARGUMENT for a bad page.
+   * ListSenders returns one entry per signal, tenant, service, SDK and address, most recently
+   * active first. The list is bounded and evicts the least recently active sender. Errors:
+   * INVALID_ARGUMENT for invalid pagination.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.ListSenders
    */
@@ -1756,8 +1768,8 @@ export const IngestionService: GenService<{
     output: typeof ListSendersResponseSchema;
   },
   /**
-   * ListQuality tells how good the telemetry of each service is, those with most items first, at most 1000 of them. The gauges
-   * triflow.ingestion.quality and triflow.ingestion.timeliness tell the same of the first 100.
+   * ListQuality returns data quality for up to 1000 services, highest volume first. The first 100
+   * are also exported as the gauges triflow.ingestion.quality and triflow.ingestion.timeliness.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.ListQuality
    */
@@ -1767,7 +1779,7 @@ export const IngestionService: GenService<{
     output: typeof ListQualityResponseSchema;
   },
   /**
-   * ListTenants tells each tenant's limits, what it uses and what was refused, the busiest first.
+   * ListTenants returns each tenant's limits, usage and rejections, busiest first.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.ListTenants
    */
@@ -1777,7 +1789,7 @@ export const IngestionService: GenService<{
     output: typeof ListTenantsResponseSchema;
   },
   /**
-   * ListDestinations tells where telemetry goes and how far each destination has come.
+   * ListDestinations returns the delivery progress of each destination.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.ListDestinations
    */
@@ -1787,9 +1799,9 @@ export const IngestionService: GenService<{
     output: typeof ListDestinationsResponseSchema;
   },
   /**
-   * GetDataFlow gives the graph of producers, stages and sinks with the rates of the last half to whole minute. What assembly and
-   * sampling tell of it (what is kept and dropped of traces, who is configured) is up to 10 s old, and left out while they are away.
-   * Pipelines count anew when they change.
+   * GetDataFlow returns the graph of producers, stages and sinks, with rates over the last 30 to 60
+   * s. Data from assembly and sampling is up to 10 s old and is omitted while they are unreachable.
+   * Pipeline counters reset when the pipeline changes.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.GetDataFlow
    */
@@ -1799,19 +1811,19 @@ export const IngestionService: GenService<{
     output: typeof GetDataFlowResponseSchema;
   },
   /**
-   * ListLiveSettings tells which version of each setting is in force that is followed while the service runs, and what is wrong with a
-   * newer one that could not be used.
+   * ListRuntimeConfigs returns the active version of each reloadable configuration and any reload
+   * error.
    *
-   * @generated from rpc triflow.ingestion.v1.IngestionService.ListLiveSettings
+   * @generated from rpc triflow.ingestion.v1.IngestionService.ListRuntimeConfigs
    */
-  listLiveSettings: {
+  listRuntimeConfigs: {
     methodKind: "unary";
-    input: typeof ListLiveSettingsRequestSchema;
-    output: typeof ListLiveSettingsResponseSchema;
+    input: typeof ListRuntimeConfigsRequestSchema;
+    output: typeof ListRuntimeConfigsResponseSchema;
   },
   /**
-   * ListFaults gives what the fault detectors found, the latest first. A bounded number is kept, the latest of each kind
-   * and subject. Errors: INVALID_ARGUMENT for a bad page.
+   * ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
+   * first. Errors: INVALID_ARGUMENT for invalid pagination.
    *
    * @generated from rpc triflow.ingestion.v1.IngestionService.ListFaults
    */
@@ -1824,18 +1836,18 @@ export const IngestionService: GenService<{
   serviceDesc(file_triflow_ingestion_v1_ingestion, 0);
 
 /**
- * WitnessService is between collectors: they tell each other which digest they saw for a batch, so that telemetry which was
- * changed on one way is found. Every ingestion role serves it at its RPC address, and triflow all if it has peers.
+ * AttestationService lets ingestion instances compare signed batch digests to detect telemetry
+ * altered in transit. It is served on the RPC address of "triflow ingestion", and by "triflow all"
+ * if peers are configured.
  *
- * @generated from service triflow.ingestion.v1.WitnessService
+ * @generated from service triflow.ingestion.v1.AttestationService
  */
-export const WitnessService: GenService<{
+export const AttestationService: GenService<{
   /**
-   * Compare hands over receipts, all or none of them, and showing one again changes nothing. Errors: INVALID_ARGUMENT for
-   * too many of them or one that cannot be one, PERMISSION_DENIED for a signature that is not that of the collector and
-   * for a collector that is not known.
+   * Compare submits receipts. It is atomic and idempotent. Errors: INVALID_ARGUMENT for too many or
+   * malformed receipts; PERMISSION_DENIED for an invalid signature or unknown instance.
    *
-   * @generated from rpc triflow.ingestion.v1.WitnessService.Compare
+   * @generated from rpc triflow.ingestion.v1.AttestationService.Compare
    */
   compare: {
     methodKind: "unary";

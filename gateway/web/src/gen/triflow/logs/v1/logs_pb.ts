@@ -28,8 +28,8 @@ export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
  */
 export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   /**
-   * The time that the record is filed, found and deleted by: the first plausible one of its own time, the time when it
-   * was observed, and its arrival. A time is plausible from the year 2000 to a day after the arrival.
+   * Timestamp used for search and retention: the first plausible of the event time, observed time
+   * and receive time. Plausible times range from the year 2000 to one day after receipt.
    *
    * @generated from field: google.protobuf.Timestamp time = 1;
    */
@@ -43,15 +43,15 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   service: string;
 
   /**
-   * OTLP severity number. One that came without is given what its text says. A number outside 0 to 24 is kept as it came,
-   * but where severities are compared it counts as what the text says.
+   * OTLP severity number, inferred from severity_text if missing. A number outside 0 to 24 is
+   * preserved, but comparisons then use severity_text.
    *
    * @generated from field: int32 severity_number = 3;
    */
   severityNumber: number;
 
   /**
-   * As it came.
+   * As received.
    *
    * @generated from field: string severity_text = 4;
    */
@@ -65,7 +65,7 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   body: string;
 
   /**
-   * 32 and 16 lower-case hex digits; empty outside a trace.
+   * 32 and 16 lowercase hex digits; empty outside a trace.
    *
    * @generated from field: string trace_id = 6;
    */
@@ -77,67 +77,65 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   spanId: string;
 
   /**
-   * Its template.
-   *
    * @generated from field: string template_id = 8;
    */
   templateId: string;
 
   /**
-   * Attributes as they came.
+   * Attributes as received.
    *
    * @generated from field: repeated opentelemetry.proto.common.v1.KeyValue attributes = 9;
    */
   attributes: KeyValue[];
 
   /**
-   * As it came.
+   * As received.
    *
    * @generated from field: string event_name = 10;
    */
   eventName: string;
 
   /**
-   * The record's own time as it came, in Unix ns; 0: none.
+   * Event time as received, or 0 if missing.
    *
    * @generated from field: uint64 time_unix_nano = 11;
    */
   timeUnixNano: bigint;
 
   /**
-   * When it was observed as it came, in Unix ns; when it arrived, if it came without.
+   * Observed time as received, or the receive time if missing.
    *
    * @generated from field: uint64 observed_time_unix_nano = 12;
    */
   observedTimeUnixNano: bigint;
 
   /**
-   * What is doubtful in the record:
-   *   implausible_time            its own time was given and not used for time
-   *   implausible_observed_time   the same of when it was observed
-   *   severity_out_of_range       severity_number is outside 0 to 24
-   *   invalid_utf8                texts were not UTF-8; bad bytes are U+FFFD
+   * Data quality problems:
+   *   - implausible_time: the event time was ignored
+   *   - implausible_observed_time: the observed time was ignored
+   *   - severity_out_of_range: severity_number is outside 0 to 24
+   *   - invalid_utf8: invalid bytes were replaced with U+FFFD
    *
    * @generated from field: repeated string quality_flags = 13;
    */
   qualityFlags: string[];
 
   /**
-   * The body as it came, unless it was a string or there was none.
+   * The original body, if present and not a string.
    *
    * @generated from field: opentelemetry.proto.common.v1.AnyValue body_value = 14;
    */
   bodyValue?: AnyValue | undefined;
 
   /**
-   * What its template was made from.
+   * The part of the record used for template mining.
    *
    * @generated from field: triflow.logs.v1.Mining mining = 15;
    */
   mining: Mining;
 
   /**
-   * Of MINING_FIELD, the keys that lead to the text, joined by dots: "msg", "event.message".
+   * For MINING_FIELD, the path of the mined field, such as "msg" or "event.message".
    *
    * @generated from field: string mined_field = 16;
    */
@@ -151,7 +149,7 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   scopeName: string;
 
   /**
-   * As they came: attributes that the sender left out, and the flags, whose lowest 8 bits are those of W3C trace context.
+   * As received. The low 8 bits of flags are the W3C trace flags.
    *
    * @generated from field: uint32 dropped_attributes_count = 18;
    */
@@ -163,21 +161,21 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   flags: number;
 
   /**
-   * Names the record for GetLog, for as long as it is stored.
+   * Identifies the record for GetLog.
    *
    * @generated from field: string id = 20;
    */
   id: string;
 
   /**
-   * Tenant that sent it; empty if that is not known.
+   * Empty if unknown.
    *
    * @generated from field: string tenant = 21;
    */
   tenant: string;
 
   /**
-   * Resource and instrumentation scope as they came; of GetLog only.
+   * Set only by GetLog.
    *
    * @generated from field: opentelemetry.proto.resource.v1.Resource resource = 22;
    */
@@ -197,7 +195,7 @@ export const LogRecordSchema: GenMessage<LogRecord> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 0);
 
 /**
- * SearchLogsRequest filters; every filter given must match.
+ * SearchLogsRequest contains optional filters, all of which must match.
  *
  * @generated from message triflow.logs.v1.SearchLogsRequest
  */
@@ -224,21 +222,22 @@ export type SearchLogsRequest = Message<"triflow.logs.v1.SearchLogsRequest"> & {
   templateId: string;
 
   /**
-   * Least severity number, 0 to 24.
+   * Minimum severity number, 0 to 24.
    *
    * @generated from field: int32 min_severity_number = 4;
    */
   minSeverityNumber: number;
 
   /**
-   * Text that the body contains, without regard to case. It is looked for in every record that the other filters leave.
+   * Case-insensitive substring of the body. It is not indexed, so every record matching the other
+   * filters is scanned.
    *
    * @generated from field: string contains = 5;
    */
   contains: string;
 
   /**
-   * [start_time, end_time); default: all.
+   * [start_time, end_time). Defaults to all retained data.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 6;
    */
@@ -250,21 +249,22 @@ export type SearchLogsRequest = Message<"triflow.logs.v1.SearchLogsRequest"> & {
   endTime?: Timestamp | undefined;
 
   /**
-   * Rows, 1 to 1000; default 100.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 8;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 9;
    */
   pageToken: string;
 
   /**
-   * "key=value" on the record, its resource or its scope, compared as text, or "key!=value" on none of them; repeatable, at most 10.
+   * "key=value" on the record, its resource or its scope, compared as text, or "key!=value" on none
+   * of them; repeatable, at most 10.
    *
    * @generated from field: repeated string attribute = 10;
    */
@@ -306,7 +306,8 @@ export type SearchLogsResponse = Message<"triflow.logs.v1.SearchLogsResponse"> &
   logs: LogRecord[];
 
   /**
-   * Empty on the last page. A page may have few or no records and yet a next one: a call looks at a bounded number.
+   * Empty on the last page. Each call scans a bounded number of records, so earlier pages may be
+   * short or empty.
    *
    * @generated from field: string next_page_token = 2;
    */
@@ -321,7 +322,7 @@ export const SearchLogsResponseSchema: GenMessage<SearchLogsResponse> = /*@__PUR
   messageDesc(file_triflow_logs_v1_logs, 2);
 
 /**
- * GetLogRequest names a record.
+ * GetLogRequest identifies a record.
  *
  * @generated from message triflow.logs.v1.GetLogRequest
  */
@@ -342,7 +343,7 @@ export const GetLogRequestSchema: GenMessage<GetLogRequest> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 3);
 
 /**
- * GetLogResponse has a record.
+ * GetLogResponse contains a record.
  *
  * @generated from message triflow.logs.v1.GetLogResponse
  */
@@ -363,35 +364,35 @@ export const GetLogResponseSchema: GenMessage<GetLogResponse> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 4);
 
 /**
- * AggregateLogsRequest says what to count and how to group it.
+ * AggregateLogsRequest specifies a filter and grouping.
  *
  * @generated from message triflow.logs.v1.AggregateLogsRequest
  */
 export type AggregateLogsRequest = Message<"triflow.logs.v1.AggregateLogsRequest"> & {
   /**
-   * Selects records, all by default; pages are not used.
+   * Selects records, all by default. Pagination fields are ignored.
    *
    * @generated from field: triflow.logs.v1.SearchLogsRequest logs = 1;
    */
   logs?: SearchLogsRequest | undefined;
 
   /**
-   * Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (its id), event (its name), time, and
-   * attributes: resource.KEY, scope.KEY, record.KEY. Empty: all is one group.
+   * Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (ID),
+   * event (name), time, resource.KEY, scope.KEY and record.KEY. Empty produces a single group.
    *
    * @generated from field: repeated string group_by = 2;
    */
   groupBy: string[];
 
   /**
-   * Width of the steps of time, 1 s to 24 h; default 1 min.
+   * Time bucket width, 1 s to 24 h. Defaults to 1 minute.
    *
    * @generated from field: google.protobuf.Duration step = 3;
    */
   step?: Duration | undefined;
 
   /**
-   * Groups in the answer, 1 to 10000; default 100.
+   * Maximum groups to return, 1 to 10000. Defaults to 100.
    *
    * @generated from field: int32 max_groups = 4;
    */
@@ -406,13 +407,13 @@ export const AggregateLogsRequestSchema: GenMessage<AggregateLogsRequest> = /*@_
   messageDesc(file_triflow_logs_v1_logs, 5);
 
 /**
- * LogGroup is the records that have the same values.
+ * LogGroup counts the records with one combination of values.
  *
  * @generated from message triflow.logs.v1.LogGroup
  */
 export type LogGroup = Message<"triflow.logs.v1.LogGroup"> & {
   /**
-   * In the order of group_by. Empty where there is none; time as the start of the step, as RFC 3339 has it.
+   * In group_by order. A missing value is empty; time is the bucket start in RFC 3339 format.
    *
    * @generated from field: repeated string values = 1;
    */
@@ -432,20 +433,20 @@ export const LogGroupSchema: GenMessage<LogGroup> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 6);
 
 /**
- * AggregateLogsResponse has the groups.
+ * AggregateLogsResponse contains the groups.
  *
  * @generated from message triflow.logs.v1.AggregateLogsResponse
  */
 export type AggregateLogsResponse = Message<"triflow.logs.v1.AggregateLogsResponse"> & {
   /**
-   * The largest ones: by time if grouped by it, and largest first.
+   * The largest groups, ordered by time (if grouped by time) and then by descending count.
    *
    * @generated from field: repeated triflow.logs.v1.LogGroup groups = 1;
    */
   groups: LogGroup[];
 
   /**
-   * Records that are in none of them. Of more than 10 000 groups, those that are met late count here.
+   * Records outside the returned groups, including groups encountered after the first 10,000.
    *
    * @generated from field: uint64 other = 2;
    */
@@ -460,13 +461,13 @@ export const AggregateLogsResponseSchema: GenMessage<AggregateLogsResponse> = /*
   messageDesc(file_triflow_logs_v1_logs, 7);
 
 /**
- * DeleteLogsRequest names a tenant.
+ * DeleteLogsRequest identifies a tenant.
  *
  * @generated from message triflow.logs.v1.DeleteLogsRequest
  */
 export type DeleteLogsRequest = Message<"triflow.logs.v1.DeleteLogsRequest"> & {
   /**
-   * Name of the tenant, as ingestion has it.
+   * Tenant name assigned at ingestion.
    *
    * @generated from field: string tenant = 1;
    */
@@ -481,13 +482,13 @@ export const DeleteLogsRequestSchema: GenMessage<DeleteLogsRequest> = /*@__PURE_
   messageDesc(file_triflow_logs_v1_logs, 8);
 
 /**
- * DeleteLogsResponse tells what went.
+ * DeleteLogsResponse reports the result of a deletion.
  *
  * @generated from message triflow.logs.v1.DeleteLogsResponse
  */
 export type DeleteLogsResponse = Message<"triflow.logs.v1.DeleteLogsResponse"> & {
   /**
-   * Records that were deleted; 0 also if there were too many to count them in time.
+   * Number of deleted records, or 0 if counting them timed out.
    *
    * @generated from field: uint64 records = 1;
    */
@@ -502,13 +503,13 @@ export const DeleteLogsResponseSchema: GenMessage<DeleteLogsResponse> = /*@__PUR
   messageDesc(file_triflow_logs_v1_logs, 9);
 
 /**
- * LogTemplate is a text with its variable parts replaced by <*>.
+ * LogTemplate is a message pattern with variable parts replaced by <*>.
  *
  * @generated from message triflow.logs.v1.LogTemplate
  */
 export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
   /**
-   * Stable: made from the service and the template's first form.
+   * Stable ID derived from the service and the template's initial text.
    *
    * @generated from field: string id = 1;
    */
@@ -522,14 +523,14 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
   service: string;
 
   /**
-   * Text with <*>; "other" gathers what no template has room for.
+   * The pattern, or "other" for records beyond the template limit.
    *
    * @generated from field: string template = 3;
    */
   template: string;
 
   /**
-   * Records since the store began.
+   * Matching records over the lifetime of the store.
    *
    * @generated from field: uint64 count = 4;
    */
@@ -555,14 +556,14 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
   maxSeverityNumber: number;
 
   /**
-   * A record's body, cut to 1 KiB.
+   * An example body, truncated to 1 KiB.
    *
    * @generated from field: string example = 8;
    */
   example: string;
 
   /**
-   * Records a second over the last 60 s.
+   * Records per second over the last 60 s.
    *
    * @generated from field: double rate = 9;
    */
@@ -577,20 +578,20 @@ export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 10);
 
 /**
- * ListTemplatesRequest filters.
+ * ListTemplatesRequest contains optional filters.
  *
  * @generated from message triflow.logs.v1.ListTemplatesRequest
  */
 export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest"> & {
   /**
-   * service.name; empty: all.
+   * service.name. Empty matches all.
    *
    * @generated from field: string service = 1;
    */
   service: string;
 
   /**
-   * Least value of max_severity_number.
+   * Minimum value of max_severity_number.
    *
    * @generated from field: int32 min_severity_number = 2;
    */
@@ -604,14 +605,14 @@ export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest
   firstSeenAfter?: Timestamp | undefined;
 
   /**
-   * Rows, 1 to 1000; default 100.
+   * Page size, 1 to 1000. Defaults to 100.
    *
    * @generated from field: int32 page_size = 4;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 5;
    */
@@ -654,56 +655,55 @@ export const ListTemplatesResponseSchema: GenMessage<ListTemplatesResponse> = /*
   messageDesc(file_triflow_logs_v1_logs, 12);
 
 /**
- * Mining says which part of a record its template was made from.
+ * Mining identifies the part of a record from which its template was mined.
  *
  * @generated from enum triflow.logs.v1.Mining
  */
 export enum Mining {
   /**
-   * Not known: stored by an earlier version.
-   *
    * @generated from enum value: MINING_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * The body, a string.
+   * A string body.
    *
    * @generated from enum value: MINING_TEXT = 1;
    */
   TEXT = 1,
 
   /**
-   * A text in the body, which is a map: the first that is not empty of the keys message, msg, @message, short_message,
-   * text, log, event, body, exception and error, in any case of letters; where a map stands there, of its keys in turn.
+   * The first non-empty field of a map body among message, msg, @message, short_message, text, log,
+   * event, body, exception and error. Keys are case-insensitive and nested maps are searched
+   * recursively.
    *
    * @generated from enum value: MINING_FIELD = 2;
    */
   FIELD = 2,
 
   /**
-   * The body as JSON with bytes left out: a list, or a map without such a text.
+   * An array body, or a map body without a message field, as JSON without bytes values.
    *
    * @generated from enum value: MINING_STRUCTURE = 3;
    */
   STRUCTURE = 3,
 
   /**
-   * The body, a number or a boolean, as text.
+   * A numeric or boolean body, formatted as text.
    *
    * @generated from enum value: MINING_VALUE = 4;
    */
   VALUE = 4,
 
   /**
-   * The event's name, since there is no body.
+   * The event name of a record without a body.
    *
    * @generated from enum value: MINING_EVENT_NAME = 5;
    */
   EVENT_NAME = 5,
 
   /**
-   * Nothing: the body is bytes, which have no words, or there is neither body nor name.
+   * The body is binary, or the record has neither a body nor an event name.
    *
    * @generated from enum value: MINING_NONE = 6;
    */
@@ -723,7 +723,7 @@ export const MiningSchema: GenEnum<Mining> = /*@__PURE__*/
  */
 export const LogsService: GenService<{
   /**
-   * SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT with the faulty field.
+   * SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.logs.v1.LogsService.SearchLogs
    */
@@ -733,8 +733,8 @@ export const LogsService: GenService<{
     output: typeof SearchLogsResponseSchema;
   },
   /**
-   * GetLog gives a record whole, also its resource and scope. Errors: INVALID_ARGUMENT for what is no id; NOT_FOUND for a record that is
-   * deleted; DATA_LOSS for one that is damaged on disk.
+   * GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
+   * ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
    *
    * @generated from rpc triflow.logs.v1.LogsService.GetLog
    */
@@ -744,8 +744,8 @@ export const LogsService: GenService<{
     output: typeof GetLogResponseSchema;
   },
   /**
-   * AggregateLogs groups records and tells how many there are in each group. Errors: INVALID_ARGUMENT with the faulty field;
-   * DEADLINE_EXCEEDED if there is too much to look at: ask for a shorter time.
+   * AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
+   * time range).
    *
    * @generated from rpc triflow.logs.v1.LogsService.AggregateLogs
    */
@@ -755,9 +755,10 @@ export const LogsService: GenService<{
     output: typeof AggregateLogsResponseSchema;
   },
   /**
-   * DeleteLogs deletes all records of a tenant: at once for all who read, and from the disk with what was stored at the same time. What is
-   * still on its way is stored afterwards: call again a minute after the tenant's last record. Templates and their counts stay.
-   * Errors: INVALID_ARGUMENT without a tenant.
+   * DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
+   * when their segment expires. Records in flight are still stored, so call it again a minute after
+   * the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
+   * tenant.
    *
    * @generated from rpc triflow.logs.v1.LogsService.DeleteLogs
    */
@@ -767,8 +768,8 @@ export const LogsService: GenService<{
     output: typeof DeleteLogsResponseSchema;
   },
   /**
-   * ListTemplates lists templates, most records first. The counts of a service add up to the records it sent.
-   * Errors: INVALID_ARGUMENT with the faulty field.
+   * ListTemplates lists templates, most records first. The counts of a service add up to the
+   * records it sent. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.logs.v1.LogsService.ListTemplates
    */

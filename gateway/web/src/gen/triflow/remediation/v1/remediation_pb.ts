@@ -2,7 +2,8 @@
 // @generated from file triflow/remediation/v1/remediation.proto (package triflow.remediation.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.remediation.v1 plans what to do about an incident and, once approved, does it.
+// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
+// plans.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -26,42 +27,40 @@ export const file_triflow_remediation_v1_remediation: GenFile = /*@__PURE__*/
  */
 export type Step = Message<"triflow.remediation.v1.Step"> & {
   /**
-   * What it does.
-   *
    * @generated from field: triflow.remediation.v1.ActionKind kind = 1;
    */
   kind: ActionKind;
 
   /**
-   * Its parameters, filled in, as they will be used.
+   * Parameters after template expansion.
    *
    * @generated from field: map<string, string> parameters = 2;
    */
   parameters: { [key: string]: string };
 
   /**
-   * What it would do, from the dry run.
+   * Effect predicted by the dry run.
    *
    * @generated from field: string dry_run = 3;
    */
   dryRun: string;
 
   /**
-   * The dry run found that it cannot be done, and why; empty: it can.
+   * Set if the dry run failed.
    *
    * @generated from field: string dry_run_error = 4;
    */
   dryRunError: string;
 
   /**
-   * What it did; empty before.
+   * Set after the step has run.
    *
    * @generated from field: string result = 5;
    */
   result: string;
 
   /**
-   * Why it failed; empty: it did not.
+   * Set if the step failed.
    *
    * @generated from field: string error = 6;
    */
@@ -82,15 +81,13 @@ export const StepSchema: GenMessage<Step> = /*@__PURE__*/
  */
 export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
   /**
-   * Unique; sorts by time.
+   * Unique ID that sorts by creation time.
    *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * The incident.
-   *
    * @generated from field: string incident_id = 2;
    */
   incidentId: string;
@@ -120,8 +117,6 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
   confidence: number;
 
   /**
-   * Where it stands.
-   *
    * @generated from field: triflow.remediation.v1.RemediationState state = 7;
    */
   state: RemediationState;
@@ -134,21 +129,21 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
   steps: Step[];
 
   /**
-   * SHA-256 of the steps and their parameters, hex; approval is for exactly this.
+   * Hex SHA-256 of the steps and their parameters. Approval is bound to this hash.
    *
    * @generated from field: string plan_hash = 9;
    */
   planHash: string;
 
   /**
-   * Who approved or rejected it.
+   * The user who approved or rejected the plan.
    *
    * @generated from field: string decided_by = 10;
    */
   decidedBy: string;
 
   /**
-   * When it was planned, when approval is no longer taken, and its last change.
+   * Creation time, approval deadline and last modification time.
    *
    * @generated from field: google.protobuf.Timestamp create_time = 11;
    */
@@ -173,48 +168,45 @@ export const RemediationSchema: GenMessage<Remediation> = /*@__PURE__*/
   messageDesc(file_triflow_remediation_v1_remediation, 1);
 
 /**
- * AuditEntry is one line of the append-only record.
+ * AuditEntry is an entry in the append-only audit log.
  *
  * @generated from message triflow.remediation.v1.AuditEntry
  */
 export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
   /**
-   * Counts entries of the whole service, from 1.
+   * Sequence number across all plans, starting at 1.
    *
    * @generated from field: uint64 sequence = 1;
    */
   sequence: bigint;
 
   /**
-   * When.
-   *
    * @generated from field: google.protobuf.Timestamp time = 2;
    */
   time?: Timestamp | undefined;
 
   /**
-   * The plan.
-   *
    * @generated from field: string remediation_id = 3;
    */
   remediationId: string;
 
   /**
-   * What happened: proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed, rejected, expired.
+   * One of proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed,
+   * rejected, expired.
    *
    * @generated from field: string event = 4;
    */
   event: string;
 
   /**
-   * Who: a name given with the approval, or "triflow".
+   * The approver's name, or "triflow".
    *
    * @generated from field: string actor = 5;
    */
   actor: string;
 
   /**
-   * In a sentence.
+   * Human-readable description.
    *
    * @generated from field: string detail = 6;
    */
@@ -236,34 +228,34 @@ export const AuditEntrySchema: GenMessage<AuditEntry> = /*@__PURE__*/
   messageDesc(file_triflow_remediation_v1_remediation, 2);
 
 /**
- * ListRemediationsRequest filters.
+ * ListRemediationsRequest contains optional filters.
  *
  * @generated from message triflow.remediation.v1.ListRemediationsRequest
  */
 export type ListRemediationsRequest = Message<"triflow.remediation.v1.ListRemediationsRequest"> & {
   /**
-   * Only this incident; empty: all.
+   * Filter by incident. Empty matches all.
    *
    * @generated from field: string incident_id = 1;
    */
   incidentId: string;
 
   /**
-   * Only this state; unspecified: all.
+   * Filter by state. UNSPECIFIED matches all.
    *
    * @generated from field: triflow.remediation.v1.RemediationState state = 2;
    */
   state: RemediationState;
 
   /**
-   * Rows, 1 to 200; default 50.
+   * Page size, 1 to 200. Defaults to 50.
    *
    * @generated from field: int32 page_size = 3;
    */
   pageSize: number;
 
   /**
-   * From the previous page; the other fields must be the same.
+   * The previous response's next_page_token. All other fields must be unchanged.
    *
    * @generated from field: string page_token = 4;
    */
@@ -306,14 +298,12 @@ export const ListRemediationsResponseSchema: GenMessage<ListRemediationsResponse
   messageDesc(file_triflow_remediation_v1_remediation, 4);
 
 /**
- * GetRemediationRequest names a plan.
+ * GetRemediationRequest identifies a plan.
  *
  * @generated from message triflow.remediation.v1.GetRemediationRequest
  */
 export type GetRemediationRequest = Message<"triflow.remediation.v1.GetRemediationRequest"> & {
   /**
-   * As listed.
-   *
    * @generated from field: string id = 1;
    */
   id: string;
@@ -327,20 +317,18 @@ export const GetRemediationRequestSchema: GenMessage<GetRemediationRequest> = /*
   messageDesc(file_triflow_remediation_v1_remediation, 5);
 
 /**
- * GetRemediationResponse holds the plan.
+ * GetRemediationResponse contains the plan.
  *
  * @generated from message triflow.remediation.v1.GetRemediationResponse
  */
 export type GetRemediationResponse = Message<"triflow.remediation.v1.GetRemediationResponse"> & {
   /**
-   * The plan.
-   *
    * @generated from field: triflow.remediation.v1.Remediation remediation = 1;
    */
   remediation?: Remediation | undefined;
 
   /**
-   * Its audit trail, oldest first.
+   * The audit trail, oldest first.
    *
    * @generated from field: repeated triflow.remediation.v1.AuditEntry audit = 2;
    */
@@ -361,8 +349,6 @@ export const GetRemediationResponseSchema: GenMessage<GetRemediationResponse> = 
  */
 export type ApproveRemediationRequest = Message<"triflow.remediation.v1.ApproveRemediationRequest"> & {
   /**
-   * The plan.
-   *
    * @generated from field: string id = 1;
    */
   id: string;
@@ -375,7 +361,7 @@ export type ApproveRemediationRequest = Message<"triflow.remediation.v1.ApproveR
   planHash: string;
 
   /**
-   * Who approves, 1 to 128 bytes. Required.
+   * Name of the approving user, 1 to 128 bytes. Required.
    *
    * @generated from field: string approver = 3;
    */
@@ -390,14 +376,12 @@ export const ApproveRemediationRequestSchema: GenMessage<ApproveRemediationReque
   messageDesc(file_triflow_remediation_v1_remediation, 7);
 
 /**
- * ApproveRemediationResponse holds the plan after the approval.
+ * ApproveRemediationResponse contains the plan after the approval.
  *
  * @generated from message triflow.remediation.v1.ApproveRemediationResponse
  */
 export type ApproveRemediationResponse = Message<"triflow.remediation.v1.ApproveRemediationResponse"> & {
   /**
-   * The plan.
-   *
    * @generated from field: triflow.remediation.v1.Remediation remediation = 1;
    */
   remediation?: Remediation | undefined;
@@ -411,27 +395,25 @@ export const ApproveRemediationResponseSchema: GenMessage<ApproveRemediationResp
   messageDesc(file_triflow_remediation_v1_remediation, 8);
 
 /**
- * RejectRemediationRequest ends a plan.
+ * RejectRemediationRequest rejects a plan.
  *
  * @generated from message triflow.remediation.v1.RejectRemediationRequest
  */
 export type RejectRemediationRequest = Message<"triflow.remediation.v1.RejectRemediationRequest"> & {
   /**
-   * The plan.
-   *
    * @generated from field: string id = 1;
    */
   id: string;
 
   /**
-   * Who rejects, 1 to 128 bytes. Required.
+   * Name of the rejecting user, 1 to 128 bytes. Required.
    *
    * @generated from field: string approver = 2;
    */
   approver: string;
 
   /**
-   * Why, at most 1024 bytes.
+   * At most 1024 bytes.
    *
    * @generated from field: string reason = 3;
    */
@@ -446,14 +428,12 @@ export const RejectRemediationRequestSchema: GenMessage<RejectRemediationRequest
   messageDesc(file_triflow_remediation_v1_remediation, 9);
 
 /**
- * RejectRemediationResponse holds the plan.
+ * RejectRemediationResponse contains the plan.
  *
  * @generated from message triflow.remediation.v1.RejectRemediationResponse
  */
 export type RejectRemediationResponse = Message<"triflow.remediation.v1.RejectRemediationResponse"> & {
   /**
-   * The plan.
-   *
    * @generated from field: triflow.remediation.v1.Remediation remediation = 1;
    */
   remediation?: Remediation | undefined;
@@ -467,7 +447,8 @@ export const RejectRemediationResponseSchema: GenMessage<RejectRemediationRespon
   messageDesc(file_triflow_remediation_v1_remediation, 10);
 
 /**
- * RemediationState is where a plan stands. PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED; or REJECTED or EXPIRED.
+ * RemediationState is the state of a plan: PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED. A
+ * proposed plan can also become REJECTED or EXPIRED.
  *
  * @generated from enum triflow.remediation.v1.RemediationState
  */
@@ -478,7 +459,7 @@ export enum RemediationState {
   UNSPECIFIED = 0,
 
   /**
-   * Planned, tried dry, waiting for approval.
+   * The dry run is complete and the plan awaits approval.
    *
    * @generated from enum value: REMEDIATION_STATE_PROPOSED = 1;
    */
@@ -510,7 +491,7 @@ export enum RemediationState {
   REJECTED = 6,
 
   /**
-   * Nobody approved in time, or the incident ended.
+   * The approval timed out or the incident was resolved.
    *
    * @generated from enum value: REMEDIATION_STATE_EXPIRED = 7;
    */
@@ -524,7 +505,7 @@ export const RemediationStateSchema: GenEnum<RemediationState> = /*@__PURE__*/
   enumDesc(file_triflow_remediation_v1_remediation, 0);
 
 /**
- * ActionKind is what a step does.
+ * ActionKind is the type of a step.
  *
  * @generated from enum triflow.remediation.v1.ActionKind
  */
@@ -556,13 +537,14 @@ export const ActionKindSchema: GenEnum<ActionKind> = /*@__PURE__*/
   enumDesc(file_triflow_remediation_v1_remediation, 1);
 
 /**
- * RemediationService turns top causes into plans by playbooks. Nothing is done without approval.
+ * RemediationService creates plans by matching playbooks against an incident's top cause. Every
+ * plan requires approval.
  *
  * @generated from service triflow.remediation.v1.RemediationService
  */
 export const RemediationService: GenService<{
   /**
-   * ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT with the faulty field.
+   * ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.ListRemediations
    */
@@ -572,7 +554,7 @@ export const RemediationService: GenService<{
     output: typeof ListRemediationsResponseSchema;
   },
   /**
-   * GetRemediation gives one plan with its audit trail. Errors: NOT_FOUND.
+   * GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.GetRemediation
    */
@@ -582,8 +564,9 @@ export const RemediationService: GenService<{
     output: typeof GetRemediationResponseSchema;
   },
   /**
-   * ApproveRemediation lets a proposed plan run, once. Errors: NOT_FOUND; FAILED_PRECONDITION when it is not
-   * PROPOSED any more or the hash is not the plan's (read it again); INVALID_ARGUMENT.
+   * ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
+   * FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
+   * INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.ApproveRemediation
    */
@@ -593,7 +576,7 @@ export const RemediationService: GenService<{
     output: typeof ApproveRemediationResponseSchema;
   },
   /**
-   * RejectRemediation ends a proposed plan. Errors: as ApproveRemediation.
+   * RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.RejectRemediation
    */

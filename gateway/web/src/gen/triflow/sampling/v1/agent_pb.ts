@@ -2,8 +2,6 @@
 // @generated from file triflow/sampling/v1/agent.proto (package triflow.sampling.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
@@ -15,86 +13,84 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/sampling/v1/agent.proto.
  */
 export const file_triflow_sampling_v1_agent: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L3NhbXBsaW5nL3YxL2FnZW50LnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIo4DCgVBZ2VudBITCgtpbnN0YW5jZV9pZBgBIAEoCRI+CgphdHRyaWJ1dGVzGAIgAygLMioudHJpZmxvdy5zYW1wbGluZy52MS5BZ2VudC5BdHRyaWJ1dGVzRW50cnkSDwoHbm9kZV9pZBgDIAEoCRIRCgljb25uZWN0ZWQYBCABKAgSMgoObGFzdF9zZWVuX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWRvY3VtZW50cxgGIAMoCRI2Cgxjb25maWdfc3RhdGUYByABKA4yIC50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmZpZ1N0YXRlEhQKDGNvbmZpZ19lcnJvchgIIAEoCRIdChVlZmZlY3RpdmVfY29uZmlnX2hhc2gYCSABKAkSDwoHaGVhbHRoeRgKIAEoCBIUCgxoZWFsdGhfZXJyb3IYCyABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiOgoRTGlzdEFnZW50c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkisAEKEkxpc3RBZ2VudHNSZXNwb25zZRIqCgZhZ2VudHMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLkFnZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIYChBtaXNzaW5nX25vZGVfaWRzGAMgAygJEjsKD3JlbW90ZV9zYW1wbGVycxgEIAMoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuUmVtb3RlU2FtcGxlciIxCg1SZW1vdGVTYW1wbGVyEg8KB3NlcnZpY2UYASABKAkSDwoHYW5zd2VycxgCIAEoBCqTAQoLQ29uZmlnU3RhdGUSHAoYQ09ORklHX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQ09ORklHX1NUQVRFX09GRkVSRUQQARIZChVDT05GSUdfU1RBVEVfQVBQTFlJTkcQAhIYChRDT05GSUdfU1RBVEVfQVBQTElFRBADEhcKE0NPTkZJR19TVEFURV9GQUlMRUQQBDKFAQoMQWdlbnRTZXJ2aWNlEnUKCkxpc3RBZ2VudHMSJi50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3RBZ2VudHNSZXF1ZXN0GicudHJpZmxvdy5zYW1wbGluZy52MS5MaXN0QWdlbnRzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9hZ2VudHNC2AEKF2NvbS50cmlmbG93LnNhbXBsaW5nLnYxQgpBZ2VudFByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L3NhbXBsaW5nL3YxO3NhbXBsaW5ndjGiAgNUU1iqAhNUcmlmbG93LlNhbXBsaW5nLlYxygITVHJpZmxvd1xTYW1wbGluZ1xWMeICH1RyaWZsb3dcU2FtcGxpbmdcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpTYW1wbGluZzo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L3NhbXBsaW5nL3YxL2FnZW50LnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIo4DCgVBZ2VudBITCgtpbnN0YW5jZV9pZBgBIAEoCRI+CgphdHRyaWJ1dGVzGAIgAygLMioudHJpZmxvdy5zYW1wbGluZy52MS5BZ2VudC5BdHRyaWJ1dGVzRW50cnkSDwoHbm9kZV9pZBgDIAEoCRIRCgljb25uZWN0ZWQYBCABKAgSMgoObGFzdF9zZWVuX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWRvY3VtZW50cxgGIAMoCRI2Cgxjb25maWdfc3RhdGUYByABKA4yIC50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmZpZ1N0YXRlEhQKDGNvbmZpZ19lcnJvchgIIAEoCRIdChVlZmZlY3RpdmVfY29uZmlnX2hhc2gYCSABKAkSDwoHaGVhbHRoeRgKIAEoCBIUCgxoZWFsdGhfZXJyb3IYCyABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiOgoRTGlzdEFnZW50c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkisAEKEkxpc3RBZ2VudHNSZXNwb25zZRIqCgZhZ2VudHMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLkFnZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIYChBtaXNzaW5nX25vZGVfaWRzGAMgAygJEjsKD3JlbW90ZV9zYW1wbGVycxgEIAMoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuUmVtb3RlU2FtcGxlciIzCg1SZW1vdGVTYW1wbGVyEg8KB3NlcnZpY2UYASABKAkSEQoJcmVzcG9uc2VzGAIgASgEKpMBCgtDb25maWdTdGF0ZRIcChhDT05GSUdfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRDT05GSUdfU1RBVEVfT0ZGRVJFRBABEhkKFUNPTkZJR19TVEFURV9BUFBMWUlORxACEhgKFENPTkZJR19TVEFURV9BUFBMSUVEEAMSFwoTQ09ORklHX1NUQVRFX0ZBSUxFRBAEMoUBCgxBZ2VudFNlcnZpY2USdQoKTGlzdEFnZW50cxImLnRyaWZsb3cuc2FtcGxpbmcudjEuTGlzdEFnZW50c1JlcXVlc3QaJy50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3RBZ2VudHNSZXNwb25zZSIWgtPkkwIQEg4vYXBpL3YxL2FnZW50c0LYAQoXY29tLnRyaWZsb3cuc2FtcGxpbmcudjFCCkFnZW50UHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvc2FtcGxpbmcvdjE7c2FtcGxpbmd2MaICA1RTWKoCE1RyaWZsb3cuU2FtcGxpbmcuVjHKAhNUcmlmbG93XFNhbXBsaW5nXFYx4gIfVHJpZmxvd1xTYW1wbGluZ1xWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OlNhbXBsaW5nOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp]);
 
 /**
- * Agent is what an agent has told of itself.
+ * Agent is the status reported by an OpAMP agent.
  *
  * @generated from message triflow.sampling.v1.Agent
  */
 export type Agent = Message<"triflow.sampling.v1.Agent"> & {
   /**
-   * 32 lower-case hex digits, the same for as long as the agent keeps it.
+   * The agent's instance UID, 32 lowercase hex digits.
    *
    * @generated from field: string instance_id = 1;
    */
   instanceId: string;
 
   /**
-   * Its attributes, as text.
+   * The attributes, as text.
    *
    * @generated from field: map<string, string> attributes = 2;
    */
   attributes: { [key: string]: string };
 
   /**
-   * The voter that it talks to.
+   * The voter to which the agent is connected.
    *
    * @generated from field: string node_id = 3;
    */
   nodeId: string;
 
   /**
-   * Whether its WebSocket is open, or it has asked over HTTP within the last 90 s.
+   * Whether the agent has an open WebSocket or polled over HTTP in the last 90 s.
    *
    * @generated from field: bool connected = 4;
    */
   connected: boolean;
 
   /**
-   * When it last said something.
+   * Time of the agent's last message.
    *
    * @generated from field: google.protobuf.Timestamp last_seen_time = 5;
    */
   lastSeenTime?: Timestamp | undefined;
 
   /**
-   * Names of the documents that are meant for it, sorted.
+   * Sorted names of the matching documents.
    *
    * @generated from field: repeated string documents = 6;
    */
   documents: string[];
 
   /**
-   * How far it is with them.
-   *
    * @generated from field: triflow.sampling.v1.ConfigState config_state = 7;
    */
   configState: ConfigState;
 
   /**
-   * Why it could not apply them.
+   * Error reported while applying the configuration.
    *
    * @generated from field: string config_error = 8;
    */
   configError: string;
 
   /**
-   * SHA-256 of the configuration that it runs, in hex; empty: it does not tell.
+   * Hex SHA-256 of the effective configuration, if reported.
    *
    * @generated from field: string effective_config_hash = 9;
    */
   effectiveConfigHash: string;
 
   /**
-   * Whether it says that it is well.
+   * Self-reported health.
    *
    * @generated from field: bool healthy = 10;
    */
   healthy: boolean;
 
   /**
-   * What it says is wrong with it.
+   * Self-reported health error.
    *
    * @generated from field: string health_error = 11;
    */
@@ -122,7 +118,7 @@ export type ListAgentsRequest = Message<"triflow.sampling.v1.ListAgentsRequest">
   pageSize: number;
 
   /**
-   * next_page_token of the page before.
+   * The previous response's next_page_token.
    *
    * @generated from field: string page_token = 2;
    */
@@ -137,34 +133,35 @@ export const ListAgentsRequestSchema: GenMessage<ListAgentsRequest> = /*@__PURE_
   messageDesc(file_triflow_sampling_v1_agent, 1);
 
 /**
- * ListAgentsResponse holds a page.
+ * ListAgentsResponse contains a page.
  *
  * @generated from message triflow.sampling.v1.ListAgentsResponse
  */
 export type ListAgentsResponse = Message<"triflow.sampling.v1.ListAgentsResponse"> & {
   /**
-   * By instance id.
+   * Ordered by instance ID.
    *
    * @generated from field: repeated triflow.sampling.v1.Agent agents = 1;
    */
   agents: Agent[];
 
   /**
-   * Set when there are more.
+   * Empty on the last page.
    *
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
 
   /**
-   * Voters that did not answer, whose agents are missing.
+   * Unreachable voters, whose agents are omitted.
    *
    * @generated from field: repeated string missing_node_ids = 3;
    */
   missingNodeIds: string[];
 
   /**
-   * Services whose SDKs ask by remote sampling how much to sample, by name, at most 1000 of a voter; on the first page only.
+   * Services that use remote sampling, ordered by name, up to 1000 per voter. Set only on the first
+   * page.
    *
    * @generated from field: repeated triflow.sampling.v1.RemoteSampler remote_samplers = 4;
    */
@@ -179,7 +176,7 @@ export const ListAgentsResponseSchema: GenMessage<ListAgentsResponse> = /*@__PUR
   messageDesc(file_triflow_sampling_v1_agent, 2);
 
 /**
- * RemoteSampler is a service that is told how much to sample.
+ * RemoteSampler is a service that polls for sampling strategies.
  *
  * @generated from message triflow.sampling.v1.RemoteSampler
  */
@@ -190,11 +187,11 @@ export type RemoteSampler = Message<"triflow.sampling.v1.RemoteSampler"> & {
   service: string;
 
   /**
-   * How often the voters have told it since they started.
+   * Responses served since the voters started.
    *
-   * @generated from field: uint64 answers = 2;
+   * @generated from field: uint64 responses = 2;
    */
-  answers: bigint;
+  responses: bigint;
 };
 
 /**
@@ -205,41 +202,42 @@ export const RemoteSamplerSchema: GenMessage<RemoteSampler> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_agent, 3);
 
 /**
- * ConfigState tells how far an agent is with what it was offered.
+ * ConfigState is the status of an agent's remote configuration.
  *
  * @generated from enum triflow.sampling.v1.ConfigState
  */
 export enum ConfigState {
   /**
-   * Nothing is meant for it, or it has not said.
+   * No document matches the agent, or it has not reported a status.
    *
    * @generated from enum value: CONFIG_STATE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * It was offered another configuration than it last told of.
+   * The agent has not yet acknowledged the latest configuration.
    *
    * @generated from enum value: CONFIG_STATE_OFFERED = 1;
    */
   OFFERED = 1,
 
   /**
-   * It has it, and is putting it into force.
+   * The agent is applying the configuration.
    *
    * @generated from enum value: CONFIG_STATE_APPLYING = 2;
    */
   APPLYING = 2,
 
   /**
-   * It is in force.
+   * The configuration is active.
    *
    * @generated from enum value: CONFIG_STATE_APPLIED = 3;
    */
   APPLIED = 3,
 
   /**
-   * It was refused; config_error says why. It is not offered again before it changes.
+   * The agent rejected the configuration (see config_error). It is not offered again until it
+   * changes.
    *
    * @generated from enum value: CONFIG_STATE_FAILED = 4;
    */
@@ -253,15 +251,16 @@ export const ConfigStateSchema: GenEnum<ConfigState> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_agent, 0);
 
 /**
- * AgentService tells of the agents (collectors, SDKs) that get their configuration from here over OpAMP. An agent is
- * offered each document "agent.NAME" that is meant for it: whose first line is "# agents: KEY=VALUE, …" with attributes
- * that it has, or "# agents: *"; without such a line, whose NAME is its service.name.
+ * AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
+ * "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
+ * matching its attributes. Without a selector, NAME must equal the agent's service.name.
  *
  * @generated from service triflow.sampling.v1.AgentService
  */
 export const AgentService: GenService<{
   /**
-   * ListAgents gives the agents that any voter has heard of since it started, by instance id. Errors: INVALID_ARGUMENT.
+   * ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
+   * INVALID_ARGUMENT.
    *
    * @generated from rpc triflow.sampling.v1.AgentService.ListAgents
    */

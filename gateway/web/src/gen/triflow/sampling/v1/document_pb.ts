@@ -2,8 +2,6 @@
 // @generated from file triflow/sampling/v1/document.proto (package triflow.sampling.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
-
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
@@ -18,7 +16,7 @@ export const file_triflow_sampling_v1_document: GenFile = /*@__PURE__*/
   fileDesc("CiJ0cmlmbG93L3NhbXBsaW5nL3YxL2RvY3VtZW50LnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIqsBCghEb2N1bWVudBIMCgRuYW1lGAEgASgJEg8KB2NvbnRlbnQYAiABKAkSDwoHdmVyc2lvbhgDIAEoBBIMCgRldGFnGAQgASgJEi8KC3VwZGF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhdXRob3IYBiABKAkSDwoHY29tbWVudBgHIAEoCRIPCgdkZWxldGVkGAggASgIIjMKEkdldERvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAQiRgoTR2V0RG9jdW1lbnRSZXNwb25zZRIvCghkb2N1bWVudBgBIAEoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuRG9jdW1lbnQiZQoVVXBkYXRlRG9jdW1lbnRSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHY29udGVudBgCIAEoCRIMCgRldGFnGAMgASgJEg4KBmF1dGhvchgEIAEoCRIPCgdjb21tZW50GAUgASgJIkkKFlVwZGF0ZURvY3VtZW50UmVzcG9uc2USLwoIZG9jdW1lbnQYASABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRvY3VtZW50IjMKFURlbGV0ZURvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEgwKBGV0YWcYAiABKAkiGAoWRGVsZXRlRG9jdW1lbnRSZXNwb25zZSImChRMaXN0RG9jdW1lbnRzUmVxdWVzdBIOCgZwcmVmaXgYASABKAkiSQoVTGlzdERvY3VtZW50c1Jlc3BvbnNlEjAKCWRvY3VtZW50cxgBIAMoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuRG9jdW1lbnQiKwobTGlzdERvY3VtZW50VmVyc2lvbnNSZXF1ZXN0EgwKBG5hbWUYASABKAkiTwocTGlzdERvY3VtZW50VmVyc2lvbnNSZXNwb25zZRIvCgh2ZXJzaW9ucxgBIAMoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuRG9jdW1lbnQiTQoTRGlmZkRvY3VtZW50UmVxdWVzdBIMCgRuYW1lGAEgASgJEhQKDGZyb21fdmVyc2lvbhgCIAEoBBISCgp0b192ZXJzaW9uGAMgASgEIiQKFERpZmZEb2N1bWVudFJlc3BvbnNlEgwKBGRpZmYYASABKAkiVgoXUm9sbGJhY2tEb2N1bWVudFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgEEgwKBGV0YWcYAyABKAkSDgoGYXV0aG9yGAQgASgJIksKGFJvbGxiYWNrRG9jdW1lbnRSZXNwb25zZRIvCghkb2N1bWVudBgBIAEoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuRG9jdW1lbnQiJwoVV2F0Y2hEb2N1bWVudHNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCSJJChZXYXRjaERvY3VtZW50c1Jlc3BvbnNlEi8KCGRvY3VtZW50GAEgASgLMh0udHJpZmxvdy5zYW1wbGluZy52MS5Eb2N1bWVudCJlCgVMZWFzZRIMCgRuYW1lGAEgASgJEg4KBmhvbGRlchgCIAEoCRINCgV0b2tlbhgDIAEoBBIvCgtleHBpcmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiWwoTQWNxdWlyZUxlYXNlUmVxdWVzdBIMCgRuYW1lGAEgASgJEg4KBmhvbGRlchgCIAEoCRImCgN0dGwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iQQoUQWNxdWlyZUxlYXNlUmVzcG9uc2USKQoFbGVhc2UYASABKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLkxlYXNlIjMKE1JlbGVhc2VMZWFzZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIOCgZob2xkZXIYAiABKAkiFgoUUmVsZWFzZUxlYXNlUmVzcG9uc2UiIwoRTGlzdExlYXNlc1JlcXVlc3QSDgoGcHJlZml4GAEgASgJIkAKEkxpc3RMZWFzZXNSZXNwb25zZRIqCgZsZWFzZXMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLkxlYXNlMp0JCg9Eb2N1bWVudFNlcnZpY2USggEKC0dldERvY3VtZW50EicudHJpZmxvdy5zYW1wbGluZy52MS5HZXREb2N1bWVudFJlcXVlc3QaKC50cmlmbG93LnNhbXBsaW5nLnYxLkdldERvY3VtZW50UmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9kb2N1bWVudHMve25hbWV9Eo4BCg5VcGRhdGVEb2N1bWVudBIqLnRyaWZsb3cuc2FtcGxpbmcudjEuVXBkYXRlRG9jdW1lbnRSZXF1ZXN0GisudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVEb2N1bWVudFJlc3BvbnNlIiOC0+STAh06ASoaGC9hcGkvdjEvZG9jdW1lbnRzL3tuYW1lfRKLAQoORGVsZXRlRG9jdW1lbnQSKi50cmlmbG93LnNhbXBsaW5nLnYxLkRlbGV0ZURvY3VtZW50UmVxdWVzdBorLnRyaWZsb3cuc2FtcGxpbmcudjEuRGVsZXRlRG9jdW1lbnRSZXNwb25zZSIggtPkkwIaKhgvYXBpL3YxL2RvY3VtZW50cy97bmFtZX0SgQEKDUxpc3REb2N1bWVudHMSKS50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3REb2N1bWVudHNSZXF1ZXN0GioudHJpZmxvdy5zYW1wbGluZy52MS5MaXN0RG9jdW1lbnRzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9kb2N1bWVudHMSpgEKFExpc3REb2N1bWVudFZlcnNpb25zEjAudHJpZmxvdy5zYW1wbGluZy52MS5MaXN0RG9jdW1lbnRWZXJzaW9uc1JlcXVlc3QaMS50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3REb2N1bWVudFZlcnNpb25zUmVzcG9uc2UiKYLT5JMCIxIhL2FwaS92MS9kb2N1bWVudHMve25hbWV9L3ZlcnNpb25zEooBCgxEaWZmRG9jdW1lbnQSKC50cmlmbG93LnNhbXBsaW5nLnYxLkRpZmZEb2N1bWVudFJlcXVlc3QaKS50cmlmbG93LnNhbXBsaW5nLnYxLkRpZmZEb2N1bWVudFJlc3BvbnNlIiWC0+STAh8SHS9hcGkvdjEvZG9jdW1lbnRzL3tuYW1lfS9kaWZmEp0BChBSb2xsYmFja0RvY3VtZW50EiwudHJpZmxvdy5zYW1wbGluZy52MS5Sb2xsYmFja0RvY3VtZW50UmVxdWVzdBotLnRyaWZsb3cuc2FtcGxpbmcudjEuUm9sbGJhY2tEb2N1bWVudFJlc3BvbnNlIiyC0+STAiY6ASoiIS9hcGkvdjEvZG9jdW1lbnRzL3tuYW1lfS9yb2xsYmFjaxKLAQoOV2F0Y2hEb2N1bWVudHMSKi50cmlmbG93LnNhbXBsaW5nLnYxLldhdGNoRG9jdW1lbnRzUmVxdWVzdBorLnRyaWZsb3cuc2FtcGxpbmcudjEuV2F0Y2hEb2N1bWVudHNSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL2xpdmUvZG9jdW1lbnRzMAEyzwIKDExlYXNlU2VydmljZRJjCgxBY3F1aXJlTGVhc2USKC50cmlmbG93LnNhbXBsaW5nLnYxLkFjcXVpcmVMZWFzZVJlcXVlc3QaKS50cmlmbG93LnNhbXBsaW5nLnYxLkFjcXVpcmVMZWFzZVJlc3BvbnNlEmMKDFJlbGVhc2VMZWFzZRIoLnRyaWZsb3cuc2FtcGxpbmcudjEuUmVsZWFzZUxlYXNlUmVxdWVzdBopLnRyaWZsb3cuc2FtcGxpbmcudjEuUmVsZWFzZUxlYXNlUmVzcG9uc2USdQoKTGlzdExlYXNlcxImLnRyaWZsb3cuc2FtcGxpbmcudjEuTGlzdExlYXNlc1JlcXVlc3QaJy50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3RMZWFzZXNSZXNwb25zZSIWgtPkkwIQEg4vYXBpL3YxL2xlYXNlc0LbAQoXY29tLnRyaWZsb3cuc2FtcGxpbmcudjFCDURvY3VtZW50UHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvc2FtcGxpbmcvdjE7c2FtcGxpbmd2MaICA1RTWKoCE1RyaWZsb3cuU2FtcGxpbmcuVjHKAhNUcmlmbG93XFNhbXBsaW5nXFYx4gIfVHJpZmxvd1xTYW1wbGluZ1xWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OlNhbXBsaW5nOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * Document is a version of a named text.
+ * Document is one version of a named configuration document.
  *
  * @generated from message triflow.sampling.v1.Document
  */
@@ -38,7 +36,7 @@ export type Document = Message<"triflow.sampling.v1.Document"> & {
   content: string;
 
   /**
-   * Numbers the versions of this document, from 1. Output only.
+   * Version number, starting at 1. Output only.
    *
    * @generated from field: uint64 version = 3;
    */
@@ -59,7 +57,7 @@ export type Document = Message<"triflow.sampling.v1.Document"> & {
   updateTime?: Timestamp | undefined;
 
   /**
-   * Who wrote it and why, as they say; at most 256 bytes each.
+   * Client-supplied author and change description, at most 256 bytes each.
    *
    * @generated from field: string author = 6;
    */
@@ -86,20 +84,18 @@ export const DocumentSchema: GenMessage<Document> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_document, 0);
 
 /**
- * GetDocumentRequest names a document.
+ * GetDocumentRequest identifies a document.
  *
  * @generated from message triflow.sampling.v1.GetDocumentRequest
  */
 export type GetDocumentRequest = Message<"triflow.sampling.v1.GetDocumentRequest"> & {
   /**
-   * Its name.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
 
   /**
-   * 0: the current version.
+   * Defaults to the current version.
    *
    * @generated from field: uint64 version = 2;
    */
@@ -114,14 +110,12 @@ export const GetDocumentRequestSchema: GenMessage<GetDocumentRequest> = /*@__PUR
   messageDesc(file_triflow_sampling_v1_document, 1);
 
 /**
- * GetDocumentResponse holds the document.
+ * GetDocumentResponse contains the document.
  *
  * @generated from message triflow.sampling.v1.GetDocumentResponse
  */
 export type GetDocumentResponse = Message<"triflow.sampling.v1.GetDocumentResponse"> & {
   /**
-   * With its content.
-   *
    * @generated from field: triflow.sampling.v1.Document document = 1;
    */
   document?: Document | undefined;
@@ -141,8 +135,6 @@ export const GetDocumentResponseSchema: GenMessage<GetDocumentResponse> = /*@__P
  */
 export type UpdateDocumentRequest = Message<"triflow.sampling.v1.UpdateDocumentRequest"> & {
   /**
-   * Its name.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
@@ -155,7 +147,7 @@ export type UpdateDocumentRequest = Message<"triflow.sampling.v1.UpdateDocumentR
   content: string;
 
   /**
-   * The etag of the version that was read; empty: the document does not exist yet.
+   * The etag of the version that was read. Empty if the document does not exist yet.
    *
    * @generated from field: string etag = 3;
    */
@@ -182,14 +174,12 @@ export const UpdateDocumentRequestSchema: GenMessage<UpdateDocumentRequest> = /*
   messageDesc(file_triflow_sampling_v1_document, 3);
 
 /**
- * UpdateDocumentResponse holds the new version.
+ * UpdateDocumentResponse contains the new version.
  *
  * @generated from message triflow.sampling.v1.UpdateDocumentResponse
  */
 export type UpdateDocumentResponse = Message<"triflow.sampling.v1.UpdateDocumentResponse"> & {
   /**
-   * With its content.
-   *
    * @generated from field: triflow.sampling.v1.Document document = 1;
    */
   document?: Document | undefined;
@@ -203,14 +193,12 @@ export const UpdateDocumentResponseSchema: GenMessage<UpdateDocumentResponse> = 
   messageDesc(file_triflow_sampling_v1_document, 4);
 
 /**
- * DeleteDocumentRequest names a document.
+ * DeleteDocumentRequest identifies a document.
  *
  * @generated from message triflow.sampling.v1.DeleteDocumentRequest
  */
 export type DeleteDocumentRequest = Message<"triflow.sampling.v1.DeleteDocumentRequest"> & {
   /**
-   * Its name.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
@@ -252,7 +240,7 @@ export const DeleteDocumentResponseSchema: GenMessage<DeleteDocumentResponse> = 
  */
 export type ListDocumentsRequest = Message<"triflow.sampling.v1.ListDocumentsRequest"> & {
   /**
-   * What the names begin with; empty: all.
+   * Name prefix. Empty matches all.
    *
    * @generated from field: string prefix = 1;
    */
@@ -288,14 +276,12 @@ export const ListDocumentsResponseSchema: GenMessage<ListDocumentsResponse> = /*
   messageDesc(file_triflow_sampling_v1_document, 8);
 
 /**
- * ListDocumentVersionsRequest names a document.
+ * ListDocumentVersionsRequest identifies a document.
  *
  * @generated from message triflow.sampling.v1.ListDocumentVersionsRequest
  */
 export type ListDocumentVersionsRequest = Message<"triflow.sampling.v1.ListDocumentVersionsRequest"> & {
   /**
-   * Its name.
-   *
    * @generated from field: string name = 1;
    */
   name: string;
@@ -330,7 +316,7 @@ export const ListDocumentVersionsResponseSchema: GenMessage<ListDocumentVersions
   messageDesc(file_triflow_sampling_v1_document, 10);
 
 /**
- * DiffDocumentRequest names two versions.
+ * DiffDocumentRequest identifies two versions.
  *
  * @generated from message triflow.sampling.v1.DiffDocumentRequest
  */
@@ -343,14 +329,14 @@ export type DiffDocumentRequest = Message<"triflow.sampling.v1.DiffDocumentReque
   name: string;
 
   /**
-   * 0: the one before to_version.
+   * Defaults to the version before to_version.
    *
    * @generated from field: uint64 from_version = 2;
    */
   fromVersion: bigint;
 
   /**
-   * 0: the current one.
+   * Defaults to the current version.
    *
    * @generated from field: uint64 to_version = 3;
    */
@@ -365,13 +351,13 @@ export const DiffDocumentRequestSchema: GenMessage<DiffDocumentRequest> = /*@__P
   messageDesc(file_triflow_sampling_v1_document, 11);
 
 /**
- * DiffDocumentResponse tells the difference.
+ * DiffDocumentResponse contains the diff.
  *
  * @generated from message triflow.sampling.v1.DiffDocumentResponse
  */
 export type DiffDocumentResponse = Message<"triflow.sampling.v1.DiffDocumentResponse"> & {
   /**
-   * In the unified format; empty when they are equal.
+   * Unified diff. Empty if the versions are equal.
    *
    * @generated from field: string diff = 1;
    */
@@ -386,7 +372,7 @@ export const DiffDocumentResponseSchema: GenMessage<DiffDocumentResponse> = /*@_
   messageDesc(file_triflow_sampling_v1_document, 12);
 
 /**
- * RollbackDocumentRequest names the version to go back to.
+ * RollbackDocumentRequest identifies the version to restore.
  *
  * @generated from message triflow.sampling.v1.RollbackDocumentRequest
  */
@@ -399,8 +385,6 @@ export type RollbackDocumentRequest = Message<"triflow.sampling.v1.RollbackDocum
   name: string;
 
   /**
-   * The version whose content is wanted.
-   *
    * @generated from field: uint64 version = 2;
    */
   version: bigint;
@@ -428,14 +412,12 @@ export const RollbackDocumentRequestSchema: GenMessage<RollbackDocumentRequest> 
   messageDesc(file_triflow_sampling_v1_document, 13);
 
 /**
- * RollbackDocumentResponse holds the new version.
+ * RollbackDocumentResponse contains the new version.
  *
  * @generated from message triflow.sampling.v1.RollbackDocumentResponse
  */
 export type RollbackDocumentResponse = Message<"triflow.sampling.v1.RollbackDocumentResponse"> & {
   /**
-   * With its content.
-   *
    * @generated from field: triflow.sampling.v1.Document document = 1;
    */
   document?: Document | undefined;
@@ -455,7 +437,7 @@ export const RollbackDocumentResponseSchema: GenMessage<RollbackDocumentResponse
  */
 export type WatchDocumentsRequest = Message<"triflow.sampling.v1.WatchDocumentsRequest"> & {
   /**
-   * What the names begin with; empty: all.
+   * Name prefix. Empty matches all.
    *
    * @generated from field: string prefix = 1;
    */
@@ -470,14 +452,12 @@ export const WatchDocumentsRequestSchema: GenMessage<WatchDocumentsRequest> = /*
   messageDesc(file_triflow_sampling_v1_document, 15);
 
 /**
- * WatchDocumentsResponse carries one document.
+ * WatchDocumentsResponse contains one document.
  *
  * @generated from message triflow.sampling.v1.WatchDocumentsResponse
  */
 export type WatchDocumentsResponse = Message<"triflow.sampling.v1.WatchDocumentsResponse"> & {
   /**
-   * With its content.
-   *
    * @generated from field: triflow.sampling.v1.Document document = 1;
    */
   document?: Document | undefined;
@@ -491,7 +471,7 @@ export const WatchDocumentsResponseSchema: GenMessage<WatchDocumentsResponse> = 
   messageDesc(file_triflow_sampling_v1_document, 16);
 
 /**
- * Lease is what one holder has for a time.
+ * Lease is an exclusive lock with an expiry time.
  *
  * @generated from message triflow.sampling.v1.Lease
  */
@@ -504,22 +484,22 @@ export type Lease = Message<"triflow.sampling.v1.Lease"> & {
   name: string;
 
   /**
-   * Who holds it, 1 to 256 bytes.
+   * 1 to 256 bytes.
    *
    * @generated from field: string holder = 2;
    */
   holder: string;
 
   /**
-   * Grows with each new holder of any lease: what acts under a lease carries it along, so that who held it before can be
-   * refused.
+   * Fencing token. It increases whenever any lease gets a new holder, so that requests from a
+   * previous holder can be rejected.
    *
    * @generated from field: uint64 token = 3;
    */
   token: bigint;
 
   /**
-   * When it ends unless it is renewed.
+   * When the lease expires unless renewed.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 4;
    */
@@ -534,7 +514,7 @@ export const LeaseSchema: GenMessage<Lease> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_document, 17);
 
 /**
- * AcquireLeaseRequest asks for a lease.
+ * AcquireLeaseRequest acquires or renews a lease.
  *
  * @generated from message triflow.sampling.v1.AcquireLeaseRequest
  */
@@ -567,14 +547,12 @@ export const AcquireLeaseRequestSchema: GenMessage<AcquireLeaseRequest> = /*@__P
   messageDesc(file_triflow_sampling_v1_document, 18);
 
 /**
- * AcquireLeaseResponse holds the lease.
+ * AcquireLeaseResponse contains the lease.
  *
  * @generated from message triflow.sampling.v1.AcquireLeaseResponse
  */
 export type AcquireLeaseResponse = Message<"triflow.sampling.v1.AcquireLeaseResponse"> & {
   /**
-   * As it stands now.
-   *
    * @generated from field: triflow.sampling.v1.Lease lease = 1;
    */
   lease?: Lease | undefined;
@@ -588,7 +566,7 @@ export const AcquireLeaseResponseSchema: GenMessage<AcquireLeaseResponse> = /*@_
   messageDesc(file_triflow_sampling_v1_document, 19);
 
 /**
- * ReleaseLeaseRequest gives a lease back.
+ * ReleaseLeaseRequest releases a lease.
  *
  * @generated from message triflow.sampling.v1.ReleaseLeaseRequest
  */
@@ -635,7 +613,7 @@ export const ReleaseLeaseResponseSchema: GenMessage<ReleaseLeaseResponse> = /*@_
  */
 export type ListLeasesRequest = Message<"triflow.sampling.v1.ListLeasesRequest"> & {
   /**
-   * What the names begin with; empty: all.
+   * Name prefix. Empty matches all.
    *
    * @generated from field: string prefix = 1;
    */
@@ -656,7 +634,7 @@ export const ListLeasesRequestSchema: GenMessage<ListLeasesRequest> = /*@__PURE_
  */
 export type ListLeasesResponse = Message<"triflow.sampling.v1.ListLeasesResponse"> & {
   /**
-   * By name.
+   * Ordered by name.
    *
    * @generated from field: repeated triflow.sampling.v1.Lease leases = 1;
    */
@@ -671,15 +649,17 @@ export const ListLeasesResponseSchema: GenMessage<ListLeasesResponse> = /*@__PUR
   messageDesc(file_triflow_sampling_v1_document, 23);
 
 /**
- * DocumentService keeps versioned documents in the Raft log that also has the decisions. "policies" and "trial" are the
- * policy sets, "thresholds" what budgets come to, "agent.NAME" the configuration offered to an agent over OpAMP,
- * "remote-sampling" what SDKs are told; further names are the users'. Any voter may be asked.
+ * DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+ *
+ * Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
+ * from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling
+ * strategies).
  *
  * @generated from service triflow.sampling.v1.DocumentService
  */
 export const DocumentService: GenService<{
   /**
-   * GetDocument gives a document, or one of its versions. Errors: NOT_FOUND.
+   * GetDocument returns a document, or one of its versions. Errors: NOT_FOUND.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.GetDocument
    */
@@ -689,8 +669,8 @@ export const DocumentService: GenService<{
     output: typeof GetDocumentResponseSchema;
   },
   /**
-   * UpdateDocument writes the next version if the etag is that of the current one. Errors: ABORTED when it is not (read
-   * again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+   * UpdateDocument writes a new version if the etag matches. Errors: ABORTED on a mismatch (read
+   * and retry); INVALID_ARGUMENT with the path of each invalid field.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.UpdateDocument
    */
@@ -700,8 +680,8 @@ export const DocumentService: GenService<{
     output: typeof UpdateDocumentResponseSchema;
   },
   /**
-   * DeleteDocument ends a document; its versions stay readable until they are pushed out. Errors: as UpdateDocument, and
-   * FAILED_PRECONDITION for "policies".
+   * DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
+   * as UpdateDocument, and FAILED_PRECONDITION for "policies".
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.DeleteDocument
    */
@@ -711,7 +691,7 @@ export const DocumentService: GenService<{
     output: typeof DeleteDocumentResponseSchema;
   },
   /**
-   * ListDocuments gives all documents without their content, by name.
+   * ListDocuments returns all documents without their content, by name.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.ListDocuments
    */
@@ -721,7 +701,8 @@ export const DocumentService: GenService<{
     output: typeof ListDocumentsResponseSchema;
   },
   /**
-   * ListDocumentVersions gives the versions that are kept, without their content, newest first. Errors: NOT_FOUND.
+   * ListDocumentVersions returns the versions that are kept, without their content, newest first.
+   * Errors: NOT_FOUND.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.ListDocumentVersions
    */
@@ -741,7 +722,8 @@ export const DocumentService: GenService<{
     output: typeof DiffDocumentResponseSchema;
   },
   /**
-   * RollbackDocument writes the content of an earlier version as the next one. Errors: as UpdateDocument, and NOT_FOUND.
+   * RollbackDocument writes the content of an earlier version as the next one. Errors: same as
+   * UpdateDocument, and NOT_FOUND.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.RollbackDocument
    */
@@ -751,8 +733,8 @@ export const DocumentService: GenService<{
     output: typeof RollbackDocumentResponseSchema;
   },
   /**
-   * WatchDocuments sends all documents that fit as they are, then each change in order. A reader that is too slow misses
-   * versions in between, never the last one.
+   * WatchDocuments sends the current version of each matching document, then each change in order.
+   * A slow client may miss intermediate versions but always receives the latest.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.WatchDocuments
    */
@@ -765,13 +747,14 @@ export const DocumentService: GenService<{
   serviceDesc(file_triflow_sampling_v1_document, 0);
 
 /**
- * LeaseService gives out what only one may have at a time. A lease ends by itself, by the log's time.
+ * LeaseService grants exclusive leases. Expiry uses the timestamps in the Raft log.
  *
  * @generated from service triflow.sampling.v1.LeaseService
  */
 export const LeaseService: GenService<{
   /**
-   * AcquireLease takes a lease, or renews it for who holds it. Errors: ABORTED while another holds it, naming the holder.
+   * AcquireLease acquires or renews a lease. Errors: ABORTED, naming the holder, if it is held by
+   * another client.
    *
    * @generated from rpc triflow.sampling.v1.LeaseService.AcquireLease
    */
@@ -781,7 +764,7 @@ export const LeaseService: GenService<{
     output: typeof AcquireLeaseResponseSchema;
   },
   /**
-   * ReleaseLease gives it back. Releasing what one does not hold changes nothing.
+   * ReleaseLease releases a lease. It has no effect if the caller is not the holder.
    *
    * @generated from rpc triflow.sampling.v1.LeaseService.ReleaseLease
    */
@@ -791,7 +774,7 @@ export const LeaseService: GenService<{
     output: typeof ReleaseLeaseResponseSchema;
   },
   /**
-   * ListLeases gives those that are held.
+   * ListLeases returns the active leases.
    *
    * @generated from rpc triflow.sampling.v1.LeaseService.ListLeases
    */

@@ -2,7 +2,8 @@
 // @generated from file triflow/sampling/v1/sampling.proto (package triflow.sampling.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.sampling.v1 gives one binding decision per trace, agreed in a Raft log.
+// Package triflow.sampling.v1 records one binding sampling decision per trace, replicated with
+// Raft.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
@@ -15,30 +16,31 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/sampling/v1/sampling.proto.
  */
 export const file_triflow_sampling_v1_sampling: GenFile = /*@__PURE__*/
-  fileDesc("CiJ0cmlmbG93L3NhbXBsaW5nL3YxL3NhbXBsaW5nLnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIr8DCgpUcmFjZUZhY3RzEhAKCHRyYWNlX2lkGAEgASgJEhIKCnJhbmRvbW5lc3MYAiABKAkSGgoSaW5jb21pbmdfdGhyZXNob2xkGAMgASgJEjAKDXJvb3RfZHVyYXRpb24YBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SMQoOcmFuZ2VfZHVyYXRpb24YBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLwoGc3RhdHVzGAYgASgOMh8udHJpZmxvdy5zYW1wbGluZy52MS5TdGF0dXNDb2RlEhIKCnNwYW5fY291bnQYByABKA0SFAoMcm9vdF9zZXJ2aWNlGAggASgJEhYKDnJvb3Rfb3BlcmF0aW9uGAkgASgJEhAKCHNlcnZpY2VzGAogAygJEjYKCmF0dHJpYnV0ZXMYCyADKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkF0dHJpYnV0ZUZhY3QSOQoWY3JpdGljYWxfcGF0aF9kdXJhdGlvbhgMIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpzaXplX2J5dGVzGA0gASgEIiwKDUF0dHJpYnV0ZUZhY3QSCwoDa2V5GAEgASgJEg4KBnZhbHVlcxgCIAMoCSKvAgoIRGVjaXNpb24SEAoIdHJhY2VfaWQYASABKAkSLQoHdmVyZGljdBgCIAEoDjIcLnRyaWZsb3cuc2FtcGxpbmcudjEuVmVyZGljdBIOCgZwb2xpY3kYAyABKAkSDgoGcmVhc29uGAQgASgJEhEKCXRocmVzaG9sZBgFIAEoCRIWCg5hZGp1c3RlZF9jb3VudBgGIAEoARINCgVlcG9jaBgHIAEoBBIMCgR0ZXJtGAggASgEEi8KC2RlY2lkZV90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCgh1cGdyYWRlZBgKIAEoCBI3Cgxjb21wbGV0ZW5lc3MYCyABKA4yIS50cmlmbG93LnNhbXBsaW5nLnYxLkNvbXBsZXRlbmVzcyK+AQoJUHJvcG9zYWxzEg0KBWVwb2NoGAEgASgEEi4KCG91dGNvbWVzGAIgAygLMhwudHJpZmxvdy5zYW1wbGluZy52MS5PdXRjb21lEhEKCXRyYWNlX2lkcxgDIAEoDBIXCg9vdXRjb21lX2luZGV4ZXMYBCADKA0SFQoNc3RhcnRfc2Vjb25kcxgFIAMoDRIvCgRraW5kGAYgASgOMiEudHJpZmxvdy5zYW1wbGluZy52MS5Qcm9wb3NhbEtpbmQipAEKB091dGNvbWUSLQoHdmVyZGljdBgBIAEoDjIcLnRyaWZsb3cuc2FtcGxpbmcudjEuVmVyZGljdBIOCgZwb2xpY3kYAiABKAkSDgoGcmVhc29uGAMgASgJEhEKCXRocmVzaG9sZBgEIAEoCRI3Cgxjb21wbGV0ZW5lc3MYBSABKA4yIS50cmlmbG93LnNhbXBsaW5nLnYxLkNvbXBsZXRlbmVzcyJRCg9FYXJsaWVyRGVjaXNpb24SDQoFaW5kZXgYASABKA0SLwoIZGVjaXNpb24YAiABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uInMKDURlY2lkZVJlcXVlc3QSLwoGdHJhY2VzGAEgAygLMh8udHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZUZhY3RzEjEKCXByb3Bvc2FscxgCIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUHJvcG9zYWxzIogBCg5EZWNpZGVSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uEg0KBWVwb2NoGAIgASgEEjUKB2VhcmxpZXIYAyADKAsyJC50cmlmbG93LnNhbXBsaW5nLnYxLkVhcmxpZXJEZWNpc2lvbiIXChVXYXRjaERlY2lzaW9uc1JlcXVlc3QiSgoWV2F0Y2hEZWNpc2lvbnNSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uIi0KGEJhdGNoR2V0RGVjaXNpb25zUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAkiaAoZQmF0Y2hHZXREZWNpc2lvbnNSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uEhkKEXVua25vd25fdHJhY2VfaWRzGAIgAygJIiYKEkdldERlY2lzaW9uUmVxdWVzdBIQCgh0cmFjZV9pZBgBIAEoCSJGChNHZXREZWNpc2lvblJlc3BvbnNlEi8KCGRlY2lzaW9uGAEgASgLMh0udHJpZmxvdy5zYW1wbGluZy52MS5EZWNpc2lvbiLRAgoJUG9saWN5U2V0Ei0KCHBvbGljaWVzGAEgAygLMhsudHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3kSDQoFZXBvY2gYAiABKAQSDAoEZXRhZxgDIAEoCRIvCgt1cGRhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFgoOYXR0cmlidXRlX2tleXMYBSADKAkSLAoHYnVkZ2V0cxgGIAMoCzIbLnRyaWZsb3cuc2FtcGxpbmcudjEuQnVkZ2V0EhsKE3VwZ3JhZGVfbGF0ZV9lcnJvcnMYByABKAgSNQoKdGhyZXNob2xkcxgIIAMoCzIhLnRyaWZsb3cuc2FtcGxpbmcudjEuS2V5VGhyZXNob2xkEi0KBXRyaWFsGAkgASgLMh4udHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3lTZXQihgEKBkJ1ZGdldBIMCgRuYW1lGAEgASgJEhsKEXRyYWNlc19wZXJfc2Vjb25kGAIgASgBSAASGgoQc3BhbnNfcGVyX3NlY29uZBgDIAEoAUgAEhoKEGJ5dGVzX3Blcl9zZWNvbmQYBCABKAFIABIPCgVyYXRpbxgFIAEoAUgAQggKBnRhcmdldCI+CgxLZXlUaHJlc2hvbGQSDgoGcG9saWN5GAEgASgJEgsKA2tleRgCIAEoCRIRCgl0aHJlc2hvbGQYAyABKAki1gcKBlBvbGljeRIMCgRuYW1lGAEgASgJEjEKBmFsd2F5cxgCIAEoCzIfLnRyaWZsb3cuc2FtcGxpbmcudjEuQWx3YXlzUnVsZUgAEj8KDXByb2JhYmlsaXN0aWMYAyABKAsyJi50cmlmbG93LnNhbXBsaW5nLnYxLlByb2JhYmlsaXN0aWNSdWxlSAASMQoGc3RhdHVzGAQgASgLMh8udHJpZmxvdy5zYW1wbGluZy52MS5TdGF0dXNSdWxlSAASMwoHbGF0ZW5jeRgFIAEoCzIgLnRyaWZsb3cuc2FtcGxpbmcudjEuTGF0ZW5jeVJ1bGVIABI3CglhdHRyaWJ1dGUYBiABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkF0dHJpYnV0ZVJ1bGVIABI4CgpzcGFuX2NvdW50GAkgASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5TcGFuQ291bnRSdWxlSAASOgoLdHJhY2Vfc3RhdGUYCiABKAsyIy50cmlmbG93LnNhbXBsaW5nLnYxLlRyYWNlU3RhdGVSdWxlSAASOgoLdHJhY2VfZmxhZ3MYCyABKAsyIy50cmlmbG93LnNhbXBsaW5nLnYxLlRyYWNlRmxhZ3NSdWxlSAASLQoEc3BhbhgMIAEoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuU3BhblJ1bGVIABItCgRyb290GA0gASgLMh0udHJpZmxvdy5zYW1wbGluZy52MS5Sb290UnVsZUgAEjQKBmFsbF9vZhgOIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuQ29uZGl0aW9uTGlzdEgAEjQKBmFueV9vZhgPIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuQ29uZGl0aW9uTGlzdEgAEjUKB25vbmVfb2YYECABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbkxpc3RIABI5CgpleHByZXNzaW9uGBEgASgLMiMudHJpZmxvdy5zYW1wbGluZy52MS5FeHByZXNzaW9uUnVsZUgAEg8KB3NlcnZpY2UYByABKAkSLwoLZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KBXJhdGlvGBQgASgBSAESEAoGYnVkZ2V0GBUgASgJSAESDgoEZHJvcBgWIAEoCEgBEg4KBndlaWdodBgXIAEoARISCgprZXlfZmllbGRzGBggAygJEhEKCW90aGVyd2lzZRgZIAEoCEIGCgRydWxlQgcKBXNoYXJlIm4KDUNvbmRpdGlvbkxpc3QSMgoKY29uZGl0aW9ucxgBIAMoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuQ29uZGl0aW9uEikKBXNjb3BlGAIgASgOMhoudHJpZmxvdy5zYW1wbGluZy52MS5TY29wZSKiBQoJQ29uZGl0aW9uEjEKBnN0YXR1cxgEIAEoCzIfLnRyaWZsb3cuc2FtcGxpbmcudjEuU3RhdHVzUnVsZUgAEjMKB2xhdGVuY3kYBSABKAsyIC50cmlmbG93LnNhbXBsaW5nLnYxLkxhdGVuY3lSdWxlSAASNwoJYXR0cmlidXRlGAYgASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5BdHRyaWJ1dGVSdWxlSAASOAoKc3Bhbl9jb3VudBgJIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuU3BhbkNvdW50UnVsZUgAEjoKC3RyYWNlX3N0YXRlGAogASgLMiMudHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZVN0YXRlUnVsZUgAEjoKC3RyYWNlX2ZsYWdzGAsgASgLMiMudHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZUZsYWdzUnVsZUgAEi0KBHNwYW4YDCABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLlNwYW5SdWxlSAASLQoEcm9vdBgNIAEoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuUm9vdFJ1bGVIABI0CgZhbGxfb2YYDiABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbkxpc3RIABI0CgZhbnlfb2YYDyABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbkxpc3RIABI1Cgdub25lX29mGBAgASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5Db25kaXRpb25MaXN0SAASOQoKZXhwcmVzc2lvbhgRIAEoCzIjLnRyaWZsb3cuc2FtcGxpbmcudjEuRXhwcmVzc2lvblJ1bGVIAEIGCgRydWxlIgwKCkFsd2F5c1J1bGUiIgoRUHJvYmFiaWxpc3RpY1J1bGUSDQoFcmF0aW8YASABKAEiPAoKU3RhdHVzUnVsZRIuCgVjb2RlcxgBIAMoDjIfLnRyaWZsb3cuc2FtcGxpbmcudjEuU3RhdHVzQ29kZSKTAQoLTGF0ZW5jeVJ1bGUSNAoHbWVhc3VyZRgBIAEoDjIjLnRyaWZsb3cuc2FtcGxpbmcudjEuTGF0ZW5jeU1lYXN1cmUSJgoDbWluGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA21heBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiK4AQoNQXR0cmlidXRlUnVsZRILCgNrZXkYASABKAkSDgoGdmFsdWVzGAIgAygJEg4KBmludmVydBgDIAEoCBIQCghwYXR0ZXJucxgEIAMoCRIQCgNtaW4YBSABKAFIAIgBARIQCgNtYXgYBiABKAFIAYgBARI0CgZzb3VyY2UYByABKA4yJC50cmlmbG93LnNhbXBsaW5nLnYxLkF0dHJpYnV0ZVNvdXJjZUIGCgRfbWluQgYKBF9tYXgiKQoNU3BhbkNvdW50UnVsZRILCgNtaW4YASABKA0SCwoDbWF4GAIgASgNIi0KDlRyYWNlU3RhdGVSdWxlEgsKA2tleRgBIAEoCRIOCgZ2YWx1ZXMYAiADKAkiHwoOVHJhY2VGbGFnc1J1bGUSDQoFZmxhZ3MYASABKA0iPAoIU3BhblJ1bGUSDwoHc2VydmljZRgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDAoEa2luZBgDIAEoDSIKCghSb290UnVsZSIdCg5FeHByZXNzaW9uUnVsZRILCgNjZWwYASABKAkiFQoTR2V0UG9saWN5U2V0UmVxdWVzdCJKChRHZXRQb2xpY3lTZXRSZXNwb25zZRIyCgpwb2xpY3lfc2V0GAEgASgLMh4udHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3lTZXQiewoWVXBkYXRlUG9saWN5U2V0UmVxdWVzdBIyCgpwb2xpY3lfc2V0GAEgASgLMh4udHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3lTZXQSDAoEZXRhZxgCIAEoCRIOCgZhdXRob3IYAyABKAkSDwoHY29tbWVudBgEIAEoCSJNChdVcGRhdGVQb2xpY3lTZXRSZXNwb25zZRIyCgpwb2xpY3lfc2V0GAEgASgLMh4udHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3lTZXQiaQoSVXBkYXRlVHJpYWxSZXF1ZXN0EjIKCnBvbGljeV9zZXQYASABKAsyHi50cmlmbG93LnNhbXBsaW5nLnYxLlBvbGljeVNldBIOCgZhdXRob3IYAiABKAkSDwoHY29tbWVudBgDIAEoCSIVChNVcGRhdGVUcmlhbFJlc3BvbnNlIhEKD0dldFRyaWFsUmVxdWVzdCKnAQoQR2V0VHJpYWxSZXNwb25zZRIyCgpwb2xpY3lfc2V0GAEgASgLMh4udHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3lTZXQSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoGY291bnRzGAMgAygLMh8udHJpZmxvdy5zYW1wbGluZy52MS5UcmlhbENvdW50Is8BCgpUcmlhbENvdW50Ei0KB3ZlcmRpY3QYASABKA4yHC50cmlmbG93LnNhbXBsaW5nLnYxLlZlcmRpY3QSDgoGcG9saWN5GAIgASgJEjMKDXRyaWFsX3ZlcmRpY3QYAyABKA4yHC50cmlmbG93LnNhbXBsaW5nLnYxLlZlcmRpY3QSFAoMdHJpYWxfcG9saWN5GAQgASgJEg4KBnRyYWNlcxgFIAEoBBINCgVzcGFucxgGIAEoBBIYChBleGFtcGxlX3RyYWNlX2lkGAcgASgJIpUCChRSZXBvcnRUcmFmZmljUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEhMKC3N0YXJ0X25hbm9zGAMgASgDEikKBnBlcmlvZBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgRrZXlzGAUgAygLMh8udHJpZmxvdy5zYW1wbGluZy52MS5LZXlUcmFmZmljEi8KBXJvb3RzGAYgAygLMiAudHJpZmxvdy5zYW1wbGluZy52MS5Sb290VHJhZmZpYxIuCgV0cmlhbBgHIAMoCzIfLnRyaWZsb3cuc2FtcGxpbmcudjEuVHJpYWxDb3VudBINCgVlcG9jaBgIIAEoBCJXCgpLZXlUcmFmZmljEg4KBnBvbGljeRgBIAEoCRILCgNrZXkYAiABKAkSDgoGdHJhY2VzGAMgASgBEg0KBXNwYW5zGAQgASgBEg0KBWJ5dGVzGAUgASgBIlMKC1Jvb3RUcmFmZmljEg8KB3NlcnZpY2UYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEg4KBnRyYWNlcxgDIAEoBBIQCghhZGp1c3RlZBgEIAEoASI7ChVSZXBvcnRUcmFmZmljUmVzcG9uc2USDQoFZXBvY2gYASABKAQSEwoLYnVkZ2V0X3BhcnQYAiABKAEiQQoTVXBkYXRlVm90ZXJzUmVxdWVzdBIqCgZ2b3RlcnMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLlZvdGVyIkIKFFVwZGF0ZVZvdGVyc1Jlc3BvbnNlEioKBnZvdGVycxgBIAMoCzIaLnRyaWZsb3cuc2FtcGxpbmcudjEuVm90ZXIiEwoRR2V0Q2x1c3RlclJlcXVlc3QiyQEKEkdldENsdXN0ZXJSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEhEKCWxlYWRlcl9pZBgCIAEoCRIMCgR0ZXJtGAMgASgEEhUKDWFwcGxpZWRfaW5kZXgYBCABKAQSKgoGdm90ZXJzGAUgAygLMhoudHJpZmxvdy5zYW1wbGluZy52MS5Wb3RlchIRCglkZWNpc2lvbnMYBiABKAQSKwoEbG9ncxgHIAMoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuTG9nU3RhdGUidAoITG9nU3RhdGUSDgoGbnVtYmVyGAEgASgNEhEKCWxlYWRlcl9pZBgCIAEoCRIMCgR0ZXJtGAMgASgEEhUKDWFwcGxpZWRfaW5kZXgYBCABKAQSEQoJZGVjaXNpb25zGAUgASgEEg0KBWZhdWx0GAYgASgJIkMKBVZvdGVyEg8KB25vZGVfaWQYASABKAkSFAoMcmFmdF9hZGRyZXNzGAIgASgJEhMKC3JwY19hZGRyZXNzGAMgASgJKl0KB1ZlcmRpY3QSFwoTVkVSRElDVF9VTlNQRUNJRklFRBAAEhAKDFZFUkRJQ1RfS0VFUBABEhAKDFZFUkRJQ1RfRFJPUBACEhUKEVZFUkRJQ1RfRk9SR09UVEVOEAMqawoKU3RhdHVzQ29kZRIbChdTVEFUVVNfQ09ERV9VTlNQRUNJRklFRBAAEhUKEVNUQVRVU19DT0RFX1VOU0VUEAESEgoOU1RBVFVTX0NPREVfT0sQAhIVChFTVEFUVVNfQ09ERV9FUlJPUhADKqEBCgxDb21wbGV0ZW5lc3MSHAoYQ09NUExFVEVORVNTX1VOU1BFQ0lGSUVEEAASGQoVQ09NUExFVEVORVNTX0NPTVBMRVRFEAESGAoUQ09NUExFVEVORVNTX05PX1JPT1QQAhIaChZDT01QTEVURU5FU1NfTk9fUEFSRU5UEAMSIgoeQ09NUExFVEVORVNTX05PX1JPT1RfTk9fUEFSRU5UEAQqSAoMUHJvcG9zYWxLaW5kEh0KGVBST1BPU0FMX0tJTkRfVU5TUEVDSUZJRUQQABIZChVQUk9QT1NBTF9LSU5EX1VQR1JBREUQASpPCgVTY29wZRIVChFTQ09QRV9VTlNQRUNJRklFRBAAEg8KC1NDT1BFX1RSQUNFEAESDgoKU0NPUEVfU1BBThACEg4KClNDT1BFX1JPT1QQAyqJAQoOTGF0ZW5jeU1lYXN1cmUSHwobTEFURU5DWV9NRUFTVVJFX1VOU1BFQ0lGSUVEEAASGAoUTEFURU5DWV9NRUFTVVJFX1JPT1QQARIZChVMQVRFTkNZX01FQVNVUkVfUkFOR0UQAhIhCh1MQVRFTkNZX01FQVNVUkVfQ1JJVElDQUxfUEFUSBADKsABCg9BdHRyaWJ1dGVTb3VyY2USIAocQVRUUklCVVRFX1NPVVJDRV9VTlNQRUNJRklFRBAAEhkKFUFUVFJJQlVURV9TT1VSQ0VfU1BBThABEh0KGUFUVFJJQlVURV9TT1VSQ0VfUkVTT1VSQ0UQAhIaChZBVFRSSUJVVEVfU09VUkNFX1NDT1BFEAMSGgoWQVRUUklCVVRFX1NPVVJDRV9FVkVOVBAEEhkKFUFUVFJJQlVURV9TT1VSQ0VfTElOSxAFMogLCg9TYW1wbGluZ1NlcnZpY2USUQoGRGVjaWRlEiIudHJpZmxvdy5zYW1wbGluZy52MS5EZWNpZGVSZXF1ZXN0GiMudHJpZmxvdy5zYW1wbGluZy52MS5EZWNpZGVSZXNwb25zZRJyChFCYXRjaEdldERlY2lzaW9ucxItLnRyaWZsb3cuc2FtcGxpbmcudjEuQmF0Y2hHZXREZWNpc2lvbnNSZXF1ZXN0Gi4udHJpZmxvdy5zYW1wbGluZy52MS5CYXRjaEdldERlY2lzaW9uc1Jlc3BvbnNlEo8BCgtHZXREZWNpc2lvbhInLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0RGVjaXNpb25SZXF1ZXN0GigudHJpZmxvdy5zYW1wbGluZy52MS5HZXREZWNpc2lvblJlc3BvbnNlIi2C0+STAicSJS9hcGkvdjEvc2FtcGxpbmcvZGVjaXNpb25zL3t0cmFjZV9pZH0SiwEKDldhdGNoRGVjaXNpb25zEioudHJpZmxvdy5zYW1wbGluZy52MS5XYXRjaERlY2lzaW9uc1JlcXVlc3QaKy50cmlmbG93LnNhbXBsaW5nLnYxLldhdGNoRGVjaXNpb25zUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9saXZlL2RlY2lzaW9uczABEmYKDVJlcG9ydFRyYWZmaWMSKS50cmlmbG93LnNhbXBsaW5nLnYxLlJlcG9ydFRyYWZmaWNSZXF1ZXN0GioudHJpZmxvdy5zYW1wbGluZy52MS5SZXBvcnRUcmFmZmljUmVzcG9uc2UShgEKDEdldFBvbGljeVNldBIoLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0UG9saWN5U2V0UmVxdWVzdBopLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0UG9saWN5U2V0UmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9zYW1wbGluZy9wb2xpY2llcxKSAQoPVXBkYXRlUG9saWN5U2V0EisudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVQb2xpY3lTZXRSZXF1ZXN0GiwudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVQb2xpY3lTZXRSZXNwb25zZSIkgtPkkwIeOgEqGhkvYXBpL3YxL3NhbXBsaW5nL3BvbGljaWVzEoMBCgtVcGRhdGVUcmlhbBInLnRyaWZsb3cuc2FtcGxpbmcudjEuVXBkYXRlVHJpYWxSZXF1ZXN0GigudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVUcmlhbFJlc3BvbnNlIiGC0+STAhs6ASoaFi9hcGkvdjEvc2FtcGxpbmcvdHJpYWwSdwoIR2V0VHJpYWwSJC50cmlmbG93LnNhbXBsaW5nLnYxLkdldFRyaWFsUmVxdWVzdBolLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0VHJpYWxSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL3NhbXBsaW5nL3RyaWFsEocBCgxVcGRhdGVWb3RlcnMSKC50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVZvdGVyc1JlcXVlc3QaKS50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVZvdGVyc1Jlc3BvbnNlIiKC0+STAhw6ASoaFy9hcGkvdjEvc2FtcGxpbmcvdm90ZXJzEn8KCkdldENsdXN0ZXISJi50cmlmbG93LnNhbXBsaW5nLnYxLkdldENsdXN0ZXJSZXF1ZXN0GicudHJpZmxvdy5zYW1wbGluZy52MS5HZXRDbHVzdGVyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9zYW1wbGluZy9jbHVzdGVyQtsBChdjb20udHJpZmxvdy5zYW1wbGluZy52MUINU2FtcGxpbmdQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9zYW1wbGluZy92MTtzYW1wbGluZ3YxogIDVFNYqgITVHJpZmxvdy5TYW1wbGluZy5WMcoCE1RyaWZsb3dcU2FtcGxpbmdcVjHiAh9UcmlmbG93XFNhbXBsaW5nXFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6U2FtcGxpbmc6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("CiJ0cmlmbG93L3NhbXBsaW5nL3YxL3NhbXBsaW5nLnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIr8DCgpUcmFjZUZhY3RzEhAKCHRyYWNlX2lkGAEgASgJEhIKCnJhbmRvbW5lc3MYAiABKAkSGgoSaW5jb21pbmdfdGhyZXNob2xkGAMgASgJEjAKDXJvb3RfZHVyYXRpb24YBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SMQoOcmFuZ2VfZHVyYXRpb24YBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SLwoGc3RhdHVzGAYgASgOMh8udHJpZmxvdy5zYW1wbGluZy52MS5TdGF0dXNDb2RlEhIKCnNwYW5fY291bnQYByABKA0SFAoMcm9vdF9zZXJ2aWNlGAggASgJEhYKDnJvb3Rfb3BlcmF0aW9uGAkgASgJEhAKCHNlcnZpY2VzGAogAygJEjYKCmF0dHJpYnV0ZXMYCyADKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkF0dHJpYnV0ZUZhY3QSOQoWY3JpdGljYWxfcGF0aF9kdXJhdGlvbhgMIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpzaXplX2J5dGVzGA0gASgEIiwKDUF0dHJpYnV0ZUZhY3QSCwoDa2V5GAEgASgJEg4KBnZhbHVlcxgCIAMoCSKvAgoIRGVjaXNpb24SEAoIdHJhY2VfaWQYASABKAkSLQoHdmVyZGljdBgCIAEoDjIcLnRyaWZsb3cuc2FtcGxpbmcudjEuVmVyZGljdBIOCgZwb2xpY3kYAyABKAkSDgoGcmVhc29uGAQgASgJEhEKCXRocmVzaG9sZBgFIAEoCRIWCg5hZGp1c3RlZF9jb3VudBgGIAEoARINCgVlcG9jaBgHIAEoBBIMCgR0ZXJtGAggASgEEi8KC2RlY2lkZV90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCgh1cGdyYWRlZBgKIAEoCBI3Cgxjb21wbGV0ZW5lc3MYCyABKA4yIS50cmlmbG93LnNhbXBsaW5nLnYxLkNvbXBsZXRlbmVzcyK+AQoJUHJvcG9zYWxzEg0KBWVwb2NoGAEgASgEEi4KCG91dGNvbWVzGAIgAygLMhwudHJpZmxvdy5zYW1wbGluZy52MS5PdXRjb21lEhEKCXRyYWNlX2lkcxgDIAEoDBIXCg9vdXRjb21lX2luZGV4ZXMYBCADKA0SFQoNc3RhcnRfc2Vjb25kcxgFIAMoDRIvCgRraW5kGAYgASgOMiEudHJpZmxvdy5zYW1wbGluZy52MS5Qcm9wb3NhbEtpbmQipAEKB091dGNvbWUSLQoHdmVyZGljdBgBIAEoDjIcLnRyaWZsb3cuc2FtcGxpbmcudjEuVmVyZGljdBIOCgZwb2xpY3kYAiABKAkSDgoGcmVhc29uGAMgASgJEhEKCXRocmVzaG9sZBgEIAEoCRI3Cgxjb21wbGV0ZW5lc3MYBSABKA4yIS50cmlmbG93LnNhbXBsaW5nLnYxLkNvbXBsZXRlbmVzcyJRCg9FYXJsaWVyRGVjaXNpb24SDQoFaW5kZXgYASABKA0SLwoIZGVjaXNpb24YAiABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uInMKDURlY2lkZVJlcXVlc3QSLwoGdHJhY2VzGAEgAygLMh8udHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZUZhY3RzEjEKCXByb3Bvc2FscxgCIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUHJvcG9zYWxzIogBCg5EZWNpZGVSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uEg0KBWVwb2NoGAIgASgEEjUKB2VhcmxpZXIYAyADKAsyJC50cmlmbG93LnNhbXBsaW5nLnYxLkVhcmxpZXJEZWNpc2lvbiIXChVXYXRjaERlY2lzaW9uc1JlcXVlc3QiSgoWV2F0Y2hEZWNpc2lvbnNSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uIi0KGEJhdGNoR2V0RGVjaXNpb25zUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAkiaAoZQmF0Y2hHZXREZWNpc2lvbnNSZXNwb25zZRIwCglkZWNpc2lvbnMYASADKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLkRlY2lzaW9uEhkKEXVua25vd25fdHJhY2VfaWRzGAIgAygJIiYKEkdldERlY2lzaW9uUmVxdWVzdBIQCgh0cmFjZV9pZBgBIAEoCSJGChNHZXREZWNpc2lvblJlc3BvbnNlEi8KCGRlY2lzaW9uGAEgASgLMh0udHJpZmxvdy5zYW1wbGluZy52MS5EZWNpc2lvbiLSAgoJUG9saWN5U2V0Ei0KCHBvbGljaWVzGAEgAygLMhsudHJpZmxvdy5zYW1wbGluZy52MS5Qb2xpY3kSDQoFZXBvY2gYAiABKAQSDAoEZXRhZxgDIAEoCRIvCgt1cGRhdGVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFgoOYXR0cmlidXRlX2tleXMYBSADKAkSLAoHYnVkZ2V0cxgGIAMoCzIbLnRyaWZsb3cuc2FtcGxpbmcudjEuQnVkZ2V0EhsKE3VwZ3JhZGVfbGF0ZV9lcnJvcnMYByABKAgSNQoKdGhyZXNob2xkcxgIIAMoCzIhLnRyaWZsb3cuc2FtcGxpbmcudjEuS2V5VGhyZXNob2xkEi4KBnNoYWRvdxgJIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUG9saWN5U2V0IoYBCgZCdWRnZXQSDAoEbmFtZRgBIAEoCRIbChF0cmFjZXNfcGVyX3NlY29uZBgCIAEoAUgAEhoKEHNwYW5zX3Blcl9zZWNvbmQYAyABKAFIABIaChBieXRlc19wZXJfc2Vjb25kGAQgASgBSAASDwoFcmF0aW8YBSABKAFIAEIICgZ0YXJnZXQiPgoMS2V5VGhyZXNob2xkEg4KBnBvbGljeRgBIAEoCRILCgNrZXkYAiABKAkSEQoJdGhyZXNob2xkGAMgASgJItYHCgZQb2xpY3kSDAoEbmFtZRgBIAEoCRIxCgZhbHdheXMYAiABKAsyHy50cmlmbG93LnNhbXBsaW5nLnYxLkFsd2F5c1J1bGVIABI/Cg1wcm9iYWJpbGlzdGljGAMgASgLMiYudHJpZmxvdy5zYW1wbGluZy52MS5Qcm9iYWJpbGlzdGljUnVsZUgAEjEKBnN0YXR1cxgEIAEoCzIfLnRyaWZsb3cuc2FtcGxpbmcudjEuU3RhdHVzUnVsZUgAEjMKB2xhdGVuY3kYBSABKAsyIC50cmlmbG93LnNhbXBsaW5nLnYxLkxhdGVuY3lSdWxlSAASNwoJYXR0cmlidXRlGAYgASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5BdHRyaWJ1dGVSdWxlSAASOAoKc3Bhbl9jb3VudBgJIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuU3BhbkNvdW50UnVsZUgAEjoKC3RyYWNlX3N0YXRlGAogASgLMiMudHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZVN0YXRlUnVsZUgAEjoKC3RyYWNlX2ZsYWdzGAsgASgLMiMudHJpZmxvdy5zYW1wbGluZy52MS5UcmFjZUZsYWdzUnVsZUgAEi0KBHNwYW4YDCABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLlNwYW5SdWxlSAASLQoEcm9vdBgNIAEoCzIdLnRyaWZsb3cuc2FtcGxpbmcudjEuUm9vdFJ1bGVIABI0CgZhbGxfb2YYDiABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbkxpc3RIABI0CgZhbnlfb2YYDyABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbkxpc3RIABI1Cgdub25lX29mGBAgASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5Db25kaXRpb25MaXN0SAASOQoKZXhwcmVzc2lvbhgRIAEoCzIjLnRyaWZsb3cuc2FtcGxpbmcudjEuRXhwcmVzc2lvblJ1bGVIABIPCgdzZXJ2aWNlGAcgASgJEi8KC2V4cGlyZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgVyYXRpbxgUIAEoAUgBEhAKBmJ1ZGdldBgVIAEoCUgBEg4KBGRyb3AYFiABKAhIARIOCgZ3ZWlnaHQYFyABKAESEgoKa2V5X2ZpZWxkcxgYIAMoCRIRCglvdGhlcndpc2UYGSABKAhCBgoEcnVsZUIHCgVzaGFyZSJuCg1Db25kaXRpb25MaXN0EjIKCmNvbmRpdGlvbnMYASADKAsyHi50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmRpdGlvbhIpCgVzY29wZRgCIAEoDjIaLnRyaWZsb3cuc2FtcGxpbmcudjEuU2NvcGUiogUKCUNvbmRpdGlvbhIxCgZzdGF0dXMYBCABKAsyHy50cmlmbG93LnNhbXBsaW5nLnYxLlN0YXR1c1J1bGVIABIzCgdsYXRlbmN5GAUgASgLMiAudHJpZmxvdy5zYW1wbGluZy52MS5MYXRlbmN5UnVsZUgAEjcKCWF0dHJpYnV0ZRgGIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuQXR0cmlidXRlUnVsZUgAEjgKCnNwYW5fY291bnQYCSABKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLlNwYW5Db3VudFJ1bGVIABI6Cgt0cmFjZV9zdGF0ZRgKIAEoCzIjLnRyaWZsb3cuc2FtcGxpbmcudjEuVHJhY2VTdGF0ZVJ1bGVIABI6Cgt0cmFjZV9mbGFncxgLIAEoCzIjLnRyaWZsb3cuc2FtcGxpbmcudjEuVHJhY2VGbGFnc1J1bGVIABItCgRzcGFuGAwgASgLMh0udHJpZmxvdy5zYW1wbGluZy52MS5TcGFuUnVsZUgAEi0KBHJvb3QYDSABKAsyHS50cmlmbG93LnNhbXBsaW5nLnYxLlJvb3RSdWxlSAASNAoGYWxsX29mGA4gASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5Db25kaXRpb25MaXN0SAASNAoGYW55X29mGA8gASgLMiIudHJpZmxvdy5zYW1wbGluZy52MS5Db25kaXRpb25MaXN0SAASNQoHbm9uZV9vZhgQIAEoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuQ29uZGl0aW9uTGlzdEgAEjkKCmV4cHJlc3Npb24YESABKAsyIy50cmlmbG93LnNhbXBsaW5nLnYxLkV4cHJlc3Npb25SdWxlSABCBgoEcnVsZSIMCgpBbHdheXNSdWxlIiIKEVByb2JhYmlsaXN0aWNSdWxlEg0KBXJhdGlvGAEgASgBIjwKClN0YXR1c1J1bGUSLgoFY29kZXMYASADKA4yHy50cmlmbG93LnNhbXBsaW5nLnYxLlN0YXR1c0NvZGUikwEKC0xhdGVuY3lSdWxlEjQKB21lYXN1cmUYASABKA4yIy50cmlmbG93LnNhbXBsaW5nLnYxLkxhdGVuY3lNZWFzdXJlEiYKA21pbhgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhImCgNtYXgYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iuAEKDUF0dHJpYnV0ZVJ1bGUSCwoDa2V5GAEgASgJEg4KBnZhbHVlcxgCIAMoCRIOCgZpbnZlcnQYAyABKAgSEAoIcGF0dGVybnMYBCADKAkSEAoDbWluGAUgASgBSACIAQESEAoDbWF4GAYgASgBSAGIAQESNAoGc291cmNlGAcgASgOMiQudHJpZmxvdy5zYW1wbGluZy52MS5BdHRyaWJ1dGVTb3VyY2VCBgoEX21pbkIGCgRfbWF4IikKDVNwYW5Db3VudFJ1bGUSCwoDbWluGAEgASgNEgsKA21heBgCIAEoDSItCg5UcmFjZVN0YXRlUnVsZRILCgNrZXkYASABKAkSDgoGdmFsdWVzGAIgAygJIh8KDlRyYWNlRmxhZ3NSdWxlEg0KBWZsYWdzGAEgASgNIjwKCFNwYW5SdWxlEg8KB3NlcnZpY2UYASABKAkSEQoJb3BlcmF0aW9uGAIgASgJEgwKBGtpbmQYAyABKA0iCgoIUm9vdFJ1bGUiHQoORXhwcmVzc2lvblJ1bGUSCwoDY2VsGAEgASgJIhUKE0dldFBvbGljeVNldFJlcXVlc3QiSgoUR2V0UG9saWN5U2V0UmVzcG9uc2USMgoKcG9saWN5X3NldBgBIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUG9saWN5U2V0InsKFlVwZGF0ZVBvbGljeVNldFJlcXVlc3QSMgoKcG9saWN5X3NldBgBIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUG9saWN5U2V0EgwKBGV0YWcYAiABKAkSDgoGYXV0aG9yGAMgASgJEg8KB2NvbW1lbnQYBCABKAkiTQoXVXBkYXRlUG9saWN5U2V0UmVzcG9uc2USMgoKcG9saWN5X3NldBgBIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUG9saWN5U2V0ImoKE1VwZGF0ZVNoYWRvd1JlcXVlc3QSMgoKcG9saWN5X3NldBgBIAEoCzIeLnRyaWZsb3cuc2FtcGxpbmcudjEuUG9saWN5U2V0Eg4KBmF1dGhvchgCIAEoCRIPCgdjb21tZW50GAMgASgJIhYKFFVwZGF0ZVNoYWRvd1Jlc3BvbnNlIhIKEEdldFNoYWRvd1JlcXVlc3QiqQEKEUdldFNoYWRvd1Jlc3BvbnNlEjIKCnBvbGljeV9zZXQYASABKAsyHi50cmlmbG93LnNhbXBsaW5nLnYxLlBvbGljeVNldBIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgZjb3VudHMYAyADKAsyIC50cmlmbG93LnNhbXBsaW5nLnYxLlNoYWRvd0NvdW50ItIBCgtTaGFkb3dDb3VudBItCgd2ZXJkaWN0GAEgASgOMhwudHJpZmxvdy5zYW1wbGluZy52MS5WZXJkaWN0Eg4KBnBvbGljeRgCIAEoCRI0Cg5zaGFkb3dfdmVyZGljdBgDIAEoDjIcLnRyaWZsb3cuc2FtcGxpbmcudjEuVmVyZGljdBIVCg1zaGFkb3dfcG9saWN5GAQgASgJEg4KBnRyYWNlcxgFIAEoBBINCgVzcGFucxgGIAEoBBIYChBleGFtcGxlX3RyYWNlX2lkGAcgASgJIpcCChRSZXBvcnRUcmFmZmljUmVxdWVzdBIMCgRub2RlGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEhMKC3N0YXJ0X25hbm9zGAMgASgDEikKBnBlcmlvZBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgRrZXlzGAUgAygLMh8udHJpZmxvdy5zYW1wbGluZy52MS5LZXlUcmFmZmljEi8KBXJvb3RzGAYgAygLMiAudHJpZmxvdy5zYW1wbGluZy52MS5Sb290VHJhZmZpYxIwCgZzaGFkb3cYByADKAsyIC50cmlmbG93LnNhbXBsaW5nLnYxLlNoYWRvd0NvdW50Eg0KBWVwb2NoGAggASgEIlcKCktleVRyYWZmaWMSDgoGcG9saWN5GAEgASgJEgsKA2tleRgCIAEoCRIOCgZ0cmFjZXMYAyABKAESDQoFc3BhbnMYBCABKAESDQoFYnl0ZXMYBSABKAEiUwoLUm9vdFRyYWZmaWMSDwoHc2VydmljZRgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDgoGdHJhY2VzGAMgASgEEhAKCGFkanVzdGVkGAQgASgBIj8KFVJlcG9ydFRyYWZmaWNSZXNwb25zZRINCgVlcG9jaBgBIAEoBBIXCg9idWRnZXRfZnJhY3Rpb24YAiABKAEiQQoTVXBkYXRlVm90ZXJzUmVxdWVzdBIqCgZ2b3RlcnMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLlZvdGVyIkIKFFVwZGF0ZVZvdGVyc1Jlc3BvbnNlEioKBnZvdGVycxgBIAMoCzIaLnRyaWZsb3cuc2FtcGxpbmcudjEuVm90ZXIiEwoRR2V0Q2x1c3RlclJlcXVlc3Qi0QEKEkdldENsdXN0ZXJSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEhEKCWxlYWRlcl9pZBgCIAEoCRIMCgR0ZXJtGAMgASgEEhUKDWFwcGxpZWRfaW5kZXgYBCABKAQSKgoGdm90ZXJzGAUgAygLMhoudHJpZmxvdy5zYW1wbGluZy52MS5Wb3RlchIRCglkZWNpc2lvbnMYBiABKAQSMwoLcmFmdF9ncm91cHMYByADKAsyHi50cmlmbG93LnNhbXBsaW5nLnYxLlJhZnRHcm91cCJ1CglSYWZ0R3JvdXASDgoGbnVtYmVyGAEgASgNEhEKCWxlYWRlcl9pZBgCIAEoCRIMCgR0ZXJtGAMgASgEEhUKDWFwcGxpZWRfaW5kZXgYBCABKAQSEQoJZGVjaXNpb25zGAUgASgEEg0KBWVycm9yGAYgASgJIkMKBVZvdGVyEg8KB25vZGVfaWQYASABKAkSFAoMcmFmdF9hZGRyZXNzGAIgASgJEhMKC3JwY19hZGRyZXNzGAMgASgJKl0KB1ZlcmRpY3QSFwoTVkVSRElDVF9VTlNQRUNJRklFRBAAEhAKDFZFUkRJQ1RfS0VFUBABEhAKDFZFUkRJQ1RfRFJPUBACEhUKEVZFUkRJQ1RfRk9SR09UVEVOEAMqawoKU3RhdHVzQ29kZRIbChdTVEFUVVNfQ09ERV9VTlNQRUNJRklFRBAAEhUKEVNUQVRVU19DT0RFX1VOU0VUEAESEgoOU1RBVFVTX0NPREVfT0sQAhIVChFTVEFUVVNfQ09ERV9FUlJPUhADKqEBCgxDb21wbGV0ZW5lc3MSHAoYQ09NUExFVEVORVNTX1VOU1BFQ0lGSUVEEAASGQoVQ09NUExFVEVORVNTX0NPTVBMRVRFEAESGAoUQ09NUExFVEVORVNTX05PX1JPT1QQAhIaChZDT01QTEVURU5FU1NfTk9fUEFSRU5UEAMSIgoeQ09NUExFVEVORVNTX05PX1JPT1RfTk9fUEFSRU5UEAQqSAoMUHJvcG9zYWxLaW5kEh0KGVBST1BPU0FMX0tJTkRfVU5TUEVDSUZJRUQQABIZChVQUk9QT1NBTF9LSU5EX1VQR1JBREUQASpPCgVTY29wZRIVChFTQ09QRV9VTlNQRUNJRklFRBAAEg8KC1NDT1BFX1RSQUNFEAESDgoKU0NPUEVfU1BBThACEg4KClNDT1BFX1JPT1QQAyqJAQoOTGF0ZW5jeU1lYXN1cmUSHwobTEFURU5DWV9NRUFTVVJFX1VOU1BFQ0lGSUVEEAASGAoUTEFURU5DWV9NRUFTVVJFX1JPT1QQARIZChVMQVRFTkNZX01FQVNVUkVfUkFOR0UQAhIhCh1MQVRFTkNZX01FQVNVUkVfQ1JJVElDQUxfUEFUSBADKsABCg9BdHRyaWJ1dGVTb3VyY2USIAocQVRUUklCVVRFX1NPVVJDRV9VTlNQRUNJRklFRBAAEhkKFUFUVFJJQlVURV9TT1VSQ0VfU1BBThABEh0KGUFUVFJJQlVURV9TT1VSQ0VfUkVTT1VSQ0UQAhIaChZBVFRSSUJVVEVfU09VUkNFX1NDT1BFEAMSGgoWQVRUUklCVVRFX1NPVVJDRV9FVkVOVBAEEhkKFUFUVFJJQlVURV9TT1VSQ0VfTElOSxAFMo4LCg9TYW1wbGluZ1NlcnZpY2USUQoGRGVjaWRlEiIudHJpZmxvdy5zYW1wbGluZy52MS5EZWNpZGVSZXF1ZXN0GiMudHJpZmxvdy5zYW1wbGluZy52MS5EZWNpZGVSZXNwb25zZRJyChFCYXRjaEdldERlY2lzaW9ucxItLnRyaWZsb3cuc2FtcGxpbmcudjEuQmF0Y2hHZXREZWNpc2lvbnNSZXF1ZXN0Gi4udHJpZmxvdy5zYW1wbGluZy52MS5CYXRjaEdldERlY2lzaW9uc1Jlc3BvbnNlEo8BCgtHZXREZWNpc2lvbhInLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0RGVjaXNpb25SZXF1ZXN0GigudHJpZmxvdy5zYW1wbGluZy52MS5HZXREZWNpc2lvblJlc3BvbnNlIi2C0+STAicSJS9hcGkvdjEvc2FtcGxpbmcvZGVjaXNpb25zL3t0cmFjZV9pZH0SiwEKDldhdGNoRGVjaXNpb25zEioudHJpZmxvdy5zYW1wbGluZy52MS5XYXRjaERlY2lzaW9uc1JlcXVlc3QaKy50cmlmbG93LnNhbXBsaW5nLnYxLldhdGNoRGVjaXNpb25zUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9saXZlL2RlY2lzaW9uczABEmYKDVJlcG9ydFRyYWZmaWMSKS50cmlmbG93LnNhbXBsaW5nLnYxLlJlcG9ydFRyYWZmaWNSZXF1ZXN0GioudHJpZmxvdy5zYW1wbGluZy52MS5SZXBvcnRUcmFmZmljUmVzcG9uc2UShgEKDEdldFBvbGljeVNldBIoLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0UG9saWN5U2V0UmVxdWVzdBopLnRyaWZsb3cuc2FtcGxpbmcudjEuR2V0UG9saWN5U2V0UmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9zYW1wbGluZy9wb2xpY2llcxKSAQoPVXBkYXRlUG9saWN5U2V0EisudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVQb2xpY3lTZXRSZXF1ZXN0GiwudHJpZmxvdy5zYW1wbGluZy52MS5VcGRhdGVQb2xpY3lTZXRSZXNwb25zZSIkgtPkkwIeOgEqGhkvYXBpL3YxL3NhbXBsaW5nL3BvbGljaWVzEoYBCgxVcGRhdGVTaGFkb3cSKC50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVNoYWRvd1JlcXVlc3QaKS50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVNoYWRvd1Jlc3BvbnNlIiGC0+STAhs6ASoaFi9hcGkvdjEvc2FtcGxpbmcvdHJpYWwSegoJR2V0U2hhZG93EiUudHJpZmxvdy5zYW1wbGluZy52MS5HZXRTaGFkb3dSZXF1ZXN0GiYudHJpZmxvdy5zYW1wbGluZy52MS5HZXRTaGFkb3dSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL3NhbXBsaW5nL3RyaWFsEocBCgxVcGRhdGVWb3RlcnMSKC50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVZvdGVyc1JlcXVlc3QaKS50cmlmbG93LnNhbXBsaW5nLnYxLlVwZGF0ZVZvdGVyc1Jlc3BvbnNlIiKC0+STAhw6ASoaFy9hcGkvdjEvc2FtcGxpbmcvdm90ZXJzEn8KCkdldENsdXN0ZXISJi50cmlmbG93LnNhbXBsaW5nLnYxLkdldENsdXN0ZXJSZXF1ZXN0GicudHJpZmxvdy5zYW1wbGluZy52MS5HZXRDbHVzdGVyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9zYW1wbGluZy9jbHVzdGVyQtsBChdjb20udHJpZmxvdy5zYW1wbGluZy52MUINU2FtcGxpbmdQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9zYW1wbGluZy92MTtzYW1wbGluZ3YxogIDVFNYqgITVHJpZmxvdy5TYW1wbGluZy5WMcoCE1RyaWZsb3dcU2FtcGxpbmdcVjHiAh9UcmlmbG93XFNhbXBsaW5nXFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6U2FtcGxpbmc6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * TraceFacts is what is known of a trace when its decision is asked.
+ * TraceFacts holds the properties of a trace that policies evaluate.
  *
  * @generated from message triflow.sampling.v1.TraceFacts
  */
 export type TraceFacts = Message<"triflow.sampling.v1.TraceFacts"> & {
   /**
-   * 32 lower-case hex digits, not all zero.
+   * 32 lowercase hex digits, not all zero.
    *
    * @generated from field: string trace_id = 1;
    */
   traceId: string;
 
   /**
-   * Randomness from tracestate `ot=rv:`, 14 hex digits; empty: the last 7 bytes of the trace id.
+   * Randomness from tracestate `ot=rv:`, 14 hex digits. Defaults to the last 7 bytes of the trace
+   * ID.
    *
    * @generated from field: string randomness = 2;
    */
   randomness: string;
 
   /**
-   * Smallest threshold from tracestate `ot=th:` among the spans, 1 to 14 hex digits; empty: none came.
+   * Smallest tracestate `ot=th:` threshold among the spans, 1 to 14 hex digits. Empty if absent.
    *
    * @generated from field: string incoming_threshold = 3;
    */
@@ -94,21 +96,21 @@ export type TraceFacts = Message<"triflow.sampling.v1.TraceFacts"> & {
   services: string[];
 
   /**
-   * Values of the attributes that the policies in force ask for (PolicySet.attribute_keys), from spans and resources.
+   * Span and resource values of the attributes in PolicySet.attribute_keys.
    *
    * @generated from field: repeated triflow.sampling.v1.AttributeFact attributes = 11;
    */
   attributes: AttributeFact[];
 
   /**
-   * Time on the critical path; unset: not known.
+   * Time on the critical path, if known.
    *
    * @generated from field: google.protobuf.Duration critical_path_duration = 12;
    */
   criticalPathDuration?: Duration | undefined;
 
   /**
-   * What the spans take as OTLP, in bytes.
+   * Encoded OTLP size of the spans.
    *
    * @generated from field: uint64 size_bytes = 13;
    */
@@ -151,13 +153,13 @@ export const AttributeFactSchema: GenMessage<AttributeFact> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 1);
 
 /**
- * Decision is the binding answer about one trace.
+ * Decision is the binding sampling decision for a trace.
  *
  * @generated from message triflow.sampling.v1.Decision
  */
 export type Decision = Message<"triflow.sampling.v1.Decision"> & {
   /**
-   * 32 lower-case hex digits.
+   * 32 lowercase hex digits.
    *
    * @generated from field: string trace_id = 1;
    */
@@ -178,28 +180,29 @@ export type Decision = Message<"triflow.sampling.v1.Decision"> & {
   policy: string;
 
   /**
-   * Why, in a sentence.
+   * Human-readable explanation.
    *
    * @generated from field: string reason = 4;
    */
   reason: string;
 
   /**
-   * OpenTelemetry rejection threshold, 1 to 14 hex digits without trailing zeros ("0" = 100 %); empty when no policy matched.
+   * OpenTelemetry rejection threshold, 1 to 14 hex digits without trailing zeros ("0" = 100 %);
+   * empty when no policy matched.
    *
    * @generated from field: string threshold = 5;
    */
   threshold: string;
 
   /**
-   * How many traces a kept one stands for: 2^56 / (2^56 − threshold). 0 for a dropped one.
+   * Number of traces a kept trace represents: 2^56 / (2^56 − threshold). 0 if dropped.
    *
    * @generated from field: double adjusted_count = 6;
    */
   adjustedCount: number;
 
   /**
-   * The policy set it was judged by.
+   * Epoch of the evaluated policy set.
    *
    * @generated from field: uint64 epoch = 7;
    */
@@ -220,15 +223,14 @@ export type Decision = Message<"triflow.sampling.v1.Decision"> & {
   decideTime?: Timestamp | undefined;
 
   /**
-   * Set when the trace was dropped first and this keep replaced it: a later span failed, or a node had kept it while it
-   * could not ask.
+   * Whether a drop was changed to a keep, because of a late error span or a provisional keep.
    *
    * @generated from field: bool upgraded = 10;
    */
   upgraded: boolean;
 
   /**
-   * What was missing of the trace when it was judged. Of a kept one assembly knows what has come since.
+   * Completeness at decision time. For a kept trace, assembly reports the current state.
    *
    * @generated from field: triflow.sampling.v1.Completeness completeness = 11;
    */
@@ -243,51 +245,49 @@ export const DecisionSchema: GenMessage<Decision> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 2);
 
 /**
- * Proposals are decisions that the asker worked out itself, by the policies of one epoch. The lists have one element per
- * trace, in the same order.
+ * Proposals is a batch of decisions evaluated by the caller. trace_ids, outcome_indexes and
+ * start_seconds have one element per trace, in the same order.
  *
  * @generated from message triflow.sampling.v1.Proposals
  */
 export type Proposals = Message<"triflow.sampling.v1.Proposals"> & {
   /**
-   * The epoch they were judged by.
+   * Epoch of the evaluated policy set.
    *
    * @generated from field: uint64 epoch = 1;
    */
   epoch: bigint;
 
   /**
-   * What was decided, each different outcome once. At most 4096.
+   * Distinct outcomes, at most 4096.
    *
    * @generated from field: repeated triflow.sampling.v1.Outcome outcomes = 2;
    */
   outcomes: Outcome[];
 
   /**
-   * Trace ids, 16 bytes each without a separator, 1 to 4096 of them.
+   * 1 to 4096 concatenated 16-byte trace IDs.
    *
    * @generated from field: bytes trace_ids = 3;
    */
   traceIds: Uint8Array;
 
   /**
-   * Which of the outcomes, from 0.
+   * Zero-based indexes into outcomes.
    *
    * @generated from field: repeated uint32 outcome_indexes = 4;
    */
   outcomeIndexes: number[];
 
   /**
-   * The earliest start among the spans, in seconds since 1970. One older than all that is remembered is answered
-   * FORGOTTEN, since it may have been decided before.
+   * Earliest span start, in Unix seconds. A trace older than the decision retention gets FORGOTTEN,
+   * because an earlier decision may have expired.
    *
    * @generated from field: repeated uint32 start_seconds = 5;
    */
   startSeconds: number[];
 
   /**
-   * What they may change.
-   *
    * @generated from field: triflow.sampling.v1.ProposalKind kind = 6;
    */
   kind: ProposalKind;
@@ -301,7 +301,7 @@ export const ProposalsSchema: GenMessage<Proposals> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 3);
 
 /**
- * Outcome is what policies make of a trace.
+ * Outcome is the result of evaluating policies on a trace.
  *
  * @generated from message triflow.sampling.v1.Outcome
  */
@@ -321,7 +321,7 @@ export type Outcome = Message<"triflow.sampling.v1.Outcome"> & {
   policy: string;
 
   /**
-   * Why, in a sentence of at most 256 bytes.
+   * Human-readable explanation, at most 256 bytes.
    *
    * @generated from field: string reason = 3;
    */
@@ -335,8 +335,6 @@ export type Outcome = Message<"triflow.sampling.v1.Outcome"> & {
   threshold: string;
 
   /**
-   * What is missing of the traces with this outcome.
-   *
    * @generated from field: triflow.sampling.v1.Completeness completeness = 5;
    */
   completeness: Completeness;
@@ -350,20 +348,20 @@ export const OutcomeSchema: GenMessage<Outcome> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 4);
 
 /**
- * EarlierDecision is one that stands in place of what was proposed.
+ * EarlierDecision is an existing decision that overrides a proposal.
  *
  * @generated from message triflow.sampling.v1.EarlierDecision
  */
 export type EarlierDecision = Message<"triflow.sampling.v1.EarlierDecision"> & {
   /**
-   * Which of the proposals, from 0.
+   * Zero-based index of the proposal.
    *
    * @generated from field: uint32 index = 1;
    */
   index: number;
 
   /**
-   * What stands.
+   * The binding decision.
    *
    * @generated from field: triflow.sampling.v1.Decision decision = 2;
    */
@@ -378,7 +376,7 @@ export const EarlierDecisionSchema: GenMessage<EarlierDecision> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 5);
 
 /**
- * DecideRequest carries traces to decide: facts to be judged here, or proposals.
+ * DecideRequest contains either trace facts for the server to evaluate, or proposals.
  *
  * @generated from message triflow.sampling.v1.DecideRequest
  */
@@ -391,7 +389,7 @@ export type DecideRequest = Message<"triflow.sampling.v1.DecideRequest"> & {
   traces: TraceFacts[];
 
   /**
-   * Decisions worked out by the asker, if there are no traces.
+   * Decisions evaluated by the caller. Mutually exclusive with traces.
    *
    * @generated from field: triflow.sampling.v1.Proposals proposals = 2;
    */
@@ -419,14 +417,14 @@ export type DecideResponse = Message<"triflow.sampling.v1.DecideResponse"> & {
   decisions: Decision[];
 
   /**
-   * The epoch now in force; a caller that knows an older one reads the policies again.
+   * The active epoch. A caller with an older epoch must reload the policies.
    *
    * @generated from field: uint64 epoch = 2;
    */
   epoch: bigint;
 
   /**
-   * Of proposals, those that did not come to stand. All others are binding as proposed.
+   * Proposals that were overridden. All others are binding as proposed.
    *
    * @generated from field: repeated triflow.sampling.v1.EarlierDecision earlier = 3;
    */
@@ -456,13 +454,13 @@ export const WatchDecisionsRequestSchema: GenMessage<WatchDecisionsRequest> = /*
   messageDesc(file_triflow_sampling_v1_sampling, 8);
 
 /**
- * WatchDecisionsResponse carries some decisions, at most those of one entry of the log.
+ * WatchDecisionsResponse contains decisions from one Raft log entry.
  *
  * @generated from message triflow.sampling.v1.WatchDecisionsResponse
  */
 export type WatchDecisionsResponse = Message<"triflow.sampling.v1.WatchDecisionsResponse"> & {
   /**
-   * New or upgraded decisions, in the order in which they came to stand.
+   * New or upgraded decisions in commit order.
    *
    * @generated from field: repeated triflow.sampling.v1.Decision decisions = 1;
    */
@@ -477,13 +475,13 @@ export const WatchDecisionsResponseSchema: GenMessage<WatchDecisionsResponse> = 
   messageDesc(file_triflow_sampling_v1_sampling, 9);
 
 /**
- * BatchGetDecisionsRequest names traces.
+ * BatchGetDecisionsRequest identifies traces.
  *
  * @generated from message triflow.sampling.v1.BatchGetDecisionsRequest
  */
 export type BatchGetDecisionsRequest = Message<"triflow.sampling.v1.BatchGetDecisionsRequest"> & {
   /**
-   * 1 to 4096 trace ids of 32 hex digits.
+   * 1 to 4096 trace IDs of 32 hex digits.
    *
    * @generated from field: repeated string trace_ids = 1;
    */
@@ -498,7 +496,7 @@ export const BatchGetDecisionsRequestSchema: GenMessage<BatchGetDecisionsRequest
   messageDesc(file_triflow_sampling_v1_sampling, 10);
 
 /**
- * BatchGetDecisionsResponse answers for each trace id either way.
+ * BatchGetDecisionsResponse lists each requested trace in one of its two fields.
  *
  * @generated from message triflow.sampling.v1.BatchGetDecisionsResponse
  */
@@ -511,7 +509,7 @@ export type BatchGetDecisionsResponse = Message<"triflow.sampling.v1.BatchGetDec
   decisions: Decision[];
 
   /**
-   * Traces that are undecided or forgotten.
+   * Traces that are undecided or whose decision has expired.
    *
    * @generated from field: repeated string unknown_trace_ids = 2;
    */
@@ -526,7 +524,7 @@ export const BatchGetDecisionsResponseSchema: GenMessage<BatchGetDecisionsRespon
   messageDesc(file_triflow_sampling_v1_sampling, 11);
 
 /**
- * GetDecisionRequest names a trace.
+ * GetDecisionRequest identifies a trace.
  *
  * @generated from message triflow.sampling.v1.GetDecisionRequest
  */
@@ -547,7 +545,7 @@ export const GetDecisionRequestSchema: GenMessage<GetDecisionRequest> = /*@__PUR
   messageDesc(file_triflow_sampling_v1_sampling, 12);
 
 /**
- * GetDecisionResponse holds the decision.
+ * GetDecisionResponse contains the decision.
  *
  * @generated from message triflow.sampling.v1.GetDecisionResponse
  */
@@ -574,15 +572,15 @@ export const GetDecisionResponseSchema: GenMessage<GetDecisionResponse> = /*@__P
  */
 export type PolicySet = Message<"triflow.sampling.v1.PolicySet"> & {
   /**
-   * Every policy is tried; the smallest threshold of those that match decides, so that counts stay unbiased.
-   * At most 100. With none that matches, a trace is dropped.
+   * At most 100 policies. The smallest threshold among the matching policies applies, which keeps
+   * adjusted counts unbiased. A trace that matches none is dropped.
    *
    * @generated from field: repeated triflow.sampling.v1.Policy policies = 1;
    */
   policies: Policy[];
 
   /**
-   * Numbers the sets, from 1. Output only.
+   * Version of the set, starting at 1. Output only.
    *
    * @generated from field: uint64 epoch = 2;
    */
@@ -596,46 +594,46 @@ export type PolicySet = Message<"triflow.sampling.v1.PolicySet"> & {
   etag: string;
 
   /**
-   * When it came into force. Output only.
+   * When the set became active. Output only.
    *
    * @generated from field: google.protobuf.Timestamp update_time = 4;
    */
   updateTime?: Timestamp | undefined;
 
   /**
-   * Attributes that the policies look at, sorted. Output only.
+   * Sorted attribute keys referenced by the policies. Output only.
    *
    * @generated from field: repeated string attribute_keys = 5;
    */
   attributeKeys: string[];
 
   /**
-   * What policies share, by name; at most 20.
+   * Up to 20 budgets that policies reference by name.
    *
    * @generated from field: repeated triflow.sampling.v1.Budget budgets = 6;
    */
   budgets: Budget[];
 
   /**
-   * Whether an error in a late span of a dropped trace makes it kept, once. Spans that were dropped stay away.
+   * Whether a late error span changes a drop to a keep. Spans already dropped are not recovered.
    *
    * @generated from field: bool upgrade_late_errors = 7;
    */
   upgradeLateErrors: boolean;
 
   /**
-   * Thresholds of the policies with a budget, as last worked out. Output only.
+   * Current thresholds of the policies with a budget. Output only.
    *
    * @generated from field: repeated triflow.sampling.v1.KeyThreshold thresholds = 8;
    */
   thresholds: KeyThreshold[];
 
   /**
-   * The set on trial, if there is one: to be judged by as well, and reported. Output only.
+   * The shadow policy set, if any. Output only.
    *
-   * @generated from field: triflow.sampling.v1.PolicySet trial = 9;
+   * @generated from field: triflow.sampling.v1.PolicySet shadow = 9;
    */
-  trial?: PolicySet | undefined;
+  shadow?: PolicySet | undefined;
 };
 
 /**
@@ -646,9 +644,9 @@ export const PolicySetSchema: GenMessage<PolicySet> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 14);
 
 /**
- * Budget is how much all the policies that name it may keep together, over all nodes. It is shared among their keys by
- * weighted fairness: what one does not use, the others get, and a key's weight grows with the logarithm of its traffic,
- * so that rare ones stay.
+ * Budget is a cluster-wide limit on the traffic kept by the policies that reference it. It is
+ * divided among their keys by weighted fair sharing. A key's weight grows with the logarithm of its
+ * traffic, so rare keys remain represented.
  *
  * @generated from message triflow.sampling.v1.Budget
  */
@@ -661,13 +659,13 @@ export type Budget = Message<"triflow.sampling.v1.Budget"> & {
   name: string;
 
   /**
-   * What is limited. Required.
+   * The limit. Required.
    *
    * @generated from oneof triflow.sampling.v1.Budget.target
    */
   target: {
     /**
-     * Kept traces a second, more than 0.
+     * Kept traces per second, greater than 0.
      *
      * @generated from field: double traces_per_second = 2;
      */
@@ -675,7 +673,7 @@ export type Budget = Message<"triflow.sampling.v1.Budget"> & {
     case: "tracesPerSecond";
   } | {
     /**
-     * Kept spans a second, more than 0.
+     * Kept spans per second, greater than 0.
      *
      * @generated from field: double spans_per_second = 3;
      */
@@ -683,7 +681,7 @@ export type Budget = Message<"triflow.sampling.v1.Budget"> & {
     case: "spansPerSecond";
   } | {
     /**
-     * Kept bytes a second, more than 0.
+     * Kept bytes per second, greater than 0.
      *
      * @generated from field: double bytes_per_second = 4;
      */
@@ -691,7 +689,7 @@ export type Budget = Message<"triflow.sampling.v1.Budget"> & {
     case: "bytesPerSecond";
   } | {
     /**
-     * Share of all matching traces, over 0 to 1.
+     * Fraction of matching traces, in (0, 1].
      *
      * @generated from field: double ratio = 5;
      */
@@ -721,7 +719,7 @@ export type KeyThreshold = Message<"triflow.sampling.v1.KeyThreshold"> & {
   policy: string;
 
   /**
-   * Values of Policy.key_fields, joined by U+001F; empty for a policy without.
+   * Values of Policy.key_fields joined by U+001F. Empty if the policy has no key fields.
    *
    * @generated from field: string key = 2;
    */
@@ -743,7 +741,7 @@ export const KeyThresholdSchema: GenMessage<KeyThreshold> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 16);
 
 /**
- * Policy selects traces and says which share of them to keep.
+ * Policy selects traces and sets the fraction to keep.
  *
  * @generated from message triflow.sampling.v1.Policy
  */
@@ -756,7 +754,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
   name: string;
 
   /**
-   * What the policy selects. Required.
+   * The matching rule. Required.
    *
    * @generated from oneof triflow.sampling.v1.Policy.rule
    */
@@ -770,7 +768,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "always";
   } | {
     /**
-     * A share of all traces, by OpenTelemetry's consistent probability: always, with a ratio.
+     * Consistent probability sampling of all traces. Equivalent to always with a ratio.
      *
      * @generated from field: triflow.sampling.v1.ProbabilisticRule probabilistic = 3;
      */
@@ -834,7 +832,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "span";
   } | {
     /**
-     * Traces whose root came.
+     * Traces with a root span.
      *
      * @generated from field: triflow.sampling.v1.RootRule root = 13;
      */
@@ -842,7 +840,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "root";
   } | {
     /**
-     * Traces that fit all of several conditions.
+     * Traces that match all conditions.
      *
      * @generated from field: triflow.sampling.v1.ConditionList all_of = 14;
      */
@@ -850,7 +848,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "allOf";
   } | {
     /**
-     * Traces that fit one of several conditions.
+     * Traces that match at least one condition.
      *
      * @generated from field: triflow.sampling.v1.ConditionList any_of = 15;
      */
@@ -858,7 +856,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "anyOf";
   } | {
     /**
-     * Traces that fit none of several conditions.
+     * Traces that match no condition.
      *
      * @generated from field: triflow.sampling.v1.ConditionList none_of = 16;
      */
@@ -875,27 +873,27 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * Limits the policy to traces with a span of this service; empty: all.
+   * Limits the policy to traces with a span of this service. Empty matches all.
    *
    * @generated from field: string service = 7;
    */
   service: string;
 
   /**
-   * After this the policy does not match any more; unset: never.
+   * Optional time after which the policy stops matching.
    *
    * @generated from field: google.protobuf.Timestamp expire_time = 8;
    */
   expireTime?: Timestamp | undefined;
 
   /**
-   * How much of what matches is kept. Unset: all.
+   * The amount of matching traffic to keep. Defaults to all.
    *
    * @generated from oneof triflow.sampling.v1.Policy.share
    */
   share: {
     /**
-     * This share, 2^-56 to 1.
+     * A fixed fraction, 2^-56 to 1.
      *
      * @generated from field: double ratio = 20;
      */
@@ -903,8 +901,8 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "ratio";
   } | {
     /**
-     * As much as fits into the budget of this name. Of several policies with one budget, the first that matches a trace
-     * takes it.
+     * The name of a budget. If several policies share it, a trace is charged to the first that
+     * matches.
      *
      * @generated from field: string budget = 21;
      */
@@ -912,7 +910,7 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
     case: "budget";
   } | {
     /**
-     * Nothing, whatever other policies say. False is as unset.
+     * If true, drop matching traces regardless of other policies.
      *
      * @generated from field: bool drop = 22;
      */
@@ -921,25 +919,24 @@ export type Policy = Message<"triflow.sampling.v1.Policy"> & {
   } | { case: undefined; value?: undefined };
 
   /**
-   * With a budget: the part of it that this policy gets when there is not enough for all, against the weights of the
-   * others. More than 0; 0 is 1.
+   * Relative weight of this policy within its budget. Must be positive; defaults to 1.
    *
    * @generated from field: double weight = 23;
    */
   weight: number;
 
   /**
-   * With a budget: what to tell traces apart by, each kind with a threshold of its own. "service", "operation" and "status"
-   * of the root, or an attribute as "span.KEY" or "resource.KEY" of the root. At most 8; 500 keys a policy, further ones
-   * share one.
+   * Up to 8 root span fields that divide a budget into keys with separate thresholds: "service",
+   * "operation", "status", "span.KEY" or "resource.KEY". Keys beyond 500 per policy share an
+   * overflow key.
    *
    * @generated from field: repeated string key_fields = 24;
    */
   keyFields: string[];
 
   /**
-   * Matches only traces that no policy before it matches. Set on all but the first, it makes a list in which the first match
-   * decides.
+   * Match only traces that no earlier policy matches. Set it on all policies but the first for
+   * first-match semantics.
    *
    * @generated from field: bool otherwise = 25;
    */
@@ -954,7 +951,7 @@ export const PolicySchema: GenMessage<Policy> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 17);
 
 /**
- * ConditionList holds conditions that are looked at together.
+ * ConditionList is a group of conditions with a common scope.
  *
  * @generated from message triflow.sampling.v1.ConditionList
  */
@@ -967,7 +964,7 @@ export type ConditionList = Message<"triflow.sampling.v1.ConditionList"> & {
   conditions: Condition[];
 
   /**
-   * What they have to be met by; unset in a list within a list: the same as there.
+   * If unset, a nested list inherits the enclosing scope.
    *
    * @generated from field: triflow.sampling.v1.Scope scope = 2;
    */
@@ -982,19 +979,19 @@ export const ConditionListSchema: GenMessage<ConditionList> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 18);
 
 /**
- * Condition is a rule within another.
+ * Condition is a nested rule.
  *
  * @generated from message triflow.sampling.v1.Condition
  */
 export type Condition = Message<"triflow.sampling.v1.Condition"> & {
   /**
-   * What has to be so. Required. The same as in Policy.
+   * The matching rule, as in Policy. Required.
    *
    * @generated from oneof triflow.sampling.v1.Condition.rule
    */
   rule: {
     /**
-     * By status; in the scope of a span, its own.
+     * Trace status, or span status in span scope.
      *
      * @generated from field: triflow.sampling.v1.StatusRule status = 4;
      */
@@ -1002,7 +999,7 @@ export type Condition = Message<"triflow.sampling.v1.Condition"> & {
     case: "status";
   } | {
     /**
-     * By duration; in the scope of a span, its own.
+     * Trace duration, or span duration in span scope.
      *
      * @generated from field: triflow.sampling.v1.LatencyRule latency = 5;
      */
@@ -1050,7 +1047,7 @@ export type Condition = Message<"triflow.sampling.v1.Condition"> & {
     case: "span";
   } | {
     /**
-     * The root came.
+     * The root span is present.
      *
      * @generated from field: triflow.sampling.v1.RootRule root = 13;
      */
@@ -1114,13 +1111,13 @@ export const AlwaysRuleSchema: GenMessage<AlwaysRule> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 20);
 
 /**
- * ProbabilisticRule keeps a share.
+ * ProbabilisticRule keeps a fraction of all traces.
  *
  * @generated from message triflow.sampling.v1.ProbabilisticRule
  */
 export type ProbabilisticRule = Message<"triflow.sampling.v1.ProbabilisticRule"> & {
   /**
-   * Share of traces to keep, 2^-56 to 1.
+   * Fraction of traces to keep, 2^-56 to 1.
    *
    * @generated from field: double ratio = 1;
    */
@@ -1169,14 +1166,14 @@ export type LatencyRule = Message<"triflow.sampling.v1.LatencyRule"> & {
   measure: LatencyMeasure;
 
   /**
-   * Lower bound, inclusive; more than 0.
+   * Lower bound, inclusive; greater than 0.
    *
    * @generated from field: google.protobuf.Duration min = 2;
    */
   min?: Duration | undefined;
 
   /**
-   * Upper bound, exclusive; unset: none.
+   * Upper bound, exclusive. Optional.
    *
    * @generated from field: google.protobuf.Duration max = 3;
    */
@@ -1191,7 +1188,7 @@ export const LatencyRuleSchema: GenMessage<LatencyRule> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 23);
 
 /**
- * AttributeRule keeps traces with an attribute that has one of the values, or fits what else is asked of it.
+ * AttributeRule matches an attribute by value, pattern or numeric range.
  *
  * @generated from message triflow.sampling.v1.AttributeRule
  */
@@ -1204,7 +1201,7 @@ export type AttributeRule = Message<"triflow.sampling.v1.AttributeRule"> & {
   key: string;
 
   /**
-   * Values compared as text; empty: any value. At most 1000.
+   * Values compared as text. Empty matches any value. At most 1000.
    *
    * @generated from field: repeated string values = 2;
    */
@@ -1218,29 +1215,28 @@ export type AttributeRule = Message<"triflow.sampling.v1.AttributeRule"> & {
   invert: boolean;
 
   /**
-   * RE2 expressions of which one has to fit a part of the value as text; at most 20 of 1024 bytes.
+   * Up to 20 unanchored RE2 patterns of up to 1024 bytes. At least one must match the value as
+   * text.
    *
    * @generated from field: repeated string patterns = 4;
    */
   patterns: string[];
 
   /**
-   * A number of at least this.
+   * Inclusive numeric lower bound.
    *
    * @generated from field: optional double min = 5;
    */
   min?: number | undefined;
 
   /**
-   * A number of at most this.
+   * Inclusive numeric upper bound.
    *
    * @generated from field: optional double max = 6;
    */
   max?: number | undefined;
 
   /**
-   * Where it has to be.
-   *
    * @generated from field: triflow.sampling.v1.AttributeSource source = 7;
    */
   source: AttributeSource;
@@ -1267,7 +1263,7 @@ export type SpanCountRule = Message<"triflow.sampling.v1.SpanCountRule"> & {
   min: number;
 
   /**
-   * Inclusive; 0: no bound.
+   * Inclusive. 0 means unbounded.
    *
    * @generated from field: uint32 max = 2;
    */
@@ -1295,7 +1291,7 @@ export type TraceStateRule = Message<"triflow.sampling.v1.TraceStateRule"> & {
   key: string;
 
   /**
-   * Its values; empty: any.
+   * The values. Empty matches all.
    *
    * @generated from field: repeated string values = 2;
    */
@@ -1337,21 +1333,21 @@ export const TraceFlagsRuleSchema: GenMessage<TraceFlagsRule> = /*@__PURE__*/
  */
 export type SpanRule = Message<"triflow.sampling.v1.SpanRule"> & {
   /**
-   * service.name; empty: any.
+   * service.name. Empty matches all.
    *
    * @generated from field: string service = 1;
    */
   service: string;
 
   /**
-   * Name of the span; empty: any.
+   * Name of the span. Empty matches all.
    *
    * @generated from field: string operation = 2;
    */
   operation: string;
 
   /**
-   * Number of OTLP's SpanKind, 1 to 5; 0: any.
+   * Number of OTLP's SpanKind, 1 to 5. 0 matches all.
    *
    * @generated from field: uint32 kind = 3;
    */
@@ -1366,7 +1362,7 @@ export const SpanRuleSchema: GenMessage<SpanRule> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 28);
 
 /**
- * RootRule keeps traces whose root span came.
+ * RootRule keeps traces that have a root span.
  *
  * @generated from message triflow.sampling.v1.RootRule
  */
@@ -1387,7 +1383,7 @@ export const RootRuleSchema: GenMessage<RootRule> = /*@__PURE__*/
  */
 export type ExpressionRule = Message<"triflow.sampling.v1.ExpressionRule"> & {
   /**
-   * At most 4096 bytes. docs/how-to/sample.md lists what it can name.
+   * At most 4096 bytes. See docs/how-to/sample.md for the available variables.
    *
    * @generated from field: string cel = 1;
    */
@@ -1417,14 +1413,12 @@ export const GetPolicySetRequestSchema: GenMessage<GetPolicySetRequest> = /*@__P
   messageDesc(file_triflow_sampling_v1_sampling, 31);
 
 /**
- * GetPolicySetResponse holds the set in force.
+ * GetPolicySetResponse contains the active policy set.
  *
  * @generated from message triflow.sampling.v1.GetPolicySetResponse
  */
 export type GetPolicySetResponse = Message<"triflow.sampling.v1.GetPolicySetResponse"> & {
   /**
-   * The set.
-   *
    * @generated from field: triflow.sampling.v1.PolicySet policy_set = 1;
    */
   policySet?: PolicySet | undefined;
@@ -1458,7 +1452,7 @@ export type UpdatePolicySetRequest = Message<"triflow.sampling.v1.UpdatePolicySe
   etag: string;
 
   /**
-   * Who changes it and why, as they say, for the versions of the document "policies"; at most 256 bytes each.
+   * Client-supplied author and change description for the version history, at most 256 bytes each.
    *
    * @generated from field: string author = 3;
    */
@@ -1478,14 +1472,12 @@ export const UpdatePolicySetRequestSchema: GenMessage<UpdatePolicySetRequest> = 
   messageDesc(file_triflow_sampling_v1_sampling, 33);
 
 /**
- * UpdatePolicySetResponse holds the new set.
+ * UpdatePolicySetResponse contains the new set.
  *
  * @generated from message triflow.sampling.v1.UpdatePolicySetResponse
  */
 export type UpdatePolicySetResponse = Message<"triflow.sampling.v1.UpdatePolicySetResponse"> & {
   /**
-   * The set now in force.
-   *
    * @generated from field: triflow.sampling.v1.PolicySet policy_set = 1;
    */
   policySet?: PolicySet | undefined;
@@ -1499,20 +1491,20 @@ export const UpdatePolicySetResponseSchema: GenMessage<UpdatePolicySetResponse> 
   messageDesc(file_triflow_sampling_v1_sampling, 34);
 
 /**
- * UpdateTrialRequest replaces the set on trial.
+ * UpdateShadowRequest replaces the shadow policy set.
  *
- * @generated from message triflow.sampling.v1.UpdateTrialRequest
+ * @generated from message triflow.sampling.v1.UpdateShadowRequest
  */
-export type UpdateTrialRequest = Message<"triflow.sampling.v1.UpdateTrialRequest"> & {
+export type UpdateShadowRequest = Message<"triflow.sampling.v1.UpdateShadowRequest"> & {
   /**
-   * The set; empty: no trial any more.
+   * An empty set stops shadow evaluation.
    *
    * @generated from field: triflow.sampling.v1.PolicySet policy_set = 1;
    */
   policySet?: PolicySet | undefined;
 
   /**
-   * As in UpdatePolicySetRequest, for the versions of the document "trial".
+   * As in UpdatePolicySetRequest.
    *
    * @generated from field: string author = 2;
    */
@@ -1525,85 +1517,83 @@ export type UpdateTrialRequest = Message<"triflow.sampling.v1.UpdateTrialRequest
 };
 
 /**
- * Describes the message triflow.sampling.v1.UpdateTrialRequest.
- * Use `create(UpdateTrialRequestSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.UpdateShadowRequest.
+ * Use `create(UpdateShadowRequestSchema)` to create a new message.
  */
-export const UpdateTrialRequestSchema: GenMessage<UpdateTrialRequest> = /*@__PURE__*/
+export const UpdateShadowRequestSchema: GenMessage<UpdateShadowRequest> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 35);
 
 /**
- * UpdateTrialResponse has no fields.
+ * UpdateShadowResponse has no fields.
  *
- * @generated from message triflow.sampling.v1.UpdateTrialResponse
+ * @generated from message triflow.sampling.v1.UpdateShadowResponse
  */
-export type UpdateTrialResponse = Message<"triflow.sampling.v1.UpdateTrialResponse"> & {
+export type UpdateShadowResponse = Message<"triflow.sampling.v1.UpdateShadowResponse"> & {
 };
 
 /**
- * Describes the message triflow.sampling.v1.UpdateTrialResponse.
- * Use `create(UpdateTrialResponseSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.UpdateShadowResponse.
+ * Use `create(UpdateShadowResponseSchema)` to create a new message.
  */
-export const UpdateTrialResponseSchema: GenMessage<UpdateTrialResponse> = /*@__PURE__*/
+export const UpdateShadowResponseSchema: GenMessage<UpdateShadowResponse> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 36);
 
 /**
- * GetTrialRequest has no fields.
+ * GetShadowRequest has no fields.
  *
- * @generated from message triflow.sampling.v1.GetTrialRequest
+ * @generated from message triflow.sampling.v1.GetShadowRequest
  */
-export type GetTrialRequest = Message<"triflow.sampling.v1.GetTrialRequest"> & {
+export type GetShadowRequest = Message<"triflow.sampling.v1.GetShadowRequest"> & {
 };
 
 /**
- * Describes the message triflow.sampling.v1.GetTrialRequest.
- * Use `create(GetTrialRequestSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.GetShadowRequest.
+ * Use `create(GetShadowRequestSchema)` to create a new message.
  */
-export const GetTrialRequestSchema: GenMessage<GetTrialRequest> = /*@__PURE__*/
+export const GetShadowRequestSchema: GenMessage<GetShadowRequest> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 37);
 
 /**
- * GetTrialResponse compares the set on trial with the one in force, over all that was judged since the trial began.
+ * GetShadowResponse compares shadow and active decisions since shadow evaluation started.
  *
- * @generated from message triflow.sampling.v1.GetTrialResponse
+ * @generated from message triflow.sampling.v1.GetShadowResponse
  */
-export type GetTrialResponse = Message<"triflow.sampling.v1.GetTrialResponse"> & {
+export type GetShadowResponse = Message<"triflow.sampling.v1.GetShadowResponse"> & {
   /**
-   * The set on trial.
+   * The shadow policy set.
    *
    * @generated from field: triflow.sampling.v1.PolicySet policy_set = 1;
    */
   policySet?: PolicySet | undefined;
 
   /**
-   * When it began.
-   *
    * @generated from field: google.protobuf.Timestamp start_time = 2;
    */
   startTime?: Timestamp | undefined;
 
   /**
-   * Traces by what both said, most traces first.
+   * Counts per pair of outcomes, largest first.
    *
-   * @generated from field: repeated triflow.sampling.v1.TrialCount counts = 3;
+   * @generated from field: repeated triflow.sampling.v1.ShadowCount counts = 3;
    */
-  counts: TrialCount[];
+  counts: ShadowCount[];
 };
 
 /**
- * Describes the message triflow.sampling.v1.GetTrialResponse.
- * Use `create(GetTrialResponseSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.GetShadowResponse.
+ * Use `create(GetShadowResponseSchema)` to create a new message.
  */
-export const GetTrialResponseSchema: GenMessage<GetTrialResponse> = /*@__PURE__*/
+export const GetShadowResponseSchema: GenMessage<GetShadowResponse> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 38);
 
 /**
- * TrialCount counts traces that two policy sets judged the same way.
+ * ShadowCount counts the traces with one combination of active and shadow outcomes.
  *
- * @generated from message triflow.sampling.v1.TrialCount
+ * @generated from message triflow.sampling.v1.ShadowCount
  */
-export type TrialCount = Message<"triflow.sampling.v1.TrialCount"> & {
+export type ShadowCount = Message<"triflow.sampling.v1.ShadowCount"> & {
   /**
-   * What the set in force said, and by which policy; empty: none matched.
+   * Outcome of the active set. The policy is empty if none matched.
    *
    * @generated from field: triflow.sampling.v1.Verdict verdict = 1;
    */
@@ -1615,16 +1605,16 @@ export type TrialCount = Message<"triflow.sampling.v1.TrialCount"> & {
   policy: string;
 
   /**
-   * What the set on trial said.
+   * Outcome of the shadow set.
    *
-   * @generated from field: triflow.sampling.v1.Verdict trial_verdict = 3;
+   * @generated from field: triflow.sampling.v1.Verdict shadow_verdict = 3;
    */
-  trialVerdict: Verdict;
+  shadowVerdict: Verdict;
 
   /**
-   * @generated from field: string trial_policy = 4;
+   * @generated from field: string shadow_policy = 4;
    */
-  trialPolicy: string;
+  shadowPolicy: string;
 
   /**
    * Traces and their spans.
@@ -1639,22 +1629,20 @@ export type TrialCount = Message<"triflow.sampling.v1.TrialCount"> & {
   spans: bigint;
 
   /**
-   * One of the traces.
-   *
    * @generated from field: string example_trace_id = 7;
    */
   exampleTraceId: string;
 };
 
 /**
- * Describes the message triflow.sampling.v1.TrialCount.
- * Use `create(TrialCountSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.ShadowCount.
+ * Use `create(ShadowCountSchema)` to create a new message.
  */
-export const TrialCountSchema: GenMessage<TrialCount> = /*@__PURE__*/
+export const ShadowCountSchema: GenMessage<ShadowCount> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 39);
 
 /**
- * ReportTrafficRequest sums up what a node has judged since its last report.
+ * ReportTrafficRequest summarizes the traces a node evaluated since its last report.
  *
  * @generated from message triflow.sampling.v1.ReportTrafficRequest
  */
@@ -1667,28 +1655,28 @@ export type ReportTrafficRequest = Message<"triflow.sampling.v1.ReportTrafficReq
   node: string;
 
   /**
-   * Numbers the reports of this node since it started, from 1; a number that was there before is not counted again.
+   * Report number since the node started, from 1. Duplicates are ignored.
    *
    * @generated from field: uint64 sequence = 2;
    */
   sequence: bigint;
 
   /**
-   * When the node started, in ns since 1970: tells its lives apart.
+   * Node start time in Unix nanoseconds. Distinguishes restarts.
    *
    * @generated from field: int64 start_nanos = 3;
    */
   startNanos: bigint;
 
   /**
-   * The time that is summed up; more than 0.
+   * Length of the reporting period. Must be positive.
    *
    * @generated from field: google.protobuf.Duration period = 4;
    */
   period?: Duration | undefined;
 
   /**
-   * Of policies with a budget, what matched them. At most 10000.
+   * Traffic matching policies with a budget, at most 10000 keys.
    *
    * @generated from field: repeated triflow.sampling.v1.KeyTraffic keys = 5;
    */
@@ -1702,14 +1690,14 @@ export type ReportTrafficRequest = Message<"triflow.sampling.v1.ReportTrafficReq
   roots: RootTraffic[];
 
   /**
-   * What the trial said, if there is one.
+   * Results of shadow evaluation, if any.
    *
-   * @generated from field: repeated triflow.sampling.v1.TrialCount trial = 7;
+   * @generated from field: repeated triflow.sampling.v1.ShadowCount shadow = 7;
    */
-  trial: TrialCount[];
+  shadow: ShadowCount[];
 
   /**
-   * The epoch of that trial.
+   * Epoch of the shadow policy set.
    *
    * @generated from field: uint64 epoch = 8;
    */
@@ -1724,7 +1712,7 @@ export const ReportTrafficRequestSchema: GenMessage<ReportTrafficRequest> = /*@_
   messageDesc(file_triflow_sampling_v1_sampling, 40);
 
 /**
- * KeyTraffic is what matched one key of a policy, kept or not.
+ * KeyTraffic is the traffic that matched one policy key, whether kept or dropped.
  *
  * @generated from message triflow.sampling.v1.KeyTraffic
  */
@@ -1742,7 +1730,8 @@ export type KeyTraffic = Message<"triflow.sampling.v1.KeyTraffic"> & {
   key: string;
 
   /**
-   * How much there was. A trace counts for those it stands for by the threshold it came with, or by the key's if that is less.
+   * Volume weighted by adjusted count, using the lower of the incoming threshold and the key's
+   * threshold.
    *
    * @generated from field: double traces = 3;
    */
@@ -1787,14 +1776,14 @@ export type RootTraffic = Message<"triflow.sampling.v1.RootTraffic"> & {
   operation: string;
 
   /**
-   * Traces that came.
+   * Traces received.
    *
    * @generated from field: uint64 traces = 3;
    */
   traces: bigint;
 
   /**
-   * Traces that they stand for by the thresholds they came with.
+   * Estimated count before upstream sampling.
    *
    * @generated from field: double adjusted = 4;
    */
@@ -1809,25 +1798,23 @@ export const RootTrafficSchema: GenMessage<RootTraffic> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 42);
 
 /**
- * ReportTrafficResponse tells what has changed.
+ * ReportTrafficResponse contains the active epoch and the node's budget allocation.
  *
  * @generated from message triflow.sampling.v1.ReportTrafficResponse
  */
 export type ReportTrafficResponse = Message<"triflow.sampling.v1.ReportTrafficResponse"> & {
   /**
-   * The epoch now in force.
-   *
    * @generated from field: uint64 epoch = 1;
    */
   epoch: bigint;
 
   /**
-   * The part of each budget, more than 0 to 1, that this node may spend until the next thresholds come: its part of the traffic
-   * of all nodes.
+   * Fraction of each budget, in (0, 1], that the node may use until the next threshold update. It
+   * equals the node's fraction of cluster traffic.
    *
-   * @generated from field: double budget_part = 2;
+   * @generated from field: double budget_fraction = 2;
    */
-  budgetPart: number;
+  budgetFraction: number;
 };
 
 /**
@@ -1838,13 +1825,13 @@ export const ReportTrafficResponseSchema: GenMessage<ReportTrafficResponse> = /*
   messageDesc(file_triflow_sampling_v1_sampling, 43);
 
 /**
- * UpdateVotersRequest names all members that the cluster shall have.
+ * UpdateVotersRequest specifies the desired membership.
  *
  * @generated from message triflow.sampling.v1.UpdateVotersRequest
  */
 export type UpdateVotersRequest = Message<"triflow.sampling.v1.UpdateVotersRequest"> & {
   /**
-   * 1 to 9, an odd number at best.
+   * 1 to 9 voters, preferably an odd number.
    *
    * @generated from field: repeated triflow.sampling.v1.Voter voters = 1;
    */
@@ -1859,14 +1846,12 @@ export const UpdateVotersRequestSchema: GenMessage<UpdateVotersRequest> = /*@__P
   messageDesc(file_triflow_sampling_v1_sampling, 44);
 
 /**
- * UpdateVotersResponse tells the members.
+ * UpdateVotersResponse contains the resulting membership.
  *
  * @generated from message triflow.sampling.v1.UpdateVotersResponse
  */
 export type UpdateVotersResponse = Message<"triflow.sampling.v1.UpdateVotersResponse"> & {
   /**
-   * As they are now.
-   *
    * @generated from field: repeated triflow.sampling.v1.Voter voters = 1;
    */
   voters: Voter[];
@@ -1901,7 +1886,7 @@ export const GetClusterRequestSchema: GenMessage<GetClusterRequest> = /*@__PURE_
  */
 export type GetClusterResponse = Message<"triflow.sampling.v1.GetClusterResponse"> & {
   /**
-   * Name of the answering voter.
+   * ID of the responding voter.
    *
    * @generated from field: string node_id = 1;
    */
@@ -1929,26 +1914,24 @@ export type GetClusterResponse = Message<"triflow.sampling.v1.GetClusterResponse
   appliedIndex: bigint;
 
   /**
-   * Members.
-   *
    * @generated from field: repeated triflow.sampling.v1.Voter voters = 5;
    */
   voters: Voter[];
 
   /**
-   * Decisions remembered here.
+   * Number of decisions retained by this voter.
    *
    * @generated from field: uint64 decisions = 6;
    */
   decisions: bigint;
 
   /**
-   * The logs that share the traces by the last bits of their ids, and how each one stands. The figures above are of the
-   * first, which also has the policies.
+   * Raft groups, which partition traces by the low bits of their IDs. The fields above describe the
+   * first group, which also stores the policies.
    *
-   * @generated from field: repeated triflow.sampling.v1.LogState logs = 7;
+   * @generated from field: repeated triflow.sampling.v1.RaftGroup raft_groups = 7;
    */
-  logs: LogState[];
+  raftGroups: RaftGroup[];
 };
 
 /**
@@ -1959,13 +1942,13 @@ export const GetClusterResponseSchema: GenMessage<GetClusterResponse> = /*@__PUR
   messageDesc(file_triflow_sampling_v1_sampling, 47);
 
 /**
- * LogState tells how one of several Raft logs stands.
+ * RaftGroup is the status of one Raft group.
  *
- * @generated from message triflow.sampling.v1.LogState
+ * @generated from message triflow.sampling.v1.RaftGroup
  */
-export type LogState = Message<"triflow.sampling.v1.LogState"> & {
+export type RaftGroup = Message<"triflow.sampling.v1.RaftGroup"> & {
   /**
-   * From 0.
+   * Zero-based group index.
    *
    * @generated from field: uint32 number = 1;
    */
@@ -1994,18 +1977,18 @@ export type LogState = Message<"triflow.sampling.v1.LogState"> & {
   decisions: bigint;
 
   /**
-   * Why this voter takes no part in it, if so.
+   * Set if this voter's replica has failed.
    *
-   * @generated from field: string fault = 6;
+   * @generated from field: string error = 6;
    */
-  fault: string;
+  error: string;
 };
 
 /**
- * Describes the message triflow.sampling.v1.LogState.
- * Use `create(LogStateSchema)` to create a new message.
+ * Describes the message triflow.sampling.v1.RaftGroup.
+ * Use `create(RaftGroupSchema)` to create a new message.
  */
-export const LogStateSchema: GenMessage<LogState> = /*@__PURE__*/
+export const RaftGroupSchema: GenMessage<RaftGroup> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 48);
 
 /**
@@ -2015,8 +1998,6 @@ export const LogStateSchema: GenMessage<LogState> = /*@__PURE__*/
  */
 export type Voter = Message<"triflow.sampling.v1.Voter"> & {
   /**
-   * Name.
-   *
    * @generated from field: string node_id = 1;
    */
   nodeId: string;
@@ -2029,7 +2010,7 @@ export type Voter = Message<"triflow.sampling.v1.Voter"> & {
   raftAddress: string;
 
   /**
-   * Where it serves gRPC, host:port, to pass calls on to the leader.
+   * gRPC address (host:port), used to forward requests to the leader.
    *
    * @generated from field: string rpc_address = 3;
    */
@@ -2044,7 +2025,7 @@ export const VoterSchema: GenMessage<Voter> = /*@__PURE__*/
   messageDesc(file_triflow_sampling_v1_sampling, 49);
 
 /**
- * Verdict is what was decided about a trace.
+ * Verdict is the result of a sampling decision.
  *
  * @generated from enum triflow.sampling.v1.Verdict
  */
@@ -2065,7 +2046,7 @@ export enum Verdict {
   DROP = 2,
 
   /**
-   * The trace is older than what is remembered: it was decided and forgotten, or came much too late. Nothing is decided.
+   * No decision was made because the trace is older than the decision retention.
    *
    * @generated from enum value: VERDICT_FORGOTTEN = 3;
    */
@@ -2079,7 +2060,7 @@ export const VerdictSchema: GenEnum<Verdict> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 0);
 
 /**
- * StatusCode is a span status as OTLP numbers it, shifted by one so that zero means "not given".
+ * StatusCode is the OTLP span status code plus one, so that zero means unspecified.
  *
  * @generated from enum triflow.sampling.v1.StatusCode
  */
@@ -2112,41 +2093,41 @@ export const StatusCodeSchema: GenEnum<StatusCode> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 1);
 
 /**
- * Completeness tells what was missing of a trace when it was judged.
+ * Completeness describes the spans missing from a trace at decision time.
  *
  * @generated from enum triflow.sampling.v1.Completeness
  */
 export enum Completeness {
   /**
-   * Nobody said it: the trace was still open, or judged by its facts.
+   * Unknown: the trace was still live or was evaluated from TraceFacts.
    *
    * @generated from enum value: COMPLETENESS_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Its root had come, and every parent.
+   * The root and all parents were present.
    *
    * @generated from enum value: COMPLETENESS_COMPLETE = 1;
    */
   COMPLETE = 1,
 
   /**
-   * No root span had come.
+   * The root was missing.
    *
    * @generated from enum value: COMPLETENESS_NO_ROOT = 2;
    */
   NO_ROOT = 2,
 
   /**
-   * Parents that spans name had not come.
+   * At least one parent was missing.
    *
    * @generated from enum value: COMPLETENESS_NO_PARENT = 3;
    */
   NO_PARENT = 3,
 
   /**
-   * Neither the root nor all parents had come.
+   * The root and at least one parent were missing.
    *
    * @generated from enum value: COMPLETENESS_NO_ROOT_NO_PARENT = 4;
    */
@@ -2160,21 +2141,20 @@ export const CompletenessSchema: GenEnum<Completeness> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 2);
 
 /**
- * ProposalKind says what proposals may change.
+ * ProposalKind controls whether proposals can replace existing decisions.
  *
  * @generated from enum triflow.sampling.v1.ProposalKind
  */
 export enum ProposalKind {
   /**
-   * Traces that are not decided yet get the proposed decision.
+   * Proposals apply only to undecided traces.
    *
    * @generated from enum value: PROPOSAL_KIND_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Also a drop becomes the proposed keep, once per trace: for an error in a late span, and for what was kept while no
-   * voter could be asked.
+   * A proposed keep also replaces a drop. Used for late error spans and provisional keeps.
    *
    * @generated from enum value: PROPOSAL_KIND_UPGRADE = 1;
    */
@@ -2188,34 +2168,34 @@ export const ProposalKindSchema: GenEnum<ProposalKind> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 3);
 
 /**
- * Scope says which spans may fit the conditions of a list.
+ * Scope selects the spans against which a condition list is evaluated.
  *
  * @generated from enum triflow.sampling.v1.Scope
  */
 export enum Scope {
   /**
-   * TRACE.
+   * Same as TRACE.
    *
    * @generated from enum value: SCOPE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
 
   /**
-   * Each condition may be met by another span.
+   * Each condition may match a different span.
    *
    * @generated from enum value: SCOPE_TRACE = 1;
    */
   TRACE = 1,
 
   /**
-   * One span has to meet them all.
+   * A single span must match all conditions.
    *
    * @generated from enum value: SCOPE_SPAN = 2;
    */
   SPAN = 2,
 
   /**
-   * The root has to meet them all.
+   * The root span must match all conditions.
    *
    * @generated from enum value: SCOPE_ROOT = 3;
    */
@@ -2229,7 +2209,7 @@ export const ScopeSchema: GenEnum<Scope> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 4);
 
 /**
- * LatencyMeasure names what is measured.
+ * LatencyMeasure selects the duration that a LatencyRule compares.
  *
  * @generated from enum triflow.sampling.v1.LatencyMeasure
  */
@@ -2254,7 +2234,7 @@ export enum LatencyMeasure {
   RANGE = 2,
 
   /**
-   * The time for which spans worked on the critical path: without the gaps in which a message waited.
+   * Span time on the critical path, excluding gaps such as time in a queue.
    *
    * @generated from enum value: LATENCY_MEASURE_CRITICAL_PATH = 3;
    */
@@ -2268,7 +2248,7 @@ export const LatencyMeasureSchema: GenEnum<LatencyMeasure> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 5);
 
 /**
- * AttributeSource says what carries an attribute.
+ * AttributeSource is the location of an attribute.
  *
  * @generated from enum triflow.sampling.v1.AttributeSource
  */
@@ -2313,15 +2293,16 @@ export const AttributeSourceSchema: GenEnum<AttributeSource> = /*@__PURE__*/
   enumDesc(file_triflow_sampling_v1_sampling, 6);
 
 /**
- * SamplingService decides traces and keeps the policies. Any voter may be asked; it passes on what only the leader can do.
+ * SamplingService stores sampling decisions and policies. Any voter accepts requests and forwards
+ * them to the leader when necessary.
  *
  * @generated from service triflow.sampling.v1.SamplingService
  */
 export const SamplingService: GenService<{
   /**
-   * Decide proposes a decision for each trace from its facts. The first decision of a trace wins and is what every
-   * later call returns, whatever its facts. Errors: INVALID_ARGUMENT (bad id, more than 4096 traces);
-   * UNAVAILABLE without a leader (ask again, nothing was decided, or the same will be answered).
+   * Decide proposes a decision for each trace. The first decision wins and is returned by all later
+   * calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
+   * leader (safe to retry).
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.Decide
    */
@@ -2331,8 +2312,8 @@ export const SamplingService: GenService<{
     output: typeof DecideResponseSchema;
   },
   /**
-   * BatchGetDecisions looks up decisions. Traces without one are listed as unknown.
-   * Errors: INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
+   * BatchGetDecisions looks up decisions. Traces without one are listed as unknown. Errors:
+   * INVALID_ARGUMENT; UNAVAILABLE when no voter can prove that it is up to date.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.BatchGetDecisions
    */
@@ -2342,7 +2323,8 @@ export const SamplingService: GenService<{
     output: typeof BatchGetDecisionsResponseSchema;
   },
   /**
-   * GetDecision says whether, why and when a trace was kept or dropped. Errors: NOT_FOUND while undecided or forgotten.
+   * GetDecision returns the decision for a trace. Errors: NOT_FOUND if it is undecided or the
+   * decision has expired.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.GetDecision
    */
@@ -2352,8 +2334,8 @@ export const SamplingService: GenService<{
     output: typeof GetDecisionResponseSchema;
   },
   /**
-   * WatchDecisions streams decisions in the order in which this voter applies them, from now on. A reader that is too slow
-   * is ended with DATA_LOSS, and looks up what it missed.
+   * WatchDecisions streams new decisions in the order this voter applies them. If the client falls
+   * behind, the stream ends with DATA_LOSS and the client must look up the missed decisions.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.WatchDecisions
    */
@@ -2363,8 +2345,9 @@ export const SamplingService: GenService<{
     output: typeof WatchDecisionsResponseSchema;
   },
   /**
-   * ReportTraffic tells what a node has judged since its last report, from which the thresholds of budgets are worked out.
-   * Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (send the same report again, it counts once).
+   * ReportTraffic submits a node's traffic since its last report, which is used to compute budget
+   * thresholds. It is idempotent. Errors: INVALID_ARGUMENT; UNAVAILABLE without a leader (safe to
+   * retry).
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.ReportTraffic
    */
@@ -2374,7 +2357,7 @@ export const SamplingService: GenService<{
     output: typeof ReportTrafficResponseSchema;
   },
   /**
-   * GetPolicySet gives the policies in force, with the epoch that numbers them.
+   * GetPolicySet returns the active policies and their epoch.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.GetPolicySet
    */
@@ -2384,8 +2367,8 @@ export const SamplingService: GenService<{
     output: typeof GetPolicySetResponseSchema;
   },
   /**
-   * UpdatePolicySet replaces the policies if the etag is still the current one. Errors: ABORTED when it is not (read
-   * again, then retry); INVALID_ARGUMENT with the path of each faulty field.
+   * UpdatePolicySet replaces the policies if the etag matches. Errors: ABORTED on a mismatch (read
+   * and retry); INVALID_ARGUMENT with the path of each invalid field.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.UpdatePolicySet
    */
@@ -2395,30 +2378,31 @@ export const SamplingService: GenService<{
     output: typeof UpdatePolicySetResponseSchema;
   },
   /**
-   * UpdateTrial starts judging live traces by a second policy set that decides nothing, in place of the one before;
-   * an empty set ends the trial. Errors: as UpdatePolicySet.
+   * UpdateShadow replaces the shadow policy set, which is evaluated on live traffic without
+   * affecting decisions. An empty set stops shadow evaluation. Errors: same as UpdatePolicySet.
    *
-   * @generated from rpc triflow.sampling.v1.SamplingService.UpdateTrial
+   * @generated from rpc triflow.sampling.v1.SamplingService.UpdateShadow
    */
-  updateTrial: {
+  updateShadow: {
     methodKind: "unary";
-    input: typeof UpdateTrialRequestSchema;
-    output: typeof UpdateTrialResponseSchema;
+    input: typeof UpdateShadowRequestSchema;
+    output: typeof UpdateShadowResponseSchema;
   },
   /**
-   * GetTrial tells what the trial would have decided otherwise. Errors: NOT_FOUND without a trial.
+   * GetShadow compares the shadow policy set with the active one. Errors: NOT_FOUND if there is
+   * none.
    *
-   * @generated from rpc triflow.sampling.v1.SamplingService.GetTrial
+   * @generated from rpc triflow.sampling.v1.SamplingService.GetShadow
    */
-  getTrial: {
+  getShadow: {
     methodKind: "unary";
-    input: typeof GetTrialRequestSchema;
-    output: typeof GetTrialResponseSchema;
+    input: typeof GetShadowRequestSchema;
+    output: typeof GetShadowResponseSchema;
   },
   /**
-   * UpdateVoters makes the cluster one of other members, one change at a time. A new voter is first brought up to date.
-   * Errors: INVALID_ARGUMENT; ABORTED while another change is under way; FAILED_PRECONDITION when a name comes back without
-   * what it had stored.
+   * UpdateVoters changes cluster membership one voter at a time. A new member catches up before it
+   * votes. Errors: INVALID_ARGUMENT; ABORTED during another change; FAILED_PRECONDITION if a known
+   * node ID rejoins without its data.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.UpdateVoters
    */
@@ -2428,7 +2412,7 @@ export const SamplingService: GenService<{
     output: typeof UpdateVotersResponseSchema;
   },
   /**
-   * GetCluster tells the state of the Raft cluster as the asked voter sees it.
+   * GetCluster returns the responding voter's view of the Raft cluster.
    *
    * @generated from rpc triflow.sampling.v1.SamplingService.GetCluster
    */
