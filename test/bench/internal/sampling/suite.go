@@ -44,7 +44,9 @@ func NewSuite(row time.Duration, decisions uint64) *Suite {
 
 // Measure runs the benchmarks and prints each result to progress.
 func (s *Suite) Measure(ctx context.Context, binary, dir string, progress io.Writer) (err error) {
-	c, err := harness.StartCluster(ctx, binary, dir, clusterSize, int(2*s.decisions))
+	// The timed loads alone can exceed a small target, and a full table forgets decisions.
+	capacity := int(max(2*s.decisions, 20_000_000))
+	c, err := harness.StartCluster(ctx, binary, dir, clusterSize, capacity)
 	if err != nil {
 		return err
 	}
