@@ -208,7 +208,7 @@ func TestRESTErrorsNameField(t *testing.T) {
 		"invalid enum":        {"/api/v1/traces?status=bad", "status", `"bad", want one of STATUS_FILTER_`, 400},
 		"not a duration":      {"/api/v1/traces?min_duration=long", "min_duration", `want seconds such as 0.25s`, 400},
 		"unknown parameter":   {"/api/v1/traces?colour=red", "colour", "unknown parameter", 400},
-		"an unknown trace":    {"/api/v1/traces/00", "", `trace "00" is not known`, 404},
+		"an unknown trace":    {"/api/v1/traces/00", "", `trace "00" not found`, 404},
 		"an unknown path":     {"/api/v1/rockets", "", "no route for /api/v1/rockets", 404},
 		"unknown API version": {"/api/v2/traces", "", "no route", 404},
 	} {

@@ -33,10 +33,10 @@ func TestUsageErrors(t *testing.T) {
 		"assembly --peer rocket=x:1":             `--peer: unknown service "rocket", must be one of ingestion, sampling`,
 		"assembly --discovery dns":               "--discovery must be one of",
 		"config --config /does/not/exist":        "/does/not/exist",
-		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout: 2h0m0s, want 100ms to 1m",
-		"config --logs-retention 1s":             "logs.retention: 1s",
-		"gateway --gateway-listen 8080":          `gateway.listen: "8080", want host:port`,
-		"sampling --sampling-voters b=a:1":       `sampling.voters: "node-1" is not among them`,
+		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m, got 2h0m0s",
+		"config --logs-retention 1s":             "logs.retention must be between 1m0s and 8760h0m0s, got 1s",
+		"gateway --gateway-listen 8080":          `gateway.listen must be host:port, got "8080"`,
+		"sampling --sampling-voters b=a:1":       `sampling.voters must include this node ("node-1")`,
 	} {
 		t.Run(line, func(t *testing.T) {
 			code, _, stderr := triflow(strings.Fields(line)...)
@@ -67,7 +67,7 @@ func TestHelpAndVersion(t *testing.T) {
 func TestConfigPrecedence(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "triflow.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(`
-assembly: {quiet: 3s, deadline: 20s, max_edges: 7}
+assembly: {trace-idle-timeout: 3s, trace-max-wait: 20s, max_edges: 7}
 logs-retention: 1h
 peer: {sampling: "dns:///s:1", logs: "dns:///l:2"}
 remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}

@@ -123,6 +123,6 @@ func TestInvalidArgumentIsReturned(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	require.ErrorContains(t, err, "class: 7")
 	_, err = s.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1001, PageToken: "of somebody"})
-	require.ErrorContains(t, err, "page_size: 1001, want 1 to 1000")
-	require.ErrorContains(t, err, "page_token: not a token of this query")
+	require.ErrorContains(t, err, "page_size: must be between 1 and 1000, got 1001")
+	require.ErrorContains(t, err, "page_token: must be the next_page_token")
 }

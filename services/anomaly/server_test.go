@@ -54,13 +54,13 @@ func TestRequestValidation(t *testing.T) {
 		"no time":         {observe(func(p *anomalyv1.Point) { p.Time = nil }), "points[1].time: missing or out of range"},
 		"long value":      {observe(func(p *anomalyv1.Point) { p.Series.Labels["k"] = strings.Repeat("x", 1025) }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 1 and 1025"},
 		"long key":        {observe(func(p *anomalyv1.Point) { p.Series.Labels[strings.Repeat("x", 257)] = "" }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 257"},
-		"page size":       {list(&anomalyv1.ListAnomaliesRequest{PageSize: 1001}), "page_size: 1001"},
+		"page size":       {list(&anomalyv1.ListAnomaliesRequest{PageSize: 1001}), "page_size: must be between 1 and 1000, got 1001"},
 		"page token":      {list(&anomalyv1.ListAnomaliesRequest{PageToken: "?"}), "page_token"},
 		"start time":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: outside}), "start_time"},
 		"empty span":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin)}), "end_time: must be after start_time"},
 		"series end time": {query(&anomalyv1.QuerySeriesRequest{EndTime: outside}), "end_time"},
 		"metrics start":   {metrics(&anomalyv1.QueryMetricsRequest{StartTime: outside}), "start_time"},
-		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: -1"},
+		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: must be between 1 and 1000, got -1"},
 		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "bad cursor")}), "page_token"},
 		"many labels": {observe(func(p *anomalyv1.Point) {
 			for i := range 33 {

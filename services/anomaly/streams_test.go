@@ -38,14 +38,14 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 			{"time": "2026-01-01T00:00:01Z", "asDouble": 1.5},
 			{"time": "2026-01-01T00:00:02Z", "asDouble": "-Infinity", "marks": ["POINT_MARK_NON_FINITE"]},
 			{"time": "2026-01-01T00:00:03Z", "marks": ["POINT_MARK_GAP"]}
-		], "figures": {"finiteCount": "1", "finiteMean": 1.5, "nonFiniteCount": "1", "gaps": "1", "duplicates": "3"}}`, withDuplicates(t, text, "3"))
+		], "stats": {"finiteCount": "1", "finiteMean": 1.5, "nonFiniteCount": "1", "gaps": "1", "duplicates": "3"}}`, withDuplicates(t, text, "3"))
 		text, err = protojson.Marshal(streams[1])
 		require.NoError(t, err)
 		require.JSONEq(t, `{"name": "orders", "labels": {"service": "pay"}, "type": "METRIC_TYPE_SUM", "temporality": "TEMPORALITY_CUMULATIVE",
 			"monotonic": true, "points": [
 			{"time": "2026-01-01T00:00:01Z", "asInt": "1152921504606846976", "marks": ["POINT_MARK_FIRST"]},
 			{"startTime": "2026-01-01T00:00:00Z", "time": "2026-01-01T00:00:02Z", "asInt": "1152921504606846977", "deltaSum": 1}
-		], "figures": {"finiteCount": "2", "finiteMean": 1152921504606846976, "duplicates": "2"}}`, withDuplicates(t, text, "2"))
+		], "stats": {"finiteCount": "2", "finiteMean": 1152921504606846976, "duplicates": "2"}}`, withDuplicates(t, text, "2"))
 	}
 	check()
 	r.restart(time.Second)
@@ -57,7 +57,7 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 func withDuplicates(t *testing.T, text []byte, n string) string {
 	var m map[string]any
 	require.NoError(t, json.Unmarshal(text, &m))
-	m["figures"].(map[string]any)["duplicates"] = n
+	m["stats"].(map[string]any)["duplicates"] = n
 	out, err := json.Marshal(m)
 	require.NoError(t, err)
 	return string(out)

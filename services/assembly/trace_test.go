@@ -288,7 +288,7 @@ func TestMalformedTreeIsServedWithFindings(t *testing.T) {
 	require.Equal(t, []string{"0004 CYCLE", "0002 SEVERAL_ROOTS", "0005 CYCLE", "0006 CYCLE", "0008 ORPHAN"}, kinds)
 	p := h.criticalPath(1)
 	require.Equal(t, assemblyv1.CriticalPathStatus_CRITICAL_PATH_STATUS_PARTIAL, p.GetStatus())
-	require.Equal(t, "the parent of 1 span never came; what links the 2 roots is not known; 3 spans are each other's ancestors", p.GetReason())
+	require.Equal(t, "1 span has a missing parent; 2 root spans are not linked; 3 spans form parent cycles", p.GetReason())
 }
 
 func TestArbitrarySpansYieldValidResponses(t *testing.T) {

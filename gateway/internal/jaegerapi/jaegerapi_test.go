@@ -86,7 +86,7 @@ func TestShortTraceIDAndUniqueSpanIDs(t *testing.T) {
 
 	code, body = get("/api/traces?traceID=abc&traceID=77")
 	require.Equal(t, http.StatusOK, code)
-	require.Contains(t, body, `"errors":[{"msg":"trace \"00000000000000000000000000000077\" is not known","traceID":"77"}]`)
+	require.Contains(t, body, `"errors":[{"msg":"trace \"00000000000000000000000000000077\" not found","traceID":"77"}]`)
 }
 
 // found returns which of the two traces body contains.
@@ -189,7 +189,7 @@ func TestErrorsNameParameter(t *testing.T) {
 	}
 	code, body := get("/api/traces/77")
 	require.Equal(t, http.StatusNotFound, code)
-	require.JSONEq(t, `{"data":null,"total":0,"limit":0,"offset":0,"errors":[{"code":404,"msg":"trace \"00000000000000000000000000000077\" is not known"}]}`, body)
+	require.JSONEq(t, `{"data":null,"total":0,"limit":0,"offset":0,"errors":[{"code":404,"msg":"trace \"00000000000000000000000000000077\" not found"}]}`, body)
 	code, _ = get("/api/metrics/none")
 	require.Equal(t, http.StatusNotFound, code)
 }

@@ -1,3 +1,3 @@
 // Package adaptive runs the control loop that adjusts tail sampling thresholds and SDK sampling
-// probabilities to the reported traffic. It also aggregates the results of shadow policy shadows.
+// probabilities to the reported traffic. It also aggregates the results of shadow evaluation.
 package adaptive

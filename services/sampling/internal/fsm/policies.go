@@ -19,7 +19,7 @@ type Rules struct {
 	Epoch    uint64
 }
 
-// newRules combines the policies, shadow evaluation and thresholds documents, each a PolicySet in JSON.
+// newRules combines the policies, shadow and thresholds documents, each a PolicySet in JSON.
 func newRules(d *document.State) Rules {
 	m := readSet(d, document.Policies)
 	if m == nil {
