@@ -157,8 +157,9 @@ func TestInvalidRoutesListAllErrors(t *testing.T) {
 		},
 		"colour: 3": {"colour"},
 		"destinations: [{name: a, compression: lzma, tenant_header: 'a b', batch: {items: -1, linger: -1s}, endpoints: [{url: 'https://a', tls: {insecure_skip_verify: true}}, {url: 'https://b', secrets: {Authorization: {prefix: a}}}]}]": {
-			`compression: "lzma"`, `tenant_header: "a b"`, "batch.items: -1", "batch.linger: -1s",
-			"endpoints[0].tls.insecure_skip_verify: true, want", "endpoints[1].secrets.Authorization.env and file",
+			`compression must be gzip, zstd or none, got "lzma"`, "tenant_header must be", `got "a b"`,
+			"batch.items must be positive, got -1", "batch.linger must be positive, got -1s",
+			"endpoints[0].tls.insecure_skip_verify is not supported", "endpoints[1].secrets.Authorization.env or file must be set",
 		},
 		"destinations: [{name: a, endpoints: [{url: 'grpc://a:1'}], split: {items: -1, bytes: 10}}]": {
 			"destinations[0].split.items must not be negative, got -1", "destinations[0].split.bytes must be 0 or at least 1024, got 10",
