@@ -8,6 +8,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // Chunk is the unit of storage.
@@ -57,19 +58,19 @@ func ParseChunk(b []byte) (c Chunk, err error) {
 	if len(b) < len(c.ID) {
 		return c, ErrCorruptChunk
 	}
-	r := reader{b[copy(c.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
-	c.Start, c.Duration = r.varint(), r.varint()
-	terms := r.uvarint()
-	if terms > uint64(len(r.b)/8)+1 {
+	r := codec.Reader{Buf: b[copy(c.ID[:], b):]} // truncation leaves r empty, which s2.Decode rejects
+	c.Start, c.Duration = r.Varint(), r.Varint()
+	terms := r.Uvarint()
+	if terms > uint64(len(r.Buf)/8)+1 {
 		return c, ErrCorruptChunk
 	}
 	if terms > 0 {
 		c.Terms = make([]uint64, terms-1)
 	}
 	for i := range c.Terms {
-		c.Terms[i] = binary.LittleEndian.Uint64(r.bytes(8))
+		c.Terms[i] = binary.LittleEndian.Uint64(r.Next(8))
 	}
-	if c.Data, err = s2.Decode(nil, r.b); err != nil {
+	if c.Data, err = s2.Decode(nil, r.Buf); err != nil {
 		return c, ErrCorruptChunk
 	}
 	return c, nil

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"sort"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // postings is the inverted index of a sealed segment, mapping fingerprints to blocks. It is divided
@@ -114,12 +116,12 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 	if len(b) < 4 || binary.LittleEndian.Uint32(b) != checksum(b[4:]) {
 		return s.corruption(0, "index checksum mismatch")
 	}
-	r, bits := reader{b[4:]}, (len(s.blocks)+7)/8
-	for at := x.postingsPages[i].first; len(r.b) > 0 && at <= fp; {
-		at += uint32(r.uvarint())
-		n, wanted := int(r.uvarint()), at == fp
+	r, bits := codec.Reader{Buf: b[4:]}, (len(s.blocks)+7)/8
+	for at := x.postingsPages[i].first; len(r.Buf) > 0 && at <= fp; {
+		at += uint32(r.Uvarint())
+		n, wanted := int(r.Uvarint()), at == fp
 		if n >= bits {
-			for i, mask := range r.bytes(bits) {
+			for i, mask := range r.Next(uint64(bits)) {
 				if wanted {
 					to[i/8] |= uint64(mask) << (i % 8 * 8)
 				}
@@ -127,7 +129,7 @@ func (x *index) lookupTerm(s *segment, fp uint32, to blockSet) error {
 			continue
 		}
 		for block := 0; n > 0; n-- {
-			if block += int(r.uvarint()); wanted && block < len(s.blocks) {
+			if block += int(r.Uvarint()); wanted && block < len(s.blocks) {
 				to.add(block)
 			}
 		}

@@ -3,6 +3,8 @@ package blockstore
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // fingerprint returns the stored upper half of a term. With 400,000 terms in a segment, the false
@@ -61,11 +63,11 @@ func appendFingerprints(dst []byte, fingerprints []uint32) []byte {
 
 // parseFingerprints decodes a list whose checksum has already been verified.
 func parseFingerprints(b []byte) []uint32 {
-	r := reader{b}
-	fingerprints := make([]uint32, min(r.uvarint(), uint64(len(r.b))))
+	r := codec.Reader{Buf: b}
+	fingerprints := make([]uint32, min(r.Uvarint(), uint64(len(r.Buf))))
 	last := uint32(0)
 	for i := range fingerprints {
-		last += uint32(r.uvarint())
+		last += uint32(r.Uvarint())
 		fingerprints[i] = last
 	}
 	return fingerprints
@@ -116,29 +118,4 @@ func (s *segment) lookupTerm(fp uint32, to blockSet) error {
 		}
 	}
 	return nil
-}
-
-// reader consumes values from b. It returns zero values once b is exhausted or malformed.
-type reader struct{ b []byte }
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.b = nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) varint() int64 {
-	v := r.uvarint()
-	return int64(v>>1) ^ -int64(v&1)
-}
-
-func (r *reader) bytes(n int) []byte {
-	n = min(n, len(r.b))
-	b := r.b[:n]
-	r.b = r.b[n:]
-	return b
 }

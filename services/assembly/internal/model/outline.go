@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/assembly/internal/codec"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // maxOutlineSpans bounds an outline. Larger traces are aggregated from their stored spans.

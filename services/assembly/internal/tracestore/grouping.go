@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/assembly/internal/codec"
+	"github.com/triflow/triflow/pkg/storage/codec"
 )
 
 // Grouping defines the groups of an aggregation.

@@ -12,8 +12,8 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/groupby"
-	"github.com/triflow/triflow/services/assembly/internal/codec"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )

@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -76,19 +77,19 @@ func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at in
 		var value otlp.Value
 		switch k.Field {
 		case logstore.ByTenant:
-			dst = appendText(dst, o.tenant)
+			dst = codec.AppendBytes(dst, o.tenant)
 			continue
 		case logstore.ByService:
-			dst = appendText(dst, logstore.ServiceName(v, r.Resource))
+			dst = codec.AppendBytes(dst, logstore.ServiceName(v, r.Resource))
 			continue
 		case logstore.BySeverity:
 			dst = append(dst, 1, byte(logstore.SeverityRank(v, r)+3)/4)
 			continue
 		case logstore.ByTemplate:
-			dst = appendText(dst, o.templates[i][:])
+			dst = codec.AppendBytes(dst, o.templates[i][:])
 			continue
 		case logstore.ByEvent:
-			dst = appendText(dst, truncateValue(v.BytesOf(r.EventName)))
+			dst = codec.AppendBytes(dst, truncateValue(v.BytesOf(r.EventName)))
 			continue
 		case logstore.ByTime:
 			dst = binary.BigEndian.AppendUint64(append(dst, 8), uint64(at-at%int64(g.Step)))
@@ -100,7 +101,7 @@ func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at in
 		case logstore.ByRecord:
 			value, _ = v.RecordAttr(r, k.Attribute)
 		}
-		dst = appendText(dst, truncateValue(textOf(value)))
+		dst = codec.AppendBytes(dst, truncateValue(textOf(value)))
 	}
 	return dst
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -83,7 +84,7 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 	t := &p.tables
 	t.index, t.templates = t.index[:0], t.templates[:0]
 	from := len(p.bytes)
-	p.bytes = appendText(append(p.bytes, chunkVersion, 0), refs[0].tenant)
+	p.bytes = codec.AppendBytes(append(p.bytes, chunkVersion, 0), refs[0].tenant)
 	structured := byte(0)
 	for i := 0; i < len(refs); {
 		b, n := &batches[refs[i].batch], 0
@@ -155,28 +156,28 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 		return errCorruptChunk
 	}
 	o.first, _ = splitRecordID(chunk)
-	r := decoder{b: b[2:]}
-	o.tenant = r.text()
+	r := codec.Reader{Buf: b[2:]}
+	o.tenant = r.Bytes()
 	o.received, o.templates = o.received[:0], o.templates[:0]
-	for n := r.uvarint(); n > 0 && !r.failed; n = r.uvarint() {
-		at := time.Unix(0, r.varint())
-		if n > uint64(len(r.b)) {
+	for n := r.Uvarint(); n > 0 && !r.Failed; n = r.Uvarint() {
+		at := time.Unix(0, r.Varint())
+		if n > uint64(len(r.Buf)) {
 			return errCorruptChunk
 		}
 		for range n {
 			o.received = append(o.received, at)
 		}
 	}
-	n := min(r.uvarint(), uint64(len(r.b)))
-	table := r.bytes(n * uint64(len(drain.ID{})))
+	n := min(r.Uvarint(), uint64(len(r.Buf)))
+	table := r.Next(n * uint64(len(drain.ID{})))
 	for range o.received {
-		i := r.uvarint()
-		if r.failed || i >= n {
+		i := r.Uvarint()
+		if r.Failed || i >= n {
 			return errCorruptChunk
 		}
 		o.templates = append(o.templates, drain.ID(table[i*uint64(len(drain.ID{})):]))
 	}
-	if r.failed || o.logs.Scan(r.b, otlp.LevelFraming) != nil || len(o.logs.Records) != len(o.received) {
+	if r.Failed || o.logs.Scan(r.Buf, otlp.LevelFraming) != nil || len(o.logs.Records) != len(o.received) {
 		return errCorruptChunk
 	}
 	return nil

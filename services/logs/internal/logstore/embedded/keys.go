@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -124,47 +123,4 @@ func parseUint64(value []byte, name string) (uint64, error) {
 		return 0, fmt.Errorf("%s must be 8 bytes, got %d", name, len(value))
 	}
 	return binary.BigEndian.Uint64(value), nil
-}
-
-func appendText[T string | []byte](dst []byte, text T) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
-}
-
-// decoder reads varints and length-prefixed strings. On malformed input it sets failed and returns
-// zero values from then on.
-type decoder struct {
-	b      []byte
-	failed bool
-}
-
-func (r *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.b, r.failed = nil, true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *decoder) varint() int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 {
-		r.b, r.failed = nil, true
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *decoder) text() []byte { return r.bytes(r.uvarint()) }
-
-func (r *decoder) bytes(n uint64) []byte {
-	if n > uint64(len(r.b)) {
-		r.b, r.failed = nil, true
-		return nil
-	}
-	b := r.b[:n]
-	r.b = r.b[n:]
-	return slices.Clip(b)
 }

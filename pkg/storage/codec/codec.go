@@ -3,7 +3,7 @@ package codec
 import "encoding/binary"
 
 // AppendBytes appends b with a length prefix.
-func AppendBytes(dst, b []byte) []byte {
+func AppendBytes[T string | []byte](dst []byte, b T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
@@ -72,13 +72,15 @@ func (r *Reader) Varint() int64 {
 }
 
 // Bytes reads length-prefixed bytes. The result aliases Buf.
-func (r *Reader) Bytes() []byte {
-	n := r.Uvarint()
+func (r *Reader) Bytes() []byte { return r.Next(r.Uvarint()) }
+
+// Next reads n bytes. The result aliases Buf.
+func (r *Reader) Next(n uint64) []byte {
 	if n > uint64(len(r.Buf)) {
 		r.Buf, r.Failed = nil, true
 		return nil
 	}
-	t := r.Buf[:n]
+	t := r.Buf[:n:n]
 	r.Buf = r.Buf[n:]
 	return t
 }
