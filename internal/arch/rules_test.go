@@ -81,6 +81,7 @@ var ioPackages = []string{
 	"google.golang.org/grpc", "connectrpc.com/connect", "go.opentelemetry.io/otel",
 	"github.com/cockroachdb/pebble", "github.com/hashicorp", "github.com/redis", "github.com/ClickHouse",
 	module + "pkg/rpc", module + "pkg/storage/wal", module + "pkg/storage/table", module + "pkg/storage/metricstore",
+	module + "pkg/storage/blockstore/blockdb", module + "pkg/ctxtime", module + "pkg/instrument",
 }
 
 var (

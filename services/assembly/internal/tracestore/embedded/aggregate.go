@@ -24,7 +24,7 @@ const summaryRanges = 32
 // Aggregate implements tracestore.Store. It reads only summaries unless attributes are involved.
 func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}

@@ -74,16 +74,6 @@ func chunkKind(f *tracestore.Fragment, earlier []model.Spans) model.ChunkKind {
 	return model.ChunkComplete
 }
 
-// readUnflushed returns the chunks of the partial block.
-func (s *Store) readUnflushed() (all []blockstore.Chunk, err error) {
-	err = scanPrefix(s.db, []byte{prefixUnflushed}, func(_, value []byte) error {
-		p, err := blockstore.ParseChunk(value)
-		all, s.hasUnflushed = append(all, p), true
-		return err
-	})
-	return all, err
-}
-
 // Kinds of index terms.
 const (
 	termService uint64 = iota + 1

@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -21,7 +22,7 @@ import (
 // Delete implements tracestore.Store. It removes summaries, which makes the spans unreachable until
 // their segment is deleted. It works block by block so that commits can interleave.
 func (s *Store) Delete(ctx context.Context, now time.Time, tenant string) (traces int, err error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return 0, err
 	}
@@ -47,8 +48,8 @@ func (s *Store) Delete(ctx context.Context, now time.Time, tenant string) (trace
 func (s *Store) deleteInBlock(db *pebble.DB, now time.Time, tenant string, at blockstore.Location) (int, error) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	w := batchWriter{batch: db.NewBatch()}
-	defer w.batch.Close()
+	w := blockdb.NewBatch(db)
+	defer w.Close()
 	others, seen := tracestore.Commit{Time: now, Totals: s.totals}, make(map[id.Trace]struct{})
 	all := unboundedQuery()
 	err := s.spans.ScanBlock(&all, at, func(h *blockstore.Hit) error {
@@ -68,12 +69,12 @@ func (s *Store) deleteInBlock(db *pebble.DB, now time.Time, tenant string, at bl
 		if rest != nil {
 			others.Fragments = append(others.Fragments, *rest)
 		} else {
-			w.delete(summaryKey(found.summary.Start().UnixNano(), h.ID))
+			w.Delete(summaryKey(found.summary.Start().UnixNano(), h.ID))
 		}
 		return err
 	})
 	if err == nil {
-		err = w.commit(pebble.NoSync)
+		err = w.Commit(pebble.NoSync)
 	}
 	if err == nil && len(others.Fragments) > 0 {
 		err = s.commit(db, &others)

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -45,13 +46,13 @@ func digestOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
 func bucketOf(digest uint64) uint64 { return digest >> (64 - bucketBits) }
 
 // put adds drops to w and returns a function to call once w is durable.
-func (d *dropSet) put(w *batchWriter, now time.Time, traces []id.Trace) (done func()) {
+func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []id.Trace) (done func()) {
 	rounds, next, hour := d.rounds, d.next, d.hour
 	round := dropRound{hour: hourOf(now)}
 	if round.hour > hour+1 {
 		hour = round.hour - 1
-		w.deleteRange(dropRoundKey(0, 0), dropRoundKey(hour, 0))
-		w.deleteRange(dropBucketKey(0, 0), dropBucketKey(hour, 0))
+		w.DeleteRange(dropRoundKey(0, 0), dropRoundKey(hour, 0))
+		w.DeleteRange(dropBucketKey(0, 0), dropBucketKey(hour, 0))
 		rounds = slices.DeleteFunc(slices.Clone(rounds), func(r dropRound) bool { return r.hour < hour })
 	}
 	if len(traces) > 0 {
@@ -63,7 +64,7 @@ func (d *dropSet) put(w *batchWriter, now time.Time, traces []id.Trace) (done fu
 			round.digests = append(round.digests, digestOf(t))
 		}
 		slices.Sort(round.digests)
-		w.set(dropRoundKey(round.hour, next), appendDigests(nil, round.digests))
+		w.Set(dropRoundKey(round.hour, next), appendDigests(nil, round.digests))
 		rounds, next = append(slices.Clip(rounds), round), next+1
 	}
 	return func() {
@@ -83,7 +84,8 @@ func needsCompaction(rounds []dropRound) bool {
 }
 
 // compactRounds moves the digests of rounds into buckets.
-func compactRounds(w *batchWriter, rounds []dropRound) {
+func compactRounds(w *blockdb.Batch, rounds []dropRound) {
+	var value []byte
 	hours := map[uint64][]uint64{}
 	for _, r := range rounds {
 		hours[r.hour] = append(hours[r.hour], r.digests...)
@@ -95,12 +97,12 @@ func compactRounds(w *batchWriter, rounds []dropRound) {
 			for n < len(digests) && bucketOf(digests[n]) == bucket {
 				n++
 			}
-			w.value = appendDigests(w.value[:0], digests[:n])
-			w.merge(dropBucketKey(hour, bucket), w.value)
+			value = appendDigests(value[:0], digests[:n])
+			w.Merge(dropBucketKey(hour, bucket), value)
 			digests = digests[n:]
 		}
 	}
-	w.deleteRange([]byte{prefixDropRound}, []byte{prefixDropRound + 1})
+	w.DeleteRange([]byte{prefixDropRound}, []byte{prefixDropRound + 1})
 }
 
 // has reports whether a round of the given hour or later contains digest.
@@ -117,7 +119,7 @@ func (d *dropSet) has(digest, since uint64) bool {
 
 // load reads the uncompacted rounds.
 func (d *dropSet) load(db *pebble.DB) error {
-	return scanPrefix(db, []byte{prefixDropRound}, func(key, value []byte) error {
+	return blockdb.Scan(db, prefixDropRound, func(key, value []byte) error {
 		if len(key) != 1+8+8 || len(value)%digestBytes != 0 {
 			return corruptIf(true, "drop round")
 		}
@@ -140,7 +142,7 @@ func appendDigests(dst []byte, digests []uint64) []byte {
 // Dropped implements tracestore.Store. Hash collisions affect about one in 10⁹ lookups at 10⁹
 // drops.
 func (s *Store) Dropped(t id.Trace, now time.Time) (found bool, err error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return false, err
 	}

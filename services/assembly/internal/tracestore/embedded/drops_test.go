@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -48,7 +49,10 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(3 * time.Hour)}))
 	requireDropped(t, s, 0, BaseTime().Add(3*time.Hour))
 	for _, prefix := range []byte{prefixDropRound, prefixDropBucket} {
-		require.NoError(t, scanPrefix(s.db, []byte{prefix}, func(key, _ []byte) error {
+		db, done, err := s.db.Acquire()
+		require.NoError(t, err)
+		defer done()
+		require.NoError(t, blockdb.Scan(db, prefix, func(key, _ []byte) error {
 			require.Fail(t, "left over", "%q", key)
 			return nil
 		}))

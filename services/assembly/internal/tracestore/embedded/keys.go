@@ -20,7 +20,7 @@ import (
 //	"a" sender                   → position, spans
 //	"m" sender 0 position trace  → spans
 //	"c" slot                     → last report number, ControlFault
-//	"b" index                    → unflushed chunk
+//	"b" index                    → unflushed chunk (written by blockdb)
 //	"l"                          → totals, end of the block store
 //
 // The block store maps a trace ID to its newest chunk, whose start completes the summary key.
@@ -32,7 +32,6 @@ const (
 	prefixOffset      = 'a'
 	prefixMarker      = 'm'
 	prefixFault       = 'c'
-	prefixUnflushed   = 'b'
 	prefixTotals      = 'l'
 )
 
@@ -60,10 +59,6 @@ func offsetKey(sender string) []byte { return append([]byte{prefixOffset}, sende
 
 func faultKey(slot uint64) []byte { return binary.BigEndian.AppendUint64([]byte{prefixFault}, slot) }
 
-func unflushedKey(index uint32) []byte {
-	return binary.BigEndian.AppendUint32([]byte{prefixUnflushed}, index)
-}
-
 func markerKey(sender string, position uint64, t id.Trace) []byte {
 	return append(markerPrefix(sender, position), t[:]...)
 }
@@ -84,17 +79,6 @@ func parseMarkerKey(key []byte) (tracestore.Marker, bool) {
 	m.Position = binary.BigEndian.Uint64(key[n+1:])
 	copy(m.Trace[:], key[n+1+8:])
 	return m, true
-}
-
-// prefixEnd returns the smallest key greater than all keys with the prefix.
-func prefixEnd(prefix []byte) []byte {
-	end := append([]byte{}, prefix...)
-	for i := len(end) - 1; i >= 0; i-- {
-		if end[i]++; end[i] != 0 {
-			return end[:i+1]
-		}
-	}
-	return nil
 }
 
 // traceRecord is the Pebble value of a trace.

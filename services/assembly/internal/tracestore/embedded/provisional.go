@@ -9,20 +9,21 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // Provisional implements tracestore.Store.
 func (s *Store) Provisional(limit int) ([]tracestore.Provisional, error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	var all []tracestore.Provisional
 	errStop := errors.New("stop iteration")
-	err = scanPrefix(db, []byte{prefixProvisional}, func(key, value []byte) error {
+	err = blockdb.Scan(db, prefixProvisional, func(key, value []byte) error {
 		all = append(all, tracestore.Provisional{Trace: id.Trace(key[1:]), Proposal: append([]byte(nil), value...)})
 		if len(all) == limit {
 			return errStop
@@ -40,7 +41,7 @@ func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []trace
 	if len(traces) == 0 {
 		return nil
 	}
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return err
 	}
@@ -56,16 +57,16 @@ func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []trace
 			return err
 		}
 	}
-	w := batchWriter{batch: db.NewBatch()}
-	defer w.batch.Close()
+	w := blockdb.NewBatch(db)
+	defer w.Close()
 	for _, t := range traces {
-		w.delete(provisionalKey(t))
-		err := s.updateSummary(db, &w, t, func(ts *model.TraceSummary) { ts.Proto.Provisional = false })
+		w.Delete(provisionalKey(t))
+		err := s.updateSummary(db, w, t, func(ts *model.TraceSummary) { ts.Proto.Provisional = false })
 		if err != nil {
 			return err
 		}
 	}
-	if err := w.commit(pebble.Sync); err != nil {
+	if err := w.Commit(pebble.Sync); err != nil {
 		return fmt.Errorf("mark %d traces reconciled: %w", len(traces), err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -19,12 +20,12 @@ import (
 // Recover implements tracestore.Store.
 func (s *Store) Recover() (tracestore.Recovered, error) {
 	rec := tracestore.Recovered{Totals: s.totals}
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return rec, err
 	}
 	defer done()
-	err = scanPrefix(db, []byte{prefixOffset}, func(key, value []byte) error {
+	err = blockdb.Scan(db, prefixOffset, func(key, value []byte) error {
 		r := codec.Reader{Buf: value}
 		rec.Senders = append(rec.Senders, tracestore.SenderOffset{Sender: string(key[1:]), Position: r.Uvarint(), Spans: r.Uvarint()})
 		return corruptIf(r.Failed, "sender offset")
@@ -32,7 +33,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
-	err = scanPrefix(db, []byte{prefixMarker}, func(key, value []byte) error {
+	err = blockdb.Scan(db, prefixMarker, func(key, value []byte) error {
 		m, ok := parseMarkerKey(key)
 		r := codec.Reader{Buf: value}
 		m.Spans = r.Uvarint()
@@ -42,7 +43,7 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
-	err = scanPrefix(db, []byte{prefixFault}, func(key, value []byte) error {
+	err = blockdb.Scan(db, prefixFault, func(key, value []byte) error {
 		if len(key) != 1+8 {
 			return corruptIf(true, "control fault")
 		}
@@ -61,7 +62,7 @@ func corruptIf(bad bool, item string) error {
 
 // Summary implements tracestore.Store.
 func (s *Store) Summary(t id.Trace) (*model.TraceSummary, error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (s *Store) Summary(t id.Trace) (*model.TraceSummary, error) {
 
 // Trace implements tracestore.Store.
 func (s *Store) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,25 +171,6 @@ func (s *Store) flagCorrupt(found []*traceRecord) {
 			}
 		}
 	}
-}
-
-// scanPrefix visits every key with the prefix.
-func scanPrefix(db *pebble.DB, prefix []byte, visit func(key, value []byte) error) (err error) {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return err
-		}
-		if err := visit(it.Key(), value); err != nil {
-			return err
-		}
-	}
-	return it.Error()
 }
 
 // get calls read with the value of key, which read must not retain, or returns ErrNotFound.

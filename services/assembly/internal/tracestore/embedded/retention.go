@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -29,7 +30,7 @@ type sweep struct {
 // entire segment has expired. The size limit deletes segments with all summaries that refer to
 // them.
 func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return 0, err
 	}
@@ -69,8 +70,8 @@ func (s *Store) expire(db *pebble.DB, before int64) (n int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	w := batchWriter{batch: db.NewBatch()}
-	defer w.batch.Close()
+	w := blockdb.NewBatch(db)
+	defer w.Close()
 	var newest []byte
 	for ok := it.Last(); ok && n < maxExpiredPerCall; ok = it.Prev() {
 		newest = append(newest[:0], it.Key()...)
@@ -80,16 +81,16 @@ func (s *Store) expire(db *pebble.DB, before int64) (n int, err error) {
 		return 0, it.Error()
 	}
 	// Use a range deletion, because later calls would have to skip individual tombstones.
-	w.deleteRange(newest, []byte{prefixSummary + 1})
-	return n, errors.Join(it.Error(), w.commit(pebble.Sync))
+	w.DeleteRange(newest, []byte{prefixSummary + 1})
+	return n, errors.Join(it.Error(), w.Commit(pebble.Sync))
 }
 
 // sweepBlock deletes the summaries of the traces in a block and returns the chunks scanned and
 // summaries deleted. For the last block it also deletes unflushed chunks and syncs, so that a crash
 // cannot restore a summary whose segment is gone.
 func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summaries int, err error) {
-	w := batchWriter{batch: db.NewBatch()}
-	defer w.batch.Close()
+	w := blockdb.NewBatch(db)
+	defer w.Close()
 	chunks := s.spans.BlockEntries(at.segment, at.blocks)
 	for _, f := range chunks {
 		found, err := readRecord(db, f.Start, f.ID)
@@ -102,13 +103,13 @@ func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summari
 		if err != nil {
 			return 0, 0, err
 		}
-		w.delete(summaryKey(found.summary.Start().UnixNano(), f.ID))
+		w.Delete(summaryKey(found.summary.Start().UnixNano(), f.ID))
 		summaries++
 	}
 	if last && len(chunks) > 0 {
-		w.deleteRange([]byte{prefixUnflushed}, []byte{prefixUnflushed + 1})
+		w.DeleteUnflushed()
 	}
-	if err := w.commit(pebble.NoSync); err != nil || !last {
+	if err := w.Commit(pebble.NoSync); err != nil || !last {
 		return len(chunks), summaries, err
 	}
 	return len(chunks), summaries, db.LogData(nil, pebble.Sync)

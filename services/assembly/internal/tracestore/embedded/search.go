@@ -19,7 +19,7 @@ const maxSearchScan = 50_000
 
 // Search implements tracestore.Store. It scans candidate blocks, newest first.
 func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return tracestore.Page{}, err
 	}

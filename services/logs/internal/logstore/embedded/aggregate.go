@@ -19,7 +19,7 @@ func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 
 func (s *Store) aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping, numberLimit uint64, without *tombstones) (*groupby.Table, error) {
 	q.Cursor = ""
-	_, done, err := s.acquire()
+	_, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}

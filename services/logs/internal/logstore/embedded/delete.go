@@ -31,7 +31,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 // addTombstone hides the tenant's records numbered below stored and returns the previous
 // tombstones.
 func (s *Store) addTombstone(tenant string) (before *tombstones, stored uint64, err error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, 0, err
 	}

@@ -2,10 +2,7 @@ package embedded
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/drain"
@@ -16,14 +13,13 @@ import (
 //	'p' length service templateID → template as JSON
 //	'a' sender                    → last applied position
 //	'd' tenant                    → sequence number below which its records are deleted
-//	'b' index                     → unflushed chunk
+//	'b' index                     → unflushed chunk (written by blockdb)
 //	'm'                           → magic and version, record count, block store end, retention cutoff
 const (
-	kindTemplate  = 'p'
-	kindPosition  = 'a'
-	kindDeleted   = 'd'
-	kindUnflushed = 'b'
-	kindMeta      = 'm'
+	kindTemplate = 'p'
+	kindPosition = 'a'
+	kindDeleted  = 'd'
+	kindMeta     = 'm'
 
 	magic = "tfLOG\x02"
 )
@@ -70,53 +66,6 @@ func parseTemplateKey(key []byte) (string, error) {
 }
 
 func deletedKey(tenant string) []byte { return append([]byte{kindDeleted}, tenant...) }
-
-func unflushedKey(index uint32) []byte {
-	return binary.BigEndian.AppendUint32([]byte{kindUnflushed}, index)
-}
-
-// scanPrefix visits the entries of one kind in key order, stopping at the first error.
-func scanPrefix(db *pebble.DB, kind byte, visit func(key, value []byte) error) error {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		value, e := it.ValueAndErr()
-		if err = e; err == nil {
-			err = visit(it.Key(), value)
-		}
-	}
-	return errors.Join(err, it.Error(), it.Close())
-}
-
-// batchWriter fills a Pebble batch and records the first error.
-type batchWriter struct {
-	batch *pebble.Batch
-	err   error
-}
-
-func (w *batchWriter) set(key, value []byte) { w.setErr(w.batch.Set(key, value, nil)) }
-
-func (w *batchWriter) delete(key []byte) { w.setErr(w.batch.Delete(key, nil)) }
-
-// clear deletes all entries of one kind.
-func (w *batchWriter) clear(kind byte) {
-	w.setErr(w.batch.DeleteRange([]byte{kind}, []byte{kind + 1}, nil))
-}
-
-func (w *batchWriter) setErr(err error) {
-	if w.err == nil {
-		w.err = err
-	}
-}
-
-func (w *batchWriter) commit() error {
-	if w.err != nil {
-		return w.err
-	}
-	return w.batch.Commit(pebble.Sync)
-}
 
 func parseUint64(value []byte, name string) (uint64, error) {
 	if len(value) != 8 {

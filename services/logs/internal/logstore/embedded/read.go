@@ -11,7 +11,7 @@ import (
 
 // Record implements logstore.Store.
 func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
-	_, done, err := s.acquire()
+	_, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 )
 
 // tombstones hides deleted records from readers until their segment is dropped.
@@ -25,7 +26,7 @@ func (d *tombstones) has(tenant []byte, number uint64) bool {
 // Retain implements logstore.Store. Expired records are hidden immediately, but space is reclaimed one
 // segment at a time.
 func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
-	db, done, err := s.acquire()
+	db, done, err := s.db.Acquire()
 	if err != nil {
 		return 0, err
 	}
@@ -65,11 +66,13 @@ func (s *Store) expire(db *pebble.DB, before int64) error {
 
 // drop deletes the oldest segment and the tombstones that this makes obsolete.
 func (s *Store) drop(db *pebble.DB, oldest blockstore.SegmentInfo) error {
-	if s.unflushed && len(s.records.BlockEntries(oldest.Number, oldest.Blocks)) > 0 { // the segment owns the unflushed chunks
-		if err := db.DeleteRange([]byte{kindUnflushed}, []byte{kindUnflushed + 1}, pebble.Sync); err != nil {
+	if len(s.records.BlockEntries(oldest.Number, oldest.Blocks)) > 0 { // the segment owns the unflushed chunks
+		w := blockdb.NewBatch(db)
+		defer w.Close()
+		w.DeleteUnflushed()
+		if err := w.Commit(pebble.Sync); err != nil {
 			return err
 		}
-		s.unflushed = false
 	}
 	if err := s.records.DropOldest(); err != nil {
 		return err

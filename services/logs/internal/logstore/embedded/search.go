@@ -12,7 +12,7 @@ import (
 
 // Search implements logstore.Store.
 func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
-	_, done, err := s.acquire()
+	_, done, err := s.db.Acquire()
 	if err != nil {
 		return logstore.Page{}, err
 	}
