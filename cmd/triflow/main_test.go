@@ -33,7 +33,7 @@ func TestUsageErrors(t *testing.T) {
 		"assembly --peer rocket=x:1":             `--peer: unknown service "rocket", must be one of ingestion, sampling`,
 		"assembly --discovery dns":               "--discovery must be one of",
 		"config --config /does/not/exist":        "/does/not/exist",
-		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m, got 2h0m0s",
+		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m0s, got 2h0m0s",
 		"config --logs-retention 1s":             "logs.retention must be between 1m0s and 8760h0m0s, got 1s",
 		"gateway --gateway-listen 8080":          `gateway.listen must be host:port, got "8080"`,
 		"sampling --sampling-voters b=a:1":       `sampling.voters must include this node ("node-1")`,

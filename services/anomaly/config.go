@@ -2,9 +2,9 @@ package anomaly
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
@@ -30,20 +30,20 @@ type Config struct {
 // Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		checkRange("anomaly.threshold", c.Threshold, 3, 100),
-		checkRange("anomaly.baseline-points", c.BaselinePoints, 8, 10_000),
-		checkRange("anomaly.min-baseline", c.MinBaseline, 5, max(c.BaselinePoints, 5)),
-		checkRange("anomaly.history-points", c.HistoryPoints, 10, 100_000),
-		checkRange("anomaly.stream-points", c.StreamPoints, 10, 10_000),
-		checkRange("anomaly.max-series", c.MaxSeries, 1, 1_000_000),
-		checkRange("anomaly.max-anomalies", c.MaxAnomalies, 1, 1_000_000),
-		checkRange("anomaly.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
-		checkRange("anomaly.series-ttl", c.SeriesTTL, max(c.ResolveTimeout, time.Second), 168*time.Hour),
-		checkRange("anomaly.replay-window", c.ReplayWindow, time.Minute, 24*time.Hour),
-		checkRange("anomaly.journal-bytes", c.JournalBytes, 1<<20, 16<<30),
-		checkRange("anomaly.series-retention", c.SeriesRetention, 3*time.Hour, 87_600*time.Hour),
-		checkRange("anomaly.series-bytes", c.SeriesBytes, 64<<20, 16<<40),
-		checkRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),
+		settings.CheckRange("anomaly.threshold", c.Threshold, 3, 100),
+		settings.CheckRange("anomaly.baseline-points", c.BaselinePoints, 8, 10_000),
+		settings.CheckRange("anomaly.min-baseline", c.MinBaseline, 5, max(c.BaselinePoints, 5)),
+		settings.CheckRange("anomaly.history-points", c.HistoryPoints, 10, 100_000),
+		settings.CheckRange("anomaly.stream-points", c.StreamPoints, 10, 10_000),
+		settings.CheckRange("anomaly.max-series", c.MaxSeries, 1, 1_000_000),
+		settings.CheckRange("anomaly.max-anomalies", c.MaxAnomalies, 1, 1_000_000),
+		settings.CheckRange("anomaly.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
+		settings.CheckRange("anomaly.series-ttl", c.SeriesTTL, max(c.ResolveTimeout, time.Second), 168*time.Hour),
+		settings.CheckRange("anomaly.replay-window", c.ReplayWindow, time.Minute, 24*time.Hour),
+		settings.CheckRange("anomaly.journal-bytes", c.JournalBytes, 1<<20, 16<<30),
+		settings.CheckRange("anomaly.series-retention", c.SeriesRetention, 3*time.Hour, 87_600*time.Hour),
+		settings.CheckRange("anomaly.series-bytes", c.SeriesBytes, 64<<20, 16<<40),
+		settings.CheckRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),
 	)
 }
 
@@ -52,11 +52,4 @@ func (c Config) options() detect.Options {
 		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline, Keep: c.HistoryPoints,
 		Guard: 2, Alpha: 0.1, Close: 3, Accept: 360,
 	}
-}
-
-func checkRange[T int | int64 | float64 | time.Duration](name string, v, low, high T) error {
-	if !(v >= low && v <= high) { // also rejects NaN
-		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
-	}
-	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Config configures trace assembly, storage and forwarding.
@@ -32,30 +34,28 @@ type Config struct {
 
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var errs []error
-	check := func(ok bool, field string, got any, want string) {
-		if !ok {
-			errs = append(errs, fmt.Errorf("assembly.%s must be %s, got %v", field, want, got))
-		}
+	errs := []error{
+		settings.CheckRange("assembly.trace-idle-timeout", c.TraceIdleTimeout, 100*time.Millisecond, time.Minute),
+		settings.CheckRange("assembly.trace-max-wait", c.TraceMaxWait, c.TraceIdleTimeout, 50*time.Second),
+		settings.CheckRange("assembly.max-trace-spans", c.MaxTraceSpans, 1, 10_000_000),
+		settings.CheckMin("assembly.max-trace-bytes", c.MaxTraceBytes, 4096),
+		settings.CheckMin("assembly.max-pending-bytes", c.MaxPendingBytes, 1<<20),
+		settings.CheckRange("assembly.orphan-timeout", c.OrphanTimeout, time.Second, time.Hour),
+		settings.CheckRange("assembly.provisional-after", c.ProvisionalAfter, time.Second, 24*time.Hour),
+		settings.CheckMin("assembly.retention", c.Retention, time.Minute),
+		settings.CheckMin("assembly.max-store-bytes", c.MaxStoreBytes, 1<<20),
+		settings.CheckRange("assembly.series-grace", c.SeriesGrace, 0, time.Minute),
+		settings.CheckMin("assembly.max-services", c.MaxServices, 1),
+		settings.CheckRange("assembly.max-operations", c.MaxOperations, 1, 500),
+		settings.CheckMin("assembly.max-edges", c.MaxEdges, 1),
+		settings.CheckMin("assembly.forward-max-bytes", c.ForwardMaxBytes, 64<<20),
+		settings.CheckRange("assembly.max-span-series", c.MaxSpanSeries, 1, 1_000_000),
 	}
-	check(c.TraceIdleTimeout >= 100*time.Millisecond && c.TraceIdleTimeout <= time.Minute, "trace-idle-timeout", c.TraceIdleTimeout, "between 100ms and 1m")
-	check(c.TraceMaxWait >= c.TraceIdleTimeout && c.TraceMaxWait <= 50*time.Second, "trace-max-wait", c.TraceMaxWait, fmt.Sprintf("between %v and 50s", c.TraceIdleTimeout))
-	check(c.MaxTraceSpans >= 1 && c.MaxTraceSpans <= 10_000_000, "max-trace-spans", c.MaxTraceSpans, "between 1 and 10000000")
-	check(c.MaxTraceBytes >= 4096, "max-trace-bytes", c.MaxTraceBytes, "at least 4096")
-	check(c.MaxPendingBytes >= 1<<20, "max-pending-bytes", c.MaxPendingBytes, "at least 1048576")
-	check(c.OrphanTimeout >= time.Second && c.OrphanTimeout <= time.Hour, "orphan-timeout", c.OrphanTimeout, "between 1s and 1h")
-	check(c.ProvisionalAfter >= time.Second && c.ProvisionalAfter <= 24*time.Hour, "provisional-after", c.ProvisionalAfter, "between 1s and 24h")
-	check(c.Retention >= time.Minute, "retention", c.Retention, "at least 1m")
-	check(c.MaxStoreBytes >= 1<<20, "max-store-bytes", c.MaxStoreBytes, "at least 1048576")
-	check(c.Step >= time.Second && c.Step <= time.Minute && time.Minute%c.Step == 0, "step", c.Step, "at least 1s and a divisor of 1m")
-	check(c.SeriesGrace >= 0 && c.SeriesGrace <= time.Minute, "series-grace", c.SeriesGrace, "between 0s and 1m")
-	check(c.MaxServices >= 1, "max-services", c.MaxServices, "at least 1")
-	check(c.MaxOperations >= 1 && c.MaxOperations <= 500, "max-operations", c.MaxOperations, "between 1 and 500")
-	check(c.MaxEdges >= 1, "max-edges", c.MaxEdges, "at least 1")
+	if c.Step < time.Second || time.Minute%c.Step != 0 {
+		errs = append(errs, fmt.Errorf("assembly.step must be at least 1s and a divisor of 1m, got %v", c.Step))
+	}
 	for service, d := range c.ServiceMaxWait {
-		check(d >= c.TraceIdleTimeout && d <= 50*time.Second, "service-max-wait["+service+"]", d, fmt.Sprintf("between %v and 50s", c.TraceIdleTimeout))
+		errs = append(errs, settings.CheckRange("assembly.service-max-wait["+service+"]", d, c.TraceIdleTimeout, 50*time.Second))
 	}
-	check(c.ForwardMaxBytes >= 64<<20, "forward-max-bytes", c.ForwardMaxBytes, "at least 67108864")
-	check(c.MaxSpanSeries >= 1 && c.MaxSpanSeries <= 1_000_000, "max-span-series", c.MaxSpanSeries, "between 1 and 1000000")
 	return errors.Join(errs...)
 }

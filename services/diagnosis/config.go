@@ -2,8 +2,9 @@ package diagnosis
 
 import (
 	"errors"
-	"fmt"
 	"time"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Config configures incident detection and root cause ranking.
@@ -23,22 +24,15 @@ type Config struct {
 // Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		checkRange("diagnosis.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
-		checkRange("diagnosis.graph-interval", c.GraphInterval, time.Second, 5*time.Minute),
-		checkRange("diagnosis.threshold", c.Threshold, 1, 100),
-		checkRange("diagnosis.combined-score", c.CombinedScore, c.Threshold, 1000),
-		checkRange("diagnosis.single-anomaly-score", c.SingleAnomalyScore, c.Threshold, 1000),
-		checkRange("diagnosis.single-anomaly-duration", c.SingleAnomalyDuration, 0, 10*time.Minute),
-		checkRange("diagnosis.group-window", c.GroupWindow, time.Second, time.Hour),
-		checkRange("diagnosis.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
-		checkRange("diagnosis.max-causes", c.MaxCauses, 1, 50),
-		checkRange("diagnosis.max-incidents", c.MaxIncidents, 10, 1_000_000),
+		settings.CheckRange("diagnosis.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
+		settings.CheckRange("diagnosis.graph-interval", c.GraphInterval, time.Second, 5*time.Minute),
+		settings.CheckRange("diagnosis.threshold", c.Threshold, 1, 100),
+		settings.CheckRange("diagnosis.combined-score", c.CombinedScore, c.Threshold, 1000),
+		settings.CheckRange("diagnosis.single-anomaly-score", c.SingleAnomalyScore, c.Threshold, 1000),
+		settings.CheckRange("diagnosis.single-anomaly-duration", c.SingleAnomalyDuration, 0, 10*time.Minute),
+		settings.CheckRange("diagnosis.group-window", c.GroupWindow, time.Second, time.Hour),
+		settings.CheckRange("diagnosis.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
+		settings.CheckRange("diagnosis.max-causes", c.MaxCauses, 1, 50),
+		settings.CheckRange("diagnosis.max-incidents", c.MaxIncidents, 10, 1_000_000),
 	)
-}
-
-func checkRange[T int | float64 | time.Duration](name string, v, low, high T) error {
-	if !(v >= low && v <= high) { // also rejects NaN
-		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
-	}
-	return nil
 }

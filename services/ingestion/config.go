@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/storage/wal"
 )
 
@@ -33,7 +34,17 @@ type Config struct {
 
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
-	var errs []error
+	errs := []error{
+		settings.CheckRange("ingestion.max-bytes", c.MaxBytes, 1024, 32<<20),
+		settings.CheckMin("ingestion.in-flight-bytes", c.InFlightBytes, 2*int64(c.MaxBytes)),
+		settings.CheckMin("ingestion.segment-bytes", c.SegmentBytes, int64(c.MaxBytes)+4096),
+		settings.CheckRange("ingestion.tenants", c.Tenants, 1, 100_000),
+		settings.CheckRange("ingestion.load-shed-threshold", c.LoadShedThreshold, 0.1, 0.99),
+		settings.CheckRange("ingestion.attestation-batches", c.AttestationBatches, 1000, 1_000_000),
+		settings.CheckMin("ingestion.max-unacked-bytes", c.MaxUnackedBytes, int64(c.MaxBytes)),
+		settings.CheckMin("ingestion.wal-bytes", c.WALBytes, 2*c.SegmentBytes),
+		settings.CheckMin("ingestion.wal-quarantine-warn-bytes", c.WALQuarantineWarnBytes, 1),
+	}
 	check := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf("ingestion."+format, args...))
@@ -42,22 +53,13 @@ func (c Config) Validate() error {
 	check(len(c.Name) >= 1 && len(c.Name) <= 100, "name must be 1 to 100 bytes long, got %d", len(c.Name))
 	check(c.GRPC != "", "grpc must not be empty")
 	check(c.HTTP != "", "http must not be empty")
-	check(c.MaxBytes >= 1024 && c.MaxBytes <= 32<<20, "max-bytes must be between 1024 and %d, got %d", 32<<20, c.MaxBytes)
-	check(c.InFlightBytes >= 2*int64(c.MaxBytes), "in-flight-bytes must be at least %d, got %d", 2*c.MaxBytes, c.InFlightBytes)
-	check(c.SegmentBytes >= int64(c.MaxBytes)+4096, "segment-bytes must be at least %d, got %d", c.MaxBytes+4096, c.SegmentBytes)
 	check(c.TenantHeader != "", "tenant-header must not be empty")
-	check(c.Tenants >= 1 && c.Tenants <= 100_000, "tenants must be between 1 and 100000, got %d", c.Tenants)
-	check(c.LoadShedThreshold >= 0.1 && c.LoadShedThreshold <= 0.99, "load-shed-threshold must be between 0.1 and 0.99, got %v", c.LoadShedThreshold)
-	check(c.AttestationBatches >= 1000 && c.AttestationBatches <= 1_000_000, "attestation-batches must be between 1000 and 1000000, got %d", c.AttestationBatches)
 	var durability wal.SyncPolicy
 	err := durability.UnmarshalText([]byte(c.Durability))
 	check(err == nil, "durability must be always, interval or none, got %q", c.Durability)
 	for i, o := range c.CORSOrigins {
 		check(strings.Count(o, "*") <= 1 && o != "", "cors-origins[%d] must be an origin with at most one *, got %q", i, o)
 	}
-	check(c.MaxUnackedBytes >= int64(c.MaxBytes), "max-unacked-bytes must be at least %d, got %d", c.MaxBytes, c.MaxUnackedBytes)
-	check(c.WALBytes >= 2*c.SegmentBytes, "wal-bytes must be at least %d, got %d", 2*c.SegmentBytes, c.WALBytes)
-	check(c.WALQuarantineWarnBytes >= 1, "wal-quarantine-warn-bytes must be at least 1, got %d", c.WALQuarantineWarnBytes)
 	return errors.Join(errs...)
 }
 

@@ -2,8 +2,9 @@ package logs
 
 import (
 	"errors"
-	"fmt"
 	"time"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Config configures log retention, template mining and search.
@@ -21,20 +22,13 @@ type Config struct {
 // Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		checkRange("logs.retention", c.Retention, time.Minute, 8760*time.Hour),
-		checkRange("logs.max-bytes", c.MaxBytes, 1<<20, 1<<60),
-		checkRange("logs.max-templates", c.MaxTemplates, 1, 100_000),
-		checkRange("logs.max-services", c.MaxServices, 1, 100_000),
-		checkRange("logs.max-tokens", c.MaxTokens, 4, 1024),
-		checkRange("logs.queue-size", c.QueueSize, 1, 4096),
-		checkRange("logs.step", c.Step, time.Second, time.Minute),
-		checkRange("logs.scan-limit", c.ScanLimit, 1000, 10_000_000),
+		settings.CheckRange("logs.retention", c.Retention, time.Minute, 8760*time.Hour),
+		settings.CheckRange("logs.max-bytes", c.MaxBytes, 1<<20, 1<<60),
+		settings.CheckRange("logs.max-templates", c.MaxTemplates, 1, 100_000),
+		settings.CheckRange("logs.max-services", c.MaxServices, 1, 100_000),
+		settings.CheckRange("logs.max-tokens", c.MaxTokens, 4, 1024),
+		settings.CheckRange("logs.queue-size", c.QueueSize, 1, 4096),
+		settings.CheckRange("logs.step", c.Step, time.Second, time.Minute),
+		settings.CheckRange("logs.scan-limit", c.ScanLimit, 1000, 10_000_000),
 	)
-}
-
-func checkRange[T int | int64 | time.Duration](name string, v, low, high T) error {
-	if v < low || v > high {
-		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
-	}
-	return nil
 }

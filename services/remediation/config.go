@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"net/url"
 	"time"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Secret is a string that is redacted when printed, logged or encoded.
@@ -41,11 +43,11 @@ type Config struct {
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	errs := []error{
-		checkRange("remediation.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
-		checkRange("remediation.approval-timeout", c.ApprovalTimeout, time.Minute, 168*time.Hour),
-		checkRange("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
-		checkRange("remediation.max-pending", c.MaxPending, 1, 1000),
-		checkRange("remediation.step-timeout", c.StepTimeout, time.Second, 10*time.Minute),
+		settings.CheckRange("remediation.poll-interval", c.PollInterval, 100*time.Millisecond, time.Minute),
+		settings.CheckRange("remediation.approval-timeout", c.ApprovalTimeout, time.Minute, 168*time.Hour),
+		settings.CheckRange("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
+		settings.CheckRange("remediation.max-pending", c.MaxPending, 1, 1000),
+		settings.CheckRange("remediation.step-timeout", c.StepTimeout, time.Second, 10*time.Minute),
 	}
 	if c.WebhookURL != "" {
 		if u, err := url.Parse(c.WebhookURL); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
@@ -58,11 +60,4 @@ func (c Config) Validate() error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func checkRange[T int | time.Duration](name string, v, low, high T) error {
-	if v < low || v > high {
-		return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
-	}
-	return nil
 }

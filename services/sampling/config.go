@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/services/sampling/internal/cluster"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
@@ -29,7 +30,10 @@ type Config struct {
 
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
-	var errs []error
+	errs := []error{
+		settings.CheckRange("sampling.max-decisions", c.MaxDecisions, 1, decide.MaxLimit),
+		settings.CheckRange("sampling.retention", c.Retention, time.Second, decide.MaxRetention),
+	}
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if n := len(c.Node); n < 1 || n > 64 {
 		add("sampling.node must be 1 to 64 characters, got %d", n)
@@ -45,12 +49,6 @@ func (c Config) Validate() error {
 	}
 	if _, _, err := net.SplitHostPort(c.RemoteHTTP); c.RemoteHTTP != "" && err != nil {
 		add("sampling.remote-http must be host:port or empty, got %q", c.RemoteHTTP)
-	}
-	if c.MaxDecisions < 1 || c.MaxDecisions > decide.MaxLimit {
-		add("sampling.max-decisions must be between 1 and %d, got %d", decide.MaxLimit, c.MaxDecisions)
-	}
-	if c.Retention < time.Second || c.Retention > decide.MaxRetention {
-		add("sampling.retention must be between 1s and %v, got %v", decide.MaxRetention, c.Retention)
 	}
 	if c.RaftGroups < 1 || c.RaftGroups > cluster.MaxGroups || c.RaftGroups&(c.RaftGroups-1) != 0 {
 		add("sampling.raft-groups must be 1, 2, 4, 8 or %d, got %d", cluster.MaxGroups, c.RaftGroups)
