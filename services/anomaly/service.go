@@ -13,6 +13,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -136,23 +137,17 @@ func (s *Service) Ready() error {
 
 // Run sweeps idle series until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
-	ticks := time.NewTicker(sweepInterval)
-	defer ticks.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			s.writeMu.Lock()
-			defer s.writeMu.Unlock()
-			s.closeMu.Lock()
-			defer s.closeMu.Unlock()
-			s.stopped.Store(true)
-			return s.close()
-		case <-ticks.C:
-			if err := s.sweep(ctx, s.deps.Now()); err != nil {
-				s.deps.Log.Error("failed to resolve anomalies of idle series", "error", err)
-			}
+	for range ctxtime.Ticks(ctx, sweepInterval) {
+		if err := s.sweep(ctx, s.deps.Now()); err != nil {
+			s.deps.Log.Error("failed to resolve anomalies of idle series", "error", err)
 		}
 	}
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
+	s.stopped.Store(true)
+	return s.close()
 }
 
 func (s *Service) close() error {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -161,16 +162,10 @@ func (s *Service) startForwarder(ctx context.Context) (end func() error) {
 
 // every calls fn immediately and then at each interval until ctx is done.
 func every(ctx context.Context, step time.Duration, fn func(context.Context)) error {
-	ticker := time.NewTicker(step)
-	defer ticker.Stop()
-	for {
+	for range ctxtime.TicksFromNow(ctx, step) {
 		fn(ctx)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
 	}
+	return nil
 }
 
 // flushOnce flushes due traces and periodically applies retention. Both write to the store, so they

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -102,20 +103,14 @@ func (s *Service) Ready() error { return nil }
 
 // Run polls for anomalies until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
-	ticks := time.NewTicker(s.cfg.PollInterval)
-	defer ticks.Stop()
 	last := ""
-	for {
-		select {
-		case <-ctx.Done():
-			return s.close()
-		case <-ticks.C:
-			err := s.poll(ctx)
-			if ctx.Err() == nil {
-				last = s.reportError(ctx, err, last)
-			}
+	for range ctxtime.Ticks(ctx, s.cfg.PollInterval) {
+		err := s.poll(ctx)
+		if ctx.Err() == nil {
+			last = s.reportError(ctx, err, last)
 		}
 	}
+	return s.close()
 }
 
 // reportError counts err, logs it unless its text equals last, and returns that text.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -277,9 +278,7 @@ func (s *Service) Run(ctx context.Context) error {
 // maintain runs the components' periodic tasks until ctx is canceled.
 func (s *Service) maintain(ctx context.Context) error {
 	backlog := limits.BacklogMonitor{Controller: s.admission, Queues: s.queues, WALBytes: s.cfg.WALBytes}
-	tick := time.NewTicker(maintenanceInterval)
-	defer tick.Stop()
-	for {
+	for range ctxtime.TicksFromNow(ctx, maintenanceInterval) {
 		backlog.Update(maintenanceInterval)
 		s.router.TrimBacklogs()
 		now := s.deps.Now()
@@ -287,12 +286,8 @@ func (s *Service) maintain(ctx context.Context) error {
 		for _, f := range s.senders.Expire(now) {
 			s.faults.Report(now, f)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+	return nil
 }
 
 func (s *Service) close() error {

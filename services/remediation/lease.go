@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -50,7 +51,7 @@ func (r retry) do(ctx context.Context, attempt func() error) error {
 			return err
 		}
 		pause := time.Duration(float64(r.base<<min(n-1, 4)) * float64(r.random()) / (1 << 32))
-		if e := wait(ctx, pause); e != nil {
+		if e := ctxtime.Sleep(ctx, pause); e != nil {
 			return fmt.Errorf("attempt %d: %w", n, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -148,20 +149,13 @@ func (s *Service) Run(ctx context.Context) error {
 func (s *Service) close() error { return errors.Join(s.table.Close(), s.audit.Close()) }
 
 func (s *Service) pollLoop(ctx context.Context) {
-	ticks := time.NewTicker(s.cfg.PollInterval)
-	defer ticks.Stop()
 	last := ""
-	for {
-		select {
-		case <-ctx.Done():
+	for range ctxtime.Ticks(ctx, s.cfg.PollInterval) {
+		err := s.poll(ctx)
+		if ctx.Err() != nil {
 			return
-		case <-ticks.C:
-			err := s.poll(ctx)
-			if ctx.Err() != nil {
-				return
-			}
-			last = s.reportError(ctx, err, last)
 		}
+		last = s.reportError(ctx, err, last)
 	}
 }
 

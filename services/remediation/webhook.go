@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 const (
@@ -86,7 +88,7 @@ func (w *webhook) Do(ctx context.Context, c call) (string, error) {
 		if pause < 0 || attempt == maxAttempts {
 			return "", fmt.Errorf("post to %s, attempt %d: %w", u.Redacted(), attempt, err)
 		}
-		if e := wait(ctx, max(pause, w.backoff(attempt))); e != nil {
+		if e := ctxtime.Sleep(ctx, max(pause, w.backoff(attempt))); e != nil {
 			return "", fmt.Errorf("post to %s, attempt %d: %w", u.Redacted(), attempt, errors.Join(err, e))
 		}
 	}
@@ -216,15 +218,4 @@ func unwrapURL(err error) error {
 		return e.Err
 	}
 	return err
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

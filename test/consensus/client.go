@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/test/program"
 )
 
 const (
@@ -103,7 +104,7 @@ func (c *client) work(ctx context.Context) {
 		if c.latest.Store(&err); err == nil {
 			c.done.Add(1)
 		}
-		_ = wait(ctx, c.backoff(err))
+		_ = program.Sleep(ctx, c.backoff(err))
 	}
 }
 
@@ -205,16 +206,4 @@ func parseDecision(d *samplingv1.Decision) decision {
 	drop := d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP
 	return decision{writer: writer, epoch: d.GetEpoch(), drop: drop, upgraded: d.GetUpgraded(), text: fmt.Sprintf("%v by %s at %s×%v in term %d at %v: %s",
 		d.GetVerdict(), d.GetPolicy(), d.GetThreshold(), d.GetAdjustedCount(), d.GetTerm(), d.GetDecideTime().AsTime(), d.GetReason())}
-}
-
-// wait sleeps for d. It returns the cause if ctx ends first.
-func wait(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

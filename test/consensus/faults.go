@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/triflow/triflow/test/program"
 )
 
 // inject runs the faults in sequence until ctx ends and calls fired for each that took effect. A
@@ -15,7 +17,7 @@ func (c *cluster) inject(ctx context.Context, faults []fault, fired func(fault))
 		if !c.caps.supports(f.kind) {
 			continue
 		}
-		if wait(ctx, f.delay) != nil {
+		if program.Sleep(ctx, f.delay) != nil {
 			return nil
 		}
 		hosts := c.resolve(ctx, f.target)
@@ -39,7 +41,7 @@ func (c *cluster) inject(ctx context.Context, faults []fault, fired func(fault))
 // breakLinks reports whether any traffic was dropped or delayed, which requires running voters.
 func (c *cluster) breakLinks(ctx context.Context, f fault, hosts []int) (affected bool, err error) {
 	err = c.links.inject(f.kind, hosts)
-	_ = wait(ctx, f.duration) // returns early when the run ends
+	_ = program.Sleep(ctx, f.duration) // returns early when the run ends
 	lost, failed := c.links.heal()
 	return lost > 0, errors.Join(err, failed)
 }
@@ -61,7 +63,7 @@ func (c *cluster) breakVoters(ctx context.Context, f fault, hosts []int) error {
 	}
 	begin, end := f.steps()
 	err := do(begin...)
-	_ = wait(ctx, f.duration) // returns early when the run ends
+	_ = program.Sleep(ctx, f.duration) // returns early when the run ends
 	return errors.Join(err, do(end...))
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/test/program"
 )
 
 // resize changes the cluster from one voter to three, five and three again under load, and returns
@@ -95,7 +96,7 @@ func (c *cluster) awaitVoters(ctx context.Context, want int) error {
 		if err == nil && len(got.GetVoters()) == want {
 			return nil
 		}
-		if wait(ctx, pollInterval) != nil {
+		if program.Sleep(ctx, pollInterval) != nil {
 			return fmt.Errorf("%d of %d voters within %v: %w", len(got.GetVoters()), want, recoveryTimeout, err)
 		}
 	}

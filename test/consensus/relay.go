@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/triflow/triflow/test/program"
 )
 
 // relay is a TCP proxy with adjustable latency.
@@ -75,7 +77,7 @@ func (r *relay) pipe(ctx context.Context, to, from net.Conn, peer net.Addr) {
 		n, err := from.Read(buf)
 		if lag := r.lag(peer); lag > 0 && n > 0 {
 			r.delayed.Add(int64(n))
-			if wait(ctx, lag) != nil {
+			if program.Sleep(ctx, lag) != nil {
 				return
 			}
 		}

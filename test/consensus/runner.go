@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/test/program"
 )
 
 const (
@@ -98,7 +99,7 @@ func (c *cluster) newRun(ctx context.Context, seed uint64) (*run, error) {
 			r.ledger.recordEpoch(first.epoch)
 			return r, nil
 		}
-		if wait(ctx, pollInterval) != nil {
+		if program.Sleep(ctx, pollInterval) != nil {
 			return nil, fmt.Errorf("set policies: %w", err)
 		}
 	}
@@ -143,7 +144,7 @@ func awaitRecovery(ctx context.Context, clients []*client) (time.Duration, error
 	}
 	for i, c := range clients {
 		for c.done.Load() < want[i] {
-			if wait(ctx, pollInterval) != nil {
+			if program.Sleep(ctx, pollInterval) != nil {
 				return 0, fmt.Errorf("client %d did not recover within %v of the last fault: %w", c.number, recoveryTimeout, *c.latest.Load())
 			}
 		}
@@ -190,7 +191,7 @@ func retry(ctx context.Context, call func(context.Context) error) error {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		err := call(limited)
 		cancel()
-		if err == nil || wait(ctx, pollInterval) != nil {
+		if err == nil || program.Sleep(ctx, pollInterval) != nil {
 			return err
 		}
 	}

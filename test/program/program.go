@@ -128,3 +128,18 @@ func (o *output) snapshot() (text string, changed <-chan struct{}) {
 	defer o.mu.Unlock()
 	return o.text.String(), o.changed
 }
+
+// Sleep waits for d, or returns an error if ctx is canceled first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

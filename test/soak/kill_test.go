@@ -117,7 +117,7 @@ func (c *crashTest) checkMemory(p *program.Ingestion) {
 // killDuringStartup kills a process before or just after it becomes ready.
 func (c *crashTest) killDuringStartup() {
 	p := c.launch()
-	require.NoError(c.t, wait(c.t.Context(), c.randomDelay(100*time.Millisecond)))
+	require.NoError(c.t, program.Sleep(c.t.Context(), c.randomDelay(100*time.Millisecond)))
 	c.power.cut(newLoad(p, c.receivers))
 	require.NoError(c.t, p.Kill())
 }
@@ -150,11 +150,11 @@ func (c *crashTest) killUnderLoad() {
 			return nil // errors are expected during the kill
 		})
 	}
-	require.NoError(c.t, wait(ctx, c.randomDelay(500*time.Millisecond)))
+	require.NoError(c.t, program.Sleep(ctx, c.randomDelay(500*time.Millisecond)))
 	if c.random.IntN(3) == 0 {
 		require.NoError(c.t, c.receivers.restart(ctx))
 	}
-	require.NoError(c.t, wait(ctx, c.randomDelay(500*time.Millisecond)))
+	require.NoError(c.t, program.Sleep(ctx, c.randomDelay(500*time.Millisecond)))
 	c.checkMemory(p)
 	stop()
 	c.power.cut(l)

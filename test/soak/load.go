@@ -40,7 +40,7 @@ func (l *load) awaitRejection(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, drainTimeout, errors.New("no export was rejected"))
 	defer cancel()
 	for l.rejected.Load() == 0 {
-		if err := wait(ctx, pollInterval); err != nil {
+		if err := program.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (s *sender) runWithRetry(ctx, stopCtx context.Context) error {
 			if rejected == nil {
 				break
 			}
-			if err := wait(ctx, rejected.delay); err != nil {
+			if err := program.Sleep(ctx, rejected.delay); err != nil {
 				return fmt.Errorf("export was never accepted; last rejection: %w", rejected)
 			}
 		}
@@ -123,27 +123,12 @@ func (s *sender) runWithoutRetry(ctx, stopCtx context.Context, perSecond float64
 		if perSecond > 0 {
 			due = due.Add(time.Duration(float64(s.export.items()) / perSecond * float64(time.Second)))
 		}
-		if wait(stopCtx, time.Until(due)) != nil {
+		if program.Sleep(stopCtx, time.Until(due)) != nil {
 			return nil
 		}
 		s.renew()
 		if _, err := s.send(ctx); err != nil {
 			return err
 		}
-	}
-}
-
-// wait sleeps for d or until ctx is canceled.
-func wait(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

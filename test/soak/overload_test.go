@@ -110,7 +110,7 @@ func (o *overloadTest) offer(perSecond float64, duration time.Duration) *load {
 		defer cancel()
 		defer o.receivers.setRate(unlimited)
 		for range restarts {
-			if err := wait(ctx, duration/restarts); err != nil {
+			if err := program.Sleep(ctx, duration/restarts); err != nil {
 				return err
 			}
 			if err := o.receivers.restart(ctx); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/internal/loopback"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/test/program"
 )
 
 // maxBatchBytes matches the message size limit between services.
@@ -128,7 +129,7 @@ func (r *receivers) drain(ctx context.Context) error {
 	r.setRate(unlimited)
 	var errs []error
 	for _, t := range r.trackers {
-		for t.lost() > 0 && wait(ctx, pollInterval) == nil {
+		for t.lost() > 0 && program.Sleep(ctx, pollInterval) == nil {
 		}
 		errs = append(errs, t.check())
 	}

@@ -39,7 +39,7 @@ func stall(stopCtx context.Context, target *program.Ingestion, overHTTP bool) er
 			_ = resp.Body.Close()
 		}
 		transport.CloseIdleConnections()
-		_ = wait(stopCtx, 100*time.Millisecond)
+		_ = program.Sleep(stopCtx, 100*time.Millisecond)
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // do emits only a client span, because the external host is not instrumented.
@@ -25,7 +27,7 @@ func (o externalCall) do(ctx context.Context, s *service, _ job) error {
 		semconv.ServicePeerName(o.host),
 	))
 	defer span.End()
-	if err := sleep(ctx, s.rand.latency(o.median)); err != nil {
+	if err := ctxtime.Sleep(ctx, s.rand.latency(o.median)); err != nil {
 		span.SetAttributes(semconv.ErrorType(err))
 		return err
 	}

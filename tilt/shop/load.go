@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // Limits on concurrent requests and their duration.
@@ -55,7 +57,7 @@ func (l *loadGenerator) run(ctx, abortCtx context.Context) {
 		if behind := -time.Until(next); behind > time.Second {
 			next = next.Add(behind) // skip requests missed during a stall
 		}
-		if sleep(ctx, time.Until(next)) != nil {
+		if ctxtime.Sleep(ctx, time.Until(next)) != nil {
 			return
 		}
 		if l.inFlight.Load() >= maxInFlight {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // CPU hogs compete with requests for workers. With four per worker, a new request queues behind
@@ -49,7 +51,7 @@ func (p *pool) hold(ctx context.Context, d time.Duration) error {
 	defer p.slots.Release(1)
 	p.addBusy(+1)
 	defer p.addBusy(-1)
-	return sleep(ctx, d)
+	return ctxtime.Sleep(ctx, d)
 }
 
 func (p *pool) addBusy(delta int) {
@@ -89,19 +91,4 @@ func (p *pool) overload(ctx context.Context) {
 		})
 	}
 	hogs.Wait()
-}
-
-// sleep waits for d. It returns ctx.Err() if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // serve starts the service and control servers in group. The returned function shuts them down,
@@ -94,7 +96,7 @@ func (s *Shop) saturate(ctx context.Context) {
 
 // injectConfiguredFault enables cfg.Fault after cfg.FaultAfter.
 func (s *Shop) injectConfiguredFault(ctx context.Context) {
-	if s.cfg.Fault == "" || sleep(ctx, s.cfg.FaultAfter) != nil {
+	if s.cfg.Fault == "" || ctxtime.Sleep(ctx, s.cfg.FaultAfter) != nil {
 		return
 	}
 	s.faults.set(Kind(s.cfg.Fault), s.target, time.Now())

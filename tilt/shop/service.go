@@ -12,6 +12,8 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // callTimeout bounds calls between services.
@@ -90,7 +92,7 @@ func (s *service) runSteps(ctx context.Context, steps []step, j job) error {
 // worker.
 func (s *service) compute(ctx context.Context, median time.Duration) error {
 	if s.faults.affects(SlowLeaf, s.name) {
-		if err := sleep(ctx, s.rand.latency(slowLeafDelay)); err != nil {
+		if err := ctxtime.Sleep(ctx, s.rand.latency(slowLeafDelay)); err != nil {
 			return err
 		}
 	}

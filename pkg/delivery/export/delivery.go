@@ -3,6 +3,7 @@ package export
 import (
 	"context"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/balance"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
@@ -82,7 +83,7 @@ func (d *delivery) run(ctx context.Context) bool {
 		if pending = d.round(ctx, pending); len(pending) == 0 {
 			return true
 		}
-		if !sleep(ctx, d.x.retryDelay(n)) {
+		if ctxtime.Sleep(ctx, d.x.retryDelay(n)) != nil {
 			return false
 		}
 	}

@@ -180,15 +180,3 @@ func (x *Exporter) Stats() Stats {
 	}
 	return s
 }
-
-// sleep waits for d and returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -4,13 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/balance"
 )
 
 // runProbes checks an endpoint's health with empty requests until ctx is done.
 func (x *Exporter) runProbes(ctx context.Context, e *endpoint) {
 	var h balance.Health
-	for sleep(ctx, x.untilProbe(e, h)) {
+	for ctxtime.Sleep(ctx, x.untilProbe(e, h)) == nil {
 		if x.untilProbe(e, h) > 0 { // throttled while sleeping
 			continue
 		}

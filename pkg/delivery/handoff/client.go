@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -195,12 +195,7 @@ func (c *Client) Run(ctx context.Context) error {
 		}
 		delay := wait.NextBackOff()
 		c.opts.Logger.Log(ctx, level, "handoff stream ended; reconnecting", "error", err, "wait", delay)
-		timer := time.NewTimer(delay)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-		}
+		_ = ctxtime.Sleep(ctx, delay) // the loop checks ctx
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/balance"
 )
 
@@ -29,9 +30,7 @@ type member struct {
 
 // watch probes the member until ctx is done, reporting health changes and each failed probe.
 func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange func(healthy bool), onFailure func(error)) {
-	tick := time.NewTicker(s.Interval)
-	defer tick.Stop()
-	for {
+	for range ctxtime.TicksFromNow(ctx, s.Interval) {
 		err := m.probe(ctx, s.Timeout)
 		if ctx.Err() != nil {
 			return
@@ -46,11 +45,6 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange f
 		}
 		if unhealthy != before {
 			onChange(!unhealthy)
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/consul/api"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/resolver"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 const (
@@ -107,11 +109,7 @@ func (w *consulResolver) run(ctx context.Context) {
 		if !w.resolved {
 			w.cc.ReportError(err)
 		}
-		timer := time.NewTimer(retry.NextBackOff())
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if ctxtime.Sleep(ctx, retry.NextBackOff()) != nil {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -45,16 +46,10 @@ func (n *peerServices) stats() *peerStats { return cmp.Or(n.latest.Load(), &peer
 
 // run polls until ctx is canceled.
 func (n *peerServices) run(ctx context.Context, deps Deps) error {
-	tick := time.NewTicker(peerPollInterval)
-	defer tick.Stop()
-	for {
+	for range ctxtime.TicksFromNow(ctx, peerPollInterval) {
 		n.latest.Store(pollPeers(ctx, deps))
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+	return nil
 }
 
 func pollPeers(ctx context.Context, deps Deps) *peerStats {

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/breaker"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -94,14 +95,7 @@ func (p *peerClient) requeue(receipts []receipt.Receipt) {
 
 // run sends receipts until ctx is canceled.
 func (p *peerClient) run(ctx context.Context) {
-	tick := time.NewTicker(sendInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for range ctxtime.Ticks(ctx, sendInterval) {
 		for p.send(ctx) {
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/quota"
 )
@@ -31,9 +32,7 @@ func NewQuotaSyncer(controller *admission.Controller, rdb *redis.Client, log *sl
 
 // Run synchronizes periodically until ctx is canceled.
 func (s *QuotaSyncer) Run(ctx context.Context) error {
-	tick := time.NewTicker(admission.SyncInterval)
-	defer tick.Stop()
-	for {
+	for range ctxtime.TicksFromNow(ctx, admission.SyncInterval) {
 		err := s.sync(ctx)
 		switch degraded := err != nil && ctx.Err() == nil; {
 		case degraded && !s.degraded:
@@ -43,12 +42,8 @@ func (s *QuotaSyncer) Run(ctx context.Context) error {
 			s.log.Info("Redis is available again; enforcing tenant limits globally")
 			s.degraded = false
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
 	}
+	return nil
 }
 
 // sync claims a share of each allowance. If Redis fails, shares are kept but raised to at least an

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
@@ -103,16 +104,10 @@ func (s *Setting) Run(ctx context.Context) error {
 	if d, ok := s.source.(*document); ok {
 		group.Go(func() error { return d.run(ctx) })
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			s.publish(s.poll())
-		case <-ctx.Done():
-			return group.Wait()
-		}
+	for range ctxtime.Ticks(ctx, pollInterval) {
+		s.publish(s.poll())
 	}
+	return group.Wait()
 }
 
 // poll applies the source's content if it has changed. A change must be seen on two consecutive

@@ -9,6 +9,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/budget"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -64,15 +65,8 @@ func NewController(d Store, s *remote.Strategies, meter metric.Meter, log *slog.
 
 // Run updates the documents periodically until ctx ends.
 func (c *Controller) Run(ctx context.Context) {
-	tick := time.NewTicker(stepInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			c.step()
-		}
+	for range ctxtime.Ticks(ctx, stepInterval) {
+		c.step()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
 )
 
@@ -20,10 +21,8 @@ func (n *Node) rebalance(ctx context.Context) {
 	var b balancer
 	var last string
 	for checks := 0; ; {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, rebalanceInterval) != nil {
 			return
-		case <-time.After(rebalanceInterval):
 		}
 		r, to := n.nextTransfer(ctx, &b)
 		if to == "" || to != last {

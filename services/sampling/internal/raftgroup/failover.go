@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/sampling/internal/transport"
 )
 
@@ -23,7 +24,7 @@ const minLeaderSilence = electionTimeout * 2 / 5
 // refused connections. This lets electionTimeout be long enough for a busy machine without slowing
 // the common failover. It runs until ctx ends.
 func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign func()) {
-	for sleep(ctx, pollInterval) {
+	for ctxtime.Sleep(ctx, pollInterval) == nil {
 		leader, id := node.LeaderWithID()
 		if id == "" || string(id) == r.cfg.Node || !r.leaderExited(ctx, node, leader) || time.Since(node.LastContact()) < minLeaderSilence {
 			continue // with recent heartbeats, a refused connection indicates a firewall or DNS problem
@@ -35,7 +36,7 @@ func (r *Replica) watchLeader(ctx context.Context, node *raft.Raft, campaign fun
 			continue
 		}
 		r.deps.Log.Info("leader process exited", "raft_group", r.Group, "leader", id)
-		for slots := (rank + r.Group) % len(list); sleep(ctx, time.Duration(slots)*campaignStagger); slots = len(list) {
+		for slots := (rank + r.Group) % len(list); ctxtime.Sleep(ctx, time.Duration(slots)*campaignStagger) == nil; slots = len(list) {
 			if current, _ := node.LeaderWithID(); current != "" && current != leader {
 				break
 			}
@@ -64,14 +65,4 @@ func (r *Replica) leaderExited(ctx context.Context, node *raft.Raft, leader raft
 		}
 	}
 	return false // the next call tells a broken connection from an exited process
-}
-
-// sleep waits for d and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return ctx.Err() == nil
-	}
 }

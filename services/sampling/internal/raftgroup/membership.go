@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/sampling/internal/transport"
 )
 
@@ -174,10 +175,8 @@ func (a *reconfigLock) release() {
 // changed its address. It runs until ctx ends.
 func (r *Replica) maintainMembership(ctx context.Context, node *raft.Raft) {
 	for wait := pollInterval; ; {
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 		wait = membershipCheckInterval
 		if r.checkMembership(node) {
@@ -258,10 +257,8 @@ func (r *Replica) Reconfigure(ctx context.Context, wanted []transport.Member) er
 		if err == nil || errors.Is(err, ErrChangeConflict) || errors.Is(err, ErrHasState) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if ctxtime.Sleep(ctx, pollInterval) != nil {
 			return fmt.Errorf("%w; last error: %w", ctx.Err(), err)
-		case <-time.After(pollInterval):
 		}
 	}
 }

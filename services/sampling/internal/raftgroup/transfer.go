@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/services/sampling/internal/transport"
 )
 
@@ -71,7 +72,7 @@ func (r *Replica) TransferTo(ctx context.Context, name string) bool {
 	r.deps.Log.Info("transferring leadership", "raft_group", r.Group, "to", name)
 	// The transfer is bounded by electionTimeout, so wait on ctx instead of on its future.
 	_ = node.LeadershipTransferToServer(raft.ServerID(name), FindServer(list, name).Address)
-	if !sleep(ctx, 2*electionTimeout) {
+	if ctxtime.Sleep(ctx, 2*electionTimeout) != nil {
 		return true
 	}
 	_, leader := node.LeaderWithID()

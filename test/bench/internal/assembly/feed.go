@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
+	"github.com/triflow/triflow/test/program"
 )
 
 // feedWindow is the limit on unacknowledged bytes. It is large enough never to apply.
@@ -82,7 +83,7 @@ func (f *feed) run(ctx context.Context, rate float64) error {
 	for k := 0; ; k++ {
 		if rate > 0 {
 			due := start.Add(time.Duration(float64(k*f.request.Shape.Spans) / rate * float64(time.Second)))
-			if loadgen.Sleep(ctx, time.Until(due)) != nil {
+			if program.Sleep(ctx, time.Until(due)) != nil {
 				return nil
 			}
 		}

@@ -14,7 +14,6 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/program"
 )
 
@@ -128,7 +127,7 @@ func (a *process) awaitLedger(ctx context.Context, reached func(*assemblyv1.GetL
 		case l.GetReceived() == a.spans && reached(l):
 			return l, nil
 		}
-		if err := loadgen.Sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("assembly ledger: %d of %d spans received, %d pending: %w; it logged %s", l.GetReceived(), a.spans, l.GetPending(),
 				err, harness.FormatWarnings(harness.Warnings(a.Output())))
 		}

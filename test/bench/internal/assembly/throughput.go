@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/bench/internal/loadgen"
+	"github.com/triflow/triflow/test/program"
 )
 
 // warmup is long enough for the heap and tables to grow and for the first traces to be decided.
@@ -61,14 +61,14 @@ func (p *throughput) measure(ctx context.Context, a *process, c *harness.Cluster
 }
 
 func (p *throughput) watch(ctx context.Context, a *process, c *harness.Cluster, window time.Duration) error {
-	if err := loadgen.Sleep(ctx, warmup); err != nil {
+	if err := program.Sleep(ctx, warmup); err != nil {
 		return err
 	}
 	from, err := takeSnapshot(ctx, a, c)
 	if err != nil {
 		return err
 	}
-	if err := loadgen.Sleep(ctx, window); err != nil {
+	if err := program.Sleep(ctx, window); err != nil {
 		return err
 	}
 	to, err := takeSnapshot(ctx, a, c)

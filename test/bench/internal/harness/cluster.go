@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/program"
 )
 
@@ -101,7 +100,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Voter, error) {
 				}
 			}
 		}
-		if err := loadgen.Sleep(ctx, 10*time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, 10*time.Millisecond); err != nil {
 			return nil, fmt.Errorf("wait for a leader: %w", err)
 		}
 	}

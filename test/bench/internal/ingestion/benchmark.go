@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/bench/internal/report"
+	"github.com/triflow/triflow/test/program"
 )
 
 // forwardTimeout limits how long the backlog may take to reach the sink.
@@ -83,7 +84,7 @@ func (bm *benchmark) drain(ctx context.Context, g *harness.Ingestion) error {
 		case l.GetDone() == bm.sent.Spans:
 			return nil
 		}
-		if err := loadgen.Sleep(ctx, time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, time.Millisecond); err != nil {
 			return fmt.Errorf("ingestion ledger: %d of %d spans done: %w", l.GetDone(), bm.sent.Spans, err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/test/program"
 )
 
 // Load describes how to send spans.
@@ -92,7 +94,7 @@ func (l Load) connection(ctx context.Context, address string, e Source, i int, s
 		if !due.Before(end) || !time.Now().Before(end) {
 			return out, nil
 		}
-		if err := Sleep(ctx, time.Until(due)); err != nil {
+		if err := program.Sleep(ctx, time.Until(due)); err != nil {
 			return out, err
 		}
 		accepted, err := out.export(ctx, to, e.Next(time.Now()), due, end)
@@ -126,26 +128,11 @@ func (s *Result) export(ctx context.Context, to sender, body []byte, due, end ti
 		}
 		pause := max(time.Until(until), 0)
 		s.Backoff += pause
-		if err := Sleep(ctx, pause); err != nil {
+		if err := program.Sleep(ctx, pause); err != nil {
 			return false, err
 		}
 		if !due.Before(end) {
 			return false, nil
 		}
-	}
-}
-
-// Sleep waits for d, or returns an error if ctx is canceled first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/bench/internal/loadgen"
+	"github.com/triflow/triflow/test/program"
 )
 
 const (
@@ -85,7 +85,7 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 		if p.duration > 0 && due.Sub(start) >= p.duration || p.total > 0 && last.Load() >= p.total {
 			return latencies, nil
 		}
-		if err := loadgen.Sleep(ctx, time.Until(due)); err != nil {
+		if err := program.Sleep(ctx, time.Until(due)); err != nil {
 			return latencies, err
 		}
 		renew(in.Proposals, last.Add(uint64(p.batch))-uint64(p.batch))
@@ -95,7 +95,7 @@ func (p *proposalLoad) caller(ctx context.Context, c *harness.Cluster, last *ato
 			if leader, err = c.Leader(ctx); err != nil {
 				return latencies, err
 			}
-			if err := loadgen.Sleep(ctx, retryAfter); err != nil {
+			if err := program.Sleep(ctx, retryAfter); err != nil {
 				return latencies, err
 			}
 			out, err = leader.Client.Decide(ctx, in)

@@ -12,8 +12,8 @@ import (
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/bench/internal/harness"
-	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/bench/internal/report"
+	"github.com/triflow/triflow/test/program"
 )
 
 const (
@@ -106,7 +106,7 @@ func (s *Suite) measureFailover(ctx context.Context, c *harness.Cluster, last ui
 		if _, err = c.Voters[turn%len(c.Voters)].Client.Decide(ctx, in); err == nil {
 			break
 		}
-		if err := loadgen.Sleep(ctx, time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, time.Millisecond); err != nil {
 			return fmt.Errorf("no decision after the leader was killed: %w", err)
 		}
 	}

@@ -193,7 +193,7 @@ func awaitIdle(ctx context.Context, minWait time.Duration, cpu func() (time.Dura
 		if err != nil {
 			return 0, err
 		}
-		if err := loadgen.Sleep(ctx, idleWindow); err != nil {
+		if err := program.Sleep(ctx, idleWindow); err != nil {
 			return 0, fmt.Errorf("wait until the process is idle: %w", err)
 		}
 		after, err := cpu()
@@ -260,7 +260,7 @@ func awaitListener(ctx context.Context, address string, p *program.Program) erro
 			return fmt.Errorf("the Collector exited; output:\n%s", p.Output())
 		default:
 		}
-		if err := loadgen.Sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return fmt.Errorf("reach the Collector: %w; output:\n%s", err, p.Output())
 		}
 	}

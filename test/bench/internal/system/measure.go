@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
+	"github.com/triflow/triflow/test/program"
 )
 
 // result holds the measurements of one run.
@@ -94,7 +95,7 @@ func (t *triflow) drain(ctx context.Context, acknowledged uint64) (ledgers, erro
 		if l.drained() && l.ingestion.GetAccepted() >= acknowledged {
 			return l, nil
 		}
-		if err := loadgen.Sleep(ctx, 100*time.Millisecond); err != nil {
+		if err := program.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return l, fmt.Errorf("drain: backlog %d, pending %d: %w", l.ingestion.GetBacklog(), l.assembly.GetPending(), err)
 		}
 	}
