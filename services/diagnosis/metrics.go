@@ -1,9 +1,9 @@
 package diagnosis
 
 import (
-	"errors"
-
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/instrument"
 )
 
 type metrics struct {
@@ -12,7 +12,8 @@ type metrics struct {
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	incidents, err1 := m.Int64Counter("triflow.diagnosis.incidents", metric.WithUnit("{incident}"), metric.WithDescription("Incidents opened or resolved."))
-	failedPolls, err2 := m.Int64Counter("triflow.diagnosis.polls.failed", metric.WithUnit("{poll}"), metric.WithDescription("Polls that failed to update incidents."))
-	return &metrics{incidents, failedPolls}, errors.Join(err1, err2)
+	inst := instrument.NewSet(m, "triflow.diagnosis.")
+	incidents := inst.Counter("incidents", "{incident}", "Incidents opened or resolved.")
+	failedPolls := inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents.")
+	return &metrics{incidents, failedPolls}, inst.Err()
 }

@@ -2,12 +2,12 @@ package ingestion
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/instrument"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/router"
@@ -24,51 +24,35 @@ type instruments struct {
 }
 
 func registerMetrics(m metric.Meter, s *Service) error {
-	var errs []error
-	var all []metric.Observable
-	counter := func(name, unit, help string) metric.Int64ObservableCounter {
-		c, err := m.Int64ObservableCounter("triflow.ingestion."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		errs, all = append(errs, err), append(all, c)
-		return c
-	}
-	gauge := func(name, unit, help string) metric.Int64ObservableGauge {
-		g, err := m.Int64ObservableGauge("triflow.ingestion."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		errs, all = append(errs, err), append(all, g)
-		return g
-	}
-	floatGauge := func(name, unit, help string) metric.Float64ObservableGauge {
-		g, err := m.Float64ObservableGauge("triflow.ingestion."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		errs, all = append(errs, err), append(all, g)
-		return g
-	}
+	inst := instrument.NewSet(m, "triflow.ingestion.")
 	i := instruments{
-		inFlight:     gauge("inflight.size", "By", "Memory reserved by in-flight requests. Requests are rejected as it approaches in-flight-bytes."),
-		backlog:      gauge("backlog", "{item}", "Items not yet dispatched to the consuming service."),
-		walSize:      gauge("wal.size", "By", "WAL size on disk. Requests are rejected when it reaches wal-bytes."),
-		instances:    gauge("consumer.instances", "{process}", "Remote instances of the consuming service, by signal and state (healthy, unhealthy)."),
-		quarantined:  gauge("wal.quarantine.size", "By", "Size of quarantined corrupt WAL files. They must be deleted manually."),
-		accepted:     counter("accepted", "{item}", "Items written to the WAL since it was created."),
-		done:         counter("done", "{item}", "Items acknowledged by the consuming service since the WAL was created."),
-		rejected:     counter("rejected", "{item}", "Rejected items, by reason. An unparsed request counts as one item."),
-		requests:     counter("requests", "{request}", "Export requests, including rejected ones."),
-		corrupt:      counter("wal.corrupt", "{region}", "Corrupt regions found in the WAL."),
-		lost:         counter("wal.lost", "{item}", "Items lost in corrupt WAL regions, derived from the adjacent records."),
-		torn:         counter("wal.torn", "{region}", "Torn writes at the end of WAL segments. They usually hold no acknowledged data."),
-		syncFailures: counter("wal.sync.failures", "{sync}", "Failed WAL writes and fsyncs."),
-		pushed:       counter("dispatch.pushed", "{batch}", "Batches accepted by the consuming service."),
-		retried:      counter("dispatch.retried", "{batch}", "Dispatch attempts that failed and were retried."),
-		pushRejected: counter("dispatch.rejected", "{batch}", "Batches skipped because the consuming service rejected them permanently."),
-		undecodable:  counter("dispatch.undecodable", "{batch}", "WAL records skipped because they could not be decoded."),
-		faults:       counter("faults", "{finding}", "Fault detections, including repeats, by class, kind and signal."),
-		faultItems:   counter("faults.items", "{item}", "Items affected by detected faults, by class, kind and signal."),
-		sequenced:    counter("sequence.spans", "{span}", "Spans with SDK sequence numbers, by state (received, duplicate, lost, recovered)."),
-		reloads:      counter("config.reloads", "{change}", "Runtime configuration changes applied, by setting."),
-		reloadFailed: gauge("config.reload.failed", "{setting}", "1 if the last reload failed and the previous version is still active, by setting."),
-		quality:      floatGauge("quality", "1", "Data quality from 0 to 1, by dimension (completeness, accuracy, consistency), for the 100 busiest service and signal pairs."),
-		timeliness:   floatGauge("timeliness", "s", "Median delay from event time to acknowledgment by the consuming service, for the 100 busiest service and signal pairs."),
-		limit:        floatGauge("tenant.limit", "1/s", "This instance's share of a tenant's rate limit, by resource (requests, items, bytes), for the 100 busiest tenants."),
+		inFlight:     inst.Gauge("inflight.size", "By", "Memory reserved by in-flight requests. Requests are rejected as it approaches in-flight-bytes."),
+		backlog:      inst.Gauge("backlog", "{item}", "Items not yet dispatched to the consuming service."),
+		walSize:      inst.Gauge("wal.size", "By", "WAL size on disk. Requests are rejected when it reaches wal-bytes."),
+		instances:    inst.Gauge("consumer.instances", "{process}", "Remote instances of the consuming service, by signal and state (healthy, unhealthy)."),
+		quarantined:  inst.Gauge("wal.quarantine.size", "By", "Size of quarantined corrupt WAL files. They must be deleted manually."),
+		accepted:     inst.ObservableCounter("accepted", "{item}", "Items written to the WAL since it was created."),
+		done:         inst.ObservableCounter("done", "{item}", "Items acknowledged by the consuming service since the WAL was created."),
+		rejected:     inst.ObservableCounter("rejected", "{item}", "Rejected items, by reason. An unparsed request counts as one item."),
+		requests:     inst.ObservableCounter("requests", "{request}", "Export requests, including rejected ones."),
+		corrupt:      inst.ObservableCounter("wal.corrupt", "{region}", "Corrupt regions found in the WAL."),
+		lost:         inst.ObservableCounter("wal.lost", "{item}", "Items lost in corrupt WAL regions, derived from the adjacent records."),
+		torn:         inst.ObservableCounter("wal.torn", "{region}", "Torn writes at the end of WAL segments. They usually hold no acknowledged data."),
+		syncFailures: inst.ObservableCounter("wal.sync.failures", "{sync}", "Failed WAL writes and fsyncs."),
+		pushed:       inst.ObservableCounter("dispatch.pushed", "{batch}", "Batches accepted by the consuming service."),
+		retried:      inst.ObservableCounter("dispatch.retried", "{batch}", "Dispatch attempts that failed and were retried."),
+		pushRejected: inst.ObservableCounter("dispatch.rejected", "{batch}", "Batches skipped because the consuming service rejected them permanently."),
+		undecodable:  inst.ObservableCounter("dispatch.undecodable", "{batch}", "WAL records skipped because they could not be decoded."),
+		faults:       inst.ObservableCounter("faults", "{finding}", "Fault detections, including repeats, by class, kind and signal."),
+		faultItems:   inst.ObservableCounter("faults.items", "{item}", "Items affected by detected faults, by class, kind and signal."),
+		sequenced:    inst.ObservableCounter("sequence.spans", "{span}", "Spans with SDK sequence numbers, by state (received, duplicate, lost, recovered)."),
+		reloads:      inst.ObservableCounter("config.reloads", "{change}", "Runtime configuration changes applied, by setting."),
+		reloadFailed: inst.Gauge("config.reload.failed", "{setting}", "1 if the last reload failed and the previous version is still active, by setting."),
+		quality:      inst.FloatGauge("quality", "1", "Data quality from 0 to 1, by dimension (completeness, accuracy, consistency), for the 100 busiest service and signal pairs."),
+		timeliness:   inst.FloatGauge("timeliness", "s", "Median delay from event time to acknowledgment by the consuming service, for the 100 busiest service and signal pairs."),
+		limit:        inst.FloatGauge("tenant.limit", "1/s", "This instance's share of a tenant's rate limit, by resource (requests, items, bytes), for the 100 busiest tenants."),
 	}
-	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
 		o.ObserveInt64(i.inFlight, s.admission.InFlightBytes())
 		for _, st := range s.router.Streams() {
 			i.observeStream(o, s, st)
@@ -84,8 +68,8 @@ func registerMetrics(m metric.Meter, s *Service) error {
 			o.ObserveInt64(i.reloadFailed, int64(min(len(state.GetError()), 1)), attrs)
 		}
 		return nil
-	}, all...)
-	return errors.Join(append(errs, err)...)
+	})
+	return err
 }
 
 func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.Stream) {

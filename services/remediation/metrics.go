@@ -1,9 +1,9 @@
 package remediation
 
 import (
-	"errors"
-
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/instrument"
 )
 
 type metrics struct {
@@ -13,8 +13,9 @@ type metrics struct {
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	plans, err1 := m.Int64Counter("triflow.remediation.plans", metric.WithUnit("{plan}"), metric.WithDescription("Plan state transitions, by new state."))
-	steps, err2 := m.Int64Counter("triflow.remediation.steps", metric.WithUnit("{step}"), metric.WithDescription("Finished steps, by kind and outcome."))
-	failedPolls, err3 := m.Int64Counter("triflow.remediation.polls.failed", metric.WithUnit("{poll}"), metric.WithDescription("Incident polls that failed."))
-	return &metrics{plans, steps, failedPolls}, errors.Join(err1, err2, err3)
+	inst := instrument.NewSet(m, "triflow.remediation.")
+	plans := inst.Counter("plans", "{plan}", "Plan state transitions, by new state.")
+	steps := inst.Counter("steps", "{step}", "Finished steps, by kind and outcome.")
+	failedPolls := inst.Counter("polls.failed", "{poll}", "Incident polls that failed.")
+	return &metrics{plans, steps, failedPolls}, inst.Err()
 }

@@ -2,12 +2,12 @@ package sampling
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/services/sampling/internal/cluster"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 )
@@ -23,25 +23,24 @@ type metrics struct {
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	decisions, err1 := m.Int64Counter("triflow.sampling.decisions", metric.WithUnit("{decision}"), metric.WithDescription("Sampling decisions committed, by verdict."))
-	conflicts, err2 := m.Int64Counter("triflow.sampling.conflicts", metric.WithUnit("{decision}"), metric.WithDescription("Drop decisions that were later upgraded to keep."))
-	expired, err3 := m.Int64Counter("triflow.sampling.proposals.expired", metric.WithUnit("{trace}"), metric.WithDescription("Proposals rejected because the trace started before the retention horizon."))
-	size, err4 := m.Int64Histogram("triflow.sampling.entry.size", metric.WithUnit("{trace}"), metric.WithDescription("Traces per Raft log entry."),
-		metric.WithExplicitBucketBoundaries(1, 3, 10, 30, 100, 300, 1000, 3000, 10000))
-	commit, err5 := m.Float64Histogram("triflow.sampling.commit.duration", metric.WithUnit("s"), metric.WithDescription("Time from proposing a log entry to applying it."),
-		metric.WithExplicitBucketBoundaries(.001, .002, .005, .01, .02, .05, .1, .2, .5, 1))
-	forwarded, err6 := m.Int64Counter("triflow.sampling.forwarded", metric.WithUnit("{call}"), metric.WithDescription("Requests forwarded to the leader."))
-	return &metrics{decisions, conflicts, expired, size, commit, forwarded}, errors.Join(err1, err2, err3, err4, err5, err6)
+	inst := instrument.NewSet(m, "triflow.sampling.")
+	decisions := inst.Counter("decisions", "{decision}", "Sampling decisions committed, by verdict.")
+	conflicts := inst.Counter("conflicts", "{decision}", "Drop decisions that were later upgraded to keep.")
+	expired := inst.Counter("proposals.expired", "{trace}", "Proposals rejected because the trace started before the retention horizon.")
+	size := inst.Histogram("entry.size", "{trace}", "Traces per Raft log entry.",
+		1, 3, 10, 30, 100, 300, 1000, 3000, 10000)
+	commit := inst.FloatHistogram("commit.duration", "s", "Time from proposing a log entry to applying it.",
+		.001, .002, .005, .01, .02, .05, .1, .2, .5, 1)
+	forwarded := inst.Counter("forwarded", "{call}", "Requests forwarded to the leader.")
+	return &metrics{decisions, conflicts, expired, size, commit, forwarded}, inst.Err()
 }
 
 // observeDecisions registers gauges for the size of the decision tables.
 func observeDecisions(m metric.Meter, node *cluster.Node) error {
-	count, err1 := m.Int64ObservableGauge("triflow.sampling.decisions.retained", metric.WithUnit("{decision}"), metric.WithDescription("Sampling decisions held in memory."))
-	memory, err2 := m.Int64ObservableGauge("triflow.sampling.decisions.memory", metric.WithUnit("By"), metric.WithDescription("Memory used by retained decisions."))
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+	inst := instrument.NewSet(m, "triflow.sampling.")
+	count := inst.Gauge("decisions.retained", "{decision}", "Sampling decisions held in memory.")
+	memory := inst.Gauge("decisions.memory", "By", "Memory used by retained decisions.")
+	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
 		var n, bytes int
 		for _, r := range node.Replicas() {
 			decisions, size := r.FSM.Size()
@@ -50,7 +49,7 @@ func observeDecisions(m metric.Meter, node *cluster.Node) error {
 		o.ObserveInt64(count, int64(n))
 		o.ObserveInt64(memory, int64(bytes))
 		return nil
-	}, count, memory)
+	})
 	return err
 }
 

@@ -1,10 +1,11 @@
 package handoff
 
 import (
-	"errors"
 	"fmt"
 
 	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/instrument"
 )
 
 type metrics struct {
@@ -12,21 +13,16 @@ type metrics struct {
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
-	var errs []error
-	counter := func(name, help string) metric.Int64Counter {
-		c, err := m.Int64Counter("triflow.handoff."+name, metric.WithUnit("{batch}"), metric.WithDescription(help))
-		errs = append(errs, err)
-		return c
-	}
+	inst := instrument.NewSet(m, "triflow.handoff.")
 	out := &metrics{
-		received:   counter("received", "Batches passed to the consumer."),
-		duplicates: counter("duplicates", "Batches dropped because of a duplicate sequence number."),
-		gaps:       counter("gaps", "Batches received after a gap in sequence numbers."),
-		reordered:  counter("reordered", "Batches received out of position order."),
-		corrupt:    counter("corrupt", "Batches with a checksum mismatch."),
-		rejected:   counter("rejected", "Batches rejected because of a wrong signal or invalid tenant."),
+		received:   inst.Counter("received", "{batch}", "Batches passed to the consumer."),
+		duplicates: inst.Counter("duplicates", "{batch}", "Batches dropped because of a duplicate sequence number."),
+		gaps:       inst.Counter("gaps", "{batch}", "Batches received after a gap in sequence numbers."),
+		reordered:  inst.Counter("reordered", "{batch}", "Batches received out of position order."),
+		corrupt:    inst.Counter("corrupt", "{batch}", "Batches with a checksum mismatch."),
+		rejected:   inst.Counter("rejected", "{batch}", "Batches rejected because of a wrong signal or invalid tenant."),
 	}
-	if err := errors.Join(errs...); err != nil {
+	if err := inst.Err(); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	return out, nil

@@ -2,7 +2,6 @@ package attestation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,27 +9,22 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/instrument"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 func (a *Attestor) registerMetrics(m metric.Meter) error {
-	var errs []error
-	var all []metric.Observable
-	counter := func(name, unit, help string) metric.Int64ObservableCounter {
-		c, err := m.Int64ObservableCounter("triflow.ingestion.attestation."+name, metric.WithUnit(unit), metric.WithDescription(help))
-		errs, all = append(errs, err), append(all, c)
-		return c
-	}
-	signed := counter("signed", "{receipt}", "Receipts signed.")
-	dropped := counter("dropped", "{batch}", "Batches not signed because the signing queue was full.")
-	skipped := counter("skipped", "{request}", "Requests with sequence numbers that cannot be signed: split, merged, JSON-encoded, or with an overlong stream name.")
-	found := counter("contradictions", "{contradiction}", "Contradictions found between receipts.")
-	rejected := counter("rejected", "{call}", "Calls rejected because a receipt was not signed by a known instance.")
-	stale := counter("stale", "{receipt}", "Receipts ignored because they are older than the retained window.")
-	sent := counter("sent", "{receipt}", "Receipts sent, by peer.")
-	received := counter("received", "{receipt}", "Receipts received, by signing peer.")
-	lost := counter("lost", "{receipt}", "Receipts not delivered because the peer rejected them or its queue overflowed, by peer.")
-	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
+	inst := instrument.NewSet(m, "triflow.ingestion.attestation.")
+	signed := inst.ObservableCounter("signed", "{receipt}", "Receipts signed.")
+	dropped := inst.ObservableCounter("dropped", "{batch}", "Batches not signed because the signing queue was full.")
+	skipped := inst.ObservableCounter("skipped", "{request}", "Requests with sequence numbers that cannot be signed: split, merged, JSON-encoded, or with an overlong stream name.")
+	found := inst.ObservableCounter("contradictions", "{contradiction}", "Contradictions found between receipts.")
+	rejected := inst.ObservableCounter("rejected", "{call}", "Calls rejected because a receipt was not signed by a known instance.")
+	stale := inst.ObservableCounter("stale", "{receipt}", "Receipts ignored because they are older than the retained window.")
+	sent := inst.ObservableCounter("sent", "{receipt}", "Receipts sent, by peer.")
+	received := inst.ObservableCounter("received", "{receipt}", "Receipts received, by signing peer.")
+	lost := inst.ObservableCounter("lost", "{receipt}", "Receipts not delivered because the peer rejected them or its queue overflowed, by peer.")
+	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
 		o.ObserveInt64(signed, int64(a.signed.Load()))
 		o.ObserveInt64(dropped, int64(a.dropped.Load()))
 		o.ObserveInt64(skipped, int64(a.skipped.Load()))
@@ -45,8 +39,8 @@ func (a *Attestor) registerMetrics(m metric.Meter) error {
 			o.ObserveInt64(lost, int64(p.lost.Load()), attrs)
 		}
 		return nil
-	}, all...)
-	if err := errors.Join(append(errs, err)...); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("create attestation metrics: %w", err)
 	}
 	return nil
