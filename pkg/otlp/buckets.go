@@ -94,3 +94,38 @@ func (t *bucketTotals) addBuckets(b []byte, rng Range) {
 		return true
 	})
 }
+
+// eachNumber calls yield for each element of the repeated field num in b, packed or not. It returns
+// false if yield does.
+func eachNumber(b []byte, num uint32, wireType uint8, yield func(uint64) bool) bool {
+	for c := (wire.Cursor{Buf: b, End: len(b)}); c.Next(); {
+		switch {
+		case c.Num != num:
+		case c.Type == wireType:
+			if !yield(c.Val) {
+				return false
+			}
+		case c.Type == wire.Bytes:
+			for v := c.Value(); len(v) > 0; {
+				x, n := consumeNumber(v, wireType)
+				if n < 0 || !yield(x) {
+					return n < 0
+				}
+				v = v[n:]
+			}
+		}
+	}
+	return true
+}
+
+// consumeNumber returns the first element of a packed list and its size, which is negative on
+// error.
+func consumeNumber(b []byte, wireType uint8) (uint64, int) {
+	if wireType == wire.Varint {
+		return wire.Uvarint(b, 0)
+	}
+	if len(b) < 8 {
+		return 0, -1
+	}
+	return binary.LittleEndian.Uint64(b), 8
+}

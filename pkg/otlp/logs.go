@@ -1,7 +1,6 @@
 package otlp
 
 import (
-	"cmp"
 	"iter"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -33,9 +32,6 @@ type LogRecord struct {
 	// Violation is the first violation found, or zero.
 	Violation Violation
 }
-
-// InvalidTimes reports whether both timestamps are unset.
-func (l *LogRecord) InvalidTimes() bool { return times{end: cmp.Or(l.Time, l.Observed)}.invalid() }
 
 // Logs is a view of an ExportLogsServiceRequest or the wire-compatible LogsData. The zero value is
 // ready to use. Concurrent reads are safe, but Scan requires exclusive access.

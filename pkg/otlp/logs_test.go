@@ -55,5 +55,4 @@ func TestLogsScan(t *testing.T) {
 	bare := &v.Records[2]
 	require.True(t, bare.Trace.IsZero())
 	require.Equal(t, otlp.ValueEmpty, v.Body(bare).Kind())
-	require.Equal(t, []bool{false, false, true}, []bool{r.InvalidTimes(), v.Records[1].InvalidTimes(), bare.InvalidTimes()})
 }

@@ -1,7 +1,6 @@
 package otlp
 
 import (
-	"iter"
 	"unicode/utf8"
 
 	"github.com/triflow/triflow/pkg/otlp/internal/schema"
@@ -21,12 +20,6 @@ const (
 	MetricSummary     MetricKind = 11
 )
 
-// OTLP AggregationTemporality values.
-const (
-	TemporalityDelta      uint8 = 1
-	TemporalityCumulative uint8 = 2
-)
-
 // Metric is a view of one metric.
 type Metric struct {
 	// Name, Description and Unit locate strings.
@@ -38,10 +31,6 @@ type Metric struct {
 	// First and Points are the start index and length of the metric's range in Metrics.Points.
 	First, Points int32
 	Kind          MetricKind
-	// Temporality is the OTLP enum value, or 0 if unset or above 255.
-	Temporality uint8
-	// Monotonic is set for a sum that never decreases.
-	Monotonic bool
 
 	header, data header
 }
@@ -64,11 +53,6 @@ func (m *Metrics) Scan(b []byte, level Level) error {
 // PointsOf returns the points of a metric as a subslice of m.Points.
 func (m *Metrics) PointsOf(metric *Metric) []Point {
 	return m.Points[metric.First : metric.First+metric.Points]
-}
-
-// Metadata yields the metadata of a metric. The keys alias m.Bytes.
-func (m *Metrics) Metadata(metric *Metric) iter.Seq2[[]byte, Value] {
-	return attrs(m.Bytes, metric.Raw, 12)
 }
 
 func (m *Metrics) count() int { return len(m.Points) }
@@ -139,18 +123,13 @@ func (m *Metrics) addData(metric *Metric, field *wire.Cursor) (int, wire.Status)
 	metric.data = newHeader(metric.Kind.data(), field.Range())
 	c := wire.NewCursor(m.Bytes, field.Range())
 	for c.Next() {
-		switch {
-		case c.Num == 1 && c.Type == wire.Bytes:
+		if c.Num == 1 && c.Type == wire.Bytes {
 			metric.data.addChild(&c)
 			metric.Points++
 			m.Points = append(m.Points, Point{Raw: c.Range(), Metric: int32(len(m.Metrics))})
 			if at, status := m.Points[len(m.Points)-1].scan(m.Bytes, metric.Kind, m.level); status != wire.OK {
 				return at, status
 			}
-		case c.Num == 2 && c.Type == wire.Varint && metric.Kind != MetricGauge && metric.Kind != MetricSummary:
-			metric.Temporality = enumByte(c.Val)
-		case c.Num == 3 && c.Type == wire.Varint && metric.Kind == MetricSum:
-			metric.Monotonic = c.Val != 0
 		}
 	}
 	return c.Start, c.Status

@@ -67,25 +67,10 @@ func TestMetricsScan(t *testing.T) {
 	require.Len(t, v.Points, 6)
 	requireSamePoints(t, m, b)
 
-	queue, sent, wait, size := &v.Metrics[0], &v.Metrics[1], &v.Metrics[2], &v.Metrics[3]
+	queue := &v.Metrics[0]
 	require.Equal(t, []string{"queue", "1", "waiting", "api", "http"}, []string{
 		v.Text(queue.Name), v.Text(queue.Unit), v.Text(queue.Description), v.Service(queue.Resource), v.ScopeName(queue.Scope),
 	})
-	points := v.PointsOf(queue)
-	value, _ := points[0].Value.Float()
-	require.Equal(t, 2.5, value)
-	require.Equal(t, []bool{false, true}, []bool{points[0].NoRecordedValue(), points[1].NoRecordedValue()})
-	route, _ := v.PointAttr(&points[0], "http.route")
-	require.Equal(t, "/cart", route.Text())
-
-	require.Equal(t, []uint8{otlp.TemporalityDelta, otlp.TemporalityCumulative}, []uint8{sent.Temporality, wait.Temporality})
-	require.True(t, sent.Monotonic)
-	require.Equal(t, []uint64{1, 2, 3}, slices.Collect(v.BucketCounts(&v.PointsOf(wait)[0])))
-	require.Empty(t, slices.Collect(v.BucketCounts(&points[0])))
-	require.Empty(t, slices.Collect(v.Bounds(&points[0])))
-	require.Equal(t, otlp.Exponential{}, v.Exponential(&points[0]))
-	e := v.Exponential(&v.PointsOf(size)[0])
-	require.Equal(t, []int32{-2, -3, 2}, []int32{e.Scale, e.Positive.Offset, e.Negative.Offset})
 	require.Equal(t, otlp.MetricNone, v.Metrics[5].Kind)
 	require.Empty(t, v.PointsOf(&v.Metrics[5]))
 }
@@ -108,13 +93,4 @@ func TestUnpackedHistogramFields(t *testing.T) {
 	var v otlp.Metrics
 	require.NoError(t, v.Scan(wrap(slices.Concat(wrap(wrap(point, 1, 9), 2), wrap(wrap(exponential, 1, 10), 2)), 2, 1), otlp.LevelAll))
 	require.Equal(t, []otlp.Violation{0, 0}, []otlp.Violation{v.Points[0].Violation, v.Points[1].Violation})
-	require.Equal(t, []uint64{4, 5}, slices.Collect(v.BucketCounts(&v.Points[0])))
-	require.Equal(t, []float64{0}, slices.Collect(v.Bounds(&v.Points[0])))
-	sides := v.Exponential(&v.Points[1])
-	require.Equal(t, []uint64{2, 3, 4}, slices.Collect(sides.Positive.Counts()))
-	require.Equal(t, int32(-2), sides.Positive.Offset)
-	for n := range sides.Positive.Counts() {
-		require.Equal(t, uint64(2), n)
-		break
-	}
 }

@@ -85,11 +85,6 @@ func TestSpanInvalidTimes(t *testing.T) {
 	}}}}}
 	r := scanned(t, otlp.SignalTraces, m)
 	require.Equal(t, 4, r.Sources()[0].InvalidTimes)
-	var v otlp.Traces
-	require.NoError(t, v.Scan(r.Bytes, otlp.LevelFields))
-	for i, want := range []bool{false, true, true, false, true, true} {
-		require.Equal(t, want, v.Spans[i].InvalidTimes(), "span %d", i)
-	}
 }
 
 func TestLogTimeFallsBackToObservedTime(t *testing.T) {

@@ -37,9 +37,6 @@ type Span struct {
 	Violation Violation
 }
 
-// InvalidTimes reports whether a timestamp is unset or the span ends before it starts.
-func (s *Span) InvalidTimes() bool { return s.Start == 0 || times{s.Start, s.End}.invalid() }
-
 // Traces is a view of an ExportTraceServiceRequest or the wire-compatible TracesData. The zero
 // value is ready to use. Concurrent reads are safe, but Scan requires exclusive access.
 type Traces struct {

@@ -35,7 +35,6 @@ type FaultRegistry struct {
 	entries map[faultKey]*list.Element
 	recent  *list.List // *entry values, most recent first
 	reports uint64
-	evicted uint64
 	changed map[int]*entry // modified since the last call to Changes, by slot
 }
 
@@ -116,15 +115,7 @@ func (b *FaultRegistry) allocateSlot() int {
 	}
 	oldest := b.recent.Remove(b.recent.Back()).(*entry)
 	delete(b.entries, oldest.key)
-	b.evicted++
 	return oldest.slot
-}
-
-// Evicted returns the number of entries evicted so far.
-func (b *FaultRegistry) Evicted() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.evicted
 }
 
 // Query selects a page of faults. Zero-valued filters match everything.

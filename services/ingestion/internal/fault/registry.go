@@ -71,7 +71,6 @@ type Registry struct {
 	recent  *list.List // of *Fault, newest first
 	counts  map[Detector]Count
 	reports uint64
-	evicted uint64
 }
 
 // Detector groups findings regardless of their subject.
@@ -137,7 +136,6 @@ func (r *Registry) record(now time.Time, f Finding) (first bool) {
 func (r *Registry) evictOldest() {
 	f := r.recent.Remove(r.recent.Back()).(*Fault)
 	delete(r.known, identity{f.Class, f.Signal, f.Kind, f.Subject})
-	r.evicted++
 }
 
 // Counts returns the totals by detector, including evicted faults.
@@ -145,13 +143,6 @@ func (r *Registry) Counts() map[Detector]Count {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.counts)
-}
-
-// Evicted returns the number of faults evicted so far.
-func (r *Registry) Evicted() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.evicted
 }
 
 // truncate returns at most n bytes of valid UTF-8, without retaining the rest of s.

@@ -90,7 +90,6 @@ func TestOldestFaultIsEvicted(t *testing.T) {
 	}
 	page, _ := list(t, r, fault.Query{Limit: 10})
 	require.Equal(t, []string{"c", "a"}, subjects(page))
-	require.EqualValues(t, 1, r.Evicted())
 }
 
 func TestOnReport(t *testing.T) {
