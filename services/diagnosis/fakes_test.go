@@ -40,7 +40,8 @@ type harness struct {
 	graph     *assemblyv1.GetGraphResponse
 	traces    []*assemblyv1.TraceSummary
 	templates []*logsv1.LogTemplate
-	changed   []string // IDs passed to OnChange
+	changed   []string  // IDs passed to OnChange
+	since     time.Time // start time of the last ListAnomalies request
 }
 
 // newHarness returns a harness with the service graph front → shop → store.
@@ -152,6 +153,7 @@ func (h *harness) incidents() (out []*diagnosisv1.Incident) {
 }
 
 func (h *harness) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
+	h.since = in.GetStartTime().AsTime()
 	out := &anomalyv1.ListAnomaliesResponse{}
 	for _, a := range h.anomalies {
 		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(in.GetStartTime().AsTime()) {

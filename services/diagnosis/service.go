@@ -137,7 +137,10 @@ func (s *Service) restore() error {
 	}
 	var open []*group.Incident
 	for _, row := range rows {
-		f := restoreIncident(row)
+		if at := row.GetUpdateTime().AsTime(); s.lookback.IsZero() || at.Before(s.lookback) {
+			s.lookback = at
+		}
+		f := restoreIncident(row) // clears row.UpdateTime
 		before, err := s.graphs.Get(row.GetId())
 		switch {
 		case err == nil:
@@ -147,9 +150,6 @@ func (s *Service) restore() error {
 		}
 		s.incidents[row.GetId()] = f
 		open = append([]*group.Incident{f.group}, open...) // rows are newest first
-		if at := row.GetUpdateTime().AsTime(); s.lookback.IsZero() || at.Before(s.lookback) {
-			s.lookback = at
-		}
 	}
 	s.tracker = group.NewTracker(s.cfg.rules(), open)
 	return nil

@@ -138,6 +138,17 @@ func TestIncidentSurvivesRestart(t *testing.T) {
 	require.Equal(t, resolved, h.incidents()[0].GetState())
 }
 
+func TestRestartResumesFromLastUpdate(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.storeSlow()
+	h.advance(20 * time.Second)
+	updated := h.incidents()[0].GetUpdateTime().AsTime()
+	h.now = h.now.Add(time.Hour)
+	require.NoError(t, h.open().poll(t.Context()))
+	require.Equal(t, updated.Add(-h.cfg.GroupWindow-h.cfg.ResolveTimeout), h.since)
+}
+
 func TestPeerOutageLeavesIncidentsUnchanged(t *testing.T) {
 	h := newHarness(t)
 	s := h.open()
