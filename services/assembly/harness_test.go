@@ -38,13 +38,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeClock advances only when the test moves it.
 type fakeClock struct {
-	mu  sync.Mutex // guards now
-	now time.Time
+	mu   sync.Mutex // guards now
+	now  time.Time
+	step time.Duration // added on every read
 }
 
 func (c *fakeClock) read() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.now = c.now.Add(c.step)
 	return c.now
 }
 
@@ -66,6 +68,7 @@ type fakeSampler struct {
 	expired     map[id.Trace]bool
 	budgetShare float64 // this replica's share of the budgets
 	down        bool
+	failNext    bool // fail only the next Decide call
 	// acceptAll accepts proposals without recording them, for benchmarks.
 	acceptAll bool
 }
@@ -95,7 +98,8 @@ var errDown = errors.New("no leader")
 func (s *fakeSampler) Decide(_ context.Context, in *samplingv1.DecideRequest, _ ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.down {
+	if s.down || s.failNext {
+		s.failNext = false
 		return nil, errDown
 	}
 	if s.acceptAll {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -111,6 +112,28 @@ func TestReconcileWithoutTraffic(t *testing.T) {
 	h.sampler.down = false
 	h.waitIgnoringErrors(5 * time.Second)
 	require.Contains(t, h.sampler.decisions, TraceID(2))
+}
+
+func TestReconcileAfterRecoveryWithinRound(t *testing.T) {
+	const traces = 600 // two decision batches in one round
+	h := newHarness(t, shortProvisionalAfter)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.wait(3 * time.Second)
+	h.sampler.down = true
+	for n := uint64(2); n <= traces; n++ {
+		h.push(n, ShopTrace(n)...)
+	}
+	h.waitIgnoringErrors(5 * time.Second)
+	h.clock.advance(h.cfg.ProvisionalAfter)
+
+	// The first batch is decided provisionally, and the backoff expires before the second.
+	h.sampler.down, h.sampler.failNext, h.clock.step = false, true, decision.MaxBackoff
+	require.NoError(t, h.flusher.Flush(t.Context()))
+	h.clock.step = 0
+	h.wait(time.Second)
+	decided := len(h.sampler.decisions)
+	require.Equal(t, traces, decided)
 }
 
 func TestReconcileAdoptsWinningThreshold(t *testing.T) {

@@ -76,7 +76,7 @@ func New(cfg Config) *Decider {
 
 // Decide returns one decision per trace. If the sampling service fails, it returns an error until
 // the outage has lasted for ProvisionalAfter, and then provisional decisions, which the caller must
-// commit to the store.
+// commit to the store and report with ProvisionalCommitted.
 func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
 	decided, err := dc.propose(ctx, traces)
 	if err == nil {
@@ -88,6 +88,10 @@ func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]De
 	}
 	return decided, nil
 }
+
+// ProvisionalCommitted schedules reconciliation. It must follow the commit, because reconciliation
+// ends as soon as it finds no provisional decisions in the store.
+func (dc *Decider) ProvisionalCommitted() { dc.unreconciled = true }
 
 // Reconcile submits any stored provisional decisions. Err reports a failure.
 func (dc *Decider) Reconcile(ctx context.Context) {

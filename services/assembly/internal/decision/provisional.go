@@ -40,7 +40,6 @@ func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace
 			continue
 		}
 		r.Provisional = p.encodeProposal(i)
-		dc.unreconciled = true
 	}
 	p.evaluated = nil
 	return decided, nil

@@ -299,6 +299,9 @@ func (fl *Flusher) persist(r *round) error {
 	if err := fl.cfg.Store.Commit(&r.commit); err != nil {
 		return err
 	}
+	if len(r.commit.Provisional) > 0 {
+		fl.cfg.Decider.ProvisionalCommitted()
+	}
 	if len(r.traces) > 0 {
 		fl.cfg.Lag.Record(context.Background(), time.Duration(fl.cfg.Now().UnixNano()-r.traces[0].Due).Seconds())
 	}
