@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -188,8 +187,6 @@ func entryHash(before string, e *remediationv1.AuditEntry) string {
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }
-
-func clone[T proto.Message](m T) T { return proto.Clone(m).(T) }
 
 // syncParentDir makes the directory entry for path durable.
 func syncParentDir(path string) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -84,7 +85,7 @@ func (b *boost) add(ctx context.Context, p *samplingv1.Policy) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	etag := set.GetEtag()
-	set = clone(set) // preserve budgets and other fields
+	set = proto.CloneOf(set) // preserve budgets and other fields
 	set.Policies = next
 	out, err := b.sampling.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{
 		PolicySet: set, Etag: etag, Author: "triflow remediation", Comment: fmt.Sprintf("temporary sampling boost for %s", p.GetService()),

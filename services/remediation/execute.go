@@ -67,10 +67,10 @@ func (s *Service) step(ctx context.Context, p *remediationv1.Remediation, i int)
 		return nil, ctx.Err()
 	}
 	outcome := event{name: "step_succeeded", actor: systemActor, detail: fmt.Sprintf("step %d: %s", i+1, result)}
-	outcome.change = func(next *remediationv1.Remediation) { next.Steps[i].Result = truncate(result, maxDetail) }
+	outcome.change = func(next *remediationv1.Remediation) { next.Steps[i].Result = sanitizeText(result, maxDetail) }
 	if failure != nil {
 		outcome.name, outcome.detail = "step_failed", fmt.Sprintf("step %d: %v", i+1, failure)
-		outcome.change = func(next *remediationv1.Remediation) { next.Steps[i].Error = truncate(failure.Error(), maxDetail) }
+		outcome.change = func(next *remediationv1.Remediation) { next.Steps[i].Error = sanitizeText(failure.Error(), maxDetail) }
 	}
 	s.metrics.steps.Add(ctx, 1, metric.WithAttributes(
 		attribute.String("kind", step.GetKind().String()), attribute.String("event", outcome.name)))

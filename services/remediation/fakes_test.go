@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -93,7 +94,7 @@ func (p *fakeSampling) GetPolicySet(context.Context, *samplingv1.GetPolicySetReq
 	if p.fail != nil {
 		return nil, p.fail
 	}
-	return &samplingv1.GetPolicySetResponse{PolicySet: clone(p.set)}, nil
+	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(p.set)}, nil
 }
 
 func (p *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
@@ -109,7 +110,7 @@ func (p *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdateP
 		return nil, status.Error(codes.Aborted, "etag mismatch")
 	}
 	p.put(in.GetPolicySet().GetPolicies())
-	return &samplingv1.UpdatePolicySetResponse{PolicySet: clone(p.set)}, nil
+	return &samplingv1.UpdatePolicySetResponse{PolicySet: proto.CloneOf(p.set)}, nil
 }
 
 func (p *fakeSampling) put(policies []*samplingv1.Policy) {

@@ -171,9 +171,9 @@ func (s *Service) dryRun(ctx context.Context, p *remediationv1.Remediation) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		text, err := s.actions[step.GetKind()].DryRun(ctx, call{plan: p, index: i})
 		cancel()
-		step.DryRun = truncate(text, maxDetail)
+		step.DryRun = sanitizeText(text, maxDetail)
 		if err != nil {
-			step.DryRunError = truncate(err.Error(), maxDetail)
+			step.DryRunError = sanitizeText(err.Error(), maxDetail)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -269,7 +270,7 @@ func (h *harness) crashAfter(n int, p *remediationv1.Remediation) {
 			return // audited but not yet stored
 		}
 		h.s.mu.Lock()
-		next := clone(h.s.plans[p.GetId()])
+		next := proto.CloneOf(h.s.plans[p.GetId()])
 		next.State, _ = plan.AfterEvent(e)
 		if i > 0 {
 			next.Steps[0].Result = "done"

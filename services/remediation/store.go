@@ -7,12 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/truncate"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -53,7 +54,7 @@ func (s *Service) recordLocked(id string, e event) (*remediationv1.Remediation, 
 			return nil, err
 		}
 	}
-	next := clone(p)
+	next := proto.CloneOf(p)
 	if e.change != nil {
 		e.change(next)
 	}
@@ -63,7 +64,7 @@ func (s *Service) recordLocked(id string, e event) (*remediationv1.Remediation, 
 // store appends the event and saves the plan in state to. The caller holds mu.
 func (s *Service) store(next *remediationv1.Remediation, to remediationv1.RemediationState, e event) error {
 	now := s.deps.Now()
-	if err := s.audit.Append(now, next.GetId(), e.name, e.actor, truncate(e.detail, maxDetail)); err != nil {
+	if err := s.audit.Append(now, next.GetId(), e.name, e.actor, sanitizeText(e.detail, maxDetail)); err != nil {
 		return err
 	}
 	if to != next.GetState() {
@@ -147,7 +148,7 @@ func (s *Service) reconcilePlan(p *remediationv1.Remediation) error {
 	if state == p.GetState() {
 		return nil
 	}
-	next := clone(p)
+	next := proto.CloneOf(p)
 	next.State = state
 	next.UpdateTime = last.GetTime()
 	for _, e := range entries {
@@ -158,14 +159,7 @@ func (s *Service) reconcilePlan(p *remediationv1.Remediation) error {
 	return s.put(next)
 }
 
-// truncate shortens s to at most n bytes of valid UTF-8.
-func truncate(s string, n int) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
+// sanitizeText shortens s to at most n bytes of valid UTF-8.
+func sanitizeText(s string, n int) string {
+	return truncate.Prefix(strings.ToValidUTF8(s, "\uFFFD"), n)
 }

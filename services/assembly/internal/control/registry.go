@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/truncate"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
@@ -69,7 +69,7 @@ func (c Cause) Pattern() assemblyv1.ControlPattern {
 
 // Add records an occurrence of f.
 func (b *FaultRegistry) Add(f *Fault, now time.Time) {
-	at := Location{truncate(f.Client), truncate(f.Service), truncate(f.Operation)}
+	at := Location{truncate.Valid(f.Client, maxText), truncate.Valid(f.Service, maxText), truncate.Valid(f.Operation, maxText)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reports++
@@ -91,7 +91,7 @@ func (b *FaultRegistry) Add(f *Fault, now time.Time) {
 	if now.After(r.LastTime.AsTime()) { // ignore backward clock steps
 		r.LastTime = timestamppb.New(now)
 	}
-	r.Detail, r.SpanIds = truncate(f.Detail), nil
+	r.Detail, r.SpanIds = truncate.Valid(f.Detail, maxText), nil
 	for _, s := range f.Spans {
 		r.SpanIds = append(r.SpanIds, s.String())
 	}
@@ -211,12 +211,4 @@ func (b *FaultRegistry) Restore(saved []SavedFault) error {
 		b.reports = r.sequence
 	}
 	return nil
-}
-
-// truncate returns at most maxText bytes of valid UTF-8 without retaining a longer s.
-func truncate(s string) string {
-	if len(s) > maxText {
-		s = strings.Clone(s[:maxText])
-	}
-	return strings.ToValidUTF8(s, "")
 }

@@ -3,10 +3,10 @@ package fault
 import (
 	"container/list"
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -96,9 +96,9 @@ func NewRegistry(capacity int, onReport OnReport) *Registry {
 
 // Report records a finding.
 func (r *Registry) Report(now time.Time, f Finding) {
-	f.Kind = truncate(f.Kind, MaxSubject)
-	f.Subject = truncate(f.Subject, MaxSubject)
-	f.Text = truncate(f.Text, MaxText)
+	f.Kind = truncate.Valid(f.Kind, MaxSubject)
+	f.Subject = truncate.Valid(f.Subject, MaxSubject)
+	f.Text = truncate.Valid(f.Text, MaxText)
 	first := r.record(now, f)
 	if r.onReport != nil {
 		r.onReport(f, first)
@@ -143,12 +143,4 @@ func (r *Registry) Counts() map[Detector]Count {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.counts)
-}
-
-// truncate returns at most n bytes of valid UTF-8, without retaining the rest of s.
-func truncate(s string, n int) string {
-	if len(s) > n {
-		s = strings.Clone(s[:n])
-	}
-	return strings.ToValidUTF8(s, "")
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/services/ingestion/internal/pipeline/expr"
+	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline/record"
 )
 
@@ -108,7 +108,7 @@ func (c *truncator) leaf(f *record.Field) ([]byte, bool) {
 	case len(f.Value) <= c.bytes:
 		return nil, false
 	case f.Is(record.ValueString):
-		return expr.Truncate(f.Value, c.bytes), true
+		return truncate.Prefix(f.Value, c.bytes), true
 	case f.Is(record.ValueBytes):
 		return f.Value[:c.bytes], true
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/truncate"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
 	"github.com/triflow/triflow/services/ingestion/internal/sequence"
@@ -44,9 +45,9 @@ func explain(b *Batch) map[int][]rejection {
 }
 
 func (b *Batch) describe(f otlp.Rejection) rejection {
-	r := rejection{reason: f.Violation.String(), path: truncate(f.Path, maxText), text: truncate(f.Text, maxText), items: f.Items}
+	r := rejection{reason: f.Violation.String(), path: truncate.Valid(f.Path, maxText), text: truncate.Valid(f.Text, maxText), items: f.Items}
 	if b.Item != nil {
-		r.item = truncate(b.Item(f), maxItem)
+		r.item = truncate.Valid(b.Item(f), maxItem)
 	}
 	return r
 }

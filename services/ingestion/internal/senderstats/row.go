@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -68,13 +69,13 @@ func appendText[T string | []byte](key []byte, text T) []byte {
 func newRow(key string, now time.Time, b *Batch, s *otlp.Source) *row {
 	r := &row{
 		key: key, signal: signalOf(b.Request), first: now, last: now,
-		tenant: truncate(b.Tenant, maxName), address: truncate(b.Address, maxName), credential: truncate(b.Credential, maxName),
+		tenant: truncate.Valid(b.Tenant, maxName), address: truncate.Valid(b.Address, maxName), credential: truncate.Valid(b.Credential, maxName),
 		service: ServiceOf(s),
 	}
 	var sdk []string
 	for _, part := range [][]byte{s.SDKLanguage, s.SDKName, s.SDKVersion} {
 		if len(part) > 0 {
-			sdk = append(sdk, truncate(string(part), maxName))
+			sdk = append(sdk, truncate.Valid(string(part), maxName))
 		}
 	}
 	r.sdk = strings.Join(sdk, " ")
@@ -86,7 +87,7 @@ func ServiceOf(s *otlp.Source) string {
 	if len(s.Service) == 0 {
 		return unknownService
 	}
-	return truncate(string(s.Service), maxName)
+	return truncate.Valid(string(s.Service), maxName)
 }
 
 // maxClockSkew is far above the error of synchronized clocks.
@@ -148,14 +149,6 @@ func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 		s.Rejected = append(s.Rejected, &ingestionv1.RejectedCount{Reason: reason, Items: r.rejected[reason]})
 	}
 	return s
-}
-
-// truncate returns at most n bytes of valid UTF-8, without retaining the rest of s.
-func truncate(s string, n int) string {
-	if len(s) > n {
-		s = strings.Clone(s[:n])
-	}
-	return strings.ToValidUTF8(s, "")
 }
 
 func signalOf(r *otlp.Request) handoffv1.Signal {

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -26,7 +27,7 @@ const noAgent = "no user agent"
 // RecordUnparsed records a rejected request. Its sender goes into a separate table, so that invalid
 // traffic cannot evict known services.
 func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
-	agent := truncate(cmp.Or(u.Agent, noAgent), maxName)
+	agent := truncate.Valid(cmp.Or(u.Agent, noAgent), maxName)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.key = append(t.key[:0], byte(u.Signal))
@@ -37,14 +38,14 @@ func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
 	if r == nil {
 		r = t.unidentified.put(&row{
 			key: string(t.key), signal: u.Signal, first: now, last: now, service: unknownService, sdk: agent,
-			tenant: truncate(u.Tenant, maxName), address: truncate(u.Address, maxName), credential: truncate(u.Credential, maxName),
+			tenant: truncate.Valid(u.Tenant, maxName), address: truncate.Valid(u.Address, maxName), credential: truncate.Valid(u.Credential, maxName),
 		})
 	}
 	t.batches++
 	r.countBatch(t.batches)
 	r.countRejected(u.Reason, 1)
 	r.sample = &ingestionv1.RejectedItem{
-		Time: timestamppb.New(now), Reason: u.Reason, Path: truncate(u.Path, maxText), Text: truncate(u.Text, maxText),
+		Time: timestamppb.New(now), Reason: u.Reason, Path: truncate.Valid(u.Path, maxText), Text: truncate.Valid(u.Text, maxText),
 	}
 }
 

@@ -5,7 +5,8 @@ import (
 	"math"
 	"strings"
 	"time"
-	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/truncate"
 )
 
 const (
@@ -297,15 +298,4 @@ func (t *Template) see(first, last time.Time, severity int32) {
 }
 
 // cut returns a copy of s truncated to n bytes at a rune boundary.
-func cut(s string, n int) string { return strings.Clone(s[:whole(s, n)]) }
-
-// whole returns the last rune boundary in s at or before n.
-func whole(s string, n int) int {
-	if len(s) <= n {
-		return len(s)
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return n
-}
+func cut(s string, n int) string { return strings.Clone(truncate.Prefix(s, n)) }

@@ -3,6 +3,8 @@ package drain
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // Wildcard replaces the variable parts of a template.
@@ -31,7 +33,7 @@ type Scanner struct {
 
 // Scan returns the first limit tokens of line. They are valid until the next call.
 func (s *Scanner) Scan(line string, limit int) Tokens {
-	line = line[:whole(line, maxLineBytes)]
+	line = truncate.Prefix(line, maxLineBytes)
 	s.line, s.form, s.ends, s.start, s.masked = line, s.form[:0], s.ends[:0], 0, -1
 	s.text = -1
 	for i := 0; i < len(line) && len(s.ends) < limit; {

@@ -2,9 +2,9 @@ package logstore
 
 import (
 	"time"
-	"unicode/utf8"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/truncate"
 	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
@@ -18,16 +18,5 @@ func Timestamp(r *otlp.LogRecord, received time.Time) int64 {
 
 // ServiceName returns the service name of a resource, truncated to MaxServiceName bytes.
 func ServiceName(v *otlp.Logs, resource int32) string {
-	return truncate(v.Service(resource), MaxServiceName)
-}
-
-// truncate shortens s to at most n bytes without splitting a rune.
-func truncate(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
+	return truncate.Prefix(v.Service(resource), MaxServiceName)
 }

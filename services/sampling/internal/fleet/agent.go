@@ -8,13 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/open-telemetry/opamp-go/protobufs"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/truncate"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -52,20 +52,20 @@ func (a *agent) update(m *protobufs.AgentToServer, now time.Time) {
 		a.attributes = map[string]string{}
 		for _, kv := range slices.Concat(d.GetIdentifyingAttributes(), d.GetNonIdentifyingAttributes()) {
 			if len(a.attributes) < maxAttributes {
-				a.attributes[truncate(kv.GetKey())] = truncate(formatValue(kv.GetValue()))
+				a.attributes[truncate.Valid(kv.GetKey(), maxTextBytes)] = truncate.Valid(formatValue(kv.GetValue()), maxTextBytes)
 			}
 		}
 	}
 	if s := m.GetRemoteConfigStatus(); s != nil {
 		a.status = &protobufs.RemoteConfigStatus{
-			LastRemoteConfigHash: s.GetLastRemoteConfigHash(), Status: s.GetStatus(), ErrorMessage: truncate(s.GetErrorMessage()),
+			LastRemoteConfigHash: s.GetLastRemoteConfigHash(), Status: s.GetStatus(), ErrorMessage: truncate.Valid(s.GetErrorMessage(), maxTextBytes),
 		}
 		if len(s.GetLastRemoteConfigHash()) > sha256.Size {
 			a.status.LastRemoteConfigHash = nil // too long to be one of our hashes
 		}
 	}
 	if h := m.GetHealth(); h != nil {
-		a.healthy, a.healthError = h.GetHealthy(), truncate(h.GetLastError())
+		a.healthy, a.healthError = h.GetHealthy(), truncate.Valid(h.GetLastError(), maxTextBytes)
 	}
 	if e := m.GetEffectiveConfig(); e != nil {
 		a.effective = effectiveHash(e.GetConfigMap().GetConfigMap())
@@ -166,11 +166,4 @@ func formatValue(value *protobufs.AnyValue) string {
 		return ""
 	}
 	return out.String()
-}
-
-func truncate(s string) string {
-	if len(s) > maxTextBytes {
-		s = s[:maxTextBytes]
-	}
-	return strings.ToValidUTF8(s, "")
 }

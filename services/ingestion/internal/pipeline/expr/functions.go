@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/interpreter"
+
+	"github.com/triflow/triflow/pkg/truncate"
 )
 
 const (
@@ -45,7 +46,7 @@ func (functions) CompileOptions() []cel.EnvOption {
 		changed("lower", strings.ToLower),
 		changed("upper", strings.ToUpper),
 		member("truncate", []*cel.Type{text, cel.IntType}, func(args ...ref.Val) ref.Val {
-			return types.String(Truncate([]byte(args[0].(types.String)), int(max(0, args[1].(types.Int)))))
+			return types.String(truncate.Prefix[[]byte]([]byte(args[0].(types.String)), int(max(0, args[1].(types.Int)))))
 		}),
 		cel.Function("parseJSON", cel.MemberOverload("string_parseJSON", []*cel.Type{text}, cel.DynType, cel.UnaryBinding(parseJSON))),
 	}
@@ -53,17 +54,6 @@ func (functions) CompileOptions() []cel.EnvOption {
 
 // ProgramOptions implements cel.Library.
 func (functions) ProgramOptions() []cel.ProgramOption { return nil }
-
-// Truncate shortens text to at most n bytes, ending at a rune boundary.
-func Truncate(text []byte, n int) []byte {
-	if len(text) <= n {
-		return text
-	}
-	for n > 0 && !utf8.RuneStart(text[n]) {
-		n--
-	}
-	return text[:n]
-}
 
 // checkPatterns rejects non-constant patterns and replacements, which would let input data control
 // memory use.
