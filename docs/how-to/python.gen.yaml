@@ -1,4 +1,4 @@
-# Python clients from the contracts; clients.md says how.
+# Generates Python clients from the protobuf API. See api-clients.md.
 version: v2
 inputs:
   - directory: .
